@@ -108,6 +108,45 @@ static void a_look_where_everything_is_blocked_touches_under_10_buffers(void **s
   trilha_producer_close(&p);
 }
 
+/* Fewer lanes are due than a claim asks for, and the rest of `messages` waits for its next attempt. */
+static int64_t claim_beside_backoff(const trilha_producer *p, int64_t messages, const char *upkeep) {
+  fill(p, (trilha_backlog){.messages = messages, .tenants = 1});
+  trilha_producer_run(p,
+                      "UPDATE {p}outbox_lane SET attempts = 1, due_at = now() + interval '1 hour' + aggregate_id * "
+                      "7919 % 10007 * interval '1 ms' WHERE aggregate_id > 11");
+  trilha_producer_run(p, "VACUUM FULL {p}outbox_lane");
+  if (upkeep != NULL) trilha_producer_run(p, upkeep);
+  trilha_batch_cost cost = batch(p, SINGLE_LANES, ALL_LANES, RUN);
+  assert_int_equal(cost.lanes, 10);
+  return cost.claim;
+}
+
+/* A comparison with clock_timestamp() ends no scan of an index: each claim read every lane that was not due yet. */
+static void lanes_in_backoff_cost_a_claim_nothing(void **state) {
+  static const char *const upkeep[] = {NULL, "ANALYZE {p}outbox_lane"};
+  trilha_producer p = open_outbox(state);
+  for (size_t i = 0; i < 2; i++) {
+    int64_t few = claim_beside_backoff(&p, 3 * SMALL, upkeep[i]);
+    assert_in_range(100 * claim_beside_backoff(&p, LARGE, upkeep[i]), 1, PART_MOST * few);
+  }
+  trilha_producer_close(&p);
+}
+
+/* A session keeps its plans, and a worker mostly begins beside an outbox that is empty. */
+static void nor_do_they_with_plans_made_while_the_outbox_was_empty(void **state) {
+  trilha_producer p = open_outbox(state);
+  trilha_producer_say(&p, "acme", "1");
+  trilha_producer_run(&p, "VACUUM ANALYZE {p}outbox_lane");
+  batch(&p, SINGLE_LANES, ALL_LANES, 1);
+  trilha_producer_run(
+      &p,
+      "INSERT INTO {p}outbox_lane (aggregate_id, destination, tenant_id, aggregate_type, aggregate_key, "
+      "head_sequence, attempts, due_at) SELECT n, 0, 'acme', 'nota', n, 1, 1, now() + interval '1 hour' "
+      "+ n * 7919 % 10007 * interval '1 ms' FROM generate_series(2, 10000) n");
+  assert_in_range(batch(&p, SINGLE_LANES, ALL_LANES, 1).claim, 1, 30);
+  trilha_producer_close(&p);
+}
+
 /* One tenant holds its quota; what waits behind it is not looked at. */
 static void who_holds_a_quota_is_found_at_the_same_cost_whatever_waits(void **state) {
   enum { LEASES = 8, MOST = 150 };
@@ -169,6 +208,8 @@ int main(void) {
       ON_STORE(a_batch_costs_the_same_whatever_a_hundred_tenants_have_in_the_outbox),
       ON_STORE(what_is_behind_a_dead_head_costs_nothing),
       ON_STORE(a_look_where_everything_is_blocked_touches_under_10_buffers),
+      ON_STORE(lanes_in_backoff_cost_a_claim_nothing),
+      ON_STORE(nor_do_they_with_plans_made_while_the_outbox_was_empty),
       ON_STORE(who_holds_a_quota_is_found_at_the_same_cost_whatever_waits),
       ON_STORE(a_claim_costs_the_same_however_much_was_settled_under_a_held_snapshot),
   };
