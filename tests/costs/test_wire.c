@@ -33,15 +33,16 @@ enum { LANES = 16, MESSAGES = 15, BATCH = 1000, TIMES = 8, PATIENCE_MS = 300000 
 typedef enum kind { OTHER, CLAIM, FETCH, SETTLE, RENEW, GRANT, KINDS } kind;
 
 static _Atomic int of_kind[KINDS];     /* round trips of all threads */
+static _Atomic int by_name;            /* of those, with a statement of the outbox that was prepared */
 static _Thread_local int trips;        /* of this one */
 static _Thread_local kind in_pipeline; /* what it is about to send */
 
 static void note(const char *command) {
-  static const char *const names[KINDS] = {[CLAIM] = "outbox_claim(",
-                                           [FETCH] = "outbox_fetch(",
-                                           [SETTLE] = "outbox_settle(",
-                                           [RENEW] = "outbox_renew(",
-                                           [GRANT] = "outbox_service_may("};
+  static const char *const names[KINDS] = {[CLAIM] = "outbox_claim",
+                                           [FETCH] = "outbox_fetch",
+                                           [SETTLE] = "outbox_settle",
+                                           [RENEW] = "outbox_renew",
+                                           [GRANT] = "outbox_service_may"};
   for (int k = CLAIM; k < KINDS; k++)
     if (strstr(command, names[k]) != NULL) in_pipeline = (kind)k;
 }
@@ -93,6 +94,14 @@ COUNTED int PQsendQueryParams(PGconn *c, const char *command, int count, const O
   int gave = real(c, command, count, types, values, lengths, formats, format);
   depth--;
   return gave;
+}
+
+COUNTED int PQsendQueryPrepared(PGconn *c, const char *name, int count, const char *const *values, const int *lengths,
+                                const int *formats, int format) {
+  note(name);
+  if (strncmp(name, "outbox_", strlen("outbox_")) == 0) atomic_fetch_add(&by_name, 1);
+  REAL(PQsendQueryPrepared, real);
+  return real(c, name, count, values, lengths, formats, format);
 }
 
 COUNTED int PQpipelineSync(PGconn *c) {
@@ -318,6 +327,7 @@ static void drain(const trilha_producer *p) {
   trilha_relay *relay = NULL;
   CHECKED(trilha_relay_new(&options, &relay, error));
   for (int k = 0; k < KINDS; k++) atomic_store(&of_kind[k], 0);
+  atomic_store(&by_name, 0);
   CHECKED(trilha_relay_run(relay, error));
   trilha_relay_free(relay);
   assert_int_equal(trilha_producer_count(p, "SELECT count(*) FROM {p}outbox_lane"), 0);
@@ -330,6 +340,7 @@ static void expect_batches(const trilha_producer *p, int batches, int messages) 
   assert_int_equal(atomic_load(&of_kind[FETCH]), batches);
   assert_int_equal(atomic_load(&of_kind[SETTLE]), batches);
   assert_int_equal(atomic_load(&of_kind[RENEW]), 0);
+  assert_int_equal(atomic_load(&by_name), 3 * batches + 2 + atomic_load(&of_kind[GRANT]));
 }
 
 static void a_batch_is_three_round_trips_however_many_messages_it_holds(void **state) {

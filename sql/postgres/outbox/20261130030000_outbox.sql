@@ -458,6 +458,7 @@ DECLARE
     lowest timestamptz;       -- from where on this tenant is looked at
     lowest_leased timestamptz;
     begun timestamptz;
+    lease_end timestamptz;
     in_flight bigint;
     oldest_lease timestamptz;
     share bigint;
@@ -495,6 +496,7 @@ BEGIN
         END IF;
         visits := visits + 1;
         begun := clock_timestamp();
+        lease_end := begun + p_lease_ms * interval '1 ms';
         SELECT count(*), min(l.due_at) INTO in_flight, oldest_lease FROM {{p}}outbox_lane l
         WHERE l.destination = p_destination AND l.tenant_id = t AND l.state = 'L' AND l.due_at > begun AND l.due_at >= lowest_leased;
         share := least(left_over, greatest(p_quota - in_flight, 0));
@@ -506,19 +508,57 @@ BEGIN
         taken := coalesce(cardinality(rows_at), 0);
         IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant
             RETURN QUERY UPDATE {{p}}outbox_lane l SET state = 'L', attempts = l.attempts + (l.state = 'L')::int, lease_owner = p_owner,
-                lease_token = nextval('{{p}}outbox_lease_token'), due_at = clock_timestamp() + p_lease_ms * interval '1 ms'
+                lease_token = nextval('{{p}}outbox_lease_token'), due_at = lease_end
             WHERE l.ctid = ANY (rows_at) RETURNING l.aggregate_id, l.tenant_id, l.aggregate_type, l.aggregate_key, l.head_sequence, l.attempts::bigint,
                 l.lease_token, l.due_at, NULL::timestamptz, NULL::timestamptz, NULL::bigint, NULL::boolean, l.ctid;
         END IF;
         left_over := left_over - taken;
         -- Cut short by its share: the rest begins at the last that was taken. Else whatever was due is taken, as far as it could be seen.
-        RETURN QUERY SELECT NULL::bigint, t, NULL::text, NULL::text, NULL::bigint, NULL::bigint, NULL::bigint, NULL::timestamptz,
-            nullif(CASE WHEN share = 0 THEN lowest WHEN taken < share THEN greatest(lowest, begun - slack)
-                ELSE greatest(lowest, least(last_due, begun - slack)) END, '-infinity'),
-            greatest(lowest_leased, least(oldest_lease, begun + p_lease_ms * interval '1 ms')), taken, taken = share, NULL::tid;
+        tenant_id := t;
+        more := taken = share;
+        since := nullif(CASE WHEN share = 0 THEN lowest WHEN more THEN greatest(lowest, least(last_due, begun - slack))
+            ELSE greatest(lowest, begun - slack) END, '-infinity');
+        leased_since := greatest(lowest_leased, least(oldest_lease, lease_end));
+        RETURN NEXT;
     END LOOP;
-    RETURN QUERY SELECT NULL::bigint, t, NULL::text, NULL::text, NULL::bigint, NULL::bigint, NULL::bigint, NULL::timestamptz, NULL::timestamptz,
-        NULL::timestamptz, NULL::bigint, NULL::boolean, NULL::tid;
+    tenant_id := t;
+    since := NULL;
+    leased_since := NULL;
+    taken := NULL;
+    more := NULL;
+    RETURN NEXT;
+END
+$$;
+
+-- What outbox_fetch seldom needs, under its settings and in its snapshot. A subquery would open its table and index in every fetch, whether it is run or not.
+-- The content of a message that was corrected or is large; NULL: it is not its run's first, and with it the run would have more than p_bytes.
+CREATE FUNCTION {{p}}outbox_content(p_destination smallint, p_aggregate bigint, p_head bigint, p_sequence bigint, p_message uuid, p_revision bigint,
+    p_payload text, p_small bigint, p_bytes bigint) RETURNS text LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    content text := p_payload;
+BEGIN
+    IF p_revision IS NOT NULL THEN
+        SELECT coalesce(r.payload, content) INTO STRICT content FROM {{p}}outbox_revision r WHERE r.message_id = p_message AND r.revision = p_revision;
+    END IF;
+    IF octet_length(content) > p_small AND octet_length(content) + (SELECT sum(octet_length(e.payload)) FROM {{p}}outbox_message e
+            WHERE e.aggregate_id = p_aggregate AND e.aggregate_sequence >= p_head AND e.aggregate_sequence < p_sequence
+                AND (e.destinations >> p_destination) & 1 = 1) > p_bytes THEN
+        RETURN NULL;
+    END IF;
+    RETURN content;
+END
+$$;
+
+CREATE FUNCTION {{p}}outbox_path_holder(p_type text) RETURNS text LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT h.holder FROM {{p}}outbox_path h
+        WHERE h.type_pattern = p_type OR (right(h.type_pattern, 1) = '*' AND starts_with(p_type, left(h.type_pattern, -1))) LIMIT 1);
+END
+$$;
+
+CREATE FUNCTION {{p}}outbox_last_purged(p_destination smallint, p_aggregate bigint) RETURNS bigint LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT g.last_sequence FROM {{p}}outbox_purged g WHERE g.aggregate_id = p_aggregate AND g.destination = p_destination);
 END
 $$;
 
@@ -528,7 +568,7 @@ $$;
 -- the lane would have more than p_bytes, by the contents as they were enqueued, and the run ends before it. created_at: of the head alone. held_by: another path has its type, and it may not
 -- be sent (outbox_path, empty but while one moves over). guarded: dispatching it needs a grant; NULL: none does. Indexes: an entry of outbox_message_pkey for each lane, and one more when its head is not the
 -- aggregate's first.
--- What is rare is looked for by subqueries, which are only begun where they are needed; a join would be begun for each message. The order is that of the one
+-- What is rare is looked for by subqueries and functions, which are only run where they are needed; a join would be begun for each message. The order is that of the one
 -- join there can be, of each lane with what depends on it: whoever reads it makes sure of it, which costs less than to sort.
 -- Each column that is not NULL costs a message a tenth of a microsecond or more, here and where it is read: what is mostly so is NULL.
 CREATE FUNCTION {{p}}outbox_fetch(p_destination smallint, p_aggregates bigint[], p_heads bigint[], p_run bigint, p_bytes bigint)
@@ -539,20 +579,18 @@ CREATE FUNCTION {{p}}outbox_fetch(p_destination smallint, p_aggregates bigint[],
     SET enable_hashjoin = off SET enable_mergejoin = off SET plan_cache_mode = force_generic_plan AS $$
 #variable_conflict use_column
 DECLARE
-    any_revision boolean := EXISTS (SELECT 1 FROM {{p}}outbox_revision); -- mostly there is none, and then none is looked for
-    any_path boolean := EXISTS (SELECT 1 FROM {{p}}outbox_path);
-    any_grant boolean := nullif({{p}}outbox_service_guarded(), false);
+    any_revision boolean; -- mostly there is none, and then none is looked for
+    any_path boolean;
+    any_grant boolean; -- dispatching needs a grant from the first grant on, whatever is revoked since
     small bigint := p_bytes / p_run; -- a run of these is never too much
 BEGIN
+    SELECT EXISTS (SELECT FROM {{p}}outbox_revision), EXISTS (SELECT FROM {{p}}outbox_path), nullif(EXISTS (SELECT FROM {{p}}outbox_service_change), false)
+    INTO any_revision, any_path, any_grant;
     RETURN QUERY SELECT x.lane, m.aggregate_sequence, x.previous, m.message_id, m.company_id, m.message_type, m.version, m.origin, m.correlation_id,
         m.causation_id, m.traceparent, m.occurred_at,
-        CASE WHEN octet_length(m.content) <= small OR coalesce((SELECT sum(octet_length(e.payload)) FROM {{p}}outbox_message e
-                WHERE e.aggregate_id = x.aggregate_id AND e.aggregate_sequence >= x.head AND e.aggregate_sequence < m.aggregate_sequence
-                    AND (e.destinations >> p_destination) & 1 = 1) + octet_length(m.content) <= p_bytes, true) THEN m.content END,
-        CASE WHEN any_revision THEN (SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.message_id = m.message_id) END,
-        any_grant,
-        CASE WHEN any_path THEN (SELECT h.holder FROM {{p}}outbox_path h WHERE h.type_pattern = m.message_type
-            OR (right(h.type_pattern, 1) = '*' AND starts_with(m.message_type, left(h.type_pattern, -1))) LIMIT 1) END,
+        CASE WHEN m.revision IS NULL AND octet_length(m.payload) <= small THEN m.payload
+            ELSE {{p}}outbox_content(p_destination, x.aggregate_id, x.head, m.aggregate_sequence, m.message_id, m.revision, m.payload, small, p_bytes) END,
+        m.revision, any_grant, CASE WHEN any_path THEN {{p}}outbox_path_holder(m.message_type) END,
         CASE WHEN m.aggregate_sequence = x.head THEN m.created_at END
     FROM (SELECT u.aggregate_id, u.head, u.lane - 1 AS lane, CASE WHEN u.head > 1 THEN coalesce(
             (SELECT i.aggregate_sequence FROM {{p}}outbox_message i
@@ -560,11 +598,11 @@ BEGIN
                     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_operation d WHERE d.aggregate_id = i.aggregate_id
                         AND d.aggregate_sequence = i.aggregate_sequence AND d.destination = p_destination AND d.action = 'trilha.outbox-message.discarded')
                 ORDER BY i.aggregate_sequence DESC LIMIT 1),
-            (SELECT g.last_sequence FROM {{p}}outbox_purged g WHERE g.aggregate_id = u.aggregate_id AND g.destination = p_destination)) END AS previous
+            {{p}}outbox_last_purged(p_destination, u.aggregate_id)) END AS previous
         FROM unnest(p_aggregates, p_heads) WITH ORDINALITY u (aggregate_id, head, lane) OFFSET 0) x -- OFFSET: once a lane, not once a message
     CROSS JOIN LATERAL (SELECT j.aggregate_sequence, j.message_id, j.company_id, j.message_type, j.version, j.origin, j.correlation_id, j.causation_id,
-            j.traceparent, j.occurred_at, j.created_at, CASE WHEN any_revision THEN coalesce((SELECT r.payload FROM {{p}}outbox_revision r
-                WHERE r.message_id = j.message_id ORDER BY r.revision DESC LIMIT 1), j.payload) ELSE j.payload END AS content
+            j.traceparent, j.occurred_at, j.created_at, j.payload,
+            CASE WHEN any_revision THEN (SELECT r.revision FROM {{p}}outbox_revision r WHERE r.message_id = j.message_id ORDER BY r.revision DESC LIMIT 1) END AS revision
         FROM {{p}}outbox_message j WHERE j.aggregate_id = x.aggregate_id AND j.aggregate_sequence >= x.head
             AND (j.destinations >> p_destination) & 1 = 1 ORDER BY j.aggregate_sequence LIMIT p_run) m;
 END

@@ -24,14 +24,6 @@ CREATE TRIGGER outbox_service_change_insert_only BEFORE UPDATE OR DELETE OR TRUN
     FOR EACH STATEMENT EXECUTE FUNCTION {{p}}outbox_refuse_change();
 ALTER TABLE {{p}}outbox_service_change ENABLE ALWAYS TRIGGER outbox_service_change_insert_only;
 
--- Whether dispatching needs a grant: from the first grant on, whatever is revoked since. Reads one row: none ever goes away.
-CREATE FUNCTION {{p}}outbox_service_guarded() RETURNS boolean
-    LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    RETURN EXISTS (SELECT 1 FROM {{p}}outbox_service_change);
-END
-$$;
-
 -- Whether each of these messages may be dispatched now, in their order. A name proves nothing: the session has logged in as the credential, or as a member of
 -- it (p_credential NULL: as itself). Index: one entry of outbox_service_change_key a message, in the snapshot of this statement, so a revocation binds
 -- the next message.

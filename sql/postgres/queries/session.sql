@@ -16,6 +16,18 @@ SELECT pg_catalog.set_config('tcp_keepalives_idle', '10', false),
 -- Direct connections in which no handler's own SQL runs. No locks. See transaction_settings.
 SELECT pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', false);
 
+-- name: session_of_relay
+-- $1 lock timeout in ms. Direct connections only. No locks. What transaction_begin_write, transaction_settings and transaction_durable
+-- give one transaction, for all of the session, whatever the defaults of the role or the database are. Change them together.
+SELECT pg_catalog.set_config('default_transaction_isolation', 'read committed', false),
+    pg_catalog.set_config('default_transaction_read_only', 'off', false),
+    pg_catalog.set_config('statement_timeout', '0', false), pg_catalog.set_config('lock_timeout', $1::int8::text, false),
+    pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', false),
+    pg_catalog.set_config('enable_seqscan', 'off', false), pg_catalog.set_config('enable_bitmapscan', 'off', false),
+    pg_catalog.set_config('enable_hashjoin', 'off', false), pg_catalog.set_config('enable_mergejoin', 'off', false),
+    pg_catalog.set_config('jit', 'off', false),
+    pg_catalog.set_config('synchronous_commit', coalesce(nullif(pg_catalog.current_setting('synchronous_commit'), 'off'), 'on'), false);
+
 -- name: transaction_begin_read
 -- No locks. One snapshot for all that follows.
 BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY;

@@ -1,5 +1,6 @@
 /* store/postgres: statements and their answers. All steps of a pipeline are put into libpq's buffer, then leave
  * together; the server runs them in order and stops at the first that fails. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -7,10 +8,17 @@
 #include "base/fault.h"
 #include "postgres_internal.h"
 
-static int index_of_query(const char *sql) {
+static const trilha_sql_query *query_at(int number) {
+  return number < TRILHA_SQL_POSTGRES_QUERY_COUNT
+             ? &trilha_sql_postgres_queries[number]
+             : &trilha_sql_postgres_outbox_queries[number - TRILHA_SQL_POSTGRES_QUERY_COUNT];
+}
+
+static int number_of_query(const trilha_pg_step *step) {
+  const char *sql = step->made_from != NULL ? step->made_from : step->sql;
   int i = 0;
-  while (i < TRILHA_SQL_POSTGRES_QUERY_COUNT && trilha_sql_postgres_queries[i].sql != sql) i++;
-  TRILHA_ASSERT(i < TRILHA_SQL_POSTGRES_QUERY_COUNT); /* a step runs a query of sql/postgres/queries */
+  while (i < TRILHA_PG_QUERY_COUNT && query_at(i)->sql != sql) i++;
+  TRILHA_ASSERT(i < TRILHA_PG_QUERY_COUNT); /* what is prepared is a query of sql/postgres */
   return i;
 }
 
@@ -28,7 +36,7 @@ static void point_at(const trilha_pg_parameters *p, sent_parameters *out) {
 
 /* Prepared by name on a connection of our own; behind a pooler the next transaction meets another session. */
 static bool prepares(const trilha_pg_connection *c, const trilha_pg_step *step) {
-  return !c->pooled && !step->once && !step->made_here;
+  return !c->pooled && !step->once;
 }
 
 static bool send_step(trilha_pg_connection *c, const trilha_pg_step *step, int query, bool prepare_first) {
@@ -38,7 +46,12 @@ static bool send_step(trilha_pg_connection *c, const trilha_pg_step *step, int q
   point_at(p, &sent);
   if (!prepares(c, step))
     return PQsendQueryParams(c->pg, step->sql, p->count, p->types, sent.values, p->sizes, sent.formats, 1) == 1;
-  const char *name = trilha_sql_postgres_queries[query].name;
+  char of_outbox[64]; /* the two lists have names in common */
+  const char *name = query_at(query)->name;
+  if (step->made_from != NULL) {
+    snprintf(of_outbox, sizeof of_outbox, "outbox_%s", name);
+    name = of_outbox;
+  }
   if (prepare_first && PQsendPrepare(c->pg, name, step->sql, p->count, p->types) != 1) return false;
   return PQsendQueryPrepared(c->pg, name, p->count, sent.values, p->sizes, sent.formats, 1) == 1;
 }
@@ -105,14 +118,14 @@ typedef struct exchange {
 } exchange;
 
 static void note_prepared(exchange *x) {
-  bool prepared[TRILHA_SQL_POSTGRES_QUERY_COUNT];
+  bool prepared[TRILHA_PG_QUERY_COUNT];
   memcpy(prepared, x->c->prepared, sizeof prepared);
   for (size_t i = 0; i < x->count; i++) {
     x->query[i] = 0;
-    if (x->steps[i].made_here) continue;
-    x->query[i] = index_of_query(x->steps[i].sql);
-    x->prepare[i] = prepares(x->c, &x->steps[i]) && !prepared[x->query[i]];
-    if (x->prepare[i]) prepared[x->query[i]] = true;
+    if (!prepares(x->c, &x->steps[i])) continue;
+    x->query[i] = number_of_query(&x->steps[i]);
+    x->prepare[i] = !prepared[x->query[i]];
+    prepared[x->query[i]] = true;
   }
 }
 

@@ -31,19 +31,60 @@ trilha_status trilha_pg_outbox_check_process(pid_t opened_by, trilha_error *err)
                           "this outbox was opened before fork(); open a new one in the child process");
 }
 
-trilha_status trilha_pg_outbox_call(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
-                                    PGresult **ret_result, trilha_error *err) {
+/* In a session of our own the settings are made once, and a statement is a transaction by itself. */
+static trilha_status run_bare(trilha_pg_outbox *o, trilha_pg_connection *c, const trilha_pg_step *step,
+                              trilha_deadline deadline, PGresult **ret_result, trilha_error *err) {
+  trilha_pg_reach reach;
+  if (!c->settled) {
+    TRILHA_PG_PARAMETERS_SCOPED p;
+    TRILHA_PG_RESULT_SCOPED *made = NULL;
+    trilha_pg_parameters_init(&p);
+    trilha_pg_add_i64(&p, o->timeout_ms);
+    const trilha_pg_step settings = {.sql = trilha_sql_postgres_session_of_relay, .parameters = &p, .once = true};
+    trilha_status status = trilha_pg_run(c, &settings, 1, deadline, &made, &reach, err);
+    if (status != TRILHA_OK) return status;
+    c->settled = true;
+  }
+  trilha_status status = trilha_pg_run(c, step, 1, deadline, ret_result, &reach, err);
+  return trilha_pg_after_commit(status, reach, err);
+}
+
+static trilha_status run_often(trilha_pg_outbox *o, const trilha_pg_step *step, trilha_deadline deadline,
+                               PGresult **ret_result, trilha_error *err) {
+  trilha_pg_connection *c = NULL;
+  trilha_status status = trilha_pg_take_writer(o->s, deadline, &c, err);
+  if (status != TRILHA_OK) return status;
+  bool pooled = c->pooled;
+  if (!pooled) status = run_bare(o, c, step, deadline, ret_result, err);
+  trilha_pg_give_back(o->s, c);
+  return pooled ? trilha_pg_write_step(o->s, step, deadline, ret_result, err) : status;
+}
+
+static trilha_status call(trilha_pg_outbox *o, const char *query, bool often, const trilha_pg_parameters *p,
+                          PGresult **ret_result, trilha_error *err) {
   trilha_error own = {0}; /* its SQLSTATE is looked at, so there has to be one */
   TRILHA_BUFFER_SCOPED sql;
   trilha_buffer_init(&sql, 0);
   trilha_outbox_sql(&sql, query, o->prefix);
   trilha_status status = trilha_pg_outbox_check_process(o->pid, &own);
   if (status == TRILHA_OK) status = trilha_buffer_check(&sql, &own);
-  const trilha_pg_step step = {.sql = sql.data, .parameters = p, .made_here = true};
+  const trilha_pg_step step = {.sql = sql.data, .parameters = p, .made_from = query, .once = !often};
+  trilha_deadline deadline = trilha_deadline_in_ms(o->timeout_ms);
   if (status == TRILHA_OK)
-    status = trilha_pg_write_step(o->s, &step, trilha_deadline_in_ms(o->timeout_ms), ret_result, &own);
+    status = often ? run_often(o, &step, deadline, ret_result, &own)
+                   : trilha_pg_write_step(o->s, &step, deadline, ret_result, &own);
   status = trilha_pg_outbox_explain(status, o->schema, &own);
   return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &own);
+}
+
+trilha_status trilha_pg_outbox_call(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
+                                    PGresult **ret_result, trilha_error *err) {
+  return call(o, query, false, p, ret_result, err);
+}
+
+trilha_status trilha_pg_outbox_call_often(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
+                                          PGresult **ret_result, trilha_error *err) {
+  return call(o, query, true, p, ret_result, err);
 }
 
 static void close_outbox(trilha_outbox_store *store) {

@@ -25,6 +25,10 @@ void trilha_pg_outbox_prefix(const char *schema, char out[TRILHA_OUTBOX_PREFIX_S
 /* One statement of postgres_outbox_queries in a write transaction of its own; ret_result is the caller's. */
 trilha_status trilha_pg_outbox_call(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
                                     PGresult **ret_result, trilha_error *err) TRILHA_MUST_USE;
+/* The same for what a relay asks with each batch. Unless a pooler is between it is prepared, and sent without BEGIN,
+ * settings and COMMIT, which with parsing and planning take as long as a claim of a few lanes. */
+trilha_status trilha_pg_outbox_call_often(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
+                                          PGresult **ret_result, trilha_error *err) TRILHA_MUST_USE;
 /* Where the schema has no outbox, that instead of PostgreSQL's words. Returns the status that is then right. */
 trilha_status trilha_pg_outbox_explain(trilha_status status, const char *schema, trilha_error *err);
 

@@ -33,7 +33,7 @@ static trilha_status ask(outbox_installation *m, const char *query, const trilha
   add_sql(&sql, query, m->o->prefix);
   trilha_status status = trilha_buffer_check(&sql, err);
   if (status != TRILHA_OK) return status;
-  const trilha_pg_step step = {.sql = sql.data, .parameters = p, .made_here = true};
+  const trilha_pg_step step = {.sql = sql.data, .parameters = p, .once = true};
   trilha_pg_reach reach;
   return trilha_pg_run(m->c, &step, 1, TRILHA_NO_DEADLINE, ret_result, &reach, err);
 }
@@ -99,7 +99,7 @@ static trilha_status apply(outbox_installation *m, int i, trilha_error *err) {
 static trilha_status begin(outbox_installation *m, trilha_error *err) {
   const trilha_pg_step steps[] = {{.sql = trilha_sql_postgres_transaction_begin_write},
                                   {.sql = trilha_sql_postgres_migration_search_path},
-                                  {.sql = trilha_sql_postgres_outbox_turn, .made_here = true}};
+                                  {.sql = trilha_sql_postgres_outbox_turn, .once = true}};
   PGresult *results[3] = {NULL};
   trilha_pg_reach reach;
   trilha_status status = trilha_pg_run(m->c, steps, 3, TRILHA_NO_DEADLINE, results, &reach, err);

@@ -70,7 +70,7 @@ trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_cl
   trilha_pg_add_i64(&p, claim->lease_ms);
   add_known(&p, claim);
   trilha_status status =
-      trilha_pg_outbox_call(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_claim, &p, &r, err);
+      trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_claim, &p, &r, err);
   if (status != TRILHA_OK) return status;
   size_t count = 0;
   int last = PQntuples(r) - 1; /* where the next claim begins */
@@ -153,7 +153,7 @@ trilha_status trilha_pg_outbox_fetch(trilha_outbox_store *store, trilha_text des
   trilha_pg_add_i64(&p, run);
   trilha_pg_add_i64(&p, run_bytes);
   trilha_status status =
-      trilha_pg_outbox_call(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_fetch, &p, &r, err);
+      trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_fetch, &p, &r, err);
   if (status != TRILHA_OK) return status;
   if (trilha_arena_take_in(arena, r, leave_result)) return visit_rows(r, visit, user, err);
   PQclear(r);
@@ -243,7 +243,7 @@ trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text de
   add_numbers(&p, outcomes, count, drained_of);
   add_failures(&p, outcomes, count);
   trilha_status status =
-      trilha_pg_outbox_call(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_settle, &p, &r, err);
+      trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_settle, &p, &r, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     outcomes[i].settled = (int)i < PQntuples(r) && trilha_pg_get_bool(r, (int)i, 0);
   return status;

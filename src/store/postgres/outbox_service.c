@@ -35,7 +35,7 @@ trilha_status trilha_pg_outbox_service_may(trilha_outbox_store *store, const tri
   for (size_t i = 0; i < count; i++) trilha_pg_element_text(&p, asked[i].operation);
   trilha_pg_array_end(&p);
   trilha_status status =
-      trilha_pg_outbox_call(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_service_may, &p, &r, err);
+      trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_service_may, &p, &r, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     ret_answers[i] = (int)i < PQntuples(r) ? read_answer(r, (int)i) : (trilha_service_answer){0};
   return status;

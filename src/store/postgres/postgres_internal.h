@@ -7,6 +7,7 @@
 #include "base/sql.h"
 #include "base/text.h"
 #include "late_pq.h"
+#include "postgres_outbox_queries.h"
 #include "postgres_queries.h"
 #include "store/postgres/postgres.h"
 #include "store/store.h"
@@ -115,13 +116,17 @@ void trilha_pg_get_event(const PGresult *result, int row, trilha_event_row *out)
 
 /* --- connection.c: one connection ------------------------------------------------------------------------ */
 
+/* Queries are numbered: those of trilha_sql_postgres_queries, then those of trilha_sql_postgres_outbox_queries. */
+enum { TRILHA_PG_QUERY_COUNT = TRILHA_SQL_POSTGRES_QUERY_COUNT + TRILHA_SQL_POSTGRES_OUTBOX_QUERY_COUNT };
+
 typedef struct trilha_pg_connection {
-  PGconn *pg;          /* NULL: not connected */
-  bool pooled;         /* a transaction-mode pooler is between: nothing may outlive a transaction */
-  uint64_t generation; /* raised by each connecting */
-  bool prepared[TRILHA_SQL_POSTGRES_QUERY_COUNT]; /* query n of trilha_sql_postgres_queries, in this session */
-  bool hung_up;                                   /* the server's last words were read while it lay idle */
-  bool settled; /* the session brings along what an append relies on (core.event_log_settle) */
+  PGconn *pg;                           /* NULL: not connected */
+  bool pooled;                          /* a transaction-mode pooler is between: nothing may outlive a transaction */
+  uint64_t generation;                  /* raised by each connecting */
+  bool prepared[TRILHA_PG_QUERY_COUNT]; /* by their numbers, in this session */
+  bool hung_up;                         /* the server's last words were read while it lay idle */
+  bool settled; /* the session brings along what an append relies on (core.event_log_settle), or a relay
+                   (session_of_relay) */
   bool busy;    /* handed out; guarded by the pool's mutex */
 } trilha_pg_connection;
 
@@ -147,8 +152,9 @@ typedef struct trilha_pg_step {
   const trilha_pg_parameters *parameters; /* NULL: none */
   bool plan_anew;                         /* its plan depends on its values: prepared, and planned each time where
                                              the transaction's plan mode says so (trilha_pg_plan_mode) */
-  bool once;                              /* never prepared: asked once a session, or in no transaction of ours */
-  bool made_here;                         /* never prepared: its text was made for one schema, and is none of those */
+  bool once;             /* never prepared, so any text will do: asked seldom, or in no transaction of ours */
+  const char *made_from; /* the outbox's query of which `sql` is the text for one schema: the same in all steps of a
+                            connection */
 } trilha_pg_step;
 
 /* How far a failed exchange came. */

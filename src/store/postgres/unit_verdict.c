@@ -40,7 +40,7 @@ static trilha_status look(const trilha_pg_unit *u, trilha_pg_connection *c, tril
   trilha_pg_reach reach;
   trilha_pg_parameters_init(&p);
   trilha_pg_add_text(&p, trilha_text_of(u->xid));
-  const trilha_pg_step step = {.sql = trilha_sql_postgres_unit_unit_verdict, .parameters = &p, .made_here = true};
+  const trilha_pg_step step = {.sql = trilha_sql_postgres_unit_unit_verdict, .parameters = &p, .once = true};
   trilha_status status = trilha_pg_run(c, &step, 1, deadline, &r, &reach, err);
   if (status != TRILHA_OK) return status;
   if (trilha_pg_get_i64(r, 0, 0) != u->system_id || !trilha_text_is(trilha_pg_get_text(r, 0, 1), u->timeline))
