@@ -257,7 +257,7 @@ static trilha_status judge_answer(long code, trilha_error *err) {
 /* Capped: whoever names the next century does not get it. */
 static int64_t asked_to_wait_ms(const trilha_webhook_request *r, long code) {
   curl_off_t seconds = 0;
-  if (code != 429 && code != 503) return 0;
+  if (!trilha_webhook_says_not_now(code)) return 0;
   if (curl_easy_getinfo(r->handle->easy, CURLINFO_RETRY_AFTER, &seconds) != CURLE_OK || seconds <= 0) return 0;
   if (seconds > (curl_off_t)r->webhook->retry_after_max_s) seconds = (curl_off_t)r->webhook->retry_after_max_s;
   return (int64_t)seconds * 1000;

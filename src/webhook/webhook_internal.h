@@ -48,6 +48,10 @@ void trilha_breaker_unasked(trilha_breaker *b);
 trilha_webhook_state trilha_breaker_state(trilha_breaker *b);
 
 enum { TRILHA_WEBHOOK_STATUS_UNAUTHORIZED = 401, TRILHA_WEBHOOK_STATUS_GONE = 410 };
+/* Answers about the receiver, whatever the message. A 500, 502 or 504 may be what this very message does to it. */
+static inline bool trilha_webhook_says_not_now(long answer) {
+  return answer == 429 || answer == 503;
+}
 
 /* --- request.c ------------------------------------------------------------------------------------------------------
  */

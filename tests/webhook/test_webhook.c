@@ -336,7 +336,7 @@ void trilha_sending_done(trilha_sending *take_sending, const trilha_send_result 
   pthread_mutex_unlock(&take_sending->lock);
 }
 
-/* Answers 204 to whatever comes, one connection after the other; 410 and 401 to a body that says "gone" or "stranger";
+/* Answers 204 to whatever comes, one connection after the other; otherwise to the bodies of answer_to();
  * one that says "slam" gets no answer. */
 typedef struct receiver {
   int listening;
@@ -355,6 +355,9 @@ static size_t whole_request(const char *all) {
 static const char *answer_to(const char *request) {
   if (strstr(request, "\"gone\"") != NULL) return "HTTP/1.1 410 Gone\r\nContent-Length: 0\r\n\r\n";
   if (strstr(request, "\"stranger\"") != NULL) return "HTTP/1.1 401 Unauthorized\r\nContent-Length: 0\r\n\r\n";
+  if (strstr(request, "\"closed\"") != NULL) return "HTTP/1.1 503 Unavailable\r\nContent-Length: 0\r\n\r\n";
+  if (strstr(request, "\"busy\"") != NULL) return "HTTP/1.1 429 Too Many\r\nContent-Length: 0\r\n\r\n";
+  if (strstr(request, "\"poison\"") != NULL) return "HTTP/1.1 500 Error\r\nContent-Length: 0\r\n\r\n";
   return "HTTP/1.1 204 No Content\r\n\r\n";
 }
 
@@ -515,6 +518,24 @@ static void a_message_that_finds_the_receiver_still_away_uses_no_attempt(void **
   close(bound);
 }
 
+/* A proxy before a receiver that is away answers for it. */
+static void nor_does_one_that_is_told_not_now_while_the_breaker_is_open(void **state) {
+  (void)state;
+  receiver r;
+  char url[64];
+  receiver_begin(&r, url, sizeof url);
+  trilha_webhook *w = open_impatient(url);
+  const trilha_transport transport = trilha_webhook_transport(w, TRILHA_TEXT("d"));
+  for (int i = 0; i < 2; i++) assert_false(send_and_tell(&transport, TRILHA_TEXT("{\"closed\":1}")).held);
+  assert_true(find_out(&transport, TRILHA_TEXT("{\"closed\":1}")).held);
+  assert_true(find_out(&transport, TRILHA_TEXT("{\"busy\":1}")).held);
+  assert_false(find_out(&transport, TRILHA_TEXT("{\"poison\":1}")).held);
+  assert_int_equal(find_out(&transport, TRILHA_TEXT("{}")).status, TRILHA_OK);
+  assert_false(send_and_tell(&transport, TRILHA_TEXT("{\"closed\":1}")).held);
+  trilha_webhook_free(w);
+  receiver_end(&r);
+}
+
 /* It may be the message that brings the receiver down: each time counts, and ends. */
 static void a_message_that_was_sent_and_got_no_answer_uses_an_attempt_also_while_the_breaker_is_open(void **state) {
   (void)state;
@@ -629,6 +650,7 @@ int main(void) {
       cmocka_unit_test(without_descriptors_a_webhook_is_refused_and_keeps_none),
       cmocka_unit_test(a_hundred_messages_take_one_handle_and_one_connection),
       cmocka_unit_test(a_message_that_finds_the_receiver_still_away_uses_no_attempt),
+      cmocka_unit_test(nor_does_one_that_is_told_not_now_while_the_breaker_is_open),
       cmocka_unit_test(a_message_that_was_sent_and_got_no_answer_uses_an_attempt_also_while_the_breaker_is_open),
       cmocka_unit_test(the_handle_of_a_request_that_failed_is_not_kept),
       cmocka_unit_test(the_memory_of_a_large_body_is_not_kept_with_its_handle),
