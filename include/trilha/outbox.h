@@ -69,6 +69,13 @@ TRILHA_API trilha_status trilha_outbox_open(const trilha_outbox_options *options
                                             trilha_error *error) TRILHA_MUST_USE;
 TRILHA_API void trilha_outbox_close(trilha_outbox *outbox); /**< NULL is allowed */
 
+/** After a commit with an enqueue in it: ends the sleep of this outbox's workers in every process, on PostgreSQL by
+ * `NOTIFY trilha_outbox, 'SCHEMA'` on the outbox's own connection, one round trip; it needs no grant. Only a hint
+ * (requirement O21): workers find everything within their scan interval without it, and those behind a
+ * transaction-mode pooler do not hear it. On SQLite it does nothing. UNAVAILABLE, TIMEOUT, OUTCOME_UNKNOWN: it may not
+ * have been given, which loses nothing. One thread at a time, as every call of an outbox. */
+TRILHA_API trilha_status trilha_outbox_wake(trilha_outbox *outbox, trilha_error *error);
+
 /** Creates or upgrades outbox and inbox in the producer's schema (which is created when it is missing), in one
  * transaction. report (may be NULL) is told each migration's name and "applied", "present" or, on a dry run, "pending".
  * UNSUPPORTED (OUTBOX_NEWER): a newer Trilha was there; CORRUPT (MIGRATION_CHANGED). */

@@ -72,7 +72,7 @@ TRILHA_API trilha_status trilha_relay_run(trilha_relay *relay, trilha_error *err
 /** From any thread: a send under way is waited for; what was not sent is given back at once. */
 TRILHA_API void trilha_relay_stop(trilha_relay *relay);
 /** From any thread, after a commit with an enqueue in it: ends the sleep. Only an optimisation; the scan finds
- * everything. */
+ * everything. From another process: trilha_outbox_wake(). */
 TRILHA_API void trilha_relay_wake(trilha_relay *relay);
 TRILHA_API void trilha_relay_counted(const trilha_relay *relay,
                                      trilha_relay_counts *ret_counts); /**< from any thread */

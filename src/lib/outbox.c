@@ -93,6 +93,11 @@ void trilha_outbox_close(trilha_outbox *outbox) {
   free(outbox);
 }
 
+trilha_status trilha_outbox_wake(trilha_outbox *outbox, trilha_error *error) {
+  if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
+  return outbox->store->op->hint == NULL ? TRILHA_OK : outbox->store->op->hint(outbox->store, error);
+}
+
 /* --- installing, routes ----------------------------------------------------------------------------------------- */
 
 trilha_status trilha_outbox_install(trilha_outbox *outbox, bool dry_run, trilha_migration_report report, void *user,

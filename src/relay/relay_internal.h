@@ -13,9 +13,10 @@ enum {
   TRILHA_RELAY_SETTLE_AFTER_MS = 10,  /* a lane that is done waits at most this long for others to be settled with it */
   TRILHA_RELAY_SETTLE_TRIES_MAX = 5,  /* then its lease runs out, and its messages are sent again */
   TRILHA_RELAY_STORE_PAUSE_MS = 1000, /* after an error of the database that may pass */
-  TRILHA_RELAY_AT_ONCE = 8,           /* sends of a transport that does not say how many it bears */
-  TRILHA_RELAY_FLOOR_LOOKS_MAX = 16,  /* every so many looks at a tenant that gives its share begin at its first lane */
-  TRILHA_RELAY_IDLE_SHARE = 8,        /* an idle relay sleeps this part of the time it was idle */
+  TRILHA_RELAY_OUTAGE_TOLD_EVERY = 64, /* of those pauses, once it has lasted so many */
+  TRILHA_RELAY_AT_ONCE = 8,            /* sends of a transport that does not say how many it bears */
+  TRILHA_RELAY_FLOOR_LOOKS_MAX = 16, /* every so many looks at a tenant that gives its share begin at its first lane */
+  TRILHA_RELAY_IDLE_SHARE = 8,       /* an idle relay sleeps this part of the time it was idle */
   TRILHA_RELAY_LANES_FIRST = 16, /* in flight, of a relay that is told no number: it takes more while a backlog lasts */
   TRILHA_RELAY_TENANT_LANES = 8, /* of those, of one tenant */
   TRILHA_RELAY_QUICK_MS = 100,   /* lanes that were all settled by then were not too many */
@@ -132,9 +133,15 @@ struct trilha_relay_round {
   trilha_relay_senders senders;
 };
 
+typedef struct trilha_relay_outage { /* of the database */
+  int64_t tries;                     /* that failed in a row with this code; 0: it answers */
+  char code[sizeof((trilha_error){0}).code];
+} trilha_relay_outage;
+
 struct trilha_relay_worker {
   trilha_relay *relay;
   trilha_outbox_store *store;
+  trilha_relay_outage outage;
   trilha_relay_round *rounds;
   pthread_t thread;
   int wake_fd; /* an eventfd: something arrived, or somebody rang */
@@ -179,8 +186,6 @@ static inline bool trilha_relay_stops(const trilha_relay *relay) {
 static inline bool trilha_relay_takes_more(const trilha_relay *relay) {
   return !trilha_relay_stops(relay) && !atomic_load(&relay->draining);
 }
-
-/* What it says of itself, for operators: constant text. */
 
 /* presence.c */
 /* Says in the outbox that the relay is there, when it is time; by then the worker's store is open. */
@@ -231,6 +236,10 @@ trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) 
 /* work.c. A worker's loop, until it is stopped, `once`, or an error that does not pass by itself. */
 trilha_status trilha_relay_worker_work(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_wake_worker(trilha_relay_worker *worker);
+/* Counts a try that failed. The first, second, fourth … with one code are told. */
+bool trilha_relay_outage_is_told(trilha_relay_outage *outage, const char *code);
+/* Ends an outage, if there was one. */
+void trilha_relay_store_answered(trilha_relay_worker *worker);
 
 /* The pause before attempt `failures` + 1: uniform from 0 to the smaller of backoff_max and backoff doubled for each
  * failure but the first. */

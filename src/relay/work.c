@@ -2,6 +2,7 @@
  * thread owns it all; transports and senders only hand lanes back. */
 #include <errno.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -91,17 +92,27 @@ static void look_now(trilha_relay_worker *w) {
   }
 }
 
-static void sleep_until(trilha_relay_worker *w, trilha_deadline until) {
+/* True: `other_fd` (-1: none) became readable. */
+static bool sleep_until(trilha_relay_worker *w, trilha_deadline until, int other_fd) {
+  struct pollfd fds[] = {{.fd = w->wake_fd, .events = POLLIN}, {.fd = other_fd, .events = POLLIN}};
   int64_t ms = trilha_deadline_left_ms(until, 3600000);
-  if (ms > 0 && !has_arrived(w)) {
-    struct pollfd fds[] = {{.fd = w->wake_fd, .events = POLLIN}};
-    if (poll(fds, 1, (int)ms) > 0) {
-      uint64_t times;
-      ssize_t got = read(w->wake_fd, &times, sizeof times);
-      (void)got; /* not there after all: the loop looks anyway */
-    }
+  if (ms > 0 && !has_arrived(w) && poll(fds, 2, (int)ms) > 0 && fds[0].revents != 0) {
+    uint64_t times;
+    ssize_t got = read(w->wake_fd, &times, sizeof times);
+    (void)got; /* not there after all: the loop looks anyway */
   }
   if (atomic_exchange(&w->rung, false)) look_now(w);
+  return fds[1].revents != 0;
+}
+
+/* Until the next turn, or a hint of another process. One that came with an answer was read with it, and is asked for
+ * first: no descriptor tells of it any more. */
+static void rest(trilha_relay_worker *w) {
+  trilha_outbox_store *store = w->store;
+  bool listens = store->op->listen != NULL && !w->relay->options.once;
+  int fd = listens ? store->op->listen(store) : -1;
+  if (listens && store->op->hinted(store, false)) look_now(w);
+  if (sleep_until(w, next_turn(w), fd) && store->op->hinted(store, true)) look_now(w);
 }
 
 /* --- the loop ------------------------------------------------------------------------------------------------------
@@ -138,7 +149,7 @@ static void abandon(trilha_relay_worker *w) {
       close_all(&w->rounds[i].finished);
     }
     if (sum_of(w, true) == 0) return;
-    sleep_until(w, TRILHA_NO_DEADLINE);
+    sleep_until(w, TRILHA_NO_DEADLINE, -1);
   }
 }
 
@@ -146,13 +157,28 @@ static bool passes_by_itself(trilha_status status) {
   return status == TRILHA_UNAVAILABLE || status == TRILHA_TIMEOUT || status == TRILHA_OUTCOME_UNKNOWN;
 }
 
+bool trilha_relay_outage_is_told(trilha_relay_outage *outage, const char *code) {
+  if (strcmp(outage->code, code) != 0) outage->tries = 0;
+  snprintf(outage->code, sizeof outage->code, "%s", code);
+  int64_t tries = ++outage->tries;
+  return (tries & (tries - 1)) == 0 || tries % TRILHA_RELAY_OUTAGE_TOLD_EVERY == 0;
+}
+
 static void wait_for_store(trilha_relay_worker *w, const trilha_error *why) {
   trilha_fields fields = {0};
   trilha_fields_error(&fields, why);
-  trilha_emit(&w->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.store_away",
-              "the outbox's database cannot be used now; the relay waits for it", &fields);
-  if (!trilha_relay_stops(w->relay)) sleep_until(w, trilha_deadline_in_ms(TRILHA_RELAY_STORE_PAUSE_MS));
+  if (trilha_relay_outage_is_told(&w->outage, why->code))
+    trilha_emit(&w->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.store_away",
+                "the outbox's database cannot be used now; the relay waits for it", &fields);
+  if (!trilha_relay_stops(w->relay)) sleep_until(w, trilha_deadline_in_ms(TRILHA_RELAY_STORE_PAUSE_MS), -1);
   look_now(w);
+}
+
+void trilha_relay_store_answered(trilha_relay_worker *worker) {
+  if (worker->outage.tries == 0) return;
+  worker->outage.tries = 0;
+  trilha_emit(&worker->relay->options.outbox.diagnostics, TRILHA_INFO, "relay.store_back",
+              "the outbox's database answers again", NULL);
 }
 
 static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
@@ -169,7 +195,7 @@ static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
     } else if (is_done(w)) {
       return TRILHA_OK;
     } else if (!trilha_relay_stops(relay) || sum_of(w, false) > 0) { /* else the last lane was settled just now */
-      sleep_until(w, next_turn(w));
+      rest(w);
     }
   }
   return TRILHA_OK;

@@ -197,6 +197,16 @@ typedef struct trilha_outbox_operations {
   trilha_status (*settle)(trilha_outbox_store *store, trilha_text destination, trilha_lane_outcome *outcomes,
                           size_t count, trilha_error *err);
 
+  /* Hints between processes that something may be due (docs/adr/0028-a-hint-after-the-commit.md). All three are NULL
+   * where a store has none. */
+  trilha_status (*hint)(trilha_outbox_store *store, trilha_error *err);
+  /* A descriptor that becomes readable when one may have come, valid until the next call of the store; -1: none can be
+   * heard now. Never connects. */
+  int (*listen)(trilha_outbox_store *store);
+  /* Whether one came, or may have been missed, since this was asked last. `readable`: that descriptor was. Never waits.
+   */
+  bool (*hinted)(trilha_outbox_store *store, bool readable);
+
   /* Whether each of `count` grants stands now, all of one credential and destination; credential absent: the login's.
    * The answer's credential is the one that was looked at; `proven`: it is this session's to use. */
   trilha_status (*service_may)(trilha_outbox_store *store, const trilha_service_grant *asked, size_t count,

@@ -482,6 +482,10 @@ static void a_wake_ends_the_sleep_long_before_the_scan(void **state) {
   assert_int_equal(pthread_create(&thread, NULL, run_relay, relay), 0);
   trilha_clock_sleep_ms(50);
   trilha_producer_say(&p, "acme", "1");
+  trilha_outbox *outbox = trilha_producer_outbox(p.f);
+  CHECKED(trilha_outbox_wake(outbox, error)); /* no error where a store has no hints */
+  trilha_outbox_close(outbox);
+  assert_int_equal(trilha_outbox_wake(NULL, NULL), TRILHA_USAGE);
   trilha_deadline patience = trilha_deadline_in_ms(PATIENCE_MS);
   while (times_seen(&d, "1", 0) == 0 && !trilha_deadline_passed(patience)) {
     trilha_relay_wake(relay);

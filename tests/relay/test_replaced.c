@@ -4,13 +4,16 @@
 #include <unistd.h>
 
 #include "relay/destination.h"
+#include "relay/relay_internal.h"
 
 typedef struct heard { /* of relay.store_away with the code STORE_REPLACED; written by the relay's thread */
   atomic_int replaced;
+  atomic_int back; /* relay.store_back */
 } heard;
 
 static void hear(void *user, const trilha_diagnostic *diagnostic) {
   heard *h = user;
+  if (strcmp(diagnostic->name, "relay.store_back") == 0) atomic_fetch_add(&h->back, 1);
   if (strcmp(diagnostic->name, "relay.store_away") != 0) return;
   for (size_t i = 0; i < diagnostic->field_count; i++)
     if (trilha_text_is(diagnostic->fields[i].text, "STORE_REPLACED")) atomic_fetch_add(&h->replaced, 1);
@@ -71,10 +74,21 @@ static void a_worker_whose_file_is_exchanged_waits_for_it_and_touches_no_other(v
   assert_int_equal(rename(aside, path), 0);
   trilha_producer_say(&p, "acme", "1");
   wait_for_message(&d, 2);
+  assert_int_equal(atomic_load(&h.back), 1);
   trilha_relay_stop(relay);
   pthread_join(thread, NULL);
   trilha_relay_free(relay);
   trilha_producer_close(&p);
+}
+
+static void an_outage_of_an_hour_is_told_about_once_a_minute_and_another_cause_at_once(void **state) {
+  (void)state;
+  trilha_relay_outage outage = {0};
+  int told = 0;
+  assert_true(trilha_relay_outage_is_told(&outage, "STORE_UNAVAILABLE"));
+  for (int second = 1; second < 3600; second++) told += trilha_relay_outage_is_told(&outage, "STORE_UNAVAILABLE");
+  assert_in_range(told, 55, 65);
+  assert_true(trilha_relay_outage_is_told(&outage, "STORE_TIMEOUT"));
 }
 
 static void let_go(destination *d) {
@@ -155,6 +169,7 @@ static void a_worker_whose_schema_is_taken_away_ends_and_says_what_is_missing(vo
 int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
+      cmocka_unit_test(an_outage_of_an_hour_is_told_about_once_a_minute_and_another_cause_at_once),
       TEST(a_worker_whose_file_is_exchanged_waits_for_it_and_touches_no_other),
       TEST(a_lane_whose_file_went_away_before_its_settle_goes_on_after_its_lease),
       TEST(a_worker_whose_schema_is_taken_away_ends_and_says_what_is_missing),

@@ -736,6 +736,12 @@ $$;
 
 -- --- for operators ------------------------------------------------------------------------------------------------------
 
+-- Ends the sleep of this outbox's workers when the transaction commits. For what operators do, never for an enqueue: transactions that notify commit one
+-- after the other. Called inside functions that have set their search path.
+CREATE FUNCTION {{p}}outbox_hint() RETURNS void LANGUAGE sql AS $$
+    SELECT pg_notify('trilha_outbox', (parse_ident('{{p}}outbox_lane'))[1])
+$$;
+
 -- The status of every message for every destination it goes to (ruling R30). Overall a message is Dispatched when all of its rows are.
 CREATE VIEW {{p}}producer_outbox AS
 SELECT m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_id, m.message_type, d.name AS destination,

@@ -101,6 +101,7 @@ BEGIN
     INSERT INTO {{p}}outbox_operation (action, destination, aggregate_id, aggregate_sequence, message_id, user_name, reason, reconciliation)
     VALUES (CASE WHEN p_discard THEN 'trilha.outbox-message.discarded' ELSE 'trilha.outbox-message.retried' END, l.destination, l.aggregate_id,
         l.head_sequence, p_message, p_user, p_reason, said);
+    PERFORM {{p}}outbox_hint();
 END
 $$;
 
@@ -151,6 +152,7 @@ BEGIN
     WHERE l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id AND l.head_sequence = m.aggregate_sequence
         AND (m.destinations >> l.destination) & 1 = 1 AND (l.state = 'X' OR (l.state = 'R' AND l.attempts > 0));
     GET DIAGNOSTICS outbox_correct.revived = ROW_COUNT;
+    PERFORM {{p}}outbox_hint();
     INSERT INTO {{p}}outbox_operation (action, aggregate_id, aggregate_sequence, message_id, user_name, reason)
     VALUES ('trilha.outbox-message.corrected', m.aggregate_id, m.aggregate_sequence, p_message, p_user, p_reason);
 END

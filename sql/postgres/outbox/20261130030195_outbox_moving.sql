@@ -245,6 +245,7 @@ BEGIN
     END LOOP;
     UPDATE {{p}}outbox_lane l SET due_at = clock_timestamp(), error_code = NULL, error_text = NULL WHERE l.state = 'R' AND l.error_code = 'PATH_HELD';
     GET DIAGNOSTICS woken = ROW_COUNT;
+    PERFORM {{p}}outbox_hint();
     INSERT INTO {{p}}outbox_upkeep (action, subject, row_count, user_name, reason)
     VALUES ('trilha.outbox-path.taken', p_pattern || ' from ' || taken || CASE WHEN p_override THEN ' (override)' ELSE '' END, woken, p_user, p_reason);
     RETURN woken;

@@ -75,6 +75,14 @@ SELECT {{p}}outbox_renew({{p}}outbox_destination_number($1::text), $2::text, $3:
 SELECT s.settled FROM {{p}}outbox_settle({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[], $6::int8[],
     $7::int8[], $8::int8[], $9::int8[], $10::text[], $11::text[]) s;
 
+-- name: hint
+-- $1 the schema's name. In a transaction of its own: its commit takes a lock of the whole server.
+SELECT pg_catalog.pg_notify('trilha_outbox', $1::text);
+
+-- name: listen
+-- No locks; never through a pooler.
+LISTEN trilha_outbox;
+
 -- name: status
 SELECT s.destination, s.ready, s.waiting, s.leased, s.dead, s.head_at, s.held, s.held_because FROM {{p}}outbox_status() s;
 

@@ -12,6 +12,8 @@ typedef struct trilha_pg_outbox {
   int64_t timeout_ms;       /* of one call */
   bool before_quotas;       /* installed by a version whose workers told no quota: those of this one do not either */
   pid_t pid;                /* a child after fork() is refused: the connections are its parent's */
+  uint64_t listens_in;      /* the generation of the connection that was told to listen; 0: none */
+  bool hint_missed;         /* listening began just now: one may have been given before */
   char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1];
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE]; /* "schema". */
 } trilha_pg_outbox;
@@ -26,7 +28,7 @@ void trilha_pg_outbox_prefix(const char *schema, char out[TRILHA_OUTBOX_PREFIX_S
 trilha_status trilha_pg_outbox_call(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
                                     PGresult **ret_result, trilha_error *err) TRILHA_MUST_USE;
 /* The same for what a relay asks with each batch. Unless a pooler is between it is prepared, and sent without BEGIN,
- * settings and COMMIT, which with parsing and planning take as long as a claim of a few lanes. */
+ * settings and COMMIT: in a steady flow a batch is a lane or two, and each message waits for all of that. */
 trilha_status trilha_pg_outbox_call_often(trilha_pg_outbox *o, const char *query, const trilha_pg_parameters *p,
                                           PGresult **ret_result, trilha_error *err) TRILHA_MUST_USE;
 /* Where the schema has no outbox, that instead of PostgreSQL's words. Returns the status that is then right. */
@@ -46,6 +48,12 @@ trilha_status trilha_pg_outbox_renew(trilha_outbox_store *store, trilha_text des
                                      int64_t lease_ms, trilha_error *err);
 trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text destination,
                                       trilha_lane_outcome *outcomes, size_t count, trilha_error *err);
+
+/* outbox_hints.c */
+trilha_status trilha_pg_outbox_hint(trilha_outbox_store *store, trilha_error *err);
+int trilha_pg_outbox_listen(trilha_outbox_store *store);
+bool trilha_pg_outbox_hinted(trilha_outbox_store *store, bool readable);
+
 /* outbox_install.c */
 trilha_status trilha_pg_outbox_install(trilha_outbox_store *store, bool dry_run, trilha_migration_report report,
                                        void *user, trilha_error *err);

@@ -111,6 +111,33 @@ static void B18_publishers_notice_nothing_when_the_poolers_sessions_change(void 
   PQfinish(sql);
 }
 
+/* What a relay does in a session of its own, it must not do here. */
+static void claim_and_listen(const char *url) {
+  const trilha_store_options options = {.url = trilha_text_of(url)};
+  const trilha_claim claim = {.destination = TRILHA_TEXT("all"),
+                              .owner = TRILHA_TEXT("o"),
+                              .after = TRILHA_TEXT(""),
+                              .lanes = 1,
+                              .quota = 1,
+                              .lease_ms = 1000};
+  trilha_outbox_store *outbox = NULL;
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_lane_lease lease;
+  trilha_text after;
+  size_t count = 0;
+  assert_int_equal(trilha_postgres_outbox_open(&options, "billing", &outbox, NULL), TRILHA_OK);
+  assert_int_equal(outbox->op->install(outbox, false, NULL, NULL, NULL), TRILHA_OK);
+  assert_int_equal(outbox->op->route_add(outbox, TRILHA_TEXT("*"), claim.destination, NULL), TRILHA_OK);
+  PGconn *producer = fixture_session(url);
+  fixture_run(producer, "SELECT billing.outbox_enqueue('t', 'a', 'k', 'x.y', '1.0.0', '{}', 'o', gen_random_uuid())");
+  PQfinish(producer);
+  assert_int_equal(outbox->op->claim(outbox, &claim, &arena, &lease, &count, &after, NULL), TRILHA_OK);
+  assert_int_equal(count, 1);
+  assert_int_equal(outbox->op->listen(outbox), -1);
+  assert_int_equal(outbox->op->hint(outbox, NULL), TRILHA_OK);
+  outbox->op->close(outbox);
+}
+
 static void nothing_of_ours_outlives_a_transaction_in_a_pooled_session(void **state) {
   pooled *p = *state;
   trilha_store *store = fixture_open(p->through);
@@ -119,6 +146,7 @@ static void nothing_of_ours_outlives_a_transaction_in_a_pooled_session(void **st
   assert_null(memchr(prepared, true, sizeof trilha_pg_of(store)->readers[0].prepared));
   fixture_append_one(store, 500000);
   store->op->close(store);
+  claim_and_listen(p->through);
   PGconn *used = fixture_session(p->through);
   for (int i = 0; i < 4; i++) { /* whichever of the pool's sessions answers */
     assert_int_equal(fixture_number(used, "SELECT count(*) FROM pg_prepared_statements"), 0);

@@ -1,0 +1,185 @@
+/* relay: a worker's session on PostgreSQL: the hints that it hears, and the settings that it brings along. */
+#include <poll.h>
+#include <stdatomic.h>
+
+#include "relay/destination.h"
+#include "store/outbox.h"
+#include "store/postgres/postgres.h"
+
+enum { HOUR_MS = 3600000 };
+
+/* --- a relay that looks only when it is woken -------------------------------------------------------------------- */
+
+static size_t count_look(void *looks, int64_t *ret_again_ms) {
+  atomic_fetch_add((atomic_int *)looks, 1);
+  *ret_again_ms = HOUR_MS;
+  return 0;
+}
+
+static const char *holding(void *user) { /* so that a heartbeat is not taken for a look */
+  (void)user;
+  return "DESTINATION_HELD";
+}
+
+static void await_looks(atomic_int *looks, int wanted) {
+  trilha_deadline patience = trilha_deadline_in_ms(PATIENCE_MS);
+  while (atomic_load(looks) < wanted && !trilha_deadline_passed(patience)) trilha_clock_sleep_ms(1);
+  assert_int_equal(atomic_load(looks), wanted);
+}
+
+static void a_hint_from_c_or_sql_ends_a_sleep_of_an_hour(void **state) {
+  static atomic_int looks;
+  trilha_producer p = trilha_producer_open(*state, true);
+  trilha_outbox *outbox = trilha_producer_outbox(p.f);
+  const trilha_transport transport = {TRILHA_TEXT("everything"),
+                                      receive,
+                                      &looks,
+                                      .capacity = count_look,
+                                      .holding = holding,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  trilha_relay_options options = fast(p.f, &transport, 1);
+  options.once = false;
+  options.scan_ms = HOUR_MS;
+  trilha_relay *relay = NULL;
+  pthread_t thread;
+  CHECKED(trilha_relay_new(&options, &relay, error));
+  assert_int_equal(pthread_create(&thread, NULL, run_relay, relay), 0);
+  await_looks(&looks, 2); /* when it begins, and once it listens */
+  CHECKED(trilha_outbox_wake(outbox, error));
+  await_looks(&looks, 3);
+  trilha_producer_run(&p, "NOTIFY trilha_outbox, 'billing'");
+  await_looks(&looks, 4);
+  trilha_relay_wake(relay);
+  await_looks(&looks, 5);
+  trilha_relay_stop(relay);
+  pthread_join(thread, NULL);
+  trilha_relay_free(relay);
+  trilha_outbox_close(outbox);
+  trilha_producer_close(&p);
+}
+
+/* --- what a store hears ------------------------------------------------------------------------------------------- */
+
+/* A round trip, which connects where that is needed. */
+static void ask(trilha_outbox_store *store) {
+  CHECKED(store->op->settle(store, TRILHA_TEXT("everything"), NULL, 0, error));
+}
+
+static void begin_listening(trilha_outbox_store *store) {
+  ask(store);
+  assert_true(store->op->listen(store) >= 0);
+  assert_true(store->op->hinted(store, false)); /* what was committed just before was told to nobody */
+  assert_false(store->op->hinted(store, false));
+}
+
+static trilha_outbox_store *listener(const trilha_producer *p) {
+  const trilha_store_options options = {.url = trilha_text_of(p->f->url)};
+  trilha_outbox_store *store = NULL;
+  CHECKED(trilha_postgres_outbox_open(&options, "billing", &store, error));
+  begin_listening(store);
+  return store;
+}
+
+/* Waits until the server says anything. */
+static bool hears_hint(trilha_outbox_store *store) {
+  struct pollfd fd = {.fd = store->op->listen(store), .events = POLLIN};
+  assert_int_equal(poll(&fd, 1, PATIENCE_MS), 1);
+  return store->op->hinted(store, true);
+}
+
+static void neither_an_enqueue_nor_another_outbox_gives_a_hint(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  trilha_outbox_store *store = listener(&p);
+  trilha_producer_say(&p, "acme", "1");
+  trilha_producer_run(&p, "NOTIFY trilha_outbox, 'shipping'");
+  assert_false(hears_hint(store));
+  store->op->close(store);
+  trilha_producer_close(&p);
+}
+
+static void a_hint_that_comes_with_an_answer_is_not_lost(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  trilha_outbox_store *store = listener(&p);
+  CHECKED(store->op->hint(store, error)); /* a session's own comes before the end of its answer */
+  assert_true(store->op->hinted(store, false));
+  store->op->close(store);
+  trilha_producer_close(&p);
+}
+
+static void B19_a_session_that_was_ended_is_followed_by_one_that_listens(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  trilha_outbox_store *store = listener(&p);
+  trilha_producer_run(&p,
+                      "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() "
+                      "AND query LIKE '%LISTEN trilha_outbox%' AND pid <> pg_backend_pid()");
+  while (!hears_hint(store)) continue; /* its last words, then the end */
+  assert_int_equal(store->op->listen(store), -1);
+  begin_listening(store);
+  trilha_producer_run(&p, "NOTIFY trilha_outbox, 'billing'");
+  assert_true(hears_hint(store));
+  store->op->close(store);
+  trilha_producer_close(&p);
+}
+
+static void whatever_an_operator_does_to_let_a_lane_go_on_gives_a_hint(void **state) {
+  static const char *const repairs[] = {
+      "SELECT {p}outbox_operate(message_id, 'everything', false, 'ana', 'de novo', NULL, false) FROM {p}outbox_message",
+      "SELECT {p}outbox_correct(message_id, 1, '{}', '[]', 'ana', 'valor') FROM {p}outbox_message",
+      "SELECT {p}outbox_operate(message_id, 'everything', true, 'ana', 'fim', NULL, true) FROM {p}outbox_message",
+      "SELECT {p}outbox_path_take('velho.*', false, 'ana', 'parado')"};
+  trilha_producer p = trilha_producer_open(*state, true);
+  trilha_outbox_store *store = listener(&p);
+  trilha_producer_say(&p, "acme", "1");
+  trilha_producer_run(&p,
+                      "INSERT INTO {p}outbox_path (type_pattern, holder, user_name, reason) VALUES ('velho.*', 'cron', "
+                      "'ana', 'ainda')");
+  for (size_t i = 0; i < sizeof repairs / sizeof *repairs; i++) {
+    trilha_producer_run(&p, "UPDATE {p}outbox_lane SET state = 'X', failed_at = now()");
+    trilha_producer_run(&p, repairs[i]);
+    assert_true(hears_hint(store));
+  }
+  store->op->close(store);
+  trilha_producer_close(&p);
+}
+
+/* --- settings ---------------------------------------------------------------------------------------------------- */
+
+/* A lease must be on disk before anything is sent, and a settlement must see what was committed while it waited. */
+static void the_defaults_of_a_database_weaken_no_claim_and_no_settlement(void **state) {
+  static destination d = DESTINATION;
+  trilha_producer p = trilha_producer_open(*state, true);
+  char seen_with[256];
+  trilha_producer_say(&p, "acme", "1");
+  trilha_producer_run(
+      &p,
+      "CREATE FUNCTION public.note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO public.effect VALUES "
+      "(concat_ws(' ', TG_OP, current_setting('synchronous_commit'), current_setting('transaction_isolation'), "
+      "current_setting('statement_timeout'), current_setting('lock_timeout'))); RETURN NULL; END $$");
+  trilha_producer_run(
+      &p, "CREATE TRIGGER noted AFTER UPDATE OR DELETE ON {p}outbox_lane FOR EACH ROW EXECUTE FUNCTION public.note()");
+  trilha_producer_run(
+      &p,
+      "DO $$ DECLARE s text; BEGIN FOREACH s IN ARRAY ARRAY['synchronous_commit = off', 'statement_timeout = 600000', "
+      "'default_transaction_isolation = serializable', 'default_transaction_read_only = on'] LOOP "
+      "EXECUTE format('ALTER DATABASE %I SET %s', current_database(), s); END LOOP; END $$");
+  assert_int_equal(drain(p.f, &d, 1).sent, 1);
+  trilha_producer_run(&p, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I RESET ALL', current_database()); END $$");
+  trilha_producer_text(&p, "SELECT string_agg(name, ', ' ORDER BY name) FROM effect", seen_with, sizeof seen_with);
+  assert_string_equal(seen_with, "DELETE on read committed 0 30s, UPDATE on read committed 0 30s");
+  trilha_producer_close(&p);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+
+int main(void) {
+  if (trilha_fixture_skips()) return 0;
+  const struct CMUnitTest tests[] = {
+      TEST(a_hint_from_c_or_sql_ends_a_sleep_of_an_hour),
+      TEST(neither_an_enqueue_nor_another_outbox_gives_a_hint),
+      TEST(a_hint_that_comes_with_an_answer_is_not_lost),
+      TEST(B19_a_session_that_was_ended_is_followed_by_one_that_listens),
+      TEST(whatever_an_operator_does_to_let_a_lane_go_on_gives_a_hint),
+      TEST(the_defaults_of_a_database_weaken_no_claim_and_no_settlement),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
