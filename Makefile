@@ -92,7 +92,7 @@ SHOWN = status=$$?; bench/figures docs/performance.md && bench/figures docs/benc
 bench: ## run the benchmarks
 	@test -f build-bench/build.ninja || meson setup build-bench -Dtests=false --buildtype=release >/dev/null
 	@ninja -C build-bench --quiet && meson test -C build-bench --benchmark --verbose $(if $(T),$(T),--no-suite peers); \
-	  $(call SHOWN,$(if $(T),$(T),against_ajv sqlite_append postgres_publish serve outbox footprint growth))
+	  $(call SHOWN,$(if $(T),$(T),against_ajv sqlite_append postgres_publish serve outbox claims footprint growth))
 
 # Set up anew, since what was installed now may not have been there before.
 bench-peers: ## run the benchmarks beside programs of others, which npm installs into bench/peers

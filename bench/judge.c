@@ -43,3 +43,18 @@ void trilha_judge_told(const char *name, double figure, const char *format, ...)
   puts("");
   fflush(stdout);
 }
+
+void trilha_judge_rounds(bool *missed, const char *name, double *figures, size_t count, double bar, bool at_most,
+                         const char *format, ...) {
+  char said[400], spread[80];
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(said, sizeof said, format, arguments);
+  va_end(arguments);
+  double median = trilha_judge_at_part(figures, count, 0.5);
+  snprintf(spread, sizeof spread, "%.2f to %.2f in %zu rounds", figures[0], figures[count - 1], count);
+  if (bar > 0)
+    trilha_judge_figure(missed, name, median, bar, at_most, "%s; %s", said, spread);
+  else
+    trilha_judge_told(name, median, "%s; %s", said, spread);
+}

@@ -12,10 +12,10 @@ foreach name : ['demanda-recebida', 'demanda-normalizada', 'demanda-categorizada
 endforeach
 bench_json_read = executable('json_read', 'json_read.c', dependencies : [dep_json])
 bench_schema_validate = executable('schema_validate', 'schema_validate.c', dependencies : [dep_redaction])
-bench_sqlite_append = executable('sqlite_append', 'sqlite_append.c', sqlite_queries[1],
+bench_sqlite_append = executable('sqlite_append', 'sqlite_append.c', 'judge.c', sqlite_queries[1],
   include_directories : include_store_sqlite, dependencies : [dep_store_sqlite, dep_sqlite])
 bench_idle_consumer = executable('idle_consumer', 'idle_consumer.c', dependencies : [dep_trilha_static, dep_base, dep_threads])
-bench_postgres_publish = executable('postgres_publish', 'postgres_publish.c',
+bench_postgres_publish = executable('postgres_publish', 'postgres_publish.c', 'judge.c',
   dependencies : [dep_trilha_static, dep_base, dep_threads, dependency('libpq'), cc.find_library('m', required : false)])
 bench_outbox = executable('outbox', 'outbox.c', 'outbox_claims.c', 'outbox_enqueue.c', 'outbox_relay.c', '../tests/costs/backlog.c', 'judge.c', include_directories : include_tests,
   dependencies : [dep_trilha_static, dep_base, dep_threads, dep_pq, cc.find_library('m', required : false)])
@@ -46,13 +46,16 @@ endif
 benchmark('sqlite_append', record, timeout : 300, args : [results / 'sqlite_append.json', bench_sqlite_append])
 benchmark('idle_consumer', bench_idle_consumer, timeout : 120)
 # On a server of its own with fsync; the figures go to bench/results.
-benchmark('postgres_publish', find_program('against-postgres'), timeout : 900,
-  args : [bench_postgres_publish, '--json', meson.current_source_dir() / 'results' / 'postgres_publish.json'])
+benchmark('postgres_publish', record, timeout : 1800, depends : bench_postgres_publish,
+  args : [results / 'postgres_publish.json', files('against-postgres'), bench_postgres_publish])
 benchmark('serve', record, timeout : 600, depends : [exe_trilha, bench_serve_direct],
   args : [results / 'serve.json', files('serve'), exe_trilha, bench_serve_direct])
-# Like postgres_publish, on a server of its own. Ten minutes; --largest goes on to any backlog by hand.
 benchmark('outbox', record, timeout : 1800, depends : bench_outbox,
-  args : [results / 'outbox.json', files('against-postgres'), bench_outbox, '--largest', '100000'])
+  args : [results / 'outbox.json', files('against-postgres'), bench_outbox,
+    'enqueue', 'wal', 'latency', 'first', 'idle', 'tenants', 'drain', 'bare', 'singles', 'inbox', 'snapshot'])
+# Counts, in backlogs of up to ten million messages: half an hour, 15 GB of disk.
+benchmark('claims', record, timeout : 7200, depends : bench_outbox,
+  args : [results / 'claims.json', files('against-postgres'), '--counting', bench_outbox, '--largest', '10000000', 'claims', 'dead-head'])
 benchmark('footprint', record, timeout : 300, depends : exe_trilha, args : [results / 'footprint.json', files('footprint'), exe_trilha])
 benchmark('growth', record, timeout : 1800, depends : bench_growth, args : [results / 'growth.json', files('growth'), bench_growth])
 # Beside programs of others: `make bench-peers` installs them and runs this suite.

@@ -1,6 +1,6 @@
 /* bench: outbox and relay on PostgreSQL.
  *
- *   outbox [--largest MESSAGES] [--drained MESSAGES] [--seconds N] [--webhook URL] [MEASURE…]
+ *   outbox [--largest MESSAGES] [--drained MESSAGES] [--workers N] [--seconds N] [--webhook URL] [MEASURE…]
  *
  * TRILHA_TEST_POSTGRES_URL names the server; fsync must be on. A database of its own is made and dropped. Counts are of
  * buffers of the outbox's own tables, or of the server's log, so nobody else may use the server meanwhile:
@@ -101,12 +101,20 @@ static void drop_database(trilha_bench *b, const char *server) {
 static const struct {
   const char *name;
   void (*measure)(trilha_bench *b);
-} measures[] = {{"enqueue", trilha_bench_enqueue},     {"wal", trilha_bench_wal},
-                {"latency", trilha_bench_latency},     {"idle", trilha_bench_idle},
-                {"tenants", trilha_bench_tenants},     {"drain", trilha_bench_drain},
-                {"bare", trilha_bench_bare_writes},    {"singles", trilha_bench_drain_singles},
-                {"snapshot", trilha_bench_snapshot},   {"claims", trilha_bench_claims}, /* it turns autovacuum off */
-                {"dead-head", trilha_bench_dead_head}, {"webhook", trilha_bench_webhook}};
+} measures[] = {{"enqueue", trilha_bench_enqueue},
+                {"wal", trilha_bench_wal},
+                {"latency", trilha_bench_latency},
+                {"first", trilha_bench_first},
+                {"idle", trilha_bench_idle},
+                {"tenants", trilha_bench_tenants},
+                {"drain", trilha_bench_drain},
+                {"bare", trilha_bench_bare_writes},
+                {"singles", trilha_bench_drain_singles},
+                {"inbox", trilha_bench_drain_to_inbox},
+                {"snapshot", trilha_bench_snapshot},
+                {"claims", trilha_bench_claims}, /* it turns autovacuum off */
+                {"dead-head", trilha_bench_dead_head},
+                {"webhook", trilha_bench_webhook}};
 
 static bool wanted(const char *name, char **names, int count) {
   bool found = count == 0;
@@ -116,13 +124,15 @@ static bool wanted(const char *name, char **names, int count) {
 
 int main(int argc, char **argv) {
   trilha_bench b = {.seconds = 2, .largest = 1000000, .drained = 100000};
-  static const struct option long_options[] = {
-      {"seconds", 1, NULL, 's'}, {"largest", 1, NULL, 'l'}, {"drained", 1, NULL, 'd'}, {"webhook", 1, NULL, 'w'}, {0}};
+  static const struct option long_options[] = {{"seconds", 1, NULL, 's'}, {"largest", 1, NULL, 'l'},
+                                               {"drained", 1, NULL, 'd'}, {"webhook", 1, NULL, 'w'},
+                                               {"workers", 1, NULL, 'n'}, {0}};
   for (int o; (o = getopt_long(argc, argv, "", long_options, NULL)) != -1;) {
     if (o == '?') return 2;
     if (o == 's') b.seconds = atof(optarg);
     if (o == 'l') b.largest = atoll(optarg);
     if (o == 'd') b.drained = atoll(optarg);
+    if (o == 'n') b.workers = (unsigned)atoi(optarg);
     if (o == 'w') b.webhook = optarg;
   }
   const char *server = getenv("TRILHA_TEST_POSTGRES_URL");

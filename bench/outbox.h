@@ -19,6 +19,7 @@ typedef struct trilha_bench {
   struct pg_conn *sql;                           /* a session there */
   int64_t largest;                               /* messages of the largest backlog */
   int64_t drained;                               /* messages of a drain, ten a lane */
+  unsigned workers;                              /* of a drain: 1, 2 or 4; 0: each of them */
   double seconds;                                /* of one side of one round */
   const char *webhook;                           /* URL of a receiver, or NULL */
   bool missed;
@@ -42,6 +43,8 @@ void trilha_bench_wal(trilha_bench *b);
 /* outbox_relay.c */
 void trilha_bench_snapshot(trilha_bench *b);
 void trilha_bench_latency(trilha_bench *b);
+void trilha_bench_first(trilha_bench *b);
+void trilha_bench_drain_to_inbox(trilha_bench *b);
 void trilha_bench_tenants(trilha_bench *b);
 void trilha_bench_idle(trilha_bench *b);
 void trilha_bench_drain(trilha_bench *b);

@@ -28,16 +28,17 @@ typedef struct cell {
   double runs, singles; /* buffers of claim, fetch and settle */
 } cell;
 
-/* One kind of batch; 0 when there are not as many lanes. */
 static double cost_of(trilha_bench *b, int64_t tenants, int64_t lanes, int64_t run) {
   trilha_batch_cost cost = batch(b, tenants, lanes, run);
-  return cost.lanes == lanes && cost.messages == lanes * run ? (double)(cost.claim + cost.fetch + cost.settle) : 0;
+  if (cost.lanes != lanes || cost.messages != lanes * run) trilha_bench_die("batch", "it holds less than was due");
+  return (double)(cost.claim + cost.fetch + cost.settle);
 }
 
+/* singles 0: there are not as many lanes that are ready. */
 static cell cell_of(trilha_bench *b, int64_t messages, int64_t share, int64_t tenants) {
   fill(b, (trilha_backlog){.messages = messages, .blocked = share, .spare = SPARE, .tenants = tenants});
   cell c = {.runs = cost_of(b, tenants, SINGLES / RUN, RUN)};
-  c.singles = cost_of(b, tenants, SINGLES, 1);
+  if (messages * (100 - share) / 100 >= SINGLES * RUN) c.singles = cost_of(b, tenants, SINGLES, 1);
   return c;
 }
 
@@ -75,7 +76,10 @@ static void judge_tenants(trilha_bench *b, int64_t tenants) {
 void trilha_bench_claims(trilha_bench *b) {
   static const int64_t tenants[] = {1, 100, 10000};
   if (!trilha_backlog_keep_still(b->sql, "billing")) trilha_bench_die("tables", PQerrorMessage(b->sql));
+  trilha_bench_run(b->sql, "ALTER TABLE billing.outbox_message SET UNLOGGED"); /* the same pages, filled sooner */
   for (size_t i = 0; i < sizeof tenants / sizeof tenants[0]; i++) judge_tenants(b, tenants[i]);
+  trilha_bench_empty(b);
+  trilha_bench_run(b->sql, "ALTER TABLE billing.outbox_message SET LOGGED");
 }
 
 /* The same lanes beside one dead head, with a few messages behind it and with many. */

@@ -14,9 +14,12 @@
 #include "costs/backlog.h"
 #include "outbox.h"
 #include "trilha/postgres.h"
+#include "trilha/reaction.h"
 #include "trilha/webhook.h"
 
 enum {
+  ROUNDS = 5,
+  WORKERS = 2,
   QUARTERS = 4,
   LANES = 100,
   HELD_MESSAGES = 200000,
@@ -37,11 +40,16 @@ typedef struct taker {
   _Atomic int64_t count;
   int64_t of_quarter;         /* 0: quarters are not noted */
   int64_t ended_ns[QUARTERS]; /* when a quarter of the messages had come */
+  _Atomic int64_t *last; /* sequence that came of each lane of a backlog, by its number; NULL: order is not looked at */
 } taker;
 
 static void take(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
-  (void)envelope;
   taker *t = user;
+  if (t->last != NULL) {
+    long lane = strtol(envelope->aggregate_key.data + strlen("order-"), NULL, 10);
+    if (atomic_exchange(&t->last[lane], envelope->aggregate_sequence) != envelope->aggregate_sequence - 1)
+      trilha_bench_die("drain", "a message came out of order");
+  }
   int64_t count = atomic_fetch_add(&t->count, 1) + 1;
   if (t->of_quarter > 0 && count % t->of_quarter == 0 && count / t->of_quarter <= QUARTERS)
     t->ended_ns[count / t->of_quarter - 1] = trilha_clock_monotonic_ns();
@@ -100,10 +108,12 @@ static void fill(trilha_bench *b, int64_t messages, int64_t tenants) {
  */
 
 static double rate_of_drain(trilha_bench *b, unsigned workers, unsigned run) {
-  taker t = {0};
+  taker t = {.last = calloc((size_t)b->drained + 1, sizeof *t.last)};
+  if (t.last == NULL) trilha_bench_die("drain", "no memory");
   fill(b, b->drained, LANES);
   int64_t begin = trilha_clock_monotonic_ns();
   drain(b, &t, workers, run);
+  free(t.last);
   if (t.count != b->drained) trilha_bench_die("drain", "not every message came once");
   return (double)t.count / trilha_judge_seconds_since(begin);
 }
@@ -111,6 +121,7 @@ static double rate_of_drain(trilha_bench *b, unsigned workers, unsigned run) {
 /* Lanes of 10 messages each, in order. */
 void trilha_bench_drain(trilha_bench *b) {
   for (unsigned workers = 1; workers <= 4; workers *= 2) {
+    if (b->workers != 0 && workers != b->workers) continue;
     char name[64];
     snprintf(name, sizeof name, "drain, %lld lanes, %u worker%s", (long long)b->drained / 10, workers,
              workers == 1 ? "" : "s");
@@ -118,24 +129,78 @@ void trilha_bench_drain(trilha_bench *b) {
   }
 }
 
-/* What no drain can do without, by the fewest statements there can be: each of all lanes at once, nobody asked for a
- * turn, nothing sent. A bound for one processor, to see a drain beside. */
+typedef struct bare_part {
+  const trilha_bench *b;
+  int64_t from, to; /* aggregates */
+} bare_part;
+
+static void *drain_barely(void *user) {
+  static const char *const steps[] = {
+      "UPDATE billing.outbox_lane SET state = 'L', due_at = now() + interval '30 s', lease_owner = 'bare', "
+      "lease_token = nextval('billing.outbox_lease_token') WHERE aggregate_id BETWEEN $1 AND $2",
+      "SELECT aggregate_id, aggregate_sequence, message_id, company_id, message_type, version, origin, correlation_id, "
+      "causation_id, "
+      "traceparent, occurred_at, payload FROM billing.outbox_message WHERE aggregate_id BETWEEN $1 AND $2 ORDER BY 1, "
+      "2",
+      "INSERT INTO billing.outbox_delivery SELECT aggregate_id, destination, head_sequence, head_sequence + 9, now() "
+      "FROM billing.outbox_lane WHERE aggregate_id BETWEEN $1 AND $2",
+      "DELETE FROM billing.outbox_lane WHERE aggregate_id BETWEEN $1 AND $2",
+      "UPDATE billing.outbox_aggregate SET awake = 0 WHERE aggregate_id BETWEEN $1 AND $2"};
+  const bare_part *part = user;
+  char from[24], to[24];
+  const char *const range[] = {from, to};
+  snprintf(from, sizeof from, "%lld", (long long)part->from);
+  snprintf(to, sizeof to, "%lld", (long long)part->to);
+  PGconn *sql = trilha_bench_connect(part->b);
+  trilha_bench_run(sql, "SET enable_sort = off; SET jit = off; SET max_parallel_workers_per_gather = 0");
+  for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+    PGresult *r = PQexecParams(sql, steps[i], 2, NULL, range, NULL, NULL, 1);
+    if (atoll(PQcmdTuples(r)) <= part->to - part->from) trilha_bench_die(steps[i], PQerrorMessage(sql));
+    PQclear(r);
+  }
+  PQfinish(sql);
+  return NULL;
+}
+
+/* The rows that a drain reads and writes, by the fewest statements there can be: as many sessions as workers, each with
+ * its part of all lanes at once; no turns of tenants, no lock before a write, no fence, no handler. */
 void trilha_bench_bare_writes(trilha_bench *b) {
-  static const char *const writes[] = {
-      "UPDATE billing.outbox_lane SET state = 'L', due_at = clock_timestamp() + interval '30 s', lease_owner = 'bare', "
-      "lease_token = nextval('billing.outbox_lease_token')",
-      "INSERT INTO billing.outbox_delivery (aggregate_id, destination, sequence_from, sequence_to, delivered_at) "
-      "SELECT "
-      "aggregate_id, destination, head_sequence, head_sequence + 9, clock_timestamp() FROM billing.outbox_lane",
-      "DELETE FROM billing.outbox_lane", "UPDATE billing.outbox_aggregate SET awake = 0"};
+  pthread_t threads[WORKERS];
+  bare_part parts[WORKERS];
+  int64_t lanes = b->drained / 10;
   fill(b, b->drained, LANES);
   int64_t begin = trilha_clock_monotonic_ns();
-  trilha_bench_number(b->sql,
-                      "SELECT sum(octet_length(o.payload)) FROM (SELECT m.payload FROM billing.outbox_lane l JOIN "
-                      "billing.outbox_message m USING (aggregate_id) ORDER BY m.aggregate_id, m.aggregate_sequence) o");
-  for (size_t i = 0; i < sizeof writes / sizeof writes[0]; i++) trilha_bench_run(b->sql, writes[i]);
+  for (int i = 0; i < WORKERS; i++) {
+    parts[i] = (bare_part){b, lanes * i / WORKERS + 1, lanes * (i + 1) / WORKERS};
+    if (pthread_create(&threads[i], NULL, drain_barely, &parts[i]) != 0) trilha_bench_die("thread", "none to be had");
+  }
+  for (int i = 0; i < WORKERS; i++) pthread_join(threads[i], NULL);
   trilha_judge_told("drain, its rows alone", (double)b->drained / trilha_judge_seconds_since(begin),
-                    "messages/s, one session, one statement each for all lanes: read, lease, note, settle, sleep");
+                    "messages/s, %d sessions, one statement each for all their lanes: lease, read, note, settle, sleep",
+                    WORKERS);
+}
+
+static trilha_status no_effect(void *user, const trilha_envelope *envelope, trilha_reaction_call *call,
+                               trilha_error *err) {
+  (void)user, (void)envelope, (void)call, (void)err;
+  return TRILHA_OK;
+}
+
+void trilha_bench_drain_to_inbox(trilha_bench *b) {
+  const trilha_reaction_options options = {.inbox = trilha_bench_outbox(b), .react = no_effect};
+  trilha_reaction *reaction = NULL;
+  trilha_error err = {0};
+  if (trilha_reaction_new(&options, &reaction, &err) != TRILHA_OK) trilha_bench_die(err.code, err.text);
+  const trilha_transport transport = trilha_reaction_transport(reaction, TRILHA_TEXT("everything"));
+  fill(b, b->drained, LANES);
+  int64_t begin = trilha_clock_monotonic_ns();
+  drain_to(b, &transport, WORKERS, 0);
+  double rate = (double)b->drained / trilha_judge_seconds_since(begin);
+  trilha_reaction_free(reaction);
+  if ((int64_t)trilha_bench_number(b->sql, "SELECT count(*) FROM billing.inbox_message") != b->drained)
+    trilha_bench_die("inbox", "not every message was accepted");
+  trilha_judge_told("drain, through an inbox", rate,
+                    "messages/s, each in a durable transaction and a fresh scope of its own, %d workers", WORKERS);
 }
 
 void trilha_bench_drain_singles(trilha_bench *b) {
@@ -191,14 +256,20 @@ static void drain_under_snapshot(trilha_bench *b, unsigned run, bool held, doubl
 }
 
 static void judge_snapshot(trilha_bench *b, const char *kind, unsigned run) {
-  double free_rates[QUARTERS], held[QUARTERS];
+  double rates[QUARTERS], ratios[ROUNDS], first[ROUNDS], last[ROUNDS];
   char name[64];
-  drain_under_snapshot(b, run, false, free_rates);
-  drain_under_snapshot(b, run, true, held);
+  for (int i = 0; i < ROUNDS; i++) {
+    drain_under_snapshot(b, run, true, rates);
+    first[i] = rates[0];
+    last[i] = rates[QUARTERS - 1];
+    ratios[i] = last[i] / first[i];
+  }
+  drain_under_snapshot(b, run, false, rates);
   snprintf(name, sizeof name, "snapshot held, %s, last quarter", kind);
-  trilha_judge_figure(&b->missed, name, held[3] / held[0], 0.9, false,
-                      "of the first; %.0f, %.0f, %.0f, %.0f messages/s, and %.0f, %.0f, %.0f, %.0f without a snapshot",
-                      held[0], held[1], held[2], held[3], free_rates[0], free_rates[1], free_rates[2], free_rates[3]);
+  trilha_judge_rounds(&b->missed, name, ratios, ROUNDS, 0.9, false,
+                      "of the first: %.0f against %.0f messages/s (%.0f against %.0f without a snapshot)",
+                      trilha_judge_at_part(last, ROUNDS, 0.5), trilha_judge_at_part(first, ROUNDS, 0.5),
+                      rates[QUARTERS - 1], rates[0]);
 }
 
 void trilha_bench_snapshot(trilha_bench *b) {
@@ -351,47 +422,60 @@ static void end_relay(running *r) {
   trilha_relay_free(r->relay);
 }
 
-static void judge_first_after_idle(trilha_bench *b) {
+static void first_after_idle(trilha_bench *b, bool hint, double ret_ms[IDLE_TIMES]) {
   times t = make_times(1, IDLE_TIMES);
-  double ms[IDLE_TIMES];
-  running r;
-  begin_relay(b, &r, &t, LANES);
-  for (int64_t i = 0; i < IDLE_TIMES; i++) {
-    usleep(9000000 + (useconds_t)i * 130000); /* its sleep is an eighth of that, at most a second */
-    say(b->sql, &t, "tenant-1", i, i);
-    while (atomic_load(&t.delivered) <= i) usleep(200);
-    ms[i] = (double)(t.delivered_ns[i] - t.committed_ns[i]) / 1e6;
-  }
-  end_relay(&r);
-  double median = trilha_judge_at_part(ms, IDLE_TIMES, 0.5);
-  trilha_judge_figure(&b->missed, "latency of the first after idleness, ms", ms[IDLE_TIMES - 1], 1100, true,
-                      "the longest of %d, median %.0f; the scan interval is 1,000 ms", IDLE_TIMES, median);
-  free_times(&t);
-}
-
-void trilha_bench_latency(trilha_bench *b) {
-  int64_t each = (int64_t)(b->seconds * 5 + 1) * HZ / PRODUCERS;
-  times t = make_times(PRODUCERS, each);
   running r;
   trilha_bench_empty(b);
   begin_relay(b, &r, &t, LANES);
-  deliver_steadily(b, &t, PRODUCERS, HZ, "tenant-1");
+  for (int64_t i = 0; i < IDLE_TIMES; i++) {
+    usleep((hint ? 2000000 : 9000000) + (useconds_t)i * 130000); /* its sleep is an eighth of that, at most a second */
+    say(b->sql, &t, "tenant-1", i, i);
+    if (hint) trilha_bench_run(b->sql, "NOTIFY trilha_outbox, 'billing'");
+    while (atomic_load(&t.delivered) <= i) usleep(200);
+    ret_ms[i] = (double)(t.delivered_ns[i] - t.committed_ns[i]) / 1e6;
+  }
   end_relay(&r);
-  trilha_judge_figure(
-      &b->missed, "latency at 800/s, p50 ms", latency_at(&t, PRODUCERS, HZ / PRODUCERS, 0.5), 1.5, true,
-      "commit answered to handler called, behind a commit of the claim; the producers' own took %.2f ms",
-      median_commit_ms(&t, PRODUCERS));
-  trilha_judge_figure(&b->missed, "latency at 800/s, p99 ms", latency_at(&t, PRODUCERS, HZ / PRODUCERS, 0.99), 8, true,
-                      "the same messages");
   free_times(&t);
-  judge_first_after_idle(b);
+}
+
+void trilha_bench_first(trilha_bench *b) {
+  double ms[IDLE_TIMES];
+  first_after_idle(b, false, ms);
+  double median = trilha_judge_at_part(ms, IDLE_TIMES, 0.5);
+  trilha_judge_figure(&b->missed, "latency of the first after idleness, ms", ms[IDLE_TIMES - 1], 1000, true,
+                      "the longest of %d, median %.0f, least %.0f; the bar is the scan interval", IDLE_TIMES, median,
+                      ms[0]);
+  first_after_idle(b, true, ms);
+  trilha_judge_rounds(&b->missed, "latency of the first with a hint, ms", ms, IDLE_TIMES, 0, true,
+                      "NOTIFY after the commit, its own time included");
+}
+
+void trilha_bench_latency(trilha_bench *b) {
+  double p50[ROUNDS], p99[ROUNDS], commit[ROUNDS];
+  for (int i = 0; i < ROUNDS; i++) {
+    times t = make_times(PRODUCERS, (int64_t)(b->seconds * 5 + 1) * HZ / PRODUCERS);
+    running r;
+    trilha_bench_empty(b);
+    begin_relay(b, &r, &t, LANES);
+    deliver_steadily(b, &t, PRODUCERS, HZ, "tenant-1");
+    end_relay(&r);
+    p50[i] = latency_at(&t, PRODUCERS, HZ / PRODUCERS, 0.5);
+    p99[i] = latency_at(&t, PRODUCERS, HZ / PRODUCERS, 0.99);
+    commit[i] = median_commit_ms(&t, PRODUCERS);
+    free_times(&t);
+  }
+  trilha_judge_rounds(
+      &b->missed, "latency at 800/s, p50 ms", p50, ROUNDS, 1.5, true,
+      "commit answered to handler called, behind a commit of the claim; the producers' own took %.2f ms",
+      trilha_judge_at_part(commit, ROUNDS, 0.5));
+  trilha_judge_rounds(&b->missed, "latency at 800/s, p99 ms", p99, ROUNDS, 8, true, "the same messages");
 }
 
 /* --- a small tenant beside a big one
  * ------------------------------------------------------------------------------------ */
 
 static double small_tenant_p99(trilha_bench *b, bool beside) {
-  times t = make_times(1, (int64_t)(b->seconds * 2 + 1) * SMALL_HZ);
+  times t = make_times(1, (int64_t)(b->seconds * 5 + 1) * SMALL_HZ);
   running r;
   if (beside)
     fill(b, BIG_TENANT * 10, 1);
@@ -409,9 +493,16 @@ static double small_tenant_p99(trilha_bench *b, bool beside) {
 }
 
 void trilha_bench_tenants(trilha_bench *b) {
-  double alone = small_tenant_p99(b, false), beside = small_tenant_p99(b, true);
-  trilha_judge_figure(&b->missed, "a small tenant beside 1,000,000 messages", beside / alone, 1.5, true,
-                      "p99 %.2f against %.2f ms alone", beside, alone);
+  enum { TURNS = 3 }; /* each fills an outbox with a million */
+  double alone[TURNS], beside[TURNS], ratios[TURNS];
+  for (int i = 0; i < TURNS; i++) {
+    alone[i] = small_tenant_p99(b, false);
+    beside[i] = small_tenant_p99(b, true);
+    ratios[i] = beside[i] / alone[i];
+  }
+  trilha_judge_rounds(&b->missed, "a small tenant beside 1,000,000 messages", ratios, TURNS, 1.5, true,
+                      "p99 %.2f against %.2f ms alone", trilha_judge_at_part(beside, TURNS, 0.5),
+                      trilha_judge_at_part(alone, TURNS, 0.5));
 }
 
 /* --- idle

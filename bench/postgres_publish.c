@@ -1,9 +1,9 @@
 /* bench: publishing to PostgreSQL and reading it back, against the same rows moved without Trilha.
  *
- *   postgres_publish [--seconds N] [--json FILE] [MEASURE…]
+ *   postgres_publish [--seconds N] [MEASURE…]
  *
  * TRILHA_TEST_POSTGRES_URL names the server (fsync must be on), TRILHA_TEST_POOLER_URL a transaction-mode pooler before
- * it, optional; `tools/private-postgres run DIR --pgbouncer -- …` sets both. A database of its own is made and dropped.
+ * it, optional; `tools/private-postgres run DIR --pgbouncer -- …` sets both. Each measure has a database of its own.
  * Both sides of a measure take turns, round after round; the ratio printed is the median of the rounds' ratios, which
  * holds on a noisy machine where rates do not. The plain side is pgbench, a C loop or COPY, on a table of the same
  * columns and indexes without triggers. Status 1: a bar was missed. */
@@ -22,6 +22,8 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/uuid.h"
+#include "judge.h"
+#include "trilha/delivery.h"
 #include "trilha/trilha.h"
 
 enum {
@@ -31,6 +33,7 @@ enum {
   SMALL = 288,
   LARGE = 2048,
   BATCH = 1000,
+  REPLAYED = 1000000,
   LAG_HZ = 1000,
   STEADY = 8
 };
@@ -44,7 +47,6 @@ typedef struct bench {
   char url[URL_SIZE], pooler_url[URL_SIZE]; /* of the database made for this run; pooler: empty when there is none */
   char database[64];
   double seconds; /* of one side of one round */
-  FILE *json;
   bool missed;
 } bench;
 
@@ -94,51 +96,21 @@ static int64_t publish_one(trilha *handle, const char *payload) {
   return sequence;
 }
 
-static double seconds_since(int64_t begin_ns) {
-  return (double)(trilha_clock_monotonic_ns() - begin_ns) / 1e9;
-}
-
 /* --- judging
  * ------------------------------------------------------------------------------------------------------------ */
-
-static int ascending(const void *a, const void *b) {
-  double x = *(const double *)a, y = *(const double *)b;
-  return (x > y) - (x < y);
-}
-
-static double at_part(double *values, size_t count, double part) {
-  qsort(values, count, sizeof *values, ascending);
-  return values[(size_t)(part * (double)(count - 1) + 0.5)];
-}
-
-static void report(bench *b, const char *name, double figure, double bar, bool at_most, const char *detail) {
-  bool met = at_most ? figure <= bar : figure >= bar;
-  b->missed = b->missed || !met;
-  printf("%-28s %6.2f  bar %s %.2f  %s  %s\n", name, figure, at_most ? "<=" : ">=", bar, met ? "met   " : "MISSED",
-         detail);
-  fflush(stdout);
-  if (b->json == NULL) return;
-  fprintf(b->json,
-          "%s\n    {\"measure\": \"%s\", \"figure\": %.3f, \"bar\": %.2f, \"at_most\": %s, \"met\": %s, \"detail\": "
-          "\"%s\"}",
-          ftell(b->json) < 40 ? "" : ",", name, figure, bar, at_most ? "true" : "false", met ? "true" : "false",
-          detail);
-}
 
 typedef double (*side)(bench *b, const void *what); /* a rate, or microseconds */
 
 static void compare(bench *b, const char *name, side ours, side plain, const void *what, double bar, bool at_most,
                     const char *unit) {
   double ratios[ROUNDS], mine[ROUNDS], theirs[ROUNDS];
-  char detail[120];
   for (int i = 0; i < ROUNDS; i++) {
     mine[i] = ours(b, what);
     theirs[i] = plain(b, what);
     ratios[i] = mine[i] / theirs[i];
   }
-  snprintf(detail, sizeof detail, "%.0f against %.0f %s, medians of %d rounds", at_part(mine, ROUNDS, 0.5),
-           at_part(theirs, ROUNDS, 0.5), unit, ROUNDS);
-  report(b, name, at_part(ratios, ROUNDS, 0.5), bar, at_most, detail);
+  trilha_judge_rounds(&b->missed, name, ratios, ROUNDS, bar, at_most, "%.0f against %.0f %s",
+                      trilha_judge_at_part(mine, ROUNDS, 0.5), trilha_judge_at_part(theirs, ROUNDS, 0.5), unit);
 }
 
 /* --- many callers
@@ -184,7 +156,7 @@ static double rate_of_threads(const bench *b, const load *l) {
     pthread_join(threads[i], NULL);
     count += callers[i].count;
   }
-  double rate = (double)count / seconds_since(begin);
+  double rate = (double)count / trilha_judge_seconds_since(begin);
   trilha_close(handle);
   return rate;
 }
@@ -224,7 +196,7 @@ static double rate_of_processes(const bench *b, const load *l) {
     int status = 0;
     if (wait(&status) < 0 || status != 0) die("a publishing process", "failed");
   }
-  double seconds = seconds_since(begin);
+  double seconds = trilha_judge_seconds_since(begin);
   for (int i = 0; i < l->callers; i++) total += counts[i];
   munmap(counts, sizeof *counts * (size_t)l->callers);
   munmap(start, sizeof *start);
@@ -273,9 +245,9 @@ static double median_of_calls(void (*call)(void *state), void *state) {
   for (int i = 0; i < CALLS; i++) {
     int64_t begin = trilha_clock_monotonic_ns();
     call(state);
-    us[i] = seconds_since(begin) * 1e6;
+    us[i] = trilha_judge_seconds_since(begin) * 1e6;
   }
-  return at_part(us, CALLS, 0.5);
+  return trilha_judge_at_part(us, CALLS, 0.5);
 }
 
 static void call_publish(void *state) {
@@ -334,11 +306,11 @@ static double rate_of_many(bench *b, const void *what) {
   trilha *handle = open_handle(b->url);
   trilha_error err = {0};
   int64_t begin = trilha_clock_monotonic_ns(), count = 0;
-  for (; seconds_since(begin) < b->seconds; count += BATCH) {
+  for (; trilha_judge_seconds_since(begin) < b->seconds; count += BATCH) {
     if (trilha_publish_many(handle, many, BATCH, results, &err) != TRILHA_OK) die(err.code, err.text);
     for (int i = 0; i < BATCH; i++) trilha_publish_result_done(&results[i]);
   }
-  double rate = (double)count / seconds_since(begin);
+  double rate = (double)count / trilha_judge_seconds_since(begin);
   trilha_close(handle);
   return rate;
 }
@@ -367,8 +339,8 @@ static double rate_of_copy(bench *b, const void *what) {
   (void)what;
   PGconn *sql = connect_to(b->url);
   int64_t begin = trilha_clock_monotonic_ns(), count = 0;
-  for (; seconds_since(begin) < b->seconds; count += BATCH) copy_batch(sql);
-  double rate = (double)count / seconds_since(begin);
+  for (; trilha_judge_seconds_since(begin) < b->seconds; count += BATCH) copy_batch(sql);
+  double rate = (double)count / trilha_judge_seconds_since(begin);
   PQfinish(sql);
   return rate;
 }
@@ -392,8 +364,9 @@ static double rate_of_replay(bench *b, const void *most_mib) {
     trilha *handle = open_handle(b->url);
     const trilha_stream_options options = {0};
     int64_t count = 0, begin = trilha_clock_monotonic_ns();
-    if (trilha_replay_stream(handle, &options, count_event, &count, NULL, NULL) != TRILHA_OK) _exit(1);
-    told[0] = (double)count / seconds_since(begin);
+    if (trilha_replay_stream(handle, &options, count_event, &count, NULL, NULL) != TRILHA_OK || count != REPLAYED)
+      _exit(1);
+    told[0] = (double)count / trilha_judge_seconds_since(begin);
     getrusage(RUSAGE_SELF, &usage);
     told[1] = (double)usage.ru_maxrss / 1024;
     _exit(0);
@@ -414,7 +387,7 @@ static double rate_of_copy_out(bench *b, const void *what) {
   PQclear(PQexec(sql, "COPY (SELECT * FROM core.event_log ORDER BY sequence_number) TO STDOUT (FORMAT binary)"));
   char *row = NULL;
   for (; PQgetCopyData(sql, &row, 0) > 0; count++) PQfreemem(row);
-  double rate = (double)count / seconds_since(begin);
+  double rate = (double)count / trilha_judge_seconds_since(begin);
   PQfinish(sql);
   return rate;
 }
@@ -459,6 +432,7 @@ typedef struct listener {
   size_t early; /* events of the first second, in which the publisher connects and its plans are made: not counted */
   size_t count, wanted;
   bool stop;
+  trilha_consumer *consumer; /* NULL: it follows without a cursor */
 } listener;
 
 /* The payload says when publish was called: the delay holds the publish itself too. */
@@ -474,21 +448,66 @@ static trilha_status hear(void *user, const trilha_event *event, trilha_error *e
   return TRILHA_OK;
 }
 
-static void measure_lag(bench *b) {
-  listener l = {.early = LAG_HZ, .wanted = (size_t)(b->seconds * 5) * LAG_HZ}; /* both divisible by STEADY */
-  l.ms = calloc(l.wanted, sizeof *l.ms);
+static trilha_status consume(void *user, const trilha_event *event, trilha_delivery *delivery) {
+  (void)delivery;
+  listener *l = user;
+  trilha_status status = hear(l, event, NULL);
+  if (l->stop) trilha_consumer_stop(l->consumer);
+  return status;
+}
+
+/* batch_max: of a durable consumer, in a colony of its own; 0: a follower. */
+static void listen_to_publisher(const bench *b, unsigned batch_max, listener *l) {
+  char colonia[32];
+  trilha_error err = {0};
   trilha *handle = open_handle(b->url);
-  trilha_stream_options options = {.follow = true, .stop = &l.stop};
-  if (l.ms == NULL || trilha_last_sequence(handle, &options.after, NULL) != TRILHA_OK) die("lag", "cannot begin");
+  trilha_stream_options stream = {.follow = true, .stop = &l->stop};
+  if (trilha_last_sequence(handle, &stream.after, &err) != TRILHA_OK) die(err.code, err.text);
+  snprintf(colonia, sizeof colonia, "lag%lld", (long long)stream.after);
+  const trilha_text type = TRILHA_TEXT("bench.a");
+  const trilha_consumer_options durable = {.colonia = trilha_text_of(colonia),
+                                           .types = &type,
+                                           .type_count = 1,
+                                           .handler = consume,
+                                           .user = l,
+                                           .from = TRILHA_FROM_SEQUENCE,
+                                           .from_sequence = stream.after,
+                                           .batch_max = batch_max};
   fflush(NULL);
-  if (fork() == 0) be_the_publisher(b, (int64_t)(l.early + l.wanted));
-  if (trilha_replay_stream(handle, &options, hear, &l, NULL, NULL) != TRILHA_OK) die("lag", "the follower failed");
+  if (fork() == 0) be_the_publisher(b, (int64_t)(l->early + l->wanted));
+  if (batch_max > 0 && trilha_consumer_new(handle, &durable, &l->consumer, &err) != TRILHA_OK) die(err.code, err.text);
+  trilha_status status = batch_max > 0 ? trilha_consumer_run(l->consumer, &err)
+                                       : trilha_replay_stream(handle, &stream, hear, l, NULL, &err);
+  if (status != TRILHA_OK) die(err.code, err.text);
   while (wait(NULL) > 0) continue;
+  trilha_consumer_free(l->consumer);
   trilha_close(handle);
-  report(b, "lag p50 ms", at_part(l.ms, l.count, 0.5), 2, true,
-         "publish called to handler called in another process, 1,000 a second, after one second");
-  report(b, "lag p99 ms", at_part(l.ms, l.count, 0.99), 10, true, "the same events");
-  free(l.ms);
+}
+
+static void measure_lag(bench *b) {
+  enum { WAYS = 3 };
+  static const struct {
+    const char *name;
+    unsigned batch_max;
+  } ways[WAYS] = {{"follower", 0}, {"durable consumer", 1}, {"durable consumer, batch_max 100", 100}};
+  double p50[WAYS][ROUNDS], p99[WAYS][ROUNDS];
+  for (int i = 0; i < ROUNDS * WAYS; i++) {
+    listener l = {.early = LAG_HZ, .wanted = (size_t)(b->seconds + 1) * LAG_HZ}; /* both divisible by STEADY */
+    l.ms = calloc(l.wanted, sizeof *l.ms);
+    if (l.ms == NULL) die("lag", "no memory");
+    listen_to_publisher(b, ways[i % WAYS].batch_max, &l);
+    p50[i % WAYS][i / WAYS] = trilha_judge_at_part(l.ms, l.count, 0.5);
+    p99[i % WAYS][i / WAYS] = trilha_judge_at_part(l.ms, l.count, 0.99);
+    free(l.ms);
+  }
+  for (int way = 0; way < WAYS; way++) {
+    char name[64];
+    snprintf(name, sizeof name, "lag p50 ms, %s", ways[way].name);
+    trilha_judge_rounds(&b->missed, name, p50[way], ROUNDS, 2, true,
+                        "publish called to handler called in another process, 1,000 a second");
+    snprintf(name, sizeof name, "lag p99 ms, %s", ways[way].name);
+    trilha_judge_rounds(&b->missed, name, p99[way], ROUNDS, 10, true, "the same events");
+  }
 }
 
 /* --- the measures
@@ -512,19 +531,41 @@ static void measure_latency(bench *b) {
 
 static void measure_bulk(bench *b) {
   compare(b, "publish many", rate_of_many, rate_of_copy, NULL, 0.6, false, "rows/s");
+}
+
+/* One event is published; the others are copies of it under ids of their own. */
+static void fill_log(const bench *b) {
+  char payload[SMALL], text[512];
+  trilha *handle = open_handle(b->url);
+  make_payload(payload, sizeof payload, 1);
+  publish_one(handle, payload);
+  trilha_close(handle);
+  snprintf(
+      text, sizeof text,
+      "INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, digest) "
+      "SELECT id, tipo, versao_schema, clock_timestamp(), origem, id, payload, digest FROM core.event_log, "
+      "(SELECT lpad(to_hex(n), 32, '0')::uuid AS id FROM generate_series(2, %d) n) ids",
+      REPLAYED);
+  PGconn *sql = connect_to(b->url);
+  run_sql(sql, text);
+  run_sql(sql, "VACUUM ANALYZE");
+  run_sql(sql, "CHECKPOINT");
+  PQfinish(sql);
+}
+
+static void measure_replay(bench *b) {
   double most = 0, *at = &most;
-  compare(b, "replay", rate_of_replay, rate_of_copy_out, &at, 0.8, false, "rows/s");
-  report(b, "replay, memory MiB", most, 32, true, "the most that the replaying process held");
+  fill_log(b);
+  compare(b, "replay of 1,000,000", rate_of_replay, rate_of_copy_out, &at, 0.8, false, "rows/s");
+  trilha_judge_figure(&b->missed, "replay, memory MiB", most, 32, true, "the most that the replaying process held");
 }
 
 static const struct {
   const char *name;
   void (*measure)(bench *b);
 } measures[] = {{"latency", measure_latency}, /* the small ones first: the memory of a replay is not hidden */
-                {"bulk", measure_bulk},
-                {"lag", measure_lag},
-                {"processes", measure_processes},
-                {"callers", measure_callers}};
+                {"replay", measure_replay},       {"bulk", measure_bulk},      {"lag", measure_lag},
+                {"processes", measure_processes}, {"callers", measure_callers}};
 
 /* --- the database
  * ----------------------------------------------------------------------------------------------------------------- */
@@ -577,20 +618,18 @@ static bool wanted(const char *name, char **names, int count) {
 
 int main(int argc, char **argv) {
   bench b = {.seconds = 2};
-  static const struct option long_options[] = {{"seconds", 1, NULL, 's'}, {"json", 1, NULL, 'j'}, {0}};
+  static const struct option long_options[] = {{"seconds", 1, NULL, 's'}, {0}};
   for (int o; (o = getopt_long(argc, argv, "", long_options, NULL)) != -1;) {
     if (o == '?') return 2;
     if (o == 's') b.seconds = atof(optarg);
-    if (o == 'j' && (b.json = fopen(optarg, "w")) == NULL) die(optarg, "cannot be written");
   }
   const char *server = getenv("TRILHA_TEST_POSTGRES_URL");
   if (server == NULL) die("TRILHA_TEST_POSTGRES_URL", "is not set");
-  make_database(&b, server);
-  if (b.json != NULL) fprintf(b.json, "{\"rounds\": %d, \"results\": [", ROUNDS);
-  for (size_t i = 0; i < sizeof measures / sizeof measures[0]; i++)
-    if (wanted(measures[i].name, argv + optind, argc - optind)) measures[i].measure(&b);
-  if (b.json != NULL) fprintf(b.json, "\n  ]}\n");
-  if (b.json != NULL) fclose(b.json);
-  drop_database(&b, server);
+  for (size_t i = 0; i < sizeof measures / sizeof measures[0]; i++) {
+    if (!wanted(measures[i].name, argv + optind, argc - optind)) continue;
+    make_database(&b, server);
+    measures[i].measure(&b);
+    drop_database(&b, server);
+  }
   return b.missed ? 1 : 0;
 }

@@ -15,6 +15,7 @@
 #include "base/arena.h"
 #include "base/clock.h"
 #include "base/uuid.h"
+#include "judge.h"
 #include "sqlite_queries.h"
 #include "store/sqlite/sqlite.h"
 
@@ -142,16 +143,6 @@ static void remove_database(const char *path) {
   }
 }
 
-static int ascending(const void *a, const void *b) {
-  double x = *(const double *)a, y = *(const double *)b;
-  return (x > y) - (x < y);
-}
-
-static double median(double *values, int count) {
-  qsort(values, (size_t)count, sizeof *values, ascending);
-  return values[count / 2];
-}
-
 static void open_sides(sides *s, const char *ours, const char *plain, bool unsafe) {
   *s = (sides){.store = open_store(ours, unsafe)};
   trilha_store *made = open_store(plain, unsafe);
@@ -168,8 +159,7 @@ static void close_sides(sides *s) {
   trilha_arena_done(&s->arena);
 }
 
-/* The median ratio; *ret_ours and *ret_plain are the medians of the rates. */
-static double compare(const char *folder, bool unsafe, int rounds, double *ret_ours, double *ret_plain) {
+static void compare(const char *folder, bool unsafe, int rounds, bool *missed) {
   char ours[PATH_SIZE], plain[PATH_SIZE];
   snprintf(ours, sizeof ours, "%s/bench-adapter-%ld.db", folder, (long)getpid());
   snprintf(plain, sizeof plain, "%s/bench-plain-%ld.db", folder, (long)getpid());
@@ -186,9 +176,9 @@ static double compare(const char *folder, bool unsafe, int rounds, double *ret_o
   close_sides(&s);
   remove_database(ours);
   remove_database(plain);
-  *ret_ours = median(a, rounds);
-  *ret_plain = median(b, rounds);
-  return median(ratios, rounds);
+  trilha_judge_rounds(missed, unsafe ? "without the disk" : "SQLite FULL, batches of 50", ratios, (size_t)rounds,
+                      unsafe ? 0 : 0.8, false, "%.0f against %.0f events/s",
+                      trilha_judge_at_part(a, (size_t)rounds, 0.5), trilha_judge_at_part(b, (size_t)rounds, 0.5));
 }
 
 int main(int count, char **arguments) {
@@ -196,11 +186,8 @@ int main(int count, char **arguments) {
   if (rounds < 1 || rounds > ROUNDS_MAX) die("ROUNDS", "1 to 101");
   const char *folder = count > 2 ? arguments[2] : ".";
   printf("batches of %d, SQLite %s, payload %zu bytes\n", BATCH, sqlite3_libversion(), sizeof payload - 1);
-  double ours, plain, ratio = compare(folder, false, rounds, &ours, &plain);
-  bool met = ratio >= 0.8;
-  printf("%-28s %6.3f  bar >= 0.80  %s  %.0f against %.0f events/s, medians of %d rounds\n",
-         "SQLite FULL, batches of 50", ratio, met ? "met   " : "MISSED", ours, plain, rounds);
-  ratio = compare(folder, true, rounds, &ours, &plain);
-  printf("without the disk: %.2f, %.0f against %.0f events/s\n", ratio, ours, plain);
-  return met ? 0 : 1;
+  bool missed = false;
+  compare(folder, false, rounds, &missed);
+  compare(folder, true, rounds, &missed);
+  return missed ? 1 : 0;
 }
