@@ -64,7 +64,8 @@ typedef struct trilha_outbox_options {
 } trilha_outbox_options;
 
 /** Opens a producer's database. USAGE: bad URL or schema; UNAVAILABLE: cannot be reached. That the tables are there is
- * found out by the first call that needs them (NOT_FOUND, OUTBOX_NOT_INSTALLED). */
+ * found out by the first call that needs them (NOT_FOUND: OUTBOX_NOT_INSTALLED, or STORE_FILE_MISSING when there is no
+ * such SQLite file). */
 TRILHA_API trilha_status trilha_outbox_open(const trilha_outbox_options *options, trilha_outbox **ret_outbox,
                                             trilha_error *error) TRILHA_MUST_USE;
 TRILHA_API void trilha_outbox_close(trilha_outbox *outbox); /**< NULL is allowed */

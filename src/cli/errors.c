@@ -97,6 +97,7 @@ static const explained explanations[] = {
     {"STORE_READ_ONLY", "o armazenamento só pode ser lido", {NULL, NULL}},
     {"STORE_FULL", "o disco está cheio", {NULL, NULL}},
     {"STORE_CANNOT_OPEN", "não foi possível abrir o armazenamento", {NULL, NULL}},
+    {"STORE_FILE_MISSING", "o arquivo do outbox não existe", {REMEDY_INSTALL}},
     {"STORE_FOLDER_MISSING", "a pasta do armazenamento não existe", {NULL, NULL}},
     {"STORE_NOT_A_DATABASE", "o arquivo não é um banco SQLite", {REMEDY_OTHER_FILE}},
     {"STORE_CORRUPT", "o armazenamento está danificado", {REMEDY_CORRUPT}},

@@ -61,6 +61,7 @@
 #define SAY_ERROR           "%s [%s]", "%s [%s]"
 #define SAY_ERROR_EXPLAINED "%s (%s) [%s]", "%s (%s) [%s]"
 #define REMEDY_INIT         "", "rode antes 'trilha init' (com o mesmo --store)" /* the library says it in English */
+#define REMEDY_INSTALL      "", "confira o caminho ou rode antes 'trilha outbox install'" /* likewise */
 #define REMEDY_NEWER        "use that newer version", "use essa versão mais nova"
 #define REMEDY_URL                                          \
   "give --store sqlite:PATH or postgresql://HOST/DATABASE", \

@@ -174,6 +174,21 @@ def test_every_mistake_is_answered_in_portuguese_with_the_same_status():
             assert advice not in hints, f"{words}: this line is English still: {hints}"
 
 
+def test_an_outbox_whose_file_is_missing_is_not_sent_to_init():
+    verbs = (["outbox", "status"], ["outbox", "lanes"], ["outbox", "route", "*", "erp"], ["outbox", "show", UUID], ["inbox", "list"],
+             ["worker", "list"], ["worker", "run", "--destination", "erp", "--once", "--stdout"])
+    with Store() as store:
+        for language, advice in (("C", "check the path, or run `trilha outbox install`"),
+                                 ("pt_BR.UTF-8", "confira o caminho ou rode antes 'trilha outbox install'")):
+            for words in verbs:
+                outcome = store.run(*words, "--store", "sqlite:absent.db", LC_ALL=language)
+                assert judge(outcome, words, 1, "absent.db does not exist", advice) is None and "trilha init" not in outcome.err, (words, outcome)
+        store.write("trilha.yaml", "sources: [{name: billing, store: 'sqlite:absent.db'}]\n")
+        checked = store.run("source", "check", "--json")
+        assert checked.status == 1 and '"check":"reachable","ok":false' in checked.out and "check the path" in checked.out, checked
+        assert not (store.path / "absent.db").exists()
+
+
 def test_mistakes_write_nothing():
     with Store() as store:
         prepare(store)

@@ -189,6 +189,7 @@ trilha_status trilha_sqlite_outbox_open(const trilha_store_options *options, con
   }
   o->port.op = &operations;
   o->s = trilha_sqlite_of(store);
+  o->s->of_outbox = true;
   trilha_sqlite_outbox_prefix(schema, o->prefix);
   *ret_store = &o->port;
   return TRILHA_OK;

@@ -99,6 +99,7 @@ trilha_status trilha_sqlite_reaction_open(const trilha_store_options *options, c
   }
   r->port.op = &operations;
   r->s = trilha_sqlite_of(store);
+  r->s->of_outbox = true;
   r->prefixed = schema != NULL;
   if (schema != NULL) snprintf(r->schema, sizeof r->schema, "%s", schema);
   *ret_store = &r->port;

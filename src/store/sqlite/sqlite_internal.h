@@ -198,6 +198,7 @@ typedef struct trilha_sqlite_store {
   pid_t pid;         /* a child after fork() is refused */
   int64_t lock_timeout_ms, scan_interval_ms;
   bool unsafe_no_fsync, allow_unmigrated;
+  bool of_outbox; /* the file of a producer or a consumer, which `trilha init` does not make */
   trilha_diagnostics diagnostics;
 
   pthread_mutex_t mutex; /* guards what follows up to the next blank line; never held across I/O */
@@ -227,7 +228,7 @@ static inline trilha_sqlite_store *trilha_sqlite_of(trilha_store *store) {
 trilha_status trilha_sqlite_check_process(const trilha_sqlite_store *s, trilha_error *err);
 trilha_status trilha_sqlite_create_file(trilha_sqlite_store *s, trilha_error *err);
 bool trilha_sqlite_file_exists(const trilha_sqlite_store *s);
-/* NOT_INITIALIZED without a file; UNAVAILABLE (STORE_REPLACED) when the path no longer leads to the file first seen:
+/* NOT_FOUND without a file; UNAVAILABLE (STORE_REPLACED) when the path no longer leads to the file first seen:
  * what SQLite wrote to the old one would be lost. */
 trilha_status trilha_sqlite_check_file(trilha_sqlite_store *s, trilha_error *err);
 trilha_status trilha_sqlite_not_initialized(const trilha_sqlite_store *s, trilha_error *err);
