@@ -227,6 +227,23 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/check:
+    get:
+      operationId: checkOutboxSource
+      summary: Whether the source is as it must be; for tokens for all tenants
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+      responses:
+        '200':
+          description: A row for each check that was made, also when the source is wrong or cannot be reached
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxChecks'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/status:
     get:
       operationId: outboxStatus
@@ -859,6 +876,20 @@ components:
               tenant_id: {type: string}
               leased: {type: integer, minimum: 1}
               quota: {type: integer, minimum: 1}
+    OutboxCheck:
+      type: object
+      required: [check, ok, text]
+      additionalProperties: false
+      properties:
+        check: {enum: [delivery windows, retention windows, reachable, version, grants, destinations]}
+        ok: {type: boolean}
+        text: {type: [string, 'null'], description: what is wrong and what mends it; of an error of the store only its code}
+    OutboxChecks:
+      type: object
+      required: [linhas]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, maxItems: 6, items: {$ref: '#/components/schemas/OutboxCheck'}}
     OutboxStatus:
       type: object
       required: [linhas]

@@ -4,6 +4,7 @@
 #include "cli/outbox_internal.h"
 #include "cli/outbox_messages.h"
 #include "cli/sources.h"
+#include "serve/source_check.h"
 
 static const int64_t AGE_MS_MAX = INT64_C(36500) * 86400000;
 
@@ -35,7 +36,7 @@ static int take_windows(trilha_cli *cli, const trilha_cli_args *args, const tril
   } ages[] = {
       {"messages", &o->messages_ms}, {"inbox", &o->inbox_ms}, {"retry", &o->retry_ms}, {"restore", &o->restore_ms}};
   if (source != NULL) {
-    trilha_cli_source_purge(source, o);
+    trilha_source_purge(source, o);
   } else if (!trilha_cli_has(args, "messages") && !trilha_cli_has(args, "inbox")) {
     return trilha_cli_usage(cli, SAY_PURGE_NOTHING);
   } else if (!trilha_cli_has(args, "restore")) {

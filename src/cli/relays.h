@@ -3,6 +3,7 @@
 #define TRILHA_CLI_RELAYS_H
 
 #include "cli/sources.h"
+#include "trilha/relay.h"
 
 typedef struct trilha_cli_relays trilha_cli_relays;
 

@@ -1,4 +1,4 @@
-/* cli/sources: which registered outboxes a verb works on, and what their windows mean to the library. */
+/* cli/sources: which registered outboxes a verb works on. */
 #include "cli/sources.h"
 
 #include <stdlib.h>
@@ -7,10 +7,6 @@
 #include "cli/messages.h"
 #include "cli/outbox_messages.h"
 #include "cli/serve_internal.h"
-
-enum { DAY_MS = 86400000 };
-
-/* --- choosing ---------------------------------------------------------------------------------------------------- */
 
 int trilha_cli_source_unknown(trilha_cli *cli, const char *name) {
   trilha_error error = {0};
@@ -62,48 +58,4 @@ bool trilha_cli_source_serves(const trilha_config_source *source, trilha_text de
   for (size_t i = 0; i < source->destination_count; i++)
     if (trilha_text_equal(source->destinations[i], destination)) return true;
   return source->destination_count == 0;
-}
-
-/* --- windows ----------------------------------------------------------------------------------------------------- */
-
-void trilha_cli_source_relay(const trilha_config_source *source, trilha_relay_options *options) {
-  options->timeout_ms = (unsigned)source->timeout_ms;
-  options->margin_ms = (unsigned)source->margin_ms;
-  options->lease_ms = (unsigned)source->lease_ms;
-  options->attempts_max = (unsigned)source->attempts;
-  options->backoff_max_ms = (unsigned)source->backoff_ms;
-  options->tenant_quota = (unsigned)source->quota;
-  options->workers = (unsigned)source->weight;
-  options->lanes = (unsigned)source->batch;
-  options->run = (unsigned)source->run;
-  options->scan_ms = (unsigned)source->scan_ms;
-  options->inbox_retention_ms = source->inbox_days * DAY_MS;
-  options->restore_window_ms = source->restore_days * DAY_MS;
-}
-
-void trilha_cli_source_purge(const trilha_config_source *source, trilha_purge_options *options) {
-  options->messages_ms = source->messages_days * DAY_MS;
-  options->inbox_ms = source->inbox_days * DAY_MS;
-  options->retry_ms = source->retry_days * DAY_MS;
-  options->restore_ms = source->restore_days * DAY_MS;
-}
-
-static trilha_status never_sent(void *user, const trilha_envelope *envelope, trilha_error *error) {
-  return trilha_error_set(error, TRILHA_INTERNAL, "NEVER_SENT", "a relay that is only checked sends nothing");
-}
-
-trilha_status trilha_cli_source_check_delivery(const trilha_config_source *source, trilha_error *error) {
-  const trilha_transport transport = {TRILHA_TEXT("none"), never_sent, NULL, .guarantee = TRILHA_GUARANTEE_DURABLE};
-  trilha_relay_options options = {.transports = &transport, .transport_count = 1};
-  trilha_relay *relay = NULL;
-  trilha_cli_source_relay(source, &options);
-  trilha_status status = trilha_relay_new(&options, &relay, error);
-  trilha_relay_free(relay);
-  return status;
-}
-
-trilha_status trilha_cli_source_check_retention(const trilha_config_source *source, trilha_error *error) {
-  trilha_purge_options options = {0};
-  trilha_cli_source_purge(source, &options);
-  return trilha_purge_check(&options, error);
 }

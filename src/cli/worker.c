@@ -13,6 +13,7 @@
 #include "cli/relays.h"
 #include "cli/serve_internal.h"
 #include "cli/stop.h"
+#include "serve/source_check.h"
 
 enum { SECONDS_MAX = 86400, COUNT_MAX = 1000000, REFUSED_STATUS = 65 /* EX_DATAERR */, REASON_BYTES_MAX = 500 };
 
@@ -145,8 +146,8 @@ static int add_relay(worker *w, const trilha_cli_args *args, const trilha_transp
   if (source != NULL) {
     o.outbox.url = source->store.data;
     o.outbox.schema = source->schema.data;
-    trilha_cli_source_relay(source, &o);
-    status = trilha_cli_source_check_retention(source, &error);
+    trilha_source_relay(source, &o);
+    status = trilha_source_check_retention(source, &error);
     if (status != TRILHA_OK) trilha_error_while(&error, "reading the source %s", source->name.data);
   }
   if (status != TRILHA_OK) return trilha_cli_fail(w->cli, &error);

@@ -30,6 +30,7 @@ static const route ROUTES[] = {
     {"/api/v1/audit-logs", "GET", TRILHA_ROUTE_AUDIT, trilha_api_audit},
     {"/api/v1/error-codes", "GET", TRILHA_ROUTE_ERROR_CODES, trilha_api_error_codes},
     {"/api/v1/outbox/sources", "GET", TRILHA_ROUTE_OUTBOX_SOURCES, trilha_api_outbox_sources},
+    {OUTBOX "/check", "GET", TRILHA_ROUTE_OUTBOX_CHECK, trilha_api_outbox_check},
     {OUTBOX "/status", "GET", TRILHA_ROUTE_OUTBOX_STATUS, trilha_api_outbox_status},
     {OUTBOX "/lanes", "GET", TRILHA_ROUTE_OUTBOX_LANES, trilha_api_outbox_lanes},
     {OUTBOX "/retry", "POST", TRILHA_ROUTE_OUTBOX_RETRY_MANY, trilha_api_outbox_retry_many},

@@ -23,6 +23,7 @@ const char *trilha_route_name(trilha_route route) {
                                                         "audit-logs",
                                                         "error-codes",
                                                         "outbox-sources",
+                                                        "outbox-check",
                                                         "outbox-status",
                                                         "outbox-lanes",
                                                         "outbox-retry-many",

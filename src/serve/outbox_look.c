@@ -68,6 +68,27 @@ void trilha_api_outbox_sources(trilha_call *call) {
   trilha_answer_json(call);
 }
 
+static void add_finding(void *user, const char *check, trilha_text text) {
+  rows *r = user;
+  row_begin(r);
+  trilha_add_member(r->out, true, "check", check);
+  trilha_buffer_add_format(r->out, ",\"ok\":%s", text.size == 0 ? "true" : "false");
+  trilha_add_member_text(r->out, false, "text", text.size == 0 ? (trilha_text){0} : text);
+  trilha_buffer_add_char(r->out, '}');
+}
+
+void trilha_api_outbox_check(trilha_call *call) {
+  if (!trilha_api_no_parameters(call) || !trilha_api_all_tenants(call)) return;
+  trilha_error error = {0};
+  rows r = rows_begin(call);
+  trilha_status status = trilha_sources_check(call->serve->sources, call->operands[0], add_finding, &r, &error);
+  trilha_buffer_add_string(r.out, "]}");
+  if (status == TRILHA_OK)
+    trilha_answer_json(call);
+  else
+    trilha_answer_error(call, &error);
+}
+
 /* --- how it stands ----------------------------------------------------------------------------------------------- */
 
 typedef struct standings {

@@ -11,6 +11,7 @@
 #include "json/json.h"
 #include "serve/jwks.h"
 #include "serve/serve.h"
+#include "serve/source_check.h"
 #include "trilha/delivery.h"
 #include "trilha/errors.h"
 #include "trilha/outbox.h"
@@ -156,6 +157,9 @@ const trilha_config_source *trilha_sources_at(const trilha_sources *sources, siz
 trilha_status trilha_sources_take(trilha_sources *sources, trilha_text name, trilha_outbox **ret_outbox,
                                   trilha_error *err) TRILHA_MUST_USE;
 void trilha_sources_give(trilha_sources *sources, trilha_text name, trilha_outbox *take_outbox);
+/* Checks one, and names no place. SOURCE_NOT_FOUND and OUTBOX_BUSY as above; all else is a finding. */
+trilha_status trilha_sources_check(trilha_sources *sources, trilha_text name, trilha_source_finding tell, void *user,
+                                   trilha_error *err) TRILHA_MUST_USE;
 
 /* Whether there is one of this name. */
 bool trilha_sources_know(trilha_sources *sources, trilha_text name);
@@ -176,6 +180,7 @@ typedef enum trilha_route {
   TRILHA_ROUTE_AUDIT,
   TRILHA_ROUTE_ERROR_CODES,
   TRILHA_ROUTE_OUTBOX_SOURCES,
+  TRILHA_ROUTE_OUTBOX_CHECK,
   TRILHA_ROUTE_OUTBOX_STATUS,
   TRILHA_ROUTE_OUTBOX_LANES,
   TRILHA_ROUTE_OUTBOX_RETRY_MANY,
@@ -275,6 +280,7 @@ void trilha_api_audit(trilha_call *call);
 void trilha_api_error_codes(trilha_call *call);
 /* Of registered outboxes (outbox_look.c, outbox_act.c): the same calls of the library as the command line's. */
 void trilha_api_outbox_sources(trilha_call *call);
+void trilha_api_outbox_check(trilha_call *call);
 void trilha_api_outbox_status(trilha_call *call);
 void trilha_api_outbox_lanes(trilha_call *call);
 void trilha_api_outbox_inbox(trilha_call *call);

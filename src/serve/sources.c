@@ -107,15 +107,22 @@ static trilha_status open_one(const served *s, trilha_outbox **ret_outbox, trilh
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "SOURCE_UNAVAILABLE", "the source cannot be reached: %s", own.code);
 }
 
-trilha_status trilha_sources_take(trilha_sources *all, trilha_text name, trilha_outbox **ret_outbox,
-                                  trilha_error *err) {
+/* A place among the requests that wait for outboxes, left by trilha_sources_give(); with it an idle outbox, or NULL. */
+static trilha_status enter(trilha_sources *all, trilha_text name, trilha_outbox **ret_outbox, trilha_error *err) {
   served *s = find(all, name);
   if (s == NULL)
     return trilha_error_set(err, TRILHA_NOT_FOUND, "SOURCE_NOT_FOUND", "no outbox is registered by this name");
   *ret_outbox = NULL;
   if (!reserve(all, s, ret_outbox))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "OUTBOX_BUSY", "other requests wait for outboxes already");
-  trilha_status status = *ret_outbox == NULL ? open_one(s, ret_outbox, err) : TRILHA_OK;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_sources_take(trilha_sources *all, trilha_text name, trilha_outbox **ret_outbox,
+                                  trilha_error *err) {
+  trilha_status status = enter(all, name, ret_outbox, err);
+  if (status != TRILHA_OK || *ret_outbox != NULL) return status;
+  status = open_one(find(all, name), ret_outbox, err);
   if (status != TRILHA_OK) trilha_sources_give(all, name, NULL);
   return status;
 }
@@ -130,6 +137,16 @@ void trilha_sources_give(trilha_sources *all, trilha_text name, trilha_outbox *o
   }
   pthread_mutex_unlock(&all->mutex);
   trilha_outbox_close(outbox);
+}
+
+trilha_status trilha_sources_check(trilha_sources *all, trilha_text name, trilha_source_finding tell, void *user,
+                                   trilha_error *err) {
+  trilha_outbox *idle = NULL; /* not used: an open connection does not tell whether a new one is let in */
+  trilha_status status = enter(all, name, &idle, err);
+  if (status != TRILHA_OK) return status;
+  trilha_source_check_run(&(trilha_source_check){.source = &find(all, name)->source, .tell = tell, .user = user});
+  trilha_sources_give(all, name, idle);
+  return TRILHA_OK;
 }
 
 void trilha_api_with_outbox(trilha_call *call, trilha_outbox_work work, void *user) {

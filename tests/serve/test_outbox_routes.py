@@ -1,5 +1,6 @@
 # serve: what operators see and do of registered outboxes over HTTP, on both stores (requirements O13, O16, O19; ruling R36).
 import json
+import re
 import urllib.parse
 
 from outboxes import Outbox
@@ -10,7 +11,7 @@ NIL = "00000000-0000-0000-0000-000000000000"
 PROBLEM = "application/problem+json"
 REFUSAL = {"type", "title", "status"}
 OTHERS = ("PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "PUBLISH")
-READS = ("/status", "/lanes", "/inbox", "/inbox/conflicts", "/workers")
+READS = ("/check", "/status", "/lanes", "/inbox", "/inbox/conflicts", "/workers")
 OF_MESSAGE = ("", "/revisions", "/receipts")
 ACTS = {"retry": {"destination": "erp", "reason": "again"}, "discard": {"destination": "erp", "reason": "gone", "override": True},
         "reveal": {"reason": "to see"}, "correct": {"payload": '{"a":1}', "reason": "wrong"}, "receipts": {"destination": "erp", "fact": "Applied"}}
@@ -62,6 +63,31 @@ def test_the_routes_and_the_command_line_tell_the_same():
         listed = json.loads(server.store.run("source", "list", "--json", "--config", "trilha.yaml").out)
         assert source.keys() == listed.keys() and source["batch"] == source["quota"] == 0, (source, listed)
         assert source["source"] == "billing" and source["lease_ms"] == 30000 and source["destinations"] == [], source
+
+
+def test_a_source_is_checked_as_the_command_line_checks_it():
+    with Server() as server:
+        Outbox(server, more=", destinations: [erp, crm], lease_ms: 15000")
+        rows = rows_of(server, BASE + "/check")
+        listed = server.store.run("source", "check", "--json", "--config", "trilha.yaml").out.splitlines()
+        assert [present({"source": "billing", **row}) for row in rows] == [present(json.loads(line)) for line in listed], (rows, listed)
+        found = {row["check"]: row["text"] for row in rows}
+        assert "15000 ms" in found["delivery windows"] and "no route goes to crm" in found["destinations"] and found["version"] is None, found
+        assert server.get("/api/v1/outbox/nowhere/check").json()["code"] == "SOURCE_NOT_FOUND"
+        assert server.get(BASE + "/check?x=1").status == 400
+
+
+def test_a_check_that_does_not_reach_its_source_names_no_place_and_no_password():
+    stores = {"file": "sqlite:hidden.db", "folder": "sqlite:hidden/app.db", "away": "postgresql://hidden:hidden@127.0.0.1:1/hidden",
+              "malformed": "postgresql://hidden:hidden%zz@127.0.0.1:1/hidden"}
+    with Server() as server:
+        server.stop()
+        server.settings["sources"] = json.dumps([{"name": name, "store": url, "schema": "billing"} for name, url in stores.items()])
+        server.configure()
+        server.start()
+        for name in list(stores) * 10:  # more than may wait for outboxes at once: each gives its place back
+            last = rows_of(server, f"/api/v1/outbox/{name}/check")[-1]
+            assert last["check"] == "reachable" and not last["ok"] and re.fullmatch("STORE_[A-Z_]+", last["text"]), last
 
 
 def test_lanes_are_filtered_and_pages_by_place_meet_without_gap_or_overlap():
@@ -346,7 +372,7 @@ def test_a_token_for_some_tenants_sees_and_changes_nothing_of_others():
         assert server.get(BASE + "/lanes", token=two).json()["code"] == "TENANT_MISSING"
         assert len(rows_of(server, BASE + "/lanes?tenant=acme", token=two)) == 1 and rows_of(server, BASE + "/lanes?tenant=third", token=two) == []
         assert len(rows_of(server, BASE + "/lanes", token=everyone)) == len(rows_of(server, BASE + "/lanes?tenant=other", token=everyone)) + 1
-        for path in ("/lanes?tenant=other", "/inbox?tenant=other", "/inbox/conflicts?tenant=other", "/status", "/workers"):
+        for path in ("/lanes?tenant=other", "/inbox?tenant=other", "/inbox/conflicts?tenant=other", "/status", "/workers", "/check"):
             answer = server.get(BASE + path, token=acme)
             assert answer.status == 403 and set(answer.json()) == REFUSAL, (path, answer)
         for path in (BASE + "/lanes", BASE + "/lanes?tenant=acme", "/api/v1/outbox/sources"):
