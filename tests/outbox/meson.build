@@ -6,7 +6,7 @@ foreach store : stores_of_tests
   test('outbox-' + store, test_outbox, protocol : 'tap', suite : ['outbox', 'threads'], timeout : 300,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
 endforeach
-foreach name : ['operator', 'clauses', 'inbox', 'hostile', 'routing']
+foreach name : ['operator', 'clauses', 'inbox', 'inbox_doors', 'hostile', 'routing']
   built = executable('test_outbox_' + name, 'test_' + name + '.c', dependencies : dep_outbox_producer)
   foreach store : stores_of_tests
     test('outbox-' + name + '-' + store, built, protocol : 'tap', suite : 'outbox', timeout : 300,

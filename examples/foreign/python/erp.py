@@ -41,16 +41,8 @@ class Sqlite:
         return self.database.execute(statement.replace("{erp}", "erp_").replace("%s", "?"), values)
 
     def accept(self, tenant, message, digest):
-        """What inbox_accept() does on PostgreSQL."""
-        now = time.time_ns() // 1000
-        if self.run("INSERT INTO {erp}inbox_message (tenant_id, consumer, message_id, payload_sha256, accepted_us) VALUES (%s, 'erp', %s, %s, %s) "
-                    "ON CONFLICT DO NOTHING", tenant, message, digest, now).rowcount == 1:
-            return "new"
-        there, = self.run("SELECT payload_sha256 FROM {erp}inbox_message WHERE tenant_id = %s AND consumer = 'erp' AND message_id = %s",
-                          tenant, message).fetchone()
-        outcome = "duplicate" if there == digest else "conflict"
-        self.run("INSERT INTO {erp}inbox_repeat (tenant_id, consumer, message_id, outcome, payload_sha256, at_us) VALUES (%s, 'erp', %s, %s, %s, %s)",
-                 tenant, message, outcome, digest, now)
+        self.run("INSERT INTO {erp}inbox_accept (tenant_id, consumer, message_id, payload_sha256) VALUES (%s, 'erp', %s, %s)", tenant, message, digest)
+        [(outcome,)] = self.run("DELETE FROM {erp}inbox_answer RETURNING outcome")
         return outcome
 
 
