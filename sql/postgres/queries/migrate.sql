@@ -107,7 +107,7 @@ actual(object, definition, may_be_more) AS (
     FROM ours o JOIN pg_catalog.pg_constraint k ON k.conrelid = o.oid
     UNION ALL
     SELECT 'index ' || x.relname, CASE WHEN i.indisunique THEN 'UNIQUE ' ELSE '' END
-            || regexp_replace(pg_catalog.pg_get_indexdef(x.oid), '^.*? (ON core\.)', '\1'),
+            || regexp_replace(pg_catalog.pg_get_indexdef(x.oid), '^.*? ON core[.]', 'ON core.'),
         NOT i.indisunique
     FROM ours o JOIN pg_catalog.pg_index i ON i.indrelid = o.oid JOIN pg_catalog.pg_class x ON x.oid = i.indexrelid
     WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_constraint k WHERE k.conindid = i.indexrelid AND k.conrelid = o.oid)

@@ -111,6 +111,12 @@ static void tables_made_by_another_tool_are_compared_and_adopted(void **state) {
   store->op->close(store);
 }
 
+static void tables_are_adopted_where_a_backslash_in_a_string_is_an_escape(void **state) {
+  fixture *f = *state;
+  fixture_run(f->sql, "ALTER DATABASE %s SET standard_conforming_strings = off", f->database);
+  tables_made_by_another_tool_are_compared_and_adopted(state);
+}
+
 static void a_database_with_only_the_first_migration_gets_the_second(void **state) {
   fixture *f = *state;
   run_migration_file(f->sql, "20260808112047_init_core");
@@ -351,6 +357,7 @@ int main(void) {
       ON_EMPTY(a_fresh_database_is_migrated_once),
       ON_EMPTY(four_that_migrate_at_once_all_succeed),
       ON_EMPTY(tables_made_by_another_tool_are_compared_and_adopted),
+      ON_EMPTY(tables_are_adopted_where_a_backslash_in_a_string_is_an_escape),
       ON_EMPTY(a_database_with_only_the_first_migration_gets_the_second),
       ON_EMPTY(a_difference_is_refused_by_name_and_nothing_is_changed),
       ON_MIGRATED(a_newer_or_edited_or_older_store_is_refused),
