@@ -90,6 +90,15 @@ BEGIN
     RETURN seeded;
 END
 $_$;
+CREATE FUNCTION core.date_deprecation() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    NEW.deprecated_at := CASE WHEN NEW.status = 'deprecated' THEN clock_timestamp() END;
+    RETURN NEW;
+END
+$$;
 CREATE FUNCTION core.dead_letter_extend(p_id bigint, p_token bigint, p_lease_ms bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -596,6 +605,7 @@ CREATE TABLE core.event_type_version (
     schema text,
     criado_em timestamp(2) with time zone DEFAULT CURRENT_TIMESTAMP NOT NULL,
     seq bigint NOT NULL,
+    deprecated_at timestamp(2) with time zone,
     CONSTRAINT event_type_version_status_check CHECK (((status)::text = ANY ((ARRAY['ativo'::character varying, 'deprecated'::character varying])::text[])))
 );
 CREATE SEQUENCE core.event_type_version_seq_seq
@@ -706,6 +716,7 @@ CREATE TRIGGER event_log_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core
 ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_append_only;
 CREATE TRIGGER event_log_turn BEFORE INSERT ON core.event_log FOR EACH STATEMENT EXECUTE FUNCTION core.take_event_log_turn();
 ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_turn;
+CREATE TRIGGER event_type_version_date_deprecation BEFORE UPDATE OF status ON core.event_type_version FOR EACH ROW WHEN (((old.status)::text <> (new.status)::text)) EXECUTE FUNCTION core.date_deprecation();
 ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_fkey FOREIGN KEY (dead_letter_id) REFERENCES core.dead_letter_queue(id);
 ALTER TABLE ONLY core.dead_letter_queue
@@ -727,6 +738,7 @@ GRANT ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) TO trilh
 GRANT ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) TO trilha_operator;
 REVOKE ALL ON FUNCTION core.cursors_seed(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursors_seed(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.date_deprecation() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.dead_letter_extend(p_id bigint, p_token bigint, p_lease_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letter_extend(p_id bigint, p_token bigint, p_lease_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letter_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint) FROM PUBLIC;

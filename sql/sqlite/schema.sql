@@ -180,9 +180,18 @@ CREATE TABLE core_event_type_version (
     criado_em TEXT NOT NULL DEFAULT (substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z')
         CONSTRAINT core_event_type_version_criado_em_form
         CHECK (criado_em GLOB '[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]T[0-9][0-9]:[0-9][0-9]:[0-9][0-9].[0-9][0-9]Z')
-) STRICT;
+, deprecated_at TEXT
+    CONSTRAINT core_event_type_version_deprecated_at_form
+    CHECK (deprecated_at GLOB '[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]T[0-9][0-9]:[0-9][0-9]:[0-9][0-9].[0-9][0-9]Z')) STRICT;
 
 CREATE UNIQUE INDEX core_event_type_version_tipo_versao_key ON core_event_type_version (tipo, versao);
+
+CREATE TRIGGER core_event_type_version_date_deprecation AFTER UPDATE OF status ON core_event_type_version WHEN OLD.status <> NEW.status
+BEGIN
+    UPDATE core_event_type_version
+    SET deprecated_at = CASE WHEN NEW.status = 'deprecated' THEN substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z' END
+    WHERE id = NEW.id;
+END;
 
 CREATE TRIGGER core_event_type_version_refuse_change BEFORE UPDATE OF id, tipo, versao, schema, criado_em ON core_event_type_version
 BEGIN

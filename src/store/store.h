@@ -67,6 +67,7 @@ typedef struct trilha_type_row {
   trilha_text status; /* "ativo" or "deprecated" */
   trilha_text schema; /* JSON text exactly as registered; absent: a version without schema */
   int64_t criado_em_us;
+  int64_t deprecated_at_us; /* when it ceased to be active; 0: it is, or never was. Set by the store alone */
 } trilha_type_row;
 typedef trilha_status (*trilha_type_visit)(void *user, const trilha_type_row *row, trilha_error *err);
 

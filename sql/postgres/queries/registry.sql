@@ -10,7 +10,7 @@ UPDATE core.registry_revision SET revision = revision + 1;
 
 -- name: types_list
 -- $1 tipo, NULL: all. Byte order, so that both stores list alike. Index: event_type_version_pkey.
-SELECT t.tipo, t.versao, t.descricao, t.status, t.schema, t.criado_em FROM core.event_type_version t
+SELECT t.tipo, t.versao, t.descricao, t.status, t.schema, t.criado_em, t.deprecated_at FROM core.event_type_version t
 WHERE $1::text IS NULL OR t.tipo = $1 ORDER BY t.tipo COLLATE "C", t.seq;
 
 -- name: types_conflicting

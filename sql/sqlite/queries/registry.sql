@@ -22,11 +22,11 @@ UPDATE core_event_type_version SET descricao = ?3, status = ?4 WHERE tipo = ?1 A
 
 -- name: types_all
 -- The whole table, which is small: types by the order of their bytes, versions by insertion.
-SELECT tipo, versao, descricao, status, schema, criado_em FROM core_event_type_version ORDER BY tipo, id;
+SELECT tipo, versao, descricao, status, schema, criado_em, deprecated_at FROM core_event_type_version ORDER BY tipo, id;
 
 -- name: types_of
 -- Index: core_event_type_version_tipo_versao_key; the versions of one type are sorted by insertion.
-SELECT tipo, versao, descricao, status, schema, criado_em FROM core_event_type_version WHERE tipo = ?1 ORDER BY id;
+SELECT tipo, versao, descricao, status, schema, criado_em, deprecated_at FROM core_event_type_version WHERE tipo = ?1 ORDER BY id;
 
 -- name: audit_insert
 -- Needs the write transaction.

@@ -31,7 +31,8 @@ trilha_status trilha_pg_types_list(trilha_store *store, trilha_text tipo, trilha
                                  .descricao = trilha_pg_get_text(result, i, 2),
                                  .status = trilha_pg_get_text(result, i, 3),
                                  .schema = trilha_pg_get_text(result, i, 4),
-                                 .criado_em_us = trilha_pg_get_time(result, i, 5)};
+                                 .criado_em_us = trilha_pg_get_time(result, i, 5),
+                                 .deprecated_at_us = PQgetisnull(result, i, 6) ? 0 : trilha_pg_get_time(result, i, 6)};
     status = visit(user, &row, err);
   }
   return status;

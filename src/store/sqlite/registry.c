@@ -122,13 +122,16 @@ typedef struct type_node {
 } type_node;
 
 static trilha_status read_type(sqlite3_stmt *s, trilha_arena *arena, trilha_type_row *row, trilha_error *err) {
-  trilha_text criado_em = {0};
-  trilha_text *const texts[] = {&row->tipo, &row->versao, &row->descricao, &row->status, &row->schema, &criado_em};
+  trilha_text criado_em = {0}, deprecated_at = {0};
+  trilha_text *const texts[] = {&row->tipo,   &row->versao, &row->descricao, &row->status,
+                                &row->schema, &criado_em,   &deprecated_at};
   for (int i = 0; i < (int)(sizeof texts / sizeof texts[0]); i++) {
     trilha_status status = trilha_sqlite_column_utf8(s, i, arena, texts[i], err);
     if (status != TRILHA_OK) return status;
   }
-  return trilha_sqlite_timestamp_read(criado_em, &row->criado_em_us, err);
+  trilha_status status = trilha_sqlite_timestamp_read(criado_em, &row->criado_em_us, err);
+  if (status != TRILHA_OK || deprecated_at.data == NULL) return status;
+  return trilha_sqlite_timestamp_read(deprecated_at, &row->deprecated_at_us, err);
 }
 
 static trilha_status read_types(trilha_sqlite_connection *c, trilha_text tipo, trilha_arena *arena,
