@@ -37,6 +37,8 @@ typedef struct trilha_envelope {
   unsigned timeout_ms;     /**< the answer must be there by then; the lease outlives it by the margin */
   trilha_text credential;  /**< the service credential that was checked for this message; absent: the outbox asks for
                               none (docs/outbox.md, "Services"). Never sent anywhere by Trilha's own transports */
+  int64_t enqueued_at_us;  /**< microseconds since 1970, by the clock of the producer's database; 0: unknown. Not in the
+                              envelope's JSON */
 } trilha_envelope;
 
 /** The SHA-256 of the payload's bytes, by which an inbox knows a repeat: 64 lower-case hexadecimal digits and a

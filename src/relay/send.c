@@ -38,7 +38,8 @@ static void write_envelope(trilha_sending *lane) {
                                      .revision = row->revision,
                                      .attempt = attempt_of(lane),
                                      .timeout_ms = lane->round->worker->relay->options.timeout_ms,
-                                     .credential = absent_when_empty(lane->credential)};
+                                     .credential = absent_when_empty(lane->credential),
+                                     .enqueued_at_us = row->created_at_us};
 }
 
 /* --- leases ---------------------------------------------------------------------------------------------------- */

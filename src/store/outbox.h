@@ -65,7 +65,7 @@ typedef struct trilha_outbox_row { /* one message of a leased lane */
   char message_id[37], correlation_id[37], causation_id[37]; /* causation_id "" when absent */
   trilha_text company_id, message_type, version, origin, traceparent, payload;
   int64_t occurred_at_us;
-  int64_t created_at_us; /* when it was enqueued; 0: not told, of any but a lane's first */
+  int64_t created_at_us; /* when it was enqueued */
   int64_t revision;      /* 1: as enqueued */
   bool guarded;          /* dispatching it needs a grant: to be asked right before, service_may */
   trilha_text held_by;   /* the other dispatcher that has its type: it may not be sent; absent: none */

@@ -565,7 +565,7 @@ $$;
 -- The messages of leased lanes from their heads on, at most p_run of each, lane by lane in their order. Outside the claim's transaction and before any
 -- sending. previous_sequence: the one before the lane's first that this destination was given, purged ones included (NULL: none); numbers that went elsewhere or
 -- were discarded are no gap to a consumer that keeps order. The content is that of the last revision; revision NULL: there is one only. payload NULL: with it
--- the lane would have more than p_bytes, by the contents as they were enqueued, and the run ends before it. created_at: of the head alone. held_by: another path has its type, and it may not
+-- the lane would have more than p_bytes, by the contents as they were enqueued, and the run ends before it. created_at NULL: it is occurred_at. held_by: another path has its type, and it may not
 -- be sent (outbox_path, empty but while one moves over). guarded: dispatching it needs a grant; NULL: none does. Indexes: an entry of outbox_message_pkey for each lane, and one more when its head is not the
 -- aggregate's first.
 -- What is rare is looked for by subqueries and functions, which are only run where they are needed; a join would be begun for each message. The order is that of the one
@@ -591,7 +591,7 @@ BEGIN
         CASE WHEN m.revision IS NULL AND octet_length(m.payload) <= small THEN m.payload
             ELSE {{p}}outbox_content(p_destination, x.aggregate_id, x.head, m.aggregate_sequence, m.message_id, m.revision, m.payload, small, p_bytes) END,
         m.revision, any_grant, CASE WHEN any_path THEN {{p}}outbox_path_holder(m.message_type) END,
-        CASE WHEN m.aggregate_sequence = x.head THEN m.created_at END
+        nullif(m.created_at, m.occurred_at)
     FROM (SELECT u.aggregate_id, u.head, u.lane - 1 AS lane, CASE WHEN u.head > 1 THEN coalesce(
             (SELECT i.aggregate_sequence FROM {{p}}outbox_message i
                 WHERE i.aggregate_id = u.aggregate_id AND i.aggregate_sequence < u.head AND (i.destinations >> p_destination) & 1 = 1

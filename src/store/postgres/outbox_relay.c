@@ -104,8 +104,8 @@ static void read_row(const PGresult *r, int row, trilha_outbox_row *out) {
                              .payload = trilha_pg_get_text(r, row, 12),
                              .revision = PQgetisnull(r, row, 13) ? 1 : trilha_pg_get_i64(r, row, 13),
                              .guarded = trilha_pg_get_bool(r, row, 14),
-                             .held_by = trilha_pg_get_text(r, row, 15),
-                             .created_at_us = PQgetisnull(r, row, 16) ? 0 : trilha_pg_get_time(r, row, 16)};
+                             .held_by = trilha_pg_get_text(r, row, 15)};
+  out->created_at_us = PQgetisnull(r, row, 16) ? out->occurred_at_us : trilha_pg_get_time(r, row, 16);
   read_id(r, row, 3, out->message_id);
   read_id(r, row, 8, out->correlation_id);
   read_id(r, row, 9, out->causation_id);
