@@ -278,7 +278,7 @@ TRILHA_API trilha_status trilha_registry_apply(trilha *handle, const trilha_type
                                                bool dry_run, trilha_text user, trilha_registry_result *ret_results,
                                                trilha_error *error) TRILHA_MUST_USE;
 /** Marks a version (or, with versao absent, every version of the type) deprecated: it is no longer published, still
- * read and replayed. */
+ * read and replayed. What an outbox took before still reaches the log (trilha_send_to_bus). */
 TRILHA_API trilha_status trilha_registry_deprecate(trilha *handle, trilha_text tipo, trilha_text versao, bool dry_run,
                                                    trilha_text user, trilha_error *error) TRILHA_MUST_USE;
 

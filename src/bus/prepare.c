@@ -139,7 +139,7 @@ trilha_status trilha_prepare(trilha_bus *bus, trilha_workbench *bench, trilha_pr
   trilha_status formats = trilha_prepare_columns(publication, p->versao, &p->item->row, &format_error);
   trilha_status found = TRILHA_OK;
   if (formats == TRILHA_OK && publication->payload.data != NULL)
-    found = trilha_registry_acquire(bus->registry, publication->tipo, p->versao,
+    found = trilha_registry_acquire(bus->registry, publication->tipo, p->versao, p->enqueued_at_us,
                                     trilha_deadline_in_ms(REGISTRY_TIMEOUT_MS), &p->type, &registry_error);
   const trilha_json_keys *keys = p->type == NULL ? NULL : trilha_schema_keys(p->type->schema);
   const trilha_json_document *document = NULL;

@@ -188,6 +188,7 @@ typedef struct chunk_room {
   trilha_append_item one_item;
   trilha_live_owner one_owner;
   struct trilha_delivery *turn; /* of a single event whose deliveries are over when this publish returns; or NULL */
+  int64_t enqueued_at_us;
 } chunk_room;
 
 static trilha_status chunk_room_init(chunk_room *room, size_t places, trilha_error *err) {
@@ -219,6 +220,7 @@ static void publish_chunk(trilha_bus *bus, trilha_workbench *bench, const trilha
     trilha_live_owner_init(&room->owners[n], ticket, nesting->depth, &publications[i], &room->waiting[n].origin,
                            room->turn);
     room->waiting[n] = (trilha_preparation){.publication = &publications[i],
+                                            .enqueued_at_us = room->enqueued_at_us,
                                             .began_ns = trilha_clock_monotonic_ns(),
                                             .result = &results[i],
                                             .item = &room->items[n]};
@@ -255,8 +257,8 @@ static trilha_status check_depth(unsigned depth, trilha_error *err) {
                           TRILHA_NESTED_PUBLISH_MAX);
 }
 
-trilha_status trilha_bus_publish(trilha_bus *bus, const trilha_publication *publications, size_t count,
-                                 trilha_publish_result *ret_results, trilha_error *err) {
+static trilha_status publish(trilha_bus *bus, const trilha_publication *publications, size_t count,
+                             int64_t enqueued_at_us, trilha_publish_result *ret_results, trilha_error *err) {
   trilha_error own = {0};
   chunk_room room;
   struct trilha_delivery turn;
@@ -267,6 +269,7 @@ trilha_status trilha_bus_publish(trilha_bus *bus, const trilha_publication *publ
   size_t chunk = count < TRILHA_EVENTLOG_BATCH_MAX ? count : TRILHA_EVENTLOG_BATCH_MAX;
   trilha_workbench *bench = NULL;
   trilha_status status = chunk_room_init(&room, chunk, &own);
+  room.enqueued_at_us = enqueued_at_us;
   if (count == 1 && drains) room.turn = &turn;
   if (status == TRILHA_OK) status = check_depth(nesting.depth, &own);
   if (status == TRILHA_OK) bench = trilha_workbench_take(bus, &own);
@@ -282,6 +285,17 @@ trilha_status trilha_bus_publish(trilha_bus *bus, const trilha_publication *publ
   }
   chunk_room_done(&room);
   return status;
+}
+
+trilha_status trilha_bus_publish(trilha_bus *bus, const trilha_publication *publications, size_t count,
+                                 trilha_publish_result *ret_results, trilha_error *err) {
+  return publish(bus, publications, count, 0, ret_results, err);
+}
+
+trilha_status trilha_bus_publish_enqueued(trilha_bus *bus, const trilha_publication *publication,
+                                          int64_t enqueued_at_us, trilha_publish_result *ret_result,
+                                          trilha_error *err) {
+  return publish(bus, publication, 1, enqueued_at_us, ret_result, err);
 }
 
 /* What the row to append would be read as. */

@@ -324,7 +324,10 @@ trilha_status trilha_send_to_bus(void *user, const trilha_envelope *e, trilha_er
                                           .traceparent = e->traceparent};
   trilha_publish_result result = {0};
   trilha_error own = {0};
-  trilha_status status = trilha_publish(user, &publication, &result, &own);
+  trilha *handle = user;
+  trilha_status status = trilha_handle_check(handle, &own);
+  if (status == TRILHA_OK)
+    status = trilha_bus_publish_enqueued(handle->bus, &publication, e->enqueued_at_us, &result, &own);
   if (status == TRILHA_OK && result.duplicate && result.content == TRILHA_CONTENT_DIFFERENT)
     status = trilha_error_set(&own, TRILHA_CONFLICT, "EVENT_CONTENT_DIFFERS",
                               "the log holds an event with this id and other content");

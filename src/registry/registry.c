@@ -144,20 +144,27 @@ static trilha_status look_afresh(trilha_registry *r, trilha_deadline deadline, t
 
 /* --- acquiring --------------------------------------------------------------------------------------------- */
 
-static bool usable(const trilha_registry_entry *entry) {
-  return entry != NULL && !entry->type.deprecated && entry->program != NULL;
+/* The two times are of two databases' clocks, and rounded: in doubt the enqueue came first. */
+static bool deprecated_by(const trilha_registry_type *type, int64_t enqueued_at_us) {
+  if (!type->deprecated) return false;
+  if (enqueued_at_us == 0 || type->deprecated_at_us == 0) return true;
+  return enqueued_at_us > type->deprecated_at_us + TRILHA_REGISTRY_SKEW_MS_MAX * INT64_C(1000);
 }
 
-static trilha_status refuse(const trilha_registry_entry *entry, trilha_error *err) {
-  const char *code = entry == NULL            ? "EVENT_TYPE_NOT_FOUND"
-                     : entry->type.deprecated ? "EVENT_TYPE_DEPRECATED"
-                                              : "EVENT_TYPE_WITHOUT_SCHEMA";
+static bool usable(const trilha_registry_entry *entry, int64_t enqueued_at_us) {
+  return entry != NULL && !deprecated_by(&entry->type, enqueued_at_us) && entry->program != NULL;
+}
+
+static trilha_status refuse(const trilha_registry_entry *entry, int64_t enqueued_at_us, trilha_error *err) {
+  const char *code = entry == NULL                                 ? "EVENT_TYPE_NOT_FOUND"
+                     : deprecated_by(&entry->type, enqueued_at_us) ? "EVENT_TYPE_DEPRECATED"
+                                                                   : "EVENT_TYPE_WITHOUT_SCHEMA";
   return trilha_error_set(err, TRILHA_INVALID, code, "%s", NOT_REGISTERED);
 }
 
 /* A reference to the entry, usable or not, or NULL; what refuses a publish is looked up afresh first. */
-static trilha_status find(trilha_registry *r, trilha_text tipo, trilha_text versao, trilha_deadline deadline,
-                          trilha_registry_entry **ret_entry, trilha_error *err) {
+static trilha_status find(trilha_registry *r, trilha_text tipo, trilha_text versao, int64_t enqueued_at_us,
+                          trilha_deadline deadline, trilha_registry_entry **ret_entry, trilha_error *err) {
   pthread_mutex_lock(&r->lock);
   uint64_t looks = r->looks_begun;
   trilha_status status = be_fresh(r, deadline, err);
@@ -165,7 +172,7 @@ static trilha_status find(trilha_registry *r, trilha_text tipo, trilha_text vers
   if (status == TRILHA_OK) {
     entry = trilha_registry_snapshot_find(r->snapshot, tipo, versao);
     /* looks_done > looks: a look that began after this call has answered already. */
-    if (!usable(entry) && r->looks_done <= looks) {
+    if (!usable(entry, enqueued_at_us) && r->looks_done <= looks) {
       status = look_afresh(r, deadline, err);
       entry = status == TRILHA_OK ? trilha_registry_snapshot_find(r->snapshot, tipo, versao) : NULL;
     }
@@ -176,13 +183,13 @@ static trilha_status find(trilha_registry *r, trilha_text tipo, trilha_text vers
 }
 
 trilha_status trilha_registry_acquire(trilha_registry *registry, trilha_text tipo, trilha_text versao,
-                                      trilha_deadline deadline, const trilha_registry_type **ret_type,
-                                      trilha_error *err) {
+                                      int64_t enqueued_at_us, trilha_deadline deadline,
+                                      const trilha_registry_type **ret_type, trilha_error *err) {
   trilha_registry_entry *entry = NULL;
-  trilha_status status = find(registry, tipo, versao, deadline, &entry, err);
+  trilha_status status = find(registry, tipo, versao, enqueued_at_us, deadline, &entry, err);
   if (status != TRILHA_OK) return status;
-  if (!usable(entry))
-    status = refuse(entry, err);
+  if (!usable(entry, enqueued_at_us))
+    status = refuse(entry, enqueued_at_us, err);
   else
     status = trilha_registry_entry_compile(registry, entry, err);
   if (status == TRILHA_OK)

@@ -16,6 +16,7 @@ typedef struct trilha_registry trilha_registry;
 typedef struct trilha_registry_type {
   trilha_text tipo, versao;
   bool deprecated;
+  int64_t deprecated_at_us;    /* 0: it is active, or never was */
   const trilha_schema *schema; /* NULL: a version without schema */
   bool needs_key;              /* some rule is "hash" */
 } trilha_registry_type;
@@ -26,10 +27,11 @@ void trilha_registry_free(trilha_registry *registry);
 
 /* Step 4 of publish. INVALID, code EVENT_TYPE_NOT_FOUND / EVENT_TYPE_DEPRECATED / EVENT_TYPE_WITHOUT_SCHEMA, text
  * exactly "Tipo de evento não registrado no Registry" for all three (ruling R5). On OK *ret_type stays valid until
- * trilha_registry_release(). A schema is compiled at its first use (with annotation x-redacao, assert_format true). */
+ * trilha_registry_release(). A schema is compiled at its first use (with annotation x-redacao, assert_format true).
+ * enqueued_at_us: the status is judged as of then (ruling R33); 0: as it is now. */
 trilha_status trilha_registry_acquire(trilha_registry *registry, trilha_text tipo, trilha_text versao,
-                                      trilha_deadline deadline, const trilha_registry_type **ret_type,
-                                      trilha_error *err) TRILHA_MUST_USE;
+                                      int64_t enqueued_at_us, trilha_deadline deadline,
+                                      const trilha_registry_type **ret_type, trilha_error *err) TRILHA_MUST_USE;
 void trilha_registry_release(trilha_registry *registry, const trilha_registry_type *type);
 
 /* The revision seen in an append: a newer one than held makes the next acquire refresh. */

@@ -20,6 +20,7 @@ enum {
   TRILHA_REGISTRY_TIPO_MAX = 255,        /* characters (ruling R2) */
   TRILHA_REGISTRY_VERSAO_MAX = 20,       /* characters (ruling R2) */
   TRILHA_REGISTRY_DESCRICAO_MAX = 4000,  /* characters */
+  TRILHA_REGISTRY_SKEW_MS_MAX = 5000,    /* an enqueue so long after a deprecation counts as before it (ADR 0029) */
   TRILHA_REGISTRY_STORE_WAIT_MS = 30000, /* deadline of one look at the store where the caller gives none */
   TRILHA_REGISTRY_APPLY_ATTEMPTS = 3     /* when others register at the same time */
 };

@@ -49,6 +49,7 @@ static trilha_registry_entry *entry_new(const trilha_type_row *row, trilha_regis
   entry->type.tipo = (trilha_text){entry->names, row->tipo.size};
   entry->type.versao = (trilha_text){entry->names + row->tipo.size, row->versao.size};
   entry->type.deprecated = !trilha_text_is(row->status, "ativo");
+  entry->type.deprecated_at_us = row->deprecated_at_us;
   atomic_init(&entry->refs, 1);
   atomic_init(&entry->ready, false);
   entry->program = take_program;

@@ -44,7 +44,7 @@ static inline void bench_free(bench *b) {
 static inline trilha_status acquire(bench *b, const char *tipo, const char *versao, const trilha_registry_type **ret,
                                     trilha_error *err) {
   *err = (trilha_error){0};
-  return trilha_registry_acquire(b->registry, trilha_text_of(tipo), trilha_text_of(versao), TRILHA_NO_DEADLINE, ret,
+  return trilha_registry_acquire(b->registry, trilha_text_of(tipo), trilha_text_of(versao), 0, TRILHA_NO_DEADLINE, ret,
                                  err);
 }
 

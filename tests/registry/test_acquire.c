@@ -74,6 +74,27 @@ static void deprecation_elsewhere_is_seen_within_the_bound(void **state) {
   bench_free(b);
 }
 
+static void an_enqueue_up_to_five_seconds_after_a_deprecation_passes_without_a_look_at_the_store(void **state) {
+  (void)state;
+  const int64_t deprecated_us = INT64_C(1700000000000000), last_us = deprecated_us + 5000000;
+  bench *b = bench_new(SLOW_MS);
+  memory_registry_put(&b->memory, "t", "1.0.0", "deprecated", KEPT);
+  b->memory.rows[0].deprecated_at_us = deprecated_us;
+  const trilha_registry_type *type = NULL;
+  trilha_error err = {0};
+  for (int64_t at = deprecated_us - 1000000; at <= last_us; at += 1000000) {
+    assert_int_equal(trilha_registry_acquire(b->registry, T("t"), T("1.0.0"), at, TRILHA_NO_DEADLINE, &type, &err),
+                     TRILHA_OK);
+    trilha_registry_release(b->registry, type);
+  }
+  assert_int_equal(b->memory.revision_calls, 1);
+  assert_int_equal(
+      trilha_registry_acquire(b->registry, T("t"), T("1.0.0"), last_us + 1, TRILHA_NO_DEADLINE, &type, &err),
+      TRILHA_INVALID);
+  assert_string_equal(err.code, "EVENT_TYPE_DEPRECATED");
+  bench_free(b);
+}
+
 static void revision_seen_in_an_append_makes_the_next_look_fresh(void **state) {
   (void)state;
   bench *b = bench_new(SLOW_MS);
@@ -267,6 +288,7 @@ int main(void) {
       cmocka_unit_test(unknown_deprecated_and_schemaless_versions_are_refused_with_the_contracts_text),
       cmocka_unit_test(version_registered_elsewhere_is_found_at_once),
       cmocka_unit_test(deprecation_elsewhere_is_seen_within_the_bound),
+      cmocka_unit_test(an_enqueue_up_to_five_seconds_after_a_deprecation_passes_without_a_look_at_the_store),
       cmocka_unit_test(revision_seen_in_an_append_makes_the_next_look_fresh),
       cmocka_unit_test(unchanged_registry_costs_one_small_look_and_compiles_nothing_again),
       cmocka_unit_test(acquired_version_outlives_the_snapshot_it_came_from),

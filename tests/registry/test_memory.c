@@ -23,7 +23,7 @@ static trilha_status acquire_once(void *user, trilha_error *err) {
   const trilha_registry_type *type = NULL;
   trilha_status status = trilha_registry_new(&memory->store, SLOW_MS, NULL, &registry, err);
   if (status != TRILHA_OK) return status;
-  status = trilha_registry_acquire(registry, T("t"), T("1.0.0"), TRILHA_NO_DEADLINE, &type, err);
+  status = trilha_registry_acquire(registry, T("t"), T("1.0.0"), 0, TRILHA_NO_DEADLINE, &type, err);
   if (status == TRILHA_OK) trilha_registry_release(registry, type);
   trilha_registry_free(registry);
   return want_of_memory(status, err);
@@ -49,10 +49,10 @@ static trilha_status acquire_again(void *user, trilha_error *err) {
   const trilha_registry_type *type = NULL;
   trilha_status status = trilha_registry_new(&r->memory->store, SLOW_MS, NULL, &registry, err);
   if (status != TRILHA_OK) return status;
-  status = trilha_registry_acquire(registry, T("t"), T("1.0.0"), TRILHA_NO_DEADLINE, &type, err);
+  status = trilha_registry_acquire(registry, T("t"), T("1.0.0"), 0, TRILHA_NO_DEADLINE, &type, err);
   if (want_of_memory(status, err) == TRILHA_NO_MEMORY) {
     *err = (trilha_error){0};
-    status = trilha_registry_acquire(registry, T("t"), T("1.0.0"), TRILHA_NO_DEADLINE, &type, err);
+    status = trilha_registry_acquire(registry, T("t"), T("1.0.0"), 0, TRILHA_NO_DEADLINE, &type, err);
     r->recovered += status == TRILHA_OK;
   }
   if (status == TRILHA_OK) trilha_registry_release(registry, type);

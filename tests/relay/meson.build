@@ -3,7 +3,7 @@ test_relay_destination = static_library('test_relay_destination', 'destination.c
 dep_relay_destination = declare_dependency(link_with : test_relay_destination, dependencies : dep_outbox_producer)
 foreach name, program : {'relay' : 'test_relay', 'relay-lanes' : 'test_lanes', 'relay-crash' : 'test_crash', 'relay-model' : 'test_model',
     'relay-grants' : 'test_grants', 'relay-reports' : 'test_reports', 'relay-moving' : 'test_moving', 'relay-replaced' : 'test_replaced', 'relay-floors' : 'test_floors',
-    'relay-quota' : 'test_quota', 'relay-window' : 'test_window', 'relay-session' : 'test_session'}
+    'relay-quota' : 'test_quota', 'relay-window' : 'test_window', 'relay-session' : 'test_session', 'relay-deprecation' : 'test_deprecation'}
   built = executable(program, program + '.c', dependencies : dep_relay_destination)
   foreach store : name in ['relay-floors', 'relay-session'] ? ['postgresql'] : stores_of_tests # floors and sessions are PostgreSQL's alone
     test(name + '-' + store, built, protocol : 'tap', suite : ['relay', 'threads'], timeout : 300, is_parallel : false,
