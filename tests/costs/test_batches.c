@@ -111,10 +111,12 @@ static void a_look_where_everything_is_blocked_touches_under_10_buffers(void **s
 /* Fewer lanes are due than a claim asks for, and the rest of `messages` waits for its next attempt. */
 static int64_t claim_beside_backoff(const trilha_producer *p, int64_t messages, const char *upkeep) {
   fill(p, (trilha_backlog){.messages = messages, .tenants = 1});
-  trilha_producer_run(p,
-                      "UPDATE {p}outbox_lane SET attempts = 1, due_at = now() + interval '1 hour' + aggregate_id * "
-                      "7919 % 10007 * interval '1 ms' WHERE aggregate_id > 11");
-  trilha_producer_run(p, "VACUUM FULL {p}outbox_lane");
+  /* Written anew: whether a VACUUM takes away what an UPDATE leaves depends on the neighbours' transactions. */
+  trilha_producer_run(
+      p,
+      "CREATE TEMP TABLE lanes AS TABLE {p}outbox_lane; UPDATE lanes SET attempts = 1, due_at = now() + "
+      "interval '1 hour' + aggregate_id * 7919 % 10007 * interval '1 ms' WHERE aggregate_id > 11; "
+      "TRUNCATE {p}outbox_lane; INSERT INTO {p}outbox_lane TABLE lanes; DROP TABLE lanes");
   if (upkeep != NULL) trilha_producer_run(p, upkeep);
   trilha_batch_cost cost = batch(p, SINGLE_LANES, ALL_LANES, RUN);
   assert_int_equal(cost.lanes, 10);
