@@ -10,7 +10,7 @@
 #include "consumer/consumer_internal.h"
 #include "store/guarantee.h"
 
-enum { RETRY_MS = 1000, RECOVER_EVERY_MS = 5000 };
+enum { RETRY_MS = 1000, RECOVER_EVERY_MS = 5000, REQUESTS_EVERY_MS = 25 };
 
 static trilha_deadline soon(void) {
   return trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);
@@ -139,8 +139,14 @@ static trilha_status serve_requests(trilha_consumer *c, trilha_error *err) {
 
 /* --- the loop ----------------------------------------------------------------------------------------------------- */
 
-static trilha_status between_pages(trilha_consumer *c, trilha_deadline *recover_at, trilha_error *err) {
-  trilha_status status = serve_requests(c, err);
+/* A consumer that keeps up has a page for each event, and the next event would wait for every look for requests. */
+static trilha_status between_pages(trilha_consumer *c, trilha_deadline *requests_at, trilha_deadline *recover_at,
+                                   trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  if (c->options.once || trilha_deadline_passed(*requests_at)) {
+    *requests_at = trilha_deadline_in_ms(REQUESTS_EVERY_MS);
+    status = serve_requests(c, err);
+  }
   trilha_deadletter_say_owed_gauge(c->deadletter);
   if (status != TRILHA_OK || !trilha_deadline_passed(*recover_at)) return status;
   int64_t recovered;
@@ -167,10 +173,10 @@ static void note_scanned(trilha_consumer *c, const page *p) {
 }
 
 static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
-  trilha_deadline recover_at = trilha_deadline_in_ms(0);
+  trilha_deadline requests_at = trilha_deadline_in_ms(0), recover_at = requests_at;
   trilha_status status = read_positions(c, err);
   while (status == TRILHA_OK && !trilha_consumer_must_end(c)) {
-    status = between_pages(c, &recover_at, err);
+    status = between_pages(c, &requests_at, &recover_at, err);
     if (status == TRILHA_OK) status = read_page(c, p, err);
     if (status != TRILHA_OK) break;
     if (p->count != 0) {

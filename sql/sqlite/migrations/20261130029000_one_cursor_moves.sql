@@ -1,0 +1,1 @@
+-- Nothing to do on SQLite, recorded so that both stores carry the same list: the library moves cursors here, no function of the database.
