@@ -224,7 +224,8 @@ TRILHA_API void trilha_replayed_free(trilha_replayed *replayed);
  * callback may call Trilha. */
 typedef trilha_status (*trilha_event_handler)(void *user, const trilha_event *event, trilha_error *error);
 
-/** Streaming replay: no ceiling, constant memory, short reads (no snapshot is held while the handler runs). */
+/** Streaming replay: no ceiling, constant memory, short reads (no snapshot waits for the handler). The handler runs on
+ * the caller's thread; on PostgreSQL another reads the next page meanwhile. */
 typedef struct trilha_stream_options {
   int64_t after; /**< sequence to start after; 0: the beginning */
   const trilha_text *types;

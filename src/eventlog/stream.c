@@ -1,15 +1,17 @@
 /* eventlog/stream: replay without a ceiling, in constant memory, optionally following the log.
  *
- * A page is read whole into an arena before its first event is handed out, so that no snapshot of the store is held
- * while the handler runs (field report B21) and the handler may use the store itself. The page shrinks when events are
- * large: memory is bounded by TRILHA_STREAM_PAGE_BYTES_MAX plus one event.
+ * A page is read whole into an arena before its first event is handed out, so that no snapshot of the store waits
+ * for the handler (field report B21) and the handler may use the store itself. The page shrinks when events are
+ * large: memory is bounded by TRILHA_STREAM_PAGE_BYTES_MAX plus one event. Behind a full page, a store with a server
+ * is read ahead, which holds two of its answers more.
  */
 #include <stdlib.h>
 
 #include "base/error.h"
 #include "eventlog/eventlog_internal.h"
+#include "eventlog/read_ahead.h"
 
-enum { STREAM_PAGE_ROWS = 500, STREAM_WAIT_MS = 250 };
+enum { STREAM_PAGE_ROWS = 500, AHEAD_PAGE_ROWS = 1000, STREAM_WAIT_MS = 250 };
 
 typedef struct page {
   trilha_arena arena;
@@ -56,17 +58,54 @@ static bool asked_to_stop(const trilha_stream_options *options) {
   return options->stop != NULL && __atomic_load_n(options->stop, __ATOMIC_RELAXED);
 }
 
+static bool ends_before(const trilha_stream_options *options, int64_t sequence) {
+  return asked_to_stop(options) || (options->until != 0 && sequence > options->until);
+}
+
 /* Hands out a page; the cursor follows event by event. */
 static trilha_status deliver(const page *p, const trilha_stream_options *options, trilha_event_handler handler,
                              void *user, int64_t *cursor, trilha_error *err) {
-  for (size_t i = 0; i < p->count; i++) {
-    if (asked_to_stop(options)) return TRILHA_OK;
-    if (options->until != 0 && p->events[i].sequence_number > options->until) return TRILHA_OK;
+  for (size_t i = 0; i < p->count && !ends_before(options, p->events[i].sequence_number); i++) {
     trilha_status status = handler(user, &p->events[i], err);
     if (status != TRILHA_OK) return status;
     *cursor = p->events[i].sequence_number;
   }
   return TRILHA_OK;
+}
+
+/* As deliver(), each event in the same memory. */
+static trilha_status deliver_answer(const trilha_read_ahead *ahead, const trilha_event_answer *answer,
+                                    trilha_event_handler handler, void *user, trilha_arena *arena, int64_t *cursor,
+                                    trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < answer->count; i++) {
+    trilha_event_row row;
+    trilha_event event;
+    ahead->store->op->answer_row(answer, i, &row);
+    if (ends_before(ahead->options, row.sequence_number)) break;
+    trilha_arena_reset(arena);
+    status = trilha_event_from_row(arena, &row, TRILHA_PAYLOAD_REDIGIDO, &event, err);
+    if (status == TRILHA_OK) status = handler(user, &event, err);
+    if (status == TRILHA_OK) *cursor = row.sequence_number;
+  }
+  return status;
+}
+
+/* Moves the cursor over as much as is read ahead, which may be nothing. */
+static trilha_status catch_up(trilha_eventlog *log, const trilha_stream_options *options, trilha_event_handler handler,
+                              void *user, trilha_arena *arena, int64_t *cursor, trilha_error *err) {
+  trilha_read_ahead ahead;
+  trilha_status status = TRILHA_OK;
+  if (asked_to_stop(options) || *cursor == options->until ||
+      !trilha_read_ahead_begin(&ahead, log->store, options, *cursor, AHEAD_PAGE_ROWS))
+    return TRILHA_OK;
+  for (const trilha_event_answer *answer; (answer = trilha_read_ahead_peek(&ahead)) != NULL;
+       trilha_read_ahead_release(&ahead)) {
+    status = deliver_answer(&ahead, answer, handler, user, arena, cursor, err);
+    if (*cursor != answer->last_sequence) break;
+  }
+  trilha_read_ahead_end(&ahead);
+  return status;
 }
 
 static trilha_status wait_for_more(trilha_eventlog *log, const trilha_stream_options *options, int64_t cursor,
@@ -87,9 +126,10 @@ static trilha_status stream(trilha_eventlog *log, const trilha_stream_options *o
     bool whole = p->count == 0 || *cursor == p->events[p->count - 1].sequence_number;
     if (!whole) return TRILHA_OK; /* stopped, or past `until`, inside the page */
     if (scanned_to > *cursor) *cursor = scanned_to;
-    if (p->full || p->count == STREAM_PAGE_ROWS) continue;
-    if (!options->follow) return TRILHA_OK;
-    status = wait_for_more(log, options, *cursor, err);
+    bool more = p->full || p->count == STREAM_PAGE_ROWS;
+    if (!more && !options->follow) return TRILHA_OK;
+    status = more ? catch_up(log, options, handler, user, &p->arena, cursor, err)
+                  : wait_for_more(log, options, *cursor, err);
     if (status != TRILHA_OK) return status;
   }
   return TRILHA_OK;

@@ -60,6 +60,15 @@ typedef struct trilha_event_filter { /* all combined with AND; ranges inclusive 
 /* Called for each row in order; texts live for the call only. Anything but OK stops the scan and is returned. */
 typedef trilha_status (*trilha_event_visit)(void *user, const trilha_event_row *row, trilha_error *err);
 
+/* Rows as a server answered them, not taken apart yet. Holds no connection and no snapshot; one owner, of any thread.
+ */
+typedef struct trilha_event_answer {
+  void *rows; /* the adapter's */
+  size_t count;
+  int64_t last_sequence; /* of the last row; 0: there is none */
+  bool more;             /* it was cut by a limit */
+} trilha_event_answer;
+
 /* --- registry rows ------------------------------------------------------------------------------------ */
 
 typedef struct trilha_type_row {
@@ -123,6 +132,14 @@ typedef struct trilha_store_operations {
   trilha_status (*events_after)(trilha_store *store, int64_t after, const trilha_text *types, size_t type_count,
                                 int64_t limit, trilha_deadline deadline, trilha_event_visit visit, void *user,
                                 int64_t *ret_scanned_to, trilha_error *err);
+  /* The same in two steps, so that a server can work on the next page while one is taken apart; fewer than `limit` rows
+   * where they are large. All three are NULL where there is no server to wait for. A row's texts live until
+   * answer_done. */
+  trilha_status (*events_ask)(trilha_store *store, int64_t after, const trilha_text *types, size_t type_count,
+                              int64_t limit, trilha_deadline deadline, trilha_event_answer *ret_answer,
+                              trilha_error *err);
+  void (*answer_row)(const trilha_event_answer *answer, size_t index, trilha_event_row *ret_row);
+  void (*answer_done)(trilha_event_answer *answer);
   /* Largest committed sequence, 0 for an empty log (ruling R9), and the id that carries it. */
   trilha_status (*last_event)(trilha_store *store, trilha_deadline deadline, int64_t *ret_sequence,
                               unsigned char ret_event_id[16], bool *ret_any, trilha_error *err);

@@ -270,6 +270,11 @@ void trilha_pg_learn_row_size(trilha_pg_store *s, const PGresult *result);
 trilha_status trilha_pg_events_after(trilha_store *store, int64_t after, const trilha_text *types, size_t type_count,
                                      int64_t limit, trilha_deadline deadline, trilha_event_visit visit, void *user,
                                      int64_t *ret_scanned_to, trilha_error *err);
+trilha_status trilha_pg_events_ask(trilha_store *store, int64_t after, const trilha_text *types, size_t type_count,
+                                   int64_t limit, trilha_deadline deadline, trilha_event_answer *ret_answer,
+                                   trilha_error *err);
+void trilha_pg_answer_row(const trilha_event_answer *answer, size_t index, trilha_event_row *ret_row);
+void trilha_pg_answer_done(trilha_event_answer *answer);
 trilha_status trilha_pg_last_event(trilha_store *store, trilha_deadline deadline, int64_t *ret_sequence,
                                    unsigned char ret_event_id[16], bool *ret_any, trilha_error *err);
 trilha_status trilha_pg_registry_revision(trilha_store *store, trilha_deadline deadline, int64_t *ret_revision,

@@ -233,6 +233,32 @@ trilha_status trilha_pg_events_after(trilha_store *store, int64_t after, const t
   return TRILHA_OK;
 }
 
+trilha_status trilha_pg_events_ask(trilha_store *store, int64_t after, const trilha_text *types, size_t type_count,
+                                   int64_t limit, trilha_deadline deadline, trilha_event_answer *ret_answer,
+                                   trilha_error *err) {
+  trilha_pg_store *s = trilha_pg_of(store);
+  PGresult *rows = NULL;
+  int64_t last = 0, asked = trilha_pg_ask_rows(s, limit);
+  trilha_status status = read_page(s, after, types, type_count, asked, deadline, &rows, &last, err);
+  if (status != TRILHA_OK) return status;
+  int got = PQntuples(rows);
+  trilha_pg_learn_row_size(s, rows);
+  *ret_answer = (trilha_event_answer){.rows = rows,
+                                      .count = (size_t)got,
+                                      .last_sequence = got > 0 ? trilha_pg_get_i64(rows, got - 1, 0) : 0,
+                                      .more = got == asked};
+  return TRILHA_OK;
+}
+
+void trilha_pg_answer_row(const trilha_event_answer *answer, size_t index, trilha_event_row *ret_row) {
+  trilha_pg_get_event(answer->rows, (int)index, ret_row);
+}
+
+void trilha_pg_answer_done(trilha_event_answer *answer) {
+  PQclear(answer->rows);
+  *answer = (trilha_event_answer){0};
+}
+
 trilha_status trilha_pg_last_event(trilha_store *store, trilha_deadline deadline, int64_t *ret_sequence,
                                    unsigned char ret_event_id[16], bool *ret_any, trilha_error *err) {
   const trilha_pg_step query = {.sql = trilha_sql_postgres_events_last};
