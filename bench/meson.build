@@ -53,11 +53,11 @@ benchmark('serve', record, timeout : 600, depends : [exe_trilha, bench_serve_dir
 benchmark('outbox', record, timeout : 1800, depends : bench_outbox,
   args : [results / 'outbox.json', files('against-postgres'), bench_outbox,
     'enqueue', 'wal', 'latency', 'first', 'idle', 'tenants', 'drain', 'bare', 'singles', 'inbox', 'snapshot'])
-# Counts, in backlogs of up to ten million messages: half an hour, 15 GB of disk.
+# Counts, in backlogs of up to ten million messages: twenty minutes.
 benchmark('claims', record, timeout : 7200, depends : bench_outbox,
   args : [results / 'claims.json', files('against-postgres'), '--counting', bench_outbox, '--largest', '10000000', 'claims', 'dead-head'])
 benchmark('footprint', record, timeout : 300, depends : exe_trilha, args : [results / 'footprint.json', files('footprint'), exe_trilha])
-benchmark('growth', record, timeout : 1800, depends : bench_growth, args : [results / 'growth.json', files('growth'), bench_growth])
+benchmark('growth', record, timeout : 10800, depends : bench_growth, args : [results / 'growth.json', files('growth'), bench_growth, '--largest', '10000000'])
 # Beside programs of others: `make bench-peers` installs them and runs this suite.
 benchmark('peers', record, timeout : 3000, depends : bench_outbox, suite : 'peers',
   args : [results / 'peers.json', files('against-postgres'), files('against-peers'), bench_outbox])

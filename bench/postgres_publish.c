@@ -28,7 +28,7 @@
 
 enum {
   URL_SIZE = 512,
-  ROUNDS = 5,
+  ROUNDS = 9,
   CALLERS_MAX = 256,
   SMALL = 288,
   LARGE = 2048,
