@@ -51,11 +51,12 @@ bool trilha_breaker_succeeded(trilha_breaker *b) {
   return was_open;
 }
 
-/* What was under way when the breaker opened says nothing new. */
+/* What was under way when the breaker opened says nothing new, unless it names a later time. */
 static bool fail(trilha_breaker *b, int64_t hold_ms, bool at_once) {
   pthread_mutex_lock(&b->lock);
   bool waits = is_open(b) && !trilha_deadline_passed(b->until);
   b->failures++;
+  if (waits && hold_ms > trilha_deadline_left_ms(b->until, INT64_MAX)) b->until = trilha_deadline_in_ms(hold_ms);
   bool opens = !waits && (at_once || b->probing || hold_ms > 0 || b->failures >= b->failures_max);
   if (opens) {
     unsigned doublings = b->opened < DOUBLINGS_MAX ? b->opened : DOUBLINGS_MAX;

@@ -166,6 +166,10 @@ static void an_endpoint_that_names_a_time_is_left_alone_until_then_and_one_that_
   assert_true(trilha_breaker_failed(&b, 3600000));
   assert_int_equal(trilha_breaker_room(&b, &again_ms), 0);
   assert_true(again_ms > 1800000);
+  assert_false(trilha_breaker_failed(&b, 7200000)); /* of those that were under way, the latest time counts */
+  assert_false(trilha_breaker_failed(&b, 1));
+  assert_int_equal(trilha_breaker_room(&b, &again_ms), 0);
+  assert_true(again_ms > 3600000);
   assert_true(trilha_breaker_succeeded(&b));
   assert_true(trilha_breaker_went(&b));
   assert_false(trilha_breaker_went(&b));
