@@ -134,6 +134,33 @@ static void a_destination_that_holds_its_lanes_uses_no_attempt_and_goes_on_in_or
   trilha_producer_close(&p);
 }
 
+static void fail_then_hold(void *user, const trilha_envelope *e, trilha_sending *sending) {
+  gate *g = user;
+  const trilha_send_result result = {.status = TRILHA_UNAVAILABLE, .held = e->attempt > 1};
+  if (result.held) atomic_store(&g->closed_for, INT32_MAX);
+  trilha_sending_done(sending, &result);
+}
+
+static void a_lane_that_failed_and_is_then_held_still_says_why_it_failed(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  gate g = {0};
+  trilha_producer_say(&p, "acme", "1");
+  const trilha_transport transport = {.destination = TRILHA_TEXT("everything"),
+                                      .user = &g,
+                                      .begin = fail_then_hold,
+                                      .capacity = room_behind,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  trilha_deadline patience = trilha_deadline_in_ms(PATIENCE_MS);
+  while (atomic_load(&g.closed_for) == 0 && !trilha_deadline_passed(patience))
+    drain_with(fast(*state, &transport, 1), 1);
+  assert_true(atomic_load(&g.closed_for) > 0);
+  assert_int_equal(trilha_producer_count(&p,
+                                         "SELECT count(*) FROM {p}outbox_lane WHERE state = 'R' AND attempts = 1 AND "
+                                         "error_code = 'SEND_FAILED' AND error_text IS NOT NULL"),
+                   1);
+  trilha_producer_close(&p);
+}
+
 /* How the outbox tells of one lane and its destination. */
 typedef struct told {
   int64_t ready, waiting, held;
@@ -334,6 +361,7 @@ int main(void) {
       TEST(lanes_of_one_worker_are_sent_at_once_and_each_in_its_order),
       TEST(a_slow_lane_holds_up_no_other_lane_not_even_of_a_later_claim),
       TEST(a_destination_that_holds_its_lanes_uses_no_attempt_and_goes_on_in_order),
+      TEST(a_lane_that_failed_and_is_then_held_still_says_why_it_failed),
       TEST(a_destination_that_names_a_time_is_not_tried_before),
       TEST(lanes_that_every_worker_leaves_alone_are_held_and_told_why),
       TEST(a_lane_that_is_put_aside_for_a_path_is_held_and_due_at_no_time),

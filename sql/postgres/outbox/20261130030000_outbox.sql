@@ -727,8 +727,11 @@ BEGIN
         due_at = CASE WHEN x.place = ANY (asides) THEN '9999-12-31 00:00:00+00' ELSE clock_timestamp() END + interval '1 ms' * CASE
             WHEN p_delays[x.place] IS NOT NULL THEN greatest(p_delays[x.place], 0)
             WHEN p_drained[x.place] <> 1 THEN 0 ELSE least(1000, 5 * 2 ^ least(o.empty_polls, 8)) END,
-        lease_owner = NULL, error_code = p_codes[x.place], error_text = p_errors[x.place],
-        failed_at = CASE WHEN p_delays[x.place] >= -1 THEN clock_timestamp() END
+        lease_owner = NULL,
+        -- A head that failed before and is only given back keeps its cause.
+        error_code = CASE WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence AND o.failed_at IS NOT NULL THEN o.error_code ELSE p_codes[x.place] END,
+        error_text = CASE WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence AND o.failed_at IS NOT NULL THEN o.error_text ELSE p_errors[x.place] END,
+        failed_at = CASE WHEN p_delays[x.place] >= -1 THEN clock_timestamp() WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence THEN o.failed_at END
     FROM unnest(places, rows_at) x (place, row_at) WHERE o.ctid = x.row_at;
     RETURN QUERY SELECT unnest(done);
 END

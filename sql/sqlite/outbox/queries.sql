@@ -101,8 +101,11 @@ DELETE FROM {{p}}outbox_lane WHERE destination = ?1 AND aggregate_id = ?2 AND le
 
 -- name: settle
 -- ?1 destination, ?2 aggregate, ?3 token, ?4 state, ?5 next, ?6 failed, ?7 due, ?8 code, ?9 text, ?10 now_us. No row: the lease is somebody else's.
+-- A head that failed before and is only given back keeps its cause.
 UPDATE {{p}}outbox_lane SET state = ?4, attempts = CASE WHEN head_sequence = ?5 THEN attempts ELSE 0 END + ?6, head_sequence = ?5, due_us = ?7,
-    lease_owner = NULL, error_code = ?8, error_text = ?9, failed_us = CASE WHEN ?6 THEN ?10 END
+    lease_owner = NULL, error_code = CASE WHEN ?8 IS NULL AND head_sequence = ?5 AND failed_us IS NOT NULL THEN error_code ELSE ?8 END,
+    error_text = CASE WHEN ?8 IS NULL AND head_sequence = ?5 AND failed_us IS NOT NULL THEN error_text ELSE ?9 END,
+    failed_us = CASE WHEN ?6 THEN ?10 WHEN ?8 IS NULL AND head_sequence = ?5 THEN failed_us END
 WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';
 
 -- name: held_by
