@@ -153,7 +153,8 @@ static void check_destinations(const trilha_source_check *c, trilha_outbox *outb
 }
 
 void trilha_source_check_run(const trilha_source_check *c) {
-  const trilha_outbox_options where = {.url = c->source->store.data, .schema = c->source->schema.data};
+  const trilha_outbox_options where = {
+      .url = c->source->store.data, .schema = c->source->schema.data, .lock_timeout_ms = c->lock_timeout_ms};
   trilha_outbox *outbox = NULL;
   trilha_outbox_duties duties = {0};
   trilha_error error = {0};

@@ -19,7 +19,8 @@ typedef struct trilha_source_check {
   const trilha_config_source *source;
   trilha_source_finding tell;
   void *user;
-  bool may_name_places; /* else an error of the store is told by its code alone */
+  unsigned lock_timeout_ms; /* 0: the default of an outbox */
+  bool may_name_places;     /* else an error of the store is told by its code alone */
 } trilha_source_check;
 
 /* On a connection of its own; changes nothing. A check that an earlier one makes pointless is left out. */

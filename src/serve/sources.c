@@ -144,7 +144,8 @@ trilha_status trilha_sources_check(trilha_sources *all, trilha_text name, trilha
   trilha_outbox *idle = NULL; /* not used: an open connection does not tell whether a new one is let in */
   trilha_status status = enter(all, name, &idle, err);
   if (status != TRILHA_OK) return status;
-  trilha_source_check_run(&(trilha_source_check){.source = &find(all, name)->source, .tell = tell, .user = user});
+  trilha_source_check_run(&(trilha_source_check){
+      .source = &find(all, name)->source, .tell = tell, .user = user, .lock_timeout_ms = WAIT_MS});
   trilha_sources_give(all, name, idle);
   return TRILHA_OK;
 }
