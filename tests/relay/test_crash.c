@@ -191,8 +191,16 @@ static void a_worker_killed_between_any_two_steps_loses_repeats_and_reorders_no_
     say_some(&p, MESSAGES);
     let_die(&p, faults[i]);
   }
-  let_die(&p, f->is_postgres ? "postgres.exchange.after_answer=kill:9" : "sqlite.write.after_commit=kill:3");
-  let_die(&p, f->is_postgres ? "postgres.exchange.before_send=kill:9" : "sqlite.write.before_commit=kill:3");
+  /* On PostgreSQL each exchange from the first claim on, so that none is missed when one is added before them. */
+  const char *const points[] = {f->is_postgres ? "postgres.exchange.after_answer" : "sqlite.write.after_commit",
+                                f->is_postgres ? "postgres.exchange.before_send" : "sqlite.write.before_commit"};
+  for (int nth = f->is_postgres ? 7 : 3; nth <= (f->is_postgres ? 13 : 3); nth++)
+    for (size_t i = 0; i < 2; i++) {
+      char fault[64];
+      snprintf(fault, sizeof fault, "%s=kill:%d", points[i], nth);
+      say_some(&p, KEYS);
+      let_die(&p, fault);
+    }
   finish(&p);
   trilha_producer_close(&p);
 }

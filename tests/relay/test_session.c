@@ -169,6 +169,28 @@ static void the_defaults_of_a_database_weaken_no_claim_and_no_settlement(void **
   trilha_producer_close(&p);
 }
 
+static void a_claim_whose_commit_is_refused_sends_nothing_and_says_why(void **state) {
+  static destination d = DESTINATION;
+  trilha_producer p = trilha_producer_open(*state, true);
+  trilha_producer_say(&p, "acme", "1");
+  trilha_producer_run(&p,
+                      "CREATE FUNCTION public.veto() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE "
+                      "insufficient_privilege; END $$");
+  trilha_producer_run(&p,
+                      "CREATE CONSTRAINT TRIGGER vetoed AFTER UPDATE ON {p}outbox_lane INITIALLY DEFERRED FOR EACH ROW "
+                      "EXECUTE FUNCTION public.veto()");
+  const trilha_transport transport = {TRILHA_TEXT("everything"), receive, &d, .guarantee = TRILHA_GUARANTEE_DURABLE};
+  const trilha_relay_options options = fast(p.f, &transport, 1);
+  trilha_relay *relay = NULL;
+  trilha_error err = {0};
+  CHECKED(trilha_relay_new(&options, &relay, error));
+  assert_int_equal(trilha_relay_run(relay, &err), TRILHA_DENIED);
+  trilha_relay_free(relay);
+  assert_int_equal(d.count, 0);
+  assert_status(&p, "1", 1, "Pending");
+  trilha_producer_close(&p);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
@@ -180,6 +202,7 @@ int main(void) {
       TEST(B19_a_session_that_was_ended_is_followed_by_one_that_listens),
       TEST(whatever_an_operator_does_to_let_a_lane_go_on_gives_a_hint),
       TEST(the_defaults_of_a_database_weaken_no_claim_and_no_settlement),
+      TEST(a_claim_whose_commit_is_refused_sends_nothing_and_says_why),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -165,6 +165,13 @@ static trilha_status receive_all(exchange *x) {
     result = NULL;
   }
   trilha_status status = trilha_pg_read_statement(x->c->pg, x->deadline, &result); /* the Sync */
+  /* Without BEGIN it commits, which the server may refuse; only with a Sync behind that is it known to be refused. */
+  if (status == TRILHA_OK && PQresultErrorField(result, PG_DIAG_SQLSTATE) != NULL &&
+      PQstatus(x->c->pg) == CONNECTION_OK) {
+    judge(x, result, NULL);
+    result = NULL;
+    status = trilha_pg_read_statement(x->c->pg, x->deadline, &result);
+  }
   if (status == TRILHA_OK && PQresultStatus(result) != PGRES_PIPELINE_SYNC) status = TRILHA_UNAVAILABLE;
   trilha_pg_clear(&result);
   if (status == TRILHA_OK && PQexitPipelineMode(x->c->pg) != 1) status = TRILHA_UNAVAILABLE;
