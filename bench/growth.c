@@ -7,8 +7,9 @@
  * time: of this process, and on PostgreSQL of the server's processes that it talks to as well, so that other work on
  * the machine counts for little. A processor's own pace changes from minute to minute, so the sizes of a curve take
  * turns, each in a store, or with a payload, that is there already. sizes: payload, schema, types and callers, in logs
- * of 100,000 events. rows: the log, up to --largest (1,000,000) events. A curve that should be flat has a bar: its last
- * point against its first. Status 1: a bar was missed. */
+ * of 100,000 events. rows: the log, up to --largest (1,000,000) events. A curve that should be flat has a bar: its
+ * dearest point against its first. Logs of a million rows and more that an earlier run left in PLACE are used again.
+ * Status 1: a bar was missed. */
 #include <inttypes.h>
 #include <libpq-fe.h>
 #include <pthread.h>
@@ -16,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/text.h"
@@ -38,6 +40,7 @@ enum {
 #define FLAT_MAX  1.2
 #define SMALL_LOG 10000
 #define GROWN_LOG 100000
+#define KEPT_LOG  1000000 /* what a run adds to it is a twentieth */
 
 /* A store and what is done in it: one point of a curve, or of several. */
 typedef struct growth {
@@ -175,15 +178,14 @@ static void measure(curve *c, double (*round)(growth *g)) {
 /* What a unit of size costs, from point `from` on; per_size: it is the cost divided by the size that is flat. */
 static void judge_flat(const curve *c, size_t from, bool per_size, const char *detail) {
   char name[96];
-  size_t last = c->count - 1;
-  double first_us = c->us[from], last_us = c->us[last];
-  if (per_size) {
-    first_us /= (double)c->sizes[from];
-    last_us /= (double)c->sizes[last];
-  }
+  double us[POINTS_MAX];
+  size_t dearest = c->count - 1;
+  for (size_t i = 0; i < POINTS_MAX; i++) us[i] = per_size && i < c->count ? c->us[i] / (double)c->sizes[i] : c->us[i];
+  for (size_t i = from + 1; i < c->count; i++)
+    if (us[i] > us[dearest]) dearest = i;
   snprintf(name, sizeof name, "%s: %s, by %s, is flat", bench.store, c->what, c->by);
-  trilha_judge_figure(&bench.missed, name, last_us / first_us, FLAT_MAX, true, "%lld against %lld%s",
-                      (long long)c->sizes[last], (long long)c->sizes[from], detail);
+  trilha_judge_figure(&bench.missed, name, us[dearest] / us[from], FLAT_MAX, true, "the dearest, %lld, against %lld%s",
+                      (long long)c->sizes[dearest], (long long)c->sizes[from], detail);
 }
 
 /* --- publishing ------------------------------------------------------------------------------------------------- */
@@ -427,7 +429,9 @@ static void make_database(const char *name) {
   char text[96];
   snprintf(text, sizeof text, "CREATE DATABASE %s", name);
   PGresult *r = PQexec(server, text);
-  if (PQresultStatus(r) != PGRES_COMMAND_OK) {
+  const char *sqlstate = PQresultErrorField(r, PG_DIAG_SQLSTATE);
+  bool there = sqlstate != NULL && strcmp(sqlstate, "42P04") == 0;
+  if (PQresultStatus(r) != PGRES_COMMAND_OK && !there) {
     fprintf(stderr, "growth: %s", PQerrorMessage(server));
     exit(2);
   }
@@ -440,7 +444,7 @@ static growth *open_store(const char *what, int64_t size) {
   char name[48], url[1024];
   growth *g = claim(1, sizeof *g);
   *g = (growth){.callers = 1, .types = 1, .seed = 1};
-  snprintf(name, sizeof name, "growth_%s_%lld", what, (long long)size);
+  snprintf(name, sizeof name, "growth_%s_%lld_%d", what, (long long)size, size < KEPT_LOG ? getpid() : 0);
   if (sqlite) {
     snprintf(url, sizeof url, "%s/%s.db", bench.place, name);
     memcpy(g->path, url + strlen("sqlite:"), sizeof url - strlen("sqlite:"));
@@ -561,6 +565,15 @@ static void by_types(void) {
   for (size_t i = 0; i < c.count; i++) close_store(c.at[i]);
 }
 
+static int64_t rows_in(const growth *g) {
+  trilha_events_page *page = NULL;
+  trilha_error err = {0};
+  if (trilha_events_query(g->handle, &(trilha_events_filter){.limite = 1}, &page, &err) != TRILHA_OK) die(&err);
+  int64_t rows = page->total;
+  trilha_events_page_free(page);
+  return rows;
+}
+
 static void by_rows(int64_t largest) {
   static const struct {
     const char *what;
@@ -575,7 +588,8 @@ static void by_rows(int64_t largest) {
     growth *g = open_store("rows", rows);
     make_payload(g, 200);
     begin_family(g, "r", FEW_TYPES, 8);
-    publish_together(g, rows);
+    g->rows = rows_in(g);
+    publish_together(g, rows > g->rows ? rows - g->rows : 0);
     fprintf(stderr, "growth: %s: a log of %lld rows is there\n", bench.store, (long long)rows);
     add_point(&logs, rows, g);
   }
