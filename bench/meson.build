@@ -52,7 +52,7 @@ benchmark('serve', record, timeout : 600, depends : [exe_trilha, bench_serve_dir
   args : [results / 'serve.json', files('serve'), exe_trilha, bench_serve_direct])
 benchmark('outbox', record, timeout : 1800, depends : bench_outbox,
   args : [results / 'outbox.json', files('against-postgres'), bench_outbox,
-    'enqueue', 'wal', 'latency', 'first', 'idle', 'tenants', 'drain', 'bare', 'singles', 'inbox', 'snapshot'])
+    'enqueue', 'wal', 'latency', 'first', 'idle', 'tenants', 'drain', 'bare', 'singles', 'inbox', 'batches', 'ordered', 'snapshot'])
 # Counts, in backlogs of up to ten million messages: twenty minutes.
 benchmark('claims', record, timeout : 7200, depends : bench_outbox,
   args : [results / 'claims.json', files('against-postgres'), '--counting', bench_outbox, '--largest', '10000000', 'claims', 'dead-head'])

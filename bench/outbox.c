@@ -111,6 +111,8 @@ static const struct {
                 {"bare", trilha_bench_bare_writes},
                 {"singles", trilha_bench_drain_singles},
                 {"inbox", trilha_bench_drain_to_inbox},
+                {"batches", trilha_bench_drain_in_batches},
+                {"ordered", trilha_bench_drain_to_ordered_inbox},
                 {"snapshot", trilha_bench_snapshot},
                 {"claims", trilha_bench_claims}, /* it turns autovacuum off */
                 {"dead-head", trilha_bench_dead_head},

@@ -44,6 +44,8 @@ void trilha_bench_wal(trilha_bench *b);
 void trilha_bench_snapshot(trilha_bench *b);
 void trilha_bench_latency(trilha_bench *b);
 void trilha_bench_first(trilha_bench *b);
+void trilha_bench_drain_in_batches(trilha_bench *b);
+void trilha_bench_drain_to_ordered_inbox(trilha_bench *b);
 void trilha_bench_drain_to_inbox(trilha_bench *b);
 void trilha_bench_tenants(trilha_bench *b);
 void trilha_bench_idle(trilha_bench *b);

@@ -43,13 +43,15 @@ typedef struct taker {
   _Atomic int64_t *last; /* sequence that came of each lane of a backlog, by its number; NULL: order is not looked at */
 } taker;
 
+static void check_order(const taker *t, const trilha_envelope *envelope) {
+  long lane = strtol(envelope->aggregate_key.data + strlen("order-"), NULL, 10);
+  if (atomic_exchange(&t->last[lane], envelope->aggregate_sequence) != envelope->aggregate_sequence - 1)
+    trilha_bench_die("drain", "a message came out of order");
+}
+
 static void take(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
   taker *t = user;
-  if (t->last != NULL) {
-    long lane = strtol(envelope->aggregate_key.data + strlen("order-"), NULL, 10);
-    if (atomic_exchange(&t->last[lane], envelope->aggregate_sequence) != envelope->aggregate_sequence - 1)
-      trilha_bench_die("drain", "a message came out of order");
-  }
+  if (t->last != NULL) check_order(t, envelope);
   int64_t count = atomic_fetch_add(&t->count, 1) + 1;
   if (t->of_quarter > 0 && count % t->of_quarter == 0 && count / t->of_quarter <= QUARTERS)
     t->ended_ns[count / t->of_quarter - 1] = trilha_clock_monotonic_ns();
@@ -180,14 +182,24 @@ void trilha_bench_bare_writes(trilha_bench *b) {
                     WORKERS);
 }
 
-static trilha_status no_effect(void *user, const trilha_envelope *envelope, trilha_reaction_call *call,
-                               trilha_error *err) {
-  (void)user, (void)envelope, (void)call, (void)err;
+static trilha_status no_effects(void *user, const trilha_envelope *envelopes, size_t count, trilha_reaction_call *call,
+                                trilha_error *err) {
+  (void)call, (void)err;
+  for (size_t i = 0; i < count; i++) check_order(user, &envelopes[i]);
   return TRILHA_OK;
 }
 
-void trilha_bench_drain_to_inbox(trilha_bench *b) {
-  const trilha_reaction_options options = {.inbox = trilha_bench_outbox(b), .react = no_effect};
+static trilha_status no_effect(void *user, const trilha_envelope *envelope, trilha_reaction_call *call,
+                               trilha_error *err) {
+  return no_effects(user, envelope, 1, call, err);
+}
+
+static double rate_through_inbox(trilha_bench *b, trilha_reaction_options options) {
+  taker t = {.last = calloc((size_t)b->drained + 1, sizeof *t.last)};
+  if (t.last == NULL) trilha_bench_die("drain", "no memory");
+  options.inbox = trilha_bench_outbox(b);
+  options.user = &t;
+  trilha_bench_run(b->sql, "TRUNCATE billing.inbox_message, billing.inbox_order");
   trilha_reaction *reaction = NULL;
   trilha_error err = {0};
   if (trilha_reaction_new(&options, &reaction, &err) != TRILHA_OK) trilha_bench_die(err.code, err.text);
@@ -199,8 +211,25 @@ void trilha_bench_drain_to_inbox(trilha_bench *b) {
   trilha_reaction_free(reaction);
   if ((int64_t)trilha_bench_number(b->sql, "SELECT count(*) FROM billing.inbox_message") != b->drained)
     trilha_bench_die("inbox", "not every message was accepted");
-  trilha_judge_told("drain, through an inbox", rate,
+  free(t.last);
+  return rate;
+}
+
+void trilha_bench_drain_to_inbox(trilha_bench *b) {
+  trilha_judge_told("drain, through an inbox", rate_through_inbox(b, (trilha_reaction_options){.react = no_effect}),
                     "messages/s, each in a durable transaction and a fresh scope of its own, %d workers", WORKERS);
+}
+
+void trilha_bench_drain_in_batches(trilha_bench *b) {
+  trilha_judge_told("drain, through an inbox in batches",
+                    rate_through_inbox(b, (trilha_reaction_options){.react_batch = no_effects}),
+                    "messages/s, a durable transaction for those of a tenant that wait together, %d workers", WORKERS);
+}
+
+void trilha_bench_drain_to_ordered_inbox(trilha_bench *b) {
+  trilha_judge_told("drain, through an ordered inbox in batches",
+                    rate_through_inbox(b, (trilha_reaction_options){.react_batch = no_effects, .ordered = true}),
+                    "messages/s; the inbox keeps each aggregate's last sequence too");
 }
 
 void trilha_bench_drain_singles(trilha_bench *b) {

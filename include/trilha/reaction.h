@@ -41,6 +41,9 @@ TRILHA_API const trilha_scope *trilha_reaction_scope(const trilha_reaction_call 
 /** Keeps what the effect gave with the acceptance, in the same transaction: what an inbox tells of a duplicate. */
 TRILHA_API trilha_status trilha_reaction_result(trilha_reaction_call *call, trilha_text result,
                                                 trilha_error *error) TRILHA_MUST_USE;
+/** The same for message `index` of a batch, whose handler must use this one. USAGE: there is no such message. */
+TRILHA_API trilha_status trilha_reaction_result_at(trilha_reaction_call *call, size_t index, trilha_text result,
+                                                   trilha_error *error) TRILHA_MUST_USE;
 
 /** Writes the effect. TRILHA_OK: it is committed with the acceptance. Anything else undoes all of it, and counts as
  * trilha_send says: TRILHA_INVALID and TRILHA_CONFLICT dead-letter the message, the rest is tried again. The handler
@@ -49,19 +52,28 @@ TRILHA_API trilha_status trilha_reaction_result(trilha_reaction_call *call, tril
 typedef trilha_status (*trilha_react)(void *user, const trilha_envelope *envelope, trilha_reaction_call *call,
                                       trilha_error *error);
 
+/** Writes the effects of 1 to `batch_max` messages in one transaction, within the time-out of one. All are new to the
+ * inbox, and of one tenant, company and credential, which are the scope; correlation, causation and trace are in the
+ * envelopes alone. Those of an aggregate stand side by side in their order. A failure undoes all of it; it counts as
+ * trilha_react's when `count` is 1, and otherwise the handler is called for each by itself, at no attempt's cost. */
+typedef trilha_status (*trilha_react_batch)(void *user, const trilha_envelope *envelopes, size_t count,
+                                            trilha_reaction_call *call, trilha_error *error);
+
 typedef struct trilha_reaction_options {
   trilha_outbox_options inbox; /**< the consumer's database and the schema (on SQLite: prefix) of its inbox */
   const char *consumer;        /**< its name there, 1–255 characters; NULL: the destination's */
-  trilha_react react;          /**< obligatory */
+  trilha_react react;          /**< one of react and react_batch */
   void *user;
   bool ordered; /**< the inbox also keeps the last sequence of each aggregate: a message that comes before its time is
                    not handled but tried again (INBOX_HELD), and one that comes after it, from a restored producer,
                    is a duplicate even when the inbox was purged */
-  unsigned at_once; /**< messages handled at once for each worker of the relay, each on a connection of its own; default
-                       4, on SQLite 1 (a second one would wait for the file) */
+  unsigned at_once;     /**< calls at once for each worker of the relay, each on a connection of its own; default
+                           4, on SQLite 1 (a second one would wait for the file) */
   const char *settings; /**< PostgreSQL: what stands before the dot in the names of the scope's settings, for policies
                            that exist; ^[a-z_][a-z0-9_]*$ of at most 40 bytes, no module of PostgreSQL's; default
                            "trilha" */
+  trilha_react_batch react_batch;
+  unsigned batch_max; /**< of react_batch; 0: TRILHA_TRANSPORT_BATCH_MAX, which is the most */
 } trilha_reaction_options;
 
 /** What came of messages since it was made. */
@@ -70,7 +82,7 @@ typedef struct trilha_reaction_counts {
   int64_t duplicates; /**< accepted before: the handler was not called */
   int64_t conflicts;  /**< accepted before with other content */
   int64_t held;       /**< before their time */
-  int64_t failed;     /**< undone: by the handler's word or the database's */
+  int64_t failed;     /**< undone, each by itself: by the handler's word or the database's */
   int64_t closed; /**< connections, not messages: closed because what a handler left could not be cleared, or lost */
 } trilha_reaction_counts;
 

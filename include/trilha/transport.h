@@ -17,6 +17,7 @@ extern "C" {
 /** Limits (docs/limits.md). */
 enum {
   TRILHA_TRANSPORT_AT_ONCE_MAX = 64,          /**< threads that one worker lends to one transport's send */
+  TRILHA_TRANSPORT_BATCH_MAX = 1000,          /**< messages of one call of send_batch */
   TRILHA_TRANSPORT_RETRY_AFTER_S_MAX = 86400, /**< what a destination may ask for, at most */
   TRILHA_WIRE_HEADERS_MAX = 32                /**< that a mapper gives */
 };
@@ -73,6 +74,13 @@ static inline trilha_scope trilha_envelope_scope(const trilha_envelope *envelope
  * Called from up to `at_once` threads of each worker, never twice at once for one lane. */
 typedef trilha_status (*trilha_send)(void *user, const trilha_envelope *envelope, trilha_error *error);
 
+/** Sends 2 to `batch_max` messages of one tenant, company and credential, all of them or none, within the time-out of
+ * one. Those of a lane stand side by side in their order. TRILHA_OK: the destination has accepted them all. Anything
+ * else is no verdict on any and costs no attempt: each is then given to `send` by itself, as is every message that has
+ * failed before. The relay waits for no batch to fill. Envelopes are borrowed for the call; threads as trilha_send. */
+typedef trilha_status (*trilha_send_batch)(void *user, const trilha_envelope *envelopes, size_t count,
+                                           trilha_error *error);
+
 /** One message under way: what trilha_begin is given and trilha_sending_done() gives back. */
 typedef struct trilha_sending trilha_sending;
 
@@ -105,10 +113,12 @@ typedef struct trilha_transport {
   unsigned at_once;   /**< of send: so many calls at once by each worker; 1: on the worker's own thread, where a slow
                          one holds up the others; 0: 8 */
   trilha_begin begin; /**< as many at once as a worker has lanes in flight */
-  trilha_capacity capacity;   /**< may be NULL: always room */
-  trilha_guarantee guarantee; /**< obligatory */
-  trilha_holding holding;     /**< may be NULL: DESTINATION_HELD while `capacity` is 0 */
-  const char *because;        /**< of best effort: why it is no more; obligatory there, for operators */
+  trilha_capacity capacity;     /**< may be NULL: always room */
+  trilha_guarantee guarantee;   /**< obligatory */
+  trilha_holding holding;       /**< may be NULL: DESTINATION_HELD while `capacity` is 0 */
+  const char *because;          /**< of best effort: why it is no more; obligatory there, for operators */
+  trilha_send_batch send_batch; /**< may be NULL; beside send, with which it shares at_once */
+  unsigned batch_max;           /**< of send_batch; 0: TRILHA_TRANSPORT_BATCH_MAX */
 } trilha_transport;
 
 /** The envelope as one JSON object without line feeds, its payload as a JSON value within it: a terminated string, the

@@ -54,6 +54,12 @@ static trilha_status check_counts(const trilha_relay_options *o, trilha_error *e
       return trilha_error_set(err, TRILHA_USAGE, "RELAY_OPTIONS",
                               "each transport needs a destination, one of send and begin, and at most %d sends at once",
                               TRILHA_TRANSPORT_AT_ONCE_MAX);
+  for (size_t i = 0; i < o->transport_count; i++)
+    if (o->transports[i].send_batch != NULL &&
+        (o->transports[i].send == NULL || o->transports[i].batch_max > TRILHA_TRANSPORT_BATCH_MAX))
+      return trilha_error_set(err, TRILHA_USAGE, "RELAY_OPTIONS",
+                              "send_batch needs send beside it, and a batch_max of at most %d",
+                              TRILHA_TRANSPORT_BATCH_MAX);
   return TRILHA_OK;
 }
 
@@ -118,6 +124,7 @@ static bool copy_options(trilha_relay *r, const trilha_relay_options *o) {
   for (size_t i = 0; ok && i < o->transport_count; i++) {
     r->transports[i] = o->transports[i];
     r->transports[i].at_once = or_default(o->transports[i].at_once, TRILHA_RELAY_AT_ONCE);
+    r->transports[i].batch_max = or_default(o->transports[i].batch_max, TRILHA_TRANSPORT_BATCH_MAX);
     char *name = strndup(o->transports[i].destination.data, o->transports[i].destination.size);
     r->transports[i].destination.data = name;
     const char *because = o->transports[i].because;

@@ -28,6 +28,7 @@ enum {
 typedef struct trilha_relay_worker trilha_relay_worker;
 typedef struct trilha_relay_round trilha_relay_round;
 typedef struct trilha_relay_group trilha_relay_group;
+typedef struct trilha_relay_batch trilha_relay_batch;
 
 /* A lane under our lease. It is in one place at a time: waiting for its turn, being sent (then the transport's, until
  * trilha_sending_done), arrived, finished. */
@@ -39,6 +40,9 @@ struct trilha_sending {
   trilha_deadline lease_end;   /* on our own clock, from before it was asked for: never later than the database's */
   trilha_outbox_row *messages; /* the run */
   size_t count, at;            /* of messages; the one that is next or under way */
+  size_t together;             /* of messages from `at` on, those that go in a batch */
+  bool alone;                  /* it was in a batch that failed: the rest of the run goes one by one */
+  trilha_relay_batch *batch;   /* that it stands for while it is being sent, and owns; NULL: only for itself */
   trilha_envelope envelope;
   char occurred_at[TRILHA_TIMESTAMP_SIZE];
   char credential[TRILHA_OUTBOX_CREDENTIAL_SIZE]; /* that was checked for the next message; "": none was asked for */
@@ -53,6 +57,14 @@ typedef struct trilha_relay_queue { /* first in, first out; lanes are borrowed *
 } trilha_relay_queue;
 void trilha_relay_put(trilha_relay_queue *queue, trilha_sending *lane);
 trilha_sending *trilha_relay_take(trilha_relay_queue *queue); /* NULL: empty */
+
+/* One call of send_batch. Its first lane goes to the transport and arrives; the others stay here meanwhile. */
+struct trilha_relay_batch {
+  trilha_relay_queue others;
+  size_t count;
+  char (*occurred_at)[TRILHA_TIMESTAMP_SIZE]; /* of each envelope, behind them in the same block */
+  trilha_envelope envelopes[];
+};
 
 /* What one claim gave, freed when the last of its lanes is closed. */
 struct trilha_relay_group {
@@ -115,7 +127,7 @@ struct trilha_relay_round {
   const trilha_transport *transport;
   char after[1024]; /* where the round of tenants stands; a tenant has at most 255 characters; "": the beginning */
   trilha_relay_queue waiting, finished;
-  size_t open, sending;          /* lanes under lease; of those, with the transport */
+  size_t open, sending;          /* lanes under lease; calls of the transport under way */
   size_t window;                 /* most lanes under lease at once, now: window.c */
   trilha_deadline small_until;   /* it does not grow before */
   trilha_relay_group *spare;     /* whose memory the next claim takes, or NULL */
@@ -214,7 +226,21 @@ int64_t trilha_relay_idle_pause_ms(int64_t idle_ms, int64_t scan_ms);
  * grants: into lane->granted. Anything else than OK is that message's failure, and stands in the lane's result. */
 void trilha_relay_ask_for_grants(trilha_relay_round *round, size_t lanes);
 
+/* batch.c */
+/* Brings the lanes that may share a call with the first that waits right behind it. Returns how many lanes that makes.
+ */
+size_t trilha_relay_gather(trilha_relay_round *round);
+/* Of `first`, which may be sent now, and those of the next `others` that wait which may too: first->batch. There is
+ * none of one message, or without memory. */
+void trilha_relay_make_batch(trilha_sending *first, size_t others);
+void trilha_relay_batch_arrived(trilha_sending *first, trilha_status status);
+
 /* send.c */
+/* Of the lane's message `at`; borrows the lane's texts and `occurred_at`, which it writes. */
+trilha_envelope trilha_relay_envelope(const trilha_sending *lane, size_t at, char occurred_at[TRILHA_TIMESTAMP_SIZE]);
+bool trilha_relay_is_malformed(const trilha_sending *lane, size_t at);
+/* The destination has the lane's next `count` messages. */
+void trilha_relay_accepted(trilha_sending *lane, size_t count);
 /* Begins as many sends as may be begun. */
 void trilha_relay_dispatch(trilha_relay_round *round);
 /* What came of one send: on to the lane's next message, or to be settled. */

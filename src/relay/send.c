@@ -1,6 +1,6 @@
 /* relay/send: one message of each lane under way, many lanes at once. A lane's next message is begun only when the one
  * before it was accepted, and only under a lease that outlives it: order within the lane is strict, whatever the
- * transport does. */
+ * transport does. A transport that takes several as one is given batches: batch.c. */
 #include <stdio.h>
 
 #include "base/error.h"
@@ -11,35 +11,35 @@ static trilha_text absent_when_empty(const char *text) {
   return *text == '\0' ? (trilha_text){0} : trilha_text_of(text);
 }
 
-static int64_t attempt_of(const trilha_sending *lane) {
-  return (lane->at == 0 ? lane->lease->attempts : 0) + 1;
+static int64_t attempt_of(const trilha_sending *lane, size_t at) {
+  return (at == 0 ? lane->lease->attempts : 0) + 1;
 }
 
-static void write_envelope(trilha_sending *lane) {
-  const trilha_outbox_row *row = &lane->messages[lane->at];
+trilha_envelope trilha_relay_envelope(const trilha_sending *lane, size_t at, char occurred_at[TRILHA_TIMESTAMP_SIZE]) {
+  const trilha_outbox_row *row = &lane->messages[at];
   const trilha_lane_lease *lease = lane->lease;
-  trilha_timestamp_format(row->occurred_at_us, lane->occurred_at);
-  lane->envelope = (trilha_envelope){.destination = lane->round->transport->destination,
-                                     .message_id = trilha_text_of(row->message_id),
-                                     .tenant_id = lease->tenant_id,
-                                     .company_id = row->company_id,
-                                     .aggregate_type = lease->aggregate_type,
-                                     .aggregate_key = lease->aggregate_key,
-                                     .aggregate_sequence = row->aggregate_sequence,
-                                     .previous_sequence = row->previous_sequence,
-                                     .message_type = row->message_type,
-                                     .version = row->version,
-                                     .origin = row->origin,
-                                     .correlation_id = trilha_text_of(row->correlation_id),
-                                     .causation_id = absent_when_empty(row->causation_id),
-                                     .traceparent = row->traceparent,
-                                     .occurred_at = trilha_text_of(lane->occurred_at),
-                                     .payload = row->payload,
-                                     .revision = row->revision,
-                                     .attempt = attempt_of(lane),
-                                     .timeout_ms = lane->round->worker->relay->options.timeout_ms,
-                                     .credential = absent_when_empty(lane->credential),
-                                     .enqueued_at_us = row->created_at_us};
+  trilha_timestamp_format(row->occurred_at_us, occurred_at);
+  return (trilha_envelope){.destination = lane->round->transport->destination,
+                           .message_id = trilha_text_of(row->message_id),
+                           .tenant_id = lease->tenant_id,
+                           .company_id = row->company_id,
+                           .aggregate_type = lease->aggregate_type,
+                           .aggregate_key = lease->aggregate_key,
+                           .aggregate_sequence = row->aggregate_sequence,
+                           .previous_sequence = row->previous_sequence,
+                           .message_type = row->message_type,
+                           .version = row->version,
+                           .origin = row->origin,
+                           .correlation_id = trilha_text_of(row->correlation_id),
+                           .causation_id = absent_when_empty(row->causation_id),
+                           .traceparent = row->traceparent,
+                           .occurred_at = trilha_text_of(occurred_at),
+                           .payload = row->payload,
+                           .revision = row->revision,
+                           .attempt = attempt_of(lane, at),
+                           .timeout_ms = lane->round->worker->relay->options.timeout_ms,
+                           .credential = absent_when_empty(lane->credential),
+                           .enqueued_at_us = row->created_at_us};
 }
 
 /* --- leases ---------------------------------------------------------------------------------------------------- */
@@ -99,15 +99,19 @@ void trilha_relay_give_back(trilha_relay_round *round) {
 void trilha_relay_send_now(trilha_sending *lane) {
   const trilha_transport *transport = lane->round->transport;
   trilha_send_result result = {0};
-  result.status = transport->send(transport->user, &lane->envelope, &result.error);
+  if (lane->batch != NULL)
+    result.status = transport->send_batch(transport->user, lane->batch->envelopes, lane->batch->count, &result.error);
+  else
+    result.status = transport->send(transport->user, &lane->envelope, &result.error);
   trilha_sending_done(lane, &result);
 }
 
 /* False: it was not begun, and no other can be now. */
-static bool begin(trilha_sending *lane) {
+static bool begin(trilha_sending *lane, size_t others) {
   trilha_relay_round *round = lane->round;
   const trilha_transport *transport = round->transport;
-  write_envelope(lane);
+  lane->envelope = trilha_relay_envelope(lane, lane->at, lane->occurred_at);
+  if (transport->send_batch != NULL) trilha_relay_make_batch(lane, others);
   round->sending++;
   if (TRILHA_FAULT("relay.send.before")) {
     trilha_send_result result = {.status = TRILHA_UNAVAILABLE};
@@ -166,8 +170,8 @@ static void put_aside(trilha_sending *lane) {
 
 /* SQLite keeps bytes that are no text as a text, and an id of any length: no destination gets what only looks like a
  * message. */
-static bool is_malformed(const trilha_sending *lane) {
-  const trilha_outbox_row *row = &lane->messages[lane->at];
+bool trilha_relay_is_malformed(const trilha_sending *lane, size_t at) {
+  const trilha_outbox_row *row = &lane->messages[at];
   const trilha_lane_lease *lease = lane->lease;
   const trilha_text texts[] = {row->payload,         lease->tenant_id,  lease->aggregate_type,
                                lease->aggregate_key, row->message_type, row->origin,
@@ -184,11 +188,12 @@ static void refuse_malformed(trilha_sending *lane) {
   trilha_error_clear(why);
   trilha_error_set(why, TRILHA_INVALID, "MESSAGE_MALFORMED",
                    "an id of this message is none, or a text is no UTF-8: it can only be discarded");
-  end_with_failure(lane, TRILHA_INVALID, attempt_of(lane));
+  end_with_failure(lane, TRILHA_INVALID, attempt_of(lane, lane->at));
 }
 
-/* A send may begin only when it ends, with the margin, under the lease. False: no other can be begun now. */
-static bool dispatch_next(trilha_relay_round *round) {
+/* A send may begin only when it ends, with the margin, under the lease. `others`: gathered behind it. False: no other
+ * can be begun now. */
+static bool dispatch_next(trilha_relay_round *round, size_t others) {
   const trilha_relay_options *o = &round->worker->relay->options;
   int64_t needed_ms = (int64_t)o->timeout_ms + o->margin_ms;
   trilha_sending *lane = trilha_relay_take(&round->waiting);
@@ -196,14 +201,14 @@ static bool dispatch_next(trilha_relay_round *round) {
     give_back(lane);
   else if (lane->messages[lane->at].held_by.data != NULL)
     put_aside(lane);
-  else if (is_malformed(lane))
+  else if (trilha_relay_is_malformed(lane, lane->at))
     refuse_malformed(lane);
   else if (lane->granted != TRILHA_OK)
-    end_with_failure(lane, lane->granted, attempt_of(lane));
+    end_with_failure(lane, lane->granted, attempt_of(lane, lane->at));
   else if (renew_below(lane, needed_ms) != TRILHA_OK)
     let_go(lane);
   else
-    return begin(lane);
+    return begin(lane, others);
   return true;
 }
 
@@ -211,8 +216,10 @@ static bool dispatch_next(trilha_relay_round *round) {
 void trilha_relay_dispatch(trilha_relay_round *round) {
   bool more = true;
   for (size_t wave = room_in(round); more && wave > 0; wave = room_in(round)) {
-    trilha_relay_ask_for_grants(round, wave);
-    for (size_t i = 0; more && i < wave; i++) more = dispatch_next(round);
+    bool batched = round->transport->send_batch != NULL;
+    size_t calls = batched ? 1 : wave, lanes = batched ? trilha_relay_gather(round) : wave;
+    trilha_relay_ask_for_grants(round, lanes);
+    for (size_t i = 0; more && i < calls; i++) more = dispatch_next(round, lanes - calls);
   }
 }
 
@@ -244,9 +251,18 @@ static int64_t end_scope(trilha_sending *lane) {
   return attempt;
 }
 
+void trilha_relay_accepted(trilha_sending *lane, size_t count) {
+  atomic_fetch_add(&lane->round->worker->relay->sent, (int64_t)count);
+  lane->at += count;
+  lane->outcome.next_sequence = lane->messages[lane->at - 1].aggregate_sequence + 1;
+  if (lane->at < lane->count)
+    trilha_relay_put(&lane->round->waiting, lane);
+  else
+    trilha_relay_finish(lane);
+}
+
 void trilha_relay_arrived(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
-  const trilha_outbox_row *row = &lane->messages[lane->at];
   trilha_status status = lane->result.status;
   int64_t attempt = end_scope(lane);
   round->sending--;
@@ -255,16 +271,12 @@ void trilha_relay_arrived(trilha_sending *lane) {
     trilha_error_clear(&lane->result.error);
     trilha_error_set(&lane->result.error, status, "FAULT", "fault point relay.send.after");
   }
-  if (status != TRILHA_OK && lane->result.held) {
+  if (lane->batch != NULL)
+    trilha_relay_batch_arrived(lane, status);
+  else if (status == TRILHA_OK)
+    trilha_relay_accepted(lane, 1);
+  else if (lane->result.held)
     give_back(lane);
-  } else if (status != TRILHA_OK) {
+  else
     end_with_failure(lane, status, attempt);
-  } else {
-    atomic_fetch_add(&round->worker->relay->sent, 1);
-    lane->outcome.next_sequence = row->aggregate_sequence + 1;
-    if (++lane->at < lane->count)
-      trilha_relay_put(&round->waiting, lane);
-    else
-      trilha_relay_finish(lane);
-  }
 }

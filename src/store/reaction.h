@@ -16,10 +16,12 @@ typedef struct trilha_reaction_store trilha_reaction_store;
 
 typedef struct trilha_reaction_operations {
   void (*close)(trilha_reaction_store *store);
-  /* Connects where needed, opens a transaction in the message's scope and asks the inbox in it. Nothing in it waits
-   * beyond the deadline. On failure no transaction is open, and nothing of the scope is left. */
-  trilha_status (*begin)(trilha_reaction_store *store, const trilha_inbox_message *message,
-                         const trilha_envelope *envelope, trilha_deadline deadline, trilha_inbox_answer *ret_answer,
+  /* Connects where needed, opens a durable transaction in the scope and asks the inbox in it, for messages of one
+   * tenant and consumer. Of several the outcome is NEW when all are; any other says only that one is not, and the
+   * transaction must be aborted. Nothing in it waits beyond the deadline. On failure no transaction is open, and
+   * nothing of the scope is left. */
+  trilha_status (*begin)(trilha_reaction_store *store, const trilha_inbox_message *messages, size_t count,
+                         const trilha_scope *scope, trilha_deadline deadline, trilha_inbox_outcome *ret_outcome,
                          trilha_error *err);
   trilha_status (*finish)(trilha_reaction_store *store, const trilha_inbox_message *message, trilha_text result,
                           trilha_error *err);

@@ -90,6 +90,13 @@ static trilha_status send_noted(void *user, const trilha_envelope *e, trilha_err
   return status;
 }
 
+static trilha_status react_batch(void *user, const trilha_envelope *e, size_t count, trilha_reaction_call *call,
+                                 trilha_error *error) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; i < count && status == TRILHA_OK; i++) status = react(user, &e[i], call, error);
+  return status;
+}
+
 static trilha_fixture named(const char *url) {
   trilha_fixture f = {.is_postgres = strncmp(url, "postgres", 8) == 0};
   snprintf(f.url, sizeof f.url, "%s", url);
@@ -113,7 +120,7 @@ trilha_relay_options effects_relay_options(const trilha_fixture *outbox, const t
 static int run_worker(worker *w, const trilha_fixture *outbox, bool once) {
   const trilha_transport transport = {TRILHA_TEXT("everything"), send_noted, w, .at_once = 1,
                                       .guarantee = TRILHA_GUARANTEE_DURABLE};
-  trilha_relay_options options = effects_relay_options(outbox, &transport);
+  trilha_relay_options options = effects_relay_options(outbox, w->inner.send_batch != NULL ? &w->inner : &transport);
   options.once = once;
   trilha_relay *relay = NULL;
   trilha_relay_counts counts = {0};
@@ -132,7 +139,10 @@ int effects_role_worker(const char *outbox_url, const char *inbox_url, const cha
   trilha_fixture outbox = named(outbox_url), inbox = named(inbox_url);
   worker w = {.history = fault_open_history(history)};
   prctl(PR_SET_PDEATHSIG, SIGKILL); /* a test that fails leaves nobody behind */
-  const trilha_reaction_options options = {.inbox = trilha_producer_options(&inbox), .react = react, .ordered = true};
+  trilha_reaction_options options = {.inbox = trilha_producer_options(&inbox), .react = react, .ordered = true};
+  if (strcmp(how, "batches") == 0) /* not ordered: the effects show the relay's own order */
+    options =
+        (trilha_reaction_options){.inbox = options.inbox, .react_batch = react_batch, .batch_max = 4, .at_once = 2};
   trilha_reaction *reaction = NULL;
   if (trilha_reaction_new(&options, &reaction, NULL) != TRILHA_OK) return 5;
   w.inner = trilha_reaction_transport(reaction, TRILHA_TEXT("everything"));

@@ -77,6 +77,22 @@ static void killed_at_every_fault_point_a_relay_loses_repeats_and_reorders_no_ef
   trilha_producer_close(&p);
 }
 
+static void killed_at_every_fault_point_of_a_batch_no_effect_is_lost_repeated_or_reordered(void **state) {
+  char path[PATH], fault[80];
+  trilha_producer p = begin(state, path);
+  for (int i = 0; i < POINTS; i++) {
+    effects_say(&p, MESSAGES);
+    snprintf(fault, sizeof fault, "%s=kill:1", points[i]);
+    expect_killed(effects_start_worker(p.f->url, path, "batches", fault), fault);
+    end_leases(&p);
+    effects_say(&p, MESSAGES); /* new ones among those that come again */
+    fault_expect_end(effects_start_worker(p.f->url, path, "batches", NULL));
+  }
+  drain(&p, path);
+  effects_expect_clean(&p, NULL);
+  trilha_producer_close(&p);
+}
+
 /* A fault point that is added and not killed at would be forgotten. */
 static void no_fault_point_of_the_relay_is_left_out(void **state) {
   const char *root = getenv("TRILHA_SOURCE_ROOT");
@@ -182,6 +198,7 @@ int main(int argc, char **argv) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
       TEST(killed_at_every_fault_point_a_relay_loses_repeats_and_reorders_no_effect),
+      TEST(killed_at_every_fault_point_of_a_batch_no_effect_is_lost_repeated_or_reordered),
       cmocka_unit_test(no_fault_point_of_the_relay_is_left_out),
       TEST(control_effects_without_the_inbox_are_caught_repeating),
       TEST(B09_a_holder_stopped_past_its_lease_confirms_and_sends_nothing_when_resumed),

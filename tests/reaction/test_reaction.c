@@ -119,6 +119,7 @@ static void an_effect_commits_with_its_acceptance_and_a_repeat_calls_no_handler(
   assert_int_equal(atomic_load(&h.calls), 4);
   trilha_reaction_counted(reaction, &counts);
   assert_true(counts.effects == 4 && counts.duplicates == 3 && counts.failed == 0);
+  assert_int_equal(trilha_producer_count(&p, "SELECT count(*) FROM {p}inbox_repeat WHERE outcome = 'duplicate'"), 3);
   trilha_reaction_free(reaction);
   trilha_producer_close(&p);
 }
@@ -195,6 +196,7 @@ static void other_content_under_one_id_is_a_conflict_and_calls_no_handler(void *
   assert_int_equal(give(reaction, &e, &err), TRILHA_OK);
   assert_int_equal(give(reaction, &other, &err), TRILHA_CONFLICT);
   assert_string_equal(err.code, "INBOX_CONFLICT");
+  assert_int_equal(trilha_producer_count(&p, "SELECT count(*) FROM {p}inbox_repeat WHERE outcome = 'conflict'"), 1);
   assert_true(atomic_load(&h.calls) == 1 && effects(&p) == 1);
   trilha_reaction_free(reaction);
   trilha_producer_close(&p);

@@ -127,6 +127,57 @@ BEGIN
 END
 $$;
 
+-- Many messages at once, all or none. True: all are new, as by inbox_accept. False: one came before, or is named twice; nothing was kept, and inbox_accept
+-- tells of each what it is. Without ON CONFLICT, which looks each key up twice.
+CREATE FUNCTION {{p}}inbox_accept_all(tenant_id text, consumer text, message_ids uuid[], payload_sha256s text[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    at timestamptz := clock_timestamp();
+    fault text := CASE WHEN (array_ndims(message_ids) = 1 AND array_dims(message_ids) = array_dims(payload_sha256s)) IS NOT TRUE
+        THEN 'message_ids and payload_sha256s must be lists of the same length, and not empty'
+        ELSE {{p}}inbox_fault(tenant_id, consumer, message_ids[array_lower(message_ids, 1)], payload_sha256s[array_lower(message_ids, 1)]) END;
+BEGIN
+    IF fault IS NULL AND (array_position(message_ids, NULL) IS NOT NULL OR array_to_string(payload_sha256s, '') COLLATE "C" ~ '[^0-9a-f]'
+            OR EXISTS (SELECT FROM (SELECT unnest(payload_sha256s)) d (digest) WHERE octet_length(d.digest) IS DISTINCT FROM 64)) THEN
+        SELECT min({{p}}inbox_fault(tenant_id, consumer, m.id, m.digest)) INTO fault FROM unnest(message_ids, payload_sha256s) m (id, digest);
+    END IF;
+    IF fault IS NOT NULL THEN RAISE EXCEPTION '%', fault USING ERRCODE = 'TL001'; END IF;
+    INSERT INTO {{p}}inbox_message (tenant_id, consumer, message_id, payload_sha256, accepted_at)
+    SELECT inbox_accept_all.tenant_id, inbox_accept_all.consumer, unnest(message_ids), unnest(payload_sha256s), at;
+    RETURN true;
+EXCEPTION WHEN unique_violation THEN
+    RETURN false;
+END
+$$;
+
+-- The same in order, for the memory transport. The messages are runs without gaps: of each its aggregate, the sequence before it, its first and its last. False
+-- also when a run is not the next of its aggregate or is none, and inbox_accept_ordered tells why. Locks as there: inbox_order, then inbox_message.
+CREATE FUNCTION {{p}}inbox_accept_runs(p_tenant text, p_consumer text, p_messages uuid[], p_digests text[], p_types text[], p_keys text[],
+    p_previous bigint[], p_firsts bigint[], p_lasts bigint[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    run record;
+    reached bigint;
+BEGIN
+    FOR run IN SELECT * FROM unnest(p_types, p_keys, p_previous, p_firsts, p_lasts) u (type, key, previous, first, last) LOOP
+        IF (char_length(run.type) BETWEEN 1 AND 255 AND char_length(run.key) BETWEEN 1 AND 255 AND octet_length(p_tenant || p_consumer || run.type || run.key) <= 2640
+                AND run.previous >= 0 AND run.previous < run.first AND run.first <= run.last) IS NOT TRUE THEN
+            RAISE no_data_found;
+        END IF;
+        INSERT INTO {{p}}inbox_order AS o (tenant_id, consumer, aggregate_type, aggregate_key, last_sequence)
+        VALUES (p_tenant, p_consumer, run.type, run.key, CASE WHEN run.previous = 0 THEN run.last ELSE 0 END)
+        ON CONFLICT (tenant_id, consumer, aggregate_type, aggregate_key) DO UPDATE SET last_sequence = run.last
+            WHERE o.last_sequence >= run.previous AND o.last_sequence < run.first
+        RETURNING o.last_sequence INTO reached;
+        IF reached IS DISTINCT FROM run.last THEN RAISE no_data_found; END IF;
+    END LOOP;
+    IF reached IS NULL OR NOT {{p}}inbox_accept_all(p_tenant, p_consumer, p_messages, p_digests) THEN RAISE no_data_found; END IF;
+    RETURN true;
+EXCEPTION WHEN no_data_found THEN -- which undoes the runs before
+    RETURN false;
+END
+$$;
+
 -- Keeps what the effect gave, for those who come with the same message again. In the same transaction.
 CREATE FUNCTION {{p}}inbox_finish(tenant_id text, consumer text, message_id uuid, result text) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$

@@ -138,6 +138,15 @@ SELECT a.outcome, a.result FROM {{p}}inbox_accept($1::text, $2::text, $3::uuid, 
 -- In the caller's transaction. As inbox_accept; $5 aggregate type, $6 key, $7 sequence, $8 previous sequence.
 SELECT a.outcome, a.result FROM {{p}}inbox_accept_ordered($1::text, $2::text, $3::uuid, $4::text, $5::text, $6::text, $7::int8, $8::int8) a;
 
+-- name: inbox_accept_all
+-- In the transaction of a reaction. $1 tenant, $2 consumer; arrays: $3 messages, $4 digests. Answers as inbox_accept; 'duplicate': not all are new.
+SELECT CASE WHEN {{p}}inbox_accept_all($1::text, $2::text, $3::uuid[], $4::text[]) THEN 'new' ELSE 'duplicate' END, NULL::text;
+
+-- name: inbox_accept_runs
+-- The same in order; arrays of runs: $5 aggregate types, $6 keys, $7 previous, $8 first and $9 last sequences.
+SELECT CASE WHEN {{p}}inbox_accept_runs($1::text, $2::text, $3::uuid[], $4::text[], $5::text[], $6::text[], $7::int8[], $8::int8[], $9::int8[])
+    THEN 'new' ELSE 'duplicate' END, NULL::text;
+
 -- name: inbox_finish
 -- In the caller's transaction. $1 tenant, $2 consumer, $3 message, $4 result.
 SELECT {{p}}inbox_finish($1::text, $2::text, $3::uuid, $4::text);
@@ -228,8 +237,9 @@ FROM pg_catalog.pg_stat_activity a WHERE a.datname = pg_catalog.current_database
 -- name: reaction_scope
 -- In the transaction of a reaction, for it alone. $1 statement and lock time-out in ms; $2 the beginning of the names, else "trilha"; $3 tenant,
 -- $4 company, $5 correlation, $6 causation, $7 trace, $8 credential ("": none), for policies that ask nullif(current_setting('trilha.tenant_id', true), '').
--- No locks.
-SELECT pg_catalog.set_config('statement_timeout', $1::text, true), pg_catalog.set_config('lock_timeout', $1::text, true),
+-- No locks. A role's or database's synchronous_commit = off would lose an effect whose message is settled.
+SELECT pg_catalog.set_config('statement_timeout', $1::int8::text, true), pg_catalog.set_config('lock_timeout', $1::int8::text, true),
+    pg_catalog.set_config('synchronous_commit', coalesce(nullif(pg_catalog.current_setting('synchronous_commit'), 'off'), 'on'), true),
     pg_catalog.set_config($2::text || '.tenant_id', $3::text, true), pg_catalog.set_config($2::text || '.company_id', $4::text, true),
     pg_catalog.set_config($2::text || '.correlation_id', $5::text, true), pg_catalog.set_config($2::text || '.causation_id', $6::text, true),
     pg_catalog.set_config($2::text || '.traceparent', $7::text, true), pg_catalog.set_config($2::text || '.credential', $8::text, true);
@@ -244,8 +254,11 @@ UNLISTEN *;
 CLOSE ALL;
 SELECT pg_catalog.pg_advisory_unlock_all();
 DISCARD TEMP;
-SELECT pg_catalog.set_config('tcp_keepalives_idle', '10', false), pg_catalog.set_config('tcp_keepalives_interval', '5', false),
-    pg_catalog.set_config('tcp_keepalives_count', '3', false), pg_catalog.set_config('tcp_user_timeout', '25000', false);
+DISCARD SEQUENCES;
+SET tcp_keepalives_idle = 10;
+SET tcp_keepalives_interval = 5;
+SET tcp_keepalives_count = 3;
+SET tcp_user_timeout = 25000;
 
 -- name: service_may
 -- $1 credential (NULL: the login), $2 destination; arrays: $3 tenants, $4 companies or NULL, $5 operations.

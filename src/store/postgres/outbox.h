@@ -37,6 +37,12 @@ trilha_status trilha_pg_outbox_explain(trilha_status status, const char *schema,
 /* USAGE (HANDLE_FORKED): opened by another process. */
 trilha_status trilha_pg_outbox_check_process(pid_t opened_by, trilha_error *err);
 
+/* outbox_in.c. The query, with its parameters, by which an inbox accepts messages of one tenant and consumer, and what
+ * its result says. */
+trilha_status trilha_pg_inbox_question(trilha_pg_parameters *p, const trilha_inbox_message *m, size_t count,
+                                       const char **ret_query, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_pg_inbox_answer(const PGresult *r, trilha_inbox_answer *ret, trilha_error *err) TRILHA_MUST_USE;
+
 /* outbox_relay.c */
 trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
                                      trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after,

@@ -119,7 +119,7 @@ static trilha_status add_key(trilha_pg_parameters *p, const trilha_inbox_message
   return add_id(p, m->message_id, "message_id", err);
 }
 
-static trilha_status read_answer(const PGresult *r, trilha_inbox_answer *ret, trilha_error *err) {
+trilha_status trilha_pg_inbox_answer(const PGresult *r, trilha_inbox_answer *ret, trilha_error *err) {
   static const char *const words[] = {"", "new", "duplicate", "conflict", "held"};
   trilha_text outcome = trilha_pg_get_text(r, 0, 0), result = trilha_pg_get_text(r, 0, 1);
   trilha_inbox_answer answer = {0};
@@ -133,30 +133,87 @@ static trilha_status read_answer(const PGresult *r, trilha_inbox_answer *ret, tr
   return TRILHA_OK;
 }
 
+static void add_digest(trilha_pg_parameters *p, trilha_text payload, void (*add)(trilha_pg_parameters *, trilha_text)) {
+  unsigned char digest[TRILHA_SHA256_SIZE];
+  char hex[2 * TRILHA_SHA256_SIZE + 1];
+  trilha_sha256(payload, digest);
+  trilha_hex(digest, sizeof digest, hex);
+  add(p, trilha_text_of(hex));
+}
+
+static trilha_status ask_for_one(trilha_pg_parameters *p, const trilha_inbox_message *m, const char **ret_query,
+                                 trilha_error *err) {
+  bool ordered = m->aggregate_type.data != NULL;
+  *ret_query = ordered ? trilha_sql_postgres_outbox_inbox_accept_ordered : trilha_sql_postgres_outbox_inbox_accept;
+  trilha_status status = add_key(p, m, err);
+  if (status != TRILHA_OK) return status;
+  add_digest(p, m->payload, trilha_pg_add_text);
+  if (ordered) {
+    trilha_pg_add_text(p, m->aggregate_type);
+    trilha_pg_add_text(p, m->aggregate_key);
+    trilha_pg_add_i64(p, m->aggregate_sequence);
+    trilha_pg_add_i64(p, m->previous_sequence);
+  }
+  return TRILHA_OK;
+}
+
+static bool follows(const trilha_inbox_message *before, const trilha_inbox_message *m) {
+  return m->previous_sequence == before->aggregate_sequence && m->aggregate_sequence > m->previous_sequence &&
+         trilha_text_equal(m->aggregate_key, before->aggregate_key) &&
+         trilha_text_equal(m->aggregate_type, before->aggregate_type);
+}
+
+static void add_runs(trilha_pg_parameters *p, const trilha_inbox_message *m, size_t count) {
+  enum { TYPES, KEYS, PREVIOUS, FIRSTS, LASTS };
+  size_t runs = 1;
+  for (size_t i = 1; i < count; i++) runs += !follows(&m[i - 1], &m[i]);
+  for (int array = TYPES; array <= LASTS; array++) {
+    trilha_pg_array_begin(p, array <= KEYS ? TRILHA_PG_TEXT : TRILHA_PG_INT8, runs);
+    for (size_t first = 0, last = 0; last < count; last++) {
+      if (last + 1 < count && follows(&m[last], &m[last + 1])) continue;
+      if (array <= KEYS)
+        trilha_pg_element_text(p, array == TYPES ? m[first].aggregate_type : m[first].aggregate_key);
+      else
+        trilha_pg_element_i64(
+            p, array == PREVIOUS ? m[first].previous_sequence : m[array == FIRSTS ? first : last].aggregate_sequence);
+      first = last + 1;
+    }
+    trilha_pg_array_end(p);
+  }
+}
+
+trilha_status trilha_pg_inbox_question(trilha_pg_parameters *p, const trilha_inbox_message *m, size_t count,
+                                       const char **ret_query, trilha_error *err) {
+  if (count == 1) return ask_for_one(p, m, ret_query, err);
+  bool ordered = m->aggregate_type.data != NULL;
+  *ret_query = ordered ? trilha_sql_postgres_outbox_inbox_accept_runs : trilha_sql_postgres_outbox_inbox_accept_all;
+  trilha_pg_add_text(p, m->tenant_id);
+  trilha_pg_add_text(p, m->consumer);
+  trilha_pg_array_begin(p, TRILHA_PG_UUID, count);
+  for (size_t i = 0; i < count; i++) {
+    unsigned char id[16];
+    if (!trilha_uuid_parse(m[i].message_id, id))
+      return trilha_error_set(err, TRILHA_INVALID, "MESSAGE_REFUSED", "message_id must be a UUID");
+    trilha_pg_element_uuid(p, id);
+  }
+  trilha_pg_array_end(p);
+  trilha_pg_array_begin(p, TRILHA_PG_TEXT, count);
+  for (size_t i = 0; i < count; i++) add_digest(p, m[i].payload, trilha_pg_element_text);
+  trilha_pg_array_end(p);
+  if (ordered) add_runs(p, m, count);
+  return TRILHA_OK;
+}
+
 trilha_status trilha_postgres_inbox_accept(PGconn *pg, const char *schema, const trilha_inbox_message *m,
                                            trilha_inbox_answer *ret, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
-  unsigned char digest[TRILHA_SHA256_SIZE];
-  char hex[2 * TRILHA_SHA256_SIZE + 1];
+  const char *query = NULL;
   trilha_pg_parameters_init(&p);
   trilha_status status = check_caller(pg, err);
-  if (status == TRILHA_OK) status = add_key(&p, m, err);
-  if (status != TRILHA_OK) return status;
-  trilha_sha256(m->payload, digest);
-  trilha_hex(digest, sizeof digest, hex);
-  trilha_pg_add_text(&p, trilha_text_of(hex));
-  bool ordered = m->aggregate_type.data != NULL;
-  if (ordered) {
-    trilha_pg_add_text(&p, m->aggregate_type);
-    trilha_pg_add_text(&p, m->aggregate_key);
-    trilha_pg_add_i64(&p, m->aggregate_sequence);
-    trilha_pg_add_i64(&p, m->previous_sequence);
-  }
-  const char *query =
-      ordered ? trilha_sql_postgres_outbox_inbox_accept_ordered : trilha_sql_postgres_outbox_inbox_accept;
-  status = call(pg, schema, query, &p, &r, err);
-  return status == TRILHA_OK ? read_answer(r, ret, err) : status;
+  if (status == TRILHA_OK) status = ask_for_one(&p, m, &query, err);
+  if (status == TRILHA_OK) status = call(pg, schema, query, &p, &r, err);
+  return status == TRILHA_OK ? trilha_pg_inbox_answer(r, ret, err) : status;
 }
 
 trilha_status trilha_postgres_inbox_finish(PGconn *pg, const char *schema, const trilha_inbox_message *m,

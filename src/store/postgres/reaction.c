@@ -13,6 +13,7 @@ typedef struct reaction {
   trilha_pg_store *s;         /* of which the writer is used */
   pid_t pid;
   char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1];
+  char prefix[TRILHA_OUTBOX_PREFIX_SIZE];
 } reaction;
 
 static reaction *of(trilha_reaction_store *store) {
@@ -48,52 +49,73 @@ static trilha_status run(reaction *r, const char *sql, trilha_error *err) {
 
 /* --- beginning --------------------------------------------------------------------------------------------------- */
 
-static trilha_status set_scope(reaction *r, const trilha_envelope *e, trilha_deadline deadline, trilha_error *err) {
-  char left_ms[24];
-  TRILHA_BUFFER_SCOPED texts; /* terminated, as libpq wants them */
-  const trilha_text scope[] = {trilha_text_of(r->port.settings),
-                               e->tenant_id,
-                               e->company_id,
-                               e->correlation_id,
-                               e->causation_id,
-                               e->traceparent,
-                               e->credential};
-  enum { COUNT = sizeof scope / sizeof scope[0] };
-  size_t starts[COUNT];
+static void add_scope(trilha_pg_parameters *p, const reaction *r, const trilha_scope *s, trilha_deadline deadline) {
+  const trilha_text texts[] = {trilha_text_of(r->port.settings),
+                               s->tenant_id,
+                               s->company_id,
+                               s->correlation_id,
+                               s->causation_id,
+                               s->traceparent,
+                               s->credential};
   int64_t left = trilha_deadline_left_ms(deadline, INT32_MAX);
-  snprintf(left_ms, sizeof left_ms, "%lld", (long long)(left > 0 ? left : 1)); /* 0 would be no time-out */
-  trilha_buffer_init(&texts, 0);
-  for (size_t i = 0; i < COUNT; i++) {
-    starts[i] = texts.size;
-    trilha_buffer_add_text(&texts, scope[i]);
-    trilha_buffer_add_char(&texts, '\0');
-  }
-  trilha_status status = trilha_buffer_check(&texts, err);
-  if (status != TRILHA_OK) return status;
-  const char *values[1 + COUNT] = {left_ms};
-  for (size_t i = 0; i < COUNT; i++) values[1 + i] = texts.data + starts[i];
-  trilha_pg_reach reach;
-  TRILHA_PG_RESULT_SCOPED *result =
-      PQexecParams(connection(r), trilha_sql_postgres_outbox_reaction_scope, 1 + COUNT, NULL, values, NULL, NULL, 0);
-  return answered(r, result, &reach, err);
+  trilha_pg_add_i64(p, left > 0 ? left : 1); /* 0 would be no time-out */
+  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+    trilha_pg_add_text(p, texts[i].data == NULL ? TRILHA_TEXT("") : texts[i]);
 }
 
-static void leave(reaction *r);
+/* BEGIN, the scope and the question to the inbox, in one round trip. */
+static trilha_status open_and_ask(reaction *r, const trilha_scope *scope, const trilha_pg_step *question,
+                                  trilha_deadline deadline, trilha_inbox_answer *ret_answer, trilha_error *err) {
+  enum { STEPS = 3 };
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  PGresult *results[STEPS];
+  trilha_pg_reach reach;
+  trilha_pg_parameters_init(&p);
+  trilha_status status = trilha_pg_connect(&r->s->target, &r->s->writer, deadline, err);
+  if (status != TRILHA_OK) return status;
+  add_scope(&p, r, scope, deadline);
+  const trilha_pg_step steps[STEPS] = {{.sql = trilha_sql_postgres_transaction_begin_write},
+                                       {.sql = trilha_sql_postgres_outbox_reaction_scope, .parameters = &p},
+                                       *question};
+  if (PQsetnonblocking(connection(r), 1) != 0) return trilha_error_no_memory(err);
+  status = trilha_pg_run(&r->s->writer, steps, STEPS, deadline, results, &reach, err);
+  if (status == TRILHA_OK) status = trilha_pg_inbox_answer(results[STEPS - 1], ret_answer, err);
+  for (size_t i = 0; i < STEPS; i++) trilha_pg_clear(&results[i]);
+  if (status == TRILHA_OK && PQsetnonblocking(connection(r), 0) != 0) status = trilha_error_no_memory(err);
+  if (status != TRILHA_OK && PQtransactionStatus(connection(r)) != PQTRANS_IDLE) {
+    trilha_pg_disconnect(&r->s->writer);
+    r->port.closed++;
+  }
+  return status;
+}
 
-static trilha_status begin(trilha_reaction_store *store, const trilha_inbox_message *message,
-                           const trilha_envelope *envelope, trilha_deadline deadline, trilha_inbox_answer *ret_answer,
+static trilha_status begin(trilha_reaction_store *store, const trilha_inbox_message *messages, size_t count,
+                           const trilha_scope *scope, trilha_deadline deadline, trilha_inbox_outcome *ret_outcome,
                            trilha_error *err) {
   reaction *r = of(store);
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  TRILHA_BUFFER_SCOPED sql;
+  trilha_pg_step question = {.parameters = &p};
+  trilha_inbox_answer answer = {0};
+  trilha_error own = {0}; /* its SQLSTATE is looked at, so there has to be one */
+  trilha_pg_parameters_init(&p);
+  trilha_buffer_init(&sql, 0);
   trilha_status status = trilha_pg_outbox_check_process(r->pid, err);
-  if (status == TRILHA_OK) status = trilha_pg_connect(&r->s->target, &r->s->writer, deadline, err);
+  if (status == TRILHA_OK) status = trilha_pg_inbox_question(&p, messages, count, &question.made_from, err);
+  if (status == TRILHA_OK) trilha_outbox_sql(&sql, question.made_from, r->prefix);
+  if (status == TRILHA_OK) status = trilha_buffer_check(&sql, err);
   if (status != TRILHA_OK) return status;
-  if (PQsetnonblocking(connection(r), 0) != 0) return trilha_error_no_memory(err);
+  question.sql = sql.data;
+  status = open_and_ask(r, scope, &question, deadline, &answer, &own);
+  if (strcmp(own.sqlstate, "26000") == 0) { /* the last handler deallocated our statements with its own */
+    trilha_error_clear(&own);
+    status = open_and_ask(r, scope, &question, deadline, &answer, &own);
+  }
+  free(answer.result);
+  if (trilha_pg_outbox_explain(status, r->schema, &own) != TRILHA_OK) return trilha_error_copy(err, &own);
   store->postgres = connection(r);
-  status = run(r, trilha_sql_postgres_transaction_begin_write, err);
-  if (status == TRILHA_OK) status = set_scope(r, envelope, deadline, err);
-  if (status == TRILHA_OK) status = trilha_postgres_inbox_accept(connection(r), r->schema, message, ret_answer, err);
-  if (status != TRILHA_OK) leave(r);
-  return status;
+  *ret_outcome = answer.outcome;
+  return TRILHA_OK;
 }
 
 static trilha_status finish(trilha_reaction_store *store, const trilha_inbox_message *message, trilha_text result,
@@ -118,7 +140,8 @@ static void clear_session(reaction *r) {
   r->port.closed++;
 }
 
-static void leave(reaction *r) {
+static void abort_reaction(trilha_reaction_store *store) {
+  reaction *r = of(store);
   PGTransactionStatusType stands = PQtransactionStatus(connection(r));
   if (stands == PQTRANS_INTRANS || stands == PQTRANS_INERROR) {
     trilha_error ignored = {0}; /* a rollback that fails leaves a connection that is closed */
@@ -126,10 +149,6 @@ static void leave(reaction *r) {
     (void)status;
   }
   clear_session(r);
-}
-
-static void abort_reaction(trilha_reaction_store *store) {
-  leave(of(store));
 }
 
 /* PostgreSQL answers the COMMIT of a failed transaction with success and the word ROLLBACK. */
@@ -174,6 +193,7 @@ trilha_status trilha_postgres_reaction_open(const trilha_store_options *options,
   r->port.op = &operations;
   r->pid = getpid();
   snprintf(r->schema, sizeof r->schema, "%s", schema);
+  trilha_pg_outbox_prefix(schema, r->prefix);
   trilha_status status = trilha_pg_open_bare(options, &r->s, err);
   if (status != TRILHA_OK) {
     free(r);

@@ -27,15 +27,21 @@ static void close_reaction(trilha_reaction_store *store) {
   free(r);
 }
 
-static trilha_status begin(trilha_reaction_store *store, const trilha_inbox_message *message,
-                           const trilha_envelope *envelope, trilha_deadline deadline, trilha_inbox_answer *ret_answer,
+static trilha_status begin(trilha_reaction_store *store, const trilha_inbox_message *messages, size_t count,
+                           const trilha_scope *scope, trilha_deadline deadline, trilha_inbox_outcome *ret_outcome,
                            trilha_error *err) {
   reaction *r = of(store);
   trilha_sqlite_connection *c = NULL;
-  (void)envelope; /* SQLite has no session that could carry the scope */
+  (void)scope; /* SQLite has no session that could carry the scope */
   trilha_status status = trilha_sqlite_write_begin(r->s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
-  status = trilha_sqlite_inbox_accept(c->db, schema_of(r), message, ret_answer, err);
+  *ret_outcome = TRILHA_INBOX_NEW;
+  for (size_t i = 0; i < count && status == TRILHA_OK && *ret_outcome == TRILHA_INBOX_NEW; i++) {
+    trilha_inbox_answer answer = {0};
+    status = trilha_sqlite_inbox_accept(c->db, schema_of(r), &messages[i], &answer, err);
+    free(answer.result);
+    *ret_outcome = answer.outcome;
+  }
   if (status == TRILHA_OK)
     store->sqlite = c->db;
   else

@@ -1,0 +1,111 @@
+/* relay/batch: messages of one scope that wait at the same time go to the transport in one call, which takes all of
+ * them or none (docs/adr/0031-batches.md). Only success is shared: whatever fails or is refused does so by itself, in
+ * send.c. */
+#include <stdlib.h>
+
+#include "relay/relay_internal.h"
+
+static bool is_same(trilha_text a, trilha_text b) {
+  return (a.data == NULL) == (b.data == NULL) && trilha_text_compare(a, b) == 0;
+}
+
+static bool share_a_scope(const trilha_sending *a, const trilha_sending *b) {
+  const trilha_outbox_row *of_a = &a->messages[a->at], *of_b = &b->messages[b->at];
+  return is_same(a->lease->tenant_id, b->lease->tenant_id) && is_same(of_a->company_id, of_b->company_id) &&
+         of_a->guarded == of_b->guarded;
+}
+
+/* A grant is asked for the lane's next message: it answers for those behind it that would ask the same. */
+static bool may_go(const trilha_sending *lane, size_t at) {
+  const trilha_outbox_row *next = &lane->messages[lane->at], *row = &lane->messages[at];
+  return is_same(row->company_id, next->company_id) && row->guarded == next->guarded &&
+         (!row->guarded || is_same(row->message_type, next->message_type)) && row->held_by.data == NULL &&
+         !trilha_relay_is_malformed(lane, at);
+}
+
+/* How many of the lane's next messages may go in a batch. */
+static size_t share_of(const trilha_sending *lane, size_t room) {
+  size_t count = 0;
+  if (lane->alone || (lane->at == 0 && lane->lease->attempts > 0)) return 0;
+  while (count < room && lane->at + count < lane->count && may_go(lane, lane->at + count)) count++;
+  return count;
+}
+
+size_t trilha_relay_gather(trilha_relay_round *round) {
+  trilha_sending *first = round->waiting.head;
+  trilha_relay_queue gathered = {0}, rest = {0};
+  size_t room = round->transport->batch_max;
+  first->together = share_of(first, 1);
+  if (first->together == 0) return 1;
+  while (round->waiting.count > 0) {
+    trilha_sending *lane = trilha_relay_take(&round->waiting);
+    lane->together = room > 0 && share_a_scope(first, lane) ? share_of(lane, room) : 0;
+    room -= lane->together;
+    trilha_relay_put(lane->together > 0 ? &gathered : &rest, lane);
+  }
+  round->waiting = gathered;
+  while (rest.count > 0) trilha_relay_put(&round->waiting, trilha_relay_take(&rest));
+  return gathered.count;
+}
+
+/* None of the others is renewed here: the leases of those before it would run on meanwhile. */
+static bool may_join(const trilha_sending *lane) {
+  const trilha_relay_options *o = &lane->round->worker->relay->options;
+  return lane->granted == TRILHA_OK &&
+         trilha_deadline_left_ms(lane->lease_end, INT64_MAX) > (int64_t)o->timeout_ms + o->margin_ms;
+}
+
+static void add_messages(trilha_relay_batch *batch, const trilha_sending *lane) {
+  for (size_t i = 0; i < lane->together; i++, batch->count++)
+    batch->envelopes[batch->count] = trilha_relay_envelope(lane, lane->at + i, batch->occurred_at[batch->count]);
+}
+
+static trilha_relay_batch *new_batch(const trilha_sending *first, size_t others) {
+  size_t room = first->together;
+  const trilha_sending *lane = first->round->waiting.head;
+  for (size_t i = 0; i < others; i++, lane = lane->next) room += lane->together;
+  if (room < 2) return NULL;
+  trilha_relay_batch *batch = calloc(1, sizeof *batch + room * (sizeof *batch->envelopes + sizeof *batch->occurred_at));
+  if (batch != NULL) batch->occurred_at = (void *)(batch->envelopes + room);
+  return batch;
+}
+
+void trilha_relay_make_batch(trilha_sending *first, size_t others) {
+  trilha_relay_queue *waiting = &first->round->waiting;
+  trilha_relay_batch *batch = new_batch(first, others);
+  if (batch == NULL) return;
+  add_messages(batch, first);
+  for (size_t i = 0; i < others; i++) {
+    trilha_sending *lane = trilha_relay_take(waiting);
+    bool joins = may_join(lane);
+    if (joins) add_messages(batch, lane);
+    trilha_relay_put(joins ? &batch->others : waiting, lane);
+  }
+  if (batch->count > 1)
+    first->batch = batch;
+  else
+    free(batch);
+}
+
+static void tell_split(const trilha_sending *first) {
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "destination", first->round->transport->destination);
+  trilha_fields_i64(&fields, "messages", (int64_t)first->batch->count);
+  trilha_fields_text(&fields, "code", trilha_text_of(first->result.error.code));
+  trilha_emit(&first->round->worker->relay->options.outbox.diagnostics, TRILHA_INFO, "relay.batch_split",
+              "a batch was not accepted as a whole: its messages are sent one by one", &fields);
+}
+
+void trilha_relay_batch_arrived(trilha_sending *first, trilha_status status) {
+  trilha_relay_queue others = first->batch->others;
+  if (status != TRILHA_OK) tell_split(first);
+  free(first->batch);
+  first->batch = NULL;
+  for (trilha_sending *lane = first; lane != NULL; lane = trilha_relay_take(&others)) {
+    lane->alone = status != TRILHA_OK;
+    if (lane->alone)
+      trilha_relay_put(&lane->round->waiting, lane);
+    else
+      trilha_relay_accepted(lane, lane->together);
+  }
+}
