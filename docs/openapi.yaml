@@ -216,7 +216,7 @@ paths:
   /api/v1/outbox/sources:
     get:
       operationId: listOutboxSources
-      summary: Registered outboxes with their windows; for tokens for all tenants
+      summary: Registered outboxes with their windows; for tokens that also have the role of serve.access.sources_role
       responses:
         '200':
           description: The rows

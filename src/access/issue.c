@@ -69,6 +69,16 @@ static void add_tenants(trilha_buffer *json, const trilha_token_claims *c) {
   trilha_buffer_add_char(json, ']');
 }
 
+static void add_roles(trilha_buffer *json, const trilha_token_claims *c) {
+  if (c->more_role_count > 0) trilha_buffer_add_char(json, '[');
+  trilha_json_write_string(json, c->role);
+  for (size_t i = 0; i < c->more_role_count; i++) {
+    trilha_buffer_add_char(json, ',');
+    trilha_json_write_string(json, c->more_roles[i]);
+  }
+  if (c->more_role_count > 0) trilha_buffer_add_char(json, ']');
+}
+
 static void write_claims(const trilha_token_claims *c, trilha_buffer *json) {
   trilha_buffer_add_char(json, '{');
   add_claim(json, "sub", c->subject);
@@ -77,7 +87,7 @@ static void write_claims(const trilha_token_claims *c, trilha_buffer *json) {
   trilha_buffer_add_char(json, ',');
   trilha_json_write_string(json, c->role_claim);
   trilha_buffer_add_char(json, ':');
-  trilha_json_write_string(json, c->role);
+  add_roles(json, c);
   add_tenants(json, c);
   trilha_buffer_add_format(json, ",\"iat\":%lld,\"exp\":%lld}", (long long)c->issued_s, (long long)c->expires_s);
 }

@@ -212,13 +212,16 @@ static trilha_token_verdict claims_verdict(const trilha_json_value *claims, cons
   return says(claim_of(claims, rules->role_claim), rules->role) ? TRILHA_TOKEN_VALID : TRILHA_TOKEN_ROLE;
 }
 
-static void identify(const trilha_json_value *claims, trilha_token_identity *identity) {
+static void identify(const trilha_json_value *claims, const trilha_token_rules *rules,
+                     trilha_token_identity *identity) {
   trilha_text subject = trilha_json_member_string(claims, "sub");
   if (subject.size == 0) subject = TRILHA_TEXT("unknown");
   size_t size = subject.size > TRILHA_SUBJECT_MAX ? TRILHA_SUBJECT_MAX : subject.size;
   size = trilha_utf8_boundary(subject.data, size);
   memcpy(identity->subject, subject.data, size);
   identity->subject[size] = '\0';
+  identity->lists_sources =
+      rules->sources_role.size > 0 && says(claim_of(claims, rules->role_claim), rules->sources_role);
 }
 
 /* False: no string, an empty one, or too many. */
@@ -271,7 +274,7 @@ trilha_token_verdict trilha_token_verify(const trilha_keys *keys, const trilha_t
   verdict = claims_verdict(claims->values, rules, now_us);
   if (verdict == TRILHA_TOKEN_VALID && !take_tenants(claims->values, rules, ret_identity))
     verdict = TRILHA_TOKEN_MALFORMED;
-  if (verdict == TRILHA_TOKEN_VALID) identify(claims->values, ret_identity);
+  if (verdict == TRILHA_TOKEN_VALID) identify(claims->values, rules, ret_identity);
   trilha_json_document_free(claims);
   return verdict;
 }

@@ -51,6 +51,7 @@ typedef struct trilha_token_rules {
   trilha_text issuer, audience;
   trilha_text role_claim; /* a member's name, or a JSON Pointer when it begins with '/' */
   trilha_text role;
+  trilha_text sources_role; /* who has it too may list sources; absent: nobody */
   trilha_text tenant_claim; /* as role_claim; absent: every token is for all tenants */
   int64_t skew_s;
 } trilha_token_rules;
@@ -77,6 +78,7 @@ enum {
 typedef struct trilha_token_identity {
   char subject[TRILHA_SUBJECT_MAX + 1]; /* claim sub; "unknown" when absent; cut at a character */
   bool all_tenants;                     /* no claim is configured, or it is or holds "*" */
+  bool lists_sources;                   /* has the role for it */
   size_t tenant_count;
   char tenants[TRILHA_TOKEN_TENANTS_BYTES]; /* terminated, one behind the other */
 } trilha_token_identity;
@@ -96,6 +98,8 @@ typedef struct trilha_token_claims {
   int64_t issued_s, expires_s;                             /* seconds since 1970 */
   const trilha_text *tenants;                              /* of the claim `tenant`; none: no such claim */
   size_t tenant_count;
+  const trilha_text *more_roles; /* beside `role`; with any the claim is a list */
+  size_t more_role_count;
 } trilha_token_claims;
 /* Signs with the private key of a PEM file made as above. role_claim is a member's name. INVALID (KEY_INVALID), IO. */
 trilha_status trilha_token_issue(const char *path, const trilha_token_claims *claims, trilha_buffer *out,

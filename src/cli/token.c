@@ -25,7 +25,13 @@ const trilha_cli_option trilha_cli_token_options[] = {
      1,
      "N",
      {"how long it is valid; default 60", "por quanto tempo vale; padrão 60"}},
-    {"role", 0, TRILHA_CLI_TEXT, false, 0, "ROLE", {"the claim role; default admin", "o claim role; padrão admin"}},
+    {"role",
+     0,
+     TRILHA_CLI_TEXT,
+     true,
+     0,
+     "ROLE",
+     {"one of the claim role; repeats; default admin", "um do claim role; repetível; padrão admin"}},
     {"audience", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"the claim aud; default trilha", "o claim aud; padrão trilha"}},
     {"issuer", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"the claim iss; default: none", "o claim iss; padrão: nenhum"}},
     {"tenant",
@@ -43,21 +49,30 @@ static trilha_text or_else(trilha_text given, const char *otherwise) {
   return given.data == NULL ? trilha_text_of(otherwise) : given;
 }
 
+static void add_names(trilha_buffer *list, const trilha_text *names, size_t count) {
+  for (size_t i = 0; i < count; i++) {
+    if (list->size > 0) trilha_buffer_add_string(list, ", ");
+    trilha_buffer_add_text(list, names[i]);
+  }
+}
+
 /* Before the token is shown: one that is not in the audit trail is not handed out. */
 static trilha_status audit(trilha *handle, const char *path, const trilha_token_claims *claims, trilha_text user,
                            trilha_error *err) {
   char expires[TRILHA_TIMESTAMP_SIZE];
   TRILHA_BUFFER_SCOPED tenants;
   trilha_buffer_init(&tenants, 0);
+  TRILHA_BUFFER_SCOPED roles;
+  trilha_buffer_init(&roles, 0);
   trilha_timestamp_format(claims->expires_s * 1000000, expires);
-  for (size_t i = 0; i < claims->tenant_count; i++) {
-    if (i > 0) trilha_buffer_add_string(&tenants, ", ");
-    trilha_buffer_add_text(&tenants, claims->tenants[i]);
-  }
+  add_names(&tenants, claims->tenants, claims->tenant_count);
+  add_names(&roles, &claims->role, 1);
+  add_names(&roles, claims->more_roles, claims->more_role_count);
   trilha_status status = trilha_buffer_check(&tenants, err);
+  if (status == TRILHA_OK) status = trilha_buffer_check(&roles, err);
   if (status != TRILHA_OK) return status;
   const trilha_audit_pair pairs[] = {{"key", trilha_text_of(path)},
-                                     {"role", claims->role},
+                                     {"role", trilha_buffer_text(&roles)},
                                      {"audience", claims->audience},
                                      {"expires", trilha_text_of(expires)},
                                      {"tenants", trilha_buffer_text(&tenants)}};
@@ -106,7 +121,15 @@ int trilha_cli_run_token_issue(trilha_cli *cli, const trilha_cli_args *args) {
                                 .expires_s = now_s + 60 * trilha_cli_number(args, "minutes", MINUTES_DEFAULT)};
   trilha_text *tenants = trilha_cli_values(args, "tenant", &claims.tenant_count);
   claims.tenants = tenants;
+  size_t role_count = 0;
+  trilha_text *roles = trilha_cli_values(args, "role", &role_count);
+  if (role_count > 1) {
+    claims.role = roles[0];
+    claims.more_roles = roles + 1;
+    claims.more_role_count = role_count - 1;
+  }
   int status = issue(cli, args->operands[0], &claims, user);
+  free(roles);
   free(tenants);
   return status;
 }

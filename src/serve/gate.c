@@ -43,11 +43,13 @@ static void take_token_rules(const trilha_config *config, trilha_gate_rules *rul
   rules->audience = copy_of(config, TRILHA_SETTING_ACCESS_AUDIENCE);
   rules->role_claim = copy_of(config, TRILHA_SETTING_ACCESS_ROLE_CLAIM);
   rules->role = copy_of(config, TRILHA_SETTING_ACCESS_ROLE);
+  rules->sources_role = copy_of(config, TRILHA_SETTING_ACCESS_SOURCES_ROLE);
   rules->tenant_claim = copy_of(config, TRILHA_SETTING_ACCESS_TENANT_CLAIM);
   rules->token.issuer = trilha_text_of(rules->issuer);
   rules->token.audience = trilha_text_of(rules->audience);
   rules->token.role_claim = trilha_text_of(rules->role_claim);
   rules->token.role = trilha_text_of(rules->role);
+  rules->token.sources_role = trilha_text_of(rules->sources_role);
   rules->token.tenant_claim = trilha_text_of(rules->tenant_claim);
   rules->token.skew_s = trilha_config_number(config, TRILHA_SETTING_ACCESS_CLOCK_SKEW_S);
 }
@@ -82,6 +84,7 @@ void trilha_gate_rules_free(trilha_gate_rules *rules) {
   free(rules->audience);
   trilha_callbacks_free(rules->callbacks);
   free(rules->role_claim);
+  free(rules->sources_role);
   free(rules->tenant_claim);
   free(rules->role);
   free(rules);

@@ -60,7 +60,7 @@ static void add_source(rows *r, const trilha_config_source *s) {
 }
 
 void trilha_api_outbox_sources(trilha_call *call) {
-  if (!trilha_api_no_parameters(call) || !trilha_api_all_tenants(call)) return;
+  if (!trilha_api_no_parameters(call) || !trilha_api_lists_sources(call)) return;
   const trilha_config_source *source;
   rows r = rows_begin(call);
   for (size_t i = 0; (source = trilha_sources_at(call->serve->sources, i)) != NULL; i++) add_source(&r, source);

@@ -14,6 +14,10 @@ bool trilha_api_all_tenants(trilha_call *call) {
   return call->caller.identity.all_tenants || forbid(call);
 }
 
+bool trilha_api_lists_sources(trilha_call *call) {
+  return call->caller.identity.lists_sources || forbid(call);
+}
+
 /* Before anything is shown: what cannot be written down is not seen. */
 static bool audit_view(trilha_call *call, const char *action) {
   char address[TRILHA_ADDRESS_SIZE];

@@ -26,7 +26,7 @@ typedef struct trilha_gate_rules {
   trilha_keys *keys;
   trilha_callbacks *callbacks;
   trilha_token_rules token; /* its texts are below */
-  char *issuer, *audience, *role_claim, *role, *tenant_claim;
+  char *issuer, *audience, *role_claim, *role, *sources_role, *tenant_claim;
 } trilha_gate_rules;
 
 typedef struct trilha_gate {
@@ -306,6 +306,7 @@ void trilha_api_with_outbox(trilha_call *call, trilha_outbox_work work, void *us
 
 /* Whose messages the caller may see (scope.c). False: an answer was given. */
 bool trilha_api_all_tenants(trilha_call *call);
+bool trilha_api_lists_sources(trilha_call *call);
 /* *tenant: what the request names, absent: none; the only one of a token for one. Without any, of all tenants at once:
  * `action` (NULL: nothing is shown) is written to the audit trail first. */
 bool trilha_api_tenant(trilha_call *call, trilha_text *tenant, const char *action);

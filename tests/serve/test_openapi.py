@@ -111,7 +111,7 @@ def validated(api, server, kept):
 def test_generated_requests_get_documented_answers():
     api, chance, kept = document(), random.Random(SEED), {}
     print(f"# seed {SEED}, {ROUNDS} rounds")
-    with Server() as server:
+    with Server(access=", sources_role: admin") as server:
         assert server.store.ndjson([order(n, timestamp=f"2026-06-15T10:00:{n:02}Z", correlacao_id=CORRELATION) for n in range(20)]).status == 0
         server.store.run("consume", "--colony", "D-4", "--type", "pedido.criado", "--from", "start", "--once", "--each", "--shell", "exit 1")
         outbox = Outbox(server, more=callback_of(server))

@@ -7,6 +7,8 @@ from outboxes import Outbox
 from server import KIND, Server, tap
 
 BASE = "/api/v1/outbox/billing"
+SOURCES = "/api/v1/outbox/sources"
+LISTER = ("--role", "admin", "--role", "sources")
 NIL = "00000000-0000-0000-0000-000000000000"
 PROBLEM = "application/problem+json"
 REFUSAL = {"type", "title", "status"}
@@ -59,7 +61,7 @@ def test_the_routes_and_the_command_line_tell_the_same():
         assert present({**answer, **delivery}) == present(shown) and "payload" not in answer, (answer, delivery, shown)
         assert rows_of(server, f"{BASE}/messages/{first}/revisions")[0]["revision"] == 1
         assert rows_of(server, f"{BASE}/messages/{first}/receipts") == rows_of(server, BASE + "/workers") == rows_of(server, BASE + "/inbox") == []
-        source, = rows_of(server, "/api/v1/outbox/sources")
+        source, = rows_of(server, SOURCES, token=server.issue(*LISTER))
         listed = json.loads(server.store.run("source", "list", "--json", "--config", "trilha.yaml").out)
         assert source.keys() == listed.keys() and source["batch"] == source["quota"] == 0, (source, listed)
         assert source["source"] == "billing" and source["lease_ms"] == 30000 and source["destinations"] == [], source
@@ -391,6 +393,25 @@ def test_a_token_for_some_tenants_sees_and_changes_nothing_of_others():
         assert server.call("POST", f"{BASE}/workers/x/drain", body={"reason": "r"}, token=acme).status == 403
 
 
+def test_listing_sources_needs_a_role_of_its_own_which_gives_nothing_else():
+    with Server(access=", tenant_claim: tenant") as server:
+        Outbox(server)
+        for words in (("--tenant", "*"), ("--tenant", "*", "--role", "sources")):
+            answer = server.get(SOURCES, token=server.issue(*words))
+            assert answer.status == 403 and set(answer.json()) == REFUSAL, (words, answer)
+        lister = server.issue(*LISTER)
+        assert [row["source"] for row in rows_of(server, SOURCES, token=lister)] == ["billing"]
+        for path in READS:
+            assert server.get(BASE + path, token=lister).status == 403, path
+        assert rows_of(server, "/api/v1/audit-logs?action=trilha.token.issued")[-1]["metadata"]["role"] == "admin, sources"
+
+
+def test_the_role_that_lists_sources_is_configured_and_needed_without_a_tenant_claim_too():
+    with Server(access=", sources_role: platform") as server:
+        assert server.get(SOURCES).status == server.get(SOURCES, token=server.issue(*LISTER)).status == 403
+        assert rows_of(server, SOURCES, token=server.issue("--role", "platform", "--role", "admin")) == []
+
+
 def test_looking_at_all_tenants_at_once_is_audited():
     with Server() as server:
         outbox = Outbox(server)
@@ -417,7 +438,7 @@ def test_an_outbox_that_is_not_there_or_cannot_be_reached_is_503_and_the_rest_go
         for source, code in (("away", "S"), ("none", "S"), ("empty", "OUTBOX_NOT_INSTALLED")):
             answer = server.get(f"/api/v1/outbox/{source}/status")
             assert answer.status == 503 and answer.json()["code"].startswith(code) and set(answer.json()) == REFUSAL | {"code"}, answer
-        assert server.get("/api/events").status == 200 and len(rows_of(server, "/api/v1/outbox/sources")) == 3
+        assert server.get("/api/events").status == 200 and len(rows_of(server, SOURCES, token=server.issue(*LISTER))) == 3
 
 
 if __name__ == "__main__":

@@ -28,7 +28,7 @@ def the_tool():
 
 def test_every_answer_to_generated_requests_is_one_that_the_document_tells():
     tool = the_tool()
-    with Server() as server:
+    with Server(access=", sources_role: admin") as server:
         assert server.store.ndjson([order(n, timestamp=f"2026-06-15T10:00:{n:02}Z", correlacao_id=CORRELATION) for n in range(20)]).status == 0
         server.store.run("consume", "--colony", "D-4", "--type", "pedido.criado", "--from", "start", "--once", "--each", "--shell", "exit 1")
         outbox = Outbox(server, more=callback_of(server))
