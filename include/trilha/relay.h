@@ -50,7 +50,7 @@ typedef struct trilha_relay_options {
   int64_t inbox_retention_ms; /**< how long consumers keep their inbox; 0: not checked. Must be at least attempts_max
                                  times backoff_max_ms plus restore_window_ms, or a late repeat would be taken for new */
   int64_t restore_window_ms;  /**< how far back a restored backup of the producer may be */
-  bool once;                  /**< end when nothing is due */
+  bool once;                  /**< end when nothing is due; what fails meanwhile is left to the next run */
   const char *credential;     /**< the service in whose name it dispatches, where the outbox asks for one
                                  (trilha_service_grant); default: on PostgreSQL the login, on SQLite none */
 } trilha_relay_options;

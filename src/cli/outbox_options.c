@@ -160,7 +160,7 @@ const trilha_cli_option trilha_cli_worker_options[] = {
      {"threads that take lanes, each with a connection; default 1", "threads que tomam faixas, cada uma com uma conexão; padrão 1"}},
     {"service", 0, TRILHA_CLI_TEXT, false, 0, "CREDENTIAL",
      {"in whose name, where the outbox asks for a grant; default on PostgreSQL the login", "em nome de quem, onde o outbox exige concessão; padrão no PostgreSQL o login"}},
-    {"once", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"end when nothing is due", "terminar quando nada estiver vencido"}},
+    {"once", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"end when nothing is due; what fails waits for the next run", "terminar quando nada estiver vencido; o que falha espera a próxima execução"}},
     END};
 const trilha_cli_option trilha_cli_worker_drain_options[] = {SCHEMA, REASON, END};
 const trilha_cli_option trilha_cli_service_options[] = {

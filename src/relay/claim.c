@@ -133,6 +133,12 @@ static void note_quota(trilha_relay *relay, unsigned quota) {
   }
 }
 
+/* What fails from here on is left to the next run: else one lane would fall due again while another is tried. */
+static void note_first_lease(trilha_relay *relay, const trilha_lane_lease *first) {
+  int64_t none = 0, begun_us = first->until_us - relay->options.lease_ms * INT64_C(1000);
+  atomic_compare_exchange_strong(&relay->first_lease_us, &none, begun_us);
+}
+
 static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group, size_t lanes, trilha_error *err) {
   const trilha_relay_options *o = &round->worker->relay->options;
   trilha_outbox_store *store = round->worker->store;
@@ -143,12 +149,14 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
                         .after = trilha_text_of(round->after),
                         .lanes = (int64_t)lanes,
                         .quota = trilha_relay_quota(round),
-                        .lease_ms = o->lease_ms};
+                        .lease_ms = o->lease_ms,
+                        .failed_before_us = atomic_load(&round->worker->relay->first_lease_us)};
   trilha_relay_floors_give(&round->floors, &asked);
   note_quota(round->worker->relay, (unsigned)asked.quota);
   group->begun_ns = trilha_clock_monotonic_ns();
   trilha_status status = store->op->claim(store, &asked, &group->arena, group->leases, &group->count, &after, err);
   if (status != TRILHA_OK) return status;
+  if (o->once && group->count > 0) note_first_lease(round->worker->relay, &group->leases[0]);
   follow(round, group->count, after);
   for (size_t i = 0; i < group->count; i++)
     group->lanes[i] =

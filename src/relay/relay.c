@@ -284,6 +284,7 @@ static void run_threads(trilha_relay *relay) {
 
 trilha_status trilha_relay_work(trilha_relay *relay, trilha_error *err) {
   trilha_status status = make_workers(relay, err);
+  atomic_store(&relay->first_lease_us, 0);
   atomic_store(&relay->beat_ns, trilha_clock_monotonic_ns());
   if (status == TRILHA_OK) run_threads(relay);
   if (status == TRILHA_OK && relay->first_error.status == TRILHA_OK && !atomic_load(&relay->unheard))

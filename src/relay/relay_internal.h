@@ -178,6 +178,8 @@ struct trilha_relay {
   bool lanes_grow, quota_grows;  /* nobody said how many */
   _Atomic unsigned tenant_lanes; /* the smallest quota of a claim since the last beat; 0: there was none */
 
+  _Atomic int64_t first_lease_us; /* of a run that is `once`, by the database's clock; else, and until then, 0 */
+
   atomic_bool stopping;
   atomic_bool draining;    /* takes no more, finishes what it holds, and ends */
   atomic_bool path_told;   /* that another path has a type, once */

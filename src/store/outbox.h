@@ -51,6 +51,7 @@ typedef struct trilha_claim {
   trilha_text after;    /* the tenant behind which the round goes on; "" at its beginning */
   int64_t lanes, quota; /* most lanes, and most of one tenant, those in flight included */
   int64_t lease_ms;
+  int64_t failed_before_us; /* lanes whose head failed then or later, by the database's clock, are passed by; 0: none */
   /* Tenants that are known, in the order of this round: those behind `after`, then the others; both by bytes. Others
    * are found as well. A store whose scans meet nothing dead looks from the first lane always, and tells no floors. */
   const trilha_tenant_floor *known;

@@ -353,6 +353,35 @@ static void a_destination_that_names_a_time_is_not_tried_before(void **state) {
   trilha_producer_close(&p);
 }
 
+/* Longer than any pause of a lane that failed. */
+static trilha_status receive_late(void *user, const trilha_envelope *e, trilha_error *error) {
+  trilha_clock_sleep_ms(3);
+  return receive(user, e, error);
+}
+
+static void a_run_that_is_to_end_tries_what_fails_once_and_delivers_all_the_rest(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  static destination d = DESTINATION;
+  d.fail_key = "failing";
+  d.fail_times = SEEN_MAX;
+  d.fail_with = TRILHA_UNAVAILABLE;
+  const trilha_transport transport = {TRILHA_TEXT("everything"), receive_late, &d,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  trilha_relay_options options = fast(*state, &transport, 1);
+  trilha_relay *relay = NULL;
+  options.run = options.tenant_quota = 1; /* the lane that failed is the first that is due, and takes nobody's place */
+  trilha_producer_say(&p, "acme", "failing");
+  CHECKED(trilha_relay_new(&options, &relay, error));
+  for (size_t run = 1; run <= 2; run++) {
+    for (int i = 0; i < 10; i++) trilha_producer_say(&p, "acme", "sound");
+    CHECKED(trilha_relay_run(relay, error));
+    assert_int_equal(times_seen(&d, "failing", 0), run);
+    assert_int_equal(times_seen(&d, "sound", 0), 10 * run);
+  }
+  trilha_relay_free(relay);
+  trilha_producer_close(&p);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
@@ -363,6 +392,7 @@ int main(void) {
       TEST(a_destination_that_holds_its_lanes_uses_no_attempt_and_goes_on_in_order),
       TEST(a_lane_that_failed_and_is_then_held_still_says_why_it_failed),
       TEST(a_destination_that_names_a_time_is_not_tried_before),
+      TEST(a_run_that_is_to_end_tries_what_fails_once_and_delivers_all_the_rest),
       TEST(lanes_that_every_worker_leaves_alone_are_held_and_told_why),
       TEST(a_lane_that_is_put_aside_for_a_path_is_held_and_due_at_no_time),
   };

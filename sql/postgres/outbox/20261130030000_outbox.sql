@@ -438,8 +438,10 @@ $$;
 -- they are to be looked at; NULL: from the first. Other tenants are looked for between those, and from their first lane. `since`: whatever is due, and was
 -- stamped a quarter of a second before the look, was seen or is at or behind it; what was not visible then (a transaction that commits later, a claim that was
 -- rolled back) may be before it, so that a look from the first is needed now and then. Losing floors costs buffers, never a message.
+--
+-- p_failed_before: lanes whose head failed then or later are passed by, though read when they are due: for a relay that is to end. NULL: none is.
 CREATE FUNCTION {{p}}outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint,
-    p_tenants text[] DEFAULT NULL, p_since timestamptz[] DEFAULT NULL, p_leased_since timestamptz[] DEFAULT NULL)
+    p_tenants text[] DEFAULT NULL, p_since timestamptz[] DEFAULT NULL, p_leased_since timestamptz[] DEFAULT NULL, p_failed_before timestamptz DEFAULT NULL)
     RETURNS TABLE (aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint,
         lease_token bigint, due_at timestamptz, since timestamptz, leased_since timestamptz, taken bigint, more boolean, place tid)
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_bitmapscan = off
@@ -504,6 +506,7 @@ BEGIN
         SELECT array_agg(p.row_at), max(p.was_due) INTO rows_at, last_due
         FROM (SELECT l.ctid AS row_at, l.due_at AS was_due FROM {{p}}outbox_lane l
             WHERE l.destination = p_destination AND l.tenant_id = t AND l.state <> 'X' AND l.due_at >= lowest AND l.due_at <= begun
+                AND (l.failed_at >= p_failed_before) IS NOT TRUE
             ORDER BY l.due_at LIMIT share FOR UPDATE SKIP LOCKED) p;
         taken := coalesce(cardinality(rows_at), 0);
         IF taken > 0 THEN -- locked, so they stay there; by any other condition a plan might walk every lane of the tenant

@@ -55,10 +55,10 @@ SELECT {{p}}outbox_route_remove($1::text, $2::text);
 SELECT r.type_pattern, r.destination FROM {{p}}outbox_routes() r;
 
 -- name: claim
--- $1 destination, $2 owner, $3 after, $4 lanes, $5 quota, $6 lease in ms; arrays: $7 known tenants, $8 and $9 their floors.
+-- $1 destination, $2 owner, $3 after, $4 lanes, $5 quota, $6 lease in ms; arrays: $7 known tenants, $8 and $9 their floors; $10 failed before, or NULL.
 SELECT c.aggregate_id, c.tenant_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.due_at, c.since, c.leased_since, c.taken, c.more, c.place
 FROM {{p}}outbox_claim({{p}}outbox_destination_number($1::text), $2::text, $3::text, $4::int8, $5::int8, $6::int8, $7::text[], $8::timestamptz[],
-    $9::timestamptz[]) c;
+    $9::timestamptz[], $10::timestamptz) c;
 
 -- name: fetch
 -- $1 destination, $2 aggregates, $3 heads, $4 run, $5 bytes of a run. The function's columns as they are: any other list would be put together for each row.

@@ -69,6 +69,10 @@ trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_cl
   trilha_pg_add_i64(&p, claim->quota);
   trilha_pg_add_i64(&p, claim->lease_ms);
   add_known(&p, claim);
+  if (claim->failed_before_us == 0)
+    trilha_pg_add_null(&p, TRILHA_PG_TIMESTAMPTZ);
+  else
+    trilha_pg_add_time(&p, claim->failed_before_us);
   trilha_status status =
       trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_claim, &p, &r, err);
   if (status != TRILHA_OK) return status;

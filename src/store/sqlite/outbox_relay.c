@@ -88,6 +88,7 @@ static trilha_status claim_of(claiming *k, trilha_text tenant, trilha_error *err
   trilha_sqlite_bind(due, 2, tenant);
   sqlite3_bind_int64(due, 3, k->now_us);
   sqlite3_bind_int64(due, 4, share);
+  sqlite3_bind_int64(due, 5, k->claim->failed_before_us);
   status = trilha_sqlite_step(k->c, due, &row, err);
   while (status == TRILHA_OK && row) {
     status = read_due(k, due, &k->leases[k->count++], err);
