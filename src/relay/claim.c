@@ -249,6 +249,7 @@ trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
   trilha_status status = lease(round, group, lanes, err);
   if (status == TRILHA_OK) status = fill(round, group, err);
   if (status == TRILHA_OK) trilha_relay_store_answered(round->worker);
+  if (status != TRILHA_OK) round->worker->outage.with_lanes = group->count > 0;
   if (status != TRILHA_OK || group->count == 0) {
     free_group(group); /* the leases of what could not be read run out */
     trilha_relay_forget_spare(round);

@@ -148,6 +148,7 @@ struct trilha_relay_round {
 typedef struct trilha_relay_outage { /* of the database */
   int64_t tries;                     /* that failed in a row with this code; 0: it answers */
   char code[sizeof((trilha_error){0}).code];
+  bool with_lanes; /* the last failure was to read or settle lanes: a claim that passes does not end it */
 } trilha_relay_outage;
 
 struct trilha_relay_worker {
@@ -266,7 +267,7 @@ trilha_status trilha_relay_worker_work(trilha_relay_worker *worker, trilha_error
 void trilha_relay_wake_worker(trilha_relay_worker *worker);
 /* Counts a try that failed. The first, second, fourth … with one code are told. */
 bool trilha_relay_outage_is_told(trilha_relay_outage *outage, const char *code);
-/* Ends an outage, if there was one. */
+/* Ends an outage, if there was one and it is not `with_lanes`. */
 void trilha_relay_store_answered(trilha_relay_worker *worker);
 
 /* The pause before attempt `failures` + 1: uniform from 0 to the smaller of backoff_max and backoff doubled for each

@@ -38,13 +38,20 @@ static bool is_time_to_settle(const trilha_relay_round *round) {
           trilha_deadline_passed(round->settle_by));
 }
 
+static trilha_status settle(trilha_relay_round *round, trilha_error *err) {
+  trilha_status status = trilha_relay_settle(round, err);
+  round->worker->outage.with_lanes = status != TRILHA_OK;
+  if (status == TRILHA_OK) trilha_relay_store_answered(round->worker);
+  return status;
+}
+
 static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   const trilha_relay *relay = round->worker->relay;
   trilha_status status = TRILHA_OK;
   if (trilha_relay_stops(relay)) trilha_relay_give_back(round);
   trilha_relay_renew_waiting(round);
   trilha_relay_dispatch(round);
-  if (is_time_to_settle(round)) status = trilha_relay_settle(round, err);
+  if (is_time_to_settle(round)) status = settle(round, err);
   if (status == TRILHA_OK && trilha_relay_takes_more(relay)) status = trilha_relay_claim(round, err);
   return status;
 }
@@ -175,7 +182,7 @@ static void wait_for_store(trilha_relay_worker *w, const trilha_error *why) {
 }
 
 void trilha_relay_store_answered(trilha_relay_worker *worker) {
-  if (worker->outage.tries == 0) return;
+  if (worker->outage.tries == 0 || worker->outage.with_lanes) return;
   worker->outage.tries = 0;
   trilha_emit(&worker->relay->options.outbox.diagnostics, TRILHA_INFO, "relay.store_back",
               "the outbox's database answers again", NULL);

@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
+#include "base/fault.h"
 #include "relay/destination.h"
 #include "relay/relay_internal.h"
 
@@ -74,9 +75,9 @@ static void a_worker_whose_file_is_exchanged_waits_for_it_and_touches_no_other(v
   assert_int_equal(rename(aside, path), 0);
   trilha_producer_say(&p, "acme", "1");
   wait_for_message(&d, 2);
-  assert_int_equal(atomic_load(&h.back), 1);
   trilha_relay_stop(relay);
   pthread_join(thread, NULL);
+  assert_int_equal(atomic_load(&h.back), 1);
   trilha_relay_free(relay);
   trilha_producer_close(&p);
 }
@@ -164,6 +165,37 @@ static void a_worker_whose_schema_is_taken_away_ends_and_says_what_is_missing(vo
   trilha_producer_close(&p);
 }
 
+static void claims_that_pass_end_no_outage_while_lanes_cannot_be_read_or_settled(void **state) {
+#ifdef TRILHA_FAULT_POINTS
+  trilha_producer p = trilha_producer_open(*state, true);
+  static destination d = DESTINATION;
+  static heard h;
+  const trilha_transport transport = {TRILHA_TEXT("everything"), receive, &d, .guarantee = TRILHA_GUARANTEE_DURABLE};
+  trilha_relay_options options = fast(*state, &transport, 1);
+  trilha_relay *relay = NULL;
+  pthread_t thread;
+  options.once = false;
+  options.timeout_ms = options.margin_ms = 400;
+  options.lease_ms = 1200;
+  options.outbox.diagnostics = (trilha_diagnostics){.emit = hear, .user = &h};
+  trilha_producer_say(&p, "acme", "1");
+  setenv("TRILHA_FAULT", "relay.claim.after=fail:1,relay.settle.before=fail:1,relay.settle.before=fail:2", 1);
+  trilha_fault_reset();
+  CHECKED(trilha_relay_new(&options, &relay, error));
+  assert_int_equal(pthread_create(&thread, NULL, run_relay, relay), 0);
+  wait_until_dispatched(&p);
+  trilha_relay_stop(relay);
+  pthread_join(thread, NULL);
+  unsetenv("TRILHA_FAULT");
+  trilha_relay_free(relay);
+  trilha_producer_close(&p);
+  assert_int_equal(atomic_load(&h.back), 1);
+#else
+  (void)state;
+  skip();
+#endif
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
@@ -172,6 +204,7 @@ int main(void) {
       cmocka_unit_test(an_outage_of_an_hour_is_told_about_once_a_minute_and_another_cause_at_once),
       TEST(a_worker_whose_file_is_exchanged_waits_for_it_and_touches_no_other),
       TEST(a_lane_whose_file_went_away_before_its_settle_goes_on_after_its_lease),
+      TEST(claims_that_pass_end_no_outage_while_lanes_cannot_be_read_or_settled),
       TEST(a_worker_whose_schema_is_taken_away_ends_and_says_what_is_missing),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
