@@ -25,9 +25,9 @@ foreach store : stores_of_tests
   test('fault-relay-' + store, fault_relay, protocol : 'tap', suite : ['fault', 'processes'], timeout : 300,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store, 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()])
 endforeach
-foreach name : ['relay-server', 'soak']
+foreach name, more : {'relay-server' : [], 'soak' : ['signed.c']}
   test('fault-' + name,
-    executable('test_fault_' + name.underscorify(), 'test_' + name.underscorify() + '.c', 'server.c',
+    executable('test_fault_' + name.underscorify(), 'test_' + name.underscorify() + '.c', 'server.c', more,
       link_with : [fault_effects, fault_history, postgres_test_fixture], dependencies : dep_outbox_producer),
     protocol : 'tap', suite : ['fault', 'processes'], timeout : 300,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()])

@@ -2,7 +2,8 @@
  * rules 5 to 7; field report B35).
  *
  * A producer and three workers go on while workers are killed, stopped past their leases and resumed, every connection
- * is cut, nobody is let in, the server is killed and started again, and purges run. In the end each message that
+ * is cut, nobody is let in, the server is killed and started again, purges run, and the secret of a webhook that
+ * gets the same messages is rotated. In the end each message that
  * was committed had its effect once and in its order, the queue is empty, and a worker that lived through all of it
  * holds as much memory and as many descriptors as at its beginning. `make fault` draws twenty times as often. */
 #include <setjmp.h>
@@ -27,9 +28,10 @@
 #include "fault/effects.h"
 #include "fault/history.h"
 #include "fault/server.h"
+#include "fault/signed.h"
 
 enum {
-  ROUNDS = 7,
+  ROUNDS = 8,
   MORTALS = 2, /* workers that are killed and stopped; one more lives through everything */
   PATH = 200,
   LINES = 10,
@@ -43,6 +45,7 @@ typedef struct soak {
   const trilha_fixture *f;
   char produced[PATH], sent[PATH], database[64];
   pid_t producer, witness, mortals[MORTALS];
+  signed_hook *hook;
   unsigned seed;
 } soak;
 
@@ -138,6 +141,10 @@ static void purge_what_was_delivered(soak *s) {
   if (purge(s, &err) != TRILHA_OK) fail_msg("the purge failed: %s: %s", err.code, err.text);
 }
 
+static void rotate_the_key(soak *s) {
+  signed_rotate(s->hook);
+}
+
 static const struct {
   const char *name;
   void (*strike)(soak *s);
@@ -147,6 +154,7 @@ static const struct {
     {"every connection is cut", cut_every_connection},
     {"no connection is to be had", let_nobody_in},
     {"the server is killed", kill_the_server},
+    {"a key is rotated", rotate_the_key},
     {"a purge runs", purge_what_was_delivered},
     {"a worker is killed", kill_a_worker},
 };
@@ -231,7 +239,7 @@ static void expect_an_empty_queue(const soak *s, const trilha_producer *p) {
 /* --- the soak ----------------------------------------------------------------------------------------------------- */
 
 static soak start(const trilha_fixture *f) {
-  soak s = {.f = f, .seed = fault_seed()};
+  soak s = {.f = f, .hook = signed_open(f), .seed = fault_seed()};
   snprintf(s.produced, PATH, "%s/produced", f->folder);
   snprintf(s.sent, PATH, "%s/sent", f->folder);
   PGconn *pg = connect_somehow(f->url);
@@ -260,6 +268,7 @@ static void whatever_goes_wrong_together_no_effect_is_lost_repeated_or_reordered
   bool drained = effects_wait(&p);
   fault_kill(s.witness);
   for (int i = 0; i < MORTALS; i++) fault_kill(s.mortals[i]);
+  signed_close(s.hook, &p);
   assert_true(drained);
   expect_everything_once_and_in_order(&s, &p);
   expect_an_empty_queue(&s, &p);
@@ -282,6 +291,7 @@ static int run_all(void) {
 int main(int argc, char **argv) {
   if (argc > 5 && strcmp(argv[1], "--role") == 0) {
     if (strcmp(argv[2], "producer") == 0) return effects_role_producer(argv[3], argv[4], argv[5]);
+    if (argc > 6 && strcmp(argv[2], "signer") == 0) return signed_role_worker(argv[3], argv[4], argv[5], argv[6]);
     return argc > 6 ? effects_role_worker(argv[3], argv[4], argv[5], argv[6]) : 2;
   }
   return fault_server_run(run_all);
