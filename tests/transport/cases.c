@@ -19,7 +19,7 @@ enum { KEYS = 4, PAYLOAD_BYTES_MAX = 1048576 };
 static const char plain[] = "{\"valor\": 10.50}";
 
 static void say_many(transport_bench *b, int keys, int each) {
-  char key[8];
+  char key[16];
   for (int i = 0; i < keys * each; i++) {
     snprintf(key, sizeof key, "k%d", i % keys);
     transport_say(b, key, plain);
