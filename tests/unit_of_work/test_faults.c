@@ -190,6 +190,25 @@ static void a_transaction_that_wrote_nothing_stays_unknown_and_its_events_are_re
   wire_close(&w);
 }
 
+static void a_failed_transaction_whose_answer_is_lost_is_not_taken_for_the_one_before(void **state) {
+  wire w;
+  trilha_unit_of_work_result result;
+  char why[200];
+  if (skips(*state, true)) return;
+  wire_open(&w, *state);
+  session_commit(&w.s);
+  session_begin(&w.s);
+  session_run(&w.s, INSERT);
+  session_say(&w.s, "E2");
+  assert_false(trilha_producer_try(&w.s.p, "SELECT 1 / 0", why, sizeof why));
+  relay_set(w.relay, RELAY_CUT_ANSWER);
+  REFUSED(trilha_unit_of_work_commit(w.s.unit, &result, error), TRILHA_INVALID, "TRANSACTION_FAILED");
+  assert_int_equal(result.outcome, TRILHA_UNIT_OF_WORK_ROLLED_BACK);
+  assert_string_equal(w.s.left, "E1");
+  assert_int_equal(stored(&w), 1);
+  wire_close(&w);
+}
+
 static void where_nobody_can_be_asked_the_outcome_is_unknown(void **state) {
   wire w;
   trilha_unit_of_work_result result;
@@ -426,6 +445,7 @@ int main(int argc, char **argv) {
       TEST(a_connection_lost_in_the_middle_rolls_back_and_every_call_is_told),
       TEST(a_connection_that_was_reset_is_another_one),
       TEST(a_transaction_that_wrote_nothing_stays_unknown_and_its_events_are_reported),
+      TEST(a_failed_transaction_whose_answer_is_lost_is_not_taken_for_the_one_before),
       TEST(where_nobody_can_be_asked_the_outcome_is_unknown),
       TEST(a_command_under_way_is_told),
       TEST(a_commit_that_a_full_disk_refuses_is_rolled_back),

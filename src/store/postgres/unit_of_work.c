@@ -234,7 +234,12 @@ static trilha_status commit(trilha_unit_store *store, trilha_unit_of_work_outcom
   bool answered = false;
   *ret_outcome = TRILHA_UNIT_OF_WORK_ROLLED_BACK;
   *ret_resolved = false;
+  bool failed = state(store) == TRILHA_UNIT_FAILED; /* it could not be asked: u->xid is an earlier transaction's */
   trilha_status status = ask(u, trilha_sql_postgres_transaction_commit, NULL, &r, &answered, &own);
+  if (!answered && failed)
+    return trilha_error_set(err, TRILHA_INVALID, "TRANSACTION_FAILED",
+                            "an earlier statement of the transaction had failed, and then the connection was lost: "
+                            "nothing was stored; mend that and repeat the whole on a new connection");
   if (!answered) return resolve(u, ret_outcome, ret_resolved, err);
   if (status != TRILHA_OK) return trilha_error_copy(err, &own);
   if (strcmp(PQcmdStatus(r), trilha_sql_postgres_transaction_commit) == 0) { /* the tag is the command's own word */
