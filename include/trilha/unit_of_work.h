@@ -155,7 +155,8 @@ typedef struct trilha_unit_of_work_result {
  *
  * When the answer of PostgreSQL is lost, the transaction's number is looked up with pg_xact_status on a new connection,
  * on the same server and timeline only; the outcome and the events follow what it says. A transaction that wrote
- * nothing has no number and stays unknown.
+ * nothing has no number and stays unknown. So does one that a server calls committed after a crash, which may have
+ * given its number to another.
  *
  * Misuse loses nothing and commits nothing of others: USAGE (NO_TRANSACTION; TRANSACTION_ENDED: it was ended, or
  * replaced by another, with SQL of the caller's own; CONNECTION_CLOSED; CONNECTION_BUSY). ret_result may be NULL. */

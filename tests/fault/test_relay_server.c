@@ -27,6 +27,7 @@
 #include "fault/server.h"
 #include "trilha/reaction.h"
 #include "trilha/relay.h"
+#include "trilha/unit_of_work.h"
 
 enum { CRASHES = 2, WORKERS = 2, PATH = 200, CUTS = 8, PATIENCE_MS = 120000, LINES = 20, SECONDS = 60 };
 
@@ -111,6 +112,59 @@ static void control_a_producer_that_takes_a_failed_commit_for_a_success_is_caugh
   trilha_producer_close(&p);
 }
 
+/* --- the server killed within the commit of a unit of work ------------------------------------------------------- */
+
+static trilha_status take_event(void *user, const trilha_post_commit_event *event) {
+  (void)user;
+  (void)event;
+  return TRILHA_OK;
+}
+
+/* Its exit status is the outcome; 0: it came to none. */
+static int role_unit(const char *url) {
+  const trilha_unit_of_work_options options = {
+      .handler = take_event, .answer_timeout_ms = PATIENCE_MS, .resolve_timeout_ms = PATIENCE_MS};
+  trilha_unit_of_work *unit = NULL;
+  trilha_unit_of_work_result result = {0};
+  trilha_error err = {0};
+  PGconn *pg = PQconnectdb(url);
+  if (trilha_unit_of_work_open_postgres(pg, &options, &unit, &err) != TRILHA_OK ||
+      trilha_unit_of_work_begin(unit, 0, &err) != TRILHA_OK || !run(pg, "INSERT INTO endless VALUES (1)") ||
+      trilha_unit_of_work_commit(unit, &result, &err) != TRILHA_OK)
+    fprintf(stderr, "# %s: %s\n", err.code, err.text);
+  trilha_unit_of_work_close(unit);
+  PQfinish(pg);
+  return (int)result.outcome;
+}
+
+/* The table is unlogged, so that the transaction's number surely has not reached the disk, as that of any short one. */
+static void a_number_that_a_crashed_server_gives_out_again_is_not_taken_for_ones_own_commit(void **state) {
+  trilha_producer p = trilha_producer_open(*state, false);
+  assert_true(run(p.pg,
+                  "CREATE UNLOGGED TABLE endless (n integer); CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql "
+                  "AS 'BEGIN PERFORM pg_sleep(3600); RETURN NULL; END'; CREATE CONSTRAINT TRIGGER hang AFTER INSERT "
+                  "ON endless INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION hang()"));
+  const char *words[] = {"unit", p.f->url, NULL};
+  pid_t unit = fault_start(words, NULL);
+  trilha_deadline deadline = trilha_deadline_in_ms(PATIENCE_MS);
+  while (trilha_producer_count(&p, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == 0) {
+    assert_false(trilha_deadline_passed(deadline));
+    trilha_clock_sleep_ms(10);
+  }
+  int64_t number =
+      trilha_producer_count(&p, "SELECT backend_xid::text::int8 FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
+  kill(unit, SIGSTOP);
+  fault_server_expect("crash");
+  fault_server_expect("resume");
+  p = reconnected(&p);
+  while (trilha_producer_count(&p, "SELECT txid_current()") < number) continue;
+  kill(unit, SIGCONT);
+  int status = fault_wait(unit);
+  assert_true(WIFEXITED(status));
+  assert_in_range(WEXITSTATUS(status), TRILHA_UNIT_OF_WORK_ROLLED_BACK, TRILHA_UNIT_OF_WORK_UNKNOWN);
+  trilha_producer_close(&p);
+}
+
 /* --- the wire cut between a send and its settlement
  * ------------------------------------------------------------------- */
 
@@ -186,12 +240,14 @@ static int run_all(void) {
   const struct CMUnitTest tests[] = {
       ON_A_FRESH_DATABASE(B07_a_server_killed_under_relay_and_producer_loses_repeats_and_reorders_no_effect),
       ON_A_FRESH_DATABASE(control_a_producer_that_takes_a_failed_commit_for_a_success_is_caught),
+      ON_A_FRESH_DATABASE(a_number_that_a_crashed_server_gives_out_again_is_not_taken_for_ones_own_commit),
       ON_A_FRESH_DATABASE(a_connection_cut_between_send_and_settlement_loses_repeats_and_reorders_no_effect),
   };
   return cmocka_run_group_tests_name("relay-server", tests, NULL, NULL);
 }
 
 int main(int argc, char **argv) {
+  if (argc > 3 && strcmp(argv[1], "--role") == 0 && strcmp(argv[2], "unit") == 0) return role_unit(argv[3]);
   if (argc > 5 && strcmp(argv[1], "--role") == 0) {
     if (strcmp(argv[2], "producer") == 0) return effects_role_producer(argv[3], argv[4], argv[5]);
     return argc > 6 ? effects_role_worker(argv[3], argv[4], argv[5], argv[6]) : 2;

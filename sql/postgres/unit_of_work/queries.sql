@@ -16,12 +16,15 @@ SELECT (extract(epoch FROM pg_catalog.transaction_timestamp()) OPERATOR(pg_catal
 SELECT pg_catalog.has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE')
     AND pg_catalog.has_function_privilege('pg_catalog.pg_current_wal_lsn()', 'EXECUTE')
     AND pg_catalog.has_function_privilege('pg_catalog.pg_walfile_name(pg_lsn)', 'EXECUTE')
+    AND pg_catalog.has_function_privilege('pg_catalog.pg_stat_get_bgwriter_stat_reset_time()', 'EXECUTE')
     AND NOT pg_catalog.pg_is_in_recovery();
 
 -- name: unit_server
--- No locks. Which cluster this is, and on which timeline.
+-- No locks. Which cluster this is, on which timeline, and since when it has not crashed: every recovery resets the statistics, also one
+-- that the postmaster outlives, and a clean restart does not.
 SELECT (SELECT system_identifier FROM pg_catalog.pg_control_system()),
-    pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8);
+    pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8),
+    (extract(epoch FROM pg_catalog.pg_stat_get_bgwriter_stat_reset_time()) OPERATOR(pg_catalog.*) 1000000)::pg_catalog.int8;
 
 -- name: unit_mark
 -- $1: the new mark. No locks. The first column is the mark before: the common table is read before its row is used.
@@ -52,4 +55,5 @@ RELEASE SAVEPOINT {{p}};
 SELECT (SELECT system_identifier FROM pg_catalog.pg_control_system()),
     CASE WHEN pg_catalog.pg_is_in_recovery() THEN NULL
         ELSE pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8) END,
-    pg_catalog.pg_xact_status($1::pg_catalog.text::pg_catalog.xid8);
+    pg_catalog.pg_xact_status($1::pg_catalog.text::pg_catalog.xid8),
+    (extract(epoch FROM pg_catalog.pg_stat_get_bgwriter_stat_reset_time()) OPERATOR(pg_catalog.*) 1000000)::pg_catalog.int8;

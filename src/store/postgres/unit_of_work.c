@@ -108,6 +108,7 @@ static trilha_status know_server(trilha_pg_unit *u, trilha_error *err) {
   status = ask(u, trilha_sql_postgres_unit_unit_server, NULL, &server, &answered, err);
   if (status != TRILHA_OK) return status;
   u->system_id = number(server, 0);
+  u->recovered_us = number(server, 2);
   snprintf(u->timeline, sizeof u->timeline, "%s", PQgetvalue(server, 0, 1));
   return TRILHA_OK;
 }

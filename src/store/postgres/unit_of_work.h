@@ -16,10 +16,11 @@ typedef struct trilha_pg_unit {
   int64_t began_us; /* which transaction it is */
 
   /* What a lost answer is resolved by. */
-  bool asked;        /* for the server */
-  int64_t system_id; /* 0: it may not be asked */
-  char timeline[9];  /* hexadecimal */
-  char xid[24];      /* of the transaction whose COMMIT is next; "" when it has written nothing */
+  bool asked;           /* for the server */
+  int64_t system_id;    /* 0: it may not be asked */
+  char timeline[9];     /* hexadecimal */
+  int64_t recovered_us; /* changes with each crash of the server */
+  char xid[24];         /* of the transaction whose COMMIT is next; "" when it has written nothing */
 } trilha_pg_unit;
 
 static inline trilha_pg_unit *trilha_pg_unit_of(trilha_unit_store *store) {

@@ -47,6 +47,11 @@ static trilha_status look(const trilha_pg_unit *u, trilha_pg_connection *c, tril
     return trilha_error_set(err, TRILHA_CONFLICT, "STORE_REPLACED",
                             "another server, or the same after a failover, answers there now");
   trilha_text said = trilha_pg_get_text(r, 0, 2);
+  /* A number that had not reached the disk is given out again after a crash. Then ours did not commit, so "aborted" is
+   * true whoever is meant. */
+  if (trilha_text_is(said, "committed") && trilha_pg_get_i64(r, 0, 3) != u->recovered_us)
+    return trilha_error_set(err, TRILHA_CONFLICT, "STORE_REPLACED",
+                            "the server may have crashed since and given its number to another");
   if (trilha_text_is(said, "committed")) *ret_outcome = TRILHA_UNIT_OF_WORK_COMMITTED;
   if (trilha_text_is(said, "aborted")) *ret_outcome = TRILHA_UNIT_OF_WORK_ROLLED_BACK;
   if (said.data != NULL) return TRILHA_OK;
