@@ -102,6 +102,14 @@ bool trilha_operands_decode(trilha_text operands[TRILHA_OPERANDS_MAX], trilha_bu
   return true;
 }
 
+/* The log holds what outboxes of all tenants relayed into it, and neither it nor its dead letters, consumers and trail
+ * are asked by tenant (ruling R36). The routes of outboxes judge for themselves. */
+static bool concerns_all_tenants(const route *r) {
+  static const char outboxes[] = "/api/v1/outbox/";
+  return r->route != TRILHA_ROUTE_TYPES && r->route != TRILHA_ROUTE_ERROR_CODES &&
+         strncmp(r->path, outboxes, sizeof outboxes - 1) != 0;
+}
+
 static trilha_route run(trilha_call *call) {
   const route *r = find(call->request, call->operands);
   TRILHA_BUFFER_SCOPED memory;
@@ -114,7 +122,7 @@ static trilha_route run(trilha_call *call) {
     answer_405(call, r);
   else if (!trilha_operands_decode(call->operands, &memory))
     trilha_answer_problem(call->answer, 400, "PATH_INVALID", "the path is not percent-encoded UTF-8");
-  else
+  else if (!concerns_all_tenants(r) || trilha_api_all_tenants(call))
     r->run(call);
   return r->route;
 }

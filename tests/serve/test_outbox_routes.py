@@ -368,7 +368,7 @@ def test_a_token_for_some_tenants_sees_and_changes_nothing_of_others():
         other, = dead(outbox, 1, "other")
         acme, two, nobody = server.issue("--tenant", "acme"), server.issue("--tenant", "acme", "--tenant", "third"), server.issue()
         everyone = server.issue("--tenant", "*")
-        issued = server.get("/api/v1/audit-logs?action=trilha.token.issued").json()["linhas"]
+        issued = server.get("/api/v1/audit-logs?action=trilha.token.issued", token=everyone).json()["linhas"]
         assert [row["metadata"].get("tenants") for row in issued] == [None, "acme", "acme, third", None, "*"], issued
         assert [row["tenant_id"] for row in rows_of(server, BASE + "/lanes", token=acme)] == ["acme"]
         assert server.get(BASE + "/lanes", token=two).json()["code"] == "TENANT_MISSING"
@@ -410,6 +410,19 @@ def test_the_role_that_lists_sources_is_configured_and_needed_without_a_tenant_c
     with Server(access=", sources_role: platform") as server:
         assert server.get(SOURCES).status == server.get(SOURCES, token=server.issue(*LISTER)).status == 403
         assert rows_of(server, SOURCES, token=server.issue("--role", "platform", "--role", "admin")) == []
+
+
+def test_a_token_for_some_tenants_does_not_read_messages_of_others_from_the_log():
+    with Server(access=", tenant_claim: tenant") as server:
+        everyone = server.issue("--tenant", "*")
+        for token in (server.issue("--tenant", "acme"), server.issue()):
+            for path in ("/api/events", f"/api/events/{NIL}", f"/api/events/trace/{NIL}", "/api/v1/dead-letters", f"/api/v1/dead-letters/{NIL}",
+                         "/api/v1/dead-letter-stats", "/api/v1/consumers", "/api/v1/audit-logs"):
+                answer = server.get(path, token=token)
+                assert answer.status == 403 and set(answer.json()) == REFUSAL, (path, answer)
+                assert server.get(path, token=everyone).status != 403, path
+            assert server.call("POST", "/api/events/dlq/reprocessar", body={"colonia": "D-4"}, token=token).status == 403
+            assert server.get("/api/v1/event-types", token=token).status == server.get("/api/v1/error-codes", token=token).status == 200
 
 
 def test_looking_at_all_tenants_at_once_is_audited():
