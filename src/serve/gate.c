@@ -64,8 +64,10 @@ trilha_status trilha_gate_rules_new(const trilha_config *config, trilha_gate_rul
   if (status == TRILHA_OK) status = trilha_callbacks_new(config, &rules->callbacks, err);
   if (status == TRILHA_OK) take_token_rules(config, rules);
   bool configured_issuer = trilha_config_text(config, TRILHA_SETTING_ACCESS_ISSUER).data != NULL;
-  if (status == TRILHA_OK && (rules->audience == NULL || rules->role_claim == NULL || rules->role == NULL ||
-                              (configured_issuer && rules->issuer == NULL)))
+  bool configured_tenants = trilha_config_text(config, TRILHA_SETTING_ACCESS_TENANT_CLAIM).data != NULL;
+  if (status == TRILHA_OK &&
+      (rules->audience == NULL || rules->role_claim == NULL || rules->role == NULL ||
+       (configured_issuer && rules->issuer == NULL) || (configured_tenants && rules->tenant_claim == NULL)))
     status = trilha_error_no_memory(err);
   if (status == TRILHA_OK)
     *ret_rules = rules;
