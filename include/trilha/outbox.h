@@ -267,7 +267,7 @@ typedef struct trilha_outbox_receipt {
   trilha_text message_id, destination;
   trilha_text fact; /**< "Received" or "Applied" (each kept once for a revision), "Refused", "Unknown" (it does not know
                        the message) or "Conflict" (it holds other content under this id) */
-  int64_t revision; /**< which it speaks of; 0: the last */
+  int64_t revision; /**< which it speaks of; 0: the one it acknowledged, else the last */
   trilha_text operation_id; /**< the destination's own name for what it did; may be absent */
   trilha_text stated_at;    /**< ISO-8601: since when, as the destination says; absent: now */
   trilha_text source;       /**< "operator", "query" or "callback"; in lists also "correction" */

@@ -64,7 +64,7 @@ const trilha_cli_option trilha_cli_outbox_lanes_options[] = {
   {"at", 0, TRILHA_CLI_TEXT, false, 0, "TIME", {"since when, ISO-8601; default now", "desde quando, ISO-8601; padrão agora"}}, \
   {"operation", 0, TRILHA_CLI_TEXT, false, 0, "ID",                                                                \
    {"the destination's own name for what it did", "o nome que o próprio destino dá ao que fez"}},                  \
-  REVISION("of which revision; default the last", "de qual revisão; padrão a última"),                             \
+  REVISION("of which revision; default the one it got", "de qual revisão; padrão a que recebeu"),                  \
   {"note", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"more about it; nothing of the payload", "mais sobre isso; nada do payload"}}
 
 const trilha_cli_option trilha_cli_outbox_retry_options[] = {

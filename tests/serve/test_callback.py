@@ -43,6 +43,22 @@ def test_what_a_destination_signs_is_recorded_once_whoever_repeats_it():
         assert outbox.messages() == 1 and outbox.trail() == []
 
 
+def test_a_destination_is_not_said_to_have_applied_a_correction_that_it_never_got():
+    with Server() as server:
+        outbox = with_callback(server)
+        assert server.store.run("outbox", "route", "*", "crm", "--store", outbox.url, "--schema", "billing").status == 0
+        message = outbox.say("acme", "1")
+        outbox.work()
+        path, body = f"/api/v1/outbox/billing/messages/{message}", say(message)
+        assert call(server, body, **signed(body)).json() == {"recorded": True}
+        for n in (2, 3):
+            assert server.call("POST", path + "/correct", body={"payload": json.dumps({"n": n}), "reason": "for crm"}).json()["revision"] == n
+            assert call(server, body, **signed(body)).json() == {"recorded": False}
+        assert server.call("POST", path + "/receipts", body={"destination": "crm", "fact": "Applied"}).status == 200
+        assert outbox.ask("SELECT revision FROM {p}outbox_receipt WHERE fact = 'Applied' ORDER BY id") == [("1",), ("3",)]
+        assert {row["destination"]: row["said"] for row in server.get(path).json()["deliveries"]} == {"crm": "Applied", "erp": "Conflict"}
+
+
 def test_without_a_configured_secret_there_is_no_such_route():
     with Server() as server:
         outbox = Outbox(server)

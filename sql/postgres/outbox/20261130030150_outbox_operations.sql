@@ -158,7 +158,7 @@ BEGIN
 END
 $$;
 
--- What a destination states about a message. p_revision NULL: the last; p_stated_at NULL: now. False: that was known.
+-- What a destination states about a message. p_revision NULL: the one it had acknowledged when the message was corrected, else the last; p_stated_at NULL: now. False: that was known.
 CREATE FUNCTION {{p}}outbox_receipt_add(p_message uuid, p_destination text, p_fact text, p_revision bigint, p_operation text,
     p_stated_at timestamptz, p_source text, p_user text, p_note text)
     RETURNS boolean LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
@@ -170,6 +170,8 @@ BEGIN
     FROM {{p}}outbox_message m WHERE m.message_id = p_message AND (m.destinations >> d) & 1 = 1;
     IF last IS NULL THEN RAISE EXCEPTION 'this outbox has no message with this id for this destination' USING ERRCODE = 'TL006'; END IF;
     IF p_revision NOT BETWEEN 1 AND last THEN RAISE EXCEPTION 'the message has no such revision' USING ERRCODE = 'TL006'; END IF;
+    SELECT coalesce(min(f.revision), last) INTO last FROM {{p}}outbox_receipt f
+    WHERE f.message_id = p_message AND f.destination = d AND f.source = 'correction';
     INSERT INTO {{p}}outbox_receipt (message_id, destination, revision, fact, operation_id, stated_at, source, user_name, note)
     VALUES (p_message, d, coalesce(p_revision, last), p_fact, p_operation, coalesce(p_stated_at, clock_timestamp()), p_source, p_user, p_note)
     ON CONFLICT DO NOTHING;

@@ -278,10 +278,13 @@ WHERE aggregate_id = ?1 AND head_sequence = ?2 AND (state = 'X' OR (state = 'R' 
     AND ((SELECT m.destinations FROM {{p}}outbox_message m WHERE m.aggregate_id = ?1 AND m.aggregate_sequence = ?2) >> destination) & 1 = 1;
 
 -- name: receipt_add
--- ?1 message, ?2 destination, ?3 fact, ?4 revision (NULL: the last), ?5 operation, ?6 stated_us, ?7 now_us, ?8 source, ?9 user, ?10 note. No row: it was
+-- ?1 message, ?2 destination, ?3 fact, ?4 revision (NULL: the one it had acknowledged when the message was corrected, else the last),
+-- ?5 operation, ?6 stated_us, ?7 now_us, ?8 source, ?9 user, ?10 note. No row: it was
 -- known, or the message does not go there.
 INSERT INTO {{p}}outbox_receipt (message_id, destination, revision, fact, operation_id, stated_us, recorded_us, source, user_name, note)
-SELECT m.message_id, ?2, coalesce(?4, (SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.message_id = ?1), 1), ?3, ?5, ?6, ?7, ?8, ?9, ?10
+SELECT m.message_id, ?2, coalesce(?4,
+    (SELECT min(f.revision) FROM {{p}}outbox_receipt f WHERE f.message_id = ?1 AND f.destination = ?2 AND f.source = 'correction'),
+    (SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.message_id = ?1), 1), ?3, ?5, ?6, ?7, ?8, ?9, ?10
 FROM {{p}}outbox_message m WHERE m.message_id = ?1 AND (m.destinations >> ?2) & 1 = 1
 ON CONFLICT DO NOTHING;
 
