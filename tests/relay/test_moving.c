@@ -320,6 +320,72 @@ static void a_foreign_table_that_changes_after_the_cut_is_told_and_the_cut_moves
   close_scene(&s);
 }
 
+static void what_came_behind_a_finished_import_comes_over_until_the_path_is_taken(void **state) {
+  scene s = open_scene(state, ROWS);
+  trilha_imported done;
+  hold(&s, NOTES, "old-relay");
+  CHECKED(import(&s, 0, false, &done, error));
+  trilha_producer_run(&s.p, "INSERT INTO old_outbox VALUES (1001, 'k1', 'nota.emitida', '{\"n\": 501}', 0)");
+  REFUSED(trilha_outbox_path_take(s.outbox, NOTES, false, USER, REASON, NULL, error), "IMPORT_CHANGED");
+  CHECKED(import(&s, 0, true, &done, error));
+  assert_true(done.total == ROWS + 1 && done.rows == ROWS);
+  CHECKED(import(&s, 0, false, &done, error));
+  expect_backlog(&s, ROWS + 1);
+  take(&s, NOTES);
+  hold(&s, NOTES, "old-relay");
+  trilha_producer_run(&s.p, "INSERT INTO old_outbox VALUES (1002, 'k1', 'nota.emitida', '{}', 0)");
+  REFUSED(import(&s, 0, false, &done, error), "IMPORT_CLOSED");
+  close_scene(&s);
+}
+
+static void the_cut_moves_although_its_own_row_was_delivered_elsewhere(void **state) {
+  scene s = open_scene(state, 10);
+  trilha_imported done;
+  hold(&s, NOTES, "old-relay");
+  CHECKED(import(&s, 1, false, &done, error));
+  trilha_producer_run(&s.p, "UPDATE old_outbox SET sent = 1 WHERE id = 20");
+  trilha_producer_run(&s.p, "INSERT INTO old_outbox VALUES (1001, 'k1', 'nota.emitida', '{}', 0)");
+  REFUSED(import(&s, 0, false, &done, error), "IMPORT_CHANGED");
+  CHECKED(import(&s, 0, false, &done, error));
+  assert_true(done.finished && done.rows == 10);
+  close_scene(&s);
+}
+
+static bool take_after_the_first(void *user, const trilha_imported *so_far) {
+  const scene *s = user;
+  if (so_far->rows == 7) CHECKED(trilha_outbox_path_take(s->outbox, NOTES, true, USER, REASON, NULL, error));
+  return true;
+}
+
+static void an_import_under_way_puts_no_old_row_behind_new_messages_once_its_path_is_taken(void **state) {
+  scene s = open_scene(state, ROWS);
+  trilha_imported done;
+  char mapping[1024];
+  write_mapping(&s, mapping);
+  const trilha_import_options options = {
+      .mapping = trilha_text_of(mapping), .batch = 7, .user = USER, .reason = REASON};
+  hold(&s, NOTES, "old-relay");
+  hold(&s, TRILHA_TEXT("other.*"), "old-relay");
+  REFUSED(trilha_outbox_import(s.outbox, &options, take_after_the_first, &s, &done, error), "IMPORT_PATH");
+  assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_message"), 7);
+  close_scene(&s);
+}
+
+static void a_backlog_that_a_policy_hides_is_not_taken_for_an_empty_one(void **state) {
+  if (!((const trilha_fixture *)*state)->is_postgres) skip();
+  scene s = open_scene(state, ROWS);
+  char why[400];
+  trilha_producer_run(&s.p,
+                      "ALTER TABLE old_outbox ENABLE ROW LEVEL SECURITY; GRANT SELECT ON old_outbox TO pg_monitor; "
+                      "GRANT USAGE ON SCHEMA billing TO pg_monitor; "
+                      "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA billing TO pg_monitor; SET ROLE pg_monitor");
+  assert_false(trilha_producer_try(
+      &s.p, "SELECT {p}outbox_import_count(jsonb_build_object('table', 'old_outbox', 'position', 'id'), NULL)", why,
+      sizeof why));
+  assert_non_null(strstr(why, "row-level security"));
+  close_scene(&s);
+}
+
 static void an_empty_backlog_and_a_table_that_does_not_fit_are_told(void **state) {
   scene s = open_scene(state, 1);
   trilha_imported done;
@@ -453,6 +519,10 @@ int main(void) {
       TEST(an_import_that_is_stopped_goes_on_behind_its_last_batch),
       TEST(a_row_that_enqueue_refuses_is_named_and_stops_the_import_before_its_batch),
       TEST(a_foreign_table_that_changes_after_the_cut_is_told_and_the_cut_moves),
+      TEST(what_came_behind_a_finished_import_comes_over_until_the_path_is_taken),
+      TEST(the_cut_moves_although_its_own_row_was_delivered_elsewhere),
+      TEST(an_import_under_way_puts_no_old_row_behind_new_messages_once_its_path_is_taken),
+      TEST(a_backlog_that_a_policy_hides_is_not_taken_for_an_empty_one),
       TEST(an_empty_backlog_and_a_table_that_does_not_fit_are_told),
       TEST(a_mapping_that_is_wrong_is_refused_with_its_pointers),
       TEST(no_duty_gives_the_right_to_move_over),

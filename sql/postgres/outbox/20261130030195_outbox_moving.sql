@@ -12,6 +12,7 @@ CREATE TABLE {{p}}outbox_import (
     imported      bigint      NOT NULL DEFAULT 0,
     started_at    timestamptz NOT NULL DEFAULT clock_timestamp(),
     finished_at   timestamptz,
+    closed        boolean     NOT NULL DEFAULT false, -- it was finished when a path was taken from its holder: the cut moves no more
     user_name     text        NOT NULL,
     database_role text        NOT NULL DEFAULT session_user,
     reason        text        NOT NULL,
@@ -82,6 +83,9 @@ BEGIN
     IF place IS NULL THEN
         RAISE EXCEPTION 'there is no table %', {{p}}outbox_import_table(p_mapping) USING ERRCODE = 'TL017';
     END IF;
+    IF row_security_active(place) THEN -- what a policy hides would be left behind, and every count would agree
+        RAISE EXCEPTION 'row-level security may hide rows of % from this role: turn it off for the move', place USING ERRCODE = 'TL017';
+    END IF;
     SELECT string_agg(n.name, ', ' ORDER BY n.name) INTO missing FROM (
         SELECT p_mapping->>'position' AS name
         UNION SELECT c.key FROM jsonb_object_keys(coalesce(p_mapping->'where', '{}')) c (key)
@@ -111,7 +115,7 @@ $$;
 -- --- the import ------------------------------------------------------------------------------------------------------------------
 
 -- Decides what is to be copied, or says how far an import that was interrupted came; with p_dry_run nothing is kept. Writers of the foreign table are waited
--- for: what they commit belongs to the cut. An import whose cut is copied and that was not finished since rows came behind it gets a new cut.
+-- for: what they commit belongs to the cut. An import whose cut is copied gets a new one for the rows that came behind it, until it is closed.
 CREATE FUNCTION {{p}}outbox_import_begin(p_mapping jsonb, p_dry_run boolean, p_user text, p_reason text)
     RETURNS TABLE (total bigint, imported bigint) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 #variable_conflict use_column
@@ -119,9 +123,14 @@ DECLARE
     i {{p}}outbox_import%ROWTYPE;
     n record;
     unheld text;
+    came bigint := 0;
+    kept bigint := 0;
 BEGIN
     SELECT * INTO i FROM {{p}}outbox_import o WHERE o.name = p_mapping->>'name' FOR UPDATE;
-    IF i.finished_at IS NOT NULL THEN
+    IF NOT i.closed THEN
+        SELECT CASE WHEN i.cut IS NULL THEN c.upto ELSE c.behind END, c.upto INTO came, kept FROM {{p}}outbox_import_count(i.mapping, i.cut) c;
+    END IF;
+    IF i.finished_at IS NOT NULL AND came = 0 THEN
         RAISE EXCEPTION 'this import was finished at %: a backlog comes over once', i.finished_at USING ERRCODE = 'TL018';
     END IF;
     IF i.mapping <> p_mapping THEN
@@ -144,8 +153,8 @@ BEGIN
     IF i.name IS NULL AND NOT p_dry_run THEN
         INSERT INTO {{p}}outbox_import (name, holder, mapping, cut, total, user_name, reason)
         VALUES (p_mapping->>'name', p_mapping->>'holder', p_mapping, n.last_position, n.upto, p_user, p_reason);
-    ELSIF i.cut IS NOT DISTINCT FROM i.position AND NOT p_dry_run THEN
-        UPDATE {{p}}outbox_import o SET cut = n.last_position, total = n.upto WHERE o.name = i.name;
+    ELSIF i.finished_at IS NOT NULL OR i.cut IS NOT DISTINCT FROM i.position OR kept <= i.imported THEN -- the cut's own row may be gone
+        UPDATE {{p}}outbox_import o SET cut = n.last_position, total = n.upto, finished_at = NULL WHERE o.name = i.name AND NOT p_dry_run;
     ELSIF i.name IS NOT NULL THEN
         n.upto := i.total;
     END IF;
@@ -183,6 +192,10 @@ BEGIN
         CASE WHEN i.position IS NOT NULL THEN format(' AND %s > $2::%s', place, kind) END) USING i.cut, i.position, p_batch LOOP
         IF r.message_id IS NULL THEN
             RAISE EXCEPTION 'the row at position % has no message_id', r.position USING ERRCODE = 'TL001';
+        END IF;
+        IF r.message_type IS NOT NULL AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_path h WHERE h.importing AND (h.type_pattern = r.message_type COLLATE "C"
+                OR (right(h.type_pattern, 1) = '*' AND starts_with(r.message_type COLLATE "C", left(h.type_pattern, -1))))) THEN -- taken meanwhile
+            RAISE EXCEPTION 'the row at position %: its path is not held any more', r.position USING ERRCODE = 'TL019';
         END IF;
         i.position := r.position; -- for the message when the row is refused, too
         PERFORM {{p}}outbox_enqueue(tenant_id => r.tenant_id, aggregate_type => r.aggregate_type, aggregate_key => r.aggregate_key,
@@ -235,6 +248,7 @@ DECLARE
     woken bigint;
     i record;
 BEGIN
+    PERFORM 1 FROM {{p}}outbox_import o ORDER BY o.name FOR UPDATE; -- before the path, as a batch takes them
     DELETE FROM {{p}}outbox_path h WHERE h.type_pattern = p_pattern RETURNING h.holder INTO taken;
     IF taken IS NULL THEN RAISE EXCEPTION 'nobody holds this path: `trilha outbox paths` lists those that are held' USING ERRCODE = 'TL021'; END IF;
     FOR i IN SELECT o.name, o.finished_at FROM {{p}}outbox_import o WHERE o.holder = taken AND NOT p_override LOOP
@@ -243,6 +257,7 @@ BEGIN
         END IF;
         PERFORM {{p}}outbox_import_still(i.name);
     END LOOP;
+    UPDATE {{p}}outbox_import o SET closed = true WHERE o.holder = taken AND o.finished_at IS NOT NULL;
     UPDATE {{p}}outbox_lane l SET due_at = clock_timestamp(), error_code = NULL, error_text = NULL WHERE l.state = 'R' AND l.error_code = 'PATH_HELD';
     GET DIAGNOSTICS woken = ROW_COUNT;
     PERFORM {{p}}outbox_hint();

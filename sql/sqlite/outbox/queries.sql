@@ -140,7 +140,7 @@ UPDATE {{p}}outbox_lane SET due_us = ?1, error_code = NULL, error_text = NULL WH
 
 -- name: import_get
 -- ?1 name.
-SELECT holder, mapping, cut, position, total, imported, finished_us FROM {{p}}outbox_import WHERE name = ?1;
+SELECT holder, mapping, cut, position, total, imported, finished_us, closed FROM {{p}}outbox_import WHERE name = ?1;
 
 -- name: imports_of
 -- ?1 holder.
@@ -152,7 +152,16 @@ INSERT INTO {{p}}outbox_import (name, holder, mapping, cut, total, started_us, u
 
 -- name: import_cut
 -- ?1 name, ?2 cut, ?3 total.
-UPDATE {{p}}outbox_import SET cut = ?2, total = ?3 WHERE name = ?1;
+UPDATE {{p}}outbox_import SET cut = ?2, total = ?3, finished_us = NULL WHERE name = ?1;
+
+-- name: imports_close
+-- ?1 holder.
+UPDATE {{p}}outbox_import SET closed = 1 WHERE holder = ?1 AND finished_us IS NOT NULL;
+
+-- name: import_holds
+-- ?1 type. Within a batch: whether the import's holder still has its path. A missing type is for the enqueue to refuse.
+SELECT ?1 IS NULL OR EXISTS (SELECT 1 FROM {{p}}outbox_path h WHERE h.importing AND (h.type_pattern = ?1
+    OR h.type_pattern = substr(?1, 1, length(h.type_pattern) - 1) || '*'));
 
 -- name: import_at
 -- ?1 name, ?2 position, ?3 rows more.

@@ -196,9 +196,9 @@ static trilha_status find_import(const importing *im, sqlite3_stmt **ret_row, bo
   return trilha_sqlite_step(im->c, *ret_row, ret_begun, err);
 }
 
-static trilha_status check_begun(const importing *im, sqlite3_stmt *begun, trilha_error *err) {
+static trilha_status check_begun(const importing *im, sqlite3_stmt *begun, bool rows_came, trilha_error *err) {
   char finished[TRILHA_TIMESTAMP_SIZE];
-  if (sqlite3_column_type(begun, 6) != SQLITE_NULL)
+  if (sqlite3_column_type(begun, 6) != SQLITE_NULL && !rows_came)
     return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CLOSED",
                             "this import was finished at %s: a backlog comes over once",
                             trilha_sqlite_time_text(begun, 6, finished).data);
@@ -239,12 +239,25 @@ static bool cut_is_copied(sqlite3_stmt *begun) {
   return trilha_text_equal(trilha_sqlite_borrow(begun, 2), trilha_sqlite_borrow(begun, 3));
 }
 
+/* An import whose cut is copied gets a new one for the rows that came behind it, until it is closed. */
+static trilha_status resume(const importing *im, sqlite3_stmt *begun, bool *ret_moves, trilha_error *err) {
+  counts n = {0};
+  bool open =
+      sqlite3_column_int64(begun, 7) == 0 && trilha_text_equal(trilha_sqlite_borrow(begun, 1), im->mapping->json);
+  trilha_status status = open ? count_rows(im, begun, 2, &n, NULL, err) : TRILHA_OK;
+  if (status != TRILHA_OK) return status;
+  int64_t came = sqlite3_column_type(begun, 2) == SQLITE_NULL ? n.upto : n.behind;
+  *ret_moves = sqlite3_column_type(begun, 6) != SQLITE_NULL || cut_is_copied(begun) ||
+               n.upto <= sqlite3_column_int64(begun, 5); /* the cut's own row may be gone */
+  return check_begun(im, begun, came > 0, err);
+}
+
 static trilha_status begin_in(const importing *im, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *import = NULL;
   counts n = {0};
-  bool begun = false;
+  bool begun = false, moves = true;
   trilha_status status = find_import(im, &import, &begun, err);
-  if (status == TRILHA_OK && begun) status = check_begun(im, import, err);
+  if (status == TRILHA_OK && begun) status = resume(im, import, &moves, err);
   if (status == TRILHA_OK) status = check_columns(im, err);
   if (status == TRILHA_OK) status = count_rows(im, NULL, 0, &n, NULL, err);
   if (status == TRILHA_OK && !n.ordered)
@@ -253,7 +266,6 @@ static trilha_status begin_in(const importing *im, trilha_error *err) {
                               (int)im->mapping->position.size, im->mapping->position.data);
   if (status == TRILHA_OK) status = check_paths(im, err);
   if (status != TRILHA_OK) return status;
-  bool moves = !begun || cut_is_copied(import);
   im->step->total = moves ? n.upto : sqlite3_column_int64(import, 4);
   im->step->imported = begun ? sqlite3_column_int64(import, 5) : 0;
   sqlite3_reset(import);
@@ -324,14 +336,30 @@ static trilha_status set_importing(const importing *im, bool importing_now, tril
   return trilha_sqlite_outbox_run(im->c, set, NULL, err);
 }
 
+/* A path may be taken between two batches; an old row would then come behind new messages of its aggregate. */
+static trilha_status check_held(const importing *im, sqlite3_stmt *row, sqlite3_stmt *holds, trilha_error *err) {
+  trilha_error own = {0};
+  int64_t held = 0;
+  bool any = false;
+  trilha_sqlite_bind(holds, 1, trilha_sqlite_borrow(row, 1 + TRILHA_MAPPED_MESSAGE_TYPE));
+  trilha_status status = trilha_sqlite_value(im->c, holds, &held, &any, err);
+  sqlite3_reset(holds);
+  if (status != TRILHA_OK || held != 0) return status;
+  trilha_error_set(&own, TRILHA_CONFLICT, "IMPORT_PATH", "its path is not held any more");
+  return refuse_row(row, &own, err);
+}
+
 /* Each row through the view outbox_enqueue. *ret_last: the last row's position, freed by sqlite3_value_free. */
 static trilha_status copy_rows(const importing *im, sqlite3_stmt *page, sqlite3_value **ret_last, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *put = NULL;
+  TRILHA_SQLITE_SCOPED *put = NULL, *holds = NULL;
   bool row = false;
   trilha_status status = trilha_sqlite_outbox_prepare(im->c, im->prefix, trilha_sql_sqlite_outbox_enqueue, &put, err);
+  if (status == TRILHA_OK)
+    status = trilha_sqlite_outbox_prepare(im->c, im->prefix, trilha_sql_sqlite_outbox_import_holds, &holds, err);
   if (status == TRILHA_OK) status = trilha_sqlite_step(im->c, page, &row, err);
   while (status == TRILHA_OK && row) {
-    status = put_row(im, page, put, err);
+    status = check_held(im, page, holds, err);
+    if (status == TRILHA_OK) status = put_row(im, page, put, err);
     sqlite3_value_free(*ret_last);
     *ret_last = sqlite3_value_dup(sqlite3_column_value(page, 0));
     if (status == TRILHA_OK && *ret_last == NULL) status = trilha_error_no_memory(err);
@@ -431,7 +459,7 @@ static trilha_status batch_in(const importing *im, trilha_error *err) {
   trilha_status status = find_import(im, &import, &begun, err);
   if (status == TRILHA_OK && !begun)
     return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CLOSED", "this import was taken away meanwhile");
-  if (status == TRILHA_OK) status = check_begun(im, import, err);
+  if (status == TRILHA_OK) status = check_begun(im, import, false, err);
   if (status == TRILHA_OK) status = copy_batch(im, import, err);
   if (status != TRILHA_OK || im->step->copied > 0) return status;
   im->step->ended = true;

@@ -122,6 +122,15 @@ static trilha_status check_imports(trilha_sqlite_connection *c, const char *pref
   return status;
 }
 
+static trilha_status close_imports(trilha_sqlite_connection *c, const char *prefix, trilha_text holder,
+                                   trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *mark = NULL;
+  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_imports_close, &mark, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(mark, 1, holder);
+  return trilha_sqlite_outbox_run(c, mark, NULL, err);
+}
+
 static trilha_status drop_path(trilha_sqlite_connection *c, const char *prefix, trilha_text pattern, int64_t *ret_woken,
                                trilha_error *err) {
   TRILHA_SQLITE_SCOPED *drop = NULL, *wake = NULL;
@@ -155,6 +164,7 @@ static trilha_status take_in(trilha_sqlite_connection *c, const char *prefix, co
     return trilha_error_set(err, TRILHA_NOT_FOUND, "PATH_NOT_HELD",
                             "nobody holds this path: `trilha outbox paths` lists those that are held");
   if (!t->override) status = check_imports(c, prefix, holder, err);
+  if (status == TRILHA_OK) status = close_imports(c, prefix, holder, err);
   trilha_buffer_add_text(&subject, t->pattern);
   trilha_buffer_add_string(&subject, " from ");
   trilha_buffer_add_text(&subject, holder);
