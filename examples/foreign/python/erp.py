@@ -16,11 +16,13 @@ import json
 import os
 import re
 import sys
+import threading
 import time
 import urllib.parse
 
 STORE = os.environ.get("TRILHA_STORE", "sqlite:trilha.db")
 SECONDS_MAX = 300  # how old a signature may be
+PRINTING = threading.Lock()  # requests are served at once, and print() writes word by word
 BODY_MAX = 1 << 20
 TABLES = ("CREATE TABLE {erp}customers (name text PRIMARY KEY)", "INSERT INTO {erp}customers VALUES ('bia'), ('rui')",
           "CREATE TABLE {erp}orders (id text PRIMARY KEY, customer text NOT NULL, total text NOT NULL)")
@@ -111,9 +113,11 @@ class Hook(http.server.BaseHTTPRequestHandler):
             return
         status, why = receive(urllib.parse.unquote(self.headers["ce-tenantid"]), self.headers["webhook-id"], body)
         if os.path.exists("mute") and status == 200:
-            print("---", json.loads(body)["order"], why + ", and no answer", flush=True)
+            with PRINTING:
+                print("---", json.loads(body)["order"], why + ", and no answer", flush=True)
             return
-        print(status, json.loads(body)["order"], why, flush=True)
+        with PRINTING:
+            print(status, json.loads(body)["order"], why, flush=True)
         self.answer(status, why)
 
     def answer(self, status, why):
