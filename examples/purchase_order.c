@@ -42,10 +42,12 @@ static bool enqueue_version(database *db, const char *version, const char *total
 /* State, obligation and message: all or nothing. The obligation moves by what differs from what is owed already. */
 static bool make_effective_in(database *db, const char *version, char delta[VALUE_SIZE], trilha_error *error) {
   char sql[VALUE_SIZE], total[VALUE_SIZE], nothing[VALUE_SIZE];
-  snprintf(sql, sizeof sql,
-           "SELECT total FROM purchase_order WHERE id = 'P-7' AND CAST(version AS text) = $1 AND state = 'Draft'%s",
-           locked(db));
-  return ask(db, sql, VALUES(version), total) && total[0] != '\0' &&
+  /* Versions of an order take turns on its first: two at once would each add their difference to the same sum. */
+  snprintf(sql, sizeof sql, "SELECT id FROM purchase_order WHERE id = $1 AND version = 1%s", locked(db));
+  return ask(db, sql, VALUES("P-7"), nothing) &&
+         ask(db, "SELECT total FROM purchase_order WHERE id = 'P-7' AND CAST(version AS text) = $1 AND state = 'Draft'",
+             VALUES(version), total) &&
+         total[0] != '\0' &&
          ask(db,
              "INSERT INTO obligation (order_id, version, delta) SELECT p.id, p.version, p.total - (SELECT "
              "coalesce(sum(o.delta), 0) FROM obligation o WHERE o.order_id = p.id) FROM purchase_order p WHERE p.id = "
@@ -77,7 +79,9 @@ static bool make_effective(database *db, const char *version, bool fails_late, t
 
 static trilha_status send_to_erp(void *user, const trilha_envelope *envelope, trilha_error *error) {
   erp *there = user;
-  bool refused = there->refuses_140 && strstr(envelope->payload.data, ":140") != NULL;
+  char payload[VALUE_SIZE]; /* a text of an envelope need not be terminated */
+  snprintf(payload, sizeof payload, "%.*s", (int)envelope->payload.size, envelope->payload.data);
+  bool refused = there->refuses_140 && strstr(payload, ":140") != NULL;
   printf("erp %s %.*s\n", refused ? "refuses" : "accepts", (int)envelope->payload.size, envelope->payload.data);
   snprintf(there->last_id, sizeof there->last_id, "%.*s", (int)envelope->message_id.size, envelope->message_id.data);
   if (!refused) return TRILHA_OK;
