@@ -1,5 +1,6 @@
 /* lib/outbox: the street door of outbox, inbox and relay. Arguments are checked here; the rooms behind it trust them.
  */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/error.h"
@@ -307,6 +308,21 @@ static bool is_refusal(trilha_status status) {
   return status == TRILHA_INVALID || status == TRILHA_LIMIT || status == TRILHA_NOT_FOUND;
 }
 
+/* The text stays with the lane, where operators read it without a reason. It gets the pointers of a schema's refusal
+ * (ruling R33), in which unlisted names are masked, and loses the one of the JSON reader, in which they are not. */
+static void tell_cause(trilha_error *own, const trilha_publish_result *result, trilha_error *error) {
+  char *unmasked = strncmp(own->code, "JSON_", 5) == 0 ? strstr(own->text, " at /") : NULL;
+  if (unmasked != NULL) *unmasked = '\0';
+  for (size_t i = 0; i < result->payload_error_count; i++) {
+    const trilha_payload_error *e = &result->payload_errors[i];
+    size_t used = strlen(own->text), room = sizeof own->text - used;
+    int size = snprintf(own->text + used, room, "; %s %s",
+                        *e->instance_pointer == '\0' ? "(payload)" : e->instance_pointer, e->text);
+    if (size < 0 || (size_t)size >= room) own->text[used] = '\0'; /* whole or not at all */
+  }
+  trilha_error_copy(error, own);
+}
+
 trilha_status trilha_send_to_bus(void *user, const trilha_envelope *e, trilha_error *error) {
   const trilha_publication publication = {.tipo = e->message_type,
                                           .origem = e->origin,
@@ -331,8 +347,8 @@ trilha_status trilha_send_to_bus(void *user, const trilha_envelope *e, trilha_er
   if (status == TRILHA_OK && result.duplicate && result.content == TRILHA_CONTENT_DIFFERENT)
     status = trilha_error_set(&own, TRILHA_CONFLICT, "EVENT_CONTENT_DIFFERS",
                               "the log holds an event with this id and other content");
+  tell_cause(&own, &result, error);
   trilha_publish_result_done(&result);
-  trilha_error_copy(error, &own);
   return is_refusal(status) ? TRILHA_INVALID : status;
 }
 

@@ -528,6 +528,29 @@ static void the_bus_transport_publishes_under_the_message_s_id_and_a_repeat_chan
   trilha_producer_close(&p);
 }
 
+static void a_lane_tells_where_the_log_refuses_a_payload_and_nothing_of_its_content(void **state) {
+  static const char *const payloads[] = {"{\"valor\":\"canary\"}", "{\"canary\":1,\"canary\":2}",
+                                         "{\"canary\":\"\\u0000\"}", "{\"canary\":1e999}"};
+  const trilha_fixture *f = *state;
+  trilha_producer p = trilha_producer_open(f, true);
+  trilha_fixture_register(f->handle, "nota.emitida", "1.0.0", type_schema);
+  trilha_producer_run(&p, "BEGIN");
+  for (size_t i = 0; i < sizeof payloads / sizeof payloads[0]; i++) {
+    const char key[] = {(char)('a' + i), '\0'};
+    trilha_message message = trilha_producer_message("acme", key);
+    trilha_enqueued enqueued;
+    message.payload = trilha_text_of(payloads[i]);
+    CHECKED(trilha_producer_enqueue(&p, &message, &enqueued, error));
+  }
+  trilha_producer_run(&p, "COMMIT");
+  trilha_producer_deliver(f, "everything", trilha_send_to_bus, f->handle);
+  assert_int_equal(
+      trilha_producer_count(&p, "SELECT count(*) FROM {p}outbox_lane WHERE error_text LIKE '%; /valor must be%'"), 1);
+  assert_int_equal(
+      trilha_producer_count(&p, "SELECT count(*) FROM {p}outbox_lane WHERE error_text NOT LIKE '%canary%'"), 4);
+  trilha_producer_close(&p);
+}
+
 static void what_the_log_refuses_is_dead_at_once_and_waits_for_an_operator(void **state) {
   const trilha_fixture *f = *state;
   trilha_producer p = trilha_producer_open(f, true);
@@ -571,6 +594,7 @@ int main(void) {
       TEST(several_workers_deliver_everything_once_and_in_order_while_producers_go_on),
       TEST(a_wake_ends_the_sleep_long_before_the_scan),
       TEST(the_bus_transport_publishes_under_the_message_s_id_and_a_repeat_changes_nothing),
+      TEST(a_lane_tells_where_the_log_refuses_a_payload_and_nothing_of_its_content),
       TEST(what_the_log_refuses_is_dead_at_once_and_waits_for_an_operator),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
