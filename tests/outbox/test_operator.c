@@ -289,7 +289,7 @@ static void a_destination_that_acknowledged_an_earlier_revision_is_told_as_a_con
   close_scene(&s);
 }
 
-static void a_dry_run_of_a_correction_tells_the_diff_and_changes_nothing(void **state) {
+static void a_dry_run_of_a_correction_tells_the_diff_and_changes_nothing_but_the_trail(void **state) {
   scene s = open_scene(state);
   trilha_enqueued said = say_dead(&s, "1", "WRONG_CUSTOMER");
   const trilha_outbox_correction correction = {
@@ -299,6 +299,16 @@ static void a_dry_run_of_a_correction_tells_the_diff_and_changes_nothing(void **
   assert_string_equal(corrected.diff, "[{\"op\":\"add\",\"path\":\"/total\"},{\"op\":\"remove\",\"path\":\"/valor\"}]");
   trilha_outbox_corrected_done(&corrected);
   assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_revision"), 0);
+  trilha_outbox_correction guess = correction; /* a refusal tells of the content too */
+  guess.payload = TRILHA_TEXT("{\"valor\": 10.50}");
+  REFUSED(trilha_outbox_correct(s.outbox, &guess, &corrected, error), "CONTENT_SAME");
+  guess.reason = (trilha_text){0};
+  REFUSED(trilha_outbox_correct(s.outbox, &guess, &corrected, error), "REASON_MISSING");
+  assert_int_equal(
+      count(&s,
+            "SELECT count(*) FROM {p}outbox_operation WHERE reason = 'cliente errado' AND user_name = 'ana' "
+            "AND action = 'trilha.outbox-message.revealed'"),
+      2);
   assert_string_equal(look(&s, said.message_id, "everything").status, "DeadLettered");
   close_scene(&s);
 }
@@ -599,7 +609,7 @@ int main(void) {
       TEST(a_correction_is_judged_by_the_rules_of_enqueue_and_leaves_no_trace_when_refused),
       TEST(of_two_corrections_of_one_revision_the_later_is_refused),
       TEST(a_destination_that_acknowledged_an_earlier_revision_is_told_as_a_conflict),
-      TEST(a_dry_run_of_a_correction_tells_the_diff_and_changes_nothing),
+      TEST(a_dry_run_of_a_correction_tells_the_diff_and_changes_nothing_but_the_trail),
       TEST(content_is_revealed_for_a_reason_alone_and_the_trail_keeps_it),
       TEST(acknowledged_received_and_applied_are_three_facts_with_their_own_times),
       TEST(what_no_destination_can_state_is_refused),
