@@ -358,6 +358,52 @@ static trilha_status count_receipt(void *user, const trilha_outbox_receipt *r) {
   return TRILHA_OK;
 }
 
+/* Enqueues under `id`, finds nothing of an earlier message there, and leaves a revision and a receipt behind a purge.
+ */
+static void live_and_be_purged(scene *s, const char *id, const char *tenant, const char *correction) {
+  trilha_message message = trilha_producer_message(tenant, "1");
+  trilha_enqueued said;
+  message.message_id = trilha_text_of(id);
+  trilha_producer_run(&s->p, "BEGIN");
+  CHECKED(trilha_producer_enqueue(&s->p, &message, &said, error));
+  trilha_producer_run(&s->p, "COMMIT");
+  place erp = {0}, everything = {0};
+  drain(s->f, "erp", &erp);
+  wanted seen = look(s, id, "everything");
+  assert_int_equal(seen.revision, 1);
+  assert_string_equal(seen.applied_at, "");
+  assert_string_equal(seen.said, "");
+  assert_int_equal(look(s, id, "erp").dispatched_revision, 1);
+  revisions all = {0};
+  int receipts = 0;
+  bool is_new = false;
+  CHECKED(record(s, id, "Applied", NULL, &is_new, error));
+  CHECKED(trilha_outbox_revisions(s->outbox, message.message_id, keep_revision, &all, error));
+  CHECKED(trilha_outbox_receipts(s->outbox, message.message_id, count_receipt, &receipts, error));
+  assert_true(is_new && all.count == 1 && receipts == 1);
+  trilha_outbox_corrected corrected = correct(s, id, correction); /* reveals the content, to compare it */
+  assert_int_equal(corrected.revision, 2);
+  trilha_outbox_corrected_done(&corrected);
+  drain(s->f, "everything", &everything);
+  assert_string_equal(everything.payload, correction);
+  const trilha_purge_options options = {.messages_ms = 0, .inbox_ms = -1, ANA};
+  trilha_purged purged;
+  CHECKED(trilha_outbox_purge(s->outbox, &options, NULL, NULL, &purged, error));
+  assert_int_equal(purged.messages.rows, 1);
+}
+
+static void a_message_under_the_id_of_a_purged_one_inherits_no_revision_and_no_receipt(void **state) {
+  static const char id[] = "00000000-0000-4000-8000-000000000007";
+  scene s = open_scene(state);
+  CHECKED(trilha_outbox_route_add(s.outbox, TRILHA_TEXT("*"), TRILHA_TEXT("erp"), error));
+  live_and_be_purged(&s, id, "acme", "{\"valor\": 11}");
+  live_and_be_purged(&s, id, "globex", "{\"valor\": 12}"); /* the same number in another aggregate */
+  live_and_be_purged(&s, id, "acme", "{\"valor\": 13}");   /* another number in the same */
+  assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_revision"), 3);
+  assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_receipt"), 6);
+  close_scene(&s);
+}
+
 static void acknowledged_received_and_applied_are_three_facts_with_their_own_times(void **state) {
   scene s = open_scene(state);
   trilha_enqueued said = trilha_producer_say(&s.p, "acme", "1");
@@ -611,6 +657,7 @@ int main(void) {
       TEST(a_destination_that_acknowledged_an_earlier_revision_is_told_as_a_conflict),
       TEST(a_dry_run_of_a_correction_tells_the_diff_and_changes_nothing_but_the_trail),
       TEST(content_is_revealed_for_a_reason_alone_and_the_trail_keeps_it),
+      TEST(a_message_under_the_id_of_a_purged_one_inherits_no_revision_and_no_receipt),
       TEST(acknowledged_received_and_applied_are_three_facts_with_their_own_times),
       TEST(what_no_destination_can_state_is_refused),
       TEST(a_discard_rests_on_what_the_destination_said_since_the_failure_or_on_an_override),

@@ -113,19 +113,22 @@ CREATE TABLE {{p}}outbox_message (
 
 -- What replaced a message's content, insert-only: the last row is what is sent, the first content stays in outbox_message (ruling R32).
 CREATE TABLE {{p}}outbox_revision (
-    message_id    uuid        NOT NULL,
-    revision      bigint      NOT NULL, -- from 2; 1 is the message as it was enqueued
-    at            timestamptz NOT NULL DEFAULT clock_timestamp(),
-    user_name     text        NOT NULL,
-    database_role text        NOT NULL DEFAULT session_user,
-    reason        text        NOT NULL,
-    diff          text        NOT NULL, -- JSON: what was added, removed or replaced, by pointer, without a value
-    accepted      text,                 -- destinations that hold an earlier revision
-    payload       text,                 -- NULL once the message was purged: who, why and what differed stay
-    CONSTRAINT outbox_revision_pkey PRIMARY KEY (message_id, revision),
+    message_id         uuid        NOT NULL,
+    aggregate_id       bigint      NOT NULL, -- with the sequence, which message it is of: after a purge the id may be given again
+    aggregate_sequence bigint      NOT NULL,
+    revision           bigint      NOT NULL, -- from 2; 1 is the message as it was enqueued
+    at                 timestamptz NOT NULL DEFAULT clock_timestamp(),
+    user_name          text        NOT NULL,
+    database_role      text        NOT NULL DEFAULT session_user,
+    reason             text        NOT NULL,
+    diff               text        NOT NULL, -- JSON: what was added, removed or replaced, by pointer, without a value
+    accepted           text,                 -- destinations that hold an earlier revision
+    payload            text,                 -- NULL once the message was purged: who, why and what differed stay
+    CONSTRAINT outbox_revision_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, revision),
     CONSTRAINT outbox_revision_from_two CHECK (revision >= 2),
     CONSTRAINT outbox_revision_reason_given CHECK (reason <> '' AND user_name <> '')
 );
+CREATE INDEX outbox_revision_message ON {{p}}outbox_revision (message_id);
 
 -- When a destination acknowledged which messages of a lane: a row for each run, not for each message. That the destination has applied them is another
 -- fact (outbox_receipt).
@@ -184,7 +187,8 @@ CREATE TRIGGER outbox_revision_insert_only BEFORE DELETE OR TRUNCATE ON {{p}}out
 ALTER TABLE {{p}}outbox_revision ENABLE ALWAYS TRIGGER outbox_revision_insert_only;
 -- A purge takes the content away, and nothing else ever changes.
 CREATE TRIGGER outbox_revision_content_only BEFORE UPDATE ON {{p}}outbox_revision FOR EACH ROW
-    WHEN (NEW.payload IS NOT NULL OR (NEW.message_id, NEW.revision, NEW.at, NEW.user_name, NEW.database_role, NEW.reason, NEW.diff, NEW.accepted)
+    WHEN (NEW.payload IS NOT NULL OR (NEW.aggregate_id, NEW.aggregate_sequence) <> (OLD.aggregate_id, OLD.aggregate_sequence)
+        OR (NEW.message_id, NEW.revision, NEW.at, NEW.user_name, NEW.database_role, NEW.reason, NEW.diff, NEW.accepted)
         IS DISTINCT FROM (OLD.message_id, OLD.revision, OLD.at, OLD.user_name, OLD.database_role, OLD.reason, OLD.diff, OLD.accepted))
     EXECUTE FUNCTION {{p}}outbox_refuse_change();
 ALTER TABLE {{p}}outbox_revision ENABLE ALWAYS TRIGGER outbox_revision_content_only;
@@ -535,13 +539,14 @@ $$;
 
 -- What outbox_fetch seldom needs, under its settings and in its snapshot. A subquery would open its table and index in every fetch, whether it is run or not.
 -- The content of a message that was corrected or is large; NULL: it is not its run's first, and with it the run would have more than p_bytes.
-CREATE FUNCTION {{p}}outbox_content(p_destination smallint, p_aggregate bigint, p_head bigint, p_sequence bigint, p_message uuid, p_revision bigint,
+CREATE FUNCTION {{p}}outbox_content(p_destination smallint, p_aggregate bigint, p_head bigint, p_sequence bigint, p_revision bigint,
     p_payload text, p_small bigint, p_bytes bigint) RETURNS text LANGUAGE plpgsql STABLE AS $$
 DECLARE
     content text := p_payload;
 BEGIN
     IF p_revision IS NOT NULL THEN
-        SELECT coalesce(r.payload, content) INTO STRICT content FROM {{p}}outbox_revision r WHERE r.message_id = p_message AND r.revision = p_revision;
+        SELECT coalesce(r.payload, content) INTO STRICT content FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = p_aggregate AND r.aggregate_sequence = p_sequence AND r.revision = p_revision;
     END IF;
     IF octet_length(content) > p_small AND octet_length(content) + (SELECT sum(octet_length(e.payload)) FROM {{p}}outbox_message e
             WHERE e.aggregate_id = p_aggregate AND e.aggregate_sequence >= p_head AND e.aggregate_sequence < p_sequence
@@ -592,7 +597,7 @@ BEGIN
     RETURN QUERY SELECT x.lane, m.aggregate_sequence, x.previous, m.message_id, m.company_id, m.message_type, m.version, m.origin, m.correlation_id,
         m.causation_id, m.traceparent, m.occurred_at,
         CASE WHEN m.revision IS NULL AND octet_length(m.payload) <= small THEN m.payload
-            ELSE {{p}}outbox_content(p_destination, x.aggregate_id, x.head, m.aggregate_sequence, m.message_id, m.revision, m.payload, small, p_bytes) END,
+            ELSE {{p}}outbox_content(p_destination, x.aggregate_id, x.head, m.aggregate_sequence, m.revision, m.payload, small, p_bytes) END,
         m.revision, any_grant, CASE WHEN any_path THEN {{p}}outbox_path_holder(m.message_type) END,
         nullif(m.created_at, m.occurred_at)
     FROM (SELECT u.aggregate_id, u.head, u.lane - 1 AS lane, CASE WHEN u.head > 1 THEN coalesce(
@@ -605,7 +610,8 @@ BEGIN
         FROM unnest(p_aggregates, p_heads) WITH ORDINALITY u (aggregate_id, head, lane) OFFSET 0) x -- OFFSET: once a lane, not once a message
     CROSS JOIN LATERAL (SELECT j.aggregate_sequence, j.message_id, j.company_id, j.message_type, j.version, j.origin, j.correlation_id, j.causation_id,
             j.traceparent, j.occurred_at, j.created_at, j.payload,
-            CASE WHEN any_revision THEN (SELECT r.revision FROM {{p}}outbox_revision r WHERE r.message_id = j.message_id ORDER BY r.revision DESC LIMIT 1) END AS revision
+            CASE WHEN any_revision THEN (SELECT r.revision FROM {{p}}outbox_revision r
+                WHERE r.aggregate_id = j.aggregate_id AND r.aggregate_sequence = j.aggregate_sequence ORDER BY r.revision DESC LIMIT 1) END AS revision
         FROM {{p}}outbox_message j WHERE j.aggregate_id = x.aggregate_id AND j.aggregate_sequence >= x.head
             AND (j.destinations >> p_destination) & 1 = 1 ORDER BY j.aggregate_sequence LIMIT p_run) m;
 END

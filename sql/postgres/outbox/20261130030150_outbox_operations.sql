@@ -3,24 +3,27 @@
 -- What a destination states about a message, insert-only. An acknowledgement of the transport (outbox_delivery) says that it has the bytes; Received and
 -- Applied are the destination's own words, each with its own time, and each kept once for a revision.
 CREATE TABLE {{p}}outbox_receipt (
-    id           bigint      NOT NULL GENERATED ALWAYS AS IDENTITY,
-    message_id   uuid        NOT NULL,
-    destination  smallint    NOT NULL,
-    revision     bigint      NOT NULL,
-    fact         text        NOT NULL,
-    operation_id text,                 -- the destination's own name for what it did
-    stated_at    timestamptz NOT NULL, -- when it became true, as the destination says
-    recorded_at  timestamptz NOT NULL DEFAULT clock_timestamp(),
-    source       text        NOT NULL,
-    user_name    text        NOT NULL,
-    note         text,
+    id                 bigint      NOT NULL GENERATED ALWAYS AS IDENTITY,
+    message_id         uuid        NOT NULL,
+    aggregate_id       bigint      NOT NULL, -- with the sequence, which message it is of: after a purge the id may be given again
+    aggregate_sequence bigint      NOT NULL,
+    destination        smallint    NOT NULL,
+    revision           bigint      NOT NULL,
+    fact               text        NOT NULL,
+    operation_id       text,                 -- the destination's own name for what it did
+    stated_at          timestamptz NOT NULL, -- when it became true, as the destination says
+    recorded_at        timestamptz NOT NULL DEFAULT clock_timestamp(),
+    source             text        NOT NULL,
+    user_name          text        NOT NULL,
+    note               text,
     CONSTRAINT outbox_receipt_pkey PRIMARY KEY (id),
     CONSTRAINT outbox_receipt_fact_known CHECK (fact IN ('Received', 'Applied', 'Refused', 'Unknown', 'Conflict')),
     CONSTRAINT outbox_receipt_source_known CHECK (source IN ('operator', 'query', 'callback', 'correction')),
     CONSTRAINT outbox_receipt_user_given CHECK (user_name <> '')
 );
 CREATE INDEX outbox_receipt_message ON {{p}}outbox_receipt (message_id, destination, id);
-CREATE UNIQUE INDEX outbox_receipt_once ON {{p}}outbox_receipt (message_id, destination, revision, fact) WHERE fact IN ('Received', 'Applied');
+CREATE UNIQUE INDEX outbox_receipt_once ON {{p}}outbox_receipt (aggregate_id, aggregate_sequence, destination, revision, fact)
+    WHERE fact IN ('Received', 'Applied');
 CREATE TRIGGER outbox_receipt_insert_only BEFORE UPDATE OR DELETE OR TRUNCATE ON {{p}}outbox_receipt
     FOR EACH STATEMENT EXECUTE FUNCTION {{p}}outbox_refuse_change();
 ALTER TABLE {{p}}outbox_receipt ENABLE ALWAYS TRIGGER outbox_receipt_insert_only;
@@ -36,7 +39,10 @@ CREATE FUNCTION {{p}}outbox_revisions(p_message uuid)
     UNION ALL
     SELECT r.revision, r.at, r.user_name, r.reason, octet_length(r.payload)::bigint, encode(sha256(convert_to(r.payload, 'UTF8')), 'hex'), r.diff,
         r.accepted
-    FROM {{p}}outbox_revision r WHERE r.message_id = p_message ORDER BY 1
+    FROM {{p}}outbox_revision r WHERE r.message_id = p_message
+        AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message m WHERE m.message_id = p_message
+            AND (m.aggregate_id, m.aggregate_sequence) <> (r.aggregate_id, r.aggregate_sequence))
+    ORDER BY 1
 $$;
 
 -- What destinations stated about a message, in the order in which it became known.
@@ -45,7 +51,10 @@ CREATE FUNCTION {{p}}outbox_receipts(p_message uuid)
         user_name text, note text)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
     SELECT d.name, f.fact, f.revision, f.operation_id, f.stated_at, f.recorded_at, f.source, f.user_name, f.note
-    FROM {{p}}outbox_receipt f JOIN {{p}}outbox_destination d ON d.destination = f.destination WHERE f.message_id = p_message ORDER BY f.id
+    FROM {{p}}outbox_receipt f JOIN {{p}}outbox_destination d ON d.destination = f.destination WHERE f.message_id = p_message
+        AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message m WHERE m.message_id = p_message
+            AND (m.aggregate_id, m.aggregate_sequence) <> (f.aggregate_id, f.aggregate_sequence))
+    ORDER BY f.id
 $$;
 
 -- The content of one revision (NULL: the last) for an operator who says why; the trail keeps that it was looked at.
@@ -60,7 +69,8 @@ BEGIN
     INSERT INTO {{p}}outbox_operation (action, aggregate_id, aggregate_sequence, message_id, user_name, reason)
     VALUES ('trilha.outbox-message.revealed', m.aggregate_id, m.aggregate_sequence, p_message, p_user, p_reason);
     RETURN QUERY SELECT x.revision, x.payload FROM (SELECT 1::bigint, m.payload
-            UNION ALL SELECT r.revision, r.payload FROM {{p}}outbox_revision r WHERE r.message_id = p_message) x (revision, payload)
+            UNION ALL SELECT r.revision, r.payload FROM {{p}}outbox_revision r
+                WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence) x (revision, payload)
         WHERE p_revision IS NULL OR x.revision = p_revision ORDER BY x.revision DESC LIMIT 1;
     IF NOT FOUND THEN RAISE EXCEPTION 'the message has no such revision' USING ERRCODE = 'TL006'; END IF;
 END
@@ -88,7 +98,8 @@ BEGIN
     END IF;
     IF p_discard AND said IS NULL THEN
         SELECT f.fact || coalesce(': ' || f.note, '') INTO said FROM {{p}}outbox_receipt f
-        WHERE f.message_id = p_message AND f.destination = l.destination AND f.recorded_at >= l.failed_at ORDER BY f.id DESC LIMIT 1;
+        WHERE f.message_id = p_message AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence
+            AND f.destination = l.destination AND f.recorded_at >= l.failed_at ORDER BY f.id DESC LIMIT 1;
         IF said IS NULL AND p_override THEN said := 'the destination was not asked (override)'; END IF;
         IF said IS NULL THEN
             RAISE EXCEPTION 'nothing says what the destination knows of this message since it failed: reconcile it, state it, or override'
@@ -128,7 +139,8 @@ BEGIN
             AND l.due_at > clock_timestamp() AND l.head_sequence <= m.aggregate_sequence AND (m.destinations >> l.destination) & 1 = 1) THEN
         RAISE EXCEPTION 'a worker has the message under its lease: correct it when the attempt is over' USING ERRCODE = 'TL009';
     END IF;
-    outbox_correct.revision := coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.message_id = p_message), 1);
+    outbox_correct.revision := coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence), 1);
     IF outbox_correct.revision <> p_revision THEN
         RAISE EXCEPTION 'the message has another revision by now: look at it again' USING ERRCODE = 'TL010';
     END IF;
@@ -136,14 +148,14 @@ BEGIN
         string_agg(v.destination, ', ' ORDER BY v.destination) FILTER (WHERE v.status = 'Dispatched') INTO waiting, outbox_correct.accepted
     FROM {{p}}producer_outbox v WHERE v.message_id = p_message;
     IF waiting = 0 THEN RAISE EXCEPTION 'no destination waits for this message any more' USING ERRCODE = 'TL011'; END IF;
-    INSERT INTO {{p}}outbox_receipt (message_id, destination, revision, fact, stated_at, source, user_name, note)
-    SELECT p_message, d.destination, outbox_correct.revision, 'Conflict', clock_timestamp(), 'correction', p_user,
+    INSERT INTO {{p}}outbox_receipt (message_id, aggregate_id, aggregate_sequence, destination, revision, fact, stated_at, source, user_name, note)
+    SELECT p_message, m.aggregate_id, m.aggregate_sequence, d.destination, outbox_correct.revision, 'Conflict', clock_timestamp(), 'correction', p_user,
         'acknowledged an earlier revision'
     FROM {{p}}producer_outbox v JOIN {{p}}outbox_destination d ON d.name = v.destination
     WHERE v.message_id = p_message AND v.status = 'Dispatched';
     outbox_correct.revision := outbox_correct.revision + 1;
-    INSERT INTO {{p}}outbox_revision (message_id, revision, user_name, reason, diff, accepted, payload)
-    VALUES (p_message, outbox_correct.revision, p_user, p_reason, p_diff, outbox_correct.accepted, p_payload);
+    INSERT INTO {{p}}outbox_revision (message_id, aggregate_id, aggregate_sequence, revision, user_name, reason, diff, accepted, payload)
+    VALUES (p_message, m.aggregate_id, m.aggregate_sequence, outbox_correct.revision, p_user, p_reason, p_diff, outbox_correct.accepted, p_payload);
     -- Who held a lease that ran out may have sent what stood here before, and may wake up: nothing of it is settled any more.
     UPDATE {{p}}outbox_lane l SET state = 'R', attempts = l.attempts + 1, lease_owner = NULL, due_at = clock_timestamp()
     WHERE l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id AND l.state = 'L' AND l.head_sequence <= m.aggregate_sequence
@@ -164,16 +176,21 @@ CREATE FUNCTION {{p}}outbox_receipt_add(p_message uuid, p_destination text, p_fa
     RETURNS boolean LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     d smallint := {{p}}outbox_destination_number(p_destination);
+    m record;
     last bigint;
 BEGIN
-    SELECT coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.message_id = p_message), 1) INTO last
-    FROM {{p}}outbox_message m WHERE m.message_id = p_message AND (m.destinations >> d) & 1 = 1;
-    IF last IS NULL THEN RAISE EXCEPTION 'this outbox has no message with this id for this destination' USING ERRCODE = 'TL006'; END IF;
+    SELECT o.aggregate_id, o.aggregate_sequence INTO m FROM {{p}}outbox_message o WHERE o.message_id = p_message AND (o.destinations >> d) & 1 = 1;
+    IF NOT FOUND THEN RAISE EXCEPTION 'this outbox has no message with this id for this destination' USING ERRCODE = 'TL006'; END IF;
+    SELECT coalesce(max(r.revision), 1) INTO last FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence;
     IF p_revision NOT BETWEEN 1 AND last THEN RAISE EXCEPTION 'the message has no such revision' USING ERRCODE = 'TL006'; END IF;
     SELECT coalesce(min(f.revision), last) INTO last FROM {{p}}outbox_receipt f
-    WHERE f.message_id = p_message AND f.destination = d AND f.source = 'correction';
-    INSERT INTO {{p}}outbox_receipt (message_id, destination, revision, fact, operation_id, stated_at, source, user_name, note)
-    VALUES (p_message, d, coalesce(p_revision, last), p_fact, p_operation, coalesce(p_stated_at, clock_timestamp()), p_source, p_user, p_note)
+    WHERE f.message_id = p_message AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d
+        AND f.source = 'correction';
+    INSERT INTO {{p}}outbox_receipt (message_id, aggregate_id, aggregate_sequence, destination, revision, fact, operation_id, stated_at,
+        source, user_name, note)
+    VALUES (p_message, m.aggregate_id, m.aggregate_sequence, d, coalesce(p_revision, last), p_fact, p_operation, coalesce(p_stated_at,
+        clock_timestamp()), p_source, p_user, p_note)
     ON CONFLICT DO NOTHING;
     RETURN FOUND;
 END

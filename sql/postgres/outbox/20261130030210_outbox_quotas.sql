@@ -77,8 +77,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_gauges() RETURNS TABLE (name text, label 
     UNION ALL
     SELECT 'applied_us', NULL, m.median FROM (SELECT percentile_disc(0.5) WITHIN GROUP (ORDER BY
             greatest(extract(epoch FROM f.stated_at - m.created_at) * 1000000, 0)::bigint) AS median
-        FROM (SELECT r.message_id, r.stated_at FROM {{p}}outbox_receipt r WHERE r.fact = 'Applied' ORDER BY r.id DESC LIMIT 1000) f
-        JOIN {{p}}outbox_message m ON m.message_id = f.message_id) m WHERE m.median IS NOT NULL
+        FROM (SELECT r.aggregate_id, r.aggregate_sequence, r.stated_at FROM {{p}}outbox_receipt r WHERE r.fact = 'Applied' ORDER BY r.id DESC LIMIT 1000) f
+        JOIN {{p}}outbox_message m ON m.aggregate_id = f.aggregate_id AND m.aggregate_sequence = f.aggregate_sequence) m WHERE m.median IS NOT NULL
 $$;
 
 -- Who might call what stood here before may call what takes its place, and nobody else.

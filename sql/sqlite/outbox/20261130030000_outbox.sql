@@ -94,18 +94,21 @@ CREATE TABLE {{p}}outbox_message (
 
 -- What replaced a message's content, insert-only: the last row is what is sent, the first content stays in outbox_message (ruling R32).
 CREATE TABLE {{p}}outbox_revision (
-    message_id TEXT    NOT NULL,
-    revision   INTEGER NOT NULL, -- from 2; 1 is the message as it was enqueued
-    at_us      INTEGER NOT NULL,
-    user_name  TEXT    NOT NULL,
-    reason     TEXT    NOT NULL,
-    diff       TEXT    NOT NULL, -- JSON: what was added, removed or replaced, by pointer, without a value
-    accepted   TEXT,             -- destinations that hold an earlier revision
-    payload    TEXT,             -- NULL once the message was purged: who, why and what differed stay
-    CONSTRAINT outbox_revision_pkey PRIMARY KEY (message_id, revision),
+    message_id         TEXT    NOT NULL,
+    aggregate_id       INTEGER NOT NULL, -- with the sequence, which message it is of: after a purge the id may be given again
+    aggregate_sequence INTEGER NOT NULL,
+    revision           INTEGER NOT NULL, -- from 2; 1 is the message as it was enqueued
+    at_us              INTEGER NOT NULL,
+    user_name          TEXT    NOT NULL,
+    reason             TEXT    NOT NULL,
+    diff               TEXT    NOT NULL, -- JSON: what was added, removed or replaced, by pointer, without a value
+    accepted           TEXT,             -- destinations that hold an earlier revision
+    payload            TEXT,             -- NULL once the message was purged: who, why and what differed stay
+    CONSTRAINT outbox_revision_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, revision),
     CONSTRAINT outbox_revision_from_two CHECK (revision >= 2),
     CONSTRAINT outbox_revision_reason_given CHECK (reason <> '' AND user_name <> '')
 ) STRICT;
+CREATE INDEX {{p}}outbox_revision_message ON {{p}}outbox_revision (message_id);
 
 -- When a destination acknowledged which messages of a lane: a row for each run, not for each message. That the destination has applied them is another
 -- fact (outbox_receipt).
@@ -158,6 +161,7 @@ END;
 -- A purge takes the content away, and nothing else ever changes.
 CREATE TRIGGER {{p}}outbox_revision_no_update BEFORE UPDATE ON {{p}}outbox_revision
 WHEN NEW.payload IS NOT NULL OR NEW.message_id IS NOT OLD.message_id OR NEW.revision IS NOT OLD.revision OR NEW.at_us IS NOT OLD.at_us
+    OR NEW.aggregate_id IS NOT OLD.aggregate_id OR NEW.aggregate_sequence IS NOT OLD.aggregate_sequence
     OR NEW.user_name IS NOT OLD.user_name OR NEW.reason IS NOT OLD.reason OR NEW.diff IS NOT OLD.diff OR NEW.accepted IS NOT OLD.accepted BEGIN
     SELECT RAISE(ABORT, 'outbox_revision is insert-only: UPDATE refused');
 END;

@@ -74,8 +74,8 @@ SELECT m.aggregate_sequence, m.message_id, m.company_id, m.message_type, m.versi
     m.occurred_us, coalesce(r.payload, m.payload), coalesce(r.revision, 1),
     (SELECT h.holder FROM {{p}}outbox_path h WHERE h.type_pattern = m.message_type OR (substr(h.type_pattern, -1) = '*'
         AND substr(m.message_type, 1, length(h.type_pattern) - 1) = substr(h.type_pattern, 1, length(h.type_pattern) - 1)) LIMIT 1), m.created_us
-FROM {{p}}outbox_message m LEFT JOIN {{p}}outbox_revision r ON r.message_id = m.message_id
-    AND r.revision = (SELECT max(x.revision) FROM {{p}}outbox_revision x WHERE x.message_id = m.message_id)
+FROM {{p}}outbox_message m LEFT JOIN {{p}}outbox_revision r ON r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence
+    AND r.revision = (SELECT max(x.revision) FROM {{p}}outbox_revision x WHERE x.aggregate_id = m.aggregate_id AND x.aggregate_sequence = m.aggregate_sequence)
 WHERE m.aggregate_id = ?2 AND m.aggregate_sequence >= ?3 AND (m.destinations >> ?1) & 1 = 1
 ORDER BY m.aggregate_sequence LIMIT ?4;
 
@@ -215,13 +215,16 @@ ORDER BY CASE WHEN ?8 IS NOT NULL THEN x.place END, x.state = 'X' DESC, x.attemp
 -- destination acknowledged; a correction is refused while a lease on the message lives.
 SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.version, m.origin, m.correlation_id,
     m.causation_id, m.traceparent, m.occurred_us, m.created_us,
-    coalesce((SELECT r.payload FROM {{p}}outbox_revision r WHERE r.message_id = m.message_id ORDER BY r.revision DESC LIMIT 1), m.payload),
-    coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.message_id = m.message_id), 1),
+    coalesce((SELECT r.payload FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence ORDER BY r.revision DESC LIMIT 1), m.payload),
+    coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence), 1),
     v.destination, v.status, v.attempts, CASE WHEN v.next_attempt_us < 253402214400000000 THEN v.next_attempt_us END, v.lease_until_us, a.delivered_us,
     CASE WHEN a.delivered_us IS NOT NULL THEN coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r
-        WHERE r.message_id = m.message_id AND r.at_us <= a.delivered_us), 1) END,
-    (SELECT min(f.stated_us) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.destination = d.destination AND f.fact = 'Received'),
-    (SELECT min(f.stated_us) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.destination = d.destination AND f.fact = 'Applied'),
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence AND r.at_us <= a.delivered_us), 1) END,
+    (SELECT min(f.stated_us) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
+        AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Received'),
+    (SELECT min(f.stated_us) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
+        AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
     s.fact, s.recorded_us,
     CASE WHEN v.next_attempt_us >= 253402214400000000 THEN 'PATH_HELD' WHEN v.next_attempt_us IS NOT NULL
         THEN (SELECT nullif(min(j.value), '') FROM {{p}}outbox_worker w, json_each(w.holds) j WHERE w.expected_us >= ?2 AND j.key = d.name) END
@@ -230,7 +233,8 @@ JOIN {{p}}producer_outbox v ON v.message_id = m.message_id
 JOIN {{p}}outbox_destination d ON d.name = v.destination
 LEFT JOIN {{p}}outbox_delivery a ON a.aggregate_id = m.aggregate_id AND a.destination = d.destination
     AND m.aggregate_sequence BETWEEN a.sequence_from AND a.sequence_to
-LEFT JOIN {{p}}outbox_receipt s ON s.id = (SELECT max(f.id) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id
+LEFT JOIN {{p}}outbox_receipt s ON s.id = (SELECT max(f.id) FROM {{p}}outbox_receipt f
+    WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence
     AND f.destination = d.destination)
 WHERE m.message_id = ?1 ORDER BY v.destination;
 
@@ -238,22 +242,30 @@ WHERE m.message_id = ?1 ORDER BY v.destination;
 -- ?1 message. The enqueued content first.
 SELECT 1, m.created_us, NULL, NULL, m.payload, NULL, NULL FROM {{p}}outbox_message m WHERE m.message_id = ?1
 UNION ALL
-SELECT r.revision, r.at_us, r.user_name, r.reason, r.payload, r.diff, r.accepted FROM {{p}}outbox_revision r WHERE r.message_id = ?1 ORDER BY 1;
+SELECT r.revision, r.at_us, r.user_name, r.reason, r.payload, r.diff, r.accepted FROM {{p}}outbox_revision r WHERE r.message_id = ?1
+    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message m WHERE m.message_id = ?1
+        AND (m.aggregate_id, m.aggregate_sequence) <> (r.aggregate_id, r.aggregate_sequence))
+ORDER BY 1;
 
 -- name: receipts
 -- ?1 message.
 SELECT d.name, f.fact, f.revision, f.operation_id, f.stated_us, f.recorded_us, f.source, f.user_name, f.note
-FROM {{p}}outbox_receipt f JOIN {{p}}outbox_destination d ON d.destination = f.destination WHERE f.message_id = ?1 ORDER BY f.id;
+FROM {{p}}outbox_receipt f JOIN {{p}}outbox_destination d ON d.destination = f.destination WHERE f.message_id = ?1
+    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message m WHERE m.message_id = ?1
+        AND (m.aggregate_id, m.aggregate_sequence) <> (f.aggregate_id, f.aggregate_sequence))
+ORDER BY f.id;
 
 -- name: content
 -- ?1 message, ?2 revision (NULL: the last).
 SELECT x.revision, x.payload FROM (SELECT 1 AS revision, m.payload FROM {{p}}outbox_message m WHERE m.message_id = ?1
-    UNION ALL SELECT r.revision, r.payload FROM {{p}}outbox_revision r WHERE r.message_id = ?1) x
+    UNION ALL SELECT r.revision, r.payload FROM {{p}}outbox_revision r JOIN {{p}}outbox_message m
+        ON r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence WHERE m.message_id = ?1) x
 WHERE ?2 IS NULL OR x.revision = ?2 ORDER BY x.revision DESC LIMIT 1;
 
 -- name: place
 -- ?1 message, ?2 now_us: where it stands; its last revision; whether a live lease covers it; how many destinations wait for it; those that have it.
-SELECT m.aggregate_id, m.aggregate_sequence, coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.message_id = m.message_id), 1),
+SELECT m.aggregate_id, m.aggregate_sequence, coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r
+    WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence), 1),
     EXISTS (SELECT 1 FROM {{p}}outbox_lane l WHERE l.aggregate_id = m.aggregate_id AND l.state = 'L' AND l.due_us > ?2
         AND l.head_sequence <= m.aggregate_sequence AND (m.destinations >> l.destination) & 1 = 1),
     (SELECT count(*) FROM {{p}}producer_outbox v WHERE v.message_id = m.message_id AND v.status NOT IN ('Dispatched', 'Discarded')),
@@ -263,14 +275,16 @@ FROM {{p}}outbox_message m WHERE m.message_id = ?1;
 
 -- name: conflicts
 -- ?1 message, ?2 its revision, ?3 now_us, ?4 user. Destinations that acknowledged it hold other content from now on. Before revise.
-INSERT INTO {{p}}outbox_receipt (message_id, destination, revision, fact, stated_us, recorded_us, source, user_name, note)
-SELECT ?1, d.destination, ?2, 'Conflict', ?3, ?3, 'correction', ?4, 'acknowledged an earlier revision'
-FROM {{p}}producer_outbox v JOIN {{p}}outbox_destination d ON d.name = v.destination WHERE v.message_id = ?1 AND v.status = 'Dispatched';
+INSERT INTO {{p}}outbox_receipt (message_id, aggregate_id, aggregate_sequence, destination, revision, fact, stated_us, recorded_us, source, user_name, note)
+SELECT ?1, m.aggregate_id, m.aggregate_sequence, d.destination, ?2, 'Conflict', ?3, ?3, 'correction', ?4, 'acknowledged an earlier revision'
+FROM {{p}}producer_outbox v JOIN {{p}}outbox_destination d ON d.name = v.destination JOIN {{p}}outbox_message m ON m.message_id = ?1
+WHERE v.message_id = ?1 AND v.status = 'Dispatched';
 
 -- name: revise
 -- ?1 message, ?2 revision, ?3 now_us, ?4 user, ?5 reason, ?6 diff, ?7 accepted, ?8 payload. No row: it breaks a rule of enqueue.
-INSERT INTO {{p}}outbox_revision (message_id, revision, at_us, user_name, reason, diff, accepted, payload)
-SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8 WHERE length(CAST(?8 AS BLOB)) <= 1048576
+INSERT INTO {{p}}outbox_revision (message_id, aggregate_id, aggregate_sequence, revision, at_us, user_name, reason, diff, accepted, payload)
+SELECT ?1, m.aggregate_id, m.aggregate_sequence, ?2, ?3, ?4, ?5, ?6, ?7, ?8 FROM {{p}}outbox_message m
+WHERE m.message_id = ?1 AND length(CAST(?8 AS BLOB)) <= 1048576
     AND CASE WHEN json_valid(?8) THEN json_type(?8) END IS 'object';
 
 -- name: fence_off
@@ -290,21 +304,25 @@ WHERE aggregate_id = ?1 AND head_sequence = ?2 AND (state = 'X' OR (state = 'R' 
 -- ?1 message, ?2 destination, ?3 fact, ?4 revision (NULL: the one it had acknowledged when the message was corrected, else the last),
 -- ?5 operation, ?6 stated_us, ?7 now_us, ?8 source, ?9 user, ?10 note. No row: it was
 -- known, or the message does not go there.
-INSERT INTO {{p}}outbox_receipt (message_id, destination, revision, fact, operation_id, stated_us, recorded_us, source, user_name, note)
-SELECT m.message_id, ?2, coalesce(?4,
-    (SELECT min(f.revision) FROM {{p}}outbox_receipt f WHERE f.message_id = ?1 AND f.destination = ?2 AND f.source = 'correction'),
-    (SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.message_id = ?1), 1), ?3, ?5, ?6, ?7, ?8, ?9, ?10
+INSERT INTO {{p}}outbox_receipt (message_id, aggregate_id, aggregate_sequence, destination, revision, fact, operation_id, stated_us,
+    recorded_us, source, user_name, note)
+SELECT m.message_id, m.aggregate_id, m.aggregate_sequence, ?2, coalesce(?4,
+    (SELECT min(f.revision) FROM {{p}}outbox_receipt f WHERE f.message_id = ?1 AND f.aggregate_id = m.aggregate_id
+        AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = ?2 AND f.source = 'correction'),
+    (SELECT max(r.revision) FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence), 1), ?3, ?5, ?6, ?7, ?8, ?9, ?10
 FROM {{p}}outbox_message m WHERE m.message_id = ?1 AND (m.destinations >> ?2) & 1 = 1
 ON CONFLICT DO NOTHING;
 
 -- name: goes_to
 -- ?1 message, ?2 destination: its last revision, when it goes there.
-SELECT coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.message_id = ?1), 1)
+SELECT coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence), 1)
 FROM {{p}}outbox_message m WHERE m.message_id = ?1 AND (m.destinations >> ?2) & 1 = 1;
 
 -- name: said
 -- ?1 message, ?2 destination, ?3 since. What the destination says of it since then.
-SELECT f.fact || coalesce(': ' || f.note, '') FROM {{p}}outbox_receipt f WHERE f.message_id = ?1 AND f.destination = ?2 AND f.recorded_us >= ?3
+SELECT f.fact || coalesce(': ' || f.note, '') FROM {{p}}outbox_receipt f JOIN {{p}}outbox_message m ON m.message_id = f.message_id
+WHERE f.message_id = ?1 AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = ?2 AND f.recorded_us >= ?3
 ORDER BY f.id DESC LIMIT 1;
 
 -- name: find
@@ -546,8 +564,9 @@ place AS MATERIALIZED (
         coalesce(sum(behind + 1) FILTER (WHERE head_us IS NOT NULL), 0) AS backlog, max(coalesce(?1 - min(head_us), 0), 0) AS head_age_us
     FROM lane GROUP BY destination),
 applied AS MATERIALIZED (
-    SELECT max(f.stated_us - m.created_us, 0) AS us FROM (SELECT r.message_id, r.stated_us FROM {{p}}outbox_receipt r WHERE r.fact = 'Applied'
-        ORDER BY r.id DESC LIMIT 1000) f JOIN {{p}}outbox_message m ON m.message_id = f.message_id)
+    SELECT max(f.stated_us - m.created_us, 0) AS us FROM (SELECT r.aggregate_id, r.aggregate_sequence, r.stated_us FROM {{p}}outbox_receipt r
+        WHERE r.fact = 'Applied' ORDER BY r.id DESC LIMIT 1000) f
+    JOIN {{p}}outbox_message m ON m.aggregate_id = f.aggregate_id AND m.aggregate_sequence = f.aggregate_sequence)
 SELECT 'ready', destination, ready FROM place
 UNION ALL SELECT 'waiting', destination, waiting FROM place
 UNION ALL SELECT 'held', destination, held FROM place
