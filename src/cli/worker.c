@@ -1,5 +1,6 @@
 /* cli/worker: `trilha worker run`: a relay whose transport is the event log, standard output, a webhook or a program.
  */
+#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -183,7 +184,10 @@ static int run_relays(worker *w) {
     trilha_cli_hint(w->cli, SAY_WORKER_WHY);
   else if (counts.sent == 0)
     trilha_cli_hint(w->cli, SAY_WORKER_IDLE);
-  return TRILHA_EXIT_OK;
+  if (w->cli->out.os_errno != EPIPE) return TRILHA_EXIT_OK; /* other failures of the output are told for every verb */
+  /* The reader of a listing may have seen enough; this one is a destination, and a message did not reach it. */
+  trilha_cli_say(w->cli, SAY_OUTPUT_FAILED, strerror(EPIPE));
+  return TRILHA_EXIT_FAILED;
 }
 
 /* The program's words with the NULL that ends them; the caller frees the array. */

@@ -6,6 +6,7 @@ import os
 import pathlib
 import random
 import signal
+import sqlite3
 import subprocess
 import sys
 import time
@@ -14,8 +15,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests/cli"))
 import program  # pylint: disable=wrong-import-position
 from program import tap  # pylint: disable=wrong-import-position
-from stores import Store, order, parsed  # pylint: disable=wrong-import-position
-from test_postgres import SERVER, Database, PostgresStore  # pylint: disable=wrong-import-position
+from stores import CORRELATION, Store, order, parsed  # pylint: disable=wrong-import-position
+from test_postgres import SERVER, Database, PostgresStore, psql  # pylint: disable=wrong-import-position
 
 EVENTS = 300
 SEED = int(os.environ.get("TRILHA_FAULT_SEED", time.time_ns() % 1000000))
@@ -127,6 +128,36 @@ def test_following_ends_when_its_reader_leaves():
         assert process.poll() == 0, process.poll()
         process.stdin.close()
         process.stderr.close()
+
+
+def enqueue(store, key):
+    values = f"('acme', 'invoice', '{key}', 'invoice.issued', '1.0.0', '{{}}', 'billing', '{CORRELATION}')"
+    if isinstance(store, PostgresStore):
+        psql(store.url, "-c", f"SELECT billing.outbox_enqueue{values}")
+        return
+    db = sqlite3.connect(store.path / "trilha.db", isolation_level=None)
+    db.execute("INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, "
+               f"correlation_id) VALUES {values}")
+    db.close()
+
+
+def test_a_worker_fails_and_keeps_the_message_without_its_output_and_goes_on_without_its_log():
+    reading, writing = os.pipe()
+    os.close(reading)
+    with open(writing, "wb") as closed, open("/dev/full", "wb") as full:
+        for store in stores():
+            for words in (("install",), ("route", "*", "closed"), ("route", "*", "full"), ("route", "*", "unheard")):
+                assert store.run("outbox", *words, "--schema", "billing").status == 0
+            enqueue(store, "42")
+            work = ("worker", "run", "--schema", "billing", "--stdout", "--destination")
+            for destination, output in (("closed", closed), ("full", full)):
+                outcome = store.run(*work, destination, stdout=output)
+                assert outcome.status == 1 and outcome.err.count("cannot write the output") == 1, outcome
+            process = start(store, [*work, "unheard", "--once", "--verbose"], stdout=subprocess.PIPE, stderr=closed)
+            sent, _ = process.communicate(timeout=program.TIMEOUT_S)
+            assert process.returncode == 0 and len(parsed(sent.decode())) == 1, (process.returncode, sent)
+            lanes = parsed(store.run("outbox", "lanes", "--schema", "billing", "--json").out)
+            assert {lane["destination"]: lane["error_code"] for lane in lanes} == {"closed": "OUTPUT_FAILED", "full": "OUTPUT_FAILED"}, lanes
 
 
 def test_control_a_program_that_does_not_expect_it_is_ended_by_the_signal():
