@@ -12,10 +12,10 @@ enum { REGISTRY_TIMEOUT_MS = 30000 };
 /* --- step 1 ---------------------------------------------------------------------------------------- */
 
 static trilha_status refuse_json(const trilha_json_fault *fault, trilha_error *err) {
-  const char *where = fault->pointer[0] == '\0' ? "" : " at ";
+  const char *where = fault->masked_pointer[0] == '\0' ? "" : " at ";
   return trilha_error_set(err, TRILHA_INVALID, fault->code,
                           "the payload cannot be accepted: line %u, column %u%s%s: %s", fault->line, fault->column,
-                          where, fault->pointer, fault->text);
+                          where, fault->masked_pointer, fault->text);
 }
 
 static trilha_status read_payload(trilha_workbench *bench, trilha_text payload, const trilha_json_keys *keys,

@@ -126,7 +126,7 @@ static void place_of(trilha_text source, size_t offset, uint32_t *line, uint32_t
 }
 
 /* Cut at a character with an ellipsis when too long. U+0000 would end the text early for a reader of C strings. */
-static void copy_pointer(char *to, size_t room, trilha_text pointer) {
+void trilha_json_fault_copy_pointer(char *to, size_t room, trilha_text pointer) {
   static const char ellipsis[] = "\xE2\x80\xA6", replacement[] = "\xEF\xBF\xBD";
   size_t used = 0;
   for (size_t i = 0; i < pointer.size;) {
@@ -156,7 +156,7 @@ trilha_status trilha_json_fault_set(trilha_json_fault *ret_fault, trilha_error *
     *ret_fault = (trilha_json_fault){.offset = offset, .line = line, .column = column};
     snprintf(ret_fault->code, sizeof ret_fault->code, "%s", code);
     snprintf(ret_fault->text, sizeof ret_fault->text, "%s", message);
-    copy_pointer(ret_fault->pointer, sizeof ret_fault->pointer, pointer);
+    trilha_json_fault_copy_pointer(ret_fault->pointer, sizeof ret_fault->pointer, pointer);
   }
   return trilha_error_set(err, status, code, "line %u, column %u: %s", line, column, message);
 }

@@ -94,8 +94,9 @@ typedef struct trilha_json_fault {
                                        JSON_DUPLICATE_KEY, JSON_NUL, JSON_NUMBER_RANGE, JSON_EXPANDED_SIZE */
   size_t offset;                    /* bytes from the start */
   uint32_t line, column;
-  char pointer[512]; /* JSON Pointer of the value (storable check only; cut with "…" when longer), else "" */
-  char text[160];    /* for people, in English; never quotes the input */
+  char pointer[512];        /* JSON Pointer of the value (storable check only; cut with "…" when longer), else "" */
+  char masked_pointer[512]; /* the same without names that may be data: trilha_json_masked_pointer_to */
+  char text[160];           /* for people, in English; never quotes the input */
 } trilha_json_fault;
 
 /* A reader owns the memory of the document it read last and reuses it: one a thread, reset between events. */
@@ -147,6 +148,8 @@ const char *trilha_json_type_name(trilha_json_type type);     /* "null", "boolea
 
 /* Appends the JSON Pointer of `target` below `root`; a member's name has its value's pointer. */
 void trilha_json_pointer_to(const trilha_json_value *root, const trilha_json_value *target, trilha_buffer *out);
+/* The same with '*' for each name that is not in the key table that the document was read with. */
+void trilha_json_masked_pointer_to(const trilha_json_value *root, const trilha_json_value *target, trilha_buffer *out);
 /* Resolves a JSON Pointer ("" is root); NULL when there is no such value. */
 const trilha_json_value *trilha_json_pointer_find(const trilha_json_value *root, trilha_text pointer);
 /* Appends one reference token, '~' and '/' escaped; the '/' before it is the caller's. */

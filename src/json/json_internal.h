@@ -87,6 +87,7 @@ size_t trilha_json_utf8_fault(const char *data, size_t size);
 trilha_status trilha_json_fault_set(trilha_json_fault *ret_fault, trilha_error *err, trilha_status status,
                                     const char *code, const char *message, trilha_text source, size_t offset,
                                     trilha_text pointer);
+void trilha_json_fault_copy_pointer(char *to, size_t room, trilha_text pointer);
 
 /* --- key tables ----------------------------------------------------------------------------------------- */
 

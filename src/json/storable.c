@@ -246,8 +246,14 @@ static trilha_status report(const check *c, const trilha_json_value *v, trilha_t
   trilha_buffer_init(&pointer, 0);
   trilha_json_pointer_to(c->document->values, v, &pointer);
   size_t offset = token_offset(source, (size_t)(v - c->document->values));
-  return trilha_json_fault_set(ret_fault, err, TRILHA_INVALID, c->code, c->message, source, offset,
-                               trilha_buffer_text(&pointer));
+  trilha_status status = trilha_json_fault_set(ret_fault, err, TRILHA_INVALID, c->code, c->message, source, offset,
+                                               trilha_buffer_text(&pointer));
+  if (ret_fault == NULL) return status;
+  trilha_buffer_clear(&pointer);
+  trilha_json_masked_pointer_to(c->document->values, v, &pointer);
+  trilha_json_fault_copy_pointer(ret_fault->masked_pointer, sizeof ret_fault->masked_pointer,
+                                 trilha_buffer_text(&pointer));
+  return status;
 }
 
 trilha_status trilha_json_check_storable(const trilha_json_document *document, trilha_text source,

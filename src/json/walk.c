@@ -69,7 +69,8 @@ void trilha_json_pointer_add(trilha_buffer *out, trilha_text token) {
 }
 
 /* Goes down from the root: the child whose subtree holds the target is known by its extent. */
-void trilha_json_pointer_to(const trilha_json_value *root, const trilha_json_value *target, trilha_buffer *out) {
+static void write_pointer(const trilha_json_value *root, const trilha_json_value *target, bool masked,
+                          trilha_buffer *out) {
   TRILHA_ASSERT(target >= root && target < trilha_json_next(root));
   const trilha_json_value *at = root;
   while (at != target && at->type >= TRILHA_JSON_ARRAY) {
@@ -83,13 +84,21 @@ void trilha_json_pointer_to(const trilha_json_value *root, const trilha_json_val
     }
     trilha_buffer_add_char(out, '/');
     if (object) {
-      trilha_json_pointer_add(out, trilha_json_text(child));
+      trilha_json_pointer_add(out, masked && child->key == 0 ? TRILHA_TEXT("*") : trilha_json_text(child));
       at = target == child ? child : child + 1;
     } else {
       trilha_buffer_add_u64(out, index);
       at = child;
     }
   }
+}
+
+void trilha_json_pointer_to(const trilha_json_value *root, const trilha_json_value *target, trilha_buffer *out) {
+  write_pointer(root, target, false, out);
+}
+
+void trilha_json_masked_pointer_to(const trilha_json_value *root, const trilha_json_value *target, trilha_buffer *out) {
+  write_pointer(root, target, true, out);
 }
 
 /* Takes one reference token as it is written off the front. */

@@ -309,10 +309,8 @@ static bool is_refusal(trilha_status status) {
 }
 
 /* The text stays with the lane, where operators read it without a reason. It gets the pointers of a schema's refusal
- * (ruling R33), in which unlisted names are masked, and loses the one of the JSON reader, in which they are not. */
+ * (ruling R33), in which unlisted names are masked. */
 static void tell_cause(trilha_error *own, const trilha_publish_result *result, trilha_error *error) {
-  char *unmasked = strncmp(own->code, "JSON_", 5) == 0 ? strstr(own->text, " at /") : NULL;
-  if (unmasked != NULL) *unmasked = '\0';
   for (size_t i = 0; i < result->payload_error_count; i++) {
     const trilha_payload_error *e = &result->payload_errors[i];
     size_t used = strlen(own->text), room = sizeof own->text - used;

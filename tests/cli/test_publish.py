@@ -125,6 +125,13 @@ def test_binary_garbage_and_huge_numbers_are_refused_with_their_own_codes():
         assert store.events()["total"] == 0
 
 
+def test_what_no_store_keeps_is_placed_without_a_name_that_the_schema_does_not_list():
+    with Store() as store:
+        payload = '{"cliente":[{"52998224725":{"total":1e400}}]}'
+        assert " at /cliente/0/*/total: " in store.publish(payload).err
+        assert " at /*/0/*/*: " in store.run("publish", "--type", "nenhum.tipo", "--origin", "loja", stdin=payload).err
+
+
 def test_missing_type_and_origin_are_usage_errors():
     with Store() as store:
         assert "option --type is needed" in store.run("publish", "--origin", "x", stdin="{}").err
