@@ -5,7 +5,7 @@ fault_history = static_library('fault_history', 'history.c', dependencies : dep_
 fault_threaded = ['gap', 'kill', 'handlers', 'idle']
 fault_processes = ['steps', 'stop']
 foreach name : fault_threaded + fault_processes + ['canaries']
-  program = executable('test_fault_' + name, 'test_' + name + '.c', link_with : fault_history, dependencies : dep_store_fixture)
+  program = executable('test_fault_' + name, 'test_' + name + '.c', link_with : fault_history, dependencies : dep_outbox_producer)
   foreach store : stores_of_tests
     test('fault-' + name + '-' + store, program, protocol : 'tap',
       suite : ['fault'] + (name in fault_threaded ? ['threads'] : []) + (name in fault_processes ? ['processes'] : []), timeout : 300, is_parallel : name != 'gap',
@@ -15,7 +15,7 @@ endforeach
 # On a server of its own, which it kills.
 test('fault-server',
   executable('test_fault_server', 'test_server.c', 'server.c', link_with : [fault_history, postgres_test_fixture],
-    dependencies : dep_store_fixture),
+    dependencies : dep_outbox_producer),
   protocol : 'tap', suite : ['fault', 'processes'], timeout : 300,
   env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()])
 # The relay and the memory transport: killed, stopped, cut off.
@@ -39,6 +39,9 @@ test('fault-disk',
   executable('test_fault_disk', 'test_disk.c', link_with : fault_history, dependencies : dep_store_fixture),
   depends : fault_layer, protocol : 'tap', suite : ['fault', 'processes'], timeout : 300,
   env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=sqlite', 'TRILHA_TEST_LAYER=' + fault_layer.full_path()])
+test('fault-outbox-disk',
+  executable('test_fault_outbox_disk', 'test_outbox_disk.c', link_with : sqlite_test_fixture, dependencies : dep_outbox_producer),
+  protocol : 'tap', suite : 'fault', timeout : 120, env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=sqlite'])
 # The program: its store goes away under a service, and readers leave it.
 foreach store : stores_of_tests
   test('fault-readiness-' + store, python, args : [files('test_readiness.py'), exe_trilha], protocol : 'tap', suite : ['fault', 'processes'],

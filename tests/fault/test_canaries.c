@@ -1,6 +1,6 @@
 /* fault: personal values through every path, then looked for in every byte (reliability 13; field report B29).
  *
- * Each value begins with a mark that only this run knows. Events that are valid, refused in ten ways, repeated with
+ * Each value begins with a mark that only this run knows. Events that are valid, refused in many ways, repeated with
  * other content, failed by handlers that put the whole payload into their error text, and reprocessed; then the mark is
  * looked for in the files of the store, its write-ahead log, its server's log, every diagnostic and every error text.
  * The control writes one value past Trilha, which must be found in each of those places.
@@ -26,11 +26,14 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "fault/history.h"
+#include "outbox/producer.h"
+#include "support/expect.h"
 #include "trilha/delivery.h"
 
 enum {
   EVENTS = 12500,
   BATCH = 100,
+  MESSAGES = 96,
   VALUES_EACH = 5,
   INVALID_ONE_IN = 4,
   FAIL_ONE_IN = 100,
@@ -113,6 +116,8 @@ static void invalid_payload(const run *r, int i, char *out, size_t size) {
                                        "{\"n\":1,\"nome\":\"x\",\"nome\":\"%s%07d\"}",
                                        "{\"n\":1,\"texto\":\"%s%07d\\u0000\"}",
                                        "{\"n\":1,\"nome\":\"%s%07d\xff\"}",
+                                       "{\"n\":1,\"%s%07d\":1e400}",
+                                       "{\"n\":1,\"livre\":{\"%s%07d\":{\"a\":1,\"a\":2}}}",
                                        "{\"n\":1,\"nome\":%s%07d}"};
   const char *shape = shapes[(i / INVALID_ONE_IN) % (int)(sizeof shapes / sizeof shapes[0])];
   const char *mark = strstr(shape, "%s");
@@ -284,6 +289,63 @@ static void no_personal_value_reaches_a_file_a_diagnostic_or_an_error_text(void 
   assert_true(trilha_fixture_count(r.f, "SELECT count(*) FROM {log}") > fault_times(EVENTS) / 2);
 }
 
+/* Each in a lane of its own; what an enqueue refuses is said. */
+static void enqueue_all(run *r, const trilha_producer *p) {
+  trilha_producer_run(p, "BEGIN IMMEDIATE");
+  for (int i = 0; i < fault_times(MESSAGES); i++) {
+    char payload[512], key[16];
+    if (i % INVALID_ONE_IN == 1)
+      invalid_payload(r, i, payload, sizeof payload);
+    else
+      valid_payload(r, i, payload, sizeof payload);
+    snprintf(key, sizeof key, "%d", i);
+    trilha_message message = trilha_producer_message("acme", key);
+    trilha_enqueued said;
+    trilha_error err = {0};
+    message.payload = trilha_text_of(payload);
+    if (trilha_producer_enqueue(p, &message, &said, &err) != TRILHA_OK) fprintf(r->said, "%s\n", err.text);
+  }
+  trilha_producer_run(p, "COMMIT");
+}
+
+static void relay_into_the_log(run *r, const trilha_fixture *source) {
+  const trilha_transport transport = {TRILHA_TEXT("everything"), trilha_send_to_bus, r->handle,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  trilha_relay_options options = {
+      .outbox = trilha_producer_options(source), .transports = &transport, .transport_count = 1, .once = true};
+  options.outbox.diagnostics.emit = write_diagnostic;
+  options.outbox.diagnostics.user = r;
+  trilha_relay *relay = NULL;
+  CHECKED(trilha_relay_new(&options, &relay, error));
+  CHECKED(trilha_relay_run(relay, error));
+  trilha_relay_free(relay);
+}
+
+/* An outbox holds its values whole (ruling R24), so it gets a file of its own, whichever store the log is in. */
+static void relayed_values_stay_in_their_outbox_and_out_of_its_error_texts(void **state) {
+  run r = begin(state);
+  trilha_fixture source = {.is_postgres = false};
+  char sql[200];
+  r.mark[1] = 'o'; /* not the other tests', under the same seed */
+  snprintf(source.url, sizeof source.url, "sqlite:%.200s/producer.db", r.f->folder);
+  open_handle(&r);
+  trilha_fixture_register(r.handle, "nota.emitida", "1.0.0", trilha_test_schema);
+  trilha_producer p = trilha_producer_open(&source, true);
+  enqueue_all(&r, &p);
+  relay_into_the_log(&r, &source);
+  assert_true(trilha_fixture_count(r.f, "SELECT count(*) FROM {log}") > MESSAGES / 2);
+  assert_true(trilha_producer_count(&p, "SELECT count(DISTINCT error_code) FROM {p}outbox_lane") >= 3);
+  snprintf(sql, sizeof sql, "SELECT count(*) FROM {p}outbox_lane WHERE instr(error_text, '%s')", r.mark);
+  assert_int_equal(trilha_producer_count(&p, sql), 0);
+  trilha_producer_run(&p, "PRAGMA wal_checkpoint(TRUNCATE)");
+  trilha_producer_close(&p);
+  trilha_close(r.handle);
+  fclose(r.said);
+  look l = look_everywhere(&r);
+  assert_int_equal(l.holding, 1);
+  assert_string_equal(l.last, source.url + strlen("sqlite:"));
+}
+
 static void write_past_trilha(const run *r, const char *value, int number) {
   char sql[400], ignored[64];
   snprintf(sql, sizeof sql,
@@ -328,6 +390,7 @@ int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
       ON_A_FRESH_STORE(no_personal_value_reaches_a_file_a_diagnostic_or_an_error_text),
+      ON_A_FRESH_STORE(relayed_values_stay_in_their_outbox_and_out_of_its_error_texts),
       ON_A_FRESH_STORE(control_one_value_written_past_trilha_is_found_in_each_place),
   };
   return cmocka_run_group_tests_name("canaries", tests, NULL, NULL);

@@ -29,6 +29,7 @@
 #include "base/uuid.h"
 #include "fault/history.h"
 #include "fault/server.h"
+#include "outbox/producer.h"
 #include "trilha/delivery.h"
 
 enum { PUBLISHERS = 3, CRASHES = 2, CUTS = 30, CUTS_MAX = 600, LEASE_MS = 3000, PATH = 200, SERVER_MS = 120000 };
@@ -527,6 +528,54 @@ static void a_full_disk_of_the_server_refuses_clearly_and_room_heals_it(void **s
   close(history);
 }
 
+/* Whether it was committed. The content is drawn, so that it takes its room. */
+static bool enqueue_large(const trilha_producer *p, unsigned *seed, trilha_error *err) {
+  static char payload[LARGE + 64] = "{\"a\":\"";
+  char why[256];
+  for (int i = 6; i < LARGE; i++) payload[i] = (char)('a' + fault_draw(seed, 26));
+  memcpy(payload + LARGE, "\"}", 3);
+  trilha_message message = trilha_producer_message("acme", "1");
+  trilha_enqueued said;
+  message.payload = trilha_text_of(payload);
+  return trilha_producer_try(p, "BEGIN", why, sizeof why) &&
+         trilha_producer_enqueue(p, &message, &said, err) == TRILHA_OK &&
+         trilha_producer_try(p, "COMMIT", why, sizeof why);
+}
+
+static trilha_status count_in_order(void *user, const trilha_envelope *envelope, trilha_error *err) {
+  int64_t *last = user;
+  (void)err;
+  if (envelope->aggregate_sequence == *last + 1 && envelope->payload.size == LARGE + 2) ++*last;
+  return TRILHA_OK;
+}
+
+static void a_full_disk_refuses_an_enqueue_and_what_was_committed_is_delivered_without_a_gap(void **state) {
+  if (!disk_is_small) skip();
+  char ballast[PATH + 16];
+  snprintf(ballast, sizeof ballast, "%s.ballast", fault_server_folder());
+  trilha_producer p = trilha_producer_open(*state, true);
+  trilha_error err = {0};
+  unsigned seed = fault_seed();
+  int64_t committed = 1, delivered = 0;
+  assert_true(enqueue_large(&p, &seed, &err));
+  fill_disk(ballast);
+  while (committed < FULL_MAX && enqueue_large(&p, &seed, &err)) committed++;
+  unlink(ballast);
+  printf("# refused after %lld messages: %s: %s\n", (long long)committed, err.code, err.text);
+  assert_true(committed < FULL_MAX);
+  bool unknown = err.status == TRILHA_OK; /* the producer's own statement failed */
+  assert_true(unknown || (err.status == TRILHA_UNAVAILABLE && err.retriable));
+  trilha_deadline end = trilha_deadline_in_ms(SERVER_MS);
+  for (PQreset(p.pg); !enqueue_large(&p, &seed, NULL); PQreset(p.pg)) {
+    if (trilha_deadline_passed(end)) fail_msg("not healed: %s", PQerrorMessage(p.pg));
+    fault_server("resume", "");
+    trilha_clock_sleep_ms(200);
+  }
+  trilha_producer_deliver(*state, "everything", count_in_order, &delivered);
+  assert_in_range(delivered, committed + 1, committed + 1 + unknown);
+  trilha_producer_close(&p);
+}
+
 #define ON_A_FRESH_DATABASE(test) cmocka_unit_test_setup_teardown(test, trilha_fixture_setup, trilha_fixture_teardown)
 
 static int run_all(void) {
@@ -539,6 +588,7 @@ static int run_all(void) {
       ON_A_FRESH_DATABASE(what_was_acknowledged_survives_a_wire_cut_before_and_after_the_commit),
       ON_A_FRESH_DATABASE(control_taking_an_unknown_outcome_for_a_success_is_caught_losing),
       ON_A_FRESH_DATABASE(a_full_disk_of_the_server_refuses_clearly_and_room_heals_it),
+      ON_A_FRESH_DATABASE(a_full_disk_refuses_an_enqueue_and_what_was_committed_is_delivered_without_a_gap),
   };
   return cmocka_run_group_tests_name("server", tests, NULL, NULL);
 }
