@@ -149,7 +149,7 @@ static bool show(database *db, const char *request) {
   return ok;
 }
 
-static trilha_status print_message(void *user, const trilha_envelope *envelope, trilha_error *error) {
+static trilha_status print_notice(void *user, const trilha_envelope *envelope, trilha_error *error) {
   (void)user;
   (void)error;
   printf("%.*s %.*s\n", (int)envelope->message_type.size, envelope->message_type.data, (int)envelope->payload.size,
@@ -159,7 +159,7 @@ static trilha_status print_message(void *user, const trilha_envelope *envelope, 
 
 static bool deliver(const trilha_outbox_options *outbox, trilha_error *error) {
   const trilha_transport transport = {
-      trilha_text_of("notices"), print_message, NULL, .at_once = 1, .guarantee = TRILHA_GUARANTEE_BEST_EFFORT,
+      trilha_text_of("notices"), print_notice, NULL, .at_once = 1, .guarantee = TRILHA_GUARANTEE_BEST_EFFORT,
       .because = "it is printed"};
   const trilha_relay_options options = {
       .outbox = *outbox, .transports = &transport, .transport_count = 1, .once = true};

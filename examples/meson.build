@@ -17,4 +17,11 @@ endforeach
 if get_option('tests')
   test('examples', python, args : [files('../tests/examples/test_examples.py'), meson.current_build_dir()],
     depends : example_programs, protocol : 'tap', suite : 'examples')
+  foreach name : ['approval', 'purchase_order'] # their transactions, two at once
+    built = executable('test_' + name, '../tests/examples/test_' + name + '.c', dependencies : [dep_store_fixture, dep_threads])
+    foreach store : stores_of_tests
+      test('examples-' + name + '-' + store, built, protocol : 'tap', suite : 'examples', timeout : 120,
+        env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
+    endforeach
+  endforeach
 endif
