@@ -50,8 +50,9 @@ PRAGMA journal_size_limit = 16777216;
 PRAGMA cache_size = -16384;
 
 -- name: reader_cache
--- 4 MiB for each read connection.
-PRAGMA cache_size = -4096;
+-- 512 KiB for each read connection: the upper pages of its trees. Any commit empties it, and a page that is read into memory which the processor still has
+-- costs less: with 4 MiB a replay took 15 % longer, and a page of one type in a large log 10 %.
+PRAGMA cache_size = -512;
 
 -- name: query_only
 -- A read connection cannot write, whatever it is asked.
