@@ -399,11 +399,11 @@ def test_listing_sources_needs_a_role_of_its_own_which_gives_nothing_else():
         for words in (("--tenant", "*"), ("--tenant", "*", "--role", "sources")):
             answer = server.get(SOURCES, token=server.issue(*words))
             assert answer.status == 403 and set(answer.json()) == REFUSAL, (words, answer)
-        lister = server.issue(*LISTER)
+        everyone, lister = server.issue("--tenant", "*"), server.issue(*LISTER)
         assert [row["source"] for row in rows_of(server, SOURCES, token=lister)] == ["billing"]
         for path in READS:
             assert server.get(BASE + path, token=lister).status == 403, path
-        assert rows_of(server, "/api/v1/audit-logs?action=trilha.token.issued")[-1]["metadata"]["role"] == "admin, sources"
+        assert rows_of(server, "/api/v1/audit-logs?action=trilha.token.issued", token=everyone)[-1]["metadata"]["role"] == "admin, sources"
 
 
 def test_the_role_that_lists_sources_is_configured_and_needed_without_a_tenant_claim_too():
