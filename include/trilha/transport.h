@@ -77,7 +77,8 @@ typedef trilha_status (*trilha_send)(void *user, const trilha_envelope *envelope
 /** Sends 2 to `batch_max` messages of one tenant, company and credential, all of them or none, within the time-out of
  * one. Those of a lane stand side by side in their order. TRILHA_OK: the destination has accepted them all. Anything
  * else is no verdict on any and costs no attempt: each is then given to `send` by itself, as is every message that has
- * failed before. The relay waits for no batch to fill. Envelopes are borrowed for the call; threads as trilha_send. */
+ * failed before. The relay waits for no batch to fill, begins with 16, and then takes as many as fit a quarter of the
+ * time-out at the last one's pace. Envelopes are borrowed for the call; threads as trilha_send. */
 typedef trilha_status (*trilha_send_batch)(void *user, const trilha_envelope *envelopes, size_t count,
                                            trilha_error *error);
 
@@ -117,7 +118,8 @@ typedef struct trilha_transport {
   trilha_guarantee guarantee;   /**< obligatory */
   trilha_holding holding;       /**< may be NULL: DESTINATION_HELD while `capacity` is 0 */
   const char *because;          /**< of best effort: why it is no more; obligatory there, for operators */
-  trilha_send_batch send_batch; /**< may be NULL; beside send, with which it shares at_once */
+  trilha_send_batch send_batch; /**< may be NULL; beside send, with which it shares user and at_once: whoever wraps one
+                                   wraps the other, or clears this */
   unsigned batch_max;           /**< of send_batch; 0: TRILHA_TRANSPORT_BATCH_MAX */
 } trilha_transport;
 

@@ -23,36 +23,37 @@ static bool may_go(const trilha_sending *lane, size_t at) {
          !trilha_relay_is_malformed(lane, at);
 }
 
-/* How many of the lane's next messages may go in a batch. */
+/* How many of the lane's next messages may go in a batch. None after a failure: if that was a lease which ran out, any
+ * of its run may have been the cause. */
 static size_t share_of(const trilha_sending *lane, size_t room) {
   size_t count = 0;
-  if (lane->alone || (lane->at == 0 && lane->lease->attempts > 0)) return 0;
+  if (lane->alone || lane->lease->attempts > 0) return 0;
   while (count < room && lane->at + count < lane->count && may_go(lane, lane->at + count)) count++;
   return count;
+}
+
+/* Only a batch's first lane is renewed for it: while others were, its own lease would run on. */
+static bool has_time(const trilha_sending *lane) {
+  const trilha_relay_options *o = &lane->round->worker->relay->options;
+  return trilha_deadline_left_ms(lane->lease_end, INT64_MAX) > (int64_t)o->timeout_ms + o->margin_ms;
 }
 
 size_t trilha_relay_gather(trilha_relay_round *round) {
   trilha_sending *first = round->waiting.head;
   trilha_relay_queue gathered = {0}, rest = {0};
-  size_t room = round->transport->batch_max;
+  size_t room = round->batch_size < round->transport->batch_max ? round->batch_size : round->transport->batch_max;
   first->together = share_of(first, 1);
   if (first->together == 0) return 1;
   while (round->waiting.count > 0) {
     trilha_sending *lane = trilha_relay_take(&round->waiting);
-    lane->together = room > 0 && share_a_scope(first, lane) ? share_of(lane, room) : 0;
+    bool fits = lane == first || (room > 0 && share_a_scope(first, lane) && has_time(lane));
+    lane->together = fits ? share_of(lane, room) : 0;
     room -= lane->together;
     trilha_relay_put(lane->together > 0 ? &gathered : &rest, lane);
   }
   round->waiting = gathered;
   while (rest.count > 0) trilha_relay_put(&round->waiting, trilha_relay_take(&rest));
   return gathered.count;
-}
-
-/* None of the others is renewed here: the leases of those before it would run on meanwhile. */
-static bool may_join(const trilha_sending *lane) {
-  const trilha_relay_options *o = &lane->round->worker->relay->options;
-  return lane->granted == TRILHA_OK &&
-         trilha_deadline_left_ms(lane->lease_end, INT64_MAX) > (int64_t)o->timeout_ms + o->margin_ms;
 }
 
 static void add_messages(trilha_relay_batch *batch, const trilha_sending *lane) {
@@ -74,10 +75,11 @@ void trilha_relay_make_batch(trilha_sending *first, size_t others) {
   trilha_relay_queue *waiting = &first->round->waiting;
   trilha_relay_batch *batch = new_batch(first, others);
   if (batch == NULL) return;
+  batch->begun_ns = trilha_clock_monotonic_ns();
   add_messages(batch, first);
   for (size_t i = 0; i < others; i++) {
     trilha_sending *lane = trilha_relay_take(waiting);
-    bool joins = may_join(lane);
+    bool joins = lane->granted == TRILHA_OK && has_time(lane);
     if (joins) add_messages(batch, lane);
     trilha_relay_put(joins ? &batch->others : waiting, lane);
   }
@@ -96,9 +98,18 @@ static void tell_split(const trilha_sending *first) {
               "a batch was not accepted as a whole: its messages are sent one by one", &fields);
 }
 
+/* A batch has the time-out of one message. One that failed may have ended early, and allows no more than before. */
+static void learn_pace(trilha_relay_round *round, const trilha_relay_batch *batch, bool accepted) {
+  int64_t each_ns = (trilha_clock_monotonic_ns() - batch->begun_ns) / (int64_t)batch->count + 1;
+  int64_t fit = round->worker->relay->options.timeout_ms * INT64_C(1000000) / TRILHA_RELAY_BATCH_TIME_SHARE / each_ns;
+  size_t size = fit < 2 ? 2 : fit < TRILHA_TRANSPORT_BATCH_MAX ? (size_t)fit : TRILHA_TRANSPORT_BATCH_MAX;
+  if (accepted || size < round->batch_size) round->batch_size = size;
+}
+
 void trilha_relay_batch_arrived(trilha_sending *first, trilha_status status) {
   trilha_relay_queue others = first->batch->others;
   if (status != TRILHA_OK) tell_split(first);
+  learn_pace(first->round, first->batch, status == TRILHA_OK);
   free(first->batch);
   first->batch = NULL;
   for (trilha_sending *lane = first; lane != NULL; lane = trilha_relay_take(&others)) {

@@ -21,6 +21,8 @@ enum {
   TRILHA_RELAY_TENANT_LANES = 8, /* of those, of one tenant */
   TRILHA_RELAY_QUICK_MS = 100,   /* lanes that were all settled by then were not too many */
   TRILHA_RELAY_BATCH_BYTES_AIM = 4 << 20, /* of payload; more lanes would be too much to hold */
+  TRILHA_RELAY_BATCH_FIRST = 16,          /* messages of a call of send_batch, until its pace is known */
+  TRILHA_RELAY_BATCH_TIME_SHARE = 4,      /* and then as many as take this part of the time-out */
   TRILHA_RELAY_FRESH_MS = 1000, /* a message that waited for less is not of a backlog: somebody may look at the clock */
   TRILHA_RELAY_ERROR_TEXT_BYTES_MAX = 1000
 };
@@ -61,6 +63,7 @@ trilha_sending *trilha_relay_take(trilha_relay_queue *queue); /* NULL: empty */
 /* One call of send_batch. Its first lane goes to the transport and arrives; the others stay here meanwhile. */
 struct trilha_relay_batch {
   trilha_relay_queue others;
+  int64_t begun_ns;
   size_t count;
   char (*occurred_at)[TRILHA_TIMESTAMP_SIZE]; /* of each envelope, behind them in the same block */
   trilha_envelope envelopes[];
@@ -129,6 +132,7 @@ struct trilha_relay_round {
   trilha_relay_queue waiting, finished;
   size_t open, sending;          /* lanes under lease; calls of the transport under way */
   size_t window;                 /* most lanes under lease at once, now: window.c */
+  size_t batch_size;             /* most messages of a batch, now: batch.c */
   trilha_deadline small_until;   /* it does not grow before */
   trilha_relay_group *spare;     /* whose memory the next claim takes, or NULL */
   trilha_lane_outcome *outcomes; /* room for as many as may be open, as the next two */

@@ -212,14 +212,25 @@ static bool dispatch_next(trilha_relay_round *round, size_t others) {
   return true;
 }
 
+/* One call, led by the first of the gathered lanes that is not refused. */
+static bool dispatch_batch(trilha_relay_round *round) {
+  size_t lanes = trilha_relay_gather(round), calls = round->sending;
+  bool more = true;
+  trilha_relay_ask_for_grants(round, lanes);
+  while (lanes > 0 && round->sending == calls) more = dispatch_next(round, --lanes);
+  return more;
+}
+
 /* As many as there is room for are asked for together, then begun; whatever stays is asked for again in its turn. */
 void trilha_relay_dispatch(trilha_relay_round *round) {
   bool more = true;
   for (size_t wave = room_in(round); more && wave > 0; wave = room_in(round)) {
-    bool batched = round->transport->send_batch != NULL;
-    size_t calls = batched ? 1 : wave, lanes = batched ? trilha_relay_gather(round) : wave;
-    trilha_relay_ask_for_grants(round, lanes);
-    for (size_t i = 0; more && i < calls; i++) more = dispatch_next(round, lanes - calls);
+    if (round->transport->send_batch != NULL) {
+      more = dispatch_batch(round);
+      continue;
+    }
+    trilha_relay_ask_for_grants(round, wave);
+    for (size_t i = 0; more && i < wave; i++) more = dispatch_next(round, 0);
   }
 }
 

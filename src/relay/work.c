@@ -45,6 +45,17 @@ static trilha_status settle(trilha_relay_round *round, trilha_error *err) {
   return status;
 }
 
+/* When it fails everything is abandoned: what was delivered and only waited for company is settled before. */
+static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
+  trilha_relay_worker *w = round->worker;
+  trilha_status status = trilha_relay_claim(round, err);
+  if (status == TRILHA_OK) return TRILHA_OK;
+  collect(w);
+  for (size_t i = 0; i < rounds_of(w); i++)
+    if (trilha_relay_settle(&w->rounds[i], NULL) != TRILHA_OK) break;
+  return status;
+}
+
 static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   const trilha_relay *relay = round->worker->relay;
   trilha_status status = TRILHA_OK;
@@ -52,7 +63,7 @@ static trilha_status turn(trilha_relay_round *round, trilha_error *err) {
   trilha_relay_renew_waiting(round);
   trilha_relay_dispatch(round);
   if (is_time_to_settle(round)) status = settle(round, err);
-  if (status == TRILHA_OK && trilha_relay_takes_more(relay)) status = trilha_relay_claim(round, err);
+  if (status == TRILHA_OK && trilha_relay_takes_more(relay)) status = claim(round, err);
   return status;
 }
 
@@ -231,8 +242,10 @@ static trilha_status make_rounds(trilha_relay_worker *w, trilha_error *err) {
   if (w->rounds == NULL) return trilha_error_no_memory(err);
   for (size_t i = 0; i < rounds_of(w); i++) {
     trilha_relay_round *round = &w->rounds[i];
-    *round = (trilha_relay_round){
-        .worker = w, .transport = &w->relay->transports[i], .busy_ns = trilha_clock_monotonic_ns()};
+    *round = (trilha_relay_round){.worker = w,
+                                  .transport = &w->relay->transports[i],
+                                  .batch_size = TRILHA_RELAY_BATCH_FIRST,
+                                  .busy_ns = trilha_clock_monotonic_ns()};
     trilha_relay_senders_init(&round->senders);
     trilha_relay_window_init(round);
     if (!make_room(round)) status = trilha_error_no_memory(err);

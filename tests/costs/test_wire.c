@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "outbox/producer.h"
 #include "support/expect.h"
+#include "trilha/reaction.h"
 #include "trilha/relay.h"
 
 enum { LANES = 16, MESSAGES = 15, BATCH = 1000, TIMES = 8, PATIENCE_MS = 300000 };
@@ -369,6 +370,44 @@ static void grants_are_one_round_trip_for_all_messages_that_begin_together(void 
   trilha_producer_close(&p);
 }
 
+static trilha_status no_effects(void *user, const trilha_envelope *e, size_t count, trilha_reaction_call *call,
+                                trilha_error *error) {
+  return TRILHA_OK;
+}
+
+static int trips_of_reaction(const trilha_transport *transport, size_t count) {
+  static trilha_envelope envelopes[BATCH];
+  static char ids[BATCH][40];
+  static int made;
+  for (size_t i = 0; i < count; i++) {
+    snprintf(ids[i], sizeof ids[i], "01a22b42-62b6-70d6-925b-%012d", ++made);
+    envelopes[i] = (trilha_envelope){.destination = transport->destination,
+                                     .message_id = trilha_text_of(ids[i]),
+                                     .tenant_id = TRILHA_TEXT("acme"),
+                                     .payload = TRILHA_TEXT("{}"),
+                                     .timeout_ms = PATIENCE_MS};
+  }
+  int before = trips;
+  CHECKED(count == 1 ? transport->send(transport->user, envelopes, error)
+                     : transport->send_batch(transport->user, envelopes, count, error));
+  return trips - before;
+}
+
+/* To begin and accept, to commit, to clear the session. */
+static void a_reaction_is_three_round_trips_for_one_message_and_for_a_thousand(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  const trilha_reaction_options options = {.inbox = trilha_producer_options(p.f), .react_batch = no_effects};
+  trilha_reaction *reaction = NULL;
+  CHECKED(trilha_reaction_new(&options, &reaction, error));
+  const trilha_transport transport = trilha_reaction_transport(reaction, TRILHA_TEXT("everything"));
+  trips_of_reaction(&transport, 1); /* connects */
+  assert_int_equal(trips_of_reaction(&transport, 1), 3);
+  assert_int_equal(trips_of_reaction(&transport, BATCH), 3);
+  assert_int_equal(trilha_producer_count(&p, "SELECT count(*) FROM {p}inbox_message"), BATCH + 2);
+  trilha_reaction_free(reaction);
+  trilha_producer_close(&p);
+}
+
 int main(void) {
 #define ON_STORE(test) cmocka_unit_test_setup_teardown(test, trilha_fixture_setup, trilha_fixture_teardown)
   const struct CMUnitTest tests[] = {
@@ -378,6 +417,7 @@ int main(void) {
       ON_STORE(what_is_written_with_each_message_has_no_check),
       ON_STORE(a_batch_is_three_round_trips_however_many_messages_it_holds),
       ON_STORE(grants_are_one_round_trip_for_all_messages_that_begin_together),
+      ON_STORE(a_reaction_is_three_round_trips_for_one_message_and_for_a_thousand),
   };
   if (trilha_fixture_skips()) return 0;
   return cmocka_run_group_tests_name("costs on the wire", tests, NULL, NULL);

@@ -146,12 +146,12 @@ static void a_message_that_is_refused_blocks_its_own_lane_and_costs_no_other_an_
   close_scene(&s, 3);
 }
 
-static void a_message_that_failed_before_goes_by_itself(void **state) {
+static void the_run_of_a_lane_that_failed_before_goes_one_by_one(void **state) {
   scene s;
   open_scene(&s, state, false, 0);
   say(&s, "aaa");
   trilha_producer_run(&s.p, "UPDATE {p}outbox_lane SET attempts = 1");
-  expect_calls(&s, "a1|a2 a3|");
+  expect_calls(&s, "a1|a2|a3|");
   close_scene(&s, 3);
 }
 
@@ -207,10 +207,11 @@ static void no_message_goes_on_the_grant_of_another(void **state) {
   scene s;
   open_scene(&s, state, false, 0);
   grant(&s);
+  say_as(&s, "acme", NULL, "nota.cancelada", "z");
   say(&s, "aa");
   say_as(&s, "acme", NULL, "nota.cancelada", "ab");
   say(&s, "abc");
-  assert_int_equal(expect_calls(&s, "a1 a2 c1|").dead, 2);
+  assert_int_equal(expect_calls(&s, "a1 a2 c1|").dead, 3);
   close_scene(&s, 3);
 }
 
@@ -253,6 +254,31 @@ static void a_batch_ends_before_a_type_that_another_path_delivers(void **state) 
   CHECKED(trilha_outbox_path_hold(s.outbox, &path, NULL, error));
   expect_calls(&s, "a1 a2|");
   close_scene(&s, 2);
+}
+
+static trilha_status accept_one(void *user, const trilha_envelope *e, trilha_error *err) {
+  return TRILHA_OK;
+}
+
+/* Longer than the time-out, the first time. */
+static trilha_status send_slowly(void *user, const trilha_envelope *e, size_t count, trilha_error *err) {
+  scene *s = user;
+  size_t at = strlen(s->calls);
+  if (at == 0) trilha_clock_sleep_ms(2 * (int64_t)e->timeout_ms);
+  if (at < strlen("16 2")) snprintf(s->calls + at, sizeof s->calls - at, "%zu ", count);
+  return TRILHA_OK;
+}
+
+static void after_a_slow_batch_the_next_is_smaller(void **state) {
+  scene s;
+  open_scene(&s, state, false, 0);
+  s.transport.send = accept_one;
+  s.transport.send_batch = send_slowly;
+  s.transport.user = &s;
+  s.options.timeout_ms = 20;
+  say(&s, "aaaaaaaabbbbbbbbcccccccc");
+  assert_int_equal(expect_calls(&s, "16 2 ").sent, 24);
+  close_scene(&s, 0);
 }
 
 static void what_cannot_be_a_batch_is_refused(void **state) {
@@ -301,12 +327,13 @@ int main(void) {
       TEST(what_waits_together_is_one_call_up_to_the_most_and_one_alone_does_not_wait),
       TEST(tenants_and_companies_never_share_a_call),
       TEST(a_message_that_is_refused_blocks_its_own_lane_and_costs_no_other_an_attempt),
-      TEST(a_message_that_failed_before_goes_by_itself),
+      TEST(the_run_of_a_lane_that_failed_before_goes_one_by_one),
       TEST(repeats_and_conflicts_in_a_batch_reach_no_handler_and_are_noted_once),
       TEST(in_order_a_run_behind_a_gap_or_behind_the_last_reaches_no_handler),
       TEST(no_message_goes_on_the_grant_of_another),
       TEST(a_revocation_binds_the_next_batch),
       TEST(a_batch_ends_before_a_type_that_another_path_delivers),
+      TEST(after_a_slow_batch_the_next_is_smaller),
       TEST(what_cannot_be_a_batch_is_refused),
       TEST(in_sql_all_are_accepted_or_none_is),
   };

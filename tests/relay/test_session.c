@@ -191,6 +191,43 @@ static void a_claim_whose_commit_is_refused_sends_nothing_and_says_why(void **st
   trilha_producer_close(&p);
 }
 
+/* --- what happens while a message is sent ------------------------------------------------------------------------- */
+
+static trilha_status break_claims(void *producer, const trilha_envelope *e, trilha_error *error) {
+  trilha_producer_run(producer, "ALTER FUNCTION {p}outbox_claim RENAME TO gone");
+  return TRILHA_OK;
+}
+
+static void what_was_delivered_is_settled_although_the_next_claim_fails(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  const trilha_transport transport = {TRILHA_TEXT("everything"), break_claims, &p, .at_once = 1,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  const trilha_relay_options options = fast(p.f, &transport, 1);
+  trilha_relay *relay = NULL;
+  trilha_producer_say(&p, "acme", "1");
+  CHECKED(trilha_relay_new(&options, &relay, error));
+  assert_int_equal(trilha_relay_run(relay, NULL), TRILHA_NOT_FOUND);
+  assert_status(&p, "1", 1, "Dispatched");
+  trilha_relay_free(relay);
+  trilha_producer_close(&p);
+}
+
+enum { CHAIN = 10 };
+
+static trilha_status say_the_next(void *producer, const trilha_envelope *e, trilha_error *error) {
+  if (e->aggregate_sequence < CHAIN) trilha_producer_say(producer, "acme", "1");
+  return TRILHA_OK;
+}
+
+static void a_message_committed_behind_a_lease_is_due_as_soon_as_that_ends(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  const trilha_transport transport = {TRILHA_TEXT("everything"), say_the_next, &p, .at_once = 1,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  trilha_producer_say(&p, "acme", "1");
+  assert_int_equal(drain_with(fast(p.f, &transport, 1), 1).sent, CHAIN); /* it ends when nothing is due */
+  trilha_producer_close(&p);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
@@ -203,6 +240,8 @@ int main(void) {
       TEST(whatever_an_operator_does_to_let_a_lane_go_on_gives_a_hint),
       TEST(the_defaults_of_a_database_weaken_no_claim_and_no_settlement),
       TEST(a_claim_whose_commit_is_refused_sends_nothing_and_says_why),
+      TEST(what_was_delivered_is_settled_although_the_next_claim_fails),
+      TEST(a_message_committed_behind_a_lease_is_due_as_soon_as_that_ends),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -735,7 +735,8 @@ BEGIN
         empty_polls = CASE WHEN p_delays[x.place] IS NULL AND p_drained[x.place] = 1 AND p_nexts[x.place] = o.head_sequence THEN o.empty_polls + 1 ELSE 0 END,
         due_at = CASE WHEN x.place = ANY (asides) THEN '9999-12-31 00:00:00+00' ELSE clock_timestamp() END + interval '1 ms' * CASE
             WHEN p_delays[x.place] IS NOT NULL THEN greatest(p_delays[x.place], 0)
-            WHEN p_drained[x.place] <> 1 THEN 0 ELSE least(1000, 5 * 2 ^ least(o.empty_polls, 8)) END,
+            WHEN p_drained[x.place] <> 1 OR x.place = ANY (idle) THEN 0 -- idle and not parked: more was committed meanwhile
+            ELSE least(1000, 5 * 2 ^ least(o.empty_polls, 8)) END,
         lease_owner = NULL,
         -- A head that failed before and is only given back keeps its cause.
         error_code = CASE WHEN p_delays[x.place] IS NULL AND p_nexts[x.place] = o.head_sequence AND o.failed_at IS NOT NULL THEN o.error_code ELSE p_codes[x.place] END,
