@@ -10,6 +10,7 @@
  * of 100,000 events. rows: the log, up to --largest (1,000,000) events. A curve that should be flat has a bar: its
  * dearest point against its first. Logs of a million rows and more that an earlier run left in PLACE are used again.
  * Status 1: a bar was missed. */
+#include <fcntl.h>
 #include <inttypes.h>
 #include <libpq-fe.h>
 #include <pthread.h>
@@ -21,13 +22,17 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "growth_outbox.h"
 #include "judge.h"
+#include "schema/schema.h"
 #include "trilha/delivery.h"
 
 enum {
   ROUNDS = 15,
-  EVENTS = 1000, /* of a round */
-  BATCH = 1000,  /* of a publish together */
+  EVENTS = 1000,  /* of a round */
+  BATCH = 1000,   /* of a publish together */
+  MESSAGES = 400, /* of a round of the outbox */
+  ROUND_BYTES = 8 << 20,
   CALLERS_MAX = 64,
   CONSUMED_TYPES = 64,
   FEW_TYPES = 10, /* in the log that grows */
@@ -40,7 +45,7 @@ enum {
 #define FLAT_MAX  1.2
 #define SMALL_LOG 10000
 #define GROWN_LOG 100000
-#define KEPT_LOG  1000000 /* what a run adds to it is a twentieth */
+#define KEPT_LOG  1000000 /* what a run adds to it is a sixteenth */
 
 /* A store and what is done in it: one point of a curve, or of several. */
 typedef struct growth {
@@ -54,7 +59,9 @@ typedef struct growth {
   int64_t callers, rows, turn;
   int64_t file_reads; /* of the last page that was asked for, on SQLite */
   uint64_t seed;
-  char path[1024]; /* of the file; "": PostgreSQL */
+  int properties; /* of its types' schema */
+  char url[1024];
+  int file; /* of SQLite, else -1. Open as long as the store: closing it would give up SQLite's locks */
 } growth;
 
 typedef struct curve {
@@ -147,13 +154,15 @@ static void add_point(curve *c, int64_t size, growth *at) {
 }
 
 /* On SQLite the system keeps the file, and whoever has used it keeps it there; on a machine that soon forgets what was
- * read once, or whose other logs came after it, a large log would show the disk's cost, not that of its size. */
+ * read once, or whose other logs came after it, a large log would show the disk's cost, not that of its size.
+ * Without reading ahead, so that all logs are kept page by page, as SQLite wrote them: ext4 keeps what was read ahead
+ * in large folios, and walks a whole one for each page that is written. */
 static void read_whole_file(const growth *g) {
   enum { BLOCK = 1 << 20 };
+  if (g->file < 0) return;
   char *block = claim(1, BLOCK);
-  FILE *file = g->path[0] == '\0' ? NULL : fopen(g->path, "r");
-  while (file != NULL && fread(block, 1, BLOCK, file) == BLOCK) continue;
-  if (file != NULL) fclose(file);
+  posix_fadvise(g->file, 0, 0, POSIX_FADV_RANDOM);
+  for (off_t at = 0; pread(g->file, block, BLOCK, at) == BLOCK;) at += BLOCK;
   free(block);
 }
 
@@ -264,17 +273,43 @@ static void publish_together(growth *g, int64_t count) {
   free(results);
 }
 
+static double publish_many_round(growth *g) {
+  double begin = now_us(g);
+  publish_together(g, BATCH);
+  return (now_us(g) - begin) / BATCH;
+}
+
 /* --- types and payloads ------------------------------------------------------------------------------------------ */
+
+static void write_schema(trilha_buffer *schema, int properties) {
+  trilha_buffer_init(schema, 0);
+  trilha_buffer_add_string(schema, "{\"type\":\"object\",\"x-redacao\":\"manter\",\"properties\":{");
+  for (int i = 0; i < properties; i++)
+    trilha_buffer_add_format(schema, "%s\"p%d\":{\"type\":\"string\",\"maxLength\":100}", i == 0 ? "" : ",", i);
+  trilha_buffer_add_string(schema, "}}");
+}
+
+static double compile_round(growth *g) {
+  TRILHA_BUFFER_SCOPED text;
+  trilha_json_document *document = NULL;
+  trilha_schema *schema = NULL;
+  trilha_error err = {0};
+  const trilha_json_limits limits = TRILHA_JSON_LIMITS;
+  write_schema(&text, g->properties);
+  double begin = own_us();
+  if (trilha_json_parse(trilha_buffer_text(&text), &limits, &document, NULL, &err) != TRILHA_OK ||
+      trilha_schema_compile(document, &(trilha_schema_options){.check_metaschema = true}, &schema, &err) != TRILHA_OK)
+    die(&err);
+  trilha_schema_free(schema);
+  trilha_json_document_free(document);
+  return own_us() - begin;
+}
 
 /* Numbers `from` to `to` of the family, each with so many properties. */
 static void register_types(growth *g, int64_t from, int64_t to, int properties) {
   enum { TOGETHER = 500 };
   TRILHA_BUFFER_SCOPED schema;
-  trilha_buffer_init(&schema, 0);
-  trilha_buffer_add_string(&schema, "{\"type\":\"object\",\"x-redacao\":\"manter\",\"properties\":{");
-  for (int i = 0; i < properties; i++)
-    trilha_buffer_add_format(&schema, "%s\"p%d\":{\"type\":\"string\",\"maxLength\":100}", i == 0 ? "" : ",", i);
-  trilha_buffer_add_string(&schema, "}}");
+  write_schema(&schema, properties);
   char(*names)[NAME_SIZE] = claim(TOGETHER, sizeof *names);
   trilha_type_version *versions = claim(TOGETHER, sizeof *versions);
   while (from < to) {
@@ -322,6 +357,7 @@ static void make_payload(growth *g, size_t size) {
 static void begin_family(growth *g, const char *family, int64_t types, int properties) {
   g->family = family;
   g->types = types;
+  g->properties = properties;
   register_types(g, 0, types, properties);
 }
 
@@ -363,13 +399,64 @@ static trilha_status take(void *user, const trilha_event *event, trilha_error *e
   return TRILHA_OK;
 }
 
-static double replay_round(growth *g) {
-  int64_t count = 0, many = g->rows < REPLAYED ? g->rows / 2 : REPLAYED, after = draw(g, g->rows - many);
+static double replay(growth *g, int64_t after, int64_t many) {
+  int64_t count = 0;
   const trilha_stream_options options = {.after = after, .until = after + many};
   trilha_error err = {0};
   double begin = now_us(g);
   if (trilha_replay_stream(g->handle, &options, take, &count, NULL, &err) != TRILHA_OK) die(&err);
   return (now_us(g) - begin) / (double)count;
+}
+
+static double replay_round(growth *g) {
+  int64_t many = g->rows < REPLAYED ? g->rows / 2 : REPLAYED;
+  return replay(g, draw(g, g->rows - many), many);
+}
+
+static int64_t rows_in(const growth *g) {
+  trilha_events_page *page = NULL;
+  trilha_error err = {0};
+  if (trilha_events_query(g->handle, &(trilha_events_filter){.limite = 1}, &page, &err) != TRILHA_OK) die(&err);
+  int64_t rows = page->total;
+  trilha_events_page_free(page);
+  return rows;
+}
+
+/* So many events, or as many as have the bytes of a round. */
+static int64_t at_most(const growth *g, int64_t events) {
+  int64_t fit = ROUND_BYTES / (int64_t)g->payload_size;
+  return fit < events ? fit : events;
+}
+
+static double replay_new_round(growth *g) {
+  int64_t after = rows_in(g), many = at_most(g, EVENTS);
+  publish_together(g, many);
+  return replay(g, after, many);
+}
+
+/* --- the outbox --------------------------------------------------------------------------------------------------- */
+
+static double enqueue_round(growth *g) {
+  int64_t count = at_most(g, MESSAGES);
+  double begin = now_us(g);
+  trilha_growth_enqueue((trilha_text){g->payload, g->payload_size}, count, false);
+  return (now_us(g) - begin) / (double)count;
+}
+
+static double deliver(growth *g, bool to_webhook) {
+  int64_t count = at_most(g, MESSAGES);
+  trilha_growth_enqueue((trilha_text){g->payload, g->payload_size}, count, to_webhook);
+  double begin = now_us(g);
+  trilha_growth_deliver();
+  return (now_us(g) - begin) / (double)count;
+}
+
+static double relay_round(growth *g) {
+  return deliver(g, false);
+}
+
+static double webhook_round(growth *g) {
+  return deliver(g, true);
 }
 
 /* --- consuming --------------------------------------------------------------------------------------------------- */
@@ -407,7 +494,7 @@ static int64_t consumed_once(growth *g) {
 
 /* The first round of a colony makes its cursors, at the end of the log, and has nothing to consume. */
 static double consume_round(growth *g) {
-  publish_together(g, 2 * EVENTS);
+  publish_together(g, at_most(g, 2 * EVENTS));
   double begin = now_us(g);
   int64_t count = consumed_once(g);
   return (now_us(g) - begin) / (double)(count > 0 ? count : 1);
@@ -447,7 +534,6 @@ static growth *open_store(const char *what, int64_t size) {
   snprintf(name, sizeof name, "growth_%s_%lld_%d", what, (long long)size, size < KEPT_LOG ? getpid() : 0);
   if (sqlite) {
     snprintf(url, sizeof url, "%s/%s.db", bench.place, name);
-    memcpy(g->path, url + strlen("sqlite:"), sizeof url - strlen("sqlite:"));
   } else {
     make_database(name);
     int before = (int)(strrchr(bench.place, '/') - bench.place);
@@ -457,11 +543,14 @@ static growth *open_store(const char *what, int64_t size) {
   const trilha_options options = {.store_url = url, .create = true, .unsafe_no_fsync = true, .lock_timeout_ms = 600000};
   trilha_error err = {0};
   if (trilha_open(&options, &g->handle, &err) != TRILHA_OK) die(&err);
+  memcpy(g->url, url, sizeof url);
+  g->file = sqlite ? open(url + strlen("sqlite:"), O_RDONLY | O_CLOEXEC) : -1;
   return g;
 }
 
 static void close_store(growth *g) {
   trilha_close(g->handle);
+  if (g->file >= 0) close(g->file);
   PQfinish(g->watch);
   free(g->payload);
   free(g);
@@ -495,9 +584,16 @@ static growth *open_grown(const char *what, int64_t size) {
 
 /* --- the curves --------------------------------------------------------------------------------------------------- */
 
+typedef struct way {
+  const char *what;
+  double (*round)(growth *g);
+} way;
+
 static void by_payload(const growth *store) {
+  static const way ways[] = {{"publish", publish_round}, {"replay", replay_new_round}, {"consume", consume_round},
+                             {"relay", relay_round},     {"webhook", webhook_round},   {"enqueue", enqueue_round}};
   static const size_t sizes[] = {200, 2000, 20000, 200000, 1000000};
-  curve c = {.what = "publish", .by = "bytes of payload"};
+  curve c = {.by = "bytes of payload"};
   for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
     growth *g = another(store);
     if (i == 0) begin_family(g, "p", 1, 8);
@@ -506,8 +602,13 @@ static void by_payload(const growth *store) {
     make_payload(g, sizes[i]);
     add_point(&c, (int64_t)sizes[i], g);
   }
-  measure(&c, publish_round);
-  judge_flat(&c, 2, true, " bytes, what a byte costs");
+  trilha_growth_outbox_open(store->url);
+  for (size_t i = 0; i < sizeof ways / sizeof ways[0]; i++) {
+    c.what = ways[i].what;
+    measure(&c, ways[i].round);
+    judge_flat(&c, 2, true, " bytes, what a byte costs");
+  }
+  trilha_growth_outbox_close();
   free_another(&c);
 }
 
@@ -522,6 +623,9 @@ static void by_schema(const growth *store) {
   }
   measure(&c, publish_round);
   judge_flat(&c, 0, false, " properties, of which the payload has eight");
+  c.what = "compile";
+  measure(&c, compile_round);
+  judge_flat(&c, 0, true, " properties, what one costs");
   free_another(&c);
 }
 
@@ -565,24 +669,10 @@ static void by_types(void) {
   for (size_t i = 0; i < c.count; i++) close_store(c.at[i]);
 }
 
-static int64_t rows_in(const growth *g) {
-  trilha_events_page *page = NULL;
-  trilha_error err = {0};
-  if (trilha_events_query(g->handle, &(trilha_events_filter){.limite = 1}, &page, &err) != TRILHA_OK) die(&err);
-  int64_t rows = page->total;
-  trilha_events_page_free(page);
-  return rows;
-}
-
 static void by_rows(int64_t largest) {
-  static const struct {
-    const char *what;
-    double (*round)(growth *g);
-  } ways[] = {{"publish", publish_round},
-              {"a page of 100", page_round},
-              {"a page of one type", page_of_type_round},
-              {"replay", replay_round},
-              {"consume", consume_round}};
+  static const way ways[] = {
+      {"publish", publish_round}, {"a page of 100", page_round},        {"a page of one type", page_of_type_round},
+      {"replay", replay_round},   {"publish many", publish_many_round}, {"consume", consume_round}};
   curve logs = {0};
   for (int64_t rows = SMALL_LOG; rows <= largest; rows *= 10) {
     growth *g = open_store("rows", rows);
@@ -604,6 +694,7 @@ static void by_rows(int64_t largest) {
 }
 
 static void by_sizes(void) {
+  trilha_growth_start_receiver();
   growth *store = open_grown("sizes", 0);
   by_payload(store);
   by_schema(store);

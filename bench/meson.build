@@ -24,8 +24,8 @@ dep_jansson = dependency('jansson', required : false)
 if dep_simdjson.found() and dep_jansson.found()
   bench_json_peers = executable('json_peers', 'json_peers.cc', dependencies : [dep_simdjson, dep_jansson], install : false)
 endif
-bench_growth = executable('growth', 'growth.c', 'judge.c',
-  dependencies : [dep_trilha_static, dep_base, dep_threads, dep_pq, cc.find_library('m', required : false)])
+bench_growth = executable('growth', 'growth.c', 'growth_outbox.c', 'judge.c',
+  dependencies : [dep_schema, dep_sqlite, dep_trilha_static, dep_base, dep_threads, dep_pq, cc.find_library('m', required : false)])
 bench_curl_posts = executable('curl_posts', 'curl_posts.c', 'judge.c', dependencies : [dep_base, dep_curl])
 bench_deliver = executable('deliver', 'deliver.c', dependencies : [dep_bus, dep_threads])
 bench_serve_direct = executable('serve_direct', 'serve_direct.c', dependencies : [dep_base, dep_sqlite, dep_pq])
@@ -52,7 +52,7 @@ benchmark('serve', record, timeout : 600, depends : [exe_trilha, bench_serve_dir
   args : [results / 'serve.json', files('serve'), exe_trilha, bench_serve_direct])
 benchmark('outbox', record, timeout : 1800, depends : bench_outbox,
   args : [results / 'outbox.json', files('against-postgres'), bench_outbox,
-    'enqueue', 'wal', 'latency', 'first', 'idle', 'tenants', 'drain', 'bare', 'singles', 'inbox', 'batches', 'ordered', 'snapshot'])
+    'enqueue', 'wal', 'latency', 'hot', 'first', 'idle', 'tenants', 'drain', 'bare', 'bare-inbox', 'singles', 'inbox', 'batches', 'ordered', 'snapshot'])
 # Counts, in backlogs of up to ten million messages: twenty minutes.
 benchmark('claims', record, timeout : 7200, depends : bench_outbox,
   args : [results / 'claims.json', files('against-postgres'), '--counting', bench_outbox, '--largest', '10000000', 'claims', 'dead-head'])

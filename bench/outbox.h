@@ -42,6 +42,7 @@ void trilha_bench_enqueue(trilha_bench *b);
 void trilha_bench_wal(trilha_bench *b);
 /* outbox_relay.c */
 void trilha_bench_snapshot(trilha_bench *b);
+void trilha_bench_hot_latency(trilha_bench *b);
 void trilha_bench_latency(trilha_bench *b);
 void trilha_bench_first(trilha_bench *b);
 void trilha_bench_drain_in_batches(trilha_bench *b);
@@ -51,6 +52,7 @@ void trilha_bench_tenants(trilha_bench *b);
 void trilha_bench_idle(trilha_bench *b);
 void trilha_bench_drain(trilha_bench *b);
 void trilha_bench_drain_singles(trilha_bench *b);
+void trilha_bench_bare_writes_with_inbox(trilha_bench *b);
 void trilha_bench_bare_writes(trilha_bench *b);
 void trilha_bench_webhook(trilha_bench *b);
 /* Whatever is in the outbox goes to a destination that takes everything. */

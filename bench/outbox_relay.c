@@ -103,6 +103,7 @@ void trilha_bench_deliver_all(trilha_bench *b) {
 static void fill(trilha_bench *b, int64_t messages, int64_t tenants) {
   const trilha_backlog backlog = {.messages = messages, .tenants = tenants};
   if (!trilha_backlog_make(b->sql, "billing", &backlog)) trilha_bench_die("backlog", PQerrorMessage(b->sql));
+  trilha_bench_run(b->sql, "TRUNCATE billing.inbox_message, billing.inbox_order");
   trilha_bench_run(b->sql, "VACUUM ANALYZE");
 }
 
@@ -134,6 +135,7 @@ void trilha_bench_drain(trilha_bench *b) {
 typedef struct bare_part {
   const trilha_bench *b;
   int64_t from, to; /* aggregates */
+  bool with_inbox;
 } bare_part;
 
 static void *drain_barely(void *user) {
@@ -147,7 +149,9 @@ static void *drain_barely(void *user) {
       "INSERT INTO billing.outbox_delivery SELECT aggregate_id, destination, head_sequence, head_sequence + 9, now() "
       "FROM billing.outbox_lane WHERE aggregate_id BETWEEN $1 AND $2",
       "DELETE FROM billing.outbox_lane WHERE aggregate_id BETWEEN $1 AND $2",
-      "UPDATE billing.outbox_aggregate SET awake = 0 WHERE aggregate_id BETWEEN $1 AND $2"};
+      "UPDATE billing.outbox_aggregate SET awake = 0 WHERE aggregate_id BETWEEN $1 AND $2",
+      "INSERT INTO billing.inbox_message SELECT tenant_id, 'everything', message_id, repeat('a', 64), now() FROM "
+      "billing.outbox_message WHERE aggregate_id BETWEEN $1 AND $2"};
   const bare_part *part = user;
   char from[24], to[24];
   const char *const range[] = {from, to};
@@ -155,7 +159,7 @@ static void *drain_barely(void *user) {
   snprintf(to, sizeof to, "%lld", (long long)part->to);
   PGconn *sql = trilha_bench_connect(part->b);
   trilha_bench_run(sql, "SET enable_sort = off; SET jit = off; SET max_parallel_workers_per_gather = 0");
-  for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+  for (size_t i = 0; i < sizeof steps / sizeof steps[0] - !part->with_inbox; i++) {
     PGresult *r = PQexecParams(sql, steps[i], 2, NULL, range, NULL, NULL, 1);
     if (atoll(PQcmdTuples(r)) <= part->to - part->from) trilha_bench_die(steps[i], PQerrorMessage(sql));
     PQclear(r);
@@ -166,18 +170,27 @@ static void *drain_barely(void *user) {
 
 /* The rows that a drain reads and writes, by the fewest statements there can be: as many sessions as workers, each with
  * its part of all lanes at once; no turns of tenants, no lock before a write, no fence, no handler. */
-void trilha_bench_bare_writes(trilha_bench *b) {
+static double rate_of_rows(trilha_bench *b, bool with_inbox) {
   pthread_t threads[WORKERS];
   bare_part parts[WORKERS];
   int64_t lanes = b->drained / 10;
   fill(b, b->drained, LANES);
   int64_t begin = trilha_clock_monotonic_ns();
   for (int i = 0; i < WORKERS; i++) {
-    parts[i] = (bare_part){b, lanes * i / WORKERS + 1, lanes * (i + 1) / WORKERS};
+    parts[i] = (bare_part){b, lanes * i / WORKERS + 1, lanes * (i + 1) / WORKERS, with_inbox};
     if (pthread_create(&threads[i], NULL, drain_barely, &parts[i]) != 0) trilha_bench_die("thread", "none to be had");
   }
   for (int i = 0; i < WORKERS; i++) pthread_join(threads[i], NULL);
-  trilha_judge_told("drain, its rows alone", (double)b->drained / trilha_judge_seconds_since(begin),
+  return (double)b->drained / trilha_judge_seconds_since(begin);
+}
+
+void trilha_bench_bare_writes_with_inbox(trilha_bench *b) {
+  trilha_judge_told("drain, its rows and the inbox's alone", rate_of_rows(b, true),
+                    "messages/s, one INSERT more in each session, without a digest");
+}
+
+void trilha_bench_bare_writes(trilha_bench *b) {
+  trilha_judge_told("drain, its rows alone", rate_of_rows(b, false),
                     "messages/s, %d sessions, one statement each for all their lanes: lease, read, note, settle, sleep",
                     WORKERS);
 }
@@ -199,7 +212,6 @@ static double rate_through_inbox(trilha_bench *b, trilha_reaction_options option
   if (t.last == NULL) trilha_bench_die("drain", "no memory");
   options.inbox = trilha_bench_outbox(b);
   options.user = &t;
-  trilha_bench_run(b->sql, "TRUNCATE billing.inbox_message, billing.inbox_order");
   trilha_reaction *reaction = NULL;
   trilha_error err = {0};
   if (trilha_reaction_new(&options, &reaction, &err) != TRILHA_OK) trilha_bench_die(err.code, err.text);
@@ -386,7 +398,8 @@ static void *produce(void *user) {
 }
 
 /* `producers` threads, all together `hz` messages a second, until every one was delivered. */
-static void deliver_steadily(trilha_bench *b, times *t, int64_t producers, int64_t hz, const char *tenant) {
+static void deliver_steadily(trilha_bench *b, times *t, int64_t producers, int64_t hz, const char *tenant,
+                             int64_t aggregates) {
   pthread_t threads[PRODUCERS];
   producer all[PRODUCERS];
   int64_t begin = trilha_clock_monotonic_ns() + 100000000;
@@ -397,7 +410,7 @@ static void deliver_steadily(trilha_bench *b, times *t, int64_t producers, int64
                         .number = i,
                         .first_ns = begin + i * INT64_C(1000000000) / hz,
                         .gap_ns = producers * INT64_C(1000000000) / hz,
-                        .aggregates = AGGREGATES};
+                        .aggregates = aggregates};
     if (pthread_create(&threads[i], NULL, produce, &all[i]) != 0) trilha_bench_die("thread", "none to be had");
   }
   for (int64_t i = 0; i < producers; i++) pthread_join(threads[i], NULL);
@@ -479,20 +492,32 @@ void trilha_bench_first(trilha_bench *b) {
                       "NOTIFY after the commit, its own time included");
 }
 
-void trilha_bench_latency(trilha_bench *b) {
-  double p50[ROUNDS], p99[ROUNDS], commit[ROUNDS];
+static void flow(trilha_bench *b, int64_t aggregates, double p50[ROUNDS], double p99[ROUNDS], double commit[ROUNDS]) {
   for (int i = 0; i < ROUNDS; i++) {
     times t = make_times(PRODUCERS, (int64_t)(b->seconds * 5 + 1) * HZ / PRODUCERS);
     running r;
     trilha_bench_empty(b);
     begin_relay(b, &r, &t, LANES);
-    deliver_steadily(b, &t, PRODUCERS, HZ, "tenant-1");
+    deliver_steadily(b, &t, PRODUCERS, HZ, "tenant-1", aggregates);
     end_relay(&r);
     p50[i] = latency_at(&t, PRODUCERS, HZ / PRODUCERS, 0.5);
     p99[i] = latency_at(&t, PRODUCERS, HZ / PRODUCERS, 0.99);
     commit[i] = median_commit_ms(&t, PRODUCERS);
     free_times(&t);
   }
+}
+
+void trilha_bench_hot_latency(trilha_bench *b) {
+  double p50[ROUNDS], p99[ROUNDS], commit[ROUNDS];
+  flow(b, 1, p50, p99, commit);
+  trilha_judge_rounds(&b->missed, "latency at 800/s of one aggregate, p50 ms", p50, ROUNDS, 0, true,
+                      "each waits for the settlement of the run before it; p99 %.1f",
+                      trilha_judge_at_part(p99, ROUNDS, 0.5));
+}
+
+void trilha_bench_latency(trilha_bench *b) {
+  double p50[ROUNDS], p99[ROUNDS], commit[ROUNDS];
+  flow(b, AGGREGATES, p50, p99, commit);
   trilha_judge_rounds(
       &b->missed, "latency at 800/s, p50 ms", p50, ROUNDS, 1.5, true,
       "commit answered to handler called, behind a commit of the claim; the producers' own took %.2f ms",
@@ -511,7 +536,7 @@ static double small_tenant_p99(trilha_bench *b, bool beside) {
   else
     trilha_bench_empty(b);
   begin_relay(b, &r, &t, 0);
-  deliver_steadily(b, &t, 1, SMALL_HZ, "a-small-one");
+  deliver_steadily(b, &t, 1, SMALL_HZ, "a-small-one", AGGREGATES);
   double left =
       trilha_bench_number(b->sql, "SELECT count(*) FROM billing.outbox_lane WHERE tenant_id <> 'a-small-one'");
   end_relay(&r);
