@@ -3,6 +3,9 @@ CREATE SCHEMA core;
 CREATE FUNCTION core.consumers_list(p_colonia text) RETURNS TABLE(colonia text, grupo text, holder text, live boolean, token bigint, tipo text, last_sequence bigint, updated_at timestamp with time zone, lag bigint, oldest timestamp with time zone)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_sort TO 'off'
+    SET enable_incremental_sort TO 'off'
+    SET jit TO 'off'
     AS $_$
 DECLARE
     c record;
@@ -11,9 +14,10 @@ BEGIN
         ORDER BY s.colonia COLLATE "C" LOOP
         RETURN QUERY EXECUTE format('SELECT $1::text, coalesce(l.grupo, '''')::text, l.holder, coalesce(l.expires_at > clock_timestamp(), false), '
             'coalesce(l.token, 0), o.tipo_evento::text, o.last_sequence, o.updated_at::timestamptz, '
-            '(SELECT count(*) FROM (SELECT 1 FROM core.event_log e WHERE e.tipo = o.tipo_evento AND e.sequence_number > o.last_sequence LIMIT 10000) n), '
-            '(SELECT e.criado_em::timestamptz FROM core.event_log e WHERE e.tipo = o.tipo_evento AND e.sequence_number > o.last_sequence '
-            'ORDER BY e.sequence_number LIMIT 1) '
+            '(SELECT count(*) FROM (SELECT 1 FROM core.event_log e WHERE e.tipo = ANY (ARRAY[o.tipo_evento]) AND e.sequence_number > o.last_sequence '
+            'ORDER BY e.tipo, e.sequence_number LIMIT 10000) n), '
+            '(SELECT e.criado_em::timestamptz FROM core.event_log e WHERE e.tipo = ANY (ARRAY[o.tipo_evento]) AND e.sequence_number > o.last_sequence '
+            'ORDER BY e.tipo, e.sequence_number LIMIT 1) '
             'FROM %I.consumer_offset o LEFT JOIN LATERAL (SELECT x.* FROM core.consumer_lease x WHERE x.colonia = $1 AND left(x.grupo, 5) <> ''live '' AND o.tipo_evento = ANY (x.types) '
             'ORDER BY x.expires_at DESC LIMIT 1) l ON true ORDER BY o.tipo_evento COLLATE "C"', c.schema_name) USING c.colonia;
     END LOOP;

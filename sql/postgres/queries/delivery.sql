@@ -91,7 +91,7 @@ SELECT core.cursors_advance($1::text, $2::text, $3::int8, $4::text[], $5::int8[]
 
 -- name: events_due
 -- $1 colonia, $2 types, $3 their cursors, $4 limit. No locks. Index: event_log_tipo_sequence_idx, one descent per type, then event_log_pkey and
--- dead_letter_queue_event_id_colonia_key per row of the page. A rare type costs its descent, not the log.
+-- dead_letter_queue_event_id_colonia_key per row of the page. A rare type costs its descent, not the log: ANY as in events_after_of_types.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
     e.traceparent, e.tracestate, e.digest,
@@ -99,7 +99,7 @@ SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.or
 FROM (SELECT s.sequence_number
         FROM (SELECT pg_catalog.unnest($2::text[]) AS tipo, pg_catalog.unnest($3::int8[]) AS after) t
         CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
-            WHERE l.tipo = t.tipo AND l.sequence_number > t.after ORDER BY l.sequence_number LIMIT $4::int8) s
+            WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > t.after ORDER BY l.tipo, l.sequence_number LIMIT $4::int8) s
         ORDER BY s.sequence_number LIMIT $4::int8) page
 JOIN core.event_log e ON e.sequence_number = page.sequence_number
 LEFT JOIN core.dead_letter_queue d ON d.event_id = e.event_id AND d.colonia = $1::text

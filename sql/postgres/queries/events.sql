@@ -48,13 +48,15 @@ FROM core.event_log e WHERE e.sequence_number > $1::int8 ORDER BY e.sequence_num
 -- name: events_after_of_types
 -- $1 after, $2 limit, $3 types. No locks. Index: event_log_tipo_sequence_idx, one descent per type, then event_log_pkey.
 -- Each type gives at most a page of numbers; the page is the smallest of them. A rare type costs its descent, not the log.
+-- ANY keeps the type in the ORDER BY, which then only that index gives. With "=" event_log_pkey gives the order too, and a planner whose
+-- statistics know of few types walks it: to the log's end, for a type that is rare.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
     e.traceparent, e.tracestate, e.digest
 FROM (SELECT s.sequence_number
         FROM (SELECT DISTINCT pg_catalog.unnest($3::text[]) AS tipo) t
         CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
-            WHERE l.tipo = t.tipo AND l.sequence_number > $1::int8 ORDER BY l.sequence_number LIMIT $2::int8) s
+            WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > $1::int8 ORDER BY l.tipo, l.sequence_number LIMIT $2::int8) s
         ORDER BY s.sequence_number LIMIT $2::int8) page
 JOIN core.event_log e ON e.sequence_number = page.sequence_number
 ORDER BY page.sequence_number;
@@ -74,16 +76,16 @@ SELECT count(*) FROM core.event_log;
 
 -- name: events_page_in_order
 -- As events_count, $8 limit, $9 offset; only for filters by type and sequence, which an index gives in the order of the log.
--- No locks. Index: event_log_tipo_sequence_idx or event_log_pkey. Planned anew each time.
+-- No locks. Index: event_log_tipo_sequence_idx or event_log_pkey. Planned anew each time, so that the CASE folds away. ANY as in events_after_of_types.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
     e.traceparent, e.tracestate, e.digest
 FROM core.event_log e
-WHERE ($1::text IS NULL OR e.tipo = $1) AND ($2::text IS NULL OR e.origem = $2)
+WHERE ($1::text IS NULL OR e.tipo = ANY (ARRAY[$1])) AND ($2::text IS NULL OR e.origem = $2)
     AND ($3::uuid IS NULL OR e.correlacao_id = $3)
     AND ($4::timestamptz IS NULL OR e.timestamp >= $4) AND ($5::timestamptz IS NULL OR e.timestamp <= $5)
     AND ($6::int8 IS NULL OR e.sequence_number >= $6) AND ($7::int8 IS NULL OR e.sequence_number <= $7)
-ORDER BY e.sequence_number LIMIT $8::int8 OFFSET $9::int8;
+ORDER BY CASE WHEN $1 IS NOT NULL THEN e.tipo END, e.sequence_number LIMIT $8::int8 OFFSET $9::int8;
 
 -- name: events_page_filtered
 -- As events_page_in_order, for any filter. No locks. The "+ 0" hides that event_log_pkey gives the order: walking the whole

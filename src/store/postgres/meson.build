@@ -19,7 +19,8 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261130026000_operator_role.sql',
     '../../../sql/postgres/migrations/20261130027000_handler_guarantees.sql',
     '../../../sql/postgres/migrations/20261130028000_deprecated_at.sql',
-    '../../../sql/postgres/migrations/20261130029000_one_cursor_moves.sql'),
+    '../../../sql/postgres/migrations/20261130029000_one_cursor_moves.sql',
+    '../../../sql/postgres/migrations/20261130029500_lag_by_the_type.sql'),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_outbox_queries = custom_target('postgres_outbox_queries',

@@ -27,7 +27,8 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261130026000_operator_role.sql',
     '../../../sql/sqlite/migrations/20261130027000_handler_guarantees.sql',
     '../../../sql/sqlite/migrations/20261130028000_deprecated_at.sql',
-    '../../../sql/sqlite/migrations/20261130029000_one_cursor_moves.sql'),
+    '../../../sql/sqlite/migrations/20261130029000_one_cursor_moves.sql',
+    '../../../sql/sqlite/migrations/20261130029500_lag_by_the_type.sql'),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_outbox_queries = custom_target('sqlite_outbox_queries', output : ['sqlite_outbox_queries.c', 'sqlite_outbox_queries.h'],

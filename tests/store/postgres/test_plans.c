@@ -194,6 +194,69 @@ static void a_page_without_a_total_touches_its_own_events_only(void **state) {
   expect_below(state, false, page_without_total, 120);
 }
 
+/* Statistics say that every few rows have the type, so that walking the log seems cheapest: they do not say where. */
+static void expect_below_when_analysed(void **state, measured work, int64_t limit) {
+  fixture *f = *state;
+  fixture_run(f->sql, "ALTER TABLE core.event_log SET (autovacuum_enabled = off)");
+  fixture_run(f->sql,
+              "INSERT INTO core.event_log (event_id, tipo, origem, payload) SELECT gen_random_uuid(), CASE WHEN n <= "
+              "%d / 2 THEN 'old.' ELSE 'new.' END || n %% 2, 'D-1', '{}' FROM generate_series(1, %d) n",
+              LOG_ROWS, LOG_ROWS);
+  fixture_run(f->sql, "ANALYZE core.event_log");
+  fixture_run(f->sql, "SELECT pg_stat_force_next_flush()");
+  assert_in_range(buffers_each(f, touched(f), work, POLLS), 1, limit);
+}
+
+static void page_of_a_new_type(fixture *f, int round) {
+  const trilha_event_filter filter = {.tipo = TRILHA_TEXT("new.1")};
+  int found = 0;
+  assert_int_equal(f->store->op->events_query(f->store, &filter, 10, round, trilha_deadline_in_ms(FIXTURE_PATIENCE_MS),
+                                              count_row, &found, NULL, NULL),
+                   TRILHA_OK);
+  assert_int_equal(found, 10);
+}
+
+static void with_statistics_a_page_of_a_type_does_not_walk_the_log(void **state) {
+  expect_below_when_analysed(state, page_of_a_new_type, 19);
+}
+static void with_statistics_a_look_for_a_rare_type_does_not_walk_the_log(void **state) {
+  expect_below_when_analysed(state, poll_rare, 19);
+}
+
+/* As a consumer and `trilha consumer list` ask, for a type that has not come since its cursor. */
+static void ask_due_and_lag(fixture *f, int round) {
+  const char *const values[] = {"D-4", "{rare}", "{10}", "1000"};
+  if (round == 0) {
+    fixture_run(f->sql,
+                "CREATE SCHEMA d4; CREATE TABLE d4.consumer_offset AS SELECT 'rare'::varchar(255) AS tipo_evento, "
+                "10::int8 AS last_sequence, now() AS updated_at; INSERT INTO core.colony_schema (colonia, schema_name) "
+                "VALUES ('D-4', 'd4')");
+    PQclear(PQprepare(f->sql, "due", trilha_sql_postgres_events_due, 0, NULL));
+  }
+  assert_int_equal(fixture_number(f->sql, "SELECT count(*) FROM core.consumers_list('D-4') WHERE lag = 0"), 1);
+  fixture_run(f->sql,
+              "SET plan_cache_mode = force_generic_plan; SET enable_seqscan = off; SET enable_bitmapscan = off; SET "
+              "enable_hashjoin = off; SET enable_mergejoin = off; SET jit = off");
+  PGresult *due = PQexecPrepared(f->sql, "due", 4, values, NULL, NULL, 0);
+  assert_true(PQresultStatus(due) == PGRES_TUPLES_OK && PQntuples(due) == 0);
+  PQclear(due);
+  fixture_run(f->sql, "RESET ALL; SELECT pg_stat_force_next_flush()");
+}
+
+static void with_statistics_a_consumer_of_a_rare_type_does_not_walk_the_log(void **state) {
+  expect_below_when_analysed(state, ask_due_and_lag, 19);
+}
+
+static void poll_common(fixture *f, int round) {
+  static fixture_seen seen;
+  fixture_read(f->store, LOG_ROWS / 2 + round, "common.1", 2, &seen);
+  assert_int_equal(seen.count, 2);
+}
+
+static void a_look_for_a_common_type_sorts_nothing_of_the_log(void **state) {
+  expect_below(state, true, poll_common, 40);
+}
+
 /* What the server would do for audit_list with these values, as every call is planned (plan_anew). */
 static bool audit_plan_uses(const fixture *f, const char *values, const char *index) {
   char sql[4096];
@@ -242,6 +305,10 @@ int main(void) {
       ON_MIGRATED(a_trace_touches_its_own_events_only),
       ON_MIGRATED(a_query_for_a_moment_touches_its_own_events_only),
       ON_MIGRATED(a_page_without_a_total_touches_its_own_events_only),
+      ON_MIGRATED(with_statistics_a_page_of_a_type_does_not_walk_the_log),
+      ON_MIGRATED(with_statistics_a_look_for_a_rare_type_does_not_walk_the_log),
+      ON_MIGRATED(with_statistics_a_consumer_of_a_rare_type_does_not_walk_the_log),
+      ON_MIGRATED(a_look_for_a_common_type_sorts_nothing_of_the_log),
   };
   if (fixture_skips()) return 0;
   return fixture_end(cmocka_run_group_tests_name("store/postgres plans", tests, NULL, NULL));

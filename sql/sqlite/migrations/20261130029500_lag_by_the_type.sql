@@ -1,0 +1,1 @@
+-- Nothing to do on SQLite: PostgreSQL's function that lists consumers is held to the index of types.
