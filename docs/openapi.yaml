@@ -4,7 +4,8 @@ info:
   version: 0.1.0
   description: >-
     Reads the event log, asks a colony to run its dead letters again, and operates registered outboxes; nothing here publishes or makes a message. Kept in
-    the repository and served by nobody; a test sends generated requests to a running server and compares.
+    the repository and served by nobody; a test sends generated requests to a running server and compares. Where `serve.access.tenant_claim` is set, events, traces,
+    dead letters, consumers and the audit trail are for tokens for all tenants.
 servers:
   - url: http://127.0.0.1:8080
 security:

@@ -21,6 +21,7 @@ typedef struct asking {
   int64_t timeout_ms;
   trilha_buffer question, answer;
   size_t operations; /* in the question */
+  int64_t revision;  /* that it asks about */
   bool goes_there;   /* the message has the destination */
   int64_t recorded, known, failed;
 } asking;
@@ -55,6 +56,7 @@ static trilha_status add_message(void *user, const trilha_outbox_entry *e) {
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) add_member(&a->question, texts[i].name, texts[i].text);
   trilha_buffer_add_format(&a->question, ",\"aggregate_sequence\":\"%lld\",\"revision\":%lld",
                            (long long)e->aggregate_sequence, (long long)e->revision);
+  a->revision = e->revision;
   a->goes_there = true;
   return TRILHA_OK;
 }
@@ -124,6 +126,7 @@ static trilha_status record(asking *a, trilha_text id, const trilha_json_documen
   bool is_new = false;
   const trilha_outbox_receipt receipt = {.message_id = id,
                                          .destination = a->destination,
+                                         .revision = a->revision,
                                          .fact = trilha_json_member_string(root, "says"),
                                          .operation_id = trilha_json_member_string(root, "operation"),
                                          .stated_at = trilha_json_member_string(root, "at"),

@@ -45,14 +45,16 @@ static trilha_status settle(trilha_relay_round *round, trilha_error *err) {
   return status;
 }
 
-/* When it fails everything is abandoned: what was delivered and only waited for company is settled before. */
+/* When it fails everything is abandoned: lanes with no send under way are settled before. */
 static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
   trilha_relay_worker *w = round->worker;
   trilha_status status = trilha_relay_claim(round, err);
   if (status == TRILHA_OK) return TRILHA_OK;
   collect(w);
-  for (size_t i = 0; i < rounds_of(w); i++)
+  for (size_t i = 0; i < rounds_of(w); i++) {
+    trilha_relay_give_back(&w->rounds[i]);
     if (trilha_relay_settle(&w->rounds[i], NULL) != TRILHA_OK) break;
+  }
   return status;
 }
 

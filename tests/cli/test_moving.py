@@ -117,6 +117,18 @@ def test_a_command_is_asked_and_its_answer_is_recorded_for_a_discard():
         assert dead.sql("billing", "SELECT reconciliation FROM billing_outbox_operation") == [("Refused: seen",)]
 
 
+def test_an_answer_is_recorded_for_the_revision_that_was_asked_about():
+    with Dead() as dead:
+        (dead.path / "new.json").write_text('{"total": 99}', encoding="utf-8")
+        assert reconcile(dead, (dead.ids[0],), ("./ask", "Refused")).status == 0
+        assert dead.outbox("billing", "correct", dead.ids[0], "new.json", "--reason", "the total").status == 0
+        for name, in dead.sql("billing", "SELECT name FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = 'billing_outbox_receipt'"):
+            dead.sql("billing", f"DROP TRIGGER {name}")
+        dead.sql("billing", "UPDATE billing_outbox_receipt SET source = 'correction', fact = 'Conflict'")  # as if it held revision 1
+        assert reconcile(dead, (dead.ids[0],), ("./ask", "Unknown")).status == 0
+        assert dead.sql("billing", "SELECT revision, source FROM billing_outbox_receipt ORDER BY 1") == [(1, "correction"), (2, "query")]
+
+
 def test_a_selection_is_asked_message_by_message():
     with Dead() as dead:
         outcome = reconcile(dead, ("--code", "COMMAND_REFUSED"), ("./ask", "Applied"))

@@ -69,7 +69,7 @@ static void killed_at_every_fault_point_a_relay_loses_repeats_and_reorders_no_ef
       snprintf(fault, sizeof fault, "%s=kill:%d", points[i], 2 * time - 1);
       bool often = strstr(points[i], "claim") == NULL && strstr(points[i], "settle") == NULL;
       if (!often) snprintf(fault, sizeof fault, "%s=kill:1", points[i]);
-      expect_killed(effects_start_worker(p.f->url, path, "once", fault), fault);
+      expect_killed(effects_start_worker(p.f->url, path, "follow", fault), fault);
     }
   end_leases(&p);
   drain(&p, path);

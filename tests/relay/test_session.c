@@ -204,9 +204,10 @@ static void what_was_delivered_is_settled_although_the_next_claim_fails(void **s
                                       .guarantee = TRILHA_GUARANTEE_DURABLE};
   const trilha_relay_options options = fast(p.f, &transport, 1);
   trilha_relay *relay = NULL;
-  trilha_producer_say(&p, "acme", "1");
+  for (int i = 0; i < 2; i++) trilha_producer_say(&p, "acme", "1");
   CHECKED(trilha_relay_new(&options, &relay, error));
   assert_int_equal(trilha_relay_run(relay, NULL), TRILHA_NOT_FOUND);
+  assert_status(&p, "1", 2, "Pending");
   assert_status(&p, "1", 1, "Dispatched");
   trilha_relay_free(relay);
   trilha_producer_close(&p);
