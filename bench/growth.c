@@ -3,7 +3,7 @@
  *   growth sizes|rows [--largest ROWS] PLACE
  *
  * PLACE is sqlite:FOLDER or the URL of a server on this machine; stores are made there for the run and left. Nothing
- * waits for the disk, whose time would hide what grows. What is measured is the lowest of a few rounds, in processor
+ * waits for the disk, whose time would hide what grows. What is measured is the median of a few rounds, in processor
  * time: of this process, and on PostgreSQL of the server's processes that it talks to as well, so that other work on
  * the machine counts for little. A processor's own pace changes from minute to minute, so the sizes of a curve take
  * turns, each in a store, or with a payload, that is there already. sizes: payload, schema, types and callers, in logs
@@ -68,7 +68,7 @@ typedef struct curve {
   const char *what, *by;
   growth *at[POINTS_MAX];
   int64_t sizes[POINTS_MAX];
-  double us[POINTS_MAX];
+  double us[POINTS_MAX][ROUNDS];
   size_t count;
 } curve;
 
@@ -172,14 +172,16 @@ static void measure(curve *c, double (*round)(growth *g)) {
   for (int turn = 0; turn <= ROUNDS; turn++)
     for (size_t i = 0; i < c->count; i++) {
       double us = round(c->at[i]);
-      if (turn <= 1 || us < c->us[i]) c->us[i] = us;
+      if (turn > 0) c->us[i][turn - 1] = us;
     }
   for (size_t i = 0; i < c->count; i++) {
     char name[96], detail[64] = "us of processor time";
     snprintf(name, sizeof name, "%s: %s, by %s, %lld", bench.store, c->what, c->by, (long long)c->sizes[i]);
     if (c->at[i]->file_reads > 0)
       snprintf(detail, sizeof detail, "us of processor time; %" PRId64 " reads of the file", c->at[i]->file_reads);
-    trilha_judge_told(name, c->us[i], "%s", detail);
+    double us[ROUNDS];
+    memcpy(us, c->us[i], sizeof us);
+    trilha_judge_told(name, trilha_judge_at_part(us, ROUNDS, 0.5), "%s", detail);
     c->at[i]->file_reads = 0;
   }
 }
@@ -187,13 +189,15 @@ static void measure(curve *c, double (*round)(growth *g)) {
 /* What a unit of size costs, from point `from` on; per_size: it is the cost divided by the size that is flat. */
 static void judge_flat(const curve *c, size_t from, bool per_size, const char *detail) {
   char name[96];
-  double us[POINTS_MAX];
-  size_t dearest = c->count - 1;
-  for (size_t i = 0; i < POINTS_MAX; i++) us[i] = per_size && i < c->count ? c->us[i] / (double)c->sizes[i] : c->us[i];
-  for (size_t i = from + 1; i < c->count; i++)
-    if (us[i] > us[dearest]) dearest = i;
+  double ratios[POINTS_MAX][ROUNDS] = {0};
+  size_t dearest = from + 1;
+  for (size_t i = from + 1; i < c->count; i++) {
+    double times = per_size ? (double)c->sizes[i] / (double)c->sizes[from] : 1;
+    for (int turn = 0; turn < ROUNDS; turn++) ratios[i][turn] = c->us[i][turn] / c->us[from][turn] / times;
+    if (trilha_judge_at_part(ratios[i], ROUNDS, 0.5) > trilha_judge_at_part(ratios[dearest], ROUNDS, 0.5)) dearest = i;
+  }
   snprintf(name, sizeof name, "%s: %s, by %s, is flat", bench.store, c->what, c->by);
-  trilha_judge_figure(&bench.missed, name, us[dearest] / us[from], FLAT_MAX, true, "the dearest, %lld, against %lld%s",
+  trilha_judge_rounds(&bench.missed, name, ratios[dearest], ROUNDS, FLAT_MAX, true, "the dearest, %lld, against %lld%s",
                       (long long)c->sizes[dearest], (long long)c->sizes[from], detail);
 }
 
