@@ -51,6 +51,10 @@ SELECT CASE WHEN pg_catalog.current_setting('search_path') OPERATOR(pg_catalog.<
     pg_catalog.set_config('enable_hashjoin', 'off', true), pg_catalog.set_config('enable_mergejoin', 'off', true),
     pg_catalog.set_config('jit', 'off', true);
 
+-- name: transaction_no_sorts
+-- For a page that an index gives in order. No locks. The log's end is younger than its statistics, which take it for a few rows that may as well be sorted.
+SELECT pg_catalog.set_config('enable_sort', 'off', true), pg_catalog.set_config('enable_incremental_sort', 'off', true);
+
 -- name: transaction_free_plans
 -- Undoes the pins for a query that is planned anew each time with its values (events_count, events_page_filtered).
 SELECT pg_catalog.set_config('enable_seqscan', 'on', true), pg_catalog.set_config('enable_bitmapscan', 'on', true),

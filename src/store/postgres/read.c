@@ -143,16 +143,20 @@ trilha_status trilha_pg_events_query(trilha_store *store, const trilha_event_fil
   TRILHA_PG_PARAMETERS_SCOPED page;
   trilha_pg_parameters_init(&count);
   trilha_pg_parameters_init(&page);
-  const trilha_pg_step queries[] = {page_step(filter, limit, offset, &page),
+  const trilha_pg_step queries[] = {{.sql = trilha_sql_postgres_transaction_no_sorts},
+                                    page_step(filter, limit, offset, &page),
                                     {.sql = trilha_sql_postgres_transaction_free_plans},
                                     count_step(filter, &count)};
-  PGresult *results[3];
-  size_t asked = ret_total == NULL ? 1 : 3;
-  trilha_status status = trilha_pg_read(trilha_pg_of(store), queries, asked, deadline, results, err);
+  enum { NO_SORTS, PAGE, FREE_PLANS, COUNT };
+  PGresult *results[COUNT + 1];
+  size_t first = filter->tipo.data != NULL && index_gives_the_order(filter) ? NO_SORTS : PAGE;
+  size_t last = ret_total == NULL ? PAGE : COUNT;
+  trilha_status status =
+      trilha_pg_read(trilha_pg_of(store), queries + first, last - first + 1, deadline, results + first, err);
   if (status != TRILHA_OK) return status;
-  if (ret_total != NULL) *ret_total = trilha_pg_get_i64(results[2], 0, 0);
-  status = visit_rows(results[0], visit, user, err);
-  for (size_t i = 0; i < asked; i++) trilha_pg_clear(&results[i]);
+  if (ret_total != NULL) *ret_total = trilha_pg_get_i64(results[COUNT], 0, 0);
+  status = visit_rows(results[PAGE], visit, user, err);
+  for (size_t i = first; i <= last; i++) trilha_pg_clear(&results[i]);
   return status;
 }
 

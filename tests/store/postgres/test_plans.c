@@ -247,6 +247,15 @@ static void with_statistics_a_consumer_of_a_rare_type_does_not_walk_the_log(void
   expect_below_when_analysed(state, ask_due_and_lag, 19);
 }
 
+static void with_old_statistics_a_page_of_a_type_does_not_sort_what_came_since(void **state) {
+  fixture *f = *state;
+  fixture_run(f->sql,
+              "INSERT INTO core.event_log (event_id, tipo, origem, payload) SELECT gen_random_uuid(), 'common.' || n "
+              "%% 10, 'D-1', '{}' FROM generate_series(1, 9000) n");
+  fixture_run(f->sql, "ANALYZE core.event_log");
+  expect_below(state, false, page_without_total, 30);
+}
+
 static void poll_common(fixture *f, int round) {
   static fixture_seen seen;
   fixture_read(f->store, LOG_ROWS / 2 + round, "common.1", 2, &seen);
@@ -309,6 +318,7 @@ int main(void) {
       ON_MIGRATED(with_statistics_a_look_for_a_rare_type_does_not_walk_the_log),
       ON_MIGRATED(with_statistics_a_consumer_of_a_rare_type_does_not_walk_the_log),
       ON_MIGRATED(a_look_for_a_common_type_sorts_nothing_of_the_log),
+      ON_MIGRATED(with_old_statistics_a_page_of_a_type_does_not_sort_what_came_since),
   };
   if (fixture_skips()) return 0;
   return fixture_end(cmocka_run_group_tests_name("store/postgres plans", tests, NULL, NULL));
