@@ -45,7 +45,7 @@ enum {
 #define FLAT_MAX  1.2
 #define SMALL_LOG 10000
 #define GROWN_LOG 100000
-#define KEPT_LOG  1000000 /* what a run adds to it is a sixteenth */
+#define KEPT_LOG  1000000 /* what a run adds to it is a twelfth */
 
 /* A store and what is done in it: one point of a curve, or of several. */
 typedef struct growth {
@@ -58,6 +58,8 @@ typedef struct growth {
   int64_t types;      /* of the family, taken in turn */
   int64_t callers, rows, turn;
   int64_t file_reads; /* of the last page that was asked for, on SQLite */
+  bool rising_ids; /* what is published together brings ids that rise with the time, as UUIDv7 do; else it gets random
+                      ones */
   uint64_t seed;
   int properties; /* of its types' schema */
   char url[1024];
@@ -70,6 +72,7 @@ typedef struct curve {
   int64_t sizes[POINTS_MAX];
   double us[POINTS_MAX][ROUNDS];
   size_t count;
+  bool rises; /* by its nature: it is told by how much, without a bar */
 } curve;
 
 static struct {
@@ -159,16 +162,25 @@ static void add_point(curve *c, int64_t size, growth *at) {
  * in large folios, and walks a whole one for each page that is written. */
 static void read_whole_file(const growth *g) {
   enum { BLOCK = 1 << 20 };
-  if (g->file < 0) return;
   char *block = claim(1, BLOCK);
   posix_fadvise(g->file, 0, 0, POSIX_FADV_RANDOM);
   for (off_t at = 0; pread(g->file, block, BLOCK, at) == BLOCK;) at += BLOCK;
   free(block);
 }
 
+/* The same for PostgreSQL's buffers. */
+static void prewarm(const growth *g) {
+  PGresult *r = PQexec(g->watch,
+                       "SET client_min_messages = warning; CREATE EXTENSION IF NOT EXISTS pg_prewarm; SELECT "
+                       "pg_prewarm('core.event_log'), sum(pg_prewarm(indexrelid)) FROM pg_index WHERE indrelid = "
+                       "'core.event_log'::regclass");
+  if (PQresultStatus(r) != PGRES_TUPLES_OK) fprintf(stderr, "growth: %s", PQerrorMessage(g->watch));
+  PQclear(r);
+}
+
 /* The first round of each is not counted: whatever is made at the first use is made there. */
 static void measure(curve *c, double (*round)(growth *g)) {
-  for (size_t i = 0; i < c->count; i++) read_whole_file(c->at[i]);
+  for (size_t i = 0; i < c->count; i++) (c->at[i]->watch == NULL ? read_whole_file : prewarm)(c->at[i]);
   for (int turn = 0; turn <= ROUNDS; turn++)
     for (size_t i = 0; i < c->count; i++) {
       double us = round(c->at[i]);
@@ -196,9 +208,10 @@ static void judge_flat(const curve *c, size_t from, bool per_size, const char *d
     for (int turn = 0; turn < ROUNDS; turn++) ratios[i][turn] = c->us[i][turn] / c->us[from][turn] / times;
     if (trilha_judge_at_part(ratios[i], ROUNDS, 0.5) > trilha_judge_at_part(ratios[dearest], ROUNDS, 0.5)) dearest = i;
   }
-  snprintf(name, sizeof name, "%s: %s, by %s, is flat", bench.store, c->what, c->by);
-  trilha_judge_rounds(&bench.missed, name, ratios[dearest], ROUNDS, FLAT_MAX, true, "the dearest, %lld, against %lld%s",
-                      (long long)c->sizes[dearest], (long long)c->sizes[from], detail);
+  snprintf(name, sizeof name, "%s: %s, by %s, %s", bench.store, c->what, c->by, c->rises ? "rises" : "is flat");
+  trilha_judge_rounds(&bench.missed, name, ratios[dearest], ROUNDS, c->rises ? 0 : FLAT_MAX, true,
+                      "the dearest, %lld, against %lld%s", (long long)c->sizes[dearest], (long long)c->sizes[from],
+                      detail);
 }
 
 /* --- publishing ------------------------------------------------------------------------------------------------- */
@@ -267,6 +280,11 @@ static void publish_together(growth *g, int64_t count) {
     size_t n = count - done < BATCH ? (size_t)(count - done) : BATCH;
     trilha_error err = {0};
     for (size_t i = 0; i < n; i++) publications[i] = next_publication(g, g->turn++, names[i]);
+    for (size_t i = 0; g->rising_ids && i < n; i++) {
+      static char ids[BATCH][48];
+      snprintf(ids[i], sizeof ids[i], "019b0000-0000-7000-8000-%012" PRIx64, (uint64_t)(g->rows + done) + i);
+      publications[i].event_id = trilha_text_of(ids[i]);
+    }
     if (trilha_publish_many(g->handle, publications, n, results, &err) != TRILHA_OK) die(&err);
     for (size_t i = 0; i < n; i++) trilha_publish_result_done(&results[i]);
     done += (int64_t)n;
@@ -281,6 +299,13 @@ static double publish_many_round(growth *g) {
   double begin = now_us(g);
   publish_together(g, BATCH);
   return (now_us(g) - begin) / BATCH;
+}
+
+static double rising_ids_round(growth *g) {
+  g->rising_ids = true;
+  double us = publish_many_round(g);
+  g->rising_ids = false;
+  return us;
 }
 
 /* --- types and payloads ------------------------------------------------------------------------------------------ */
@@ -674,9 +699,13 @@ static void by_types(void) {
 }
 
 static void by_rows(int64_t largest) {
-  static const way ways[] = {
-      {"publish", publish_round}, {"a page of 100", page_round},        {"a page of one type", page_of_type_round},
-      {"replay", replay_round},   {"publish many", publish_many_round}, {"consume", consume_round}};
+  static const way ways[] = {{"publish", publish_round},
+                             {"a page of 100", page_round},
+                             {"a page of one type", page_of_type_round},
+                             {"replay", replay_round},
+                             {"many, random ids", publish_many_round},
+                             {"many, rising ids", rising_ids_round},
+                             {"consume", consume_round}};
   curve logs = {0};
   for (int64_t rows = SMALL_LOG; rows <= largest; rows *= 10) {
     growth *g = open_store("rows", rows);
@@ -691,6 +720,7 @@ static void by_rows(int64_t largest) {
     curve c = logs;
     c.what = ways[i].what;
     c.by = "rows of the log";
+    c.rises = ways[i].round == publish_many_round; /* a thousand random keys share leaves only in a small index */
     measure(&c, ways[i].round);
     judge_flat(&c, 0, false, " rows");
   }
