@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
+#include <sys/ioctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -217,6 +218,11 @@ trilha_cli_news trilha_cli_child_ask(trilha_cli_child *child, trilha_text text, 
     if (trilha_deadline_passed(deadline)) return TRILHA_CHILD_LATE;
     wait_for_it(child, !written, deadline);
   }
+}
+
+size_t trilha_cli_child_unread(const trilha_cli_child *child) {
+  int bytes = 0;
+  return child->in >= 0 && ioctl(child->in, FIONREAD, &bytes) == 0 ? (size_t)bytes : 0;
 }
 
 /* What a child that has ended left in its pipe; grandchildren may hold it open, and are not waited for. */

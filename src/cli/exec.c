@@ -244,7 +244,8 @@ static trilha_status handle_line(trilha_cli_exec *exec, trilha_text line, int64_
     if (status != TRILHA_OK) return status;
     trilha_buffer_clear(&exec->child.tail);
     news = trilha_cli_child_ask(&exec->child, line, trilha_deadline_in_ms(exec->timeout_ms), &written);
-    unread = written == 0 && (news == TRILHA_CHILD_CLOSED || news == TRILHA_CHILD_ENDED);
+    unread =
+        (news == TRILHA_CHILD_CLOSED || news == TRILHA_CHILD_ENDED) && written <= trilha_cli_child_unread(&exec->child);
   }
   switch (news) {
     case TRILHA_CHILD_LINE:

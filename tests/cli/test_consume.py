@@ -206,6 +206,7 @@ def test_child_that_leaves_after_each_answer_is_started_again_without_a_failure(
     with Store() as store:
         fill(store, *[f"P-{n}" for n in range(20)])
         line = r"""read -r e; n=$(printf '%s' "$e" | sed 's/.*"sequence_number":"\([0-9]*\)".*/\1/'); echo "ok $n" """
+        line += "; [ $((n % 5)) != 1 ] || sleep 0.2"  # some leave only when the next event lies in their pipe
         outcome = store.run(*CONSUME, "--from", "start", "--once", "--shell", line)
         assert outcome.status == 0 and letters(store) == [] and cursor(store) == 20, outcome
 
