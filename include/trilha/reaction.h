@@ -56,7 +56,8 @@ typedef trilha_status (*trilha_react)(void *user, const trilha_envelope *envelop
 /** Writes the effects of 1 to `batch_max` messages in one transaction, within the time-out of one. All are new to the
  * inbox, and of one tenant, company and credential, which are the scope; correlation, causation and trace are in the
  * envelopes alone. Those of an aggregate stand side by side in their order. A failure undoes all of it; it counts as
- * trilha_react's when `count` is 1, and otherwise the handler is called for each by itself, at no attempt's cost. */
+ * trilha_react's when `count` is 1, and otherwise the handler is called for each by itself, at no attempt's cost.
+ * Envelopes are borrowed for the call; threads and the connection as trilha_react. */
 typedef trilha_status (*trilha_react_batch)(void *user, const trilha_envelope *envelopes, size_t count,
                                             trilha_reaction_call *call, trilha_error *error);
 

@@ -42,7 +42,7 @@ void trilha_cli_child_init(trilha_cli_child *child, int err_to);
  * IO code COMMAND_FAILED when it cannot be run. */
 trilha_status trilha_cli_child_start(trilha_cli_child *child, char *const *argv, bool answers,
                                      trilha_error *error) TRILHA_MUST_USE;
-/* Writes `text` while reading, until there is news that an answer waits for. *ret_written: bytes that it took. */
+/* Writes `text` while reading, until there is news that an answer waits for. *ret_written: bytes that its pipe took. */
 trilha_cli_news trilha_cli_child_ask(trilha_cli_child *child, trilha_text text, trilha_deadline deadline,
                                      size_t *ret_written);
 /* Bytes that were written to it and still lie in its pipe; 0 once our end is closed. */

@@ -66,7 +66,7 @@ trilha_status trilha_gate_rules_new(const trilha_config *config, trilha_gate_rul
   bool configured_issuer = trilha_config_text(config, TRILHA_SETTING_ACCESS_ISSUER).data != NULL;
   bool configured_tenants = trilha_config_text(config, TRILHA_SETTING_ACCESS_TENANT_CLAIM).data != NULL;
   if (status == TRILHA_OK &&
-      (rules->audience == NULL || rules->role_claim == NULL || rules->role == NULL ||
+      (rules->audience == NULL || rules->role_claim == NULL || rules->role == NULL || rules->sources_role == NULL ||
        (configured_issuer && rules->issuer == NULL) || (configured_tenants && rules->tenant_claim == NULL)))
     status = trilha_error_no_memory(err);
   if (status == TRILHA_OK)

@@ -16,6 +16,7 @@ typedef struct scene {
   char calls[512];    /* "a1 a2 b1|c1|": key and sequence of what each call was given */
   const char *poison; /* a call with this message answers `verdict`, after all its effects are written */
   trilha_status verdict;
+  bool cut; /* a call with several loses its connection (on SQLite: its transaction), and reports success */
   trilha_service_grant *revoked; /* as a batch begins */
   char credential[64];
 } scene;
@@ -51,6 +52,10 @@ static trilha_status react(void *user, const trilha_envelope *e, size_t count, t
     assert_int_equal(trilha_reaction_result_at(call, i, trilha_text_of(name), error), TRILHA_OK);
     if (s->poison != NULL && strcmp(name, s->poison) == 0) status = s->verdict;
   }
+  if (s->cut && count > 1 && s->f->is_postgres)
+    PQclear(PQexec(trilha_reaction_postgres(call), "SELECT pg_terminate_backend(pg_backend_pid())"));
+  else if (s->cut && count > 1)
+    assert_int_equal(sqlite3_exec(trilha_reaction_sqlite(call), "ROLLBACK", NULL, NULL, NULL), SQLITE_OK);
   return status;
 }
 
@@ -143,6 +148,16 @@ static void a_message_that_is_refused_blocks_its_own_lane_and_costs_no_other_an_
   assert_true(counts.sent == 3 && counts.failed == 1 && counts.dead == 1);
   assert_status(&s.p, "a", 2, "DeadLettered");
   assert_status(&s.p, "a", 3, "Pending");
+  close_scene(&s, 3);
+}
+
+static void a_batch_that_is_cut_off_before_its_commit_comes_again_and_costs_no_attempt(void **state) {
+  scene s;
+  open_scene(&s, state, true, 0);
+  s.cut = true;
+  say(&s, "aab");
+  trilha_relay_counts counts = expect_calls(&s, "a1 a2 b1|a1|b1|a2|");
+  assert_true(counts.sent == 3 && counts.failed == 0);
   close_scene(&s, 3);
 }
 
@@ -327,6 +342,7 @@ int main(void) {
       TEST(what_waits_together_is_one_call_up_to_the_most_and_one_alone_does_not_wait),
       TEST(tenants_and_companies_never_share_a_call),
       TEST(a_message_that_is_refused_blocks_its_own_lane_and_costs_no_other_an_attempt),
+      TEST(a_batch_that_is_cut_off_before_its_commit_comes_again_and_costs_no_attempt),
       TEST(the_run_of_a_lane_that_failed_before_goes_one_by_one),
       TEST(repeats_and_conflicts_in_a_batch_reach_no_handler_and_are_noted_once),
       TEST(in_order_a_run_behind_a_gap_or_behind_the_last_reaches_no_handler),

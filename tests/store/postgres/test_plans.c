@@ -249,6 +249,7 @@ static void with_statistics_a_consumer_of_a_rare_type_does_not_walk_the_log(void
 
 static void with_old_statistics_a_page_of_a_type_does_not_sort_what_came_since(void **state) {
   fixture *f = *state;
+  fixture_run(f->sql, "ALTER TABLE core.event_log SET (autovacuum_enabled = off)"); /* its buffers would be counted */
   fixture_run(f->sql,
               "INSERT INTO core.event_log (event_id, tipo, origem, payload) SELECT gen_random_uuid(), 'common.' || n "
               "%% 10, 'D-1', '{}' FROM generate_series(1, 9000) n");
