@@ -716,6 +716,12 @@ static void by_rows(int64_t largest) {
     fprintf(stderr, "growth: %s: a log of %lld rows is there\n", bench.store, (long long)rows);
     add_point(&logs, rows, g);
   }
+  /* A server process maps a shared buffer when it first meets it, once in its life. That is the cost of a young
+   * connection: in a small log the uncounted round pays it, in a large one this does. */
+  for (size_t i = 0; i < logs.count && logs.at[i]->watch != NULL; i++) {
+    prewarm(logs.at[i]);
+    replay(logs.at[i], 0, logs.at[i]->rows);
+  }
   for (size_t i = 0; i < sizeof ways / sizeof ways[0]; i++) {
     curve c = logs;
     c.what = ways[i].what;
