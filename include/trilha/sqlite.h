@@ -1,10 +1,13 @@
 /* trilha/sqlite.h: outbox and inbox inside the caller's own transaction on an sqlite3 handle.
  *
  * The handle is the caller's, of the SQLite library this program is linked to (a handle of another copy, as a
- * language's own build brings one, must use the SQL form), with an open transaction (USAGE, NO_TRANSACTION otherwise:
- * an enqueue without the fact it belongs to is a mistake). Nothing here begins, commits or rolls back; an error undoes
- * its own statement only. schema is the prefix given at install, or NULL. Thread safety is the handle's: one thread at
- * a time.
+ * language's own build brings one, must use the SQL form: USAGE, HANDLE_FOREIGN), with an open transaction (USAGE,
+ * NO_TRANSACTION otherwise: an enqueue without the fact it belongs to is a mistake). Nothing here begins, commits or
+ * rolls back; an error undoes its own statement only. schema is the prefix given at install, or NULL. Thread safety is
+ * the handle's: one thread at a time.
+ *
+ * A few statements stay compiled on the handle, without values or locks. sqlite3_close() finalizes them, and the caller
+ * may, too; this library must be loaded until then.
  *
  * The enqueue from any language: INSERT INTO outbox_enqueue (…) VALUES (…).
  */

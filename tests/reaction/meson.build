@@ -6,3 +6,5 @@ foreach name, program : {'reaction' : 'test_reaction', 'reaction-scope' : 'test_
       env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
   endforeach
 endforeach
+test('reaction-handle', executable('test_handle', 'test_handle.c', dependencies : dep_relay_destination), protocol : 'tap', suite : ['reaction', 'threads'],
+  timeout : 300, env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=sqlite'])

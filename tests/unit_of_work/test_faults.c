@@ -339,6 +339,8 @@ static void a_handle_of_another_copy_of_sqlite_is_refused_untouched(void **state
   assert_int_equal(open_there(":memory:", &s.p.db), SQLITE_OK);
   REFUSED(session_open_unit(&s, error), TRILHA_USAGE, "HANDLE_FOREIGN");
   assert_null(trilha_unit_of_work_of_sqlite(s.p.db));
+  const trilha_message message = trilha_producer_message("acme", "1");
+  REFUSED(trilha_producer_enqueue(&s.p, &message, &(trilha_enqueued){0}, error), TRILHA_USAGE, "HANDLE_FOREIGN");
   assert_int_equal(close_there(s.p.db), SQLITE_OK);
   dlclose(copy);
 }

@@ -1,5 +1,21 @@
 -- A producer's outbox and inbox; {{p}} is the prefix of its tables, "" or "billing_". ?now_us: microseconds since 1970.
 
+-- name: keeper_shape
+-- Declared, never run: the virtual table that finalizes kept statements when their handle is closed.
+CREATE TABLE trilha_statements (kept_by_trilha);
+
+-- name: keeper_connect
+-- Compiled, never run, which connects that table.
+SELECT kept_by_trilha FROM trilha_statements;
+
+-- name: has_virtual_tables
+-- In any database of the handle. No locks but the transaction's.
+SELECT count(*) FROM pragma_table_list WHERE type = 'virtual';
+
+-- name: has_temporaries
+-- What a handler made for its handle alone. No locks.
+SELECT count(*) FROM temp.sqlite_schema WHERE tbl_name <> 'trilha_unit_of_work';
+
 -- name: has_book
 SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = '{{p}}outbox_migration';
 

@@ -127,8 +127,12 @@ void trilha_sqlite_disconnect(trilha_sqlite_connection *take_connection) {
   trilha_sqlite_connection *c = take_connection;
   if (c == NULL) return;
   for (size_t i = 0; i < TRILHA_SQLITE_QUERIES; i++) sqlite3_finalize(c->statements[i]);
-  /* Busy only with an unfinished statement, and all of them are in the table. */
-  int rc = sqlite3_close(c->db);
+  if (c->shares_statements) { /* the handle may outlive `c` */
+    sqlite3_progress_handler(c->db, 0, NULL, NULL);
+    sqlite3_wal_hook(c->db, NULL, NULL);
+  }
+  /* Busy only with an unfinished statement, and all of ours are in the table or have a keeper. */
+  int rc = c->shares_statements ? sqlite3_close_v2(c->db) : sqlite3_close(c->db);
   TRILHA_ASSERT(rc == SQLITE_OK);
   free(c);
 }

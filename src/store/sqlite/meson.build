@@ -52,7 +52,7 @@ sqlite_unit_queries = custom_target('sqlite_unit_queries', output : ['sqlite_uni
 
 include_store_sqlite = include_directories('.')
 lib_store_sqlite = static_library('trilha_store_sqlite',
-  files('append.c', 'audit.c', 'connection.c', 'cursors.c', 'due.c', 'leases.c', 'letters.c', 'letters_read.c', 'migrate.c', 'open.c', 'outbox.c', 'outbox_in.c',
+  files('append.c', 'audit.c', 'connection.c', 'cursors.c', 'due.c', 'handle.c', 'leases.c', 'letters.c', 'letters_read.c', 'migrate.c', 'open.c', 'outbox.c', 'outbox_in.c',
         'outbox_install.c', 'outbox_correct.c', 'outbox_import.c', 'outbox_path.c', 'outbox_operator.c', 'outbox_upkeep.c', 'outbox_handlers.c', 'outbox_relay.c', 'outbox_service.c', 'query.c', 'queue.c', 'reaction.c', 'read.c', 'registry.c', 'row.c',
         'statement.c', 'transaction.c', 'unit_of_work.c', 'wait.c', 'wal.c', 'writers_lock.c'),
   sqlite_queries, sqlite_colony, sqlite_migrations, sqlite_outbox_queries, sqlite_import_queries, sqlite_outbox_migrations, sqlite_unit_queries,

@@ -12,11 +12,6 @@ void trilha_sqlite_outbox_prefix(const char *schema, char out[TRILHA_OUTBOX_PREF
     snprintf(out, TRILHA_OUTBOX_PREFIX_SIZE, "%s_", schema);
 }
 
-static trilha_status refuse_absent(trilha_error *err) {
-  return trilha_error_set(err, TRILHA_NOT_FOUND, "OUTBOX_NOT_INSTALLED",
-                          "the database has no outbox of that name and version: run `trilha outbox install`");
-}
-
 trilha_status trilha_sqlite_outbox_prepare(trilha_sqlite_connection *c, const char *prefix, const char *query,
                                            sqlite3_stmt **ret_statement, trilha_error *err) {
   TRILHA_BUFFER_SCOPED sql;
@@ -26,7 +21,7 @@ trilha_status trilha_sqlite_outbox_prepare(trilha_sqlite_connection *c, const ch
   if (status != TRILHA_OK) return status;
   int rc = sqlite3_prepare_v2(c->db, sql.data, -1, ret_statement, NULL);
   if (rc == SQLITE_OK) return TRILHA_OK;
-  if (rc == SQLITE_ERROR && strstr(sqlite3_errmsg(c->db), "no such") != NULL) return refuse_absent(err);
+  if (rc == SQLITE_ERROR && strstr(sqlite3_errmsg(c->db), "no such") != NULL) return trilha_sqlite_no_outbox(err);
   return trilha_sqlite_fail(c, rc, err, "preparing a statement of the outbox");
 }
 
@@ -41,7 +36,7 @@ trilha_status trilha_sqlite_outbox_destination(trilha_sqlite_connection *c, cons
                                                int64_t *ret_destination, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *find = NULL;
   bool any = false;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_destination, &find, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_destination, &find, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(find, 1, name);
   status = trilha_sqlite_value(c, find, ret_destination, &any, err);

@@ -21,15 +21,21 @@ void trilha_sqlite_outbox_prefix(const char *schema, char out[TRILHA_OUTBOX_PREF
 /* A statement of sqlite_outbox_queries for one prefix; the caller finalizes it. */
 trilha_status trilha_sqlite_outbox_prepare(trilha_sqlite_connection *c, const char *prefix, const char *query,
                                            sqlite3_stmt **ret_statement, trilha_error *err);
-static inline void trilha_sqlite_finalize(sqlite3_stmt **statement) {
-  sqlite3_finalize(*statement);
-}
+/* The same for what runs with each message: compiled once for a handle, and given back by TRILHA_SQLITE_SCOPED. Nobody
+ * holds one query twice, unless the first is running. */
+trilha_status trilha_sqlite_outbox_kept(trilha_sqlite_connection *c, const char *prefix, const char *query,
+                                        sqlite3_stmt **ret_statement, trilha_error *err);
+bool trilha_sqlite_is_kept(sqlite3_stmt *statement);
+/* Resets a statement that is kept, and finalizes any other. */
+void trilha_sqlite_release(sqlite3_stmt **statement);
+/* USAGE (HANDLE_FOREIGN), before anything else touches a caller's handle. */
+trilha_status trilha_sqlite_check_handle(sqlite3 *db, trilha_error *err);
 /* A column, borrowed until the next step; absent when NULL. */
 static inline trilha_text trilha_sqlite_borrow(sqlite3_stmt *row, int column) {
   const char *text = (const char *)sqlite3_column_text(row, column);
   return text == NULL ? (trilha_text){0} : (trilha_text){text, (size_t)sqlite3_column_bytes(row, column)};
 }
-#define TRILHA_SQLITE_SCOPED __attribute__((cleanup(trilha_sqlite_finalize))) sqlite3_stmt
+#define TRILHA_SQLITE_SCOPED __attribute__((cleanup(trilha_sqlite_release))) sqlite3_stmt
 
 /* Runs to the end; *ret_changes (may be NULL): rows changed. */
 trilha_status trilha_sqlite_outbox_run(trilha_sqlite_connection *c, sqlite3_stmt *statement, int *ret_changes,

@@ -8,7 +8,8 @@
 #include "store/sqlite/outbox.h"
 
 static trilha_status check_caller(sqlite3 *db, trilha_error *err) {
-  if (!sqlite3_get_autocommit(db)) return TRILHA_OK;
+  trilha_status status = trilha_sqlite_check_handle(db, err);
+  if (status != TRILHA_OK || !sqlite3_get_autocommit(db)) return status;
   return trilha_error_set(err, TRILHA_USAGE, "NO_TRANSACTION",
                           "the database handle has no open transaction: BEGIN before the fact this belongs to");
 }
@@ -81,7 +82,7 @@ static trilha_status occurred_at(const trilha_message *m, char out[TRILHA_TIMEST
 static trilha_status enqueue_in(trilha_sqlite_connection *c, const char *prefix, const trilha_message *m,
                                 const char *id, const char *when, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *insert = NULL;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_enqueue, &insert, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_enqueue, &insert, err);
   if (status != TRILHA_OK) return status;
   const trilha_text values[] = {m->tenant_id,        m->aggregate_type, m->aggregate_key, m->message_type,
                                 m->version,          m->payload,        m->origin,        m->correlation_id,
@@ -106,7 +107,7 @@ trilha_status trilha_sqlite_enqueue(sqlite3 *db, const char *schema, const trilh
   if (status == TRILHA_OK) status = occurred_at(m, when, err);
   if (status == TRILHA_OK) status = enqueue_in(&c, prefix, m, id, when, err);
   if (status == TRILHA_OK)
-    status = trilha_sqlite_outbox_prepare(&c, prefix, trilha_sql_sqlite_outbox_enqueued, &find, err);
+    status = trilha_sqlite_outbox_kept(&c, prefix, trilha_sql_sqlite_outbox_enqueued, &find, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(find, 1, trilha_text_of(id));
   status = trilha_sqlite_value(&c, find, &sequence, &any, err);
@@ -167,7 +168,7 @@ static trilha_status begin(inbox *i, sqlite3 *db, const char *schema, const tril
 }
 
 static trilha_status prepare(inbox *i, const char *query, sqlite3_stmt **ret, trilha_error *err) {
-  trilha_status status = trilha_sqlite_outbox_prepare(&i->c, i->prefix, query, ret, err);
+  trilha_status status = trilha_sqlite_outbox_kept(&i->c, i->prefix, query, ret, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(*ret, 1, i->m->tenant_id);
   trilha_sqlite_bind(*ret, 2, i->m->consumer);

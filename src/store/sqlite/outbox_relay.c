@@ -22,8 +22,7 @@ typedef struct claiming {
 static trilha_status next_tenant(claiming *k, trilha_text after, trilha_text *ret_tenant, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *find = NULL;
   bool row = false;
-  trilha_status status =
-      trilha_sqlite_outbox_prepare(k->c, k->prefix, trilha_sql_sqlite_outbox_next_tenant, &find, err);
+  trilha_status status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_next_tenant, &find, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(find, 1, k->destination);
   trilha_sqlite_bind(find, 2, after);
@@ -35,7 +34,7 @@ static trilha_status next_tenant(claiming *k, trilha_text after, trilha_text *re
 static trilha_status in_flight(claiming *k, trilha_text tenant, int64_t *ret_count, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *count = NULL;
   bool any = false;
-  trilha_status status = trilha_sqlite_outbox_prepare(k->c, k->prefix, trilha_sql_sqlite_outbox_in_flight, &count, err);
+  trilha_status status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_in_flight, &count, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(count, 1, k->destination);
   trilha_sqlite_bind(count, 2, tenant);
@@ -57,13 +56,13 @@ static trilha_status read_due(claiming *k, sqlite3_stmt *due, trilha_lane_lease 
 static trilha_status lease(claiming *k, trilha_lane_lease *l, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *fence = NULL, *put = NULL;
   bool any = false;
-  trilha_status status = trilha_sqlite_outbox_prepare(k->c, k->prefix, trilha_sql_sqlite_outbox_fence, &fence, err);
+  trilha_status status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_fence, &fence, err);
   if (status == TRILHA_OK) status = trilha_sqlite_step(k->c, fence, &any, err);
   if (status != TRILHA_OK) return status;
   l->token = sqlite3_column_int64(fence, 0);
   status = trilha_sqlite_execute(k->c, fence, err); /* to its end: an UPDATE with RETURNING is done then */
   if (status == TRILHA_OK)
-    status = trilha_sqlite_outbox_prepare(k->c, k->prefix, trilha_sql_sqlite_outbox_lease, &put, err);
+    status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_lease, &put, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(put, 1, k->destination);
   sqlite3_bind_int64(put, 2, l->aggregate_id);
@@ -82,7 +81,7 @@ static trilha_status claim_of(claiming *k, trilha_text tenant, trilha_error *err
   if (status != TRILHA_OK || share <= 0) return status;
   TRILHA_SQLITE_SCOPED *due = NULL;
   bool row = false;
-  status = trilha_sqlite_outbox_prepare(k->c, k->prefix, trilha_sql_sqlite_outbox_due, &due, err);
+  status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_due, &due, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(due, 1, k->destination);
   trilha_sqlite_bind(due, 2, tenant);
@@ -129,7 +128,7 @@ static trilha_status look_in(trilha_sqlite_connection *c, const char *prefix, tr
   int64_t number = 0, one = 0;
   trilha_status status = trilha_sqlite_outbox_destination(c, prefix, destination, &number, err);
   if (status == TRILHA_OK)
-    status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_anything_due, &look, err);
+    status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_anything_due, &look, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(look, 1, number);
   sqlite3_bind_int64(look, 2, trilha_clock_wall_us());
@@ -214,10 +213,9 @@ static trilha_status fetch_lane(const fetching *f, size_t lane, const trilha_lan
   trilha_outbox_row message = {.lane = lane, .guarded = f->guarded};
   bool row = false;
   int64_t bytes = 0;
-  trilha_status status =
-      trilha_sqlite_outbox_prepare(f->c, f->prefix, trilha_sql_sqlite_outbox_previous, &previous, err);
+  trilha_status status = trilha_sqlite_outbox_kept(f->c, f->prefix, trilha_sql_sqlite_outbox_previous, &previous, err);
   if (status == TRILHA_OK)
-    status = trilha_sqlite_outbox_prepare(f->c, f->prefix, trilha_sql_sqlite_outbox_fetch, &fetch, err);
+    status = trilha_sqlite_outbox_kept(f->c, f->prefix, trilha_sql_sqlite_outbox_fetch, &fetch, err);
   if (status != TRILHA_OK) return status;
   bind_lane(f, previous, lease);
   bind_lane(f, fetch, lease);
@@ -239,7 +237,7 @@ static trilha_status look_for_guard(fetching *f, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *look = NULL;
   int64_t one = 0;
   trilha_status status =
-      trilha_sqlite_outbox_prepare(f->c, f->prefix, trilha_sql_sqlite_outbox_service_guarded, &look, err);
+      trilha_sqlite_outbox_kept(f->c, f->prefix, trilha_sql_sqlite_outbox_service_guarded, &look, err);
   return status == TRILHA_OK ? trilha_sqlite_value(f->c, look, &one, &f->guarded, err) : status;
 }
 
@@ -266,8 +264,7 @@ static trilha_status renew_in(trilha_sqlite_connection *c, const char *prefix, t
   int64_t number = 0;
   int changes = 0;
   trilha_status status = trilha_sqlite_outbox_destination(c, prefix, destination, &number, err);
-  if (status == TRILHA_OK)
-    status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_renew, &renew, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_renew, &renew, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(renew, 1, number);
   sqlite3_bind_int64(renew, 2, lease_now->aggregate_id);
@@ -297,8 +294,8 @@ static trilha_status try_park(trilha_sqlite_connection *c, const char *prefix, i
   int64_t one = 0;
   bool any = true;
   int changes = 0;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_left, &left, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_park, &park, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_left, &left, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_park, &park, err);
   if (status != TRILHA_OK) return status;
   sqlite3_stmt *const both[] = {left, park};
   for (size_t i = 0; i < 2; i++) {
@@ -319,7 +316,7 @@ static trilha_status note_delivered(trilha_sqlite_connection *c, const char *pre
                                     int64_t now_us, const trilha_lane_outcome *outcome, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *delivered = NULL;
   if (!outcome->settled || outcome->next_sequence <= outcome->lease->head_sequence) return TRILHA_OK;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_delivered, &delivered, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_delivered, &delivered, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(delivered, 1, outcome->lease->aggregate_id);
   sqlite3_bind_int64(delivered, 2, destination);
@@ -335,7 +332,7 @@ static trilha_status is_held(trilha_sqlite_connection *c, const char *prefix, co
   TRILHA_SQLITE_SCOPED *look = NULL;
   *ret_held = false;
   if (!outcome->held) return TRILHA_OK;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_held_by, &look, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_held_by, &look, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(look, 1, outcome->lease->aggregate_id);
   sqlite3_bind_int64(look, 2, outcome->next_sequence);
@@ -358,7 +355,7 @@ static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix,
   if (status == TRILHA_OK && outcome->drained && !told)
     status = try_park(c, prefix, destination, outcome, &parked, err);
   if (status != TRILHA_OK || parked) return status;
-  status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_settle, &settle, err);
+  status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_settle, &settle, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(settle, 1, destination);
   sqlite3_bind_int64(settle, 2, outcome->lease->aggregate_id);

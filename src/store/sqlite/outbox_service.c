@@ -22,7 +22,7 @@ static trilha_status look_up(trilha_sqlite_connection *c, const char *prefix, co
                              int64_t destination, bool *ret_known, bool *ret_granted, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *stands = NULL;
   int64_t granted = 0;
-  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_service_stands, &stands, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_service_stands, &stands, err);
   if (status != TRILHA_OK) return status;
   bind_key(stands, key, destination);
   status = trilha_sqlite_value(c, stands, &granted, ret_known, err);

@@ -54,38 +54,68 @@ static trilha_status finish(trilha_reaction_store *store, const trilha_inbox_mes
   return trilha_sqlite_inbox_finish(store->sqlite, schema_of(of(store)), message, result, err);
 }
 
-static bool is_ours(const trilha_sqlite_connection *c, const sqlite3_stmt *statement) {
+static bool is_ours(const trilha_sqlite_connection *c, sqlite3_stmt *statement) {
   for (size_t i = 0; i < TRILHA_SQLITE_QUERIES; i++)
     if (c->statements[i] == statement) return true;
-  return false;
+  return trilha_sqlite_is_kept(statement);
 }
 
-/* Statements that a handler left would keep the transaction's snapshot, or the handle, open for ever. */
-static void end_statements(reaction *r) {
-  sqlite3_stmt *next = NULL;
-  for (sqlite3_stmt *at = sqlite3_next_stmt(r->port.sqlite, NULL); at != NULL; at = next) {
-    next = sqlite3_next_stmt(r->port.sqlite, at);
-    if (!is_ours(r->s->writer, at)) sqlite3_finalize(at);
-  }
+static sqlite3_stmt *next_of_others(const trilha_sqlite_connection *c, sqlite3_stmt *at) {
+  do at = sqlite3_next_stmt(c->db, at);
+  while (at != NULL && is_ours(c, at));
+  return at;
+}
+
+/* Also where that cannot be told. */
+static bool has_any(trilha_sqlite_connection *c, const char *query) {
+  TRILHA_SQLITE_SCOPED *look = NULL;
+  int64_t count = 0;
+  bool any = false;
+  trilha_sqlite_set_deadline(c, TRILHA_NO_DEADLINE);
+  return trilha_sqlite_outbox_kept(c, "", query, &look, NULL) != TRILHA_OK ||
+         trilha_sqlite_value(c, look, &count, &any, NULL) != TRILHA_OK || count > 0;
+}
+
+/* Statements that a handler left would keep the transaction's snapshot, or the handle, open for ever. Those of a
+ * virtual table (FTS5, R*Tree) cannot be told from them, so beside one they are only reset. One without SQL is a blob.
+ */
+static void end_statements(trilha_sqlite_connection *c) {
+  if (next_of_others(c, NULL) == NULL) return;
+  for (sqlite3_stmt *at = NULL; (at = next_of_others(c, at)) != NULL;)
+    if (sqlite3_sql(at) != NULL) sqlite3_reset(at);
+  c->shares_statements = c->shares_statements || has_any(c, trilha_sql_sqlite_outbox_has_virtual_tables);
+  for (sqlite3_stmt *at; !c->shares_statements && (at = next_of_others(c, NULL)) != NULL;) sqlite3_finalize(at);
+}
+
+static void close_handle(reaction *r) {
+  trilha_sqlite_disconnect(r->s->writer);
+  r->s->writer = NULL;
+  r->port.closed++;
 }
 
 static void abort_reaction(trilha_reaction_store *store) {
   reaction *r = of(store);
-  end_statements(r);
+  end_statements(r->s->writer);
   store->sqlite = NULL;
   trilha_sqlite_write_abort(r->s);
 }
 
+/* Temporary tables, views and triggers that were committed end with their handle. */
 static trilha_status commit(trilha_reaction_store *store, trilha_error *err) {
   reaction *r = of(store);
   if (sqlite3_get_autocommit(store->sqlite)) {
     abort_reaction(store);
+    close_handle(r);
     return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "REACTION_TRANSACTION",
                             "the handler ended the transaction of its effect, or an error of the database did");
   }
-  end_statements(r);
+  bool temporary = sqlite3_txn_state(store->sqlite, "temp") == SQLITE_TXN_WRITE &&
+                   has_any(r->s->writer, trilha_sql_sqlite_outbox_has_temporaries);
+  end_statements(r->s->writer);
   store->sqlite = NULL;
-  return trilha_sqlite_write_commit(r->s, err);
+  trilha_status status = trilha_sqlite_write_commit(r->s, err);
+  if (temporary) close_handle(r);
+  return status;
 }
 
 static const trilha_reaction_operations operations = {

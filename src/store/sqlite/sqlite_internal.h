@@ -126,6 +126,7 @@ typedef struct trilha_sqlite_connection {
   sqlite3_stmt *statements[TRILHA_SQLITE_QUERIES]; /* prepared at first use */
   trilha_deadline deadline;                        /* of the call under way; a statement past it is interrupted */
   int wal_pages;                                   /* in the -wal file after the last commit */
+  bool shares_statements;                          /* with virtual tables, and a handler may have left one among them */
 } trilha_sqlite_connection;
 
 typedef enum trilha_sqlite_use {
@@ -143,6 +144,8 @@ void trilha_sqlite_set_deadline(trilha_sqlite_connection *c, trilha_deadline dea
 trilha_status trilha_sqlite_fail(trilha_sqlite_connection *c, int rc, trilha_error *err, const char *doing);
 /* Whether the connection must be closed and opened again after this answer. */
 bool trilha_sqlite_is_sick(int rc);
+/* NOT_FOUND (OUTBOX_NOT_INSTALLED). */
+trilha_status trilha_sqlite_no_outbox(trilha_error *err);
 
 /* A statement ready to bind: reset, nothing bound. */
 trilha_status trilha_sqlite_prepare(trilha_sqlite_connection *c, trilha_sqlite_query query,

@@ -127,8 +127,15 @@ static const meaning *meaning_of(int rc) {
   return NULL;
 }
 
+trilha_status trilha_sqlite_no_outbox(trilha_error *err) {
+  return trilha_error_set(err, TRILHA_NOT_FOUND, "OUTBOX_NOT_INSTALLED",
+                          "the database has no outbox of that name and version: run `trilha outbox install`");
+}
+
 /* SQLITE_ERROR: a statement of ours does not fit the file. */
 static trilha_status fail_of_statement(const char *said, trilha_error *err) {
+  if (strstr(said, "no such table") != NULL && (strstr(said, "outbox_") != NULL || strstr(said, "inbox_") != NULL))
+    return trilha_sqlite_no_outbox(err);
   if (strstr(said, "no such table") != NULL)
     return trilha_error_set(err, TRILHA_NOT_FOUND, "STORE_NOT_INITIALIZED",
                             "the database has no Trilha tables (%s): run `trilha init`", said);

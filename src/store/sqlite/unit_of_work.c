@@ -61,27 +61,6 @@ static anchor *anchor_of(sqlite3 *db) {
   return sqlite3_step(look) == SQLITE_ROW ? found : NULL;
 }
 
-static bool begins_with_vfs_of_ours(sqlite3 *db) {
-  const sqlite3_vfs *first;
-  memcpy(&first, db, sizeof first); /* the copy keeps the compiler from asking what a sqlite3 is */
-  for (const sqlite3_vfs *vfs = sqlite3_vfs_find(NULL); vfs != NULL; vfs = vfs->pNext)
-    if (vfs == first) return true;
-  return false;
-}
-
-/* A handle of another copy of SQLite must not be given to a single function of this one: it has other locks and maybe
- * another shape. Every SQLite 3 keeps the file layer that a handle uses in its first word, and each copy has a list of
- * its own. Whether that still holds is found out with a handle that is ours for sure; where it does not, nothing is
- * refused. */
-static bool is_foreign(sqlite3 *db) {
-  sqlite3 *sure = NULL;
-  if (begins_with_vfs_of_ours(db)) return false;
-  bool can_tell = sqlite3_open_v2(":memory:", &sure, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, NULL) == SQLITE_OK &&
-                  begins_with_vfs_of_ours(sure);
-  sqlite3_close(sure);
-  return can_tell;
-}
-
 static trilha_unit_state state(const trilha_unit_store *store) {
   const unit *u = (const unit *)(const void *)store;
   if (u->db == NULL) return TRILHA_UNIT_CLOSED;
@@ -284,7 +263,7 @@ static const trilha_unit_operations operations = {.state = state,
                                                   .close = close_unit};
 
 trilha_unit_store *trilha_sqlite_unit_of(sqlite3 *db) {
-  if (is_foreign(db)) return NULL;
+  if (trilha_sqlite_check_handle(db, NULL) != TRILHA_OK) return NULL;
   const anchor *a = anchor_of(db);
   return a == NULL || a->unit == NULL ? NULL : &a->unit->port;
 }
@@ -307,10 +286,8 @@ static trilha_status fasten(unit *u, trilha_error *err) {
 }
 
 trilha_status trilha_sqlite_unit_open(sqlite3 *db, trilha_unit_store **ret_store, trilha_error *err) {
-  if (is_foreign(db))
-    return trilha_error_set(err, TRILHA_USAGE, "HANDLE_FOREIGN",
-                            "the handle is of another copy of SQLite than the one this program is linked to, as a "
-                            "language's own build brings one: use the SQL form there");
+  trilha_status status = trilha_sqlite_check_handle(db, err);
+  if (status != TRILHA_OK) return status;
   if (trilha_sqlite_unit_of(db) != NULL)
     return trilha_error_set(err, TRILHA_CONFLICT, "UNIT_OF_WORK_EXISTS",
                             "the handle has a unit of work: trilha_unit_of_work_of_sqlite() gives it");
@@ -318,7 +295,7 @@ trilha_status trilha_sqlite_unit_open(sqlite3 *db, trilha_unit_store **ret_store
   if (u == NULL) return trilha_error_no_memory(err);
   u->port.op = &operations;
   u->db = db;
-  trilha_status status = fasten(u, err);
+  status = fasten(u, err);
   if (status != TRILHA_OK) {
     free(u);
     return status;
