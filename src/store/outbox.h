@@ -188,7 +188,7 @@ typedef struct trilha_outbox_operations {
   trilha_status (*claim)(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
                          trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after, trilha_error *err);
   /* The messages of those lanes from their heads on, in order, lane by lane: at most `run` of each and, beyond the
-   * first, run_bytes. Their texts live as long as `arena`. */
+   * first, run_bytes, or fewer. Their texts live as long as `arena`. */
   trilha_status (*fetch)(trilha_outbox_store *store, trilha_text destination, const trilha_lane_lease *leases,
                          size_t count, int64_t run, int64_t run_bytes, trilha_arena *arena,
                          trilha_outbox_row_visit visit, void *user, trilha_error *err);

@@ -228,6 +228,8 @@ static trilha_status fetch_lane(const fetching *f, size_t lane, const trilha_lan
     status = read_row(fetch, f->arena, &message, err);
     if (status == TRILHA_OK) status = f->visit(f->user, &message, err);
     message.previous_sequence = message.aggregate_sequence;
+    /* SQLite reads a payload to tell its size: where another like this one would not fit, none is read in vain. */
+    if (bytes + (int64_t)message.payload.size > f->run_bytes) break;
     if (status == TRILHA_OK) status = trilha_sqlite_step(f->c, fetch, &row, err);
   }
   return status;
