@@ -18,7 +18,7 @@ typedef struct trilha_bench {
   char url[TRILHA_BENCH_URL_SIZE], database[64]; /* made for this run */
   struct pg_conn *sql;                           /* a session there */
   int64_t largest;                               /* messages of the largest backlog */
-  int64_t drained;                               /* messages of a drain, ten a lane */
+  int64_t drained, depth;                        /* messages of a drain, and of each of its lanes */
   unsigned workers;                              /* of a drain: 1, 2 or 4; 0: each of them */
   double seconds;                                /* of one side of one round */
   const char *webhook;                           /* URL of a receiver, or NULL */

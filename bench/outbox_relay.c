@@ -101,7 +101,7 @@ void trilha_bench_deliver_all(trilha_bench *b) {
 }
 
 static void fill(trilha_bench *b, int64_t messages, int64_t tenants) {
-  const trilha_backlog backlog = {.messages = messages, .tenants = tenants};
+  const trilha_backlog backlog = {.messages = messages, .tenants = tenants, .depth = b->depth};
   if (!trilha_backlog_make(b->sql, "billing", &backlog)) trilha_bench_die("backlog", PQerrorMessage(b->sql));
   trilha_bench_run(b->sql, "TRUNCATE billing.inbox_message, billing.inbox_order");
   trilha_bench_run(b->sql, "VACUUM ANALYZE");
@@ -121,12 +121,12 @@ static double rate_of_drain(trilha_bench *b, unsigned workers, unsigned run) {
   return (double)t.count / trilha_judge_seconds_since(begin);
 }
 
-/* Lanes of 10 messages each, in order. */
+/* Lanes of b->depth messages each, in order. */
 void trilha_bench_drain(trilha_bench *b) {
   for (unsigned workers = 1; workers <= 4; workers *= 2) {
     if (b->workers != 0 && workers != b->workers) continue;
     char name[64];
-    snprintf(name, sizeof name, "drain, %lld lanes, %u worker%s", (long long)b->drained / 10, workers,
+    snprintf(name, sizeof name, "drain, %lld lanes, %u worker%s", (long long)b->drained / b->depth, workers,
              workers == 1 ? "" : "s");
     trilha_judge_told(name, rate_of_drain(b, workers, 0), "messages/s, runs of up to 16");
   }
@@ -173,7 +173,7 @@ static void *drain_barely(void *user) {
 static double rate_of_rows(trilha_bench *b, bool with_inbox) {
   pthread_t threads[WORKERS];
   bare_part parts[WORKERS];
-  int64_t lanes = b->drained / 10;
+  int64_t lanes = b->drained / b->depth;
   fill(b, b->drained, LANES);
   int64_t begin = trilha_clock_monotonic_ns();
   for (int i = 0; i < WORKERS; i++) {
@@ -262,7 +262,7 @@ static trilha_webhook *make_webhook(const trilha_bench *b) {
   return webhook;
 }
 
-/* Lanes of 10 messages each, in order, signed; bench/against-receiver gives the address and knows its ceiling. */
+/* Lanes of b->depth messages each, in order, signed; bench/against-receiver gives the address and knows its ceiling. */
 void trilha_bench_webhook(trilha_bench *b) {
   if (b->webhook == NULL) return;
   trilha_webhook *webhook = make_webhook(b);

@@ -68,8 +68,9 @@ bool trilha_backlog_make(PGconn *sql, const char *schema, const trilha_backlog *
   int64_t behind = backlog->behind == 0 ? BEHIND : backlog->behind;
   int64_t blocked = backlog->messages * backlog->blocked / 100;
   int64_t dead = blocked == 0 ? 0 : blocked < behind ? 1 : blocked / behind;
-  int64_t ready = (backlog->messages - blocked + backlog->spare) / READY_RUN;
-  const int64_t numbers[COUNT] = {dead, behind, ready < 1 ? 1 : ready, READY_RUN, backlog->tenants};
+  int64_t depth = backlog->depth == 0 ? READY_RUN : backlog->depth;
+  int64_t ready = (backlog->messages - blocked + backlog->spare) / depth;
+  const int64_t numbers[COUNT] = {dead, behind, ready < 1 ? 1 : ready, depth, backlog->tenants};
   char texts[COUNT][24];
   const char *values[COUNT];
   for (int i = 0; i < COUNT; i++) {

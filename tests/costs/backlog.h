@@ -8,14 +8,15 @@
 
 struct pg_conn;
 
-/* Lanes that are ready hold 10 messages each; dead ones are the oldest and have `behind` messages from the dead head
- * on. All go to destination 0, which a route has to have made known. */
+/* Lanes that are ready hold `depth` messages each; dead ones are the oldest and have `behind` messages from the dead
+ * head on. All go to destination 0, which a route has to have made known. */
 typedef struct trilha_backlog {
   int64_t messages;
   int64_t blocked; /* of those, behind dead heads, in hundredths */
   int64_t behind;  /* 0: 100 */
   int64_t spare;   /* ready messages on top */
   int64_t tenants;
+  int64_t depth; /* 0: 10 */
 } trilha_backlog;
 
 /* What was there goes. False: the connection says why. */
