@@ -371,6 +371,29 @@ static void an_import_under_way_puts_no_old_row_behind_new_messages_once_its_pat
   close_scene(&s);
 }
 
+static void taking_one_path_leaves_the_import_open_for_the_types_that_are_still_held(void **state) {
+  scene s = open_scene(state, 10);
+  const trilha_text orders = TRILHA_TEXT("pedido.*");
+  trilha_imported done;
+  hold(&s, NOTES, "old-relay");
+  hold(&s, orders, "old-relay");
+  hold(&s, TRILHA_TEXT("other.*"), "another");
+  CHECKED(import(&s, 0, false, &done, error));
+  take(&s, NOTES);
+  trilha_producer_run(&s.p, "INSERT INTO old_outbox VALUES (1001, 'p', 'pedido.criado', '{\"n\": 501}', 0)");
+  REFUSED(trilha_outbox_path_take(s.outbox, orders, false, USER, REASON, NULL, error), "IMPORT_CHANGED");
+  CHECKED(import(&s, 0, false, &done, error));
+  expect_backlog(&s, 11);
+  trilha_producer_run(&s.p, "INSERT INTO old_outbox VALUES (1002, 'k1', 'nota.emitida', '{}', 0)");
+  REFUSED(import(&s, 0, true, &done, error), "IMPORT_PATH");
+  trilha_producer_run(&s.p, "DELETE FROM old_outbox WHERE id = 1002");
+  take(&s, orders);
+  hold(&s, orders, "old-relay");
+  trilha_producer_run(&s.p, "INSERT INTO old_outbox VALUES (1003, 'p', 'pedido.criado', '{}', 0)");
+  REFUSED(import(&s, 0, false, &done, error), "IMPORT_CLOSED");
+  close_scene(&s);
+}
+
 static void a_backlog_that_a_policy_hides_is_not_taken_for_an_empty_one(void **state) {
   if (!((const trilha_fixture *)*state)->is_postgres) skip();
   scene s = open_scene(state, ROWS);
@@ -522,6 +545,7 @@ int main(void) {
       TEST(what_came_behind_a_finished_import_comes_over_until_the_path_is_taken),
       TEST(the_cut_moves_although_its_own_row_was_delivered_elsewhere),
       TEST(an_import_under_way_puts_no_old_row_behind_new_messages_once_its_path_is_taken),
+      TEST(taking_one_path_leaves_the_import_open_for_the_types_that_are_still_held),
       TEST(a_backlog_that_a_policy_hides_is_not_taken_for_an_empty_one),
       TEST(an_empty_backlog_and_a_table_that_does_not_fit_are_told),
       TEST(a_mapping_that_is_wrong_is_refused_with_its_pointers),

@@ -12,7 +12,7 @@ CREATE TABLE {{p}}outbox_import (
     imported      bigint      NOT NULL DEFAULT 0,
     started_at    timestamptz NOT NULL DEFAULT clock_timestamp(),
     finished_at   timestamptz,
-    closed        boolean     NOT NULL DEFAULT false, -- it was finished when a path was taken from its holder: the cut moves no more
+    closed        boolean     NOT NULL DEFAULT false, -- it was finished when the last path was taken from its holder: the cut moves no more
     user_name     text        NOT NULL,
     database_role text        NOT NULL DEFAULT session_user,
     reason        text        NOT NULL,
@@ -123,6 +123,8 @@ DECLARE
     i {{p}}outbox_import%ROWTYPE;
     n record;
     unheld text;
+    kind text;
+    rest text; -- the rows that are not copied yet
     came bigint := 0;
     kept bigint := 0;
 BEGIN
@@ -136,7 +138,9 @@ BEGIN
     IF i.mapping <> p_mapping THEN
         RAISE EXCEPTION 'this import was begun with another mapping: go on with that one' USING ERRCODE = 'TL018';
     END IF;
-    PERFORM {{p}}outbox_import_check(p_mapping);
+    kind := {{p}}outbox_import_check(p_mapping);
+    rest := concat({{p}}outbox_import_rows(p_mapping),
+        CASE WHEN i.position IS NOT NULL THEN format(' AND f.%I > %L::%s', p_mapping->>'position', i.position, kind) END);
     IF NOT p_dry_run THEN
         EXECUTE format('LOCK TABLE %s IN SHARE MODE', {{p}}outbox_import_table(p_mapping));
     END IF;
@@ -146,7 +150,7 @@ BEGIN
     END IF;
     EXECUTE format('SELECT x.t FROM (SELECT DISTINCT %s AS t FROM %s) x WHERE NOT EXISTS (SELECT 1 FROM {{p}}outbox_path h WHERE h.holder = $1 '
             'AND (h.type_pattern = x.t OR (right(h.type_pattern, 1) = ''*'' AND starts_with(x.t, left(h.type_pattern, -1))))) LIMIT 1',
-        {{p}}outbox_import_field(p_mapping, 'message_type'), {{p}}outbox_import_rows(p_mapping)) INTO unheld USING p_mapping->>'holder';
+        {{p}}outbox_import_field(p_mapping, 'message_type'), rest) INTO unheld USING p_mapping->>'holder';
     IF unheld IS NOT NULL THEN
         RAISE EXCEPTION '% does not hold the path of %: `trilha outbox hold` first, or its cut is closed', p_mapping->>'holder', unheld USING ERRCODE = 'TL019';
     END IF;
@@ -238,7 +242,7 @@ BEGIN
 END
 $$;
 
--- From the commit on this outbox accepts and delivers these types, and the cut is closed. Refused while the holder's backlog is being copied, or when its
+-- From the commit on this outbox accepts and delivers these types; with the holder's last path its cuts are closed. Refused while the holder's backlog is being copied, or when its
 -- table changed since (p_override: knowingly not). Lanes that a relay put aside are woken; returns how many. Locks: the path's row, which a relay that puts a
 -- lane aside holds for its settle; reads every lane once.
 CREATE FUNCTION {{p}}outbox_path_take(p_pattern text, p_override boolean, p_user text, p_reason text) RETURNS bigint
@@ -257,7 +261,8 @@ BEGIN
         END IF;
         PERFORM {{p}}outbox_import_still(i.name);
     END LOOP;
-    UPDATE {{p}}outbox_import o SET closed = true WHERE o.holder = taken AND o.finished_at IS NOT NULL;
+    UPDATE {{p}}outbox_import o SET closed = true WHERE o.holder = taken AND o.finished_at IS NOT NULL
+        AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_path h WHERE h.holder = taken);
     UPDATE {{p}}outbox_lane l SET due_at = clock_timestamp(), error_code = NULL, error_text = NULL WHERE l.state = 'R' AND l.error_code = 'PATH_HELD';
     GET DIAGNOSTICS woken = ROW_COUNT;
     PERFORM {{p}}outbox_hint();

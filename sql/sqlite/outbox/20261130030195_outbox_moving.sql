@@ -13,7 +13,7 @@ CREATE TABLE {{p}}outbox_import (
     recount     TEXT,             -- when it is finished: the query that counts the rows up to the cut and behind it once more
     started_us  INTEGER NOT NULL,
     finished_us INTEGER,
-    closed      INTEGER NOT NULL DEFAULT 0, -- it was finished when a path was taken from its holder: the cut moves no more
+    closed      INTEGER NOT NULL DEFAULT 0, -- it was finished when the last path was taken from its holder: the cut moves no more
     user_name   TEXT    NOT NULL,
     reason      TEXT    NOT NULL,
     CONSTRAINT outbox_import_reason_given CHECK (reason <> '' AND user_name <> '')

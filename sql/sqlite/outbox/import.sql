@@ -34,7 +34,7 @@ SELECT count(*) FILTER (WHERE ?1 IS NULL OR f.{{position}} <= ?1), count(*) FILT
 SELECT f.{{position}} {{rows}} AND f.{{position}} IS NOT NULL ORDER BY f.{{position}} DESC LIMIT 1;
 
 -- name: unheld
--- ?1 holder. A type of the backlog whose path that holder does not hold.
-SELECT x.t FROM (SELECT DISTINCT {{fields}} AS t {{rows}}) x WHERE NOT EXISTS (SELECT 1 FROM {{p}}outbox_path h WHERE h.holder = ?1
+-- ?1 holder, ?2 position. A type of what is left to copy whose path that holder does not hold.
+SELECT x.t FROM (SELECT DISTINCT {{fields}} AS t {{rows}}{{behind}}) x WHERE NOT EXISTS (SELECT 1 FROM {{p}}outbox_path h WHERE h.holder = ?1
     AND (h.type_pattern = x.t OR (substr(h.type_pattern, -1) = '*' AND substr(x.t, 1, length(h.type_pattern) - 1)
         = substr(h.type_pattern, 1, length(h.type_pattern) - 1)))) LIMIT 1;

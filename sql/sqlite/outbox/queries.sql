@@ -155,8 +155,8 @@ UPDATE {{p}}outbox_path SET importing = ?2 WHERE holder = ?1;
 UPDATE {{p}}outbox_lane SET due_us = ?1, error_code = NULL, error_text = NULL WHERE state = 'R' AND error_code = 'PATH_HELD';
 
 -- name: import_get
--- ?1 name.
-SELECT holder, mapping, cut, position, total, imported, finished_us, closed FROM {{p}}outbox_import WHERE name = ?1;
+-- ?1 name. After `closed`: whether the cut is copied.
+SELECT holder, mapping, cut, position, total, imported, finished_us, closed, cut IS NULL OR cut IS position FROM {{p}}outbox_import WHERE name = ?1;
 
 -- name: imports_of
 -- ?1 holder.
@@ -171,8 +171,9 @@ INSERT INTO {{p}}outbox_import (name, holder, mapping, cut, total, started_us, u
 UPDATE {{p}}outbox_import SET cut = ?2, total = ?3, finished_us = NULL WHERE name = ?1;
 
 -- name: imports_close
--- ?1 holder.
-UPDATE {{p}}outbox_import SET closed = 1 WHERE holder = ?1 AND finished_us IS NOT NULL;
+-- ?1 holder, before the path that is taken goes: only with its last one.
+UPDATE {{p}}outbox_import SET closed = 1 WHERE holder = ?1 AND finished_us IS NOT NULL
+    AND (SELECT count(*) FROM {{p}}outbox_path h WHERE h.holder = ?1) = 1;
 
 -- name: import_holds
 -- ?1 type. Within a batch: whether the import's holder still has its path. A missing type is for the enqueue to refuse.

@@ -65,6 +65,13 @@ static void add_field(trilha_buffer *out, const trilha_outbox_mapping *mapping, 
             field->column, FIRST_OWN_PARAMETER + i);
 }
 
+static void add_fields(trilha_buffer *out, const trilha_outbox_mapping *mapping, size_t first, size_t last) {
+  for (size_t i = first; i <= last; i++) {
+    if (i > first) trilha_buffer_add_string(out, ", ");
+    add_field(out, mapping, i);
+  }
+}
+
 static void add_conditions(trilha_buffer *out, const trilha_outbox_mapping *mapping) {
   for (size_t i = 0; i < mapping->condition_count; i++) {
     trilha_buffer_add_char(out, ' ');
@@ -121,6 +128,19 @@ static trilha_status prepare(const importing *im, const char *piece, trilha_text
   return trilha_sqlite_fail(im->c, rc, err, "reading the foreign table");
 }
 
+/* `piece` with the fields from first to last, over the rows that `import` (NULL: none) has not copied yet. */
+static trilha_status prepare_rest(const importing *im, sqlite3_stmt *import, const char *piece, size_t first,
+                                  size_t last, sqlite3_stmt **ret_statement, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED fields;
+  bool behind = import != NULL && sqlite3_column_type(import, 3) != SQLITE_NULL;
+  trilha_buffer_init(&fields, 0);
+  add_fields(&fields, im->mapping, first, last);
+  trilha_status status = trilha_buffer_check(&fields, err);
+  if (status == TRILHA_OK) status = prepare(im, piece, trilha_buffer_text(&fields), behind, ret_statement, err);
+  if (status == TRILHA_OK && behind) sqlite3_bind_value(*ret_statement, 2, sqlite3_column_value(import, 3));
+  return status;
+}
+
 /* --- beginning --------------------------------------------------------------------------------------------------- */
 
 /* A double-quoted name that is no column would be taken for a text by SQLite: each is looked for. */
@@ -149,13 +169,11 @@ static trilha_status check_columns(const importing *im, trilha_error *err) {
   return TRILHA_OK;
 }
 
-static trilha_status check_paths(const importing *im, trilha_error *err) {
+static trilha_status check_paths(const importing *im, sqlite3_stmt *import, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *unheld = NULL;
-  TRILHA_BUFFER_SCOPED type;
   bool row = false;
-  trilha_buffer_init(&type, 0);
-  add_field(&type, im->mapping, TRILHA_MAPPED_MESSAGE_TYPE);
-  trilha_status status = prepare(im, trilha_sql_sqlite_import_unheld, trilha_buffer_text(&type), false, &unheld, err);
+  trilha_status status = prepare_rest(im, import, trilha_sql_sqlite_import_unheld, TRILHA_MAPPED_MESSAGE_TYPE,
+                                      TRILHA_MAPPED_MESSAGE_TYPE, &unheld, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(unheld, 1, im->mapping->holder);
   status = trilha_sqlite_step(im->c, unheld, &row, err);
@@ -233,12 +251,6 @@ static trilha_status write_cut(const importing *im, bool begun, int64_t total, t
   return trilha_sqlite_outbox_run(im->c, put, NULL, err);
 }
 
-static bool cut_is_copied(sqlite3_stmt *begun) {
-  bool none = sqlite3_column_type(begun, 2) == SQLITE_NULL;
-  if (none || sqlite3_column_type(begun, 3) == SQLITE_NULL) return none;
-  return trilha_text_equal(trilha_sqlite_borrow(begun, 2), trilha_sqlite_borrow(begun, 3));
-}
-
 /* An import whose cut is copied gets a new one for the rows that came behind it, until it is closed. */
 static trilha_status resume(const importing *im, sqlite3_stmt *begun, bool *ret_moves, trilha_error *err) {
   counts n = {0};
@@ -247,7 +259,7 @@ static trilha_status resume(const importing *im, sqlite3_stmt *begun, bool *ret_
   trilha_status status = open ? count_rows(im, begun, 2, &n, NULL, err) : TRILHA_OK;
   if (status != TRILHA_OK) return status;
   int64_t came = sqlite3_column_type(begun, 2) == SQLITE_NULL ? n.upto : n.behind;
-  *ret_moves = sqlite3_column_type(begun, 6) != SQLITE_NULL || cut_is_copied(begun) ||
+  *ret_moves = sqlite3_column_type(begun, 6) != SQLITE_NULL || sqlite3_column_int64(begun, 8) != 0 ||
                n.upto <= sqlite3_column_int64(begun, 5); /* the cut's own row may be gone */
   return check_begun(im, begun, came > 0, err);
 }
@@ -264,7 +276,7 @@ static trilha_status begin_in(const importing *im, trilha_error *err) {
     status = trilha_error_set(err, TRILHA_INVALID, "IMPORT_TABLE",
                               "the column %.*s has NULLs or repeats: positions must be unique",
                               (int)im->mapping->position.size, im->mapping->position.data);
-  if (status == TRILHA_OK) status = check_paths(im, err);
+  if (status == TRILHA_OK) status = check_paths(im, begun ? import : NULL, err);
   if (status != TRILHA_OK) return status;
   im->step->total = moves ? n.upto : sqlite3_column_int64(import, 4);
   im->step->imported = begun ? sqlite3_column_int64(import, 5) : 0;
@@ -414,17 +426,10 @@ static trilha_status finish(const importing *im, sqlite3_stmt *import, trilha_er
 }
 
 static trilha_status open_page(const importing *im, sqlite3_stmt *import, sqlite3_stmt **ret_page, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED fields;
-  bool behind = sqlite3_column_type(import, 3) != SQLITE_NULL;
-  trilha_buffer_init(&fields, 0);
-  for (size_t i = 0; i < TRILHA_MAPPED_FIELDS; i++) {
-    if (i > 0) trilha_buffer_add_string(&fields, ", ");
-    add_field(&fields, im->mapping, i);
-  }
-  trilha_status status = prepare(im, trilha_sql_sqlite_import_page, trilha_buffer_text(&fields), behind, ret_page, err);
+  trilha_status status =
+      prepare_rest(im, import, trilha_sql_sqlite_import_page, 0, TRILHA_MAPPED_FIELDS - 1, ret_page, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_value(*ret_page, 1, sqlite3_column_value(import, 2));
-  if (behind) sqlite3_bind_value(*ret_page, 2, sqlite3_column_value(import, 3));
   sqlite3_bind_int64(*ret_page, 3, im->step->rows_max);
   return TRILHA_OK;
 }
