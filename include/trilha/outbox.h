@@ -447,7 +447,8 @@ typedef bool (*trilha_import_progress)(void *user, const trilha_imported *so_far
  * without a repeat or a gap; rows keep their order, ids and payloads. As the schema's owner. ret_imported is written on
  * failure too. INVALID (IMPORT_MAPPING, IMPORT_TABLE, MESSAGE_REFUSED with the row's position); CONFLICT
  * (IMPORT_CLOSED: it was finished, and nothing came since or its holder's last path was taken; IMPORT_PATH: the holder
- * does not hold a type; IMPORT_CHANGED: the foreign table changed since the cut). */
+ * does not hold a type; IMPORT_ORDER: a row's aggregate has messages that this import did not bring; IMPORT_CHANGED:
+ * the foreign table changed since the cut). */
 TRILHA_API trilha_status trilha_outbox_import(trilha_outbox *outbox, const trilha_import_options *options,
                                               trilha_import_progress progress, void *user,
                                               trilha_imported *ret_imported, trilha_error *error) TRILHA_MUST_USE;

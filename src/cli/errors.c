@@ -82,6 +82,7 @@ static const explained explanations[] = {
     {"IMPORT_TABLE", "o mapeamento não combina com o banco", {NULL, NULL}},
     {"IMPORT_PATH", "o despachante do mapeamento não detém os tipos do acúmulo", {NULL, NULL}},
     {"IMPORT_CLOSED", "essa importação já terminou ou começou com outro mapeamento", {NULL, NULL}},
+    {"IMPORT_ORDER", "o agregado de uma linha já tem mensagens que não vieram desta importação", {NULL, NULL}},
     {"IMPORT_CHANGED", "o acúmulo mudou desde o corte ou não está todo importado", {NULL, NULL}},
     {"IMPORT_OPTIONS", "uma opção da importação está fora dos limites", {NULL, NULL}},
     {"ANSWER_INVALID", "a resposta do comando não foi entendida", {NULL, NULL}},

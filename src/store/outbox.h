@@ -147,6 +147,9 @@ typedef struct trilha_mapped_condition {
 
 enum {
   TRILHA_MAPPED_FIELDS = 13, /* in the order of trilha_message */
+  TRILHA_MAPPED_TENANT_ID = 0,
+  TRILHA_MAPPED_AGGREGATE_TYPE = 1,
+  TRILHA_MAPPED_AGGREGATE_KEY = 2,
   TRILHA_MAPPED_MESSAGE_TYPE = 3,
   TRILHA_MAPPED_CORRELATION_ID = 7,
   TRILHA_MAPPED_MESSAGE_ID = 8
@@ -275,8 +278,8 @@ typedef struct trilha_outbox_operations {
   trilha_status (*path_take)(trilha_outbox_store *store, trilha_text pattern, bool override, trilha_text user,
                              trilha_text reason, int64_t *ret_woken, trilha_error *err);
   trilha_status (*paths)(trilha_outbox_store *store, trilha_outbox_path_visit visit, void *user, trilha_error *err);
-  /* One transaction each. CONFLICT (IMPORT_CLOSED, IMPORT_PATH, IMPORT_CHANGED); INVALID (IMPORT_TABLE, or what enqueue
-   * refuses). */
+  /* One transaction each. CONFLICT (IMPORT_CLOSED, IMPORT_PATH, IMPORT_ORDER, IMPORT_CHANGED); INVALID (IMPORT_TABLE,
+   * or what enqueue refuses). */
   trilha_status (*import_begin)(trilha_outbox_store *store, trilha_outbox_import_step *step, trilha_error *err);
   trilha_status (*import_batch)(trilha_outbox_store *store, trilha_outbox_import_step *step, trilha_error *err);
 

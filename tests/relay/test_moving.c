@@ -394,6 +394,69 @@ static void taking_one_path_leaves_the_import_open_for_the_types_that_are_still_
   close_scene(&s);
 }
 
+static void holding_again_after_an_override_puts_no_old_row_behind_a_newer_message(void **state) {
+  scene s = open_scene(state, 10);
+  trilha_imported done;
+  trilha_error why = {0};
+  hold(&s, NOTES, "old-relay");
+  CHECKED(import(&s, 1, false, &done, error));
+  CHECKED(trilha_outbox_path_take(s.outbox, NOTES, true, USER, REASON, NULL, error));
+  CHECKED(say(&s, "k1", "nota.emitida", error)); /* all of its rows are copied */
+  CHECKED(say(&s, "k4", "nota.emitida", error));
+  hold(&s, NOTES, "old-relay");
+  REFUSED(import(&s, 0, true, &done, error), "IMPORT_ORDER");
+  assert_int_equal(import(&s, 0, false, &done, &why), TRILHA_CONFLICT);
+  assert_non_null(strstr(why.text, "position 18"));
+  assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_message"), 7 + 2);
+  trilha_producer_run(&s.p, "UPDATE old_outbox SET sent = 1 WHERE id = 18");
+  CHECKED(import(&s, 0, false, &done, error));
+  assert_true(done.finished && done.rows == 9);
+  take(&s, NOTES);
+  close_scene(&s);
+}
+
+static void an_import_does_not_begin_in_aggregates_that_have_messages_from_elsewhere(void **state) {
+  scene s = open_scene(state, 10);
+  trilha_imported done;
+  char mapping[1024];
+  CHECKED(say(&s, "native", "nota.emitida", error));
+  trilha_producer_say(&s.p, "another-tenant", "k1");
+  trilha_producer_run(&s.p, "INSERT INTO old_outbox VALUES (1001, 'native', 'nota.emitida', '{}', 0)");
+  hold(&s, NOTES, "old-relay");
+  REFUSED(import(&s, 0, false, &done, error), "IMPORT_ORDER");
+  assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_import"), 0);
+  trilha_producer_run(&s.p, "DELETE FROM old_outbox WHERE id = 1001");
+  CHECKED(import(&s, 0, false, &done, error));
+  write_mapping(&s, mapping);
+  mapping[strlen("{\"name\": \"")] = 'a'; /* the same rows under another name */
+  const trilha_import_options renamed = {.mapping = trilha_text_of(mapping), .user = USER, .reason = REASON};
+  REFUSED(trilha_outbox_import(s.outbox, &renamed, NULL, NULL, &done, error), "IMPORT_ORDER");
+  assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_import"), 1);
+  close_scene(&s);
+}
+
+static bool say_after_a_batch(void *user, const trilha_imported *so_far) {
+  CHECKED(say(user, so_far->rows == 7 ? "k4" : "fresh", "pedido.criado", error));
+  return true;
+}
+
+static void a_message_enqueued_between_two_batches_gets_no_old_row_behind_it(void **state) {
+  scene s = open_scene(state, 25);
+  trilha_imported done;
+  char mapping[1024];
+  write_mapping(&s, mapping);
+  const trilha_import_options options = {
+      .mapping = trilha_text_of(mapping), .batch = 7, .user = USER, .reason = REASON};
+  hold(&s, NOTES, "old-relay");
+  trilha_producer_run(&s.p, "UPDATE old_outbox SET entity = 'fresh' WHERE id = 50");
+  REFUSED(trilha_outbox_import(s.outbox, &options, say_after_a_batch, &s, &done, error), "IMPORT_ORDER");
+  assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_message"), 7 + 1);
+  trilha_producer_run(&s.p, "DELETE FROM old_outbox WHERE entity = 'k4' AND id > 14");
+  REFUSED(trilha_outbox_import(s.outbox, &options, say_after_a_batch, &s, &done, error), "IMPORT_ORDER");
+  assert_int_equal(count(&s, "SELECT count(*) FROM {p}outbox_message"), 14 + 2);
+  close_scene(&s);
+}
+
 static void a_backlog_that_a_policy_hides_is_not_taken_for_an_empty_one(void **state) {
   if (!((const trilha_fixture *)*state)->is_postgres) skip();
   scene s = open_scene(state, ROWS);
@@ -546,6 +609,9 @@ int main(void) {
       TEST(the_cut_moves_although_its_own_row_was_delivered_elsewhere),
       TEST(an_import_under_way_puts_no_old_row_behind_new_messages_once_its_path_is_taken),
       TEST(taking_one_path_leaves_the_import_open_for_the_types_that_are_still_held),
+      TEST(holding_again_after_an_override_puts_no_old_row_behind_a_newer_message),
+      TEST(an_import_does_not_begin_in_aggregates_that_have_messages_from_elsewhere),
+      TEST(a_message_enqueued_between_two_batches_gets_no_old_row_behind_it),
       TEST(a_backlog_that_a_policy_hides_is_not_taken_for_an_empty_one),
       TEST(an_empty_backlog_and_a_table_that_does_not_fit_are_told),
       TEST(a_mapping_that_is_wrong_is_refused_with_its_pointers),

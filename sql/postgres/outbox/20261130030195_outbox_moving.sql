@@ -20,6 +20,16 @@ CREATE TABLE {{p}}outbox_import (
     CONSTRAINT outbox_import_reason_given CHECK (reason <> '' AND user_name <> '')
 );
 
+-- How many messages of an aggregate its import brought. While that is the aggregate's last sequence, nothing else came into it and the next row may follow.
+CREATE TABLE {{p}}outbox_import_aggregate (
+    tenant_id      text   NOT NULL COLLATE "C",
+    aggregate_type text   NOT NULL COLLATE "C",
+    aggregate_key  text   NOT NULL COLLATE "C",
+    name           text   NOT NULL,
+    imported       bigint NOT NULL,
+    CONSTRAINT outbox_import_aggregate_pkey PRIMARY KEY (tenant_id, aggregate_type, aggregate_key)
+);
+
 -- Another dispatcher delivers these types: from its commit on none of them is accepted by enqueue or sent by a relay; what a relay has under way may
 -- still arrive. A transaction that asked before may still enqueue one; it waits as all of them do. False: held by the same holder already.
 CREATE FUNCTION {{p}}outbox_path_hold(p_pattern text, p_holder text, p_user text, p_reason text) RETURNS boolean
@@ -114,6 +124,13 @@ $$;
 
 -- --- the import ------------------------------------------------------------------------------------------------------------------
 
+CREATE FUNCTION {{p}}outbox_import_refuse_order(p_position text) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RAISE EXCEPTION 'the row at position %: its aggregate has messages that this import did not bring, which may be newer: '
+        'settle the aggregate''s remaining rows another way, take them out of the backlog, then import again', p_position USING ERRCODE = 'TL022';
+END
+$$;
+
 -- Decides what is to be copied, or says how far an import that was interrupted came; with p_dry_run nothing is kept. Writers of the foreign table are waited
 -- for: what they commit belongs to the cut. An import whose cut is copied gets a new one for the rows that came behind it, until it is closed.
 CREATE FUNCTION {{p}}outbox_import_begin(p_mapping jsonb, p_dry_run boolean, p_user text, p_reason text)
@@ -123,6 +140,7 @@ DECLARE
     i {{p}}outbox_import%ROWTYPE;
     n record;
     unheld text;
+    overtaken text;
     kind text;
     rest text; -- the rows that are not copied yet
     came bigint := 0;
@@ -154,6 +172,13 @@ BEGIN
     IF unheld IS NOT NULL THEN
         RAISE EXCEPTION '% does not hold the path of %: `trilha outbox hold` first, or its cut is closed', p_mapping->>'holder', unheld USING ERRCODE = 'TL019';
     END IF;
+    -- Told before anything is copied; what holds against producers that go on meanwhile is the check of each row in its batch.
+    EXECUTE format('SELECT f.%1$I::text FROM %2$s AND (SELECT a.last_sequence IS DISTINCT FROM b.imported OR b.name <> $1 FROM {{p}}outbox_aggregate a '
+            'LEFT JOIN {{p}}outbox_import_aggregate b USING (tenant_id, aggregate_type, aggregate_key) WHERE a.tenant_id = %3$s COLLATE "C" '
+            'AND a.aggregate_type = %4$s COLLATE "C" AND a.aggregate_key = %5$s COLLATE "C") ORDER BY f.%1$I LIMIT 1',
+        p_mapping->>'position', rest, {{p}}outbox_import_field(p_mapping, 'tenant_id'), {{p}}outbox_import_field(p_mapping, 'aggregate_type'),
+        {{p}}outbox_import_field(p_mapping, 'aggregate_key')) INTO overtaken USING p_mapping->>'name';
+    IF overtaken IS NOT NULL THEN PERFORM {{p}}outbox_import_refuse_order(overtaken); END IF;
     IF i.name IS NULL AND NOT p_dry_run THEN
         INSERT INTO {{p}}outbox_import (name, holder, mapping, cut, total, user_name, reason)
         VALUES (p_mapping->>'name', p_mapping->>'holder', p_mapping, n.last_position, n.upto, p_user, p_reason);
@@ -175,7 +200,8 @@ DECLARE
     i {{p}}outbox_import%ROWTYPE;
     kind text;
     r record;
-    n record;
+    put {{p}}outbox_enqueued;
+    brought bigint;
     done bigint := 0;
     place text;
 BEGIN
@@ -202,10 +228,13 @@ BEGIN
             RAISE EXCEPTION 'the row at position %: its path is not held any more', r.position USING ERRCODE = 'TL019';
         END IF;
         i.position := r.position; -- for the message when the row is refused, too
-        PERFORM {{p}}outbox_enqueue(tenant_id => r.tenant_id, aggregate_type => r.aggregate_type, aggregate_key => r.aggregate_key,
+        put := {{p}}outbox_enqueue(tenant_id => r.tenant_id, aggregate_type => r.aggregate_type, aggregate_key => r.aggregate_key,
             message_type => r.message_type, version => r.version, payload => r.payload, origin => r.origin,
             correlation_id => coalesce(r.correlation_id, r.message_id)::uuid, message_id => r.message_id::uuid, company_id => r.company_id,
             causation_id => r.causation_id::uuid, traceparent => r.traceparent, occurred_at => r.occurred_at::timestamptz);
+        INSERT INTO {{p}}outbox_import_aggregate AS b VALUES (r.tenant_id, r.aggregate_type, r.aggregate_key, p_name, 1) -- the enqueue has locked the aggregate
+        ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE SET imported = b.imported + 1 WHERE b.name = p_name RETURNING b.imported INTO brought;
+        IF brought IS DISTINCT FROM put.aggregate_sequence THEN PERFORM {{p}}outbox_import_refuse_order(r.position); END IF;
         done := done + 1;
     END LOOP;
     UPDATE {{p}}outbox_path h SET importing = false WHERE h.holder = i.holder;

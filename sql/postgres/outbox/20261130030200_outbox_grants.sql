@@ -36,7 +36,7 @@ DECLARE
     master oid := (SELECT c.relowner FROM pg_catalog.pg_class c WHERE c.oid = '{{p}}outbox_lane'::pg_catalog.regclass);
     ours text[] := ARRAY['outbox_migration', 'outbox_destination', 'outbox_route', 'outbox_path', 'outbox_routing', 'outbox_aggregate', 'outbox_lane', 'outbox_message',
         'outbox_revision', 'outbox_delivery', 'outbox_purged', 'outbox_operation', 'outbox_receipt', 'outbox_worker', 'outbox_upkeep', 'outbox_total',
-        'outbox_service_change', 'outbox_import', 'outbox_handler', 'inbox_message', 'inbox_repeat', 'inbox_order', 'producer_outbox'];
+        'outbox_service_change', 'outbox_import', 'outbox_import_aggregate', 'outbox_handler', 'inbox_message', 'inbox_repeat', 'inbox_order', 'producer_outbox'];
     given record;
 BEGIN
     FOR given IN

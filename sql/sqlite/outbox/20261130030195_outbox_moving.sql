@@ -18,3 +18,10 @@ CREATE TABLE {{p}}outbox_import (
     reason      TEXT    NOT NULL,
     CONSTRAINT outbox_import_reason_given CHECK (reason <> '' AND user_name <> '')
 ) STRICT, WITHOUT ROWID;
+
+-- How many messages of an aggregate its import brought. While that is the aggregate's last sequence, nothing else came into it and the next row may follow.
+CREATE TABLE {{p}}outbox_import_aggregate (
+    aggregate_id INTEGER NOT NULL PRIMARY KEY,
+    name         TEXT    NOT NULL,
+    imported     INTEGER NOT NULL
+) STRICT;

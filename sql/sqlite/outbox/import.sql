@@ -33,6 +33,12 @@ SELECT count(*) FILTER (WHERE ?1 IS NULL OR f.{{position}} <= ?1), count(*) FILT
 -- name: last
 SELECT f.{{position}} {{rows}} AND f.{{position}} IS NOT NULL ORDER BY f.{{position}} DESC LIMIT 1;
 
+-- name: overtaken
+-- ?1 name, ?2 position. The first row left to copy whose aggregate has messages from elsewhere. Index: outbox_aggregate_key, once a row.
+SELECT f.{{position}} {{rows}}{{behind}} AND EXISTS (SELECT 1 FROM {{p}}outbox_aggregate a WHERE (a.tenant_id, a.aggregate_type, a.aggregate_key) = ({{fields}})
+    AND a.last_sequence IS NOT (SELECT b.imported FROM {{p}}outbox_import_aggregate b WHERE b.aggregate_id = a.aggregate_id AND b.name = ?1))
+ORDER BY f.{{position}} LIMIT 1;
+
 -- name: unheld
 -- ?1 holder, ?2 position. A type of what is left to copy whose path that holder does not hold.
 SELECT x.t FROM (SELECT DISTINCT {{fields}} AS t {{rows}}{{behind}}) x WHERE NOT EXISTS (SELECT 1 FROM {{p}}outbox_path h WHERE h.holder = ?1

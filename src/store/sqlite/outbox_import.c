@@ -184,6 +184,27 @@ static trilha_status check_paths(const importing *im, sqlite3_stmt *import, tril
                           (int)im->mapping->holder.size, im->mapping->holder.data, (int)name.size, name.data);
 }
 
+static trilha_status refuse_order(sqlite3_stmt *row, trilha_error *err) {
+  trilha_text position = trilha_sqlite_borrow(row, 0);
+  return trilha_error_set(
+      err, TRILHA_CONFLICT, "IMPORT_ORDER",
+      "the row at position %.*s: its aggregate has messages that this import did not bring, which may be newer: settle "
+      "the aggregate's remaining rows another way, take them out of the backlog, then import again",
+      (int)position.size, position.data);
+}
+
+/* Told before anything is copied; what holds against producers that go on meanwhile is check_follows. */
+static trilha_status check_order(const importing *im, sqlite3_stmt *import, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *overtaken = NULL;
+  bool row = false;
+  trilha_status status = prepare_rest(im, import, trilha_sql_sqlite_import_overtaken, TRILHA_MAPPED_TENANT_ID,
+                                      TRILHA_MAPPED_AGGREGATE_KEY, &overtaken, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(overtaken, 1, im->mapping->name);
+  status = trilha_sqlite_step(im->c, overtaken, &row, err);
+  return status == TRILHA_OK && row ? refuse_order(overtaken, err) : status;
+}
+
 typedef struct counts {
   int64_t upto, behind;
   bool ordered;
@@ -277,6 +298,7 @@ static trilha_status begin_in(const importing *im, trilha_error *err) {
                               "the column %.*s has NULLs or repeats: positions must be unique",
                               (int)im->mapping->position.size, im->mapping->position.data);
   if (status == TRILHA_OK) status = check_paths(im, begun ? import : NULL, err);
+  if (status == TRILHA_OK) status = check_order(im, begun ? import : NULL, err);
   if (status != TRILHA_OK) return status;
   im->step->total = moves ? n.upto : sqlite3_column_int64(import, 4);
   im->step->imported = begun ? sqlite3_column_int64(import, 5) : 0;
@@ -361,17 +383,32 @@ static trilha_status check_held(const importing *im, sqlite3_stmt *row, sqlite3_
   return refuse_row(row, &own, err);
 }
 
+/* Counts the row that was just put for its aggregate, in which it may follow only rows of this import. */
+static trilha_status check_follows(const importing *im, sqlite3_stmt *row, sqlite3_stmt *follows, trilha_error *err) {
+  int changes = 0;
+  trilha_sqlite_bind(follows, 1, im->mapping->name);
+  trilha_sqlite_bind(follows, 2, trilha_sqlite_borrow(row, 1 + TRILHA_MAPPED_TENANT_ID));
+  trilha_sqlite_bind(follows, 3, trilha_sqlite_borrow(row, 1 + TRILHA_MAPPED_AGGREGATE_TYPE));
+  trilha_sqlite_bind(follows, 4, trilha_sqlite_borrow(row, 1 + TRILHA_MAPPED_AGGREGATE_KEY));
+  trilha_status status = trilha_sqlite_outbox_run(im->c, follows, &changes, err);
+  sqlite3_reset(follows);
+  return status == TRILHA_OK && changes == 0 ? refuse_order(row, err) : status;
+}
+
 /* Each row through the view outbox_enqueue. *ret_last: the last row's position, freed by sqlite3_value_free. */
 static trilha_status copy_rows(const importing *im, sqlite3_stmt *page, sqlite3_value **ret_last, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *put = NULL, *holds = NULL;
+  TRILHA_SQLITE_SCOPED *put = NULL, *holds = NULL, *follows = NULL;
   bool row = false;
   trilha_status status = trilha_sqlite_outbox_prepare(im->c, im->prefix, trilha_sql_sqlite_outbox_enqueue, &put, err);
   if (status == TRILHA_OK)
     status = trilha_sqlite_outbox_prepare(im->c, im->prefix, trilha_sql_sqlite_outbox_import_holds, &holds, err);
+  if (status == TRILHA_OK)
+    status = trilha_sqlite_outbox_prepare(im->c, im->prefix, trilha_sql_sqlite_outbox_import_follows, &follows, err);
   if (status == TRILHA_OK) status = trilha_sqlite_step(im->c, page, &row, err);
   while (status == TRILHA_OK && row) {
     status = check_held(im, page, holds, err);
     if (status == TRILHA_OK) status = put_row(im, page, put, err);
+    if (status == TRILHA_OK) status = check_follows(im, page, follows, err);
     sqlite3_value_free(*ret_last);
     *ret_last = sqlite3_value_dup(sqlite3_column_value(page, 0));
     if (status == TRILHA_OK && *ret_last == NULL) status = trilha_error_no_memory(err);
