@@ -457,6 +457,56 @@ static void a_message_enqueued_between_two_batches_gets_no_old_row_behind_it(voi
   close_scene(&s);
 }
 
+static void a_change_that_keeps_the_count_is_seen_at_the_end_of_the_import_and_at_the_take(void **state) {
+  static const char *const changes[][2] = {
+      /* and what undoes it */
+      {"UPDATE old_outbox SET body = '{\"n\": 9}' WHERE id = 2",
+       "UPDATE old_outbox SET body = '{\"n\": 1}' WHERE id = 2"},
+      {"UPDATE old_outbox SET sent = 3 - id WHERE id < 4", "UPDATE old_outbox SET sent = id - 2 WHERE id < 4"},
+      {"UPDATE old_outbox SET entity = 'k' || (3 - id / 2) WHERE id < 5",
+       "UPDATE old_outbox SET entity = 'k' || (id / 2) WHERE id < 5"},
+      {"UPDATE old_outbox SET entity = 'k1n', kind = 'ota.emitida' WHERE id = 2",
+       "UPDATE old_outbox SET entity = 'k1', kind = 'nota.emitida' WHERE id = 2"}};
+  scene s = open_scene(state, 10);
+  trilha_imported done;
+  hold(&s, NOTES, "old-relay");
+  CHECKED(import(&s, 1, false, &done, error));
+  for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
+    trilha_producer_run(&s.p, changes[i][0]);
+    REFUSED(import(&s, 0, false, &done, error), "IMPORT_CHANGED");
+    trilha_producer_run(&s.p, changes[i][1]);
+  }
+  CHECKED(import(&s, 0, false, &done, error));
+  for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
+    trilha_producer_run(&s.p, changes[i][0]);
+    REFUSED(trilha_outbox_path_take(s.outbox, NOTES, false, USER, REASON, NULL, error), "IMPORT_CHANGED");
+    trilha_producer_run(&s.p, changes[i][1]);
+  }
+  trilha_producer_run(&s.p, "ALTER TABLE old_outbox ADD COLUMN unmapped text DEFAULT 'x'");
+  take(&s, NOTES);
+  close_scene(&s);
+}
+
+static void a_row_without_a_position_is_a_change_and_the_way_values_are_printed_is_none(void **state) {
+  scene s = open_scene(state, 1);
+  trilha_imported done;
+  trilha_producer_run(&s.p, "ALTER TABLE old_outbox RENAME TO first_outbox");
+  trilha_producer_run(
+      &s.p, s.p.pg != NULL
+                ? "CREATE TABLE old_outbox AS SELECT to_timestamp(id) AS id, entity, kind, body, sent FROM first_outbox"
+                : "CREATE TABLE old_outbox AS SELECT id / 6.0 AS id, entity, kind, body, sent FROM first_outbox");
+  hold(&s, NOTES, "old-relay");
+  CHECKED(import(&s, 0, false, &done, error));
+  trilha_producer_run(&s.p, "INSERT INTO old_outbox VALUES (NULL, 'k1', 'nota.emitida', '{}', 0)");
+  REFUSED(trilha_outbox_path_take(s.outbox, NOTES, false, USER, REASON, NULL, error), "IMPORT_CHANGED");
+  REFUSED(import(&s, 0, false, &done, error), "IMPORT_TABLE");
+  trilha_producer_run(&s.p, "DELETE FROM old_outbox WHERE id IS NULL");
+  if (s.p.pg != NULL)
+    trilha_producer_run(&s.p, "SET TimeZone = -3; SET DateStyle = German; SELECT {p}outbox_import_still('old')");
+  take(&s, NOTES);
+  close_scene(&s);
+}
+
 static void a_backlog_that_a_policy_hides_is_not_taken_for_an_empty_one(void **state) {
   if (!((const trilha_fixture *)*state)->is_postgres) skip();
   scene s = open_scene(state, ROWS);
@@ -612,6 +662,8 @@ int main(void) {
       TEST(holding_again_after_an_override_puts_no_old_row_behind_a_newer_message),
       TEST(an_import_does_not_begin_in_aggregates_that_have_messages_from_elsewhere),
       TEST(a_message_enqueued_between_two_batches_gets_no_old_row_behind_it),
+      TEST(a_change_that_keeps_the_count_is_seen_at_the_end_of_the_import_and_at_the_take),
+      TEST(a_row_without_a_position_is_a_change_and_the_way_values_are_printed_is_none),
       TEST(a_backlog_that_a_policy_hides_is_not_taken_for_an_empty_one),
       TEST(an_empty_backlog_and_a_table_that_does_not_fit_are_told),
       TEST(a_mapping_that_is_wrong_is_refused_with_its_pointers),

@@ -10,6 +10,7 @@ CREATE TABLE {{p}}outbox_import (
     position      text, -- NULL: nothing is copied yet
     total         bigint      NOT NULL, -- rows up to the cut
     imported      bigint      NOT NULL DEFAULT 0,
+    digest        numeric     NOT NULL DEFAULT 0, -- the sum of outbox_import_hash over the rows as they were copied
     started_at    timestamptz NOT NULL DEFAULT clock_timestamp(),
     finished_at   timestamptz,
     closed        boolean     NOT NULL DEFAULT false, -- it was finished when the last path was taken from its holder: the cut moves no more
@@ -84,6 +85,21 @@ CREATE FUNCTION {{p}}outbox_import_id(p_name text, p_key text) RETURNS uuid LANG
     FROM (SELECT substring(sha256(convert_to(p_name || ':' || p_key, 'UTF8')) FROM 1 FOR 16) AS h) x
 $$;
 
+-- 64 bits of a row's SHA-256. The settings are those that change how a value is printed: who takes the path may have others than who imported.
+CREATE FUNCTION {{p}}outbox_import_hash(p_row record) RETURNS bigint LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp
+    SET TimeZone = 'UTC' SET DateStyle = 'ISO' SET IntervalStyle = 'postgres' SET extra_float_digits = 1 SET bytea_output = 'hex' SET lc_monetary = 'C' AS $$
+BEGIN
+    RETURN ('x' || left(encode(sha256(convert_to(p_row::text, 'UTF8')), 'hex'), 16))::bit(64)::bigint;
+END
+$$;
+
+-- The expression that hashes a row's position and mapped columns.
+CREATE FUNCTION {{p}}outbox_import_hashing(p_mapping jsonb) RETURNS text LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
+    SELECT format('{{p}}outbox_import_hash(ROW(f.%I%s))', p_mapping->>'position', string_agg(', f.' || quote_ident(
+        CASE jsonb_typeof(f.value) WHEN 'string' THEN f.value #>> '{}' ELSE f.value->>'derive' END), '' ORDER BY f.key COLLATE "C"))
+    FROM jsonb_each(p_mapping->'fields') f
+$$;
+
 -- The type of the position's column, and that every named column is there.
 CREATE FUNCTION {{p}}outbox_import_check(p_mapping jsonb) RETURNS text LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
@@ -116,7 +132,7 @@ DECLARE
     rows_of text := {{p}}outbox_import_rows(p_mapping);
     place text := format('f.%I', p_mapping->>'position');
 BEGIN
-    EXECUTE format('SELECT count(*) FILTER (WHERE $1 IS NULL OR %1$s <= $1::%2$s), count(*) FILTER (WHERE %1$s > $1::%2$s), '
+    EXECUTE format('SELECT count(*) FILTER (WHERE $1 IS NULL OR %1$s <= $1::%2$s), count(*) FILTER (WHERE %1$s > $1::%2$s OR %1$s IS NULL), '
             'count(*) = count(DISTINCT %1$s) FROM %3$s', place, kind, rows_of) INTO upto, behind, is_ordered USING p_cut;
     EXECUTE format('SELECT %1$s::text FROM %2$s AND %1$s IS NOT NULL ORDER BY %1$s DESC LIMIT 1', place, rows_of) INTO last_position;
 END
@@ -192,7 +208,7 @@ END
 $$;
 
 -- Copies the next p_batch rows, each by the rules of outbox_enqueue and in the order of positions, in one transaction with the place it came to. When
--- none is left, which is a transaction of its own, the foreign table is counted once more, its writers waited for: had it changed since the cut, the import is not finished.
+-- none is left, which is a transaction of its own, the foreign table is read once more, its writers waited for: had it changed since the cut, the import is not finished.
 CREATE FUNCTION {{p}}outbox_import_batch(p_name text, p_batch bigint, p_user text, p_reason text)
     RETURNS TABLE (copied bigint, ended boolean) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 #variable_conflict use_column
@@ -211,7 +227,7 @@ BEGIN
     UPDATE {{p}}outbox_path h SET importing = true WHERE h.holder = i.holder;
     FOR r IN EXECUTE format('SELECT %1$s::text AS position, %2$s AS tenant_id, %3$s AS aggregate_type, %4$s AS aggregate_key, %5$s AS message_type, '
             '%6$s AS version, %7$s AS payload, %8$s AS origin, %9$s AS correlation_id, %10$s AS message_id, %11$s AS company_id, '
-            '%12$s AS causation_id, %13$s AS traceparent, %14$s AS occurred_at FROM %15$s AND %1$s <= $1::%16$s%17$s ORDER BY %1$s LIMIT $3',
+            '%12$s AS causation_id, %13$s AS traceparent, %14$s AS occurred_at, %18$s AS hash FROM %15$s AND %1$s <= $1::%16$s%17$s ORDER BY %1$s LIMIT $3',
         place, {{p}}outbox_import_field(i.mapping, 'tenant_id'), {{p}}outbox_import_field(i.mapping, 'aggregate_type'),
         {{p}}outbox_import_field(i.mapping, 'aggregate_key'), {{p}}outbox_import_field(i.mapping, 'message_type'),
         {{p}}outbox_import_field(i.mapping, 'version'), {{p}}outbox_import_field(i.mapping, 'payload'),
@@ -219,7 +235,8 @@ BEGIN
         {{p}}outbox_import_field(i.mapping, 'message_id'), {{p}}outbox_import_field(i.mapping, 'company_id'),
         {{p}}outbox_import_field(i.mapping, 'causation_id'), {{p}}outbox_import_field(i.mapping, 'traceparent'),
         {{p}}outbox_import_field(i.mapping, 'occurred_at'), {{p}}outbox_import_rows(i.mapping), kind,
-        CASE WHEN i.position IS NOT NULL THEN format(' AND %s > $2::%s', place, kind) END) USING i.cut, i.position, p_batch LOOP
+        CASE WHEN i.position IS NOT NULL THEN format(' AND %s > $2::%s', place, kind) END, {{p}}outbox_import_hashing(i.mapping))
+        USING i.cut, i.position, p_batch LOOP
         IF r.message_id IS NULL THEN
             RAISE EXCEPTION 'the row at position % has no message_id', r.position USING ERRCODE = 'TL001';
         END IF;
@@ -235,10 +252,11 @@ BEGIN
         INSERT INTO {{p}}outbox_import_aggregate AS b VALUES (r.tenant_id, r.aggregate_type, r.aggregate_key, p_name, 1) -- the enqueue has locked the aggregate
         ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE SET imported = b.imported + 1 WHERE b.name = p_name RETURNING b.imported INTO brought;
         IF brought IS DISTINCT FROM put.aggregate_sequence THEN PERFORM {{p}}outbox_import_refuse_order(r.position); END IF;
+        i.digest := i.digest + r.hash;
         done := done + 1;
     END LOOP;
     UPDATE {{p}}outbox_path h SET importing = false WHERE h.holder = i.holder;
-    UPDATE {{p}}outbox_import o SET position = i.position, imported = o.imported + done WHERE o.name = p_name RETURNING * INTO i;
+    UPDATE {{p}}outbox_import o SET position = i.position, digest = i.digest, imported = o.imported + done WHERE o.name = p_name RETURNING * INTO i;
     IF done > 0 THEN
         INSERT INTO {{p}}outbox_upkeep (action, subject, row_count, user_name, reason)
         VALUES ('trilha.outbox-message.imported', p_name, done, p_user, p_reason);
@@ -261,13 +279,20 @@ DECLARE
     i {{p}}outbox_import%ROWTYPE;
     came bigint;
     kept bigint;
+    digest numeric;
 BEGIN
     SELECT * INTO STRICT i FROM {{p}}outbox_import o WHERE o.name = p_name;
-    SELECT CASE WHEN i.cut IS NULL THEN n.upto ELSE n.behind END, CASE WHEN i.cut IS NULL THEN 0 ELSE n.upto END INTO came, kept
-    FROM {{p}}outbox_import_count(i.mapping, i.cut) n;
-    IF came = 0 AND kept = i.imported THEN RETURN; END IF;
-    RAISE EXCEPTION 'since the cut % rows came into the table of %, and % of those up to it are no longer what was copied: stop its writers and its dispatcher, then import again',
-        came, i.holder, abs(i.imported - kept) USING ERRCODE = 'TL020';
+    EXECUTE format('SELECT count(*) FILTER (WHERE (%1$s) IS NOT TRUE), count(*) FILTER (WHERE %1$s), coalesce(sum(%2$s) FILTER (WHERE %1$s), 0) FROM %3$s',
+        format('f.%I <= $1::%s', i.mapping->>'position', {{p}}outbox_import_check(i.mapping)), {{p}}outbox_import_hashing(i.mapping),
+        {{p}}outbox_import_rows(i.mapping)) INTO came, kept, digest USING i.cut;
+    IF kept <> i.imported OR digest <> i.digest THEN
+        RAISE EXCEPTION 'up to the cut the table of % is no longer what was copied (% rows then, % now, compared by content): '
+            'stop its writers and its dispatcher, then undo the change or take with override; % rows came behind the cut',
+            i.holder, i.imported, kept, came USING ERRCODE = 'TL020';
+    ELSIF came > 0 THEN
+        RAISE EXCEPTION 'since the cut % rows came into the table of %: stop its writers and its dispatcher, then import again', came, i.holder
+            USING ERRCODE = 'TL020';
+    END IF;
 END
 $$;
 

@@ -10,7 +10,8 @@ CREATE TABLE {{p}}outbox_import (
     position    ANY,              -- NULL: nothing is copied yet
     total       INTEGER NOT NULL, -- rows up to the cut
     imported    INTEGER NOT NULL DEFAULT 0,
-    recount     TEXT,             -- when it is finished: the query that counts the rows up to the cut and behind it once more
+    digest      INTEGER NOT NULL DEFAULT 0, -- the sum, modulo 2^64, of the hashes of the rows as they were copied
+    reread      TEXT,             -- when it is finished: the query that reads the backlog once more
     started_us  INTEGER NOT NULL,
     finished_us INTEGER,
     closed      INTEGER NOT NULL DEFAULT 0, -- it was finished when the last path was taken from its holder: the cut moves no more

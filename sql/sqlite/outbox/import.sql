@@ -28,7 +28,11 @@ SELECT f.{{position}}, {{fields}} {{rows}} AND f.{{position}} <= ?1{{behind}} OR
 
 -- name: count
 -- ?1 cut. How many up to it, how many behind it, and whether positions are there and unique.
-SELECT count(*) FILTER (WHERE ?1 IS NULL OR f.{{position}} <= ?1), count(*) FILTER (WHERE f.{{position}} > ?1), count(*) = count(DISTINCT f.{{position}}) {{rows}};
+SELECT count(*) FILTER (WHERE ?1 IS NULL OR f.{{position}} <= ?1), count(*) FILTER (WHERE f.{{position}} > ?1 OR f.{{position}} IS NULL), count(*) = count(DISTINCT f.{{position}}) {{rows}};
+
+-- name: reread
+-- ?1 name. The columns of `page`, then whether the row is within the cut. Kept as text with its values; the cut is none of them, since a REAL would lose digits.
+SELECT f.{{position}}, {{fields}}, f.{{position}} <= (SELECT i.cut FROM {{p}}outbox_import i WHERE i.name = ?1) {{rows}};
 
 -- name: last
 SELECT f.{{position}} {{rows}} AND f.{{position}} IS NOT NULL ORDER BY f.{{position}} DESC LIMIT 1;

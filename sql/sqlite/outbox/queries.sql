@@ -156,11 +156,11 @@ UPDATE {{p}}outbox_lane SET due_us = ?1, error_code = NULL, error_text = NULL WH
 
 -- name: import_get
 -- ?1 name. After `closed`: whether the cut is copied.
-SELECT holder, mapping, cut, position, total, imported, finished_us, closed, cut IS NULL OR cut IS position FROM {{p}}outbox_import WHERE name = ?1;
+SELECT holder, mapping, cut, position, total, imported, finished_us, closed, cut IS NULL OR cut IS position, digest FROM {{p}}outbox_import WHERE name = ?1;
 
 -- name: imports_of
 -- ?1 holder.
-SELECT name, finished_us, cut IS NULL, imported, recount FROM {{p}}outbox_import WHERE holder = ?1 ORDER BY name;
+SELECT name, finished_us, imported, digest, reread FROM {{p}}outbox_import WHERE holder = ?1 ORDER BY name;
 
 -- name: import_put
 -- ?1 name, ?2 holder, ?3 mapping, ?4 cut, ?5 total, ?6 now_us, ?7 user, ?8 reason.
@@ -187,12 +187,12 @@ SELECT a.aggregate_id, ?1, a.last_sequence FROM {{p}}outbox_aggregate a WHERE a.
     AND a.last_sequence = 1 + coalesce((SELECT b.imported FROM {{p}}outbox_import_aggregate b WHERE b.aggregate_id = a.aggregate_id AND b.name = ?1), 0);
 
 -- name: import_at
--- ?1 name, ?2 position, ?3 rows more.
-UPDATE {{p}}outbox_import SET position = ?2, imported = imported + ?3 WHERE name = ?1;
+-- ?1 name, ?2 position, ?3 rows more, ?4 the digest with them.
+UPDATE {{p}}outbox_import SET position = ?2, imported = imported + ?3, digest = ?4 WHERE name = ?1;
 
 -- name: import_done
--- ?1 name, ?2 now_us, ?3 the query that counts again.
-UPDATE {{p}}outbox_import SET finished_us = ?2, recount = ?3 WHERE name = ?1;
+-- ?1 name, ?2 now_us, ?3 the query that reads again.
+UPDATE {{p}}outbox_import SET finished_us = ?2, reread = ?3 WHERE name = ?1;
 
 -- name: delivered
 -- ?1 aggregate, ?2 destination, ?3 first sequence, ?4 last, ?5 now_us. In the transaction that settles it.

@@ -153,9 +153,11 @@ trilha_status trilha_sqlite_outbox_path_take(trilha_outbox_store *store, trilha_
                                              trilha_error *err);
 trilha_status trilha_sqlite_outbox_paths(trilha_outbox_store *store, trilha_outbox_path_visit visit, void *user,
                                          trilha_error *err);
-/* Refuses (IMPORT_CHANGED) when the counts are not what was copied. */
-trilha_status trilha_sqlite_outbox_judge_counts(int64_t upto, int64_t behind, bool empty_cut, int64_t imported,
-                                                trilha_text holder, trilha_error *err);
+/* Adds the hash of a foreign row, its position and then its mapped fields, which become text by this. */
+trilha_status trilha_sqlite_outbox_digest_row(sqlite3_stmt *row, uint64_t *digest, trilha_error *err);
+/* Runs an import's query `reread`; refuses (IMPORT_CHANGED) when its rows are not those that were copied. */
+trilha_status trilha_sqlite_outbox_compare(trilha_sqlite_connection *c, const char *reread, int64_t imported,
+                                           uint64_t digest, trilha_text holder, trilha_error *err);
 
 /* outbox_import.c */
 trilha_status trilha_sqlite_outbox_import_begin(trilha_outbox_store *store, trilha_outbox_import_step *step,

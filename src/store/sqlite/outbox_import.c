@@ -210,9 +210,9 @@ typedef struct counts {
   bool ordered;
 } counts;
 
-/* cut: a row's column, or NULL for all. *ret_query (may be NULL): the query with its values, freed by sqlite3_free. */
+/* cut: a row's column, or NULL for all. */
 static trilha_status count_rows(const importing *im, sqlite3_stmt *cut_row, int cut_column, counts *ret,
-                                char **ret_query, trilha_error *err) {
+                                trilha_error *err) {
   TRILHA_SQLITE_SCOPED *count = NULL;
   bool row = false;
   trilha_status status = prepare(im, trilha_sql_sqlite_import_count, (trilha_text){0}, false, &count, err);
@@ -221,9 +221,7 @@ static trilha_status count_rows(const importing *im, sqlite3_stmt *cut_row, int 
   status = trilha_sqlite_step(im->c, count, &row, err);
   if (status != TRILHA_OK || !row) return status;
   *ret = (counts){sqlite3_column_int64(count, 0), sqlite3_column_int64(count, 1), sqlite3_column_int64(count, 2) != 0};
-  if (ret_query == NULL) return TRILHA_OK;
-  *ret_query = sqlite3_expanded_sql(count);
-  return *ret_query == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
+  return TRILHA_OK;
 }
 
 /* The import's row, if it was begun; the caller finalizes. */
@@ -277,7 +275,7 @@ static trilha_status resume(const importing *im, sqlite3_stmt *begun, bool *ret_
   counts n = {0};
   bool open =
       sqlite3_column_int64(begun, 7) == 0 && trilha_text_equal(trilha_sqlite_borrow(begun, 1), im->mapping->json);
-  trilha_status status = open ? count_rows(im, begun, 2, &n, NULL, err) : TRILHA_OK;
+  trilha_status status = open ? count_rows(im, begun, 2, &n, err) : TRILHA_OK;
   if (status != TRILHA_OK) return status;
   int64_t came = sqlite3_column_type(begun, 2) == SQLITE_NULL ? n.upto : n.behind;
   *ret_moves = sqlite3_column_type(begun, 6) != SQLITE_NULL || sqlite3_column_int64(begun, 8) != 0 ||
@@ -292,7 +290,7 @@ static trilha_status begin_in(const importing *im, trilha_error *err) {
   trilha_status status = find_import(im, &import, &begun, err);
   if (status == TRILHA_OK && begun) status = resume(im, import, &moves, err);
   if (status == TRILHA_OK) status = check_columns(im, err);
-  if (status == TRILHA_OK) status = count_rows(im, NULL, 0, &n, NULL, err);
+  if (status == TRILHA_OK) status = count_rows(im, NULL, 0, &n, err);
   if (status == TRILHA_OK && !n.ordered)
     status = trilha_error_set(err, TRILHA_INVALID, "IMPORT_TABLE",
                               "the column %.*s has NULLs or repeats: positions must be unique",
@@ -396,7 +394,8 @@ static trilha_status check_follows(const importing *im, sqlite3_stmt *row, sqlit
 }
 
 /* Each row through the view outbox_enqueue. *ret_last: the last row's position, freed by sqlite3_value_free. */
-static trilha_status copy_rows(const importing *im, sqlite3_stmt *page, sqlite3_value **ret_last, trilha_error *err) {
+static trilha_status copy_rows(const importing *im, sqlite3_stmt *page, sqlite3_value **ret_last, uint64_t *digest,
+                               trilha_error *err) {
   TRILHA_SQLITE_SCOPED *put = NULL, *holds = NULL, *follows = NULL;
   bool row = false;
   trilha_status status = trilha_sqlite_outbox_prepare(im->c, im->prefix, trilha_sql_sqlite_outbox_enqueue, &put, err);
@@ -412,19 +411,21 @@ static trilha_status copy_rows(const importing *im, sqlite3_stmt *page, sqlite3_
     sqlite3_value_free(*ret_last);
     *ret_last = sqlite3_value_dup(sqlite3_column_value(page, 0));
     if (status == TRILHA_OK && *ret_last == NULL) status = trilha_error_no_memory(err);
+    if (status == TRILHA_OK) status = trilha_sqlite_outbox_digest_row(page, digest, err);
     im->step->copied++;
     if (status == TRILHA_OK) status = trilha_sqlite_step(im->c, page, &row, err);
   }
   return status;
 }
 
-static trilha_status write_place(const importing *im, const sqlite3_value *last, trilha_error *err) {
+static trilha_status write_place(const importing *im, const sqlite3_value *last, uint64_t digest, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *at = NULL;
   trilha_status status = trilha_sqlite_outbox_prepare(im->c, im->prefix, trilha_sql_sqlite_outbox_import_at, &at, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(at, 1, im->mapping->name);
   sqlite3_bind_value(at, 2, last);
   sqlite3_bind_int64(at, 3, im->step->copied);
+  sqlite3_bind_int64(at, 4, (int64_t)digest);
   return trilha_sqlite_outbox_run(im->c, at, NULL, err);
 }
 
@@ -441,14 +442,15 @@ static trilha_status note_copied(const importing *im, trilha_error *err) {
 }
 
 static trilha_status finish(const importing *im, sqlite3_stmt *import, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *done = NULL;
-  counts n = {0};
-  char *query = NULL;
-  bool empty = sqlite3_column_type(import, 2) == SQLITE_NULL;
-  int64_t imported = sqlite3_column_int64(import, 5);
-  trilha_status status = count_rows(im, import, 2, &n, &query, err);
-  if (status == TRILHA_OK)
-    status = trilha_sqlite_outbox_judge_counts(n.upto, n.behind, empty, imported, im->mapping->holder, err);
+  TRILHA_SQLITE_SCOPED *reread = NULL, *done = NULL;
+  trilha_status status =
+      prepare_rest(im, NULL, trilha_sql_sqlite_import_reread, 0, TRILHA_MAPPED_FIELDS - 1, &reread, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(reread, 1, im->mapping->name);
+  char *query = sqlite3_expanded_sql(reread); /* taking over has no mapping at hand */
+  if (query == NULL) return trilha_error_no_memory(err);
+  status = trilha_sqlite_outbox_compare(im->c, query, sqlite3_column_int64(import, 5),
+                                        (uint64_t)sqlite3_column_int64(import, 9), im->mapping->holder, err);
   if (status == TRILHA_OK)
     status = trilha_sqlite_outbox_prepare(im->c, im->prefix, trilha_sql_sqlite_outbox_import_done, &done, err);
   if (status == TRILHA_OK) {
@@ -479,16 +481,17 @@ static void trust_schema(const importing *im, bool trusted) {
 static trilha_status copy_batch(const importing *im, sqlite3_stmt *import, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *page = NULL;
   sqlite3_value *last = NULL;
+  uint64_t digest = (uint64_t)sqlite3_column_int64(import, 9);
   trilha_status status = open_page(im, import, &page, err);
   if (status == TRILHA_OK) status = set_importing(im, true, err);
   trust_schema(im, true);
-  if (status == TRILHA_OK) status = copy_rows(im, page, &last, err);
+  if (status == TRILHA_OK) status = copy_rows(im, page, &last, &digest, err);
   trust_schema(im, false);
   if (status == TRILHA_OK) status = set_importing(im, false, err);
   sqlite3_reset(page);
   if (status == TRILHA_OK && im->step->copied > 0) {
     sqlite3_reset(import); /* its row changes */
-    status = write_place(im, last, err);
+    status = write_place(im, last, digest, err);
     if (status == TRILHA_OK) status = note_copied(im, err);
   }
   sqlite3_value_free(last);

@@ -1,6 +1,7 @@
 /* store/sqlite/outbox_path: which types another dispatcher still delivers, and taking them over. */
 #include <stdio.h>
 
+#include "base/hash.h"
 #include "store/sqlite/outbox.h"
 
 static trilha_status put_path(trilha_sqlite_connection *c, const char *prefix, const trilha_outbox_path *path,
@@ -75,31 +76,53 @@ trilha_status trilha_sqlite_outbox_path_hold(trilha_outbox_store *store, const t
 
 /* --- taking over ------------------------------------------------------------------------------------------------- */
 
-trilha_status trilha_sqlite_outbox_judge_counts(int64_t upto, int64_t behind, bool empty_cut, int64_t imported,
-                                                trilha_text holder, trilha_error *err) {
-  int64_t came = empty_cut ? upto : behind, kept = empty_cut ? 0 : upto;
-  if (came == 0 && kept == imported) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CHANGED",
-                          "since the cut %lld rows came into the table of %.*s, and %lld of those up to it are no "
-                          "longer what was copied: stop its writers and its dispatcher, then import again",
-                          (long long)came, (int)holder.size, holder.data,
-                          (long long)(imported > kept ? imported - kept : kept - imported));
+trilha_status trilha_sqlite_outbox_digest_row(sqlite3_stmt *row, uint64_t *digest, trilha_error *err) {
+  unsigned char columns[1 + TRILHA_MAPPED_FIELDS][TRILHA_SHA256_SIZE] = {{0}}, hash[TRILHA_SHA256_SIZE];
+  for (int i = 0; i < 1 + TRILHA_MAPPED_FIELDS; i++) {
+    if (sqlite3_column_type(row, i) == SQLITE_NULL) continue;
+    trilha_text text = trilha_sqlite_borrow(row, i);
+    if (text.data == NULL) return trilha_error_no_memory(err);
+    trilha_sha256(text, columns[i]);
+  }
+  trilha_sha256((trilha_text){(const char *)columns, sizeof columns}, hash);
+  for (size_t i = 0; i < sizeof *digest; i++) *digest += (uint64_t)hash[i] << (8 * i);
+  return TRILHA_OK;
 }
 
-/* The query was written down by the import that was finished; it has no parameters left. */
-static trilha_status count_again(trilha_sqlite_connection *c, const char *query, bool empty_cut, int64_t imported,
-                                 trilha_text holder, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *count = NULL;
+trilha_status trilha_sqlite_outbox_compare(trilha_sqlite_connection *c, const char *reread, int64_t imported,
+                                           uint64_t digest, trilha_text holder, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *rows = NULL;
+  long long came = 0, kept = 0;
+  uint64_t found = 0;
   bool row = false;
-  int rc = sqlite3_prepare_v2(c->db, query, -1, &count, NULL);
-  if (rc != SQLITE_OK)
+  int rc = sqlite3_prepare_v2(c->db, reread, -1, &rows, NULL);
+  if (rc == SQLITE_ERROR)
     return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CHANGED",
-                            "the table of %.*s cannot be counted any more: override when it is gone on purpose",
+                            "the table of %.*s cannot be read any more: override when it is gone on purpose",
                             (int)holder.size, holder.data);
-  trilha_status status = trilha_sqlite_step(c, count, &row, err);
-  if (status != TRILHA_OK || !row) return status;
-  return trilha_sqlite_outbox_judge_counts(sqlite3_column_int64(count, 0), sqlite3_column_int64(count, 1), empty_cut,
-                                           imported, holder, err);
+  if (rc != SQLITE_OK) return trilha_sqlite_fail(c, rc, err, "reading the foreign table");
+  trilha_status status = trilha_sqlite_step(c, rows, &row, err);
+  while (status == TRILHA_OK && row) {
+    if (sqlite3_column_int(rows, 1 + TRILHA_MAPPED_FIELDS) == 0) {
+      came++;
+    } else {
+      kept++;
+      status = trilha_sqlite_outbox_digest_row(rows, &found, err);
+    }
+    if (status == TRILHA_OK) status = trilha_sqlite_step(c, rows, &row, err);
+  }
+  if (status != TRILHA_OK) return status;
+  if (kept != imported || found != digest)
+    return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CHANGED",
+                            "up to the cut the table of %.*s is no longer what was copied (%lld rows then, %lld now, "
+                            "compared by content): stop its writers and its dispatcher, then undo the change or take "
+                            "with override; %lld rows came behind the cut",
+                            (int)holder.size, holder.data, (long long)imported, kept, came);
+  if (came == 0) return TRILHA_OK;
+  return trilha_error_set(
+      err, TRILHA_CONFLICT, "IMPORT_CHANGED",
+      "since the cut %lld rows came into the table of %.*s: stop its writers and its dispatcher, then import again",
+      came, (int)holder.size, holder.data);
 }
 
 static trilha_status check_imports(trilha_sqlite_connection *c, const char *prefix, trilha_text holder,
@@ -115,8 +138,9 @@ static trilha_status check_imports(trilha_sqlite_connection *c, const char *pref
       return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CHANGED",
                               "the import %s is not finished: go on with it, or override",
                               (const char *)sqlite3_column_text(imports, 0));
-    status = count_again(c, (const char *)sqlite3_column_text(imports, 4), sqlite3_column_int64(imports, 2) != 0,
-                         sqlite3_column_int64(imports, 3), holder, err);
+    status =
+        trilha_sqlite_outbox_compare(c, (const char *)sqlite3_column_text(imports, 4), sqlite3_column_int64(imports, 2),
+                                     (uint64_t)sqlite3_column_int64(imports, 3), holder, err);
     if (status == TRILHA_OK) status = trilha_sqlite_step(c, imports, &row, err);
   }
   return status;
