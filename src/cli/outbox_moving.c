@@ -5,6 +5,21 @@
 #include "cli/outbox_messages.h"
 #include "config/yaml.h"
 
+enum { STEP_TIMEOUT_S_MAX = 3600 };
+
+/* Import and take read the whole backlog in one step, which may need more than the default. */
+static trilha_status open_for_backlog(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox **ret_outbox,
+                                      trilha_error *error) {
+  trilha_outbox_options where = trilha_cli_outbox_options(cli, args);
+  where.lock_timeout_ms = (unsigned)trilha_cli_number(args, "step-timeout", 0) * 1000;
+  return trilha_outbox_open(&where, ret_outbox, error);
+}
+
+static int fail_at_backlog(trilha_cli *cli, trilha_error *error) {
+  if (error->status == TRILHA_TIMEOUT) trilha_error_while(error, "waiting or reading (--step-timeout gives more time)");
+  return trilha_cli_fail(cli, error);
+}
+
 /* --- paths ------------------------------------------------------------------------------------------------------- */
 
 static trilha_status hold(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
@@ -45,7 +60,14 @@ static trilha_status take(trilha_cli *cli, const trilha_cli_args *args, trilha_o
 
 int trilha_cli_run_outbox_take(trilha_cli *cli, const trilha_cli_args *args) {
   if (trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
-  return trilha_cli_with_outbox(cli, args, take);
+  if (trilha_cli_number(args, "step-timeout", 0) > STEP_TIMEOUT_S_MAX)
+    return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, "step-timeout", STEP_TIMEOUT_S_MAX);
+  trilha_outbox *outbox = NULL;
+  trilha_error error = {0};
+  trilha_status status = open_for_backlog(cli, args, &outbox, &error);
+  if (status == TRILHA_OK) status = take(cli, args, outbox, &error);
+  trilha_outbox_close(outbox);
+  return status == TRILHA_OK ? TRILHA_EXIT_OK : fail_at_backlog(cli, &error);
 }
 
 static trilha_status put_path(void *user, const trilha_outbox_path *path) {
@@ -101,7 +123,6 @@ static void tell_import(trilha_cli *cli, const trilha_imported *imported, bool d
 
 static int import(trilha_cli *cli, const trilha_cli_args *args, trilha_text mapping) {
   char user[256];
-  const trilha_outbox_options where = trilha_cli_outbox_options(cli, args);
   const trilha_import_options options = {.mapping = mapping,
                                          .batch = trilha_cli_number(args, "batch", 0),
                                          .dry_run = cli->dry_run || !trilha_cli_has(args, "yes"),
@@ -112,12 +133,12 @@ static int import(trilha_cli *cli, const trilha_cli_args *args, trilha_text mapp
   trilha_error error = {0};
   trilha_cli_interrupt_install();
   trilha_cli_progress_begin(cli);
-  trilha_status status = trilha_outbox_open(&where, &outbox, &error);
+  trilha_status status = open_for_backlog(cli, args, &outbox, &error);
   if (status == TRILHA_OK) status = trilha_outbox_import(outbox, &options, show_progress, cli, &imported, &error);
   trilha_cli_progress_hide(cli);
   trilha_outbox_close(outbox);
   if (status == TRILHA_OK || imported.rows > 0) tell_import(cli, &imported, options.dry_run);
-  if (status != TRILHA_OK) return trilha_cli_fail(cli, &error);
+  if (status != TRILHA_OK) return fail_at_backlog(cli, &error);
   return options.dry_run || imported.finished ? TRILHA_EXIT_OK : TRILHA_EXIT_FAILED;
 }
 
@@ -127,6 +148,8 @@ int trilha_cli_run_outbox_import(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_error error = {0};
   trilha_buffer_init(&json, TRILHA_YAML_JSON_BYTES_MAX);
   if (copies && trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  if (trilha_cli_number(args, "step-timeout", 0) > STEP_TIMEOUT_S_MAX)
+    return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, "step-timeout", STEP_TIMEOUT_S_MAX);
   if (read_mapping(args->operands[0], &json, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
   return import(cli, args, trilha_buffer_text(&json));
 }

@@ -112,13 +112,15 @@ const trilha_cli_option trilha_cli_outbox_hold_options[] = {
     SCHEMA,
     {"holder", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"what you call the other dispatcher (needed)", "como se chama o outro despachante (obrigatória)"}},
     REASON, END};
+#define STEP_TIMEOUT {"step-timeout", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS", \
+     {"for each step, such as reading the backlog once; default 30", "para cada passo, como ler o acúmulo uma vez; padrão 30"}}
 const trilha_cli_option trilha_cli_outbox_take_options[] = {
-    SCHEMA, REASON,
+    SCHEMA, REASON, STEP_TIMEOUT,
     {"override", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"although its backlog is not imported, or changed since", "embora seu acúmulo não esteja importado, ou tenha mudado desde então"}},
     END};
 const trilha_cli_option trilha_cli_outbox_import_options[] = {
-    SCHEMA, REASON,
+    SCHEMA, REASON, STEP_TIMEOUT,
     {"batch", 0, TRILHA_CLI_NUMBER, false, 1, "N",
      {"rows of one transaction; default 500, at most 10000", "linhas de uma transação; padrão 500, no máximo 10000"}},
     {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"do it; otherwise it is only told", "fazê-lo; senão apenas se mostra"}},

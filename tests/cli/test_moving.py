@@ -2,6 +2,7 @@
 import json
 import sqlite3
 import sys
+import time
 
 from program import tap
 from stores import FOREIGN_MAPPING, Producer, parsed
@@ -56,6 +57,19 @@ def test_a_backlog_moves_over_by_hold_import_and_take():
         again = moving.outbox("billing", "import", "old.yaml", "--yes", "--reason", "moving")
         assert again.status == 1 and "IMPORT_CLOSED" in again.err, again
         moving.say("billing")
+
+
+def test_a_step_that_runs_out_of_time_names_the_option_that_gives_more():
+    with Moving() as moving:
+        moving.foreign(1)
+        db = sqlite3.connect(moving.path / "billing.db")
+        db.execute("BEGIN IMMEDIATE")
+        for words in (("import", "old.yaml", "--yes"), ("take", "nota.*")):
+            assert moving.outbox("billing", *words, "--reason", "x", "--step-timeout", "3601").status == 2
+            begun = time.monotonic()
+            late = moving.outbox("billing", *words, "--reason", "x", "--step-timeout", "1")
+            assert late.status != 0 and "--step-timeout" in late.err and time.monotonic() - begun < 29, late
+        db.close()
 
 
 def test_a_mapping_that_is_no_mapping_is_refused_with_what_is_wrong():
