@@ -266,6 +266,19 @@ static void check_steps(const char *path, effects_verdict *v) {
   free(s.list);
 }
 
+size_t effects_forgotten(const trilha_producer *p, const char *history) {
+  steps s = read_steps(history);
+  size_t count = 0;
+  for (size_t i = 0; i < s.count; i++) {
+    char sql[160];
+    snprintf(sql, sizeof sql, "SELECT count(*) FROM applied WHERE key = '%s' AND sequence = %lld", s.list[i].key,
+             (long long)s.list[i].sequence);
+    count += s.list[i].ok && trilha_producer_count(p, sql) == 0;
+  }
+  free(s.list);
+  return count;
+}
+
 effects_verdict effects_check(const trilha_producer *p, const char *history) {
   effects_verdict v = {0};
   if (history != NULL) check_steps(history, &v);

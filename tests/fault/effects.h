@@ -27,6 +27,8 @@ typedef struct effects_verdict {
 trilha_producer effects_open(const trilha_fixture *f);
 void effects_say(const trilha_producer *p, int count);
 effects_verdict effects_check(const trilha_producer *p, const char *history);
+/* Accepted, as the history says, and without an effect. */
+size_t effects_forgotten(const trilha_producer *p, const char *history);
 /* The test fails unless the verdict is spotless. */
 void effects_expect_clean(const trilha_producer *p, const char *history);
 /* Every lane is gone and every message has an effect. False: not within the patience. */

@@ -10,6 +10,7 @@
  * TRILHA_LAYER_DISK   the folder of the disk
  * TRILHA_LAYER_SEED   of its draws
  * TRILHA_LAYER_FAIL   N: one in N writes and one in N syncs fails; absent: none
+ * TRILHA_LAYER_CUT    N: the process is killed at the Nth of the moments before and after each sync; absent or 0: never
  *
  * One process at a time: ranges are kept in its memory. SQLite writes with pwrite64 and syncs with fdatasync alone. */
 #undef _FILE_OFFSET_BITS
@@ -18,6 +19,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -46,7 +48,7 @@ static struct {
   bool ready;
   const char *files, *disk;
   char folder[PATH_MAX_HERE];
-  unsigned seed, fail;
+  unsigned seed, fail, cut;
   file all[FILES_MAX];
   int count;
   int of_fd[FDS_MAX];      /* 1 + index of its file; 0: none of ours */
@@ -85,6 +87,8 @@ static void begin(void) {
   const char *seed = getenv("TRILHA_LAYER_SEED"), *fail = getenv("TRILHA_LAYER_FAIL");
   layer.seed = seed == NULL ? 1 : (unsigned)strtoul(seed, NULL, 10);
   layer.fail = fail == NULL ? 0 : (unsigned)strtoul(fail, NULL, 10);
+  const char *cut = getenv("TRILHA_LAYER_CUT");
+  layer.cut = cut == NULL ? 0 : (unsigned)strtoul(cut, NULL, 10);
   if (layer.files == NULL || layer.disk == NULL) return;
   const char *slash = strrchr(layer.files, '/');
   snprintf(layer.folder, sizeof layer.folder, "%.*s", slash == NULL ? 0 : (int)(slash - layer.files), layer.files);
@@ -101,6 +105,10 @@ static void unlock(void) {
 
 static bool draw(unsigned one_in) {
   return one_in != 0 && (unsigned)rand_r(&layer.seed) % one_in == 0;
+}
+
+static void pass_a_moment(void) {
+  if (layer.cut != 0 && --layer.cut == 0) raise(SIGKILL);
 }
 
 static bool is_ours(const char *path) {
@@ -265,9 +273,11 @@ __attribute__((visibility("default"))) int ftruncate64(int fd, off64_t size) {
 __attribute__((visibility("default"))) int fdatasync(int fd) {
   lock();
   file *f = file_of(fd);
+  if (f != NULL) pass_a_moment();
   bool fails = f != NULL && draw(layer.fail);
   if (fails) f->count = 0; /* clean, and never written */
   if (f != NULL && !fails) sync_file(fd, f);
+  if (f != NULL) pass_a_moment();
   if (fd >= 0 && fd < FDS_MAX && layer.is_folder[fd]) sync_folder();
   bool ours = f != NULL || (fd >= 0 && fd < FDS_MAX && layer.is_folder[fd]);
   unlock();

@@ -36,7 +36,7 @@ endforeach
 fault_layer = shared_module('fault_layer', 'layer.c', dependencies : [dep_threads, meson.get_compiler('c').find_library('dl', required : false)],
   name_prefix : '', override_options : ['b_sanitize=none', 'b_lundef=false'])
 test('fault-disk',
-  executable('test_fault_disk', 'test_disk.c', link_with : fault_history, dependencies : dep_store_fixture),
+  executable('test_fault_disk', 'test_disk.c', link_with : [fault_effects, fault_history], dependencies : dep_outbox_producer),
   depends : fault_layer, protocol : 'tap', suite : ['fault', 'processes'], timeout : 300,
   env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=sqlite', 'TRILHA_TEST_LAYER=' + fault_layer.full_path()])
 test('fault-outbox-disk',

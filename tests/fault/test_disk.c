@@ -4,6 +4,8 @@
  * parts, in any order; writes and syncs fail, and a failed sync loses what it should have kept. A publisher and a
  * durable consumer in one process go on until they are killed; then the store is what the disk held. The control
  * acknowledges without a sync and must be caught.
+ *
+ * An outbox loses its power before and after each sync of a life: enqueue, claim, the inbox's acceptance, settlement.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -17,10 +19,12 @@
 
 #include <pthread.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "fault/effects.h"
 #include "fault/history.h"
 #include "support/sanitized.h"
 #include "trilha/delivery.h"
@@ -140,10 +144,9 @@ static off_t size_on_disk(const run *r) {
   return found.st_size;
 }
 
-/* Runs until some time after it was acknowledged, then the power fails. */
-static void run_and_cut(run *r, const char *how, unsigned fail_one_in) {
-  char files[PATH], seed[16], fail[16];
-  const char *words[] = {r->f->url, r->f->keyring, r->history, r->seen, how, NULL};
+static pid_t start_on_the_layer(run *r, const char *const words[], unsigned fail_one_in, unsigned cut_at) {
+  char files[PATH], seed[16], fail[16], cut[16];
+  snprintf(cut, sizeof cut, "%u", cut_at);
   snprintf(files, sizeof files, "%s/log.db", r->f->folder);
   snprintf(seed, sizeof seed, "%u", fault_draw(&r->seed, 1u << 30));
   snprintf(fail, sizeof fail, "%u", fail_one_in);
@@ -151,20 +154,31 @@ static void run_and_cut(run *r, const char *how, unsigned fail_one_in) {
   setenv("TRILHA_LAYER_DISK", r->disk, 1);
   setenv("TRILHA_LAYER_SEED", seed, 1);
   setenv("TRILHA_LAYER_FAIL", fail, 1);
+  setenv("TRILHA_LAYER_CUT", cut, 1);
   char preload[PATH];
   snprintf(preload, sizeof preload, "LD_PRELOAD=%.250s", getenv("TRILHA_TEST_LAYER"));
+  return fault_start(words, preload);
+}
+
+static void keep_only_the_disk(const run *r) {
+  shell("rm -f %1$s/log.db %1$s/log.db-wal %1$s/log.db-shm && rm -f %2$s/*.pending && cp %2$s/* %1$s", r->f->folder,
+        r->disk);
+}
+
+/* Runs until some time after it was acknowledged, then the power fails. */
+static void run_and_cut(run *r, const char *how, unsigned fail_one_in) {
+  const char *words[] = {r->f->url, r->f->keyring, r->history, r->seen, how, NULL};
   off_t size = size_on_disk(r);
   bool is_long = ++r->cuts % LONG_ONE_IN == 0;
   size_t lines = fault_lines(r->history) + (is_long ? LONG_LINES : SHORT_LINES);
-  pid_t pid = fault_start(words, preload);
+  pid_t pid = start_on_the_layer(r, words, fail_one_in, 0);
   fault_wait_for_lines(r->history, lines, 120);
   trilha_deadline end = trilha_deadline_in_ms(COPY_MS); /* until the log is copied, however few pages a line took */
   while (is_long && size_on_disk(r) == size && !trilha_deadline_passed(end)) trilha_clock_sleep_ms(10);
   trilha_clock_sleep_ms(fault_draw(&r->seed, 250));
   fault_kill(pid);
   r->copied += size_on_disk(r) != size;
-  shell("rm -f %1$s/log.db %1$s/log.db-wal %1$s/log.db-shm && rm -f %2$s/*.pending && cp %2$s/* %1$s", r->f->folder,
-        r->disk);
+  keep_only_the_disk(r);
 }
 
 static int64_t damage(const run *r) {
@@ -266,9 +280,115 @@ static void control_an_acknowledgement_without_a_sync_is_caught(void **state) {
   assert_true(caught);
 }
 
+/* --- an outbox ---------------------------------------------------------------------------------------------------- */
+
+enum { MESSAGES = 3, MOMENTS_MAX = 200, FAILING_LIVES = 4, RELAYS_MAX = 3 };
+
+/* Enqueues and delivers, and leaves without closing the file. `synchronous`: the producer's pragma. */
+static int role_outbox(const char *url, const char *history, const char *seen, const char *synchronous) {
+  trilha_fixture f = {.is_postgres = false};
+  char why[256];
+  snprintf(f.url, sizeof f.url, "%s", url);
+  int noted = fault_open_history(history);
+  trilha_producer p = trilha_producer_open(&f, false);
+  trilha_producer_run(&p, synchronous);
+  for (int i = 0; i < MESSAGES; i++) {
+    const trilha_message message = trilha_producer_message("acme", i % 2 == 0 ? "0" : "1");
+    trilha_enqueued said;
+    if (trilha_producer_try(&p, "BEGIN IMMEDIATE", why, sizeof why) &&
+        trilha_producer_enqueue(&p, &message, &said, NULL) == TRILHA_OK &&
+        trilha_producer_try(&p, "COMMIT", why, sizeof why))
+      fault_write(noted, "%s\n", said.message_id);
+    else
+      trilha_producer_try(&p, "ROLLBACK", why, sizeof why);
+  }
+  for (int i = 0; i < RELAYS_MAX && effects_role_worker(url, url, seen, "once") != 0; i++) continue;
+  _exit(0);
+}
+
+static run begin_outbox(void **state) {
+  trilha_producer p = effects_open(*state);
+  trilha_producer_close(&p);
+  run r = begin(state);
+  shell("cp %s/log.db %s/empty", r.disk, r.f->folder);
+  return r;
+}
+
+/* From an empty outbox. False: the life was over before that moment, and the power failed then. */
+static bool live_and_cut(run *r, const char *synchronous, unsigned fail_one_in, unsigned moment) {
+  const char *words[] = {"outbox", r->f->url, r->history, r->seen, synchronous, NULL};
+  shell("cd %1$s && rm -f history seen %2$s/* && tee log.db <empty >%2$s/log.db", r->f->folder, r->disk);
+  int status = fault_wait(start_on_the_layer(r, words, fail_one_in, moment));
+  assert_true(status == 0 || (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL));
+  keep_only_the_disk(r);
+  return status != 0;
+}
+
+/* Looks at the outbox as it came back and lets a worker finish it; the verdict is of before. */
+static effects_verdict expect_outbox_kept(const run *r) {
+  trilha_producer p = trilha_producer_open(r->f, false);
+  effects_verdict found = effects_check(&p, r->seen);
+  assert_int_equal(damage(r), 0);
+  assert_int_equal(effects_missing(&p, r->history), 0);
+  assert_int_equal(effects_forgotten(&p, r->seen), 0);
+  trilha_producer_run(&p, "UPDATE {p}outbox_lane SET due_us = 1"); /* a lease that stayed is over */
+  const char *words[] = {"finish", r->f->url, r->seen, NULL};
+  fault_expect_end(fault_start(words, NULL));
+  effects_expect_clean(&p, r->seen);
+  trilha_producer_close(&p);
+  return found;
+}
+
+static void an_outbox_that_loses_power_around_any_sync_loses_repeats_and_reorders_no_effect(void **state) {
+  run r = begin_outbox(state);
+  int unaccepted = 0, only_accepted = 0;
+  effects_verdict found = {0};
+  bool cut = true;
+  for (unsigned moment = 1; cut; moment++) {
+    assert_true(moment < MOMENTS_MAX);
+    cut = live_and_cut(&r, "PRAGMA synchronous = FULL", 0, moment);
+    found = expect_outbox_kept(&r);
+    unaccepted += found.lost > 0;
+    only_accepted += found.unsettled > found.lost;
+  }
+  printf("# %d cuts before an acceptance, %d between one and its settlement\n", unaccepted, only_accepted);
+  assert_true(unaccepted > 0 && only_accepted > 0);
+  assert_int_equal(found.unsettled, 0); /* of the life that came to its end */
+}
+
+static void an_outbox_keeps_what_it_acknowledged_although_writes_and_syncs_failed_before(void **state) {
+  run r = begin_outbox(state);
+  for (int i = 0; i < fault_times(FAILING_LIVES); i++) {
+    live_and_cut(&r, "PRAGMA synchronous = FULL", FAIL_ONE_IN, 0);
+    expect_outbox_kept(&r);
+  }
+}
+
+static void control_a_producer_that_commits_without_a_sync_is_caught(void **state) {
+  run r = begin_outbox(state);
+  size_t missing = 0;
+  for (unsigned moment = 1; missing == 0; moment++) {
+    assert_true(live_and_cut(&r, "PRAGMA synchronous = NORMAL", 0, moment));
+    trilha_producer p = trilha_producer_open(r.f, false);
+    missing = effects_missing(&p, r.history);
+    trilha_producer_close(&p);
+  }
+}
+
+static void control_an_acceptance_that_the_disk_forgot_is_caught(void **state) {
+  run r = begin_outbox(state);
+  live_and_cut(&r, "PRAGMA synchronous = FULL", 0, 0);
+  trilha_producer p = trilha_producer_open(r.f, false);
+  trilha_producer_run(&p, "DELETE FROM applied WHERE n = 1");
+  assert_true(effects_forgotten(&p, r.seen) > 0);
+  trilha_producer_close(&p);
+}
+
 #define ON_A_FRESH_STORE(test) cmocka_unit_test_setup_teardown(test, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(int argc, char **argv) {
+  if (argc > 6 && strcmp(argv[2], "outbox") == 0) return role_outbox(argv[3], argv[4], argv[5], argv[6]);
+  if (argc > 4 && strcmp(argv[2], "finish") == 0) return effects_role_worker(argv[3], argv[3], argv[4], "once");
   if (argc > 6 && strcmp(argv[1], "--role") == 0) return role_worker(argv[2], argv[3], argv[4], argv[5], argv[6]);
   if (SANITIZED || getenv("TRILHA_TEST_LAYER") == NULL) {
     puts("1..0 # SKIP a preloaded layer does not go with a sanitizer");
@@ -278,6 +398,10 @@ int main(int argc, char **argv) {
       ON_A_FRESH_STORE(what_was_acknowledged_is_on_the_disk_when_the_power_fails),
       ON_A_FRESH_STORE(what_was_acknowledged_is_on_the_disk_although_writes_and_syncs_failed_before),
       ON_A_FRESH_STORE(control_an_acknowledgement_without_a_sync_is_caught),
+      ON_A_FRESH_STORE(an_outbox_that_loses_power_around_any_sync_loses_repeats_and_reorders_no_effect),
+      ON_A_FRESH_STORE(an_outbox_keeps_what_it_acknowledged_although_writes_and_syncs_failed_before),
+      ON_A_FRESH_STORE(control_a_producer_that_commits_without_a_sync_is_caught),
+      ON_A_FRESH_STORE(control_an_acceptance_that_the_disk_forgot_is_caught),
   };
   return cmocka_run_group_tests_name("disk", tests, NULL, NULL);
 }
