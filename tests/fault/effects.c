@@ -73,20 +73,36 @@ static trilha_status react(void *user, const trilha_envelope *e, trilha_reaction
   return error->status = TRILHA_UNAVAILABLE;
 }
 
+static void note(const worker *w, const char *word, const trilha_envelope *e) {
+  fault_write(w->history, "%s %.*s %lld\n", word, (int)e->aggregate_key.size, e->aggregate_key.data,
+              (long long)e->aggregate_sequence);
+}
+
 static trilha_status send_noted(void *user, const trilha_envelope *e, trilha_error *error) {
   const worker *w = user;
   char sql[200];
   trilha_status status = TRILHA_OK;
-  fault_write(w->history, "try %.*s %lld\n", (int)e->aggregate_key.size, e->aggregate_key.data,
-              (long long)e->aggregate_sequence);
+  note(w, "try", e);
   effect_of(e, sql, sizeof sql);
   if (w->careless.f != NULL)
     trilha_producer_run(&w->careless, sql);
   else
     status = w->inner.send(w->inner.user, e, error);
-  if (status == TRILHA_OK)
-    fault_write(w->history, "ok %.*s %lld\n", (int)e->aggregate_key.size, e->aggregate_key.data,
-                (long long)e->aggregate_sequence);
+  if (status == TRILHA_OK) note(w, "ok", e);
+  return status;
+}
+
+static bool follows(const trilha_envelope *e, const trilha_envelope *before) {
+  return trilha_text_equal(e->aggregate_key, before->aggregate_key) &&
+         e->aggregate_sequence == before->aggregate_sequence + 1;
+}
+
+static trilha_status send_batch_noted(void *user, const trilha_envelope *e, size_t count, trilha_error *error) {
+  const worker *w = user;
+  for (size_t i = 0; i < count; i++)
+    if (i == 0 || !follows(&e[i], &e[i - 1])) note(w, "try", &e[i]);
+  trilha_status status = w->inner.send_batch(w->inner.user, e, count, error);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) note(w, "all", &e[i]);
   return status;
 }
 
@@ -117,11 +133,16 @@ trilha_relay_options effects_relay_options(const trilha_fixture *outbox, const t
                                 .scan_ms = 20};
 }
 
-static int run_worker(worker *w, const trilha_fixture *outbox, bool once) {
-  const trilha_transport transport = {TRILHA_TEXT("everything"), send_noted, w, .at_once = 1,
+static int run_worker(worker *w, const trilha_fixture *outbox, const char *how) {
+  const trilha_transport transport = {TRILHA_TEXT("everything"),
+                                      send_noted,
+                                      w,
+                                      .at_once = 1,
+                                      .send_batch = w->inner.send_batch != NULL ? send_batch_noted : NULL,
+                                      .batch_max = w->inner.batch_max,
                                       .guarantee = TRILHA_GUARANTEE_DURABLE};
-  trilha_relay_options options = effects_relay_options(outbox, w->inner.send_batch != NULL ? &w->inner : &transport);
-  options.once = once;
+  trilha_relay_options options = effects_relay_options(outbox, strcmp(how, "batches") == 0 ? &w->inner : &transport);
+  options.once = strstr(how, "follow") == NULL;
   trilha_relay *relay = NULL;
   trilha_relay_counts counts = {0};
   trilha_error err = {0};
@@ -143,11 +164,13 @@ int effects_role_worker(const char *outbox_url, const char *inbox_url, const cha
   if (strcmp(how, "batches") == 0) /* not ordered: the effects show the relay's own order */
     options =
         (trilha_reaction_options){.inbox = options.inbox, .react_batch = react_batch, .batch_max = 4, .at_once = 2};
+  if (strcmp(how, "follow-batches") == 0) /* ordered, as the inbox of those who follow beside it */
+    options = (trilha_reaction_options){.inbox = options.inbox, .react_batch = react_batch, .ordered = true};
   trilha_reaction *reaction = NULL;
   if (trilha_reaction_new(&options, &reaction, NULL) != TRILHA_OK) return 5;
   w.inner = trilha_reaction_transport(reaction, TRILHA_TEXT("everything"));
   if (strcmp(how, "careless") == 0) w.careless = trilha_producer_open(&inbox, false);
-  int status = run_worker(&w, &outbox, strcmp(how, "follow") != 0);
+  int status = run_worker(&w, &outbox, how);
   if (w.careless.f != NULL) trilha_producer_close(&w.careless);
   trilha_reaction_free(reaction);
   return status;
@@ -215,7 +238,7 @@ size_t effects_missing(const trilha_producer *p, const char *path) {
 typedef struct step { /* of the history; `ok` false: handed over */
   char key[32];
   int64_t sequence;
-  bool ok;
+  bool ok, batched;
 } step;
 
 typedef struct steps {
@@ -241,7 +264,8 @@ static steps read_steps(const char *path) {
     long long sequence;
     if (sscanf(line, "%7s %31s %lld", word, one.key, &sequence) != 3) continue; /* `lost N` */
     one.sequence = sequence;
-    one.ok = strcmp(word, "ok") == 0;
+    one.batched = strcmp(word, "all") == 0;
+    one.ok = one.batched || strcmp(word, "ok") == 0;
     add_step(&s, one);
   }
   if (file != NULL) fclose(file);
@@ -259,6 +283,7 @@ static bool accepted_before(const steps *s, size_t place, int64_t sequence) {
 static void check_steps(const char *path, effects_verdict *v) {
   steps s = read_steps(path);
   for (size_t i = 0; i < s.count; i++) {
+    v->batched += s.list[i].batched;
     if (s.list[i].ok) continue;
     v->sent++;
     if (s.list[i].sequence > 1 && !accepted_before(&s, i, s.list[i].sequence - 1)) v->reordered++;

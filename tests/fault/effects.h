@@ -3,6 +3,7 @@
  *
  * A worker writes `try KEY SEQUENCE` before it hands a message to the transport and `ok KEY SEQUENCE` when the
  * transport has accepted it; the effect itself is a row of the table `applied`, in the transaction of its acceptance.
+ * Of a batch, `try` is left out for a message whose predecessor comes before it there, and `all` stands for `ok`.
  */
 #ifndef TRILHA_TESTS_FAULT_EFFECTS_H
 #define TRILHA_TESTS_FAULT_EFFECTS_H
@@ -16,6 +17,7 @@ enum { EFFECTS_KEYS = 3, EFFECTS_PATIENCE_MS = 120000, EFFECTS_LEASE_MS = 1500 }
 
 typedef struct effects_verdict {
   size_t sent;      /* handed to the transport */
+  size_t batched;   /* accepted together with others */
   size_t lost;      /* committed by its producer and without effect */
   size_t foreign;   /* an effect of a message that no producer committed */
   size_t repeated;  /* effects beyond the first */
@@ -40,8 +42,8 @@ trilha_relay_options effects_relay_options(const trilha_fixture *outbox, const t
 
 /* A role's whole life. `outbox_url` and `inbox_url` name the same database, perhaps by different ways. how: "once"
  * (until nothing is due), "follow" (until killed), "careless" (as once, and effects without the inbox), "batches" (as
- * once, several in a transaction, and no history of sends). Its last line is `lost N`: leases that were somebody
- * else's. The exit status. */
+ * once, several in a transaction, and no history of sends), "follow-batches" (as follow, several in a transaction). Its
+ * last line is `lost N`: leases that were somebody else's. The exit status. */
 int effects_role_worker(const char *outbox_url, const char *inbox_url, const char *history, const char *how);
 pid_t effects_start_worker(const char *url, const char *history, const char *how, const char *fault);
 

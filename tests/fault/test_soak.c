@@ -1,11 +1,11 @@
 /* fault: load and a nemesis that draws what goes wrong next, together for a while (reliability 14; specification 001,
  * rules 5 to 7; field report B35).
  *
- * A producer and three workers go on while workers are killed, stopped past their leases and resumed, every connection
- * is cut, nobody is let in, the server is killed and started again, purges run, and the secret of a webhook that
- * gets the same messages is rotated. In the end each message that
- * was committed had its effect once and in its order, the queue is empty, and a worker that lived through all of it
- * holds as much memory and as many descriptors as at its beginning. `make fault` draws twenty times as often. */
+ * A producer and four workers, two of them with `react_batch`, go on while workers are killed, stopped past their
+ * leases and resumed, every connection is cut, nobody is let in, the server is killed and started again, purges run,
+ * and the secret of a webhook that gets the same messages is rotated. In the end each message that was committed had
+ * its effect once and in its order, the queue is empty, and a worker that lived through all of it holds as much memory
+ * and as many descriptors as at its beginning. `make fault` draws twenty times as often. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,7 +32,7 @@
 
 enum {
   ROUNDS = 8,
-  MORTALS = 2, /* workers that are killed and stopped; one more lives through everything */
+  KINDS = 2, /* of workers; of each, one is killed and stopped and one lives through everything */
   PATH = 200,
   LINES = 10,
   SECONDS = 60,
@@ -44,7 +44,7 @@ enum {
 typedef struct soak {
   const trilha_fixture *f;
   char produced[PATH], sent[PATH], database[64];
-  pid_t producer, witness, mortals[MORTALS];
+  pid_t producer, witnesses[KINDS], mortals[KINDS];
   signed_hook *hook;
   unsigned seed;
 } soak;
@@ -52,18 +52,18 @@ typedef struct soak {
 /* --- what goes wrong -------------------------------------------------------------------------------------------------
  */
 
-static pid_t start_worker(const soak *s) {
-  return effects_start_worker(s->f->url, s->sent, "follow", NULL);
+static pid_t start_worker(const soak *s, ptrdiff_t kind) {
+  return effects_start_worker(s->f->url, s->sent, kind == 0 ? "follow" : "follow-batches", NULL);
 }
 
 static pid_t *draw_mortal(soak *s) {
-  return &s->mortals[fault_draw(&s->seed, MORTALS)];
+  return &s->mortals[fault_draw(&s->seed, KINDS)];
 }
 
 static void kill_a_worker(soak *s) {
   pid_t *victim = draw_mortal(s);
   fault_kill(*victim);
-  *victim = start_worker(s);
+  *victim = start_worker(s, victim - s->mortals);
 }
 
 static void stop_a_worker_past_its_lease(soak *s) {
@@ -200,6 +200,13 @@ static size_of_process measure(pid_t pid) {
   return size;
 }
 
+static void expect_no_growth(size_of_process before, size_of_process after) {
+  printf("# a worker: %ld then %ld KiB, %d then %d descriptors\n", before.memory_kib, after.memory_kib,
+         before.descriptors, after.descriptors);
+  assert_in_range(after.memory_kib, 0, before.memory_kib + MEMORY_GROWTH_KIB);
+  assert_in_range(after.descriptors, 0, before.descriptors + DESCRIPTORS_GROWTH);
+}
+
 /* Noted as committed, and without exactly one effect. */
 static size_t without_effect(const trilha_producer *p, const char *path) {
   char id[40], key[16], sql[160];
@@ -217,7 +224,9 @@ static size_t without_effect(const trilha_producer *p, const char *path) {
 
 static void expect_everything_once_and_in_order(const soak *s, const trilha_producer *p) {
   effects_verdict v = effects_check(p, s->sent);
-  printf("# %zu messages noted as committed, %zu sends\n", fault_lines(s->produced), v.sent);
+  printf("# %zu messages noted as committed, %zu sends, %zu accepted in batches\n", fault_lines(s->produced), v.sent,
+         v.batched);
+  assert_true(v.batched > 0);
   assert_int_equal(without_effect(p, s->produced), 0);
   assert_int_equal(v.repeated, 0);
   assert_int_equal(v.reordered, 0);
@@ -247,8 +256,10 @@ static soak start(const trilha_fixture *f) {
   PQfinish(pg);
   const char *words[] = {"producer", f->url, s.produced, "careful", NULL};
   s.producer = fault_start(words, NULL);
-  s.witness = start_worker(&s);
-  for (int i = 0; i < MORTALS; i++) s.mortals[i] = start_worker(&s);
+  for (int i = 0; i < KINDS; i++) {
+    s.witnesses[i] = start_worker(&s, i);
+    s.mortals[i] = start_worker(&s, i);
+  }
   fault_wait_for_lines(s.produced, LINES, SECONDS);
   fault_wait_for_lines(s.sent, LINES, SECONDS);
   return s;
@@ -260,22 +271,20 @@ static void whatever_goes_wrong_together_no_effect_is_lost_repeated_or_reordered
   trilha_producer_close(&p);
   soak s = start(f);
   strike_all(&s);
-  size_of_process before = measure(s.witness);
+  size_of_process before[KINDS], after[KINDS];
+  for (int i = 0; i < KINDS; i++) before[i] = measure(s.witnesses[i]);
   for (int i = 1; i < fault_times(2); i++) strike_all(&s);
-  size_of_process after = measure(s.witness);
+  for (int i = 0; i < KINDS; i++) after[i] = measure(s.witnesses[i]);
   fault_kill(s.producer);
   p = trilha_producer_open(f, false);
   bool drained = effects_wait(&p);
-  fault_kill(s.witness);
-  for (int i = 0; i < MORTALS; i++) fault_kill(s.mortals[i]);
+  for (int i = 0; i < KINDS; i++) fault_kill(s.witnesses[i]);
+  for (int i = 0; i < KINDS; i++) fault_kill(s.mortals[i]);
   signed_close(s.hook, &p);
   assert_true(drained);
   expect_everything_once_and_in_order(&s, &p);
   expect_an_empty_queue(&s, &p);
-  printf("# a worker: %ld then %ld KiB, %d then %d descriptors\n", before.memory_kib, after.memory_kib,
-         before.descriptors, after.descriptors);
-  assert_in_range(after.memory_kib, 0, before.memory_kib + MEMORY_GROWTH_KIB);
-  assert_in_range(after.descriptors, 0, before.descriptors + DESCRIPTORS_GROWTH);
+  for (int i = 0; i < KINDS; i++) expect_no_growth(before[i], after[i]);
   trilha_producer_close(&p);
 }
 
