@@ -1,6 +1,7 @@
 # Processes that pause, die and race, and a checker over what they were told: README.md. Needs tests/conformance for its
 # fixture and tests/store/postgres for its relay. Most of their time they wait: they may run beside others.
 fault_history = static_library('fault_history', 'history.c', dependencies : dep_store_fixture)
+fault_effects = static_library('fault_effects', 'effects.c', link_with : fault_history, dependencies : dep_outbox_producer)
 # What runs threads goes under the thread sanitizer too; what only starts processes, and takes its time, under none.
 fault_threaded = ['gap', 'kill', 'handlers', 'idle']
 fault_processes = ['steps', 'stop']
@@ -14,12 +15,11 @@ foreach name : fault_threaded + fault_processes + ['canaries']
 endforeach
 # On a server of its own, which it kills.
 test('fault-server',
-  executable('test_fault_server', 'test_server.c', 'server.c', link_with : [fault_history, postgres_test_fixture],
+  executable('test_fault_server', 'test_server.c', 'server.c', link_with : [fault_effects, fault_history, postgres_test_fixture],
     dependencies : dep_outbox_producer),
   protocol : 'tap', suite : ['fault', 'processes'], timeout : 300,
   env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()])
 # The relay and the memory transport: killed, stopped, cut off.
-fault_effects = static_library('fault_effects', 'effects.c', link_with : fault_history, dependencies : dep_outbox_producer)
 fault_relay = executable('test_fault_relay', 'test_relay.c', link_with : [fault_effects, fault_history], dependencies : dep_outbox_producer)
 foreach store : stores_of_tests
   test('fault-relay-' + store, fault_relay, protocol : 'tap', suite : ['fault', 'processes'], timeout : 300,

@@ -27,9 +27,11 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "base/uuid.h"
+#include "fault/effects.h"
 #include "fault/history.h"
 #include "fault/server.h"
 #include "outbox/producer.h"
+#include "support/expect.h"
 #include "trilha/delivery.h"
 
 enum { PUBLISHERS = 3, CRASHES = 2, CUTS = 30, CUTS_MAX = 600, LEASE_MS = 3000, PATH = 200, SERVER_MS = 120000 };
@@ -461,13 +463,13 @@ static bool mount_small_disk(const char *path) {
          mount("tmpfs", path, "tmpfs", 0, options) == 0;
 }
 
-static void fill_disk(const char *ballast) {
+static void fill_disk(const char *ballast, off_t left_kib) {
   int fd = open(ballast, O_WRONLY | O_CREAT, 0600);
   assert_true(fd >= 0);
   static char block[64 * 1024];
   off_t size = 0;
   while (write(fd, block, sizeof block) == (ssize_t)sizeof block) size += (off_t)sizeof block;
-  assert_int_equal(ftruncate(fd, size - LEFT_KIB * 1024), 0);
+  if (left_kib > 0) assert_int_equal(ftruncate(fd, size - left_kib * 1024), 0);
   close(fd);
 }
 
@@ -507,7 +509,7 @@ static void a_full_disk_of_the_server_refuses_clearly_and_room_heals_it(void **s
   trilha_fixture_register(f->handle, "teste.cheio", "1.0.0", "{\"type\":\"object\",\"x-redacao\":\"manter\"}");
   trilha_error err = {0};
   assert_int_equal(publish_large(f->handle, history, number++, &err), TRILHA_OK);
-  fill_disk(ballast);
+  fill_disk(ballast, LEFT_KIB);
   while (number < FULL_MAX && publish_large(f->handle, history, number, &err) == TRILHA_OK) number++;
   printf("# refused at event %d: %s: %s\n", number, err.code, err.text);
   assert_in_range(number, 1, FULL_MAX - 1);
@@ -558,7 +560,7 @@ static void a_full_disk_refuses_an_enqueue_and_what_was_committed_is_delivered_w
   unsigned seed = fault_seed();
   int64_t committed = 1, delivered = 0;
   assert_true(enqueue_large(&p, &seed, &err));
-  fill_disk(ballast);
+  fill_disk(ballast, LEFT_KIB);
   while (committed < FULL_MAX && enqueue_large(&p, &seed, &err)) committed++;
   unlink(ballast);
   printf("# refused after %lld messages: %s: %s\n", (long long)committed, err.code, err.text);
@@ -576,6 +578,88 @@ static void a_full_disk_refuses_an_enqueue_and_what_was_committed_is_delivered_w
   trilha_producer_close(&p);
 }
 
+enum { LANES = 200, EACH = 2, OUTAGES = 2 };
+
+/* The disk is full at the first claim and again from the first send on, each time until the relay has said so. Its one
+ * worker calls both the transport and the sink. */
+typedef struct cramped {
+  trilha_producer p;
+  trilha_relay *relay;
+  char ballast[PATH + 16];
+  int64_t last[LANES];
+  int sends, arrived, early, outages, told_full, back, sends_before[OUTAGES];
+} cramped;
+
+/* Without a gap in the table either, so that a changed lane needs a new page. */
+static void leave_no_room_for_lanes(const cramped *c) {
+  trilha_producer_run(&c->p,
+                      "ALTER TABLE {p}outbox_lane SET (fillfactor = 100, autovacuum_enabled = false); "
+                      "CREATE INDEX oldest ON {p}outbox_lane (aggregate_id); CLUSTER {p}outbox_lane USING oldest; "
+                      "DROP INDEX {p}oldest; ALTER TABLE {p}outbox_lane SET (fillfactor = 10)");
+  fill_disk(c->ballast, 0);
+}
+
+static trilha_status receive_and_fill(void *user, const trilha_envelope *e, trilha_error *err) {
+  cramped *c = user;
+  char key[8];
+  (void)err;
+  snprintf(key, sizeof key, "%.*s", (int)e->aggregate_key.size, e->aggregate_key.data);
+  int64_t *last = &c->last[strtol(key, NULL, 10)];
+  if (c->sends++ == 0) leave_no_room_for_lanes(c);
+  c->early += e->aggregate_sequence > *last + 1;
+  if (e->aggregate_sequence != *last + 1) return TRILHA_OK;
+  ++*last;
+  if (++c->arrived == LANES * EACH) trilha_relay_stop(c->relay);
+  return TRILHA_OK;
+}
+
+static void hear_and_make_room(void *user, const trilha_diagnostic *d) {
+  cramped *c = user;
+  printf("# %s after %d sends\n", d->name, c->sends);
+  c->back += strcmp(d->name, "relay.store_back") == 0;
+  if (strcmp(d->name, "relay.store_away") != 0) return;
+  for (size_t i = 0; i < d->field_count; i++)
+    c->told_full += strcmp(d->fields[i].name, "code") == 0 && trilha_text_is(d->fields[i].text, "STORE_FULL");
+  if (c->outages < OUTAGES) c->sends_before[c->outages] = c->sends;
+  if (++c->outages > OUTAGES) trilha_relay_stop(c->relay);
+  unlink(c->ballast);
+}
+
+static void a_full_disk_at_a_claim_and_at_a_settlement_is_told_and_room_heals_the_relay(void **state) {
+  if (!disk_is_small) skip();
+  cramped c = {.p = trilha_producer_open(*state, true)};
+  snprintf(c.ballast, sizeof c.ballast, "%s.ballast", fault_server_folder());
+  trilha_producer_run(&c.p, "SELECT pg_switch_wal()"); /* its log has room: without, the server would end itself */
+  for (int i = 0; i < LANES * EACH; i++) {
+    char key[8];
+    snprintf(key, sizeof key, "%03d", i % LANES);
+    trilha_producer_say(&c.p, "acme", key);
+  }
+  const trilha_transport transport = {TRILHA_TEXT("everything"), receive_and_fill, &c, .at_once = 1,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  trilha_relay_options options = effects_relay_options(*state, &transport);
+  options.workers = 1;
+  options.run = 1; /* a settled lane stays, and needs room */
+  options.lanes = options.tenant_quota = 16;
+  options.outbox.diagnostics = (trilha_diagnostics){.emit = hear_and_make_room, .user = &c};
+  CHECKED(trilha_relay_new(&options, &c.relay, error));
+  leave_no_room_for_lanes(&c);
+  trilha_status status = trilha_relay_run(c.relay, NULL);
+  trilha_relay_free(c.relay);
+  unlink(c.ballast);
+  assert_int_equal(status, TRILHA_OK);
+  assert_int_equal(c.outages, OUTAGES);
+  assert_int_equal(c.told_full, OUTAGES);
+  assert_int_equal(c.back, OUTAGES);
+  assert_int_equal(c.sends_before[0], 0);
+  assert_true(c.sends_before[1] > 0 && c.sends > c.arrived); /* what could not be settled came again */
+  assert_int_equal(c.arrived, LANES * EACH);
+  assert_int_equal(c.early, 0);
+  assert_int_equal(trilha_producer_count(&c.p, "SELECT count(*) FROM {p}producer_outbox WHERE status = 'Dispatched'"),
+                   LANES * EACH);
+  trilha_producer_close(&c.p);
+}
+
 #define ON_A_FRESH_DATABASE(test) cmocka_unit_test_setup_teardown(test, trilha_fixture_setup, trilha_fixture_teardown)
 
 static int run_all(void) {
@@ -589,6 +673,7 @@ static int run_all(void) {
       ON_A_FRESH_DATABASE(control_taking_an_unknown_outcome_for_a_success_is_caught_losing),
       ON_A_FRESH_DATABASE(a_full_disk_of_the_server_refuses_clearly_and_room_heals_it),
       ON_A_FRESH_DATABASE(a_full_disk_refuses_an_enqueue_and_what_was_committed_is_delivered_without_a_gap),
+      ON_A_FRESH_DATABASE(a_full_disk_at_a_claim_and_at_a_settlement_is_told_and_room_heals_the_relay),
   };
   return cmocka_run_group_tests_name("server", tests, NULL, NULL);
 }
