@@ -63,22 +63,40 @@ void trilha_sample_heard(trilha_sample *sample, const trilha_error *error) {
   pthread_mutex_unlock(&sample->mutex);
 }
 
-/* The row that shows that rows can be written again is the one that tells of it. */
-static void try_trail(trilha_sample *sample) {
-  pthread_mutex_lock(&sample->mutex);
-  const trilha_audit_pair pairs[] = {{"error", trilha_text_of(sample->trail_code)}};
-  bool failed = sample->trail_code[0] != '\0';
-  pthread_mutex_unlock(&sample->mutex);
+static trilha_status write_row(trilha_sample *sample, trilha_text action, const char *code, trilha_error *err) {
+  const trilha_audit_pair pairs[] = {{"error", trilha_text_of(code)}};
   const trilha_audit_entry entry = {.entity = TRILHA_TEXT("audit-log"),
                                     .entity_id = TRILHA_TEXT("serve"),
                                     .change_type = TRILHA_TEXT("Updated"),
-                                    .action = TRILHA_TEXT("trilha.audit-log.restored"),
+                                    .action = action,
                                     .user = TRILHA_TEXT("trilha serve"),
                                     .pairs = pairs,
                                     .pair_count = 1};
-  if (!failed || trilha_audit_write(sample->handle, &entry, NULL) != TRILHA_OK) return;
+  return trilha_audit_write(sample->handle, &entry, err);
+}
+
+void trilha_sample_heard_of_source(trilha_sample *sample, const trilha_error *error) {
+  if (!took_no_more(error)) return;
+  pthread_mutex_lock(&sample->mutex);
+  int64_t now_ns = trilha_clock_monotonic_ns();
+  bool due = sample->trail_code[0] == '\0' && now_ns >= sample->probe_ns;
+  if (due) sample->probe_ns = now_ns + TRILHA_SERVE_PROBE_MS * INT64_C(1000000);
+  pthread_mutex_unlock(&sample->mutex);
+  trilha_error own = {0};
+  if (due && write_row(sample, TRILHA_TEXT("trilha.audit-log.probed"), error->code, &own) != TRILHA_OK)
+    trilha_sample_heard(sample, &own);
+}
+
+/* The row that shows that rows can be written again is the one that tells of it. */
+static void try_trail(trilha_sample *sample) {
+  char code[TRILHA_ERROR_CODE_MAX];
+  pthread_mutex_lock(&sample->mutex);
+  memcpy(code, sample->trail_code, sizeof code);
+  pthread_mutex_unlock(&sample->mutex);
+  if (code[0] == '\0' || write_row(sample, TRILHA_TEXT("trilha.audit-log.restored"), code, NULL) != TRILHA_OK) return;
   pthread_mutex_lock(&sample->mutex);
   sample->trail_code[0] = '\0';
+  sample->probe_ns = 0;
   pthread_mutex_unlock(&sample->mutex);
 }
 

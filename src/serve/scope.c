@@ -33,6 +33,7 @@ static bool audit_view(trilha_call *call, const char *action) {
                                     .pair_count = sizeof pairs / sizeof pairs[0]};
   if (!trilha_sources_know(call->serve->sources, call->operands[0])) return true; /* 404 comes of it */
   if (trilha_audit_write(call->serve->handle, &entry, &error) == TRILHA_OK) return true;
+  trilha_sample_heard(&call->serve->sample, &error);
   trilha_answer_error(call, &error);
   return false;
 }

@@ -93,6 +93,7 @@ typedef struct trilha_sample {
   char code[TRILHA_ERROR_CODE_MAX]; /* why not */
   /* Why the audit trail could not be written last; empty: it could. Nothing privileged is done meanwhile. */
   char trail_code[TRILHA_ERROR_CODE_MAX];
+  int64_t probe_ns; /* from when on the trail may be probed again */
   int64_t last_sequence, pending_total;
   trilha_sample_colony *colonies; /* every one that was ever seen: 0 once drained */
   size_t colony_count;
@@ -110,6 +111,8 @@ bool trilha_sample_is_ready(const trilha_sample *sample);
 /* What an action with a row in the trail ended with: when the disk took no more, the server is not ready until a row
  * was written again, which every look at the store tries. */
 void trilha_sample_heard(trilha_sample *sample, const trilha_error *error);
+/* The same of an action on an outbox, whose disk may be another: a row in the server's own trail finds that out. */
+void trilha_sample_heard_of_source(trilha_sample *sample, const trilha_error *error);
 
 /* --- registered outboxes (outboxes.c) ------------------------------------------------------------------------------
  */

@@ -159,8 +159,10 @@ void trilha_api_with_outbox(trilha_call *call, trilha_outbox_work work, void *us
     status = work(call, outbox, user, &error);
     trilha_sources_give(sources, call->operands[0], outbox);
   }
-  if (status == TRILHA_OK)
+  if (status == TRILHA_OK) {
     trilha_answer_json(call);
-  else
-    trilha_answer_error(call, &error);
+    return;
+  }
+  trilha_sample_heard_of_source(&call->serve->sample, &error);
+  trilha_answer_error(call, &error);
 }

@@ -76,10 +76,10 @@ class Server:
                          + (f"dead_letters: {settings['dead_letters']}\n" if settings["dead_letters"] else "")
                          + (f"sources: {settings['sources']}\n" if settings["sources"] else ""))
 
-    def start(self):
+    def start(self, *words):
         """Runs the server as it is configured now."""
         # Its diagnostics go to a file: nobody reads a pipe while a test runs.
-        self.process = self.store.start("serve", "--config", "trilha.yaml", stderr="serve.log")
+        self.process = self.store.start("serve", "--config", "trilha.yaml", *words, stderr="serve.log")
         line = program.read_lines(self.process, 1)[0].decode()
         self.api_port, self.status_port = (int(port) for port in re.findall(r"port (\d+)", line))
 

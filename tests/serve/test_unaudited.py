@@ -24,8 +24,8 @@ VIEWED = {"lanes": "trilha.outbox-lane.viewed", "inbox": "trilha.inbox-message.v
 PRESENCE = ("billing.outbox_worker", "billing.outbox_import", "core.consumer_lease", "core.handler_guarantee", "core.colony_schema", "core.fencing")
 REASON = ("--reason", "ticket 7")
 # Written by a migration, which is no operator's action; by a function of the library, in tests/conformance/test_delivery.c; when the trail is
-# written again, below.
-ELSEWHERE = {"trilha.audit-log.promoted", "trilha.event.redelivered", "trilha.audit-log.restored"}
+# written again, below; when it is probed, in tests/fault/test_readiness.py.
+ELSEWHERE = {"trilha.audit-log.promoted", "trilha.event.redelivered", "trilha.audit-log.restored", "trilha.audit-log.probed"}
 
 
 def named(table):
@@ -313,11 +313,11 @@ def full_disk(scene, pid):
 class Patient(Server):
     """A server that is not killed for writing beyond its limit: it is told, as by a full disk."""
 
-    def start(self):
+    def start(self, *words):
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
         run, subprocess.Popen = subprocess.Popen, functools.partial(subprocess.Popen, restore_signals=False)
         try:
-            super().start()
+            super().start(*words)
         finally:
             subprocess.Popen = run
 
