@@ -47,6 +47,9 @@ foreach store : stores_of_tests
   test('fault-readiness-' + store, python, args : [files('test_readiness.py'), exe_trilha], protocol : 'tap', suite : ['fault', 'processes'],
     depends : exe_trilha, timeout : 300, env : ['TRILHA_TEST_STORE=' + store])
 endforeach
+# What is told does not depend on the store.
+test('fault-outbox-canaries', python, args : [files('test_outbox_canaries.py'), exe_trilha], protocol : 'tap',
+  suite : ['fault', 'processes'], depends : exe_trilha, timeout : 300, env : ['TRILHA_TEST_STORE=sqlite'])
 test('fault-pipes', python, args : [files('test_pipes.py'), exe_trilha], protocol : 'tap', suite : ['fault', 'processes'], depends : exe_trilha,
   timeout : 300)
 # The wall clock of the process is stepped.

@@ -29,6 +29,7 @@
 #include "outbox/producer.h"
 #include "support/expect.h"
 #include "trilha/delivery.h"
+#include "trilha/reaction.h"
 
 enum {
   EVENTS = 12500,
@@ -308,9 +309,7 @@ static void enqueue_all(run *r, const trilha_producer *p) {
   trilha_producer_run(p, "COMMIT");
 }
 
-static void relay_into_the_log(run *r, const trilha_fixture *source) {
-  const trilha_transport transport = {TRILHA_TEXT("everything"), trilha_send_to_bus, r->handle,
-                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+static void relay_through(run *r, const trilha_fixture *source, trilha_transport transport) {
   trilha_relay_options options = {
       .outbox = trilha_producer_options(source), .transports = &transport, .transport_count = 1, .once = true};
   options.outbox.diagnostics.emit = write_diagnostic;
@@ -332,7 +331,9 @@ static void relayed_values_stay_in_their_outbox_and_out_of_its_error_texts(void 
   trilha_fixture_register(r.handle, "nota.emitida", "1.0.0", trilha_test_schema);
   trilha_producer p = trilha_producer_open(&source, true);
   enqueue_all(&r, &p);
-  relay_into_the_log(&r, &source);
+  const trilha_transport bus = {TRILHA_TEXT("everything"), trilha_send_to_bus, r.handle,
+                                .guarantee = TRILHA_GUARANTEE_DURABLE};
+  relay_through(&r, &source, bus);
   assert_true(trilha_fixture_count(r.f, "SELECT count(*) FROM {log}") > MESSAGES / 2);
   assert_true(trilha_producer_count(&p, "SELECT count(DISTINCT error_code) FROM {p}outbox_lane") >= 3);
   snprintf(sql, sizeof sql, "SELECT count(*) FROM {p}outbox_lane WHERE instr(error_text, '%s')", r.mark);
@@ -344,6 +345,50 @@ static void relayed_values_stay_in_their_outbox_and_out_of_its_error_texts(void 
   look l = look_everywhere(&r);
   assert_int_equal(l.holding, 1);
   assert_string_equal(l.last, source.url + strlen("sqlite:"));
+}
+
+/* For good and for now in turn. */
+static trilha_status refuse_with_everything(void *user, const trilha_envelope *e, size_t count,
+                                            trilha_reaction_call *call, trilha_error *error) {
+  run *r = user;
+  (void)call;
+  snprintf(error->code, sizeof error->code, "EFFECT_FAILED");
+  snprintf(error->text, sizeof error->text, "%.*s", (int)e->payload.size, e->payload.data);
+  return error->status = count == 1 && r->failures++ % 2 == 0 ? TRILHA_INVALID : TRILHA_UNAVAILABLE;
+}
+
+static void the_error_text_of_a_reaction_stays_in_its_lane_and_out_of_diagnostics(void **state) {
+  run r = begin(state);
+  char payload[512], sql[200], said[FOLDER];
+  r.mark[1] = 'r';
+  open_handle(&r);
+  trilha_producer p = trilha_producer_open(r.f, true);
+  static const char *const keys[] = {"1", "2", "3", "4"};
+  enum { KEYS = sizeof keys / sizeof keys[0] };
+  trilha_producer_run(&p, p.pg != NULL ? "BEGIN" : "BEGIN IMMEDIATE");
+  for (int i = 0; i < KEYS; i++) {
+    trilha_message message = trilha_producer_message("acme", keys[i]);
+    trilha_enqueued enqueued;
+    valid_payload(&r, i, payload, sizeof payload);
+    message.payload = trilha_text_of(payload);
+    CHECKED(trilha_producer_enqueue(&p, &message, &enqueued, error));
+  }
+  trilha_producer_run(&p, "COMMIT");
+  trilha_reaction_options options = {
+      .inbox = trilha_producer_options(r.f), .react_batch = refuse_with_everything, .user = &r, .at_once = 1};
+  options.inbox.diagnostics = (trilha_diagnostics){.emit = write_diagnostic, .user = &r};
+  trilha_reaction *reaction = NULL;
+  CHECKED(trilha_reaction_new(&options, &reaction, error));
+  relay_through(&r, r.f, trilha_reaction_transport(reaction, TRILHA_TEXT("everything")));
+  trilha_reaction_free(reaction);
+  snprintf(sql, sizeof sql, "SELECT count(*) FROM {p}outbox_lane WHERE error_text LIKE '%%%s%%'", r.mark);
+  assert_int_equal(trilha_producer_count(&p, sql), KEYS);
+  trilha_producer_close(&p);
+  trilha_close(r.handle);
+  fclose(r.said);
+  snprintf(said, sizeof said, "%s/said", r.f->folder);
+  assert_true(file_holds(said, "relay.batch_split") && file_holds(said, "relay.dead_letter"));
+  assert_false(file_holds(said, r.mark));
 }
 
 static void write_past_trilha(const run *r, const char *value, int number) {
@@ -391,6 +436,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       ON_A_FRESH_STORE(no_personal_value_reaches_a_file_a_diagnostic_or_an_error_text),
       ON_A_FRESH_STORE(relayed_values_stay_in_their_outbox_and_out_of_its_error_texts),
+      ON_A_FRESH_STORE(the_error_text_of_a_reaction_stays_in_its_lane_and_out_of_diagnostics),
       ON_A_FRESH_STORE(control_one_value_written_past_trilha_is_found_in_each_place),
   };
   return cmocka_run_group_tests_name("canaries", tests, NULL, NULL);
