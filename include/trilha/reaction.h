@@ -32,7 +32,7 @@ typedef struct trilha_reaction_call trilha_reaction_call;
  * trilha.credential (the beginning is `settings` of the options) hold the message's scope for this transaction, for
  * row-level security: "" where the message has none. What the handler leaves in the session (settings, roles, locks,
  * temporary tables) is cleared before the next message, and a connection that cannot be cleared is closed; behind a
- * transaction-mode pooler the session is not ours to clear, and a handler must leave nothing in it. On SQLite, which
+ * transaction-mode pooler, before another client gets the session (docs/operating/postgresql.md). On SQLite, which
  * has neither settings nor policies, the scope is trilha_reaction_scope() alone; the handle has the writer's turn, and
  * a statement is interrupted when the envelope's time is over. */
 TRILHA_API struct pg_conn *trilha_reaction_postgres(const trilha_reaction_call *call);

@@ -8,3 +8,6 @@ foreach name, program : {'reaction' : 'test_reaction', 'reaction-scope' : 'test_
 endforeach
 test('reaction-handle', executable('test_handle', 'test_handle.c', dependencies : dep_relay_destination), protocol : 'tap', suite : ['reaction', 'threads'],
   timeout : 300, env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=sqlite'])
+test('reaction-pooler', executable('test_pooler', 'test_pooler.c', dependencies : dep_relay_destination),
+  protocol : 'tap', suite : 'reaction', timeout : 300,
+  env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()])

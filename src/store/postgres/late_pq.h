@@ -16,7 +16,7 @@
   F(PQexecParams) F(PQexitPipelineMode) F(PQfinish) F(PQflush) F(PQfname) F(PQfreeCancel) F(PQfreemem) \
   F(PQgetCancel) F(PQgetResult) F(PQgetisnull) F(PQgetlength) F(PQgetvalue) F(PQhost) F(PQinstanceData) \
   F(PQisBusy) F(PQisnonblocking) F(PQnfields) F(PQnotifies) F(PQntuples) F(PQpipelineStatus) F(PQpipelineSync) \
-  F(PQregisterEventProc) F(PQresultErrorField) F(PQresultStatus) F(PQsendPrepare) F(PQsendQuery) \
+  F(PQregisterEventProc) F(PQresultErrorField) F(PQresultStatus) F(PQsendFlushRequest) F(PQsendPrepare) F(PQsendQuery) \
   F(PQsendQueryParams) F(PQsendQueryPrepared) F(PQsetInstanceData) F(PQsetNoticeReceiver) F(PQsetnonblocking) \
   F(PQsocket) F(PQstatus) F(PQtransactionStatus)
 /* clang-format on */
@@ -68,6 +68,7 @@ const trilha_libpq *trilha_libpq_functions(void);
 #define PQregisterEventProc  (trilha_libpq_functions()->PQregisterEventProc)
 #define PQresultErrorField   (trilha_libpq_functions()->PQresultErrorField)
 #define PQresultStatus       (trilha_libpq_functions()->PQresultStatus)
+#define PQsendFlushRequest   (trilha_libpq_functions()->PQsendFlushRequest)
 #define PQsendPrepare        (trilha_libpq_functions()->PQsendPrepare)
 #define PQsendQuery          (trilha_libpq_functions()->PQsendQuery)
 #define PQsendQueryParams    (trilha_libpq_functions()->PQsendQueryParams)
