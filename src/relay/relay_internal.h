@@ -152,13 +152,15 @@ struct trilha_relay_round {
 typedef struct trilha_relay_outage { /* of the database */
   int64_t tries;                     /* that failed in a row with this code; 0: it answers */
   char code[sizeof((trilha_error){0}).code];
-  bool with_lanes; /* the last failure was to read or settle lanes: a claim that passes does not end it */
+  bool with_lanes;           /* the last failure was to read or settle lanes: a claim that passes does not end it */
+  trilha_deadline lanes_due; /* by then a claim finds those lanes again, unless others took them */
 } trilha_relay_outage;
 
 struct trilha_relay_worker {
   trilha_relay *relay;
   trilha_outbox_store *store;
   trilha_relay_outage outage;
+  bool claim_failed; /* and ended this turn: settlements may still pass */
   trilha_relay_round *rounds;
   pthread_t thread;
   int wake_fd; /* an eventfd: something arrived, or somebody rang */

@@ -45,16 +45,9 @@ static trilha_status settle(trilha_relay_round *round, trilha_error *err) {
   return status;
 }
 
-/* When it fails everything is abandoned: lanes with no send under way are settled before. */
 static trilha_status claim(trilha_relay_round *round, trilha_error *err) {
-  trilha_relay_worker *w = round->worker;
   trilha_status status = trilha_relay_claim(round, err);
-  if (status == TRILHA_OK) return TRILHA_OK;
-  collect(w);
-  for (size_t i = 0; i < rounds_of(w); i++) {
-    trilha_relay_give_back(&w->rounds[i]);
-    if (trilha_relay_settle(&w->rounds[i], NULL) != TRILHA_OK) break;
-  }
+  round->worker->claim_failed = status != TRILHA_OK;
   return status;
 }
 
@@ -160,12 +153,16 @@ static void close_all(trilha_relay_queue *queue) {
     trilha_relay_close_lane(lane);
 }
 
-/* After an error of the store: what is under way is waited for, and every lease runs out by itself. */
+/* After an error of the store what is under way is waited for. Where only a claim failed, lanes are settled as they
+ * come, until that fails too; the leases of the others run out by themselves. */
 static void abandon(trilha_relay_worker *w) {
+  bool settles = w->claim_failed;
+  w->claim_failed = false;
   for (;;) {
     collect(w);
     for (size_t i = 0; i < rounds_of(w); i++) {
-      close_all(&w->rounds[i].waiting);
+      trilha_relay_give_back(&w->rounds[i]);
+      settles = settles && trilha_relay_settle(&w->rounds[i], NULL) == TRILHA_OK;
       close_all(&w->rounds[i].finished);
     }
     if (sum_of(w, true) == 0) return;
@@ -185,6 +182,8 @@ bool trilha_relay_outage_is_told(trilha_relay_outage *outage, const char *code) 
 }
 
 static void wait_for_store(trilha_relay_worker *w, const trilha_error *why) {
+  const trilha_relay_options *o = &w->relay->options;
+  w->outage.lanes_due = trilha_deadline_in_ms((int64_t)o->lease_ms + o->margin_ms + o->scan_ms);
   trilha_fields fields = {0};
   trilha_fields_error(&fields, why);
   if (trilha_relay_outage_is_told(&w->outage, why->code))
@@ -201,13 +200,21 @@ void trilha_relay_store_answered(trilha_relay_worker *worker) {
               "the outbox's database answers again", NULL);
 }
 
+/* Lanes that were abandoned and have not come again went to others: no settlement of them will end the outage. */
+static trilha_status go_round_in_outage(trilha_relay_worker *w, trilha_error *err) {
+  bool overdue = trilha_deadline_passed(w->outage.lanes_due); /* before the claims that find nothing */
+  trilha_status status = go_round(w, err);
+  if (status == TRILHA_OK && overdue && is_dry(w)) w->outage.with_lanes = false;
+  return status;
+}
+
 static trilha_status work(trilha_relay_worker *w, trilha_error *err) {
   trilha_relay *relay = w->relay;
   while (!trilha_relay_stops(relay) || sum_of(w, false) > 0) {
     trilha_error own = {0};
     trilha_status status = w->store == NULL ? relay->open(&relay->options.outbox, &w->store, &own) : TRILHA_OK;
     if (status == TRILHA_OK) trilha_relay_beat(w);
-    if (status == TRILHA_OK) status = go_round(w, &own);
+    if (status == TRILHA_OK) status = w->outage.with_lanes ? go_round_in_outage(w, &own) : go_round(w, &own);
     if (status != TRILHA_OK) {
       abandon(w);
       if (!passes_by_itself(status) || relay->options.once) return trilha_error_copy(err, &own);

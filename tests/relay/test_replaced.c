@@ -196,6 +196,92 @@ static void claims_that_pass_end_no_outage_while_lanes_cannot_be_read_or_settled
 #endif
 }
 
+#ifdef TRILHA_FAULT_POINTS
+typedef struct outdone {
+  atomic_bool away, taken;
+  heard heard;
+} outdone;
+
+/* Keeps the worker's thread until another has delivered. */
+static void stand_back(void *user, const trilha_diagnostic *diagnostic) {
+  outdone *o = user;
+  hear(&o->heard, diagnostic);
+  if (strcmp(diagnostic->name, "relay.store_away") != 0) return;
+  atomic_store(&o->away, true);
+  while (!atomic_load(&o->taken)) trilha_clock_sleep_ms(5);
+}
+#endif
+
+static void an_outage_ends_although_another_worker_took_the_lanes_that_could_not_be_settled(void **state) {
+#ifdef TRILHA_FAULT_POINTS
+  trilha_producer p = trilha_producer_open(*state, true);
+  static destination d = DESTINATION;
+  static outdone o;
+  const trilha_transport transport = {TRILHA_TEXT("everything"), receive, &d, .guarantee = TRILHA_GUARANTEE_DURABLE};
+  trilha_relay_options options = fast(*state, &transport, 1);
+  trilha_deadline patience = trilha_deadline_in_ms(PATIENCE_MS);
+  trilha_relay *relay = NULL;
+  pthread_t thread;
+  options.once = false;
+  options.timeout_ms = options.margin_ms = 200;
+  options.lease_ms = 600;
+  options.outbox.diagnostics = (trilha_diagnostics){.emit = stand_back, .user = &o};
+  trilha_producer_say(&p, "acme", "1");
+  setenv("TRILHA_FAULT", "relay.settle.before=fail:1", 1);
+  trilha_fault_reset();
+  CHECKED(trilha_relay_new(&options, &relay, error));
+  assert_int_equal(pthread_create(&thread, NULL, run_relay, relay), 0);
+  while (!atomic_load(&o.away) && !trilha_deadline_passed(patience)) trilha_clock_sleep_ms(5);
+  while (drain(*state, &d, 1).sent == 0 && !trilha_deadline_passed(patience)) trilha_clock_sleep_ms(50);
+  atomic_store(&o.taken, true);
+  while (atomic_load(&o.heard.back) == 0 && !trilha_deadline_passed(patience)) trilha_clock_sleep_ms(5);
+  trilha_relay_stop(relay);
+  pthread_join(thread, NULL);
+  unsetenv("TRILHA_FAULT");
+  trilha_relay_free(relay);
+  trilha_producer_close(&p);
+  assert_int_equal(atomic_load(&o.heard.back), 1);
+#else
+  (void)state;
+  skip();
+#endif
+}
+
+static void a_send_that_is_under_way_when_a_claim_fails_is_settled(void **state) {
+#ifdef TRILHA_FAULT_POINTS
+  trilha_producer p = trilha_producer_open(*state, true);
+  static destination d = DESTINATION;
+  const trilha_transport transport = {TRILHA_TEXT("everything"), receive, &d, .guarantee = TRILHA_GUARANTEE_DURABLE};
+  const trilha_relay_options options = fast(*state, &transport, 1);
+  trilha_deadline patience = trilha_deadline_in_ms(PATIENCE_MS);
+  trilha_relay *relay = NULL;
+  pthread_t thread;
+  char other[32] = "";
+  d.holds = true;
+  for (int i = 0; i < 2; i++) trilha_producer_say(&p, "acme", "1");
+  setenv("TRILHA_FAULT", "relay.claim.after=fail:2", 1);
+  trilha_fault_reset();
+  CHECKED(trilha_relay_new(&options, &relay, error));
+  assert_int_equal(pthread_create(&thread, NULL, run_relay, relay), 0);
+  wait_for_message(&d, 1);
+  trilha_producer_say(&p, "acme", "2");
+  while (strcmp(other, "Dispatching") != 0 && !trilha_deadline_passed(patience)) {
+    status_of(&p, "2", 1, other);
+    trilha_clock_sleep_ms(50);
+  }
+  let_go(&d);
+  pthread_join(thread, NULL);
+  unsetenv("TRILHA_FAULT");
+  trilha_relay_free(relay);
+  assert_status(&p, "1", 1, "Dispatched");
+  assert_status(&p, "1", 2, "Pending");
+  trilha_producer_close(&p);
+#else
+  (void)state;
+  skip();
+#endif
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
@@ -206,6 +292,8 @@ int main(void) {
       TEST(a_lane_whose_file_went_away_before_its_settle_goes_on_after_its_lease),
       TEST(claims_that_pass_end_no_outage_while_lanes_cannot_be_read_or_settled),
       TEST(a_worker_whose_schema_is_taken_away_ends_and_says_what_is_missing),
+      TEST(an_outage_ends_although_another_worker_took_the_lanes_that_could_not_be_settled),
+      TEST(a_send_that_is_under_way_when_a_claim_fails_is_settled),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
