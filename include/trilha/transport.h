@@ -91,7 +91,8 @@ typedef struct trilha_send_result {
   bool held;              /**< with a status that is not OK: the destination takes nothing at all now. The message costs
                              no attempt and keeps its place; `capacity` says when to ask again */
   int64_t retry_after_ms; /**< with a failure: the destination asked not to be tried before; at most
-                             TRILHA_TRANSPORT_RETRY_AFTER_S_MAX counts. 0: the relay's own backoff */
+                             TRILHA_TRANSPORT_RETRY_AFTER_S_MAX counts. 0: the relay's own backoff. With `held`
+                             it counts for a message that failed before */
 } trilha_send_result;
 
 /** Begins to send and returns soon; trilha_sending_done() is called exactly once for it, from any thread, within the

@@ -265,6 +265,8 @@ void trilha_relay_send_now(trilha_sending *lane);
 /* A lane whose outcome is known waits to be settled with others that end soon. */
 void trilha_relay_finish(trilha_sending *lane);
 void trilha_relay_fail(trilha_sending *lane, trilha_status status, int64_t failures);
+/* The pause that the destination asked for with the lane's result, within its limit. */
+int64_t trilha_relay_asked_pause_ms(const trilha_sending *lane);
 void trilha_relay_count_lost(trilha_relay_round *round, const trilha_sending *lane);
 trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 

@@ -272,6 +272,13 @@ void trilha_relay_accepted(trilha_sending *lane, size_t count) {
     trilha_relay_finish(lane);
 }
 
+/* A worker that was not told to wait would use up an attempt of the message. One that never failed stays due like all
+ * that are pending: operators could neither see its pause nor end it. */
+static void hold(trilha_sending *lane, int64_t attempt) {
+  if (attempt > 1) lane->outcome.delay_ms = trilha_relay_asked_pause_ms(lane);
+  give_back(lane);
+}
+
 void trilha_relay_arrived(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
   trilha_status status = lane->result.status;
@@ -287,7 +294,7 @@ void trilha_relay_arrived(trilha_sending *lane) {
   else if (status == TRILHA_OK)
     trilha_relay_accepted(lane, 1);
   else if (lane->result.held)
-    give_back(lane);
+    hold(lane, attempt);
   else
     end_with_failure(lane, status, attempt);
 }

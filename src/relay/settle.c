@@ -22,11 +22,15 @@ void trilha_relay_finish(trilha_sending *lane) {
   trilha_relay_put(&round->finished, lane);
 }
 
+int64_t trilha_relay_asked_pause_ms(const trilha_sending *lane) {
+  int64_t asked = lane->result.retry_after_ms, most = (int64_t)TRILHA_TRANSPORT_RETRY_AFTER_S_MAX * 1000;
+  return asked < 0 ? 0 : asked < most ? asked : most;
+}
+
 /* The later of the backoff and what the destination asked for. */
 static int64_t pause_before(const trilha_sending *lane, int64_t failures) {
   int64_t backoff = trilha_relay_backoff_ms(&lane->round->worker->relay->options, failures);
-  int64_t asked = lane->result.retry_after_ms, most = (int64_t)TRILHA_TRANSPORT_RETRY_AFTER_S_MAX * 1000;
-  if (asked > most) asked = most;
+  int64_t asked = trilha_relay_asked_pause_ms(lane);
   return asked > backoff ? asked : backoff;
 }
 

@@ -108,7 +108,7 @@ typedef struct trilha_lane_outcome {
   bool failed;           /* the message next_sequence failed */
   bool dead;             /* and is not tried again by itself */
   bool held;        /* another path has the type of next_sequence: put aside until it is taken, no attempt counts */
-  int64_t delay_ms; /* to its next attempt */
+  int64_t delay_ms; /* to its next attempt; also of one that is given back, neither failed nor drained */
   trilha_text code, text;
   bool settled; /* out: false: the lease is somebody else's, and nothing was changed */
 } trilha_lane_outcome;

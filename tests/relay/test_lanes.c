@@ -382,6 +382,40 @@ static void a_run_that_is_to_end_tries_what_fails_once_and_delivers_all_the_rest
   trilha_producer_close(&p);
 }
 
+static void hold_for_an_hour(void *user, const trilha_envelope *e, trilha_sending *sending) {
+  gate *g = user;
+  const trilha_send_result result = {.status = TRILHA_UNAVAILABLE, .held = true, .retry_after_ms = 3600000};
+  atomic_store(&g->closed_for, INT32_MAX);
+  trilha_sending_done(sending, &result);
+}
+
+static void be_told_to_wait(const trilha_fixture *f) {
+  gate g = {0};
+  const trilha_transport transport = {.destination = TRILHA_TEXT("everything"),
+                                      .user = &g,
+                                      .begin = hold_for_an_hour,
+                                      .capacity = room_behind,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  drain_with(fast(f, &transport, 1), 1);
+  assert_true(atomic_load(&g.closed_for) > 0);
+}
+
+static void the_pause_that_a_failed_message_is_told_while_held_binds_other_workers_too(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  static destination d = DESTINATION;
+  d.fail_key = "1";
+  d.fail_times = 1;
+  d.fail_with = TRILHA_UNAVAILABLE;
+  trilha_producer_say(&p, "acme", "1");
+  be_told_to_wait(*state);
+  assert_int_equal(drain(*state, &d, 1).failed, 1); /* what is pending has no pause that nobody could end */
+  be_told_to_wait(*state);
+  assert_int_equal(drain(*state, &d, 1).sent, 0);
+  assert_int_equal(trilha_producer_count(&p, "SELECT attempts FROM {p}outbox_lane WHERE error_code = 'AWAY'"), 1);
+  assert_status(&p, "1", 1, "Failed");
+  trilha_producer_close(&p);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
@@ -395,6 +429,7 @@ int main(void) {
       TEST(a_run_that_is_to_end_tries_what_fails_once_and_delivers_all_the_rest),
       TEST(lanes_that_every_worker_leaves_alone_are_held_and_told_why),
       TEST(a_lane_that_is_put_aside_for_a_path_is_held_and_due_at_no_time),
+      TEST(the_pause_that_a_failed_message_is_told_while_held_binds_other_workers_too),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -625,7 +625,8 @@ CREATE FUNCTION {{p}}outbox_renew(p_destination smallint, p_tenant text, p_due t
         AND state <> 'X' AND state <> 'R' RETURNING due_at -- not = 'L': see outbox_settle
 $$;
 
--- Ends leases. p_nexts: the first sequence that was not delivered. p_drained: the run held fewer messages than were asked for. p_delays: NULL for
+-- Ends leases. p_nexts: the first sequence that was not delivered. p_drained: 1 when the run held fewer messages than were asked for, else 0,
+-- or minus the milliseconds for which a lane that is given back without a failure is to rest. p_delays: NULL for
 -- success, else milliseconds to the next attempt of the message p_nexts; -1: it is dead; -2: another path has its type, so the lane is put aside until
 -- outbox_path_take() and no attempt is counted. Answers per lane in the given order: false when its token is
 -- not the current one; then nothing of it was changed, and its messages will be sent again by whoever has it.
@@ -735,7 +736,8 @@ BEGIN
         empty_polls = CASE WHEN p_delays[x.place] IS NULL AND p_drained[x.place] = 1 AND p_nexts[x.place] = o.head_sequence THEN o.empty_polls + 1 ELSE 0 END,
         due_at = CASE WHEN x.place = ANY (asides) THEN '9999-12-31 00:00:00+00' ELSE clock_timestamp() END + interval '1 ms' * CASE
             WHEN p_delays[x.place] IS NOT NULL THEN greatest(p_delays[x.place], 0)
-            WHEN p_drained[x.place] <> 1 OR x.place = ANY (idle) THEN 0 -- idle and not parked: more was committed meanwhile
+            WHEN p_drained[x.place] <> 1 THEN -p_drained[x.place]
+            WHEN x.place = ANY (idle) THEN 0 -- idle and not parked: more was committed meanwhile
             ELSE least(1000, 5 * 2 ^ least(o.empty_polls, 8)) END,
         lease_owner = NULL,
         -- A head that failed before and is only given back keeps its cause.

@@ -196,7 +196,7 @@ static int64_t next_of(const trilha_lane_outcome *o) {
   return o->next_sequence;
 }
 static int64_t drained_of(const trilha_lane_outcome *o) {
-  return o->drained ? 1 : 0;
+  return o->drained ? 1 : o->failed ? 0 : -o->delay_ms;
 }
 
 static void add_numbers(trilha_pg_parameters *p, const trilha_lane_outcome *outcomes, size_t count, number_of number) {

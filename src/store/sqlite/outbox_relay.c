@@ -344,7 +344,7 @@ static trilha_status is_held(trilha_sqlite_connection *c, const char *prefix, co
 /* A lane that was put aside is woken by whoever takes the path over; else it is due now, or after its pause. */
 static int64_t due_after(const trilha_lane_outcome *outcome, bool aside, int64_t now_us) {
   if (aside) return LANE_ASIDE_US;
-  return now_us + (outcome->failed ? outcome->delay_ms * 1000 : 0);
+  return now_us + outcome->delay_ms * 1000;
 }
 
 static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix, int64_t destination, int64_t now_us,
