@@ -401,6 +401,36 @@ static void the_sql_inbox_says_what_is_wrong_with_a_call(void **state) {
 /* --- the caller's session --------------------------------------------------------------------------------------------
  */
 
+static void texts_are_utf8_whatever_the_connection_of_the_caller_speaks(void **state) {
+  const trilha_fixture *f = *state;
+  if (!f->is_postgres) skip(); /* SQLite is told the encoding with each value */
+  trilha_producer plain = trilha_producer_open(f, true), latin = trilha_producer_open(f, false);
+  const trilha_message message = trilha_producer_message("são joão", "1"), wrong = trilha_producer_message("", "1");
+  const trilha_inbox_message incoming = {.tenant_id = message.tenant_id,
+                                         .consumer = TRILHA_TEXT("stock"),
+                                         .message_id = message.correlation_id,
+                                         .payload = message.payload};
+  trilha_inbox_answer answer;
+  trilha_producer_run(&latin, "SET client_encoding = 'LATIN1'");
+  assert_int_equal(trilha_producer_say(&plain, "são joão", "1").aggregate_sequence, 1);
+  assert_int_equal(trilha_producer_say(&latin, "são joão", "1").aggregate_sequence, 2);
+
+  trilha_producer_run(&plain, "BEGIN");
+  CHECKED(trilha_producer_accept(&plain, &incoming, &answer, error));
+  CHECKED(trilha_producer_finish(&plain, &incoming, "5 €", error));
+  trilha_producer_run(&plain, "COMMIT");
+  trilha_producer_run(&latin, "BEGIN; SAVEPOINT s");
+  REFUSED(trilha_producer_enqueue(&latin, &wrong, &(trilha_enqueued){0}, error), "MESSAGE_REFUSED");
+  trilha_producer_run(&latin, "ROLLBACK TO s");
+  CHECKED(trilha_producer_accept(&latin, &incoming, &answer, error));
+  assert_int_equal(answer.outcome, TRILHA_INBOX_DUPLICATE);
+  assert_string_equal(answer.result, "5 €");
+  free(answer.result);
+  assert_int_equal(trilha_producer_count(&latin, "SELECT length('ã')"), 2); /* it speaks LATIN1 as before */
+  trilha_producer_close(&latin);
+  trilha_producer_close(&plain);
+}
+
 static void settings_of_the_caller_change_nothing_of_what_is_accepted(void **state) {
   static const char *const settings[] = {
       "SET standard_conforming_strings = off",
@@ -651,6 +681,7 @@ int main(void) {
       TEST(an_ordered_inbox_refuses_what_would_lose_an_effect_without_a_word),
       TEST(the_sql_inbox_says_what_is_wrong_with_a_call),
       TEST(settings_of_the_caller_change_nothing_of_what_is_accepted),
+      TEST(texts_are_utf8_whatever_the_connection_of_the_caller_speaks),
       TEST(a_collation_of_the_callers_own_changes_nothing_of_what_is_accepted),
       TEST(a_database_that_reads_backslashes_in_texts_gets_the_same_outbox),
       TEST(default_privileges_of_the_owner_give_nobody_a_right_on_an_outbox),

@@ -66,6 +66,10 @@ SELECT pg_catalog.set_config('synchronous_commit', CASE WHEN NOT $1::bool THEN '
     WHEN pg_catalog.current_setting('synchronous_commit') = 'off' THEN 'on'
     ELSE pg_catalog.current_setting('synchronous_commit') END, true);
 
+-- name: transaction_encoding
+-- $1: what a caller's connection speaks from here on, within its transaction. No locks.
+SELECT pg_catalog.set_config('client_encoding', $1, true);
+
 -- name: transaction_commit
 -- Releases every lock.
 COMMIT;

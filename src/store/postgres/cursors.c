@@ -104,13 +104,7 @@ trilha_status trilha_pg_take_part(void *connection, const char *sql, trilha_pg_p
   TRILHA_PG_RESULT_SCOPED *result = NULL;
   trilha_status status = trilha_buffer_check(&p->bytes, err);
   if (status != TRILHA_OK) return status;
-  const char *values[TRILHA_PG_PARAMETERS_MAX];
-  int formats[TRILHA_PG_PARAMETERS_MAX];
-  for (int i = 0; i < p->count; i++) {
-    values[i] = p->sizes[i] < 0 ? NULL : p->bytes.data + p->starts[i];
-    formats[i] = 1;
-  }
-  result = PQexecParams(pg, sql, p->count, p->types, values, p->sizes, formats, 1);
+  result = trilha_pg_ask_caller(pg, sql, p);
   if (PQresultStatus(result) != PGRES_TUPLES_OK) {
     if (result == NULL || PQstatus(pg) != CONNECTION_OK)
       return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNREACHABLE", "the caller's connection was lost");

@@ -18,7 +18,7 @@
   F(PQisBusy) F(PQisnonblocking) F(PQnfields) F(PQnotifies) F(PQntuples) F(PQpipelineStatus) F(PQpipelineSync) \
   F(PQregisterEventProc) F(PQresultErrorField) F(PQresultStatus) F(PQsendFlushRequest) F(PQsendPrepare) F(PQsendQuery) \
   F(PQsendQueryParams) F(PQsendQueryPrepared) F(PQsetInstanceData) F(PQsetNoticeReceiver) F(PQsetnonblocking) \
-  F(PQsocket) F(PQstatus) F(PQtransactionStatus)
+  F(PQparameterStatus) F(PQsocket) F(PQstatus) F(PQtransactionStatus)
 /* clang-format on */
 
 typedef struct trilha_libpq {
@@ -63,6 +63,7 @@ const trilha_libpq *trilha_libpq_functions(void);
 #define PQnfields            (trilha_libpq_functions()->PQnfields)
 #define PQnotifies           (trilha_libpq_functions()->PQnotifies)
 #define PQntuples            (trilha_libpq_functions()->PQntuples)
+#define PQparameterStatus    (trilha_libpq_functions()->PQparameterStatus)
 #define PQpipelineStatus     (trilha_libpq_functions()->PQpipelineStatus)
 #define PQpipelineSync       (trilha_libpq_functions()->PQpipelineSync)
 #define PQregisterEventProc  (trilha_libpq_functions()->PQregisterEventProc)

@@ -43,7 +43,7 @@ postgres_unit_queries = custom_target('postgres_unit_queries', output : ['postgr
   command : [tool_embed_sql, 'queries', 'postgres_unit', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 lib_store_postgres = static_library('trilha_store_postgres',
-  files('append.c', 'audit.c', 'connection.c', 'cursors.c', 'delivery.c', 'durable.c', 'exchange.c', 'failure.c', 'late_pq.c', 'migrate.c', 'open.c', 'outbox.c', 'outbox_in.c', 'outbox_install.c', 'outbox_moving.c',
+  files('append.c', 'audit.c', 'caller.c', 'connection.c', 'cursors.c', 'delivery.c', 'durable.c', 'exchange.c', 'failure.c', 'late_pq.c', 'migrate.c', 'open.c', 'outbox.c', 'outbox_in.c', 'outbox_install.c', 'outbox_moving.c',
     'outbox_operator.c', 'outbox_upkeep.c', 'outbox_handlers.c', 'outbox_hints.c', 'outbox_relay.c', 'outbox_service.c', 'parameters.c', 'pool.c', 'reaction.c', 'read.c',
     'registry.c', 'result.c', 'signals.c', 'unit_of_work.c', 'unit_verdict.c', 'url.c', 'write.c'),
   sql_postgres_queries, sql_postgres_migrations, postgres_outbox_queries, postgres_outbox_migrations, postgres_unit_queries,

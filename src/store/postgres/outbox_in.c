@@ -40,13 +40,7 @@ static trilha_status call(PGconn *pg, const char *schema, const char *query, con
   trilha_status status = trilha_buffer_check(&sql, err);
   if (status == TRILHA_OK) status = trilha_buffer_check(&p->bytes, err);
   if (status != TRILHA_OK) return status;
-  const char *values[TRILHA_PG_PARAMETERS_MAX];
-  int formats[TRILHA_PG_PARAMETERS_MAX];
-  for (int i = 0; i < p->count; i++) {
-    values[i] = p->sizes[i] < 0 ? NULL : p->bytes.data + p->starts[i];
-    formats[i] = 1;
-  }
-  PGresult *result = PQexecParams(pg, sql.data, p->count, p->types, values, p->sizes, formats, 1);
+  PGresult *result = trilha_pg_ask_caller(pg, sql.data, p);
   if (PQresultStatus(result) == PGRES_TUPLES_OK) {
     *ret_result = result;
     return TRILHA_OK;

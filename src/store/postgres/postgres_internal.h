@@ -304,4 +304,9 @@ void trilha_pg_signals_free(trilha_pg_signals *signals); /* sends the last hint,
 void trilha_pg_signals_stored(trilha_pg_signals *signals, int64_t sequence);
 trilha_status trilha_pg_wait(trilha_store *store, int64_t after, trilha_deadline deadline, trilha_error *err);
 
+/* --- caller.c: a connection of the caller's ------------------------------------------------------------ */
+
+/* One query in its open transaction, with texts in UTF-8 both ways. The result as PQexecParams gives it, binary. */
+PGresult *trilha_pg_ask_caller(PGconn *pg, const char *sql, const trilha_pg_parameters *p);
+
 #endif
