@@ -325,6 +325,22 @@ static void raising_an_event_is_not_seen_in_what_the_caller_asks_of_his_handle(v
   session_close(&s);
 }
 
+static void a_query_of_the_caller_outlives_a_savepoint_that_the_first_transaction_undoes(void **state) {
+  session s;
+  sqlite3_stmt *rows = NULL;
+  if (skips(*state, false)) return;
+  session_open(&s, *state, true);
+  session_run(&s, "INSERT INTO effect VALUES ('a'), ('b')");
+  session_begin(&s);
+  assert_int_equal(sqlite3_prepare_v2(s.p.db, "SELECT name FROM effect", -1, &rows, NULL), SQLITE_OK);
+  assert_int_equal(sqlite3_step(rows), SQLITE_ROW);
+  CHECKED(trilha_unit_of_work_rollback_to(s.unit, session_savepoint(&s), error));
+  assert_int_equal(sqlite3_step(rows), SQLITE_ROW);
+  sqlite3_finalize(rows);
+  session_commit(&s);
+  session_close(&s);
+}
+
 /* The library once more, with data of its own, as a language's own build brings it along. */
 static void a_handle_of_another_copy_of_sqlite_is_refused_untouched(void **state) {
   session s = {0};
@@ -454,6 +470,7 @@ int main(int argc, char **argv) {
       TEST(a_commit_whose_file_system_fails_is_unknown_and_its_events_are_reported),
       TEST(a_commit_that_a_reader_holds_up_may_be_tried_again),
       TEST(raising_an_event_is_not_seen_in_what_the_caller_asks_of_his_handle),
+      TEST(a_query_of_the_caller_outlives_a_savepoint_that_the_first_transaction_undoes),
       TEST(a_handle_of_another_copy_of_sqlite_is_refused_untouched),
 #ifdef TRILHA_FAULT_POINTS
       TEST(a_process_killed_between_the_commit_and_its_events_loses_them_and_no_message),

@@ -124,7 +124,7 @@ static trilha_status take_note(unit *u, bool begun, trilha_error *err) {
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "RANDOM_UNAVAILABLE", "the system gives no random bytes");
   trilha_hex(random, sizeof random, u->token);
   u->begun = begun;
-  trilha_status status = run(u, trilha_sql_sqlite_unit_unit_table, "beginning a unit of work", err);
+  trilha_status status = begun ? TRILHA_OK : run(u, trilha_sql_sqlite_unit_unit_table, "beginning a unit of work", err);
   if (status == TRILHA_OK) status = run(u, trilha_sql_sqlite_unit_unit_clear, "beginning a unit of work", err);
   if (status == TRILHA_OK) status = set_mark(u, 0, err);
   if (status == TRILHA_OK) u->version = version_of(u);
@@ -158,9 +158,11 @@ static trilha_status rollback(trilha_unit_store *store, trilha_error *err) {
   return run(u, trilha_sql_sqlite_rollback, "rolling back", err);
 }
 
+/* The table is made before: in a transaction that changed a schema, a rollback aborts the caller's queries. */
 static trilha_status begin(trilha_unit_store *store, trilha_error *err) {
   unit *u = unit_of(store);
-  trilha_status status = run(u, trilha_sql_sqlite_begin_write, "beginning a transaction", err);
+  trilha_status status = run(u, trilha_sql_sqlite_unit_unit_table, "beginning a unit of work", err);
+  if (status == TRILHA_OK) status = run(u, trilha_sql_sqlite_begin_write, "beginning a transaction", err);
   if (status != TRILHA_OK) return status;
   status = take_note(u, true, err);
   if (status == TRILHA_OK) return TRILHA_OK;
