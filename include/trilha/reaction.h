@@ -34,7 +34,8 @@ typedef struct trilha_reaction_call trilha_reaction_call;
  * temporary tables) is cleared before the next message, and a connection that cannot be cleared is closed; behind a
  * transaction-mode pooler, before another client gets the session (docs/operating/postgresql.md). On SQLite, which
  * has neither settings nor policies, the scope is trilha_reaction_scope() alone; the handle has the writer's turn, and
- * a statement is interrupted when the envelope's time is over. */
+ * a statement is interrupted when the envelope's time is over. A handle with temporary tables or attached databases is
+ * closed after the message; a PRAGMA stays, so set it back. Its commit and rollback hooks are Trilha's. */
 TRILHA_API struct pg_conn *trilha_reaction_postgres(const trilha_reaction_call *call);
 TRILHA_API struct sqlite3 *trilha_reaction_sqlite(const trilha_reaction_call *call);
 /** In whose name the handler runs; borrowed for the call, after which it is empty. On both stores. */

@@ -3,8 +3,11 @@
  * The handle is the caller's, of the SQLite library this program is linked to (a handle of another copy, as a
  * language's own build brings one, must use the SQL form: USAGE, HANDLE_FOREIGN), with an open transaction (USAGE,
  * NO_TRANSACTION otherwise: an enqueue without the fact it belongs to is a mistake). Nothing here begins, commits or
- * rolls back; an error undoes its own statement only. schema is the prefix given at install, or NULL. Thread safety is
- * the handle's: one thread at a time.
+ * rolls back; an error undoes its own statement only, unless SQLite itself rolls back (an interrupt, a full disk, no
+ * memory). schema is the prefix given at install, or NULL. Thread safety is the handle's: one thread at a time.
+ *
+ * Before SQLite 3.42 an enqueue needs trusted_schema on, as it is by default. In a UTF-16 database the limits in bytes
+ * count those of UTF-16.
  *
  * A few statements stay compiled on the handle, without values or locks. sqlite3_close() finalizes them, and the caller
  * may, too; this library must be loaded until then.

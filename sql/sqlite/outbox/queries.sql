@@ -12,6 +12,10 @@ SELECT kept_by_trilha FROM trilha_statements;
 -- In any database of the handle. No locks but the transaction's.
 SELECT count(*) FROM pragma_table_list WHERE type = 'virtual';
 
+-- name: has_attached
+-- Beside main and temp. No locks.
+SELECT count(*) FROM pragma_database_list WHERE seq > 1;
+
 -- name: has_temporaries
 -- What a handler made for its handle alone. No locks.
 SELECT count(*) FROM temp.sqlite_schema WHERE tbl_name <> 'trilha_unit_of_work';

@@ -28,12 +28,15 @@ void trilha_sqlite_set_deadline(trilha_sqlite_connection *c, trilha_deadline dea
 }
 
 /* The file's schema is not trusted: a view or trigger planted in it may not call functions with side effects, and
- * nobody can write the schema table or a shadow table through this connection. */
+ * nobody can write the schema table or a shadow table through this connection. An older SQLite counts its own JSON
+ * functions among those, and would call a file corrupt for an application's CHECK (json_valid(…)). */
 static trilha_status harden(trilha_sqlite_connection *c, trilha_error *err) {
-  static const struct {
+  enum { JSON_IS_HARMLESS_FROM = 3042000 };
+  const bool trusted = sqlite3_libversion_number() < JSON_IS_HARMLESS_FROM;
+  const struct {
     int option, value;
   } options[] = {
-      {SQLITE_DBCONFIG_DEFENSIVE, 1},   {SQLITE_DBCONFIG_TRUSTED_SCHEMA, 0},
+      {SQLITE_DBCONFIG_DEFENSIVE, 1},   {SQLITE_DBCONFIG_TRUSTED_SCHEMA, trusted},
       {SQLITE_DBCONFIG_ENABLE_FKEY, 1}, {SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0},
       {SQLITE_DBCONFIG_DQS_DML, 0},     {SQLITE_DBCONFIG_DQS_DDL, 0},
   };
@@ -127,12 +130,12 @@ void trilha_sqlite_disconnect(trilha_sqlite_connection *take_connection) {
   trilha_sqlite_connection *c = take_connection;
   if (c == NULL) return;
   for (size_t i = 0; i < TRILHA_SQLITE_QUERIES; i++) sqlite3_finalize(c->statements[i]);
-  if (c->shares_statements) { /* the handle may outlive `c` */
+  if (c->lent) { /* the handle may outlive `c` */
     sqlite3_progress_handler(c->db, 0, NULL, NULL);
     sqlite3_wal_hook(c->db, NULL, NULL);
   }
   /* Busy only with an unfinished statement, and all of ours are in the table or have a keeper. */
-  int rc = c->shares_statements ? sqlite3_close_v2(c->db) : sqlite3_close(c->db);
+  int rc = c->lent ? sqlite3_close_v2(c->db) : sqlite3_close(c->db);
   TRILHA_ASSERT(rc == SQLITE_OK);
   free(c);
 }

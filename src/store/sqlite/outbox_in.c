@@ -226,7 +226,10 @@ static trilha_status note_repeat(inbox *i, trilha_inbox_outcome outcome, trilha_
   trilha_sqlite_bind(insert, 4, outcome == TRILHA_INBOX_CONFLICT ? TRILHA_TEXT("conflict") : TRILHA_TEXT("duplicate"));
   trilha_sqlite_bind(insert, 5, trilha_text_of(i->digest));
   sqlite3_bind_int64(insert, 6, trilha_clock_wall_us());
-  return trilha_sqlite_outbox_run_enqueue(&i->c, insert, NULL, err);
+  sqlite3_int64 of_caller = sqlite3_last_insert_rowid(i->c.db);
+  status = trilha_sqlite_outbox_run_enqueue(&i->c, insert, NULL, err);
+  sqlite3_set_last_insert_rowid(i->c.db, of_caller);
+  return status;
 }
 
 static trilha_status advance(inbox *i, trilha_error *err) {

@@ -9,6 +9,7 @@
 typedef struct reaction {
   trilha_reaction_store port; /* first */
   trilha_sqlite_store *s;
+  bool undone; /* the transaction was rolled back under the handler */
   bool prefixed;
   char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1];
 } reaction;
@@ -27,6 +28,25 @@ static void close_reaction(trilha_reaction_store *store) {
   free(r);
 }
 
+static void note_rollback(void *user) {
+  ((reaction *)user)->undone = true;
+}
+
+static int refuse_when_undone(void *user) {
+  return ((const reaction *)user)->undone;
+}
+
+/* Some errors roll the acceptance back; what a handler writes after one would commit by itself, at every attempt. The
+ * schema is the handler's own, whose triggers and views may use virtual tables. */
+static void lend(reaction *r, trilha_sqlite_connection *c) {
+  r->undone = false;
+  sqlite3_rollback_hook(c->db, note_rollback, r);
+  sqlite3_commit_hook(c->db, refuse_when_undone, r);
+  sqlite3_db_config(c->db, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 1, NULL);
+  c->lent = true;
+  r->port.sqlite = c->db;
+}
+
 static trilha_status begin(trilha_reaction_store *store, const trilha_inbox_message *messages, size_t count,
                            const trilha_scope *scope, trilha_deadline deadline, trilha_inbox_outcome *ret_outcome,
                            trilha_error *err) {
@@ -43,7 +63,7 @@ static trilha_status begin(trilha_reaction_store *store, const trilha_inbox_mess
     *ret_outcome = answer.outcome;
   }
   if (status == TRILHA_OK)
-    store->sqlite = c->db;
+    lend(r, c);
   else
     trilha_sqlite_write_abort(r->s);
   return status;
@@ -76,45 +96,55 @@ static bool has_any(trilha_sqlite_connection *c, const char *query) {
          trilha_sqlite_value(c, look, &count, &any, NULL) != TRILHA_OK || count > 0;
 }
 
-/* Statements that a handler left would keep the transaction's snapshot, or the handle, open for ever. Those of a
- * virtual table (FTS5, R*Tree) cannot be told from them, so beside one they are only reset. One without SQL is a blob.
- */
-static void end_statements(trilha_sqlite_connection *c) {
-  if (next_of_others(c, NULL) == NULL) return;
+/* Before the transaction ends, which a statement that the handler left under way would prevent. One without SQL is a
+ * blob; one of those that only reads may be an R*Tree's. */
+static void take_back(reaction *r) {
+  trilha_sqlite_connection *c = r->s->writer;
   for (sqlite3_stmt *at = NULL; (at = next_of_others(c, at)) != NULL;)
-    if (sqlite3_sql(at) != NULL) sqlite3_reset(at);
-  c->shares_statements = c->shares_statements || has_any(c, trilha_sql_sqlite_outbox_has_virtual_tables);
-  for (sqlite3_stmt *at; !c->shares_statements && (at = next_of_others(c, NULL)) != NULL;) sqlite3_finalize(at);
+    if (sqlite3_sql(at) != NULL || !sqlite3_stmt_readonly(at)) sqlite3_reset(at);
+  if (!c->shares_statements && next_of_others(c, NULL) != NULL)
+    c->shares_statements = has_any(c, trilha_sql_sqlite_outbox_has_virtual_tables);
+  sqlite3_rollback_hook(c->db, NULL, NULL);
+  sqlite3_commit_hook(c->db, NULL, NULL);
+  r->port.sqlite = NULL;
 }
 
-static void close_handle(reaction *r) {
-  trilha_sqlite_disconnect(r->s->writer);
+/* After the transaction: until then a virtual table that was undone has statements. What a handler left would keep a
+ * snapshot, or the handle, open for ever. The statements of a virtual table (FTS5, R*Tree) cannot be told from that, so
+ * beside one they are only reset. Attached databases and temporary tables end with their handle. */
+static void clear_handle(reaction *r, bool spoiled) {
+  trilha_sqlite_connection *c = r->s->writer;
+  if (c == NULL) return;
+  for (sqlite3_stmt *at = NULL; (at = next_of_others(c, at)) != NULL;) sqlite3_reset(at);
+  for (sqlite3_stmt *at; !c->shares_statements && (at = next_of_others(c, NULL)) != NULL;) sqlite3_finalize(at);
+  if (!spoiled && !has_any(c, trilha_sql_sqlite_outbox_has_attached)) return;
+  trilha_sqlite_disconnect(c);
   r->s->writer = NULL;
   r->port.closed++;
 }
 
-static void abort_reaction(trilha_reaction_store *store) {
-  reaction *r = of(store);
-  end_statements(r->s->writer);
-  store->sqlite = NULL;
+static void undo(reaction *r, bool spoiled) {
+  take_back(r);
   trilha_sqlite_write_abort(r->s);
+  clear_handle(r, spoiled);
 }
 
-/* Temporary tables, views and triggers that were committed end with their handle. */
+static void abort_reaction(trilha_reaction_store *store) {
+  undo(of(store), false);
+}
+
 static trilha_status commit(trilha_reaction_store *store, trilha_error *err) {
   reaction *r = of(store);
-  if (sqlite3_get_autocommit(store->sqlite)) {
-    abort_reaction(store);
-    close_handle(r);
+  if (r->undone || sqlite3_get_autocommit(store->sqlite)) {
+    undo(r, true);
     return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "REACTION_TRANSACTION",
                             "the handler ended the transaction of its effect, or an error of the database did");
   }
   bool temporary = sqlite3_txn_state(store->sqlite, "temp") == SQLITE_TXN_WRITE &&
                    has_any(r->s->writer, trilha_sql_sqlite_outbox_has_temporaries);
-  end_statements(r->s->writer);
-  store->sqlite = NULL;
+  take_back(r);
   trilha_status status = trilha_sqlite_write_commit(r->s, err);
-  if (temporary) close_handle(r);
+  clear_handle(r, temporary);
   return status;
 }
 

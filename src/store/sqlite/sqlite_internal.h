@@ -126,7 +126,8 @@ typedef struct trilha_sqlite_connection {
   sqlite3_stmt *statements[TRILHA_SQLITE_QUERIES]; /* prepared at first use */
   trilha_deadline deadline;                        /* of the call under way; a statement past it is interrupted */
   int wal_pages;                                   /* in the -wal file after the last commit */
-  bool shares_statements;                          /* with virtual tables, and a handler may have left one among them */
+  bool lent;                                       /* to a handler, which may have left statements */
+  bool shares_statements;                          /* with virtual tables */
 } trilha_sqlite_connection;
 
 typedef enum trilha_sqlite_use {
