@@ -193,6 +193,8 @@ trilha_status trilha_sqlite_part_begin(trilha_store *store, void *connection, tr
                                        trilha_error *err) {
   trilha_sqlite_store *s = trilha_sqlite_of(store);
   sqlite3 *db = connection;
+  trilha_status status = trilha_sqlite_check_handle(db, err);
+  if (status != TRILHA_OK) return status;
   const char *file = sqlite3_db_filename(db, "main");
   if (sqlite3_get_autocommit(db) != 0)
     return trilha_error_set(err, TRILHA_USAGE, "NO_TRANSACTION",

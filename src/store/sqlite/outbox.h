@@ -28,8 +28,6 @@ trilha_status trilha_sqlite_outbox_kept(trilha_sqlite_connection *c, const char 
 bool trilha_sqlite_is_kept(sqlite3_stmt *statement);
 /* Resets a statement that is kept, and finalizes any other. */
 void trilha_sqlite_release(sqlite3_stmt **statement);
-/* USAGE (HANDLE_FOREIGN), before anything else touches a caller's handle. */
-trilha_status trilha_sqlite_check_handle(sqlite3 *db, trilha_error *err);
 /* A column, borrowed until the next step; absent when NULL. */
 static inline trilha_text trilha_sqlite_borrow(sqlite3_stmt *row, int column) {
   const char *text = (const char *)sqlite3_column_text(row, column);

@@ -473,20 +473,13 @@ static trilha_status open_page(const importing *im, sqlite3_stmt *import, sqlite
   return TRILHA_OK;
 }
 
-/* The view's trigger is the outbox's own and looks into JSON, which a schema that is not trusted may not. */
-static void trust_schema(const importing *im, bool trusted) {
-  sqlite3_db_config(im->c->db, SQLITE_DBCONFIG_TRUSTED_SCHEMA, trusted ? 1 : 0, NULL);
-}
-
 static trilha_status copy_batch(const importing *im, sqlite3_stmt *import, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *page = NULL;
   sqlite3_value *last = NULL;
   uint64_t digest = (uint64_t)sqlite3_column_int64(import, 9);
   trilha_status status = open_page(im, import, &page, err);
   if (status == TRILHA_OK) status = set_importing(im, true, err);
-  trust_schema(im, true);
   if (status == TRILHA_OK) status = copy_rows(im, page, &last, &digest, err);
-  trust_schema(im, false);
   if (status == TRILHA_OK) status = set_importing(im, false, err);
   sqlite3_reset(page);
   if (status == TRILHA_OK && im->step->copied > 0) {

@@ -176,9 +176,9 @@ static trilha_status prepare(inbox *i, const char *query, sqlite3_stmt **ret, tr
 }
 
 static trilha_status keep_result(sqlite3_stmt *row, trilha_inbox_answer *answer, trilha_error *err) {
+  if (sqlite3_column_type(row, 1) == SQLITE_NULL) return TRILHA_OK;
   const char *result = (const char *)sqlite3_column_text(row, 1);
-  if (result == NULL) return TRILHA_OK;
-  answer->result = strdup(result);
+  answer->result = result == NULL ? NULL : strdup(result);
   return answer->result == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
@@ -192,7 +192,8 @@ static trilha_status look_up(inbox *i, trilha_inbox_answer *answer, trilha_error
   status = trilha_sqlite_step(&i->c, find, &row, err);
   if (status != TRILHA_OK || !row) return status;
   const char *there = (const char *)sqlite3_column_text(find, 0);
-  bool same = there != NULL && strcmp(there, i->digest) == 0;
+  if (there == NULL) return trilha_error_no_memory(err);
+  bool same = strcmp(there, i->digest) == 0;
   answer->outcome = same ? TRILHA_INBOX_DUPLICATE : TRILHA_INBOX_CONFLICT;
   return same ? keep_result(find, answer, err) : TRILHA_OK;
 }

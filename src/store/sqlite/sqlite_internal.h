@@ -145,6 +145,8 @@ void trilha_sqlite_set_deadline(trilha_sqlite_connection *c, trilha_deadline dea
 trilha_status trilha_sqlite_fail(trilha_sqlite_connection *c, int rc, trilha_error *err, const char *doing);
 /* Whether the connection must be closed and opened again after this answer. */
 bool trilha_sqlite_is_sick(int rc);
+/* USAGE (HANDLE_FOREIGN), before anything else touches a caller's handle. */
+trilha_status trilha_sqlite_check_handle(sqlite3 *db, trilha_error *err);
 /* NOT_FOUND (OUTBOX_NOT_INSTALLED). */
 trilha_status trilha_sqlite_no_outbox(trilha_error *err);
 
