@@ -1,4 +1,5 @@
 -- A producer's outbox and inbox; {{p}} is the prefix of its tables, "" or "billing_". ?now_us: microseconds since 1970.
+-- LIMIT ?n + 0: with a bare parameter there, a newer SQLite compiles the statement anew whenever it is bound.
 
 -- name: keeper_shape
 -- Declared, never run: the virtual table that finalizes kept statements when their handle is closed.
@@ -76,7 +77,7 @@ SELECT count(*) FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased WHERE d
 SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L')
 FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
 WHERE l.destination = ?1 AND l.tenant_id = ?2 AND l.state <> 'X' AND l.due_us <= ?3 AND (?5 = 0 OR l.failed_us IS NULL OR l.failed_us < ?5)
-ORDER BY l.due_us LIMIT ?4;
+ORDER BY l.due_us LIMIT ?4 + 0;
 
 -- name: fence
 -- A larger fencing token. One row.
@@ -97,7 +98,7 @@ SELECT m.aggregate_sequence, m.message_id, m.company_id, m.message_type, m.versi
 FROM {{p}}outbox_message m LEFT JOIN {{p}}outbox_revision r ON r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence
     AND r.revision = (SELECT max(x.revision) FROM {{p}}outbox_revision x WHERE x.aggregate_id = m.aggregate_id AND x.aggregate_sequence = m.aggregate_sequence)
 WHERE m.aggregate_id = ?2 AND m.aggregate_sequence >= ?3 AND (m.destinations >> ?1) & 1 = 1
-ORDER BY m.aggregate_sequence LIMIT ?4;
+ORDER BY m.aggregate_sequence LIMIT ?4 + 0;
 
 -- name: previous
 -- ?1 destination, ?2 aggregate, ?3 head: what this destination was given before it; what was discarded is no gap. When none is kept, the last that was
