@@ -325,7 +325,6 @@ static void from_enqueue_to_settlement_nothing_is_compiled_for_each_message(void
   int for_two = compiled;
   react_to(&p, MANY, &(script){.runs = ""});
   sqlite3_cancel_auto_extension((void (*)(void))watch);
-  print_message("compiled: %d for two messages, %d for %d\n", for_two, compiled - for_two, MANY);
   assert_in_range(compiled - for_two, 1, for_two + MANY / 2);
   close_strictly(&p);
 }
