@@ -169,6 +169,24 @@ static void the_defaults_of_a_database_weaken_no_claim_and_no_settlement(void **
   trilha_producer_close(&p);
 }
 
+/* PostgreSQL refuses to update or delete in a published table that has no replica identity, at any wal_level. */
+static void a_database_that_publishes_all_its_tables_is_relayed(void **state) {
+  static destination d = DESTINATION;
+  trilha_producer p = trilha_producer_open(*state, true);
+  char without_identity[256];
+  trilha_producer_run(&p, "SET client_min_messages = error; CREATE PUBLICATION everything FOR ALL TABLES");
+  trilha_producer_say(&p, "acme", "1");
+  assert_int_equal(drain(p.f, &d, 1).sent, 1);
+  assert_status(&p, "1", 1, "Dispatched");
+  trilha_producer_text(&p,
+                       "SELECT coalesce(string_agg(relname, ', '), 'none') FROM pg_class c WHERE relkind = 'r' AND "
+                       "relname ~ '^(in|out)box_' AND relreplident <> 'f' AND "
+                       "NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary)",
+                       without_identity, sizeof without_identity);
+  assert_string_equal(without_identity, "none");
+  trilha_producer_close(&p);
+}
+
 static void a_claim_whose_commit_is_refused_sends_nothing_and_says_why(void **state) {
   static destination d = DESTINATION;
   trilha_producer p = trilha_producer_open(*state, true);
@@ -240,6 +258,7 @@ int main(void) {
       TEST(B19_a_session_that_was_ended_is_followed_by_one_that_listens),
       TEST(whatever_an_operator_does_to_let_a_lane_go_on_gives_a_hint),
       TEST(the_defaults_of_a_database_weaken_no_claim_and_no_settlement),
+      TEST(a_database_that_publishes_all_its_tables_is_relayed),
       TEST(a_claim_whose_commit_is_refused_sends_nothing_and_says_why),
       TEST(what_was_delivered_is_settled_although_the_next_claim_fails),
       TEST(a_message_committed_behind_a_lease_is_due_as_soon_as_that_ends),

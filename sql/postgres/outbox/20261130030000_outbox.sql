@@ -88,6 +88,9 @@ CREATE TABLE {{p}}outbox_lane (
 CREATE UNIQUE INDEX outbox_lane_due ON {{p}}outbox_lane (destination, tenant_id, due_at, aggregate_id) WHERE state <> 'X';
 CREATE UNIQUE INDEX outbox_lane_dead ON {{p}}outbox_lane (destination, tenant_id, aggregate_id) WHERE state = 'X';
 CREATE INDEX outbox_lane_leased ON {{p}}outbox_lane (destination, tenant_id, due_at) WHERE state = 'L'; -- the quota's count
+-- It has no primary key, and without an identity a publication FOR ALL TABLES makes the server refuse every claim. The old row is logged only where
+-- wal_level is logical; a key would cost every database an index.
+ALTER TABLE {{p}}outbox_lane REPLICA IDENTITY FULL;
 
 CREATE TABLE {{p}}outbox_message (
     aggregate_id       bigint      NOT NULL,
