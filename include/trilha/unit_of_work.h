@@ -15,7 +15,8 @@
  * Sources: specification 001, collection by transaction; requirements O1 to O3; rulings R37, R41. One thread at a time
  * uses a unit and its connection, but for trilha_unit_of_work_cancel(). A connection that is closed under its unit is
  * noticed. PostgreSQL: the connection is in blocking mode, without a command under way; RESET ALL inside a transaction
- * reads as a rollback of the events raised so far.
+ * that has raised events fails the next raise or the commit: USAGE (UNIT_OF_WORK_RESET), and nothing is stored. In an
+ * adopted transaction it reads as a rollback of the events raised so far.
  */
 #ifndef TRILHA_UNIT_OF_WORK_H
 #define TRILHA_UNIT_OF_WORK_H

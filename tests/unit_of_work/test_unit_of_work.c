@@ -178,6 +178,30 @@ static void a_commit_that_the_server_turned_into_a_rollback_counts_as_failed(voi
   session_close(&s);
 }
 
+static void a_reset_of_all_settings_drops_no_event_in_silence(void **state) {
+  session s;
+  session_open(&s, *state, true);
+  for (int raises_again = 0; s.p.pg != NULL && raises_again < 2; raises_again++) { /* SQLite has no such statement */
+    trilha_unit_of_work_result result;
+    session_begin(&s);
+    session_run(&s, "RESET ALL"); /* before the first event there is nothing to forget */
+    session_run(&s, INSERT);
+    session_say(&s, "E1");
+    session_run(&s, "RESET ALL");
+    if (raises_again) {
+      REFUSED(trilha_unit_of_work_raise(s.unit, &(trilha_post_commit_event){.type = TRILHA_TEXT("E2")}, NULL, error),
+              TRILHA_USAGE, "UNIT_OF_WORK_RESET");
+      assert_int_not_equal(trilha_unit_of_work_commit(s.unit, &result, NULL), TRILHA_OK);
+    } else {
+      REFUSED(trilha_unit_of_work_commit(s.unit, &result, error), TRILHA_USAGE, "UNIT_OF_WORK_RESET");
+    }
+    assert_int_equal(result.outcome, TRILHA_UNIT_OF_WORK_ROLLED_BACK);
+    assert_string_equal(s.left, "");
+    assert_int_equal(trilha_producer_count(&s.p, "SELECT count(*) FROM effect"), 0);
+  }
+  session_close(&s);
+}
+
 /* --- savepoints
  * -------------------------------------------------------------------------------------------------------- */
 
@@ -537,6 +561,7 @@ int main(void) {
       TEST(a_transaction_whose_time_has_passed_is_rolled_back),
       TEST(cancelling_ends_the_statement_under_way_and_dooms_the_transaction),
       TEST(a_message_is_enqueued_by_the_contract_of_the_other_doors),
+      TEST(a_reset_of_all_settings_drops_no_event_in_silence),
       TEST(misuse_is_told_and_loses_nothing),
       TEST(a_savepoint_that_was_ended_with_sql_is_told),
       TEST(a_connection_closed_under_its_unit_is_noticed),

@@ -3,9 +3,10 @@
 -- transaction: it goes back with ROLLBACK TO SAVEPOINT and is kept by RELEASE.
 
 -- name: unit_begin
--- No locks. As a script: one round trip.
+-- No locks. As a script: one round trip. No savepoint is older than this mark, so only a RESET empties the setting.
 BEGIN;
-SELECT (extract(epoch FROM pg_catalog.transaction_timestamp()) OPERATOR(pg_catalog.*) 1000000)::pg_catalog.int8;
+SELECT (extract(epoch FROM pg_catalog.transaction_timestamp()) OPERATOR(pg_catalog.*) 1000000)::pg_catalog.int8,
+    pg_catalog.set_config('trilha.unit_of_work', 'begun', true);
 
 -- name: unit_adopt
 -- No locks.

@@ -127,17 +127,20 @@ static trilha_status rollback(trilha_unit_store *store, trilha_error *err) {
   }
 }
 
-static trilha_status begin_with(trilha_pg_unit *u, const char *sql, trilha_error *err) {
+static trilha_status begin_with(trilha_pg_unit *u, bool adopted, trilha_error *err) {
+  const char *sql = adopted ? trilha_sql_postgres_unit_unit_adopt : trilha_sql_postgres_unit_unit_begin;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   bool answered = false;
   trilha_status status = know_server(u, err);
   if (status == TRILHA_OK) status = ask(u, sql, NULL, &r, &answered, err);
   if (status == TRILHA_OK) u->began_us = number(r, 0);
+  u->adopted = adopted;
+  u->marked = false;
   return status;
 }
 
 static trilha_status begin(trilha_unit_store *store, trilha_error *err) {
-  trilha_status status = begin_with(trilha_pg_unit_of(store), trilha_sql_postgres_unit_unit_begin, err);
+  trilha_status status = begin_with(trilha_pg_unit_of(store), false, err);
   if (status == TRILHA_OK) return status;
   trilha_error unimportant = {0};
   if (rollback(store, &unimportant) != TRILHA_OK) cut(trilha_pg_unit_of(store)->pg);
@@ -145,7 +148,7 @@ static trilha_status begin(trilha_unit_store *store, trilha_error *err) {
 }
 
 static trilha_status adopt(trilha_unit_store *store, trilha_error *err) {
-  return begin_with(trilha_pg_unit_of(store), trilha_sql_postgres_unit_unit_adopt, err);
+  return begin_with(trilha_pg_unit_of(store), true, err);
 }
 
 /* --- inside
@@ -173,6 +176,14 @@ static int64_t read_mark(const trilha_pg_unit *u, const PGresult *result) {
   return strncmp(text, u->token, size) == 0 && text[size] == '.' ? strtoll(text + size + 1, NULL, 10) : 0;
 }
 
+/* In an adopted transaction a reset cannot be told from a rollback to a savepoint of before the adoption. */
+static trilha_status check_not_reset(const trilha_pg_unit *u, const PGresult *result, trilha_error *err) {
+  if (u->adopted || !u->marked || PQgetvalue(result, 0, 0)[0] != '\0') return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_USAGE, "UNIT_OF_WORK_RESET",
+                          "RESET ALL made the transaction forget its events, so it is not stored: reset settings by "
+                          "name, or between transactions");
+}
+
 static trilha_status mark(trilha_unit_store *store, int64_t new_mark, int64_t *ret_before, bool *ret_same,
                           trilha_error *err) {
   trilha_pg_unit *u = trilha_pg_unit_of(store);
@@ -184,7 +195,9 @@ static trilha_status mark(trilha_unit_store *store, int64_t new_mark, int64_t *r
   if (status != TRILHA_OK) return status;
   *ret_before = read_mark(u, r);
   *ret_same = number(r, 1) == u->began_us;
-  return TRILHA_OK;
+  if (*ret_same) status = check_not_reset(u, r, err);
+  u->marked = true;
+  return status;
 }
 
 static trilha_status last_mark(trilha_unit_store *store, int64_t *ret_number, bool *ret_same, trilha_error *err) {
@@ -196,7 +209,7 @@ static trilha_status last_mark(trilha_unit_store *store, int64_t *ret_number, bo
   *ret_number = read_mark(u, r);
   *ret_same = number(r, 1) == u->began_us;
   snprintf(u->xid, sizeof u->xid, "%s", PQgetvalue(r, 0, 2));
-  return TRILHA_OK;
+  return *ret_same ? check_not_reset(u, r, err) : TRILHA_OK;
 }
 
 static trilha_status enqueue(trilha_unit_store *store, const char *schema, const trilha_message *message,

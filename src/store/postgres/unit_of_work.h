@@ -14,6 +14,8 @@ typedef struct trilha_pg_unit {
   int64_t answer_timeout_ms, resolve_timeout_ms;
   char token[17];   /* tells this unit's marks from those of an earlier one in the same transaction */
   int64_t began_us; /* which transaction it is */
+  bool adopted;     /* it may have savepoints from before any mark */
+  bool marked;      /* an event was raised in it */
 
   /* What a lost answer is resolved by. */
   bool asked;           /* for the server */
