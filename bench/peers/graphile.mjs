@@ -11,7 +11,7 @@ import pg from 'pg';
 
 const [url, lanesText, eachText, secondsText, way] = process.argv.slice(2);
 const lanes = Number(lanesText), each = Number(eachText), secondsMax = Number(secondsText), total = lanes * each;
-const CONCURRENT = 24, LOCAL_QUEUE = 500;
+const CONCURRENT = 24, LOCAL_QUEUE = 2500; // faster than 500 and 10,000
 const logger = new Logger(() => () => {});
 
 const utils = await makeWorkerUtils({ connectionString: url, logger });

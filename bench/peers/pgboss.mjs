@@ -10,7 +10,8 @@ import { PgBoss } from 'pg-boss';
 
 const [url, lanesText, eachText, secondsText, way] = process.argv.slice(2);
 const lanes = Number(lanesText), each = Number(eachText), secondsMax = Number(secondsText), total = lanes * each;
-const LOOPS = 4, BATCH = 500, QUEUE = 'drained';
+// The fastest of 1 to 8 loops and 500 to 5,000 jobs on two processors; in order, batches of 500 are less than half as fast.
+const LOOPS = way === 'strict' ? 2 : 4, BATCH = 2500, QUEUE = 'drained';
 const INSERTED = Math.min(5000, lanes); // at once: of one lane a job each, since what is inserted together has no order
 
 const boss = new PgBoss({ connectionString: url, max: LOOPS + 2, supervise: false, schedule: false });
