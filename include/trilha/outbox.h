@@ -419,7 +419,7 @@ typedef trilha_status (*trilha_outbox_path_visit)(void *user, const trilha_outbo
  * (PATH_HELD_BY_OTHER). */
 TRILHA_API trilha_status trilha_outbox_path_hold(trilha_outbox *outbox, const trilha_outbox_path *path, bool *ret_new,
                                                  trilha_error *error) TRILHA_MUST_USE;
-/** This outbox delivers them from now on, and nothing can be imported for them any more; the trail keeps who and why.
+/** This outbox delivers them from now on, and none of them is imported unless held again; the trail keeps who and why.
  * *ret_woken (may be NULL): lanes that were put aside. NOT_FOUND (PATH_NOT_HELD); CONFLICT (IMPORT_CHANGED): an import
  * of that holder's backlog is not finished, or its table changed since: `override` takes them all the same. */
 TRILHA_API trilha_status trilha_outbox_path_take(trilha_outbox *outbox, trilha_text type_pattern, bool override,

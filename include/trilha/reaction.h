@@ -49,8 +49,8 @@ TRILHA_API trilha_status trilha_reaction_result_at(trilha_reaction_call *call, s
 
 /** Writes the effect. TRILHA_OK: it is committed with the acceptance. Anything else undoes all of it, and counts as
  * trilha_send says: TRILHA_INVALID and TRILHA_CONFLICT dead-letter the message, the rest is tried again. The handler
- * neither ends the transaction nor keeps the connection, and finalizes its SQLite statements. Called from several
- * threads, never twice at once for one lane. */
+ * neither ends the transaction nor keeps the connection, and finalizes its SQLite statements (in a file with virtual
+ * tables nobody else can). Called from several threads, never twice at once for one lane. */
 typedef trilha_status (*trilha_react)(void *user, const trilha_envelope *envelope, trilha_reaction_call *call,
                                       trilha_error *error);
 

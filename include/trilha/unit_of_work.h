@@ -16,7 +16,8 @@
  * uses a unit and its connection, but for trilha_unit_of_work_cancel(). A connection that is closed under its unit is
  * noticed. PostgreSQL: the connection is in blocking mode, without a command under way; RESET ALL inside a transaction
  * that has raised events fails the next raise or the commit: USAGE (UNIT_OF_WORK_RESET), and nothing is stored. In an
- * adopted transaction it reads as a rollback of the events raised so far.
+ * adopted transaction it reads as a rollback of the events raised so far. One before the first event is harmless,
+ * unless a savepoint then undoes all events: that is refused likewise.
  */
 #ifndef TRILHA_UNIT_OF_WORK_H
 #define TRILHA_UNIT_OF_WORK_H

@@ -130,18 +130,20 @@ typedef struct script {
   const char *runs, *forgets; /* the second is left at its first row; NULL: none */
   sqlite3_stmt *forgotten[2];
   int calls;
+  bool fails;
 } script;
 
 static trilha_status follow(void *user, const trilha_envelope *e, trilha_reaction_call *call, trilha_error *error) {
   script *s = user;
   sqlite3 *db = trilha_reaction_sqlite(call);
   sqlite3_stmt **left = &s->forgotten[s->calls++ % 2];
-  if (sqlite3_exec(db, s->runs, NULL, NULL, NULL) != SQLITE_OK) return TRILHA_INVALID;
+  if (sqlite3_exec(db, s->runs, NULL, NULL, NULL) != SQLITE_OK || s->fails) return TRILHA_INVALID;
   if (s->forgets != NULL) sqlite3_prepare_v2(db, s->forgets, -1, left, NULL);
   return s->forgets == NULL || sqlite3_step(*left) == SQLITE_ROW ? TRILHA_OK : TRILHA_INVALID;
 }
 
-/* So many messages, each of its own aggregate, all have their effect. Answers how many handles were closed. */
+/* So many messages, each of its own aggregate, all have their effect or all fail. Answers how many handles were closed.
+ */
 static int64_t react_to(const trilha_producer *p, int messages, script *s) {
   const trilha_reaction_options options = {
       .inbox = trilha_producer_options(p->f), .react = follow, .user = s, .ordered = true};
@@ -160,7 +162,7 @@ static int64_t react_to(const trilha_producer *p, int messages, script *s) {
   trilha_producer_deliver(p->f, "everything", transport.send, transport.user);
   trilha_reaction_counted(reaction, &counts);
   trilha_reaction_free(reaction);
-  assert_int_equal(counts.effects, messages);
+  assert_int_equal(counts.effects, s->fails ? 0 : messages);
   return counts.closed;
 }
 
@@ -190,6 +192,7 @@ static void a_statement_that_a_handler_forgot_stops_no_commit(void **state) {
 static void a_temporary_table_is_not_the_next_message_s(void **state) {
   trilha_producer p = trilha_producer_open(*state, true);
   assert_int_equal(react_to(&p, 3, &(script){.runs = "CREATE TEMP TABLE of_a_tenant AS SELECT 1"}), 3);
+  assert_int_equal(react_to(&p, 1, &(script){.runs = "CREATE TEMP TABLE t (a); COMMIT", .fails = true}), 1);
   close_strictly(&p);
 }
 

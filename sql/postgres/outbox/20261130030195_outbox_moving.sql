@@ -186,7 +186,7 @@ BEGIN
             'AND (h.type_pattern = x.t OR (right(h.type_pattern, 1) = ''*'' AND starts_with(x.t, left(h.type_pattern, -1))))) LIMIT 1',
         {{p}}outbox_import_field(p_mapping, 'message_type'), rest) INTO unheld USING p_mapping->>'holder';
     IF unheld IS NOT NULL THEN
-        RAISE EXCEPTION '% does not hold the path of %: `trilha outbox hold` first, or its cut is closed', p_mapping->>'holder', unheld USING ERRCODE = 'TL019';
+        RAISE EXCEPTION '% does not hold the path of %: `trilha outbox hold` first, or it was taken', p_mapping->>'holder', unheld USING ERRCODE = 'TL019';
     END IF;
     -- Told before anything is copied; what holds against producers that go on meanwhile is the check of each row in its batch.
     EXECUTE format('SELECT f.%1$I::text FROM %2$s AND (SELECT a.last_sequence IS DISTINCT FROM b.imported OR b.name <> $1 FROM {{p}}outbox_aggregate a '

@@ -29,7 +29,8 @@ void trilha_sqlite_set_deadline(trilha_sqlite_connection *c, trilha_deadline dea
 
 /* The file's schema is not trusted: a view or trigger planted in it may not call functions with side effects, and
  * nobody can write the schema table or a shadow table through this connection. An older SQLite counts its own JSON
- * functions among those, and would call a file corrupt for an application's CHECK (json_valid(…)). */
+ * functions among those, and would call a file corrupt for an application's CHECK (json_valid(…)): there it is
+ * trusted, as it is on a handle that is lent to a handler. */
 static trilha_status harden(trilha_sqlite_connection *c, trilha_error *err) {
   enum { JSON_IS_HARMLESS_FROM = 3042000 };
   const bool trusted = sqlite3_libversion_number() < JSON_IS_HARMLESS_FROM;

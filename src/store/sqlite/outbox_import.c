@@ -180,7 +180,7 @@ static trilha_status check_paths(const importing *im, sqlite3_stmt *import, tril
   if (status != TRILHA_OK || !row) return status;
   trilha_text name = trilha_sqlite_borrow(unheld, 0);
   return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_PATH",
-                          "%.*s does not hold the path of %.*s: `trilha outbox hold` first, or its cut is closed",
+                          "%.*s does not hold the path of %.*s: `trilha outbox hold` first, or it was taken",
                           (int)im->mapping->holder.size, im->mapping->holder.data, (int)name.size, name.data);
 }
 

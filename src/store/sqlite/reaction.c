@@ -130,7 +130,7 @@ static void undo(reaction *r, bool spoiled) {
 }
 
 static void abort_reaction(trilha_reaction_store *store) {
-  undo(of(store), false);
+  undo(of(store), sqlite3_get_autocommit(store->sqlite)); /* the handler may have committed by itself */
 }
 
 static trilha_status commit(trilha_reaction_store *store, trilha_error *err) {
