@@ -6,10 +6,10 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "cli/child.h"
 #include "cli/demo_internal.h"
 #include "cli/demo_messages.h"
 #include "cli/dlq_internal.h"
+#include "transport/exec/child.h"
 #include "trilha/delivery.h"
 
 #define TYPE "demanda.categorizada"

@@ -2,8 +2,8 @@
 #ifndef TRILHA_CLI_EXEC_H
 #define TRILHA_CLI_EXEC_H
 
-#include "cli/child.h"
 #include "cli/cli_internal.h"
+#include "transport/exec/child.h"
 #include "trilha/delivery.h"
 
 typedef struct trilha_cli_exec {

@@ -5,11 +5,11 @@
 #include <sys/wait.h>
 
 #include "base/error.h"
-#include "cli/child.h"
 #include "cli/messages.h"
 #include "cli/outbox_internal.h"
 #include "cli/outbox_messages.h"
 #include "json/json.h"
+#include "transport/exec/child.h"
 
 enum { ASK_SECONDS = 10, IDS_MAX = TRILHA_OUTBOX_LANES_MAX };
 

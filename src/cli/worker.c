@@ -4,10 +4,8 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/wait.h>
 
 #include "base/error.h"
-#include "cli/child.h"
 #include "cli/messages.h"
 #include "cli/outbox_internal.h"
 #include "cli/outbox_messages.h"
@@ -15,12 +13,13 @@
 #include "cli/serve_internal.h"
 #include "cli/stop.h"
 #include "serve/source_check.h"
+#include "transport/exec/exec.h"
 
-enum { SECONDS_MAX = 86400, COUNT_MAX = 1000000, REFUSED_STATUS = 65 /* EX_DATAERR */, REASON_BYTES_MAX = 500 };
+enum { SECONDS_MAX = 86400, COUNT_MAX = 1000000 };
 
 typedef struct worker {
   trilha_cli *cli;
-  char **argv;           /* of --exec, ended by NULL */
+  trilha_exec_transport exec;
   pthread_mutex_t lines; /* standard output: one message at a time, whichever source it is of */
   trilha_cli_relays relays;
 } worker;
@@ -51,51 +50,6 @@ static trilha_status send_to_stdout(void *user, const trilha_envelope *envelope,
                                 "standard output cannot be written");
 }
 
-/* The last line that holds anything. */
-static trilha_text last_line(trilha_text said) {
-  while (said.size > 0 && (said.data[said.size - 1] == '\n' || said.data[said.size - 1] == ' ')) said.size--;
-  const char *start = said.size == 0 ? NULL : memrchr(said.data, '\n', said.size);
-  trilha_text line = start == NULL ? said : (trilha_text){start + 1, said.size - (size_t)(start + 1 - said.data)};
-  if (line.size > REASON_BYTES_MAX) line.size = REASON_BYTES_MAX;
-  return line;
-}
-
-static trilha_status judge(worker *w, trilha_cli_child *child, trilha_cli_news news, int ended, trilha_error *error) {
-  if (news == TRILHA_CHILD_ENDED && ended != -1 && WIFEXITED(ended) && WEXITSTATUS(ended) == 0) return TRILHA_OK;
-  if (news == TRILHA_CHILD_LATE)
-    return trilha_error_set(error, TRILHA_TIMEOUT, "COMMAND_LATE", "the command did not end in time");
-  TRILHA_BUFFER_SCOPED reason;
-  trilha_buffer_init(&reason, 0);
-  trilha_cli_escape(&reason, last_line(trilha_buffer_text(&child->tail)));
-  bool refused = ended != -1 && WIFEXITED(ended) && WEXITSTATUS(ended) == REFUSED_STATUS;
-  if (reason.size == 0 && ended != -1 && WIFSIGNALED(ended))
-    trilha_buffer_add_format(&reason, "ended by signal %d", WTERMSIG(ended));
-  else if (reason.size == 0 && ended != -1)
-    trilha_buffer_add_format(&reason, "exit status %d", WEXITSTATUS(ended));
-  return trilha_error_set(error, refused ? TRILHA_INVALID : TRILHA_UNAVAILABLE,
-                          refused ? "COMMAND_REFUSED" : "COMMAND_FAILED", "%s", trilha_buffer_text(&reason).data);
-}
-
-static trilha_status send_to_command(void *user, const trilha_envelope *envelope, trilha_error *error) {
-  worker *w = user;
-  char *json = NULL;
-  size_t size = 0;
-  trilha_cli_child child;
-  trilha_status status = trilha_envelope_to_json(envelope, &json, &size, error);
-  if (status != TRILHA_OK) return status;
-  json[size] = '\n'; /* in the place of its end */
-  trilha_cli_child_init(&child, w->cli->err.fd);
-  status = trilha_cli_child_start(&child, w->argv, false, error);
-  if (status == TRILHA_OK) {
-    trilha_deadline deadline = trilha_deadline_in_ms(envelope->timeout_ms);
-    trilha_cli_news news = trilha_cli_child_feed(&child, (trilha_text){json, size + 1}, deadline);
-    status = judge(w, &child, news, trilha_cli_child_end(&child, 0), error);
-  }
-  trilha_cli_child_done(&child);
-  trilha_free(json);
-  return status;
-}
-
 /* --- options
  * ---------------------------------------------------------------------------------------------------------------- */
 
@@ -106,13 +60,6 @@ static int take_number(trilha_cli *cli, const trilha_cli_args *args, const char 
   if (given > max) return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, name, max);
   *value = (unsigned)given * scale;
   return TRILHA_EXIT_OK;
-}
-
-static int check_options(trilha_cli *cli, const trilha_cli_args *args) {
-  int ways = trilha_cli_has(args, "bus") + trilha_cli_has(args, "stdout") + trilha_cli_has(args, "exec") +
-             trilha_cli_has(args, "webhook");
-  if (trilha_cli_text(args, "destination").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
-  return ways == 1 ? TRILHA_EXIT_OK : trilha_cli_usage(cli, SAY_WORKER_TRANSPORT);
 }
 
 /* What the command line says goes before what the source says. */
@@ -215,43 +162,63 @@ typedef struct way {
   trilha_transport transport;
 } way;
 
-static int open_way(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
-  int status = TRILHA_EXIT_OK;
-  out->transport = (trilha_transport){.destination = trilha_cli_text(args, "destination"),
-                                      .send = send_to_stdout,
-                                      .user = w,
-                                      .at_once = 1,
-                                      .guarantee = TRILHA_GUARANTEE_BEST_EFFORT,
-                                      .because = "who reads the lines is not asked whether it kept them"};
-  if (trilha_cli_has(args, "exec")) {
-    out->transport.send = send_to_command;
-    out->transport.at_once = 0; /* a process for each message under way */
-    out->transport.guarantee = TRILHA_GUARANTEE_DURABLE;
-    out->transport.because = NULL;
-    w->argv = words_of(args);
-    if (w->argv == NULL) return trilha_cli_usage(w->cli, SAY_NO_MEMORY);
-  } else if (trilha_cli_has(args, "bus")) {
-    status = open_log(w->cli, args, sources, &out->handle);
-    out->transport.send = trilha_send_to_bus;
-    out->transport.at_once = 0;
-    out->transport.user = out->handle;
-    out->transport.guarantee = TRILHA_GUARANTEE_DURABLE;
-    out->transport.because = NULL;
-  } else if (trilha_cli_has(args, "webhook")) {
-    status = trilha_cli_webhook_open(w->cli, args, &out->webhook);
-    if (status == TRILHA_EXIT_OK) out->transport = trilha_webhook_transport(out->webhook, out->transport.destination);
-  }
+static int open_stdout(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
+  out->transport.send = send_to_stdout;
+  out->transport.user = w;
+  out->transport.at_once = 1;
+  out->transport.guarantee = TRILHA_GUARANTEE_BEST_EFFORT;
+  out->transport.because = "who reads the lines is not asked whether it kept them";
+  return TRILHA_EXIT_OK;
+}
+
+static int open_exec(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
+  w->exec = (trilha_exec_transport){words_of(args), w->cli->err.fd, trilha_cli_escape};
+  out->transport.send = trilha_exec_transport_send;
+  out->transport.user = &w->exec;
+  out->transport.guarantee = TRILHA_GUARANTEE_DURABLE;
+  return w->exec.argv == NULL ? trilha_cli_usage(w->cli, SAY_NO_MEMORY) : TRILHA_EXIT_OK;
+}
+
+static int open_bus(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
+  int status = open_log(w->cli, args, sources, &out->handle);
+  out->transport.send = trilha_send_to_bus;
+  out->transport.user = out->handle;
+  out->transport.guarantee = TRILHA_GUARANTEE_DURABLE;
   return status;
+}
+
+static int open_webhook(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
+  int status = trilha_cli_webhook_open(w->cli, args, &out->webhook);
+  if (status == TRILHA_EXIT_OK) out->transport = trilha_webhook_transport(out->webhook, out->transport.destination);
+  return status;
+}
+
+/* Each transport with the option that selects it. */
+static const struct {
+  const char *option;
+  int (*open)(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out);
+} transports[] = {{"bus", open_bus}, {"stdout", open_stdout}, {"exec", open_exec}, {"webhook", open_webhook}};
+
+static int pick_transport(trilha_cli *cli, const trilha_cli_args *args, size_t *ret_index) {
+  int ways = 0;
+  for (size_t i = 0; i < sizeof transports / sizeof transports[0]; i++) {
+    if (!trilha_cli_has(args, transports[i].option)) continue;
+    ways++;
+    *ret_index = i;
+  }
+  if (trilha_cli_text(args, "destination").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
+  return ways == 1 ? TRILHA_EXIT_OK : trilha_cli_usage(cli, SAY_WORKER_TRANSPORT);
 }
 
 int trilha_cli_run_worker(trilha_cli *cli, const trilha_cli_args *args) {
   worker w = {.cli = cli, .lines = PTHREAD_MUTEX_INITIALIZER};
   trilha_cli_sources sources = {.count = 0};
-  way out = {.handle = NULL};
-  int status = check_options(cli, args);
+  way out = {.transport.destination = trilha_cli_text(args, "destination")};
+  size_t picked = 0;
+  int status = pick_transport(cli, args, &picked);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_sources_take(cli, args, &sources);
   trilha_cli_stop_hold();
-  if (status == TRILHA_EXIT_OK) status = open_way(&w, args, &sources, &out);
+  if (status == TRILHA_EXIT_OK) status = transports[picked].open(&w, args, &sources, &out);
   if (status == TRILHA_EXIT_OK) status = add_relays(&w, args, &out.transport, &sources);
   trilha_cli_come_to_rest();
   if (status == TRILHA_EXIT_OK) status = run_relays(&w);
@@ -259,6 +226,6 @@ int trilha_cli_run_worker(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_webhook_free(out.webhook);
   trilha_close(out.handle);
   trilha_cli_sources_done(&sources);
-  free(w.argv);
+  free(w.exec.argv);
   return status;
 }

@@ -1,12 +1,44 @@
 # libtrilha: every room in one library, shared and static. What it exports is listed in exports.txt and compared by a test.
-rooms_of_library = [lib_base, lib_late, lib_json, lib_schema, lib_store, lib_audit, lib_errorcode, lib_redaction, lib_registry, lib_eventlog,
-  lib_deadletter, lib_telemetry, lib_bus, lib_consumer, lib_relay, lib_reaction, lib_access, lib_webhook, lib_unit_of_work, lib_fetch, lib_otlp, lib_store_postgres, lib_store_sqlite]
+rooms_of_library = [
+  lib_base,
+  lib_late,
+  lib_json,
+  lib_schema,
+  lib_store,
+  lib_audit,
+  lib_errorcode,
+  lib_redaction,
+  lib_registry,
+  lib_eventlog,
+  lib_deadletter,
+  lib_telemetry,
+  lib_bus,
+  lib_consumer,
+  lib_relay,
+  lib_outbox,
+  lib_transport_wire,
+  lib_transport_log,
+  lib_transport_reaction,
+  lib_access,
+  lib_transport_webhook,
+  lib_unit_of_work,
+  lib_fetch,
+  lib_otlp,
+  lib_store_postgres,
+  lib_store_sqlite,
+]
 
-import_schema = custom_target('import_schema', output : ['import_schema.c', 'import_schema.h'],
-  input : files('../../docs/outbox-import.schema.json'),
-  command : [tool_embed_file, 'trilha_import_schema', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
-
-libs_trilha = both_libraries('trilha', files('api.c', 'audit.c', 'delivery.c', 'open.c', 'outbox.c', 'outbox_moving.c', 'outbox_operator.c', 'outbox_service.c', 'outbox_upkeep.c', 'telemetry.c', 'unit_of_work.c'), import_schema, include_directories : [include_public, include_rooms],
+libs_trilha = both_libraries('trilha',
+  files(
+    'api.c',
+    'audit.c',
+    'delivery.c',
+    'open.c',
+    'outbox.c',
+    'telemetry.c',
+    'unit_of_work.c',
+  ),
+  include_directories : [include_public, include_rooms],
   link_whole : rooms_of_library, version : meson.project_version(), soversion : '0', install : true)
 dep_trilha = declare_dependency(link_with : libs_trilha.get_shared_lib(), include_directories : include_public)
 dep_trilha_static = declare_dependency(link_with : libs_trilha.get_static_lib(), include_directories : include_public)

@@ -1,5 +1,18 @@
-relay_rooms = [dep_base, dep_json, dep_store]
-lib_relay = static_library('trilha_relay', files('batch.c', 'claim.c', 'envelope.c', 'floors.c', 'grant.c', 'map.c', 'presence.c', 'relay.c', 'send.c', 'senders.c', 'settle.c', 'window.c', 'wire.c', 'work.c'),
-  include_directories : [include_public, include_rooms], dependencies : relay_rooms + [dep_threads])
+relay_rooms = [dep_base, dep_json, dep_store, dep_threads]
+lib_relay = static_library('trilha_relay',
+  files(
+    'batch.c',
+    'claim.c',
+    'floors.c',
+    'grant.c',
+    'presence.c',
+    'relay.c',
+    'send.c',
+    'senders.c',
+    'settle.c',
+    'window.c',
+    'work.c',
+  ),
+  include_directories : [include_public, include_rooms], dependencies : relay_rooms)
 dep_relay = declare_dependency(link_with : lib_relay, include_directories : [include_public, include_rooms],
   dependencies : relay_rooms)

@@ -17,7 +17,5 @@ void trilha_relay_ask_to_stop(trilha_relay *relay);
 void trilha_relay_ring(trilha_relay *relay);
 void trilha_relay_count(const trilha_relay *relay, trilha_relay_counts *ret_counts);
 void trilha_relay_release(trilha_relay *take_relay);
-/* As trilha_envelope_to_json(), appended to out. */
-void trilha_envelope_write_json(trilha_buffer *out, const trilha_envelope *envelope);
 
 #endif

@@ -13,15 +13,13 @@ test('transport-controls', executable('test_transport_controls', 'test_controls.
 # Those that Trilha has.
 test('transport-webhook', executable('test_transport_webhook', 'test_webhook.c', dependencies : dep_transport),
   protocol : 'tap', suite : ['transport', 'threads'], timeout : 300, env : transport_env)
-transport_program = executable('test_transport_program', 'test_program.c', dependencies : dep_transport)
-foreach form : ['exec', 'stdout']
-  test('transport-' + form, transport_program, protocol : 'tap', suite : 'transport', depends : exe_trilha, timeout : 300,
-    env : transport_env + ['TRILHA_TEST_TRANSPORT=' + form])
+transport_memory = executable('test_transport_memory', 'test_memory.c', dependencies : dep_transport)
+foreach store : stores_of_tests
+  test('transport-memory-' + store, transport_memory, protocol : 'tap', suite : ['transport', 'threads'], timeout : 300,
+    env : transport_env + ['TRILHA_TEST_STORE=' + store])
 endforeach
-foreach name : ['memory', 'bus']
-  program = executable('test_transport_' + name, 'test_' + name + '.c', dependencies : dep_transport)
-  foreach store : stores_of_tests
-    test('transport-' + name + '-' + store, program, protocol : 'tap', suite : ['transport', 'threads'], timeout : 300,
-      env : transport_env + ['TRILHA_TEST_STORE=' + store])
-  endforeach
-endforeach
+subdir('exec')
+subdir('log')
+subdir('reaction')
+subdir('webhook')
+subdir('wire')

@@ -1,0 +1,51 @@
+/* transport/log: an outbox message becomes an event of the log. */
+#include "transport/log/log.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
+
+/* What repeating cannot change: the content or its type is refused. */
+static bool is_refusal(trilha_status status) {
+  return status == TRILHA_INVALID || status == TRILHA_LIMIT || status == TRILHA_NOT_FOUND;
+}
+
+/* The text stays with the lane, where operators read it without a reason. It gets the pointers of a schema's refusal
+ * (ruling R33), in which unlisted names are masked. */
+static void tell_cause(trilha_error *own, const trilha_publish_result *result, trilha_error *error) {
+  for (size_t i = 0; i < result->payload_error_count; i++) {
+    const trilha_payload_error *e = &result->payload_errors[i];
+    size_t used = strlen(own->text), room = sizeof own->text - used;
+    int size = snprintf(own->text + used, room, "; %s %s",
+                        *e->instance_pointer == '\0' ? "(payload)" : e->instance_pointer, e->text);
+    if (size < 0 || (size_t)size >= room) own->text[used] = '\0'; /* whole or not at all */
+  }
+  trilha_error_copy(error, own);
+}
+
+trilha_status trilha_log_transport_send(trilha_bus *bus, const trilha_envelope *e, trilha_error *error) {
+  const trilha_publication publication = {.tipo = e->message_type,
+                                          .origem = e->origin,
+                                          .payload = e->payload,
+                                          .event_id = e->message_id,
+                                          .versao_schema = e->version,
+                                          .timestamp = e->occurred_at,
+                                          .correlacao_id = e->correlation_id,
+                                          .tenant_id = e->tenant_id,
+                                          .company_id = e->company_id,
+                                          .aggregate_type = e->aggregate_type,
+                                          .aggregate_key = e->aggregate_key,
+                                          .aggregate_sequence = e->aggregate_sequence,
+                                          .causation_id = e->causation_id,
+                                          .traceparent = e->traceparent};
+  trilha_publish_result result = {0};
+  trilha_error own = {0};
+  trilha_status status = trilha_bus_publish_enqueued(bus, &publication, e->enqueued_at_us, &result, &own);
+  if (status == TRILHA_OK && result.duplicate && result.content == TRILHA_CONTENT_DIFFERENT)
+    status = trilha_error_set(&own, TRILHA_CONFLICT, "EVENT_CONTENT_DIFFERS",
+                              "the log holds an event with this id and other content");
+  tell_cause(&own, &result, error);
+  trilha_publish_result_done(&result);
+  return is_refusal(status) ? TRILHA_INVALID : status;
+}

@@ -1,0 +1,11 @@
+/* transport/log: an outbox message becomes an event of the log. Room: transport/log. */
+#ifndef TRILHA_TRANSPORT_LOG_LOG_H
+#define TRILHA_TRANSPORT_LOG_LOG_H
+
+#include "bus/deliver.h"
+#include "trilha/relay.h"
+
+/* As trilha_send_to_bus(), on the bus of an open handle. */
+trilha_status trilha_log_transport_send(trilha_bus *bus, const trilha_envelope *e, trilha_error *error) TRILHA_MUST_USE;
+
+#endif
