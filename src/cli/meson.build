@@ -9,5 +9,5 @@ lib_cli = static_library('trilha_cli',
         'json_output.c', 'inbox.c', 'keyring.c', 'lines.c', 'notify.c', 'options.c', 'outbox.c', 'outbox_ask.c', 'outbox_moving.c', 'outbox_operate.c', 'outbox_options.c', 'outcome.c', 'output.c', 'progress.c', 'publish.c', 'purge.c',
         'publish_stream.c', 'reasons.c', 'relays.c', 'registry.c', 'registry_files.c', 'replay.c', 'request.c', 'run.c', 'say.c',
         'schema_files.c', 'schema_validate.c', 'serve.c', 'service.c', 'show.c', 'source.c', 'sources.c', 'stop.c', 'store.c', 'suggest.c', 'table.c', 'token.c', 'verbs.c', 'version.c', 'worker.c', 'worker_list.c', 'worker_webhook.c'), demo_types,
-  include_directories : [include_public, include_rooms], dependencies : [dep_base, dep_json, dep_schema, dep_config, dep_access, dep_serve, dep_transport_exec, dep_utf8proc])
+  include_directories : [include_public, include_rooms], dependencies : [dep_base, dep_json, dep_schema, dep_config, dep_access, dep_sources, dep_serve, dep_transport_exec, dep_utf8proc])
 dep_cli = declare_dependency(link_with : lib_cli, include_directories : [include_public, include_rooms], dependencies : [dep_base])

@@ -6,7 +6,7 @@
 #include "cli/messages.h"
 #include "cli/outbox_internal.h"
 #include "cli/outbox_messages.h"
-#include "serve/quota_holders.h"
+#include "sources/quota_holders.h"
 
 enum { LANES_DEFAULT = 100 };
 

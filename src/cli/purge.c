@@ -4,7 +4,7 @@
 #include "cli/outbox_internal.h"
 #include "cli/outbox_messages.h"
 #include "cli/sources.h"
-#include "serve/source_check.h"
+#include "sources/source_check.h"
 
 static const int64_t AGE_MS_MAX = INT64_C(36500) * 86400000;
 

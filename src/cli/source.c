@@ -5,7 +5,7 @@
 #include "cli/outbox_messages.h"
 #include "cli/serve_internal.h"
 #include "cli/sources.h"
-#include "serve/source_check.h"
+#include "sources/source_check.h"
 
 /* Each source that the command line means. */
 typedef void (*of_source)(void *user, const trilha_config_source *source);

@@ -12,7 +12,7 @@
 #include "cli/relays.h"
 #include "cli/serve_internal.h"
 #include "cli/stop.h"
-#include "serve/source_check.h"
+#include "sources/source_check.h"
 #include "transport/exec/exec.h"
 
 enum { SECONDS_MAX = 86400, COUNT_MAX = 1000000 };

@@ -1,6 +1,6 @@
 /* serve: what operators see of registered outboxes. Never a payload: that is another route, which says who and why. */
-#include "serve/quota_holders.h"
 #include "serve/serve_internal.h"
+#include "sources/quota_holders.h"
 
 /* The rows of an answer, and where a next page goes on. */
 typedef struct rows {

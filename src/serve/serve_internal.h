@@ -11,7 +11,7 @@
 #include "json/json.h"
 #include "serve/jwks.h"
 #include "serve/serve.h"
-#include "serve/source_check.h"
+#include "sources/source_check.h"
 #include "trilha/delivery.h"
 #include "trilha/errors.h"
 #include "trilha/outbox.h"

@@ -1,5 +1,5 @@
-/* serve/source_check: whether a registered source is as a worker and a purge need it. */
-#include "serve/source_check.h"
+/* sources/source_check: whether a registered source is as a worker and a purge need it. */
+#include "sources/source_check.h"
 
 #include <string.h>
 

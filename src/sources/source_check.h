@@ -1,7 +1,7 @@
-/* serve/source_check: whether a registered source is as it must be, for the API and the program alike. Room: serve.
+/* sources/source_check: whether a registered source is as it must be, for the API and the program alike. Room: sources.
  * Corridor header. */
-#ifndef TRILHA_SERVE_SOURCE_CHECK_H
-#define TRILHA_SERVE_SOURCE_CHECK_H
+#ifndef TRILHA_SOURCES_SOURCE_CHECK_H
+#define TRILHA_SOURCES_SOURCE_CHECK_H
 
 #include "config/config.h"
 #include "trilha/relay.h"

@@ -1,5 +1,5 @@
-/* serve/quota_holders: read, and written as JSON. */
-#include "serve/quota_holders.h"
+/* sources/quota_holders: read, and written as JSON. */
+#include "sources/quota_holders.h"
 
 #include <string.h>
 

@@ -1,0 +1,9 @@
+sources_rooms = [dep_base, dep_json, dep_config]
+lib_sources = static_library('trilha_sources',
+  files(
+    'quota_holders.c',
+    'source_check.c',
+  ),
+  include_directories : [include_public, include_rooms], dependencies : sources_rooms)
+dep_sources = declare_dependency(link_with : lib_sources, include_directories : [include_public, include_rooms],
+  dependencies : sources_rooms)
