@@ -1,4 +1,4 @@
--- Pieces of the statements that read a foreign outbox. What stands in {{…}} is put in by src/store/sqlite/outbox_import.c: {{p}} the prefix, {{table}}, {{position}}
+-- Pieces of the statements that read a foreign outbox. What stands in {{…}} is put in by src/store/sqlite/outbox/import.c: {{p}} the prefix, {{table}}, {{position}}
 -- and {{column}} quoted names of the mapping, {{number}} a parameter's, and {{rows}}, {{fields}}, {{behind}} such pieces.
 
 -- name: has_column

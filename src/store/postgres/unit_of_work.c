@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/hash.h"
 #include "base/uuid.h"
-#include "outbox.h"
+#include "store/postgres/outbox/outbox.h"
 #include "unit_of_work.h"
 
 /* --- the connection --------------------------------------------------------------------------------------------------

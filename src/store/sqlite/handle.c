@@ -2,7 +2,7 @@
  * that run for each message (docs/adr/0032-statements-stay-with-the-handle.md). */
 #include <string.h>
 
-#include "store/sqlite/outbox.h"
+#include "store/sqlite/outbox/outbox.h"
 
 static bool begins_with_vfs_of_ours(sqlite3 *db) {
   const sqlite3_vfs *first;

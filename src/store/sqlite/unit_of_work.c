@@ -13,7 +13,7 @@
 #include "base/uuid.h"
 #include "sqlite_queries.h"
 #include "sqlite_unit_queries.h"
-#include "store/sqlite/outbox.h"
+#include "store/sqlite/outbox/outbox.h"
 
 typedef struct unit unit;
 

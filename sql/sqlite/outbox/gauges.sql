@@ -1,0 +1,47 @@
+-- name: total
+-- ?1 sent, ?2 failed, ?3 dead letters, ?4 fenced.
+UPDATE {{p}}outbox_total SET sent = sent + ?1, failed = failed + ?2, dead_letters = dead_letters + ?3, fenced = fenced + ?4 WHERE id = 1;
+
+-- name: gauges
+-- ?1 now_us. A row for each number: its name, what it is of, its value. What it costs grows with the lanes that have work, an entry of two indexes each,
+-- and never with the messages.
+WITH hold (name) AS MATERIALIZED (SELECT j.key FROM {{p}}outbox_worker w, json_each(w.holds) j WHERE w.expected_us >= ?1
+    GROUP BY j.key HAVING min(j.value) <> ''),
+lane AS MATERIALIZED (
+    SELECT d.name AS destination, l.tenant_id, l.state, l.attempts, l.due_us > ?1 AS ahead,
+        l.state = 'R' AND (l.due_us >= 253402214400000000 OR h.name IS NOT NULL) AS held, a.last_sequence - l.head_sequence AS behind,
+        (SELECT m.created_us FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence
+            AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) AS head_us
+    FROM {{p}}outbox_destination d LEFT JOIN hold h ON h.name = d.name LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination
+    LEFT JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id),
+place AS MATERIALIZED (
+    SELECT destination, count(*) FILTER (WHERE state = 'R' AND attempts = 0 AND held IS NOT 1) AS ready,
+        count(*) FILTER (WHERE state = 'R' AND attempts > 0 AND held IS NOT 1) AS waiting, count(*) FILTER (WHERE held) AS held,
+        count(*) FILTER (WHERE state = 'L' AND ahead) AS leased, count(*) FILTER (WHERE state = 'L' AND NOT ahead) AS expired,
+        count(*) FILTER (WHERE state = 'X') AS dead, coalesce(sum(behind) FILTER (WHERE state = 'X'), 0) AS behind_dead,
+        coalesce(sum(behind + 1) FILTER (WHERE head_us IS NOT NULL), 0) AS backlog, max(coalesce(?1 - min(head_us), 0), 0) AS head_age_us
+    FROM lane GROUP BY destination),
+applied AS MATERIALIZED (
+    SELECT max(f.stated_us - m.created_us, 0) AS us FROM (SELECT r.aggregate_id, r.aggregate_sequence, r.stated_us FROM {{p}}outbox_receipt r
+        WHERE r.fact = 'Applied' ORDER BY r.id DESC LIMIT 1000) f
+    JOIN {{p}}outbox_message m ON m.aggregate_id = f.aggregate_id AND m.aggregate_sequence = f.aggregate_sequence)
+SELECT 'ready', destination, ready FROM place
+UNION ALL SELECT 'waiting', destination, waiting FROM place
+UNION ALL SELECT 'held', destination, held FROM place
+UNION ALL SELECT 'leased', destination, leased FROM place
+UNION ALL SELECT 'expired', destination, expired FROM place
+UNION ALL SELECT 'dead', destination, dead FROM place
+UNION ALL SELECT 'behind_dead', destination, behind_dead FROM place
+UNION ALL SELECT 'backlog', destination, backlog FROM place
+UNION ALL SELECT 'head_age_us', destination, head_age_us FROM place
+UNION ALL SELECT * FROM (SELECT 'tenant', tenant_id, count(*) FROM lane WHERE tenant_id IS NOT NULL GROUP BY tenant_id ORDER BY 3 DESC, 2 LIMIT 100)
+UNION ALL SELECT 'tenants_rest', NULL, max(count(DISTINCT tenant_id) - 100, 0) FROM lane
+UNION ALL SELECT 'sent', NULL, sent FROM {{p}}outbox_total
+UNION ALL SELECT 'failed', NULL, failed FROM {{p}}outbox_total
+UNION ALL SELECT 'dead_letters', NULL, dead_letters FROM {{p}}outbox_total
+UNION ALL SELECT 'fenced', NULL, fenced FROM {{p}}outbox_total
+UNION ALL SELECT 'workers', NULL, count(*) FROM {{p}}outbox_worker WHERE expected_us >= ?1
+UNION ALL SELECT 'workers_silent', NULL, count(*) FROM {{p}}outbox_worker WHERE expected_us < ?1
+UNION ALL SELECT 'inbox_duplicates', NULL, count(*) FROM (SELECT 1 FROM {{p}}inbox_repeat WHERE outcome = 'duplicate' LIMIT 10000)
+UNION ALL SELECT 'inbox_conflicts', NULL, count(*) FROM (SELECT 1 FROM {{p}}inbox_repeat WHERE outcome = 'conflict' LIMIT 10000)
+UNION ALL SELECT 'applied_us', NULL, us FROM (SELECT us FROM applied ORDER BY us LIMIT 1 OFFSET (SELECT (count(*) - 1) / 2 FROM applied));

@@ -1,0 +1,164 @@
+-- name: status
+-- ?1 now_us. A destination is held while each of its workers that is heard of leaves it alone.
+WITH hold (name, code) AS MATERIALIZED (SELECT j.key, min(j.value) FROM {{p}}outbox_worker w, json_each(w.holds) j WHERE w.expected_us >= ?1
+    GROUP BY j.key HAVING min(j.value) <> ''),
+lane AS (SELECT d.name, l.state, l.attempts, l.aggregate_id, l.head_sequence,
+        CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END END AS held
+    FROM {{p}}outbox_destination d LEFT JOIN hold h ON h.name = d.name LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination)
+SELECT x.name, coalesce(sum(x.state = 'R' AND x.attempts = 0 AND x.held IS NULL), 0), coalesce(sum(x.state = 'R' AND x.attempts > 0 AND x.held IS NULL), 0),
+    coalesce(sum(x.state = 'L'), 0), coalesce(sum(x.state = 'X'), 0),
+    min((SELECT m.created_us FROM {{p}}outbox_message m WHERE m.aggregate_id = x.aggregate_id AND m.aggregate_sequence = x.head_sequence)),
+    count(x.held), replace(group_concat(DISTINCT x.held), ',', ', ')
+FROM lane x GROUP BY x.name ORDER BY x.name;
+
+-- name: lanes
+-- ?1 tenant, ?2 destination, ?3 status, NULL: any; ?4 limit, ?5 now_us; ?6 error code, ?7 failed before, NULL: any; ?8 by place, behind this;
+-- NULL: by urgency. held: as in status.
+WITH hold (name, code) AS MATERIALIZED (SELECT j.key, min(j.value) FROM {{p}}outbox_worker w, json_each(w.holds) j WHERE w.expected_us >= ?5
+    GROUP BY j.key HAVING min(j.value) <> '')
+SELECT x.name, x.tenant_id, a.aggregate_type, a.aggregate_key, x.status, x.head_sequence, m.message_id, m.message_type, x.attempts,
+    CASE WHEN x.state <> 'X' AND NOT x.aside THEN x.due_us END, x.lease_owner, x.error_code, x.error_text,
+    (SELECT count(*) FROM (SELECT 1 FROM {{p}}outbox_message b WHERE b.aggregate_id = x.aggregate_id AND b.aggregate_sequence > x.head_sequence
+        AND (b.destinations >> x.destination) & 1 = 1 LIMIT 1000)), m.created_us, x.failed_us, x.place,
+    x.held
+FROM (SELECT l.*, d.name, l.state = 'R' AND l.due_us >= 253402214400000000 AS aside,
+        CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END END AS held, l.aggregate_id * 64 + l.destination AS place, CASE WHEN l.state = 'X' THEN 'DeadLettered' WHEN l.state = 'L' AND l.due_us > ?5 THEN 'Dispatching'
+            WHEN l.attempts > 0 THEN 'Failed' ELSE 'Pending' END AS status
+        FROM {{p}}outbox_lane l JOIN {{p}}outbox_destination d ON d.destination = l.destination LEFT JOIN hold h ON h.name = d.name) x
+JOIN {{p}}outbox_aggregate a ON a.aggregate_id = x.aggregate_id
+LEFT JOIN {{p}}outbox_message m ON m.aggregate_id = x.aggregate_id AND m.aggregate_sequence = x.head_sequence
+WHERE (?1 IS NULL OR x.tenant_id = ?1) AND (?2 IS NULL OR x.name = ?2) AND (?3 IS NULL OR x.status = ?3)
+    AND (?6 IS NULL OR x.error_code = ?6 OR x.held = ?6) AND (?7 IS NULL OR x.failed_us < ?7)
+    AND (?8 IS NULL OR x.place > ?8)
+ORDER BY CASE WHEN ?8 IS NOT NULL THEN x.place END, x.state = 'X' DESC, x.attempts > 0 DESC, x.failed_us, x.tenant_id, a.aggregate_type, a.aggregate_key, x.name LIMIT ?4;
+
+-- name: message
+-- ?1 its id, ?2 now_us. A row for each destination. The payload of the last revision, for its size and digest. dispatched_revision: the one that was current when the
+-- destination acknowledged; a correction is refused while a lease on the message lives.
+SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.version, m.origin, m.correlation_id,
+    m.causation_id, m.traceparent, m.occurred_us, m.created_us,
+    coalesce((SELECT r.payload FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence ORDER BY r.revision DESC LIMIT 1), m.payload),
+    coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence), 1),
+    v.destination, v.status, v.attempts, CASE WHEN v.next_attempt_us < 253402214400000000 THEN v.next_attempt_us END, v.lease_until_us, a.delivered_us,
+    CASE WHEN a.delivered_us IS NOT NULL THEN coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence AND r.at_us <= a.delivered_us), 1) END,
+    (SELECT min(f.stated_us) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
+        AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Received'),
+    (SELECT min(f.stated_us) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id
+        AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
+    s.fact, s.recorded_us,
+    CASE WHEN v.next_attempt_us >= 253402214400000000 THEN 'PATH_HELD' WHEN v.next_attempt_us IS NOT NULL
+        THEN (SELECT nullif(min(j.value), '') FROM {{p}}outbox_worker w, json_each(w.holds) j WHERE w.expected_us >= ?2 AND j.key = d.name) END
+FROM {{p}}outbox_message m
+JOIN {{p}}producer_outbox v ON v.message_id = m.message_id
+JOIN {{p}}outbox_destination d ON d.name = v.destination
+LEFT JOIN {{p}}outbox_delivery a ON a.aggregate_id = m.aggregate_id AND a.destination = d.destination
+    AND m.aggregate_sequence BETWEEN a.sequence_from AND a.sequence_to
+LEFT JOIN {{p}}outbox_receipt s ON s.id = (SELECT max(f.id) FROM {{p}}outbox_receipt f
+    WHERE f.message_id = m.message_id AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence
+    AND f.destination = d.destination)
+WHERE m.message_id = ?1 ORDER BY v.destination;
+
+-- name: revisions
+-- ?1 message. The enqueued content first.
+SELECT 1, m.created_us, NULL, NULL, m.payload, NULL, NULL FROM {{p}}outbox_message m WHERE m.message_id = ?1
+UNION ALL
+SELECT r.revision, r.at_us, r.user_name, r.reason, r.payload, r.diff, r.accepted FROM {{p}}outbox_revision r WHERE r.message_id = ?1
+    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message m WHERE m.message_id = ?1
+        AND (m.aggregate_id, m.aggregate_sequence) <> (r.aggregate_id, r.aggregate_sequence))
+ORDER BY 1;
+
+-- name: receipts
+-- ?1 message.
+SELECT d.name, f.fact, f.revision, f.operation_id, f.stated_us, f.recorded_us, f.source, f.user_name, f.note
+FROM {{p}}outbox_receipt f JOIN {{p}}outbox_destination d ON d.destination = f.destination WHERE f.message_id = ?1
+    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message m WHERE m.message_id = ?1
+        AND (m.aggregate_id, m.aggregate_sequence) <> (f.aggregate_id, f.aggregate_sequence))
+ORDER BY f.id;
+
+-- name: content
+-- ?1 message, ?2 revision (NULL: the last).
+SELECT x.revision, x.payload FROM (SELECT 1 AS revision, m.payload FROM {{p}}outbox_message m WHERE m.message_id = ?1
+    UNION ALL SELECT r.revision, r.payload FROM {{p}}outbox_revision r JOIN {{p}}outbox_message m
+        ON r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence WHERE m.message_id = ?1) x
+WHERE ?2 IS NULL OR x.revision = ?2 ORDER BY x.revision DESC LIMIT 1;
+
+-- name: place
+-- ?1 message, ?2 now_us: where it stands; its last revision; whether a live lease covers it; how many destinations wait for it; those that have it.
+SELECT m.aggregate_id, m.aggregate_sequence, coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r
+    WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence), 1),
+    EXISTS (SELECT 1 FROM {{p}}outbox_lane l WHERE l.aggregate_id = m.aggregate_id AND l.state = 'L' AND l.due_us > ?2
+        AND l.head_sequence <= m.aggregate_sequence AND (m.destinations >> l.destination) & 1 = 1),
+    (SELECT count(*) FROM {{p}}producer_outbox v WHERE v.message_id = m.message_id AND v.status NOT IN ('Dispatched', 'Discarded')),
+    (SELECT group_concat(v.destination, ', ') FROM (SELECT x.destination FROM {{p}}producer_outbox x WHERE x.message_id = m.message_id
+        AND x.status = 'Dispatched' ORDER BY 1) v)
+FROM {{p}}outbox_message m WHERE m.message_id = ?1;
+
+-- name: conflicts
+-- ?1 message, ?2 its revision, ?3 now_us, ?4 user. Destinations that acknowledged it hold other content from now on. Before revise.
+INSERT INTO {{p}}outbox_receipt (message_id, aggregate_id, aggregate_sequence, destination, revision, fact, stated_us, recorded_us, source, user_name, note)
+SELECT ?1, m.aggregate_id, m.aggregate_sequence, d.destination, ?2, 'Conflict', ?3, ?3, 'correction', ?4, 'acknowledged an earlier revision'
+FROM {{p}}producer_outbox v JOIN {{p}}outbox_destination d ON d.name = v.destination JOIN {{p}}outbox_message m ON m.message_id = ?1
+WHERE v.message_id = ?1 AND v.status = 'Dispatched';
+
+-- name: revise
+-- ?1 message, ?2 revision, ?3 now_us, ?4 user, ?5 reason, ?6 diff, ?7 accepted, ?8 payload. No row: it breaks a rule of enqueue.
+INSERT INTO {{p}}outbox_revision (message_id, aggregate_id, aggregate_sequence, revision, at_us, user_name, reason, diff, accepted, payload)
+SELECT ?1, m.aggregate_id, m.aggregate_sequence, ?2, ?3, ?4, ?5, ?6, ?7, ?8 FROM {{p}}outbox_message m
+WHERE m.message_id = ?1 AND length(CAST(?8 AS BLOB)) <= 1048576
+    AND CASE WHEN json_valid(?8) THEN json_type(?8) END IS 'object';
+
+-- name: fence_off
+-- ?1 aggregate, ?2 sequence, ?3 now_us. Who held a lease that ran out may have sent what stood here before, and may wake up: nothing of it is
+-- settled any more. Before corrected.
+UPDATE {{p}}outbox_lane SET state = 'R', attempts = attempts + 1, lease_owner = NULL, due_us = ?3
+WHERE aggregate_id = ?1 AND head_sequence <= ?2 AND state = 'L'
+    AND ((SELECT m.destinations FROM {{p}}outbox_message m WHERE m.aggregate_id = ?1 AND m.aggregate_sequence = ?2) >> destination) & 1 = 1;
+
+-- name: corrected
+-- ?1 aggregate, ?2 sequence, ?3 now_us. Its dead and failing heads become due.
+UPDATE {{p}}outbox_lane SET state = 'R', attempts = 0, due_us = ?3, error_code = NULL, error_text = NULL, failed_us = NULL
+WHERE aggregate_id = ?1 AND head_sequence = ?2 AND (state = 'X' OR (state = 'R' AND attempts > 0))
+    AND ((SELECT m.destinations FROM {{p}}outbox_message m WHERE m.aggregate_id = ?1 AND m.aggregate_sequence = ?2) >> destination) & 1 = 1;
+
+-- name: receipt_add
+-- ?1 message, ?2 destination, ?3 fact, ?4 revision (NULL: the one it had acknowledged when the message was corrected, else the last),
+-- ?5 operation, ?6 stated_us, ?7 now_us, ?8 source, ?9 user, ?10 note. No row: it was
+-- known, or the message does not go there.
+INSERT INTO {{p}}outbox_receipt (message_id, aggregate_id, aggregate_sequence, destination, revision, fact, operation_id, stated_us,
+    recorded_us, source, user_name, note)
+SELECT m.message_id, m.aggregate_id, m.aggregate_sequence, ?2, coalesce(?4,
+    (SELECT min(f.revision) FROM {{p}}outbox_receipt f WHERE f.message_id = ?1 AND f.aggregate_id = m.aggregate_id
+        AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = ?2 AND f.source = 'correction'),
+    (SELECT max(r.revision) FROM {{p}}outbox_revision r
+        WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence), 1), ?3, ?5, ?6, ?7, ?8, ?9, ?10
+FROM {{p}}outbox_message m WHERE m.message_id = ?1 AND (m.destinations >> ?2) & 1 = 1
+ON CONFLICT DO NOTHING;
+
+-- name: goes_to
+-- ?1 message, ?2 destination: its last revision, when it goes there.
+SELECT coalesce((SELECT max(r.revision) FROM {{p}}outbox_revision r WHERE r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence), 1)
+FROM {{p}}outbox_message m WHERE m.message_id = ?1 AND (m.destinations >> ?2) & 1 = 1;
+
+-- name: said
+-- ?1 message, ?2 destination, ?3 since. What the destination says of it since then.
+SELECT f.fact || coalesce(': ' || f.note, '') FROM {{p}}outbox_receipt f JOIN {{p}}outbox_message m ON m.message_id = f.message_id
+WHERE f.message_id = ?1 AND f.aggregate_id = m.aggregate_id AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = ?2 AND f.recorded_us >= ?3
+ORDER BY f.id DESC LIMIT 1;
+
+-- name: find
+-- ?1 message, ?2 destination: its lane's head and state, when it is at the head; NULLs otherwise.
+SELECT m.aggregate_id, m.aggregate_sequence, l.state, l.failed_us FROM {{p}}outbox_message m
+LEFT JOIN {{p}}outbox_lane l ON l.destination = ?2 AND l.aggregate_id = m.aggregate_id AND l.head_sequence = m.aggregate_sequence
+WHERE m.message_id = ?1;
+
+-- name: revive
+-- ?1 destination, ?2 aggregate, ?3 head, ?4 now_us.
+UPDATE {{p}}outbox_lane SET state = 'R', attempts = 0, due_us = ?4, error_code = NULL, error_text = NULL, failed_us = NULL, head_sequence = ?3
+WHERE destination = ?1 AND aggregate_id = ?2 AND state = 'X';
+
+-- name: operation
+-- ?1 now_us, ?2 action, ?3 destination, ?4 aggregate, ?5 sequence, ?6 message, ?7 user, ?8 reason, ?9 reconciliation.
+INSERT INTO {{p}}outbox_operation (at_us, action, destination, aggregate_id, aggregate_sequence, message_id, user_name, reason, reconciliation)
+VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9);

@@ -1,0 +1,70 @@
+-- name: anything_due
+-- ?1 destination, ?2 now_us. Index: outbox_lane_soonest, one entry.
+SELECT 1 FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_soonest WHERE destination = ?1 AND state <> 'X' AND due_us <= ?2 LIMIT 1;
+
+-- name: next_tenant
+-- ?1 destination, ?2 tenant behind which. Index: outbox_lane_due, one entry.
+SELECT tenant_id FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_due WHERE destination = ?1 AND state <> 'X' AND tenant_id > ?2
+ORDER BY tenant_id LIMIT 1;
+
+-- name: in_flight
+-- ?1 destination, ?2 tenant, ?3 now_us. Index: outbox_lane_leased.
+SELECT count(*) FROM {{p}}outbox_lane INDEXED BY {{p}}outbox_lane_leased WHERE destination = ?1 AND tenant_id = ?2 AND state = 'L' AND due_us > ?3;
+
+-- name: due
+-- ?1 destination, ?2 tenant, ?3 now_us, ?4 limit, ?5 failed before, or 0. Index: outbox_lane_due: what is blocked is not in the range.
+SELECT l.aggregate_id, l.tenant_id, a.aggregate_type, a.aggregate_key, l.head_sequence, l.attempts + (l.state = 'L')
+FROM {{p}}outbox_lane l INDEXED BY {{p}}outbox_lane_due CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
+WHERE l.destination = ?1 AND l.tenant_id = ?2 AND l.state <> 'X' AND l.due_us <= ?3 AND (?5 = 0 OR l.failed_us IS NULL OR l.failed_us < ?5)
+ORDER BY l.due_us LIMIT ?4 + 0;
+
+-- name: fence
+-- A larger fencing token. One row.
+UPDATE {{p}}outbox_fencing SET token = token + 1 WHERE id = 1 RETURNING token;
+
+-- name: lease
+-- ?1 destination, ?2 aggregate, ?3 owner, ?4 token, ?5 end of the lease, ?6 attempts.
+UPDATE {{p}}outbox_lane SET state = 'L', attempts = ?6, lease_owner = ?3, lease_token = ?4, due_us = ?5
+WHERE destination = ?1 AND aggregate_id = ?2;
+
+-- name: fetch
+-- ?1 destination, ?2 aggregate, ?3 head, ?4 limit. The content of the last revision. The last columns: another path has its type (outbox_path, empty but
+-- while one moves over), and it may not be sent. Indexes: outbox_message_pkey, outbox_revision_pkey.
+SELECT m.aggregate_sequence, m.message_id, m.company_id, m.message_type, m.version, m.origin, m.correlation_id, m.causation_id, m.traceparent,
+    m.occurred_us, coalesce(r.payload, m.payload), coalesce(r.revision, 1),
+    (SELECT h.holder FROM {{p}}outbox_path h WHERE h.type_pattern = m.message_type OR (substr(h.type_pattern, -1) = '*'
+        AND substr(m.message_type, 1, length(h.type_pattern) - 1) = substr(h.type_pattern, 1, length(h.type_pattern) - 1)) LIMIT 1), m.created_us
+FROM {{p}}outbox_message m LEFT JOIN {{p}}outbox_revision r ON r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence
+    AND r.revision = (SELECT max(x.revision) FROM {{p}}outbox_revision x WHERE x.aggregate_id = m.aggregate_id AND x.aggregate_sequence = m.aggregate_sequence)
+WHERE m.aggregate_id = ?2 AND m.aggregate_sequence >= ?3 AND (m.destinations >> ?1) & 1 = 1
+ORDER BY m.aggregate_sequence LIMIT ?4 + 0;
+
+-- name: previous
+-- ?1 destination, ?2 aggregate, ?3 head: what this destination was given before it; what was discarded is no gap. When none is kept, the last that was
+-- purged. Indexes: outbox_message_pkey, outbox_purged_pkey.
+SELECT coalesce((SELECT m.aggregate_sequence FROM {{p}}outbox_message m WHERE m.aggregate_id = ?2 AND m.aggregate_sequence < ?3 AND (m.destinations >> ?1) & 1 = 1
+    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_operation o WHERE o.aggregate_id = m.aggregate_id AND o.aggregate_sequence = m.aggregate_sequence
+        AND o.destination = ?1 AND o.action = 'trilha.outbox-message.discarded')
+    ORDER BY m.aggregate_sequence DESC LIMIT 1),
+    (SELECT g.last_sequence FROM {{p}}outbox_purged g WHERE g.aggregate_id = ?2 AND g.destination = ?1), 0);
+
+-- name: renew
+-- ?1 destination, ?2 aggregate, ?3 token, ?4 end of the lease. No row: the lease is somebody else's.
+UPDATE {{p}}outbox_lane SET due_us = ?4 WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';
+
+-- name: left
+-- ?1 destination, ?2 aggregate, ?3 next. Is a message left for the lane?
+SELECT 1 FROM {{p}}outbox_message WHERE aggregate_id = ?2 AND aggregate_sequence >= ?3 AND (destinations >> ?1) & 1 = 1 LIMIT 1;
+
+-- name: park
+-- ?1 destination, ?2 aggregate, ?3 token. The next enqueue makes the lane again.
+DELETE FROM {{p}}outbox_lane WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';
+
+-- name: settle
+-- ?1 destination, ?2 aggregate, ?3 token, ?4 state, ?5 next, ?6 failed, ?7 due, ?8 code, ?9 text, ?10 now_us. No row: the lease is somebody else's.
+-- A head that failed before and is only given back keeps its cause.
+UPDATE {{p}}outbox_lane SET state = ?4, attempts = CASE WHEN head_sequence = ?5 THEN attempts ELSE 0 END + ?6, head_sequence = ?5, due_us = ?7,
+    lease_owner = NULL, error_code = CASE WHEN ?8 IS NULL AND head_sequence = ?5 AND failed_us IS NOT NULL THEN error_code ELSE ?8 END,
+    error_text = CASE WHEN ?8 IS NULL AND head_sequence = ?5 AND failed_us IS NOT NULL THEN error_text ELSE ?9 END,
+    failed_us = CASE WHEN ?6 THEN ?10 WHEN ?8 IS NULL AND head_sequence = ?5 THEN failed_us END
+WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';
