@@ -1,5 +1,5 @@
 /* cli/delivery_options: the options of consume, consumers and dlq (their verbs: verbs.c). */
-#include "cli/cli_internal.h"
+#include "cli/core/cli_internal.h"
 
 #define END                                     \
   {                                             \

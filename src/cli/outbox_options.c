@@ -1,5 +1,5 @@
 /* cli/outbox_options: the options of outbox and worker (their verbs: outbox_verbs.h). */
-#include "cli/outbox_internal.h"
+#include "cli/outbox/outbox_internal.h"
 
 /* clang-format off */
 #define END {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}}

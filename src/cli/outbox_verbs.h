@@ -2,8 +2,8 @@
 #ifndef TRILHA_CLI_OUTBOX_VERBS_H
 #define TRILHA_CLI_OUTBOX_VERBS_H
 
-#include "cli/outbox_internal.h"
-#include "cli/serve_internal.h"
+#include "cli/outbox/outbox_internal.h"
+#include "cli/serve/serve_internal.h"
 
 /* clang-format off */
 #define TRILHA_CLI_OUTBOX_VERBS                                                                                         \

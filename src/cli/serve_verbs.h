@@ -2,7 +2,7 @@
 #ifndef TRILHA_CLI_SERVE_VERBS_H
 #define TRILHA_CLI_SERVE_VERBS_H
 
-#include "cli/serve_internal.h"
+#include "cli/serve/serve_internal.h"
 
 /* clang-format off */
 #define TRILHA_CLI_SERVE_VERBS                                                                                          \

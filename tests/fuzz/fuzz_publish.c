@@ -2,7 +2,7 @@
  * as it was and says why; what is accepted is there once, redacted, also after it was published again. */
 #include <string.h>
 
-#include "cli/publish_internal.h"
+#include "cli/log/publish_internal.h"
 #include "fuzz/fuzz.h"
 #include "fuzz/store.h"
 

@@ -1,0 +1,127 @@
+/* cli/outbox/source: `trilha source list|check`: the outboxes that the configuration registers, and whether each is as
+ * it must be. */
+#include "cli/core/messages.h"
+#include "cli/outbox/outbox_internal.h"
+#include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/sources.h"
+#include "cli/serve/serve_internal.h"
+#include "sources/source_check.h"
+
+/* Each source that the command line means. */
+typedef void (*of_source)(void *user, const trilha_config_source *source);
+
+static int for_sources(trilha_cli *cli, const trilha_cli_args *args, of_source each, void *user) {
+  trilha_config *config = NULL;
+  size_t count = 0;
+  int status = trilha_cli_load_config(cli, args, &config);
+  if (status != TRILHA_EXIT_OK) return status;
+  const trilha_config_source *all = trilha_config_outboxes(config, &count);
+  const char *name = args->operand_count > 0 ? args->operands[0] : NULL;
+  const trilha_config_source *one = name == NULL ? NULL : trilha_config_outbox(config, trilha_text_of(name));
+  if (name != NULL && one == NULL) status = trilha_cli_source_unknown(cli, name);
+  for (size_t i = 0; status == TRILHA_EXIT_OK && i < count; i++)
+    if (one == NULL || one == &all[i]) each(user, &all[i]);
+  trilha_config_free(config);
+  return status;
+}
+
+/* --- list -------------------------------------------------------------------------------------------------------- */
+
+static void put_destinations(trilha_buffer *out, const trilha_config_source *s) {
+  for (size_t i = 0; i < s->destination_count; i++) {
+    if (i > 0) trilha_buffer_add_string(out, ", ");
+    trilha_buffer_add_text(out, s->destinations[i]);
+  }
+}
+
+static void put_source_json(trilha_cli_output *out, const trilha_config_source *s, trilha_text store,
+                            trilha_text destinations) {
+  const char *name;
+  int64_t number;
+  trilha_cli_puts(out, "{");
+  trilha_cli_put_json_member(out, true, "source", s->name);
+  trilha_cli_put_json_member(out, false, "store", store);
+  trilha_cli_put_json_member(out, false, "schema", s->schema);
+  trilha_cli_put_json_member(out, false, "destinations", destinations);
+  for (size_t i = 0; (name = trilha_config_source_number(s, i, &number)) != NULL; i++)
+    trilha_cli_putf(out, ",\"%s\":%lld", name, (long long)number);
+  trilha_cli_puts(out, "}\n");
+}
+
+static void put_source(void *user, const trilha_config_source *s) {
+  trilha_cli_rows *r = user;
+  TRILHA_BUFFER_SCOPED store, destinations;
+  trilha_buffer_init(&store, 0);
+  trilha_buffer_init(&destinations, 0);
+  trilha_config_source_show(s, &store);
+  put_destinations(&destinations, s);
+  r->count++;
+  if (r->cli->json) {
+    put_source_json(&r->cli->out, s, trilha_buffer_text(&store), trilha_buffer_text(&destinations));
+    return;
+  }
+  trilha_cli_table_add(&r->table, s->name);
+  trilha_cli_table_add(&r->table, trilha_buffer_text(&store));
+  trilha_cli_table_add(&r->table, s->schema);
+  trilha_cli_table_add(&r->table, s->destination_count == 0 ? (trilha_text){0} : trilha_buffer_text(&destinations));
+  trilha_cli_table_add_number(&r->table, s->timeout_ms);
+  trilha_cli_table_add_number(&r->table, s->lease_ms);
+  trilha_cli_table_add_number(&r->table, s->attempts);
+}
+
+int trilha_cli_run_source_list(trilha_cli *cli, const trilha_cli_args *args) {
+  static const char *const headings[] = {"SOURCE",     "STORE",    "SCHEMA",  "DESTINATIONS",
+                                         "TIMEOUT_MS", "LEASE_MS", "ATTEMPTS"};
+  trilha_cli_rows r;
+  trilha_cli_rows_begin(&r, cli, headings, sizeof headings / sizeof headings[0]);
+  r.table.right[4] = r.table.right[5] = r.table.right[6] = true;
+  int status = for_sources(cli, args, put_source, &r);
+  trilha_cli_rows_end(&r, status == TRILHA_EXIT_OK ? TRILHA_OK : TRILHA_INVALID, (trilha_cli_words){SAY_NO_SOURCES});
+  return status;
+}
+
+/* --- check ------------------------------------------------------------------------------------------------------- */
+
+typedef struct checking {
+  trilha_cli_rows rows;
+  const trilha_config_source *source;
+  bool all_fine;
+} checking;
+
+static void tell(void *user, const char *check, trilha_text text) {
+  checking *c = user;
+  trilha_cli *cli = c->rows.cli;
+  bool fine = text.size == 0;
+  c->rows.count++;
+  if (!fine) c->all_fine = false;
+  if (!cli->json) {
+    trilha_cli_table_add(&c->rows.table, c->source->name);
+    trilha_cli_table_add(&c->rows.table, trilha_text_of(check));
+    trilha_cli_table_add(&c->rows.table, fine ? TRILHA_TEXT("ok") : TRILHA_TEXT("wrong"));
+    trilha_cli_table_add(&c->rows.table, fine ? (trilha_text){0} : text);
+    return;
+  }
+  trilha_cli_puts(&cli->out, "{");
+  trilha_cli_put_json_member(&cli->out, true, "source", c->source->name);
+  trilha_cli_put_json_member(&cli->out, false, "check", trilha_text_of(check));
+  trilha_cli_putf(&cli->out, ",\"ok\":%s", fine ? "true" : "false");
+  trilha_cli_put_json_member(&cli->out, false, "text", fine ? (trilha_text){0} : text);
+  trilha_cli_puts(&cli->out, "}\n");
+}
+
+static void check_source(void *user, const trilha_config_source *source) {
+  checking *c = user;
+  c->source = source;
+  trilha_source_check_run(&(trilha_source_check){.source = source, .tell = tell, .user = c, .may_name_places = true});
+}
+
+int trilha_cli_run_source_check(trilha_cli *cli, const trilha_cli_args *args) {
+  static const char *const headings[] = {"SOURCE", "CHECK", "STATUS", "WHAT_TO_DO"};
+  checking c = {.all_fine = true};
+  trilha_cli_rows_begin(&c.rows, cli, headings, sizeof headings / sizeof headings[0]);
+  c.rows.table.firm[3] = true;
+  int status = for_sources(cli, args, check_source, &c);
+  trilha_cli_rows_end(&c.rows, status == TRILHA_EXIT_OK ? TRILHA_OK : TRILHA_INVALID,
+                      (trilha_cli_words){SAY_NO_SOURCES});
+  return status != TRILHA_EXIT_OK || c.all_fine ? status : TRILHA_EXIT_FAILED;
+}
