@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "cli/consumer/delivery_messages.h"
+#include "cli/consumer/delivery_options.h"
 #include "cli/consumer/exec.h"
 #include "cli/core/messages.h"
 #include "cli/core/stop.h"
@@ -86,7 +87,7 @@ static int consume(trilha_cli *cli, trilha_consumer_options *options, trilha_cli
   return status;
 }
 
-int trilha_cli_run_consume(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_consume(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_consumer_options options;
   trilha_cli_exec exec;
   int status = take_options(cli, args, &options);
@@ -159,7 +160,7 @@ static void states_table(trilha_cli *cli, const trilha_consumer_states *states) 
   trilha_cli_table_done(&table);
 }
 
-int trilha_cli_run_consumers_list(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_consumers_list(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_consumer_states *states = NULL;
   trilha_error error = {0};
@@ -179,3 +180,118 @@ int trilha_cli_run_consumers_list(trilha_cli *cli, const trilha_cli_args *args) 
   trilha_close(handle);
   return status;
 }
+
+/* clang-format off */
+static const trilha_cli_option consume_options[] = {
+    {"colony",
+     'c',
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "COLONY",
+     {"the colony that consumes, e.g. D-4 (needed)", "a colônia que consome, p. ex. D-4 (obrigatório)"}},
+    {"type",
+     't',
+     TRILHA_CLI_TEXT,
+     true,
+     0,
+     "TYPE",
+     {"a type to consume (needed); may be given several times",
+      "um tipo a consumir (obrigatório); pode ser dada várias vezes"}},
+    {"group",
+     'g',
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "NAME",
+     {"a part of the colony's types with a holder of its own", "uma parte dos tipos da colônia com detentor próprio"}},
+    HANDLER_OPTIONS,
+    {"from",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "SEQUENCE|start|end",
+     {"where a type without a cursor begins; default end: new events only",
+      "onde começa um tipo sem cursor; padrão end: só eventos novos"}},
+    {"batch",
+     0,
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "N",
+     {"successes that share one move of the cursor; default 1", "sucessos que dividem um avanço do cursor; padrão 1"}},
+    {"once",
+     0,
+     TRILHA_CLI_FLAG,
+     false,
+     0,
+     NULL,
+     {"end when nothing is left to do", "terminar quando não houver mais nada"}},
+    {"lease",
+     0,
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "SECONDS",
+     {"after how long another process takes over from one that died; default 15",
+      "após quanto outro processo assume o lugar de um que morreu; padrão 15"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_consume =
+  {.name = "consume",
+   .summary = {"handle events with a program, durably", "tratar eventos com um programa, de forma durável"},
+   .explains = {"Runs a durable consumer: every event of the types goes to CMD, in the order of the log, and the "
+                "colony's cursor moves past what succeeded. What failed becomes a dead letter (trilha dlq). The "
+                "payload is `redigido`: what redaction left of it.\n\nCMD is started once. It reads one event a "
+                "line (JSON) and answers each with a line 'ok SEQUENCE' or 'error SEQUENCE TEXT'. Any other "
+                "answer, none within --timeout or its end fails the event and ends CMD; the next event starts it "
+                "again. With --each it is started for every event instead.\n\nOnly one process of a colony (or of "
+                "its --group) consumes at a time; others stand by and take over. SIGTERM and Ctrl-C finish the "
+                "running event, keep the cursor and end with 0. After a crash the event in flight may come "
+                "again, and nothing else.",
+                "Executa um consumidor durável: cada evento dos tipos vai para CMD, na ordem do registro, e o cursor "
+                "da colônia avança sobre o que teve sucesso. O que falhou vai para a DLQ (trilha dlq). O payload é "
+                "`redigido`: o que a redação deixou dele.\n\nCMD é iniciado uma vez. Ele lê um evento por linha "
+                "(JSON) e responde a cada um com uma linha 'ok SEQUENCIA' ou 'error SEQUENCIA TEXTO'. Outra "
+                "resposta, nenhuma dentro de --timeout ou o seu fim faz o evento falhar e encerra CMD; o próximo "
+                "evento o inicia de novo. Com --each ele é iniciado para cada evento.\n\nSó um processo de uma "
+                "colônia (ou do seu --group) consome por vez; outros ficam de prontidão e assumem. SIGTERM e Ctrl-C "
+                "terminam o evento em curso, guardam o cursor e saem com 0. Após uma queda o evento em curso pode "
+                "vir de novo, e nada mais."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE,
+   .options = consume_options,
+   .examples = {{"trilha consume --colony D-4 --type demanda.recebida --exec python3 handler.py",
+                 {"a long-lived program that answers each event",
+                  "um programa que fica vivo e responde a cada evento"}},
+                {"trilha consume --colony D-4 --type demanda.recebida --each --timeout 5 --exec ./handle",
+                 {"a process for each event", "um processo para cada evento"}},
+                {"trilha consume --colony D-4 --type demanda.recebida --each --shell 'jq .payload >> out.jsonl'",
+                 {"a line of shell", "uma linha de shell"}},
+                {"trilha consume --colony D-4 --type demanda.recebida --from start --once --exec ./handler",
+                 {"the whole log once, then leave", "o registro inteiro uma vez, e sair"}}},
+   .run = trilha_cli_run_consume};
+
+static const trilha_cli_option consumers_options[] = {
+    {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"only this colony", "só esta colônia"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_consumers_list =
+  {.noun = "consumers",
+   .name = "list",
+   .summary = {"cursors, how far behind, and who holds them", "cursores, o atraso e quem os detém"},
+   .explains = {"Lists every cursor of every durable consumer: the last sequence it passed, how many events (counted "
+                "up to 10,000) and seconds it lags, its state and the process that holds it.",
+                "Lista cada cursor de cada consumidor durável: a última sequência que passou, quantos eventos "
+                "(contados até 10.000) e segundos está atrasado, o seu estado e o processo que o detém."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = consumers_options,
+   .examples = {{"trilha consumers list", {"all of them", "todos"}},
+                {"trilha consumers list --json | jq 'select(.lag_events > 0)'",
+                 {"those that lag", "os que estão atrasados"}}},
+   .run = trilha_cli_run_consumers_list};
+/* clang-format on */

@@ -38,7 +38,7 @@ static void stats_table(trilha_cli *cli, const trilha_dead_letter_statistics *st
   trilha_cli_puts(&cli->out, "\n");
 }
 
-int trilha_cli_run_dlq_stats(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_dlq_stats(trilha_cli *cli, const trilha_cli_args *args) {
   (void)args;
   trilha *handle = NULL;
   trilha_dead_letter_statistics *stats = NULL;
@@ -112,7 +112,7 @@ void trilha_cli_show_letters(trilha_cli *cli, const trilha_dead_letters *letters
   if (!cli->json && letters->count > 0) letters_table(cli, letters);
 }
 
-int trilha_cli_run_dlq_list(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_dlq_list(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_dead_letters *letters = NULL;
   trilha_error error = {0};
@@ -194,7 +194,7 @@ static void show_letter(trilha_cli *cli, const trilha_dead_letter *letter) {
   put_field(cli, "pilha_erro", letter->pilha_erro);
 }
 
-int trilha_cli_run_dlq_show(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_dlq_show(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_dead_letters *letters = NULL;
   int status = trilha_cli_open(cli, &handle);
@@ -233,7 +233,7 @@ static int retry_letter(trilha_cli *cli, trilha *handle, const trilha_dead_lette
   return TRILHA_EXIT_OK;
 }
 
-int trilha_cli_run_dlq_retry(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_dlq_retry(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_dead_letters *letters = NULL;
   trilha_text reason = trilha_cli_text(args, "reason");
@@ -246,3 +246,104 @@ int trilha_cli_run_dlq_retry(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_close(handle);
   return status;
 }
+
+/* clang-format off */
+const trilha_cli_verb trilha_cli_verb_dlq_stats =
+  {.noun = "dlq",
+   .name = "stats",
+   .summary = {"open dead letters by colony", "entradas abertas da DLQ por colônia"},
+   .explains = {"Counts the dead letters that are pendente or retrying.",
+                "Conta as entradas da DLQ que estão pendente ou retrying."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .examples = {{"trilha dlq stats", {"is anything stuck?", "há algo parado?"}}},
+   .run = trilha_cli_run_dlq_stats};
+
+static const trilha_cli_option dlq_list_options[] = {
+    {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"of this colony", "desta colônia"}},
+    {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"of events of this type", "de eventos deste tipo"}},
+    {"status",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "STATUS",
+     {"pendente, retrying, resolved or failed_permanent", "pendente, retrying, resolved ou failed_permanent"}},
+    {"event-id", 0, TRILHA_CLI_TEXT, false, 0, "UUID", {"of this event", "deste evento"}},
+    {"limit",
+     'l',
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "N",
+     {"most rows; default 100, at most 500", "máximo de linhas; padrão 100, no máximo 500"}},
+    {"after",
+     'a',
+     TRILHA_CLI_NUMBER,
+     false,
+     0,
+     "ID",
+     {"only larger ids: the next page", "só ids maiores: a próxima página"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_dlq_list =
+  {.noun = "dlq",
+   .name = "list",
+   .summary = {"deliveries that failed", "entregas que falharam"},
+   .explains =
+       {"Lists dead letters of the event log by id, open and closed ones; those of an outbox are in `trilha "
+        "outbox lanes`. Filters combine with AND. With --json: one object a line, with the names of the "
+        "table's columns.",
+        "Lista as entradas da DLQ do registro de eventos pelo id, abertas e fechadas; as de um outbox estão em "
+        "`trilha outbox lanes`. Os filtros se combinam com E. Com --json: um objeto por linha, com os nomes "
+        "das colunas da tabela."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = dlq_list_options,
+   .examples = {{"trilha dlq list --status pendente", {"what waits for a repair", "o que espera por um conserto"}},
+                {"trilha dlq list --colony D-4 --json | jq -r .mensagem_erro",
+                 {"why they failed", "por que falharam"}}},
+   .run = trilha_cli_run_dlq_list};
+
+const trilha_cli_verb trilha_cli_verb_dlq_show =
+  {.noun = "dlq",
+   .name = "show",
+   .summary = {"one dead letter, all of it", "uma entrada da DLQ, por inteiro"},
+   .explains = {"Shows one dead letter with the whole message and the stack.",
+                "Mostra uma entrada da DLQ com a mensagem inteira e a pilha."},
+   .operands = "ID",
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .examples = {{"trilha dlq show 7", {"by its number", "pelo número"}}},
+   .run = trilha_cli_run_dlq_show};
+
+static const trilha_cli_option dlq_retry_options[] = {
+    {"reason",
+     'r',
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "TEXT",
+     {"why, for the audit trail (needed)", "por quê, para a trilha de auditoria (obrigatório)"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_dlq_retry =
+  {.noun = "dlq",
+   .name = "retry",
+   .summary = {"give a given-up dead letter another chance", "dar outra chance a uma entrada desistida"},
+   .explains = {"Makes a failed_permanent dead letter pendente again, so that the next reprocess tries it. Who and "
+                "why go to the audit trail.",
+                "Torna pendente de novo uma entrada failed_permanent, para que o próximo reprocess a tente. Quem e "
+                "por quê vão para a trilha de auditoria."},
+   .operands = "ID",
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = dlq_retry_options,
+   .examples = {{"trilha dlq retry 7 --reason 'address service is back'",
+                 {"after a repair outside", "após um conserto do lado de fora"}}},
+   .run = trilha_cli_run_dlq_retry};
+/* clang-format on */

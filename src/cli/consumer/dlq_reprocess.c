@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "cli/consumer/delivery_messages.h"
+#include "cli/consumer/delivery_options.h"
 #include "cli/consumer/dlq_internal.h"
 #include "cli/consumer/exec.h"
 #include "cli/core/messages.h"
@@ -185,7 +186,7 @@ static int run(reprocess *r) {
   return r->cli->dry_run ? tell_dry(r) : tell(r);
 }
 
-int trilha_cli_run_dlq_reprocess(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_dlq_reprocess(trilha_cli *cli, const trilha_cli_args *args) {
   reprocess r = {.cli = cli, .args = args, .colony = trilha_cli_text(args, "colony")};
   int status = trilha_cli_exec_init(&r.exec, cli, args);
   if (status == TRILHA_EXIT_OK) status = check(&r);
@@ -196,3 +197,51 @@ int trilha_cli_run_dlq_reprocess(trilha_cli *cli, const trilha_cli_args *args) {
   free(r.ids);
   return status;
 }
+
+/* clang-format off */
+static const trilha_cli_option dlq_reprocess_options[] = {
+    {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"of this colony (needed)", "desta colônia (obrigatório)"}},
+    HANDLER_OPTIONS,
+    {"id",
+     0,
+     TRILHA_CLI_NUMBER,
+     true,
+     1,
+     "ID",
+     {"only this one; may be given several times", "só esta; pode ser dada várias vezes"}},
+    {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"only of this type", "só deste tipo"}},
+    {"event-id", 0, TRILHA_CLI_TEXT, false, 0, "UUID", {"only of this event", "só deste evento"}},
+    {"wait",
+     0,
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "SECONDS",
+     {"how long to wait for the colony's consumer; default 30",
+      "quanto esperar pelo consumidor da colônia; padrão 30"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_dlq_reprocess =
+  {.noun = "dlq",
+   .name = "reprocess",
+   .summary = {"try failed deliveries again", "tentar de novo as entregas que falharam"},
+   .explains = {"Runs the pendente dead letters of a colony again. Without --exec the colony's own running consumer "
+                "does it and the command waits for its answer; with --exec or --shell the program given here does, "
+                "as in 'trilha consume'. The cursor is not touched. Exit status 0 when nothing failed and nothing "
+                "was left for want of a consumer or of time, else 1. Two of these at once never try one twice.",
+                "Executa de novo as entradas pendente de uma colônia. Sem --exec quem o faz é o consumidor em "
+                "execução da própria colônia e o comando espera a resposta; com --exec ou --shell é o programa dado "
+                "aqui, como em 'trilha consume'. O cursor não é tocado. Código de saída 0 quando nada falhou e nada "
+                "ficou por falta de consumidor ou de tempo, senão 1. Dois destes ao mesmo tempo nunca tentam uma "
+                "entrada duas vezes."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = dlq_reprocess_options,
+   .examples = {{"trilha dlq reprocess --colony D-4", {"by the running consumer", "pelo consumidor em execução"}},
+                {"trilha dlq reprocess --colony D-4 --exec python3 handler.py",
+                 {"by a repaired handler, here and now", "por um manipulador consertado, aqui e agora"}},
+                {"trilha dlq reprocess --colony D-4 --dry-run --type demanda.recebida",
+                 {"which ones would be tried?", "quais seriam tentadas?"}}},
+   .run = trilha_cli_run_dlq_reprocess};
+/* clang-format on */

@@ -4,6 +4,7 @@
 #include "cli/core/messages.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/outbox_options.h"
 #include "cli/serve/serve_internal.h"
 #include "config/config.h"
 #include "trilha/delivery.h"
@@ -29,7 +30,7 @@ static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   return status;
 }
 
-int trilha_cli_run_outbox_guarantees(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_guarantees(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, list);
 }
 
@@ -163,7 +164,7 @@ static int list_all(trilha_cli *cli, const trilha_cli_args *args, trilha *handle
   return trilha_cli_has(args, "all-sources") ? list_sources(cli, args, l) : TRILHA_EXIT_OK;
 }
 
-int trilha_cli_run_guarantees(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_guarantees(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const headings[] = {"HANDLER", "OF", "TIPO", "GUARANTEE", "BECAUSE", "DECLARED_BY", "SINCE"};
   trilha *handle = NULL;
   listing l = {.source = {0}};
@@ -179,3 +180,48 @@ int trilha_cli_run_guarantees(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_close(handle);
   return status;
 }
+
+/* clang-format off */
+static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_guarantees =
+  {.noun = "outbox",
+   .name = "guarantees",
+   .summary = {"what each destination's handler guarantees", "o que garante quem atende cada destino"},
+   .explains = {"Lists every destination with what the relay that serves it said of its handler. Atomic: the effect commits with an inbox's acceptance, once. "
+                "Durable: at least once, and a repeat has the id by which the destination knows it. Best effort: a repeat may have its effect again, or "
+                "what was accepted may be lost; with why.",
+                "Lista cada destino com o que o relay que o atende disse de quem recebe. Atomic: o efeito é confirmado junto com a aceitação de um inbox, uma "
+                "vez. Durable: ao menos uma vez, e uma repetição tem o id pelo qual o destino a reconhece. Best effort: uma repetição pode ter efeito de novo, "
+                "ou o aceito pode se perder; com o motivo."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = outbox_schema_options,
+   .examples = {{"trilha outbox guarantees --schema billing", {"before a restore, say", "antes de uma restauração, digamos"}}},
+   .run = trilha_cli_run_outbox_guarantees};
+
+static const trilha_cli_option guarantees_options[] = {
+    {"schema", 'S', TRILHA_CLI_TEXT, false, 0, "NAME",
+     {"also the outbox of this schema, or of this prefix, in the store's own database", "também o outbox deste schema, ou deste prefixo, no próprio banco do armazenamento"}},
+    {"all-sources", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"also every outbox that the configuration registers", "também todo outbox que a configuração registra"}},
+    {"config", 'c', TRILHA_CLI_FILE, false, 0, "FILE",
+     {"the configuration; default: trilha.yaml, if it is there", "a configuração; padrão: trilha.yaml, se existir"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_guarantees =
+  {.name = "guarantees",
+   .summary = {"what each handler of events or messages guarantees", "o que garante cada um que trata eventos ou mensagens"},
+   .explains = {"Lists every handler with what it promises. Consumers are durable, at least once, and a repeat has the event's id; or they declare atomic: the cursor "
+                "moves in the transaction of the effect, once. Subscriptions of a process that runs now are best effort: what it had not delivered is lost when it "
+                "ends. Relays, with --schema or --all-sources, say it of each destination, as `trilha outbox guarantees` tells.",
+                "Lista todos que tratam algo, com o que prometem. Consumidores são durable, ao menos uma vez, e uma repetição tem o id do evento; ou declaram atomic: "
+                "o cursor avança na transação do efeito, uma vez. Inscrições de um processo em execução são best effort: o que ele não tinha entregue se perde quando "
+                "termina. Relays, com --schema ou --all-sources, o dizem de cada destino, como mostra `trilha outbox guarantees`."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = guarantees_options,
+   .examples = {{"trilha guarantees", {"who handles this store's events", "quem trata os eventos deste armazenamento"}},
+                {"trilha guarantees --all-sources --json | jq 'select(.guarantee == \"best effort\")'",
+                 {"what a crash may lose, of registered outboxes, too", "o que uma queda pode perder, também de outboxes registrados"}}},
+   .run = trilha_cli_run_guarantees};
+/* clang-format on */

@@ -96,6 +96,10 @@ typedef struct trilha_cli_option {
   trilha_cli_words help;
 } trilha_cli_option;
 
+/* The last row of a list of options. */
+#define TRILHA_CLI_OPTIONS_END \
+  { .name = NULL }
+
 typedef struct trilha_cli_example {
   const char *command;
   trilha_cli_words says;
@@ -129,17 +133,10 @@ typedef struct trilha_cli_verb {
   int (*run)(trilha_cli *cli, const trilha_cli_args *args);
 } trilha_cli_verb;
 
-extern const trilha_cli_verb trilha_cli_verbs[];
+/* Each row is defined beside its code, and listed in verbs.c. */
+extern const trilha_cli_verb *const trilha_cli_verbs[];
 extern const size_t trilha_cli_verb_count;
 extern const trilha_cli_option trilha_cli_shared_options[]; /* ended by a NULL name */
-extern const trilha_cli_option trilha_cli_publish_options[];
-extern const size_t trilha_cli_publish_option_count;
-/* delivery_options.c */
-extern const trilha_cli_option trilha_cli_consume_options[];
-extern const trilha_cli_option trilha_cli_consumers_options[];
-extern const trilha_cli_option trilha_cli_dlq_list_options[];
-extern const trilha_cli_option trilha_cli_dlq_reprocess_options[];
-extern const trilha_cli_option trilha_cli_dlq_retry_options[];
 
 /* Which TRILHA_CLI_* bit a shared option needs; 0: every verb takes it. */
 unsigned trilha_cli_shared_bit(const trilha_cli_option *option);
@@ -318,34 +315,5 @@ void trilha_cli_wrap(const trilha_cli *cli, trilha_cli_output *to, const char *t
 void trilha_cli_help_overview(trilha_cli *cli, trilha_cli_output *to);
 void trilha_cli_help_noun(trilha_cli *cli, const char *noun, trilha_cli_output *to);
 void trilha_cli_help_verb(trilha_cli *cli, const trilha_cli_verb *verb);
-
-/* --- the verbs -------------------------------------------------------------------------------------------- */
-
-int trilha_cli_run_init(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_publish(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_events_list(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_events_show(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_events_trace(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_events_replay(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_events_tail(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_registry_apply(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_registry_list(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_registry_show(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_registry_deprecate(trilha_cli *cli, const trilha_cli_args *args);
-/* schema_validate.c */
-int trilha_cli_run_schema_validate(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_keyring_add(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_keyring_list(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_consume(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_consumers_list(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_dlq_stats(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_dlq_list(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_dlq_show(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_dlq_reprocess(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_dlq_retry(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_demo(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_version(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_completion(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_help(trilha_cli *cli, const trilha_cli_args *args);
 
 #endif

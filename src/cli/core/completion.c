@@ -19,16 +19,16 @@ static void for_options(trilha_cli *cli, const trilha_cli_verb *verb,
 }
 
 static bool first_of_noun(size_t index) {
-  const char *noun = trilha_cli_verbs[index].noun;
+  const char *noun = trilha_cli_verbs[index]->noun;
   for (size_t i = 0; i < index; i++) {
-    if (trilha_cli_verbs[i].noun != NULL && strcmp(trilha_cli_verbs[i].noun, noun) == 0) return false;
+    if (trilha_cli_verbs[i]->noun != NULL && strcmp(trilha_cli_verbs[i]->noun, noun) == 0) return false;
   }
   return true;
 }
 
 static void first_words(trilha_cli *cli) {
   for (size_t i = 0; i < trilha_cli_verb_count; i++) {
-    const trilha_cli_verb *verb = &trilha_cli_verbs[i];
+    const trilha_cli_verb *verb = trilha_cli_verbs[i];
     if (verb->noun == NULL) trilha_cli_putf(&cli->out, " %s", verb->name);
     if (verb->noun != NULL && first_of_noun(i)) trilha_cli_putf(&cli->out, " %s", verb->noun);
   }
@@ -36,7 +36,7 @@ static void first_words(trilha_cli *cli) {
 
 static void second_words(trilha_cli *cli, const char *noun) {
   for (size_t i = 0; i < trilha_cli_verb_count; i++) {
-    const trilha_cli_verb *verb = &trilha_cli_verbs[i];
+    const trilha_cli_verb *verb = trilha_cli_verbs[i];
     if (verb->noun != NULL && strcmp(verb->noun, noun) == 0) trilha_cli_putf(&cli->out, " %s", verb->name);
   }
 }
@@ -69,7 +69,7 @@ static void bash_verb(trilha_cli *cli, const trilha_cli_verb *verb) {
 
 static void bash_nouns(trilha_cli *cli) {
   for (size_t i = 0; i < trilha_cli_verb_count; i++) {
-    const char *noun = trilha_cli_verbs[i].noun;
+    const char *noun = trilha_cli_verbs[i]->noun;
     if (noun == NULL || !first_of_noun(i)) continue;
     trilha_cli_putf(&cli->out, "    '%s') words='", noun);
     second_words(cli, noun);
@@ -80,7 +80,7 @@ static void bash_nouns(trilha_cli *cli) {
 /* Names of options with a value, by the kind of value asked for. */
 static void bash_values(trilha_cli *cli, bool files) {
   for (size_t i = 0; i <= trilha_cli_verb_count; i++) {
-    const trilha_cli_option *o = i == trilha_cli_verb_count ? trilha_cli_shared_options : trilha_cli_verbs[i].options;
+    const trilha_cli_option *o = i == trilha_cli_verb_count ? trilha_cli_shared_options : trilha_cli_verbs[i]->options;
     for (; o != NULL && o->name != NULL; o++) {
       bool is_file = o->kind == TRILHA_CLI_FILE || o->kind == TRILHA_CLI_FOLDER;
       if (o->kind != TRILHA_CLI_FLAG && is_file == files) trilha_cli_putf(&cli->out, "--%s|", o->name);
@@ -112,7 +112,7 @@ static void bash(trilha_cli *cli) {
   trilha_cli_puts(&cli->out, "' ;;\n");
   bash_nouns(cli);
   trilha_cli_puts(&cli->out, "  esac\n  for i in \"$first $second\" \"$first\"; do case \"$i\" in\n");
-  for (size_t i = 0; i < trilha_cli_verb_count; i++) bash_verb(cli, &trilha_cli_verbs[i]);
+  for (size_t i = 0; i < trilha_cli_verb_count; i++) bash_verb(cli, trilha_cli_verbs[i]);
   trilha_cli_puts(&cli->out,
                   "    *) continue ;;\n  esac; break; done\n"
                   "  case \"$current\" in\n"
@@ -161,7 +161,7 @@ static void zsh_verb(trilha_cli *cli, const trilha_cli_verb *verb) {
 
 static void zsh_words(trilha_cli *cli, const char *noun) {
   for (size_t i = 0; i < trilha_cli_verb_count; i++) {
-    const trilha_cli_verb *verb = &trilha_cli_verbs[i];
+    const trilha_cli_verb *verb = trilha_cli_verbs[i];
     bool here = noun == NULL ? verb->noun == NULL : verb->noun != NULL && strcmp(verb->noun, noun) == 0;
     if (noun == NULL && verb->noun != NULL && first_of_noun(i)) trilha_cli_putf(&cli->out, " '%s'", verb->noun);
     if (!here) continue;
@@ -179,15 +179,15 @@ static void zsh(trilha_cli *cli) {
   zsh_words(cli, NULL);
   trilha_cli_puts(&cli->out, ")\n    _describe command list\n    return\n  fi\n  case \"$command\" in\n");
   for (size_t i = 0; i < trilha_cli_verb_count; i++) {
-    if (trilha_cli_verbs[i].noun == NULL || !first_of_noun(i)) continue;
-    trilha_cli_putf(&cli->out, "    '%s')\n      if (( CURRENT == 3 )); then list=(", trilha_cli_verbs[i].noun);
-    zsh_words(cli, trilha_cli_verbs[i].noun);
+    if (trilha_cli_verbs[i]->noun == NULL || !first_of_noun(i)) continue;
+    trilha_cli_putf(&cli->out, "    '%s')\n      if (( CURRENT == 3 )); then list=(", trilha_cli_verbs[i]->noun);
+    zsh_words(cli, trilha_cli_verbs[i]->noun);
     trilha_cli_puts(&cli->out,
                     "); _describe command list; return; fi\n"
                     "      command=\"$command ${words[3]}\"; shift_by=2 ;;\n");
   }
   trilha_cli_puts(&cli->out, "  esac\n  shift $shift_by words; (( CURRENT -= shift_by ))\n  case \"$command\" in\n");
-  for (size_t i = 0; i < trilha_cli_verb_count; i++) zsh_verb(cli, &trilha_cli_verbs[i]);
+  for (size_t i = 0; i < trilha_cli_verb_count; i++) zsh_verb(cli, trilha_cli_verbs[i]);
   trilha_cli_puts(&cli->out, "  esac\n}\n_trilha \"$@\"\n");
 }
 
@@ -213,7 +213,7 @@ static void fish_option(trilha_cli *cli, const trilha_cli_verb *verb, const tril
 }
 
 static void fish_word(trilha_cli *cli, size_t index) {
-  const trilha_cli_verb *verb = &trilha_cli_verbs[index];
+  const trilha_cli_verb *verb = trilha_cli_verbs[index];
   if (verb->noun != NULL && first_of_noun(index)) {
     trilha_cli_putf(&cli->out, "complete -c trilha -n __fish_use_subcommand -a %s\n", verb->noun);
   }
@@ -236,7 +236,7 @@ static void fish(trilha_cli *cli) {
   trilha_cli_puts(&cli->out, "# fish completion for trilha; made by 'trilha completion fish'\ncomplete -c trilha -f\n");
   for (size_t i = 0; i < trilha_cli_verb_count; i++) fish_word(cli, i);
   for (size_t i = 0; i < trilha_cli_verb_count; i++) {
-    const trilha_cli_verb *verb = &trilha_cli_verbs[i];
+    const trilha_cli_verb *verb = trilha_cli_verbs[i];
     for_options(cli, verb, fish_option);
     if (verb->operand_words == NULL && verb->operand_kind != TRILHA_CLI_FILE) continue;
     fish_condition(cli, verb);
@@ -245,7 +245,7 @@ static void fish(trilha_cli *cli) {
   }
 }
 
-int trilha_cli_run_completion(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_completion(trilha_cli *cli, const trilha_cli_args *args) {
   static const struct {
     const char *name;
     void (*write)(trilha_cli *cli);
@@ -257,3 +257,19 @@ int trilha_cli_run_completion(trilha_cli *cli, const trilha_cli_args *args) {
   }
   return trilha_cli_usage(cli, SAY_UNKNOWN_SHELL, args->operands[0]);
 }
+
+/* clang-format off */
+const trilha_cli_verb trilha_cli_verb_completion =
+  {.name = "completion",
+   .summary = {"completion for bash, zsh or fish", "autocompletar para bash, zsh ou fish"},
+   .explains = {"Prints a script that teaches a shell the commands and options of trilha.",
+                "Mostra um script que ensina ao shell os comandos e opções da trilha."},
+   .operands = "bash|zsh|fish",
+   .operand_words = "bash zsh fish",
+   .operands_min = 1,
+   .operands_max = 1,
+   .examples = {{"source <(trilha completion bash)", {"in this bash, now", "neste bash, agora"}},
+                {"trilha completion fish > ~/.config/fish/completions/trilha.fish",
+                 {"in every fish from now on", "em todo fish daqui em diante"}}},
+   .run = trilha_cli_run_completion};
+/* clang-format on */

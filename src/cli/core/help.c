@@ -61,7 +61,7 @@ static void verb_title(const trilha_cli_verb *verb, char *room, size_t size) {
 static void list_verbs(trilha_cli *cli, const char *noun, trilha_cli_output *to) {
   heading(cli, to, SAY_COMMANDS);
   for (size_t i = 0; i < trilha_cli_verb_count; i++) {
-    const trilha_cli_verb *verb = &trilha_cli_verbs[i];
+    const trilha_cli_verb *verb = trilha_cli_verbs[i];
     char title[64];
     if (noun != NULL && (verb->noun == NULL || strcmp(verb->noun, noun) != 0)) continue;
     verb_title(verb, title, sizeof title);
@@ -135,7 +135,7 @@ void trilha_cli_help_verb(trilha_cli *cli, const trilha_cli_verb *verb) {
   trilha_cli_wrap(cli, &cli->out, trilha_cli_choose(cli, (trilha_cli_words){SAY_EXITS}), 0);
 }
 
-int trilha_cli_run_help(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_help(trilha_cli *cli, const trilha_cli_args *args) {
   const char *first = args->operand_count > 0 ? args->operands[0] : NULL;
   const char *second = args->operand_count > 1 ? args->operands[1] : NULL;
   if (first == NULL) {
@@ -153,3 +153,14 @@ int trilha_cli_run_help(trilha_cli *cli, const trilha_cli_args *args) {
   }
   return TRILHA_EXIT_OK;
 }
+
+/* clang-format off */
+const trilha_cli_verb trilha_cli_verb_help =
+  {.name = "help",
+   .summary = {"explain a command", "explicar um comando"},
+   .explains = {"Explains the program, a group of commands or one command.",
+                "Explica o programa, um grupo de comandos ou um comando."},
+   .operands = "[COMMAND…]",
+   .operands_max = 2,
+   .run = trilha_cli_run_help};
+/* clang-format on */

@@ -1,4 +1,4 @@
-/* cli/messages: the sentences of the program, English then Portuguese (help texts: verbs.c). Room: cli.
+/* cli/messages: the sentences of the program, English then Portuguese (help texts: beside each subcommand). Room: cli.
  *
  * A name stands for two arguments, so that the compiler checks both formats against what is passed:
  * trilha_cli_say(cli, SAY_NO_STORE, url). The contract's quoted messages (ruling R5) come from the library and are not

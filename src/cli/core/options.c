@@ -44,14 +44,14 @@ static const char *nth_option(const void *user, size_t i) {
 static const char *nth_first_word(const void *user, size_t i) {
   (void)user;
   if (i >= trilha_cli_verb_count) return NULL;
-  return trilha_cli_verbs[i].noun != NULL ? trilha_cli_verbs[i].noun : trilha_cli_verbs[i].name;
+  return trilha_cli_verbs[i]->noun != NULL ? trilha_cli_verbs[i]->noun : trilha_cli_verbs[i]->name;
 }
 
 static const char *nth_second_word(const void *user, size_t i) {
   const char *noun = user;
   for (size_t v = 0; v < trilha_cli_verb_count; v++) {
-    if (trilha_cli_verbs[v].noun == NULL || strcmp(trilha_cli_verbs[v].noun, noun) != 0) continue;
-    if (i-- == 0) return trilha_cli_verbs[v].name;
+    if (trilha_cli_verbs[v]->noun == NULL || strcmp(trilha_cli_verbs[v]->noun, noun) != 0) continue;
+    if (i-- == 0) return trilha_cli_verbs[v]->name;
   }
   return NULL;
 }
@@ -59,7 +59,7 @@ static const char *nth_second_word(const void *user, size_t i) {
 /* A word of the second place typed in the first ("trilha replay"): the whole command is the answer. */
 static const trilha_cli_verb *verb_named(const char *name) {
   for (size_t v = 0; v < trilha_cli_verb_count; v++) {
-    if (strcmp(trilha_cli_verbs[v].name, name) == 0) return &trilha_cli_verbs[v];
+    if (strcmp(trilha_cli_verbs[v]->name, name) == 0) return trilha_cli_verbs[v];
   }
   return NULL;
 }

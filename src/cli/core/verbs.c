@@ -1,7 +1,5 @@
 /* cli/core/verbs: the table of everything that the program can do. Parser, help, completion and manual follow it. */
 #include "cli/core/cli_internal.h"
-#include "cli/outbox_verbs.h"
-#include "cli/serve_verbs.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -59,675 +57,83 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   return 0;
 }
 
-static const trilha_cli_option init_options[] = {
-    {"print-sql",
-     0,
-     TRILHA_CLI_FLAG,
-     false,
-     0,
-     NULL,
-     {"print the SQL of all migrations instead of running them",
-      "mostrar o SQL de todas as migrações em vez de executá-las"}},
-    {"dev",
-     0,
-     TRILHA_CLI_FLAG,
-     false,
-     0,
-     NULL,
-     {"also a key, the demanda.* types and three seed events, to develop against",
-      "também uma chave, os tipos demanda.* e três eventos de exemplo, para desenvolver"}},
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
-const trilha_cli_option trilha_cli_publish_options[] = {
-    {"type",
-     't',
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "TYPE",
-     {"event type, e.g. demanda.recebida (needed)", "tipo do evento, p. ex. demanda.recebida (obrigatório)"}},
-    {"origin",
-     'o',
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "ORIGIN",
-     {"code of the publishing colony, e.g. D-1a (needed)", "código da colônia que publica, p. ex. D-1a (obrigatório)"}},
-    {"event-id",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "UUID",
-     {"the event's id; repeating it is safe; default: a new one", "id do evento; repeti-lo é seguro; padrão: um novo"}},
-    {"schema-version",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "VERSION",
-     {"version of the type's schema; default: 1.0.0", "versão do schema do tipo; padrão: 1.0.0"}},
-    {"correlation-id",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "UUID",
-     {"what the event belongs to; default: its own id", "a que o evento pertence; padrão: o próprio id"}},
-    {"timestamp",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "TIME",
-     {"when it happened, ISO 8601 with Z or offset; default: now",
-      "quando aconteceu, ISO 8601 com Z ou deslocamento; padrão: agora"}},
-    {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"tenant it belongs to", "inquilino (tenant) a que pertence"}},
-    {"company", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"company it belongs to", "empresa a que pertence"}},
-    {"aggregate-type",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "NAME",
-     {"kind of thing the event is about", "espécie de coisa de que o evento trata"}},
-    {"aggregate-key",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "KEY",
-     {"which thing the event is about", "de que coisa o evento trata"}},
-    {"aggregate-sequence",
-     0,
-     TRILHA_CLI_NUMBER,
-     false,
-     1,
-     "N",
-     {"the event's number among those of that thing", "número do evento entre os dessa coisa"}},
-    {"causation-id",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "UUID",
-     {"id of the event that caused it", "id do evento que o causou"}},
-    {"traceparent", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"W3C trace context", "contexto de rastreamento W3C"}},
-    {"tracestate", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"W3C trace state", "estado de rastreamento W3C"}},
-    {"file",
-     'f',
-     TRILHA_CLI_FILE,
-     false,
-     0,
-     "FILE",
-     {"read from FILE instead of standard input", "ler de ARQUIVO em vez da entrada padrão"}},
-    {"ndjson",
-     0,
-     TRILHA_CLI_FLAG,
-     false,
-     0,
-     NULL,
-     {"read many whole requests, one JSON object a line", "ler muitos pedidos inteiros, um objeto JSON por linha"}},
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
-const size_t trilha_cli_publish_option_count = COUNT(trilha_cli_publish_options) - 1;
-static const trilha_cli_option list_options[] = {
-    {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"only this type", "só este tipo"}},
-    {"origin", 'o', TRILHA_CLI_TEXT, false, 0, "ORIGIN", {"only from this colony", "só desta colônia"}},
-    {"correlation-id", 0, TRILHA_CLI_TEXT, false, 0, "UUID", {"only of this correlation", "só desta correlação"}},
-    {"from",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "TIME",
-     {"happened at or after, ISO 8601 with Z or offset", "aconteceu em ou depois de, ISO 8601 com Z ou deslocamento"}},
-    {"to", 0, TRILHA_CLI_TEXT, false, 0, "TIME", {"happened at or before", "aconteceu em ou antes de"}},
-    {"from-sequence",
-     0,
-     TRILHA_CLI_NUMBER,
-     false,
-     1,
-     "N",
-     {"from this sequence number on", "a partir deste número de sequência"}},
-    {"to-sequence",
-     0,
-     TRILHA_CLI_NUMBER,
-     false,
-     1,
-     "N",
-     {"up to this sequence number", "até este número de sequência"}},
-    {"limit",
-     'l',
-     TRILHA_CLI_NUMBER,
-     false,
-     1,
-     "N",
-     {"most rows; default 100, at most 500", "máximo de linhas; padrão 100, no máximo 500"}},
-    {"offset", 0, TRILHA_CLI_NUMBER, false, 0, "N", {"rows to skip", "linhas a pular"}},
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
-static const trilha_cli_option replay_options[] = {
-    {"after",
-     'a',
-     TRILHA_CLI_NUMBER,
-     false,
-     0,
-     "N",
-     {"start after this sequence number; default 0: the beginning",
-      "começar depois deste número de sequência; padrão 0: o início"}},
-    {"until",
-     0,
-     TRILHA_CLI_NUMBER,
-     false,
-     1,
-     "N",
-     {"end with this sequence number", "terminar neste número de sequência"}},
-    {"type",
-     't',
-     TRILHA_CLI_TEXT,
-     true,
-     0,
-     "TYPE",
-     {"only this type; may be repeated", "só este tipo; pode ser repetida"}},
-    {"specified",
-     0,
-     TRILHA_CLI_FLAG,
-     false,
-     0,
-     NULL,
-     {"the bounded replay of the specification: at most 100 pages of 1,000 events",
-      "o replay limitado da especificação: no máximo 100 páginas de 1.000 eventos"}},
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
-static const trilha_cli_option tail_options[] = {
-    {"after",
-     'a',
-     TRILHA_CLI_NUMBER,
-     false,
-     0,
-     "N",
-     {"start after this sequence number; default: the newest now",
-      "começar depois deste número de sequência; padrão: o mais novo agora"}},
-    {"from-start",
-     0,
-     TRILHA_CLI_FLAG,
-     false,
-     0,
-     NULL,
-     {"start at the beginning of the log", "começar no início do registro"}},
-    {"type",
-     't',
-     TRILHA_CLI_TEXT,
-     true,
-     0,
-     "TYPE",
-     {"only this type; may be repeated", "só este tipo; pode ser repetida"}},
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
-static const trilha_cli_option schema_validate_options[] = {
-    {"schema",
-     'S',
-     TRILHA_CLI_FILE,
-     false,
-     0,
-     "FILE",
-     {"the schema, JSON Schema 2020-12 (needed)", "o schema, JSON Schema 2020-12 (obrigatório)"}},
-    {"assert-format",
-     0,
-     TRILHA_CLI_FLAG,
-     false,
-     0,
-     NULL,
-     {"refuse what is not of its `format`; default: formats only describe",
-      "recusar o que não é do seu `format`; padrão: formatos só descrevem"}},
-    {"ref-dir",
-     0,
-     TRILHA_CLI_TEXT,
-     true,
-     0,
-     "BASE=DIR",
-     {"files below DIR answer to BASE followed by their path, and to their $id; may be given several times",
-      "arquivos abaixo de DIR respondem por BASE seguido do seu caminho e pelo seu $id; pode ser repetida"}},
-    {"jsonl",
-     0,
-     TRILHA_CLI_FLAG,
-     false,
-     0,
-     NULL,
-     {"every INSTANCE holds one JSON text a line, not only .jsonl and .ndjson files",
-      "toda INSTANCE tem um texto JSON por linha, não só arquivos .jsonl e .ndjson"}},
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
-static const trilha_cli_option keyring_add_options[] = {
-    {"kid",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "NAME",
-     {"the key's name, 1-16 of a-z, 0-9 and -; default: k and today's date",
-      "nome da chave, 1-16 de a-z, 0-9 e -; padrão: k e a data de hoje"}},
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
+/* The subcommands, in the order of the help text. */
+/* clang-format off */
+#define SUBCOMMANDS(X) \
+  X(init) \
+  X(publish) \
+  X(events_list) \
+  X(events_show) \
+  X(events_trace) \
+  X(events_replay) \
+  X(events_tail) \
+  X(consume) \
+  X(consumers_list) \
+  X(dlq_stats) \
+  X(dlq_list) \
+  X(dlq_show) \
+  X(dlq_reprocess) \
+  X(dlq_retry) \
+  X(registry_apply) \
+  X(registry_list) \
+  X(registry_show) \
+  X(registry_deprecate) \
+  X(schema_validate) \
+  X(keyring_add) \
+  X(keyring_list) \
+  X(outbox_install) \
+  X(outbox_grant) \
+  X(outbox_route) \
+  X(outbox_routes) \
+  X(outbox_status) \
+  X(outbox_lanes) \
+  X(outbox_guarantees) \
+  X(guarantees) \
+  X(outbox_show) \
+  X(outbox_retry) \
+  X(outbox_discard) \
+  X(outbox_correct) \
+  X(outbox_reconcile) \
+  X(outbox_applied) \
+  X(outbox_hold) \
+  X(outbox_paths) \
+  X(outbox_import) \
+  X(outbox_take) \
+  X(worker_run) \
+  X(worker_list) \
+  X(worker_drain) \
+  X(service_grant) \
+  X(service_revoke) \
+  X(service_list) \
+  X(inbox_list) \
+  X(inbox_conflicts) \
+  X(purge_plan) \
+  X(purge_run) \
+  X(source_list) \
+  X(source_check) \
+  X(serve) \
+  X(config_check) \
+  X(config_show) \
+  X(token_issue) \
+  X(audit_list) \
+  X(audit_lint) \
+  X(errors_list) \
+  X(errors_explain) \
+  X(demo) \
+  X(version) \
+  X(completion) \
+  X(help)
+/* clang-format on */
 
-static const trilha_cli_option demo_options[] = {
-    {"dir",
-     'd',
-     TRILHA_CLI_FOLDER,
-     false,
-     0,
-     "FOLDER",
-     {"where to work; default: a new temporary folder", "onde trabalhar; padrão: uma nova pasta temporária"}},
-    {"events",
-     0,
-     TRILHA_CLI_NUMBER,
-     false,
-     1,
-     "N",
-     {"how many further events to make; default 300", "quantos outros eventos criar; padrão 300"}},
-    {"seed", 0, TRILHA_CLI_NUMBER, false, 0, "N", {"seed of the generator; default 1", "semente do gerador; padrão 1"}},
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
-
-const trilha_cli_verb trilha_cli_verbs[] = {
-    {.name = "init",
-     .summary = {"create or upgrade the store", "criar ou atualizar o armazenamento"},
-     .explains = {"Creates what Trilha needs in the store, or brings it up to this version: each migration runs once, "
-                  "under a lock. Running it again does no harm.",
-                  "Cria no armazenamento o que a Trilha precisa, ou o atualiza para esta versão: cada migração roda "
-                  "uma vez, sob uma trava. Rodar de novo não faz mal."},
-     .operands = "",
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
-     .options = init_options,
-     .examples = {{"trilha init",
-                   {"a new SQLite file trilha.db in this folder", "um novo arquivo SQLite trilha.db nesta pasta"}},
-                  {"trilha init --store postgresql://app@localhost/app",
-                   {"tables, roles and grants in a PostgreSQL database",
-                    "tabelas, papéis e permissões em um banco PostgreSQL"}},
-                  {"trilha init --store postgresql: --print-sql > trilha.sql",
-                   {"the SQL, for those who review it before it runs", "o SQL, para quem o revisa antes de rodar"}}},
-     .run = trilha_cli_run_init},
-    {.name = "publish",
-     .summary = {"publish one event or a stream of them", "publicar um evento ou uma sequência deles"},
-     .explains = {"Checks a payload against the schema of its type, redacts it as the type's rules say and appends it "
-                  "to the log. When the command ends with 0 the event is on disk.\n\nWith --ndjson every line is a "
-                  "whole request: tipo, origem, payload and optionally event_id, versao_schema, timestamp, "
-                  "correlacao_id, tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, "
-                  "causation_id, traceparent, tracestate. A bad line is reported with its number and the rest is still "
-                  "published; one result line each; exit status 1 if any failed.",
-                  "Confere o payload com o schema do seu tipo, redige-o conforme as regras do tipo e o acrescenta ao "
-                  "registro. Quando o comando termina com 0 o evento está em disco.\n\nCom --ndjson cada linha é um "
-                  "pedido inteiro: tipo, origem, payload e opcionalmente event_id, versao_schema, timestamp, "
-                  "correlacao_id, tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, "
-                  "causation_id, traceparent, tracestate. Uma linha ruim é relatada com seu número e o resto é "
-                  "publicado; um resultado por linha; código de saída 1 se alguma falhou."},
-     .operands = "[FILE]",
-     .operand_kind = TRILHA_CLI_FILE,
-     .operands_max = 1,
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
-     .options = trilha_cli_publish_options,
-     .examples = {{"trilha publish --type demanda.recebida --origin D-1a payload.json",
-                   {"the payload in a file", "o payload em um arquivo"}},
-                  {"echo '{…}' | trilha publish --type demanda.recebida --origin D-1a",
-                   {"the payload from standard input", "o payload da entrada padrão"}},
-                  {"trilha publish --ndjson requests.ndjson --json",
-                   {"a thousand requests, one result a line", "mil pedidos, um resultado por linha"}},
-                  {"trilha publish --dry-run --type demanda.recebida --origin D-1a payload.json",
-                   {"is it right, and what would be stored of it?", "está certo, e o que seria gravado dele?"}}},
-     .run = trilha_cli_run_publish},
-    {.noun = "events",
-     .name = "list",
-     .summary = {"search the log", "pesquisar o registro"},
-     .explains = {"Lists events by sequence number. Filters combine with AND; both ends of a range belong to it. With "
-                  "--json: one object {linhas, total, limite, deslocamento}.",
-                  "Lista eventos pelo número de sequência. Os filtros se combinam com E; as duas pontas de um "
-                  "intervalo fazem parte dele. Com --json: um objeto {linhas, total, limite, deslocamento}."},
-     .operands = "",
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-     .options = list_options,
-     .examples = {{"trilha events list --type demanda.recebida --limit 10",
-                   {"the first ten of a type", "os dez primeiros de um tipo"}},
-                  {"trilha events list --from 2026-06-15T00:00:00-03:00 --to 2026-06-15T23:59:59-03:00",
-                   {"one day", "um dia"}},
-                  {"trilha events list --json | jq -r '.linhas[].event_id'", {"for a program", "para um programa"}}},
-     .run = trilha_cli_run_events_list},
-    {.noun = "events",
-     .name = "show",
-     .summary = {"one event, all of it", "um evento, por inteiro"},
-     .explains = {"Shows the event with this id as it is stored: the payload is what redaction left of it.",
-                  "Mostra o evento com este id como está gravado: o payload é o que a redação deixou dele."},
-     .operands = "EVENT_ID",
-     .operands_min = 1,
-     .operands_max = 1,
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-     .examples = {{"trilha events show a1b2c3d4-e5f6-7890-abcd-ef1234567890", {"by its id", "pelo id"}}},
-     .run = trilha_cli_run_events_show},
-    {.noun = "events",
-     .name = "trace",
-     .summary = {"all events of one correlation", "todos os eventos de uma correlação"},
-     .explains = {"Shows the events that carry this correlation id, by sequence number, at most 500.",
-                  "Mostra os eventos com este id de correlação, pelo número de sequência, no máximo 500."},
-     .operands = "CORRELATION_ID",
-     .operands_min = 1,
-     .operands_max = 1,
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-     .examples = {{"trilha events trace a1b2c3d4-e5f6-7890-abcd-ef1234567890",
-                   {"what became of a demand", "o que foi feito de uma demanda"}}},
-     .run = trilha_cli_run_events_trace},
-    {.noun = "events",
-     .name = "replay",
-     .summary = {"stream events in their order", "transmitir os eventos na sua ordem"},
-     .explains = {"Writes the events after a sequence number, in their order, one a line: JSON, except on a terminal "
-                  "without --json. It needs no memory for the log's size and has no ceiling, unless --specified asks "
-                  "for the bounded replay of the specification.",
-                  "Escreve os eventos após um número de sequência, na sua ordem, um por linha: JSON, exceto em um "
-                  "terminal sem --json. Não precisa de memória conforme o tamanho do registro e não tem teto, a não "
-                  "ser que --specified peça o replay limitado da especificação."},
-     .operands = "",
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-     .options = replay_options,
-     .examples = {{"trilha events replay > backup.ndjson", {"everything", "tudo"}},
-                  {"trilha events replay --after 1000 --type demanda.recebida",
-                   {"continue after number 1000, one type", "continuar após o número 1000, um tipo"}}},
-     .run = trilha_cli_run_events_replay},
-    {.noun = "events",
-     .name = "tail",
-     .summary = {"follow the log live", "acompanhar o registro ao vivo"},
-     .explains = {"Writes each new event as soon as it is in the log, whoever publishes it, one a line: JSON, except "
-                  "on a terminal without --json. Ctrl-C ends it.",
-                  "Escreve cada evento novo assim que ele está no registro, seja quem for que o publique, um por "
-                  "linha: JSON, exceto em um terminal sem --json. Ctrl-C encerra."},
-     .operands = "",
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-     .options = tail_options,
-     .examples = {{"trilha events tail", {"from now on", "daqui em diante"}},
-                  {"trilha events tail --from-start --type demanda.recebida | ./my-consumer",
-                   {"everything so far, then live", "tudo até aqui, depois ao vivo"}}},
-     .run = trilha_cli_run_events_tail},
-    {.name = "consume",
-     .summary = {"handle events with a program, durably", "tratar eventos com um programa, de forma durável"},
-     .explains = {"Runs a durable consumer: every event of the types goes to CMD, in the order of the log, and the "
-                  "colony's cursor moves past what succeeded. What failed becomes a dead letter (trilha dlq). The "
-                  "payload is `redigido`: what redaction left of it.\n\nCMD is started once. It reads one event a "
-                  "line (JSON) and answers each with a line 'ok SEQUENCE' or 'error SEQUENCE TEXT'. Any other "
-                  "answer, none within --timeout or its end fails the event and ends CMD; the next event starts it "
-                  "again. With --each it is started for every event instead.\n\nOnly one process of a colony (or of "
-                  "its --group) consumes at a time; others stand by and take over. SIGTERM and Ctrl-C finish the "
-                  "running event, keep the cursor and end with 0. After a crash the event in flight may come "
-                  "again, and nothing else.",
-                  "Executa um consumidor durável: cada evento dos tipos vai para CMD, na ordem do registro, e o cursor "
-                  "da colônia avança sobre o que teve sucesso. O que falhou vai para a DLQ (trilha dlq). O payload é "
-                  "`redigido`: o que a redação deixou dele.\n\nCMD é iniciado uma vez. Ele lê um evento por linha "
-                  "(JSON) e responde a cada um com uma linha 'ok SEQUENCIA' ou 'error SEQUENCIA TEXTO'. Outra "
-                  "resposta, nenhuma dentro de --timeout ou o seu fim faz o evento falhar e encerra CMD; o próximo "
-                  "evento o inicia de novo. Com --each ele é iniciado para cada evento.\n\nSó um processo de uma "
-                  "colônia (ou do seu --group) consome por vez; outros ficam de prontidão e assumem. SIGTERM e Ctrl-C "
-                  "terminam o evento em curso, guardam o cursor e saem com 0. Após uma queda o evento em curso pode "
-                  "vir de novo, e nada mais."},
-     .operands = "",
-     .shared = TRILHA_CLI_STORE,
-     .options = trilha_cli_consume_options,
-     .examples = {{"trilha consume --colony D-4 --type demanda.recebida --exec python3 handler.py",
-                   {"a long-lived program that answers each event",
-                    "um programa que fica vivo e responde a cada evento"}},
-                  {"trilha consume --colony D-4 --type demanda.recebida --each --timeout 5 --exec ./handle",
-                   {"a process for each event", "um processo para cada evento"}},
-                  {"trilha consume --colony D-4 --type demanda.recebida --each --shell 'jq .payload >> out.jsonl'",
-                   {"a line of shell", "uma linha de shell"}},
-                  {"trilha consume --colony D-4 --type demanda.recebida --from start --once --exec ./handler",
-                   {"the whole log once, then leave", "o registro inteiro uma vez, e sair"}}},
-     .run = trilha_cli_run_consume},
-    {.noun = "consumers",
-     .name = "list",
-     .summary = {"cursors, how far behind, and who holds them", "cursores, o atraso e quem os detém"},
-     .explains = {"Lists every cursor of every durable consumer: the last sequence it passed, how many events (counted "
-                  "up to 10,000) and seconds it lags, its state and the process that holds it.",
-                  "Lista cada cursor de cada consumidor durável: a última sequência que passou, quantos eventos "
-                  "(contados até 10.000) e segundos está atrasado, o seu estado e o processo que o detém."},
-     .operands = "",
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-     .options = trilha_cli_consumers_options,
-     .examples = {{"trilha consumers list", {"all of them", "todos"}},
-                  {"trilha consumers list --json | jq 'select(.lag_events > 0)'",
-                   {"those that lag", "os que estão atrasados"}}},
-     .run = trilha_cli_run_consumers_list},
-    {.noun = "dlq",
-     .name = "stats",
-     .summary = {"open dead letters by colony", "entradas abertas da DLQ por colônia"},
-     .explains = {"Counts the dead letters that are pendente or retrying.",
-                  "Conta as entradas da DLQ que estão pendente ou retrying."},
-     .operands = "",
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-     .examples = {{"trilha dlq stats", {"is anything stuck?", "há algo parado?"}}},
-     .run = trilha_cli_run_dlq_stats},
-    {.noun = "dlq",
-     .name = "list",
-     .summary = {"deliveries that failed", "entregas que falharam"},
-     .explains =
-         {"Lists dead letters of the event log by id, open and closed ones; those of an outbox are in `trilha "
-          "outbox lanes`. Filters combine with AND. With --json: one object a line, with the names of the "
-          "table's columns.",
-          "Lista as entradas da DLQ do registro de eventos pelo id, abertas e fechadas; as de um outbox estão em "
-          "`trilha outbox lanes`. Os filtros se combinam com E. Com --json: um objeto por linha, com os nomes "
-          "das colunas da tabela."},
-     .operands = "",
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-     .options = trilha_cli_dlq_list_options,
-     .examples = {{"trilha dlq list --status pendente", {"what waits for a repair", "o que espera por um conserto"}},
-                  {"trilha dlq list --colony D-4 --json | jq -r .mensagem_erro",
-                   {"why they failed", "por que falharam"}}},
-     .run = trilha_cli_run_dlq_list},
-    {.noun = "dlq",
-     .name = "show",
-     .summary = {"one dead letter, all of it", "uma entrada da DLQ, por inteiro"},
-     .explains = {"Shows one dead letter with the whole message and the stack.",
-                  "Mostra uma entrada da DLQ com a mensagem inteira e a pilha."},
-     .operands = "ID",
-     .operands_min = 1,
-     .operands_max = 1,
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-     .examples = {{"trilha dlq show 7", {"by its number", "pelo número"}}},
-     .run = trilha_cli_run_dlq_show},
-    {.noun = "dlq",
-     .name = "reprocess",
-     .summary = {"try failed deliveries again", "tentar de novo as entregas que falharam"},
-     .explains = {"Runs the pendente dead letters of a colony again. Without --exec the colony's own running consumer "
-                  "does it and the command waits for its answer; with --exec or --shell the program given here does, "
-                  "as in 'trilha consume'. The cursor is not touched. Exit status 0 when nothing failed and nothing "
-                  "was left for want of a consumer or of time, else 1. Two of these at once never try one twice.",
-                  "Executa de novo as entradas pendente de uma colônia. Sem --exec quem o faz é o consumidor em "
-                  "execução da própria colônia e o comando espera a resposta; com --exec ou --shell é o programa dado "
-                  "aqui, como em 'trilha consume'. O cursor não é tocado. Código de saída 0 quando nada falhou e nada "
-                  "ficou por falta de consumidor ou de tempo, senão 1. Dois destes ao mesmo tempo nunca tentam uma "
-                  "entrada duas vezes."},
-     .operands = "",
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
-     .options = trilha_cli_dlq_reprocess_options,
-     .examples = {{"trilha dlq reprocess --colony D-4", {"by the running consumer", "pelo consumidor em execução"}},
-                  {"trilha dlq reprocess --colony D-4 --exec python3 handler.py",
-                   {"by a repaired handler, here and now", "por um manipulador consertado, aqui e agora"}},
-                  {"trilha dlq reprocess --colony D-4 --dry-run --type demanda.recebida",
-                   {"which ones would be tried?", "quais seriam tentadas?"}}},
-     .run = trilha_cli_run_dlq_reprocess},
-    {.noun = "dlq",
-     .name = "retry",
-     .summary = {"give a given-up dead letter another chance", "dar outra chance a uma entrada desistida"},
-     .explains = {"Makes a failed_permanent dead letter pendente again, so that the next reprocess tries it. Who and "
-                  "why go to the audit trail.",
-                  "Torna pendente de novo uma entrada failed_permanent, para que o próximo reprocess a tente. Quem e "
-                  "por quê vão para a trilha de auditoria."},
-     .operands = "ID",
-     .operands_min = 1,
-     .operands_max = 1,
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
-     .options = trilha_cli_dlq_retry_options,
-     .examples = {{"trilha dlq retry 7 --reason 'address service is back'",
-                   {"after a repair outside", "após um conserto do lado de fora"}}},
-     .run = trilha_cli_run_dlq_retry},
-    {.noun = "registry",
-     .name = "apply",
-     .summary = {"register types from files", "registrar tipos a partir de arquivos"},
-     .explains =
-         {"Registers type versions from JSON or YAML files, or from all such files below a folder: each an object with "
-          "tipo, versao, descricao, status (ativo or deprecated) and schema (JSON Schema 2020-12 with x-redacao "
-          "rules), or a list of them. All are registered or none. A version that is there with the same content is "
-          "left alone; with other content it is refused, because a published version never changes.",
-          "Registra versões de tipos a partir de arquivos JSON ou YAML, ou de todos esses arquivos abaixo de uma "
-          "pasta: cada um com um objeto com tipo, versao, descricao, status (ativo ou deprecated) e schema (JSON "
-          "Schema 2020-12 com regras x-redacao), ou uma lista deles. Vão todos ou nenhum. Uma versão que já existe com "
-          "o mesmo conteúdo fica como está; com outro conteúdo é recusada, porque uma versão publicada nunca muda."},
-     .operands = "PATH…",
-     .operand_kind = TRILHA_CLI_FILE,
-     .operands_min = 1,
-     .operands_max = TRILHA_CLI_OPERANDS_ANY,
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
-     .examples = {{"trilha registry apply types/", {"all types of a folder", "todos os tipos de uma pasta"}},
-                  {"trilha registry apply --dry-run types/pedido.criado.yaml",
-                   {"what would happen", "o que aconteceria"}}},
-     .run = trilha_cli_run_registry_apply},
-    {.noun = "registry",
-     .name = "list",
-     .summary = {"registered types", "tipos registrados"},
-     .explains = {"Lists every registered type version.", "Lista todas as versões de tipos registradas."},
-     .operands = "",
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-     .run = trilha_cli_run_registry_list},
-    {.noun = "registry",
-     .name = "show",
-     .summary = {"a type with its schema", "um tipo com seu schema"},
-     .explains = {"Shows the versions of a type, or one of them, with the schema.",
-                  "Mostra as versões de um tipo, ou uma delas, com o schema."},
-     .operands = "TYPE [VERSION]",
-     .operands_min = 1,
-     .operands_max = 2,
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-     .examples = {{"trilha registry show demanda.recebida 1.1.0", {"one version", "uma versão"}}},
-     .run = trilha_cli_run_registry_show},
-    {.noun = "registry",
-     .name = "deprecate",
-     .summary = {"stop a type from being published", "impedir que um tipo seja publicado"},
-     .explains = {"Marks one version of a type, or all of them, as deprecated: it is no longer published, still read "
-                  "and replayed.",
-                  "Marca uma versão de um tipo, ou todas, como obsoleta (deprecated): não se publica mais, continua "
-                  "sendo lida e reproduzida."},
-     .operands = "TYPE [VERSION]",
-     .operands_min = 1,
-     .operands_max = 2,
-     .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
-     .examples = {{"trilha registry deprecate demanda.recebida 1.0.0", {"one version", "uma versão"}}},
-     .run = trilha_cli_run_registry_deprecate},
-    {.noun = "schema",
-     .name = "validate",
-     .summary = {"check JSON documents against a schema", "conferir documentos JSON com um schema"},
-     .explains =
-         {"Checks documents against a JSON Schema 2020-12, without any store. Each one is valid, or every error is "
-          "listed with the place in the document, what is wrong, the keyword and the place in the schema; values are "
-          "never quoted. '-' is standard input; .jsonl and .ndjson files hold one document a line; .yaml and .yml "
-          "files "
-          "are taken too, schemas likewise. Nothing is ever "
-          "fetched: a $ref leads into the schema itself, to the metaschemas or below a --ref-dir. With --json each "
-          "document becomes one line, in the list output format of the specification (core, section 12.4.2). Exit "
-          "status 0: all valid, 3: some are not, 2: wrong usage or no usable schema, 1: a file could not be read.",
-          "Confere documentos com um JSON Schema 2020-12, sem nenhum armazenamento. Cada um é válido, ou todo erro é "
-          "listado com o lugar no documento, o que está errado, a palavra-chave e o lugar no schema; valores nunca são "
-          "citados. '-' é a entrada padrão; arquivos .jsonl e .ndjson têm um documento por linha; arquivos .yaml e "
-          ".yml "
-          "também servem, inclusive como schema. Nada é buscado na "
-          "rede: um $ref leva ao próprio schema, aos metaschemas ou para baixo de um --ref-dir. Com --json cada "
-          "documento vira uma linha, no formato de lista da especificação (core, seção 12.4.2). Código de saída 0: "
-          "todos válidos, 3: algum não é, 2: uso errado ou schema inutilizável, 1: um arquivo não pôde ser lido."},
-     .operands = "INSTANCE…",
-     .operand_kind = TRILHA_CLI_FILE,
-     .operands_min = 1,
-     .operands_max = TRILHA_CLI_OPERANDS_ANY,
-     .shared = TRILHA_CLI_JSON,
-     .options = schema_validate_options,
-     .examples =
-         {{"trilha schema validate --schema pedido.schema.json pedido.json", {"one document", "um documento"}},
-          {"trilha schema validate --schema pedido.schema.json --assert-format --json pedidos.jsonl",
-           {"a thousand of them, formats asserted, for a program", "mil deles, com formatos, para um programa"}},
-          {"trilha schema validate --schema a.json --ref-dir https://example.org/schemas/=./schemas - < a-doc.json",
-           {"references into a folder, the document from standard input",
-            "referências a uma pasta, o documento da entrada padrão"}}},
-     .run = trilha_cli_run_schema_validate},
-    {.noun = "keyring",
-     .name = "add",
-     .summary = {"add a fresh redaction key to a keyring file", "acrescentar uma chave de redação nova a um arquivo"},
-     .explains = {"Adds a fresh random key to the file, which is made with mode 0600 if it is not there. New events "
-                  "use the newest key; tokens made with older ones stay recognisable.",
-                  "Acrescenta uma chave aleatória nova ao arquivo, criado com modo 0600 se não existe. Eventos novos "
-                  "usam a chave mais nova; os códigos feitos com as anteriores continuam reconhecíveis."},
-     .operands = "FILE",
-     .operand_kind = TRILHA_CLI_FILE,
-     .operands_min = 1,
-     .operands_max = 1,
-     .shared = TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
-     .options = keyring_add_options,
-     .examples = {{"trilha keyring add ~/.config/trilha/keyring",
-                   {"then: export TRILHA_KEYRING=file:$HOME/.config/trilha/keyring",
-                    "depois: export TRILHA_KEYRING=file:$HOME/.config/trilha/keyring"}}},
-     .run = trilha_cli_run_keyring_add},
-    {.noun = "keyring",
-     .name = "list",
-     .summary = {"names of the keys of a keyring file", "nomes das chaves de um arquivo"},
-     .explains = {"Lists the names of the keys, oldest first; never the keys.",
-                  "Lista os nomes das chaves, da mais antiga à mais nova; nunca as chaves."},
-     .operands = "FILE",
-     .operand_kind = TRILHA_CLI_FILE,
-     .operands_min = 1,
-     .operands_max = 1,
-     .shared = TRILHA_CLI_JSON,
-     .run = trilha_cli_run_keyring_list},
-    TRILHA_CLI_OUTBOX_VERBS,
-    TRILHA_CLI_SERVE_VERBS,
-    {.name = "demo",
-     .summary = {"the main job, shown step by step", "o trabalho principal, mostrado passo a passo"},
-     .explains =
-         {"Works through the main job on an SQLite file in a fresh folder and explains each step: key, store, types, "
-          "publishing, a refusal, a repetition, a trace, a replay, and what is in the file afterwards. It also checks "
-          "what it shows: exit status 1 if anything is not as promised.",
-          "Percorre o trabalho principal em um arquivo SQLite numa pasta nova e explica cada passo: chave, "
-          "armazenamento, tipos, publicação, uma recusa, uma repetição, um rastro, uma reprodução e o que está no "
-          "arquivo depois. Também confere o que mostra: código de saída 1 se algo não for como prometido."},
-     .operands = "",
-     .shared = TRILHA_CLI_JSON,
-     .options = demo_options,
-     .examples = {{"trilha demo", {"in a temporary folder", "em uma pasta temporária"}},
-                  {"trilha demo --dir tour --events 3000",
-                   {"in the folder tour, with more events", "na pasta tour, com mais eventos"}}},
-     .run = trilha_cli_run_demo},
-    {.name = "version",
-     .summary = {"which version this is", "qual versão é esta"},
-     .explains = {"Prints the version of the program.", "Mostra a versão do programa."},
-     .operands = "",
-     .shared = TRILHA_CLI_JSON | TRILHA_CLI_TOP,
-     .run = trilha_cli_run_version},
-    {.name = "completion",
-     .summary = {"completion for bash, zsh or fish", "autocompletar para bash, zsh ou fish"},
-     .explains = {"Prints a script that teaches a shell the commands and options of trilha.",
-                  "Mostra um script que ensina ao shell os comandos e opções da trilha."},
-     .operands = "bash|zsh|fish",
-     .operand_words = "bash zsh fish",
-     .operands_min = 1,
-     .operands_max = 1,
-     .examples = {{"source <(trilha completion bash)", {"in this bash, now", "neste bash, agora"}},
-                  {"trilha completion fish > ~/.config/fish/completions/trilha.fish",
-                   {"in every fish from now on", "em todo fish daqui em diante"}}},
-     .run = trilha_cli_run_completion},
-    {.name = "help",
-     .summary = {"explain a command", "explicar um comando"},
-     .explains = {"Explains the program, a group of commands or one command.",
-                  "Explica o programa, um grupo de comandos ou um comando."},
-     .operands = "[COMMAND…]",
-     .operands_max = 2,
-     .run = trilha_cli_run_help},
-};
+#define DECLARE(name) extern const trilha_cli_verb trilha_cli_verb_##name;
+#define ADDRESS(name) &trilha_cli_verb_##name,
+SUBCOMMANDS(DECLARE)
+const trilha_cli_verb *const trilha_cli_verbs[] = {SUBCOMMANDS(ADDRESS)};
 const size_t trilha_cli_verb_count = COUNT(trilha_cli_verbs);
 
 const trilha_cli_verb *trilha_cli_verb_find(const char *noun, const char *name) {
   for (size_t i = 0; i < trilha_cli_verb_count; i++) {
-    const trilha_cli_verb *verb = &trilha_cli_verbs[i];
+    const trilha_cli_verb *verb = trilha_cli_verbs[i];
     bool same_noun = noun == NULL ? verb->noun == NULL : verb->noun != NULL && strcmp(verb->noun, noun) == 0;
     if (same_noun && strcmp(verb->name, name) == 0) return verb;
   }
@@ -736,7 +142,7 @@ const trilha_cli_verb *trilha_cli_verb_find(const char *noun, const char *name) 
 
 bool trilha_cli_noun_exists(const char *noun) {
   for (size_t i = 0; i < trilha_cli_verb_count; i++) {
-    if (trilha_cli_verbs[i].noun != NULL && strcmp(trilha_cli_verbs[i].noun, noun) == 0) return true;
+    if (trilha_cli_verbs[i]->noun != NULL && strcmp(trilha_cli_verbs[i]->noun, noun) == 0) return true;
   }
   return false;
 }

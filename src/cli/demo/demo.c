@@ -481,7 +481,7 @@ static int enter_folder(trilha_cli *cli, const char *wanted, char *room, size_t 
   return TRILHA_EXIT_FAILED;
 }
 
-int trilha_cli_run_demo(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_demo(trilha_cli *cli, const trilha_cli_args *args) {
   char folder[PATH_MAX];
   trilha_error error = {0};
   int64_t count = trilha_cli_number(args, "events", FURTHER_EVENTS);
@@ -507,3 +507,42 @@ int trilha_cli_run_demo(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_buffer_done(&d.facts);
   return status;
 }
+
+/* clang-format off */
+static const trilha_cli_option demo_options[] = {
+    {"dir",
+     'd',
+     TRILHA_CLI_FOLDER,
+     false,
+     0,
+     "FOLDER",
+     {"where to work; default: a new temporary folder", "onde trabalhar; padrão: uma nova pasta temporária"}},
+    {"events",
+     0,
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "N",
+     {"how many further events to make; default 300", "quantos outros eventos criar; padrão 300"}},
+    {"seed", 0, TRILHA_CLI_NUMBER, false, 0, "N", {"seed of the generator; default 1", "semente do gerador; padrão 1"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_demo =
+  {.name = "demo",
+   .summary = {"the main job, shown step by step", "o trabalho principal, mostrado passo a passo"},
+   .explains =
+       {"Works through the main job on an SQLite file in a fresh folder and explains each step: key, store, types, "
+        "publishing, a refusal, a repetition, a trace, a replay, and what is in the file afterwards. It also checks "
+        "what it shows: exit status 1 if anything is not as promised.",
+        "Percorre o trabalho principal em um arquivo SQLite numa pasta nova e explica cada passo: chave, "
+        "armazenamento, tipos, publicação, uma recusa, uma repetição, um rastro, uma reprodução e o que está no "
+        "arquivo depois. Também confere o que mostra: código de saída 1 se algo não for como prometido."},
+   .operands = "",
+   .shared = TRILHA_CLI_JSON,
+   .options = demo_options,
+   .examples = {{"trilha demo", {"in a temporary folder", "em uma pasta temporária"}},
+                {"trilha demo --dir tour --events 3000",
+                 {"in the folder tour, with more events", "na pasta tour, com mais eventos"}}},
+   .run = trilha_cli_run_demo};
+/* clang-format on */

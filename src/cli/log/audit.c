@@ -6,35 +6,6 @@
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
 
-const trilha_cli_option trilha_cli_audit_options[] = {
-    {"action", 0, TRILHA_CLI_TEXT, false, 0, "ACTION", {"only this action", "só esta ação"}},
-    {"entity", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"only of this kind of thing", "só desta espécie de coisa"}},
-    {"entity-id", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"only of this thing", "só desta coisa"}},
-    {"from",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "TIME",
-     {"from this date (UTC) or time on", "desta data (UTC) ou hora em diante"}},
-    {"to",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "TIME",
-     {"up to this date (UTC midnight) or time", "até esta data (meia-noite UTC) ou hora"}},
-    {"limit",
-     'l',
-     TRILHA_CLI_NUMBER,
-     false,
-     1,
-     "N",
-     {"at most N entries, up to 500; default 100", "no máximo N entradas, até 500; padrão 100"}},
-    {"after", 'a', TRILHA_CLI_NUMBER, false, 0, "ID", {"entries after this one", "entradas depois desta"}},
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
-
 static void record_json(trilha_cli *cli, const trilha_audit_record *r) {
   trilha_cli_putf(&cli->out, "{\"id\":\"%lld\"", (long long)r->id);
   trilha_cli_put_json_member(&cli->out, false, "created_at", trilha_text_of(r->created_at));
@@ -67,7 +38,7 @@ static void records_table(trilha_cli *cli, const trilha_audit_records *records) 
   trilha_cli_table_done(&table);
 }
 
-int trilha_cli_run_audit_list(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_audit_list(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_audit_records *records = NULL;
   trilha_error error = {0};
@@ -93,7 +64,7 @@ int trilha_cli_run_audit_list(trilha_cli *cli, const trilha_cli_args *args) {
   return status;
 }
 
-int trilha_cli_run_audit_lint(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_audit_lint(trilha_cli *cli, const trilha_cli_args *args) {
   int status = TRILHA_EXIT_OK;
   for (size_t i = 0; i < args->operand_count; i++) {
     trilha_error error = {0};
@@ -113,3 +84,67 @@ int trilha_cli_run_audit_lint(trilha_cli *cli, const trilha_cli_args *args) {
   }
   return status;
 }
+
+/* clang-format off */
+static const trilha_cli_option audit_options[] = {
+    {"action", 0, TRILHA_CLI_TEXT, false, 0, "ACTION", {"only this action", "só esta ação"}},
+    {"entity", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"only of this kind of thing", "só desta espécie de coisa"}},
+    {"entity-id", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"only of this thing", "só desta coisa"}},
+    {"from",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "TIME",
+     {"from this date (UTC) or time on", "desta data (UTC) ou hora em diante"}},
+    {"to",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "TIME",
+     {"up to this date (UTC midnight) or time", "até esta data (meia-noite UTC) ou hora"}},
+    {"limit",
+     'l',
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "N",
+     {"at most N entries, up to 500; default 100", "no máximo N entradas, até 500; padrão 100"}},
+    {"after", 'a', TRILHA_CLI_NUMBER, false, 0, "ID", {"entries after this one", "entradas depois desta"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_audit_list =
+  {.noun = "audit",
+   .name = "list",
+   .summary = {"who did what, when", "quem fez o quê, quando"},
+   .explains = {"Lists the audit trail, oldest first: registrations, deprecations, retries, reprocesses, explicit "
+                "starts of consumers. Filters combine with AND; --from and --to include their moment.",
+                "Lista a trilha de auditoria, da entrada mais antiga à mais nova: registros, depreciações, novas "
+                "tentativas, reprocessamentos, inícios explícitos de consumidores. Os filtros se combinam com E; "
+                "--from e --to incluem o seu momento."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = audit_options,
+   .examples = {{"trilha audit list --action trilha.dead-letter-queue.reprocessed --from 2026-06-01",
+                 {"who reprocessed since June", "quem reprocessou desde junho"}}},
+   .run = trilha_cli_run_audit_list};
+
+const trilha_cli_verb trilha_cli_verb_audit_lint =
+  {.noun = "audit",
+   .name = "lint",
+   .summary = {"are these actions of the vocabulary?", "estas ações são do vocabulário?"},
+   .explains = {"Checks names of actions: {module}.{aggregate}.{past-verb}, three segments of a-z, 0-9 and -, each "
+                "beginning with a letter, at most 80 characters, the verb in the past tense. Exit status 3 when one "
+                "does not fit; for the build of a program that writes them.",
+                "Confere nomes de ações: {módulo}.{agregado}.{verbo-no-passado}, três segmentos de a-z, 0-9 e -, cada "
+                "um começando com letra, no máximo 80 caracteres, o verbo no passado (em inglês). Código de saída 3 "
+                "quando um não serve; para o build de um programa que as escreve."},
+   .operands = "ACTION…",
+   .operands_min = 1,
+   .operands_max = TRILHA_CLI_OPERANDS_ANY,
+   .shared = TRILHA_CLI_JSON,
+   .examples = {{"trilha audit lint nexio.approval.granted", {"fits", "serve"}}},
+   .run = trilha_cli_run_audit_lint};
+/* clang-format on */

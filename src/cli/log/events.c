@@ -16,7 +16,7 @@ static trilha_events_filter filter_of(const trilha_cli_args *args) {
   };
 }
 
-int trilha_cli_run_events_list(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_events_list(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_events_page *page = NULL;
   trilha_error error = {0};
@@ -33,7 +33,7 @@ int trilha_cli_run_events_list(trilha_cli *cli, const trilha_cli_args *args) {
   return status;
 }
 
-int trilha_cli_run_events_show(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_events_show(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_event *event = NULL;
   trilha_error error = {0};
@@ -52,7 +52,7 @@ int trilha_cli_run_events_show(trilha_cli *cli, const trilha_cli_args *args) {
   return status;
 }
 
-int trilha_cli_run_events_trace(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_events_trace(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_events_page *page = NULL;
   trilha_error error = {0};
@@ -67,3 +67,87 @@ int trilha_cli_run_events_trace(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_close(handle);
   return status;
 }
+
+/* clang-format off */
+static const trilha_cli_option list_options[] = {
+    {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"only this type", "só este tipo"}},
+    {"origin", 'o', TRILHA_CLI_TEXT, false, 0, "ORIGIN", {"only from this colony", "só desta colônia"}},
+    {"correlation-id", 0, TRILHA_CLI_TEXT, false, 0, "UUID", {"only of this correlation", "só desta correlação"}},
+    {"from",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "TIME",
+     {"happened at or after, ISO 8601 with Z or offset", "aconteceu em ou depois de, ISO 8601 com Z ou deslocamento"}},
+    {"to", 0, TRILHA_CLI_TEXT, false, 0, "TIME", {"happened at or before", "aconteceu em ou antes de"}},
+    {"from-sequence",
+     0,
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "N",
+     {"from this sequence number on", "a partir deste número de sequência"}},
+    {"to-sequence",
+     0,
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "N",
+     {"up to this sequence number", "até este número de sequência"}},
+    {"limit",
+     'l',
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "N",
+     {"most rows; default 100, at most 500", "máximo de linhas; padrão 100, no máximo 500"}},
+    {"offset", 0, TRILHA_CLI_NUMBER, false, 0, "N", {"rows to skip", "linhas a pular"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_events_list =
+  {.noun = "events",
+   .name = "list",
+   .summary = {"search the log", "pesquisar o registro"},
+   .explains = {"Lists events by sequence number. Filters combine with AND; both ends of a range belong to it. With "
+                "--json: one object {linhas, total, limite, deslocamento}.",
+                "Lista eventos pelo número de sequência. Os filtros se combinam com E; as duas pontas de um "
+                "intervalo fazem parte dele. Com --json: um objeto {linhas, total, limite, deslocamento}."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = list_options,
+   .examples = {{"trilha events list --type demanda.recebida --limit 10",
+                 {"the first ten of a type", "os dez primeiros de um tipo"}},
+                {"trilha events list --from 2026-06-15T00:00:00-03:00 --to 2026-06-15T23:59:59-03:00",
+                 {"one day", "um dia"}},
+                {"trilha events list --json | jq -r '.linhas[].event_id'", {"for a program", "para um programa"}}},
+   .run = trilha_cli_run_events_list};
+
+const trilha_cli_verb trilha_cli_verb_events_show =
+  {.noun = "events",
+   .name = "show",
+   .summary = {"one event, all of it", "um evento, por inteiro"},
+   .explains = {"Shows the event with this id as it is stored: the payload is what redaction left of it.",
+                "Mostra o evento com este id como está gravado: o payload é o que a redação deixou dele."},
+   .operands = "EVENT_ID",
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .examples = {{"trilha events show a1b2c3d4-e5f6-7890-abcd-ef1234567890", {"by its id", "pelo id"}}},
+   .run = trilha_cli_run_events_show};
+
+const trilha_cli_verb trilha_cli_verb_events_trace =
+  {.noun = "events",
+   .name = "trace",
+   .summary = {"all events of one correlation", "todos os eventos de uma correlação"},
+   .explains = {"Shows the events that carry this correlation id, by sequence number, at most 500.",
+                "Mostra os eventos com este id de correlação, pelo número de sequência, no máximo 500."},
+   .operands = "CORRELATION_ID",
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .examples = {{"trilha events trace a1b2c3d4-e5f6-7890-abcd-ef1234567890",
+                 {"what became of a demand", "o que foi feito de uma demanda"}}},
+   .run = trilha_cli_run_events_trace};
+/* clang-format on */

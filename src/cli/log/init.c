@@ -43,7 +43,7 @@ static int print_sql(trilha_cli *cli) {
   return TRILHA_EXIT_OK;
 }
 
-int trilha_cli_run_init(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_init(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_options options = trilha_cli_options(cli);
   trilha_error error = {0};
   if (trilha_cli_has(args, "print-sql")) return print_sql(cli);
@@ -52,3 +52,44 @@ int trilha_cli_run_init(trilha_cli *cli, const trilha_cli_args *args) {
   }
   return trilha_cli_has(args, "dev") && !cli->dry_run ? trilha_cli_fill_for_development(cli) : TRILHA_EXIT_OK;
 }
+
+/* clang-format off */
+static const trilha_cli_option init_options[] = {
+    {"print-sql",
+     0,
+     TRILHA_CLI_FLAG,
+     false,
+     0,
+     NULL,
+     {"print the SQL of all migrations instead of running them",
+      "mostrar o SQL de todas as migrações em vez de executá-las"}},
+    {"dev",
+     0,
+     TRILHA_CLI_FLAG,
+     false,
+     0,
+     NULL,
+     {"also a key, the demanda.* types and three seed events, to develop against",
+      "também uma chave, os tipos demanda.* e três eventos de exemplo, para desenvolver"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_init =
+  {.name = "init",
+   .summary = {"create or upgrade the store", "criar ou atualizar o armazenamento"},
+   .explains = {"Creates what Trilha needs in the store, or brings it up to this version: each migration runs once, "
+                "under a lock. Running it again does no harm.",
+                "Cria no armazenamento o que a Trilha precisa, ou o atualiza para esta versão: cada migração roda "
+                "uma vez, sob uma trava. Rodar de novo não faz mal."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = init_options,
+   .examples = {{"trilha init",
+                 {"a new SQLite file trilha.db in this folder", "um novo arquivo SQLite trilha.db nesta pasta"}},
+                {"trilha init --store postgresql://app@localhost/app",
+                 {"tables, roles and grants in a PostgreSQL database",
+                  "tabelas, papéis e permissões em um banco PostgreSQL"}},
+                {"trilha init --store postgresql: --print-sql > trilha.sql",
+                 {"the SQL, for those who review it before it runs", "o SQL, para quem o revisa antes de rodar"}}},
+   .run = trilha_cli_run_init};
+/* clang-format on */

@@ -22,7 +22,7 @@ static void kid_of_today(char kid[KID_MAX + 1]) {
   snprintf(kid, KID_MAX + 1, "k%.4s%.2s%.2s", today, today + 5, today + 8);
 }
 
-int trilha_cli_run_keyring_add(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_keyring_add(trilha_cli *cli, const trilha_cli_args *args) {
   const char *path = path_of(args->operands[0]), *kid = trilha_cli_value(args, "kid");
   char today[KID_MAX + 1];
   trilha_error error = {0};
@@ -73,7 +73,7 @@ static trilha_text next_kid(trilha_text text, size_t *at) {
   return (trilha_text){NULL, 0};
 }
 
-int trilha_cli_run_keyring_list(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_keyring_list(trilha_cli *cli, const trilha_cli_args *args) {
   TRILHA_BUFFER_SCOPED text, source;
   const char *path = path_of(args->operands[0]);
   trilha_keyring *keyring = NULL;
@@ -94,3 +94,49 @@ int trilha_cli_run_keyring_list(trilha_cli *cli, const trilha_cli_args *args) {
   explicit_bzero(text.data, text.capacity);
   return TRILHA_EXIT_OK;
 }
+
+/* clang-format off */
+static const trilha_cli_option keyring_add_options[] = {
+    {"kid",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "NAME",
+     {"the key's name, 1-16 of a-z, 0-9 and -; default: k and today's date",
+      "nome da chave, 1-16 de a-z, 0-9 e -; padrão: k e a data de hoje"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_keyring_add =
+  {.noun = "keyring",
+   .name = "add",
+   .summary = {"add a fresh redaction key to a keyring file", "acrescentar uma chave de redação nova a um arquivo"},
+   .explains = {"Adds a fresh random key to the file, which is made with mode 0600 if it is not there. New events "
+                "use the newest key; tokens made with older ones stay recognisable.",
+                "Acrescenta uma chave aleatória nova ao arquivo, criado com modo 0600 se não existe. Eventos novos "
+                "usam a chave mais nova; os códigos feitos com as anteriores continuam reconhecíveis."},
+   .operands = "FILE",
+   .operand_kind = TRILHA_CLI_FILE,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = keyring_add_options,
+   .examples = {{"trilha keyring add ~/.config/trilha/keyring",
+                 {"then: export TRILHA_KEYRING=file:$HOME/.config/trilha/keyring",
+                  "depois: export TRILHA_KEYRING=file:$HOME/.config/trilha/keyring"}}},
+   .run = trilha_cli_run_keyring_add};
+
+const trilha_cli_verb trilha_cli_verb_keyring_list =
+  {.noun = "keyring",
+   .name = "list",
+   .summary = {"names of the keys of a keyring file", "nomes das chaves de um arquivo"},
+   .explains = {"Lists the names of the keys, oldest first; never the keys.",
+                "Lista os nomes das chaves, da mais antiga à mais nova; nunca as chaves."},
+   .operands = "FILE",
+   .operand_kind = TRILHA_CLI_FILE,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_JSON,
+   .run = trilha_cli_run_keyring_list};
+/* clang-format on */

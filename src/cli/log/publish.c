@@ -6,6 +6,102 @@
 #include "cli/core/messages.h"
 #include "cli/log/publish_internal.h"
 
+/* clang-format off */
+static const trilha_cli_option publish_options[] = {
+    {"type",
+     't',
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "TYPE",
+     {"event type, e.g. demanda.recebida (needed)", "tipo do evento, p. ex. demanda.recebida (obrigatório)"}},
+    {"origin",
+     'o',
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "ORIGIN",
+     {"code of the publishing colony, e.g. D-1a (needed)", "código da colônia que publica, p. ex. D-1a (obrigatório)"}},
+    {"event-id",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "UUID",
+     {"the event's id; repeating it is safe; default: a new one", "id do evento; repeti-lo é seguro; padrão: um novo"}},
+    {"schema-version",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "VERSION",
+     {"version of the type's schema; default: 1.0.0", "versão do schema do tipo; padrão: 1.0.0"}},
+    {"correlation-id",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "UUID",
+     {"what the event belongs to; default: its own id", "a que o evento pertence; padrão: o próprio id"}},
+    {"timestamp",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "TIME",
+     {"when it happened, ISO 8601 with Z or offset; default: now",
+      "quando aconteceu, ISO 8601 com Z ou deslocamento; padrão: agora"}},
+    {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"tenant it belongs to", "inquilino (tenant) a que pertence"}},
+    {"company", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"company it belongs to", "empresa a que pertence"}},
+    {"aggregate-type",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "NAME",
+     {"kind of thing the event is about", "espécie de coisa de que o evento trata"}},
+    {"aggregate-key",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "KEY",
+     {"which thing the event is about", "de que coisa o evento trata"}},
+    {"aggregate-sequence",
+     0,
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "N",
+     {"the event's number among those of that thing", "número do evento entre os dessa coisa"}},
+    {"causation-id",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "UUID",
+     {"id of the event that caused it", "id do evento que o causou"}},
+    {"traceparent", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"W3C trace context", "contexto de rastreamento W3C"}},
+    {"tracestate", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"W3C trace state", "estado de rastreamento W3C"}},
+    {"file",
+     'f',
+     TRILHA_CLI_FILE,
+     false,
+     0,
+     "FILE",
+     {"read from FILE instead of standard input", "ler de ARQUIVO em vez da entrada padrão"}},
+    {"ndjson",
+     0,
+     TRILHA_CLI_FLAG,
+     false,
+     0,
+     NULL,
+     {"read many whole requests, one JSON object a line", "ler muitos pedidos inteiros, um objeto JSON por linha"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+/* clang-format on */
+
 /* Beyond the bus's own limit of 1 MiB, so that the bus is who refuses it. */
 #define PAYLOAD_READ_MAX ((size_t)4 << 20)
 
@@ -75,13 +171,13 @@ static const char *first_single_option(const trilha_cli_args *args) {
   for (size_t i = 0; i < args->given_count; i++) {
     const trilha_cli_option *o = args->given[i].option;
     bool of_the_verb =
-        o >= trilha_cli_publish_options && o < trilha_cli_publish_options + trilha_cli_publish_option_count;
+        o >= publish_options && o < publish_options + (sizeof publish_options / sizeof publish_options[0] - 1);
     if (of_the_verb && strcmp(o->name, "ndjson") != 0 && strcmp(o->name, "file") != 0) return o->name;
   }
   return NULL;
 }
 
-int trilha_cli_run_publish(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_publish(trilha_cli *cli, const trilha_cli_args *args) {
   const char *path = trilha_cli_value(args, "file");
   if (path != NULL && args->operand_count > 0) return trilha_cli_usage(cli, SAY_FILE_TWICE);
   if (args->operand_count > 0) path = args->operands[0];
@@ -94,3 +190,35 @@ int trilha_cli_run_publish(trilha_cli *cli, const trilha_cli_args *args) {
   if (!trilha_cli_has(args, "origin")) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "origin");
   return publish_one(cli, args, path);
 }
+
+/* clang-format off */
+const trilha_cli_verb trilha_cli_verb_publish =
+  {.name = "publish",
+   .summary = {"publish one event or a stream of them", "publicar um evento ou uma sequência deles"},
+   .explains = {"Checks a payload against the schema of its type, redacts it as the type's rules say and appends it "
+                "to the log. When the command ends with 0 the event is on disk.\n\nWith --ndjson every line is a "
+                "whole request: tipo, origem, payload and optionally event_id, versao_schema, timestamp, "
+                "correlacao_id, tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, "
+                "causation_id, traceparent, tracestate. A bad line is reported with its number and the rest is still "
+                "published; one result line each; exit status 1 if any failed.",
+                "Confere o payload com o schema do seu tipo, redige-o conforme as regras do tipo e o acrescenta ao "
+                "registro. Quando o comando termina com 0 o evento está em disco.\n\nCom --ndjson cada linha é um "
+                "pedido inteiro: tipo, origem, payload e opcionalmente event_id, versao_schema, timestamp, "
+                "correlacao_id, tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, "
+                "causation_id, traceparent, tracestate. Uma linha ruim é relatada com seu número e o resto é "
+                "publicado; um resultado por linha; código de saída 1 se alguma falhou."},
+   .operands = "[FILE]",
+   .operand_kind = TRILHA_CLI_FILE,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = publish_options,
+   .examples = {{"trilha publish --type demanda.recebida --origin D-1a payload.json",
+                 {"the payload in a file", "o payload em um arquivo"}},
+                {"echo '{…}' | trilha publish --type demanda.recebida --origin D-1a",
+                 {"the payload from standard input", "o payload da entrada padrão"}},
+                {"trilha publish --ndjson requests.ndjson --json",
+                 {"a thousand requests, one result a line", "mil pedidos, um resultado por linha"}},
+                {"trilha publish --dry-run --type demanda.recebida --origin D-1a payload.json",
+                 {"is it right, and what would be stored of it?", "está certo, e o que seria gravado dele?"}}},
+   .run = trilha_cli_run_publish};
+/* clang-format on */

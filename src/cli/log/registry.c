@@ -83,7 +83,7 @@ int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const trilha_cli_typ
   return trilha_cli_exit_of(&error);
 }
 
-int trilha_cli_run_registry_apply(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_registry_apply(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_error error = {0};
   trilha_cli_type_files files = {0};
@@ -132,7 +132,7 @@ static void list_table(trilha_cli *cli, const trilha_registered_types *types) {
   trilha_cli_table_done(&table);
 }
 
-int trilha_cli_run_registry_list(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_registry_list(trilha_cli *cli, const trilha_cli_args *args) {
   (void)args;
   trilha *handle = NULL;
   trilha_registered_types *types = NULL;
@@ -182,7 +182,7 @@ static size_t show_types(trilha_cli *cli, const trilha_registered_types *types, 
   return shown;
 }
 
-int trilha_cli_run_registry_show(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_registry_show(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_registered_types *types = NULL;
   trilha_error error = {0};
@@ -201,7 +201,7 @@ int trilha_cli_run_registry_show(trilha_cli *cli, const trilha_cli_args *args) {
   return status;
 }
 
-int trilha_cli_run_registry_deprecate(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_registry_deprecate(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_error error = {0};
   char user[64];
@@ -229,3 +229,65 @@ int trilha_cli_run_registry_deprecate(trilha_cli *cli, const trilha_cli_args *ar
   trilha_close(handle);
   return status;
 }
+
+/* clang-format off */
+const trilha_cli_verb trilha_cli_verb_registry_apply =
+  {.noun = "registry",
+   .name = "apply",
+   .summary = {"register types from files", "registrar tipos a partir de arquivos"},
+   .explains =
+       {"Registers type versions from JSON or YAML files, or from all such files below a folder: each an object with "
+        "tipo, versao, descricao, status (ativo or deprecated) and schema (JSON Schema 2020-12 with x-redacao "
+        "rules), or a list of them. All are registered or none. A version that is there with the same content is "
+        "left alone; with other content it is refused, because a published version never changes.",
+        "Registra versões de tipos a partir de arquivos JSON ou YAML, ou de todos esses arquivos abaixo de uma "
+        "pasta: cada um com um objeto com tipo, versao, descricao, status (ativo ou deprecated) e schema (JSON "
+        "Schema 2020-12 com regras x-redacao), ou uma lista deles. Vão todos ou nenhum. Uma versão que já existe com "
+        "o mesmo conteúdo fica como está; com outro conteúdo é recusada, porque uma versão publicada nunca muda."},
+   .operands = "PATH…",
+   .operand_kind = TRILHA_CLI_FILE,
+   .operands_min = 1,
+   .operands_max = TRILHA_CLI_OPERANDS_ANY,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .examples = {{"trilha registry apply types/", {"all types of a folder", "todos os tipos de uma pasta"}},
+                {"trilha registry apply --dry-run types/pedido.criado.yaml",
+                 {"what would happen", "o que aconteceria"}}},
+   .run = trilha_cli_run_registry_apply};
+
+const trilha_cli_verb trilha_cli_verb_registry_list =
+  {.noun = "registry",
+   .name = "list",
+   .summary = {"registered types", "tipos registrados"},
+   .explains = {"Lists every registered type version.", "Lista todas as versões de tipos registradas."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .run = trilha_cli_run_registry_list};
+
+const trilha_cli_verb trilha_cli_verb_registry_show =
+  {.noun = "registry",
+   .name = "show",
+   .summary = {"a type with its schema", "um tipo com seu schema"},
+   .explains = {"Shows the versions of a type, or one of them, with the schema.",
+                "Mostra as versões de um tipo, ou uma delas, com o schema."},
+   .operands = "TYPE [VERSION]",
+   .operands_min = 1,
+   .operands_max = 2,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .examples = {{"trilha registry show demanda.recebida 1.1.0", {"one version", "uma versão"}}},
+   .run = trilha_cli_run_registry_show};
+
+const trilha_cli_verb trilha_cli_verb_registry_deprecate =
+  {.noun = "registry",
+   .name = "deprecate",
+   .summary = {"stop a type from being published", "impedir que um tipo seja publicado"},
+   .explains = {"Marks one version of a type, or all of them, as deprecated: it is no longer published, still read "
+                "and replayed.",
+                "Marca uma versão de um tipo, ou todas, como obsoleta (deprecated): não se publica mais, continua "
+                "sendo lida e reproduzida."},
+   .operands = "TYPE [VERSION]",
+   .operands_min = 1,
+   .operands_max = 2,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .examples = {{"trilha registry deprecate demanda.recebida 1.0.0", {"one version", "uma versão"}}},
+   .run = trilha_cli_run_registry_deprecate};
+/* clang-format on */

@@ -69,7 +69,7 @@ static int gathered(trilha_cli *cli, trilha *handle, const trilha_stream_options
   return status;
 }
 
-int trilha_cli_run_events_replay(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_events_replay(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   size_t count = 0;
   if (trilha_cli_has(args, "specified") && trilha_cli_has(args, "until")) {
@@ -89,7 +89,7 @@ int trilha_cli_run_events_replay(trilha_cli *cli, const trilha_cli_args *args) {
   return status;
 }
 
-int trilha_cli_run_events_tail(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_events_tail(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   size_t count = 0;
   trilha_error error = {0};
@@ -113,3 +113,99 @@ int trilha_cli_run_events_tail(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_close(handle);
   return status;
 }
+
+/* clang-format off */
+static const trilha_cli_option replay_options[] = {
+    {"after",
+     'a',
+     TRILHA_CLI_NUMBER,
+     false,
+     0,
+     "N",
+     {"start after this sequence number; default 0: the beginning",
+      "começar depois deste número de sequência; padrão 0: o início"}},
+    {"until",
+     0,
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "N",
+     {"end with this sequence number", "terminar neste número de sequência"}},
+    {"type",
+     't',
+     TRILHA_CLI_TEXT,
+     true,
+     0,
+     "TYPE",
+     {"only this type; may be repeated", "só este tipo; pode ser repetida"}},
+    {"specified",
+     0,
+     TRILHA_CLI_FLAG,
+     false,
+     0,
+     NULL,
+     {"the bounded replay of the specification: at most 100 pages of 1,000 events",
+      "o replay limitado da especificação: no máximo 100 páginas de 1.000 eventos"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_events_replay =
+  {.noun = "events",
+   .name = "replay",
+   .summary = {"stream events in their order", "transmitir os eventos na sua ordem"},
+   .explains = {"Writes the events after a sequence number, in their order, one a line: JSON, except on a terminal "
+                "without --json. It needs no memory for the log's size and has no ceiling, unless --specified asks "
+                "for the bounded replay of the specification.",
+                "Escreve os eventos após um número de sequência, na sua ordem, um por linha: JSON, exceto em um "
+                "terminal sem --json. Não precisa de memória conforme o tamanho do registro e não tem teto, a não "
+                "ser que --specified peça o replay limitado da especificação."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = replay_options,
+   .examples = {{"trilha events replay > backup.ndjson", {"everything", "tudo"}},
+                {"trilha events replay --after 1000 --type demanda.recebida",
+                 {"continue after number 1000, one type", "continuar após o número 1000, um tipo"}}},
+   .run = trilha_cli_run_events_replay};
+
+static const trilha_cli_option tail_options[] = {
+    {"after",
+     'a',
+     TRILHA_CLI_NUMBER,
+     false,
+     0,
+     "N",
+     {"start after this sequence number; default: the newest now",
+      "começar depois deste número de sequência; padrão: o mais novo agora"}},
+    {"from-start",
+     0,
+     TRILHA_CLI_FLAG,
+     false,
+     0,
+     NULL,
+     {"start at the beginning of the log", "começar no início do registro"}},
+    {"type",
+     't',
+     TRILHA_CLI_TEXT,
+     true,
+     0,
+     "TYPE",
+     {"only this type; may be repeated", "só este tipo; pode ser repetida"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_events_tail =
+  {.noun = "events",
+   .name = "tail",
+   .summary = {"follow the log live", "acompanhar o registro ao vivo"},
+   .explains = {"Writes each new event as soon as it is in the log, whoever publishes it, one a line: JSON, except "
+                "on a terminal without --json. Ctrl-C ends it.",
+                "Escreve cada evento novo assim que ele está no registro, seja quem for que o publique, um por "
+                "linha: JSON, exceto em um terminal sem --json. Ctrl-C encerra."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = tail_options,
+   .examples = {{"trilha events tail", {"from now on", "daqui em diante"}},
+                {"trilha events tail --from-start --type demanda.recebida | ./my-consumer",
+                 {"everything so far, then live", "tudo até aqui, depois ao vivo"}}},
+   .run = trilha_cli_run_events_tail};
+/* clang-format on */

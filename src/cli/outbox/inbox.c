@@ -1,6 +1,7 @@
 /* cli/outbox/inbox: what consumers accepted, and what came again. */
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/outbox_options.h"
 
 static trilha_inbox_filter filter_of(const trilha_cli_args *args) {
   return (trilha_inbox_filter){.tenant_id = trilha_cli_text(args, "tenant"),
@@ -53,7 +54,7 @@ static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   return status;
 }
 
-int trilha_cli_run_inbox_list(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_inbox_list(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, list);
 }
 
@@ -93,6 +94,46 @@ static trilha_status conflicts(trilha_cli *cli, const trilha_cli_args *args, tri
   return status;
 }
 
-int trilha_cli_run_inbox_conflicts(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_inbox_conflicts(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, conflicts);
 }
+
+/* clang-format off */
+static const trilha_cli_option inbox_options[] = {
+    SCHEMA,
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"only of this tenant", "só deste inquilino"}},
+    {"consumer", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"only of this consumer", "só deste consumidor"}},
+    {"message", 0, TRILHA_CLI_TEXT, false, 0, "MESSAGE-ID", {"only this message", "só esta mensagem"}},
+    {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"most rows; default 100, at most 1000", "máximo de linhas; padrão 100, no máximo 1000"}},
+    {"after", 0, TRILHA_CLI_TEXT, false, 0, "PLACE",
+     {"only what is behind the row with this place, which --json tells: the next page", "só o que vem depois da linha com este lugar, que --json mostra: a próxima página"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_inbox_list =
+  {.noun = "inbox",
+   .name = "list",
+   .summary = {"what consumers accepted, and how often it came again", "o que consumidores aceitaram, e quantas vezes voltou"},
+   .explains = {"Lists accepted messages, the last first, with the digest of their content, how often each came again with the same content (duplicates) and "
+                "with other content (conflicts). Of what its effect gave only the size: that is the consumer's own data.",
+                "Lista mensagens aceitas, a última primeiro, com o resumo do conteúdo, quantas vezes cada uma voltou com o mesmo conteúdo (duplicates) e com "
+                "outro (conflicts). Do que seu efeito deu, só o tamanho: é dado do próprio consumidor."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = inbox_options,
+   .examples = {{"trilha inbox list --schema billing --consumer stock", {"of one consumer", "de um consumidor"}}},
+   .run = trilha_cli_run_inbox_list};
+
+const trilha_cli_verb trilha_cli_verb_inbox_conflicts =
+  {.noun = "inbox",
+   .name = "conflicts",
+   .summary = {"messages that came again with other content", "mensagens que voltaram com outro conteúdo"},
+   .explains = {"Lists what came under a known key with other content, the last first: the digests of what was accepted and of what came. It is kept when the "
+                "transaction that met it commits.",
+                "Lista o que veio sob uma chave conhecida com outro conteúdo, o último primeiro: os resumos do que foi aceito e do que veio. Fica guardado "
+                "quando a transação que o encontrou é confirmada."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = inbox_options,
+   .examples = {{"trilha inbox conflicts --schema billing --json", {"for a program", "para um programa"}}},
+   .run = trilha_cli_run_inbox_conflicts};
+/* clang-format on */

@@ -6,6 +6,7 @@
 #include "cli/core/messages.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/outbox_options.h"
 #include "sources/quota_holders.h"
 
 enum { LANES_DEFAULT = 100 };
@@ -58,7 +59,7 @@ static int print_sql(trilha_cli *cli, const trilha_cli_args *args) {
   return TRILHA_EXIT_OK;
 }
 
-int trilha_cli_run_outbox_install(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_install(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_has(args, "print-sql") ? print_sql(cli, args) : trilha_cli_with_outbox(cli, args, install);
 }
 
@@ -71,7 +72,7 @@ static trilha_status grant(trilha_cli *cli, const trilha_cli_args *args, trilha_
   return TRILHA_OK;
 }
 
-int trilha_cli_run_outbox_grant(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_grant(trilha_cli *cli, const trilha_cli_args *args) {
   if (!trilha_cli_has(args, "duty")) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "duty");
   return trilha_cli_with_outbox(cli, args, grant);
 }
@@ -94,7 +95,7 @@ static trilha_status route(trilha_cli *cli, const trilha_cli_args *args, trilha_
   return TRILHA_OK;
 }
 
-int trilha_cli_run_outbox_route(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_route(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, route);
 }
 
@@ -114,7 +115,7 @@ static trilha_status routes(trilha_cli *cli, const trilha_cli_args *args, trilha
   return status;
 }
 
-int trilha_cli_run_outbox_routes(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_routes(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, routes);
 }
 
@@ -212,7 +213,7 @@ static trilha_status tenants(trilha_cli *cli, const trilha_cli_args *args, trilh
   return status;
 }
 
-int trilha_cli_run_outbox_status(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_status(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, trilha_cli_has(args, "tenants") ? tenants : standing);
 }
 
@@ -309,7 +310,7 @@ static trilha_status lanes(trilha_cli *cli, const trilha_cli_args *args, trilha_
   return status;
 }
 
-int trilha_cli_run_outbox_lanes(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_lanes(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, lanes);
 }
 
@@ -467,8 +468,168 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   return trilha_outbox_message(outbox, id, put_entry, &s, error);
 }
 
-int trilha_cli_run_outbox_show(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_show(trilha_cli *cli, const trilha_cli_args *args) {
   if (trilha_cli_has(args, "reveal") && trilha_cli_text(args, "reason").size == 0)
     return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   return trilha_cli_with_outbox(cli, args, show);
 }
+
+/* clang-format off */
+static const trilha_cli_option outbox_install_options[] = {
+    SCHEMA,
+    {"print-sql", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"print the SQL instead, for the producer's own migrations", "mostrar o SQL em vez disso, para as migrações do próprio produtor"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_install =
+  {.noun = "outbox",
+   .name = "install",
+   .summary = {"create or upgrade a producer's outbox and inbox", "criar ou atualizar outbox e inbox de um produtor"},
+   .explains = {"Creates the tables, and on PostgreSQL the functions, in the producer's own schema, in one transaction. "
+                "Running it again does no harm. --store names the producer's database, which need hold no Trilha store.",
+                "Cria as tabelas, e no PostgreSQL as funções, no schema do próprio produtor, em uma transação. Rodar de "
+                "novo não faz mal. --store nomeia o banco do produtor, que não precisa ter uma Trilha."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = outbox_install_options,
+   .examples = {{"trilha outbox install --store postgresql://billing@localhost/app --schema billing",
+                 {"in the schema billing", "no schema billing"}},
+                {"trilha outbox install --store postgresql: --schema billing --print-sql > outbox.sql",
+                 {"for billing's own migrations", "para as migrações do próprio billing"}}},
+   .run = trilha_cli_run_outbox_install};
+
+static const trilha_cli_option outbox_grant_options[] = {
+    SCHEMA,
+    {"duty", 0, TRILHA_CLI_TEXT, false, 0, "DUTY",
+     {"producer, relay, consumer or operator (needed)", "producer, relay, consumer ou operator (obrigatória)"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_grant =
+  {.noun = "outbox",
+   .name = "grant",
+   .summary = {"let a database role do one duty", "deixar um papel do banco cumprir uma função"},
+   .explains = {"PostgreSQL: gives ROLE what one duty needs and nothing else. A producer enqueues; a relay claims and "
+                "settles, and can never enqueue; a consumer accepts into the inbox; an operator looks, retries, "
+                "discards. Nobody gets a right on a table.",
+                "PostgreSQL: dá a ROLE o que uma função exige e nada mais. Um producer enfileira; um relay retira e "
+                "conclui, e nunca enfileira; um consumer aceita no inbox; um operator olha, repete, descarta. Ninguém "
+                "ganha direito sobre uma tabela."},
+   .operands = "ROLE",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE,
+   .options = outbox_grant_options,
+   .examples = {{"trilha outbox grant billing_app --store postgresql://owner@localhost/app --schema billing --duty producer",
+                 {"the business program", "o programa de negócio"}}},
+   .run = trilha_cli_run_outbox_grant};
+
+static const trilha_cli_option outbox_route_options[] = {
+    SCHEMA, {"remove", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"take the route away", "remover a rota"}}, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_route =
+  {.noun = "outbox",
+   .name = "route",
+   .summary = {"say which types go to which destination", "dizer quais tipos vão para qual destino"},
+   .explains = {"PATTERN is a type, the beginning of one followed by *, or *. A type that no route takes is refused at "
+                "enqueue. Messages that are in the outbox keep the destinations they have.",
+                "PATTERN é um tipo, o começo de um seguido de *, ou *. Um tipo que nenhuma rota aceita é recusado ao "
+                "enfileirar. Mensagens que já estão no outbox mantêm seus destinos."},
+   .operands = "PATTERN DESTINATION",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 2,
+   .operands_max = 2,
+   .shared = TRILHA_CLI_STORE,
+   .options = outbox_route_options,
+   .examples = {{"trilha outbox route 'invoice.*' erp --schema billing",
+                 {"all types of invoices to erp", "todos os tipos de faturas para erp"}}},
+   .run = trilha_cli_run_outbox_route};
+
+static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_routes =
+  {.noun = "outbox",
+   .name = "routes",
+   .summary = {"list the routes", "listar as rotas"},
+   .explains = {"Lists which types go to which destination.", "Lista quais tipos vão para qual destino."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = outbox_schema_options,
+   .run = trilha_cli_run_outbox_routes};
+
+static const trilha_cli_option outbox_status_options[] = {
+    SCHEMA, {"tenants", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"lanes with messages of each tenant instead, the most first, at most 100", "em vez disso, faixas com mensagens de cada inquilino, as maiores primeiro, no máximo 100"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_status =
+  {.noun = "outbox",
+   .name = "status",
+   .summary = {"how each destination stands", "como está cada destino"},
+   .explains = {"For each destination: lanes that are ready, that wait for their next attempt, that are being sent, and "
+                "that are dead, and the age of the oldest head. A lane is one aggregate with messages for it. A tenant "
+                "that holds its whole quota of a destination while more of its is due is named.",
+                "Para cada destino: faixas prontas, à espera da próxima tentativa, em envio e mortas, e a cabeça mais "
+                "antiga. Uma faixa é um agregado com mensagens para ele. É nomeado o inquilino que ocupa toda a sua "
+                "cota de um destino enquanto outras faixas dele esperam."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = outbox_status_options,
+   .run = trilha_cli_run_outbox_status};
+
+static const trilha_cli_option outbox_lanes_options[] = {
+    SCHEMA,
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"only of this tenant", "só deste inquilino"}},
+    DESTINATION("only to this destination", "só para este destino"),
+    {"status", 0, TRILHA_CLI_TEXT, false, 0, "STATUS",
+     {"only with a head that is Pending, Dispatching, Failed or DeadLettered", "só com a cabeça Pending, Dispatching, Failed ou DeadLettered"}},
+    {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE",
+     {"only with this code, of the head's last failure or of why it is held", "só com este código, da última falha da cabeça ou do motivo da retenção"}},
+    {"after", 0, TRILHA_CLI_NUMBER, false, 0, "PLACE",
+     {"in the order of places, which --json tells, those behind this one: the next page; 0 begins", "na ordem dos lugares, que --json mostra, as que vêm depois deste: a próxima página; 0 começa"}},
+    {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"most rows; default 100, at most 1000", "máximo de linhas; padrão 100, no máximo 1000"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_lanes =
+  {.noun = "outbox",
+   .name = "lanes",
+   .summary = {"what waits, and why", "o que espera, e por quê"},
+   .explains = {"Lists lanes with work: dead ones first, then failing ones. The head of a lane blocks what is behind "
+                "it; nothing passes a dead head but a retry that succeeds (`trilha outbox retry`, after `correct` if "
+                "need be), or a discard. HELD says why nobody sends a lane now, as its workers said within the last 5 "
+                "seconds; lines above the list say how each hold ends.",
+                "Lista faixas com trabalho: primeiro as mortas, depois as que falham. A cabeça de uma faixa bloqueia o "
+                "que está atrás; nada passa por uma cabeça morta, só uma repetição com sucesso (`trilha outbox retry`, "
+                "depois de `correct` se preciso) ou um descarte. HELD diz por que ninguém envia a faixa agora, como "
+                "seus workers disseram nos últimos 5 segundos; linhas acima da lista dizem como cada retenção termina."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = outbox_lanes_options,
+   .examples = {{"trilha outbox lanes --schema billing --status DeadLettered",
+                 {"what needs an operator", "o que precisa de um operador"}}},
+   .run = trilha_cli_run_outbox_lanes};
+
+static const trilha_cli_option outbox_show_options[] = {
+    SCHEMA,
+    {"revisions", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"its revisions, with who, why and diff", "suas revisões, com quem, por quê e diff"}},
+    {"receipts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"what destinations say about it", "o que os destinos dizem sobre ela"}},
+    {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"its payload; needs --reason, and the trail keeps it", "seu payload; exige --reason, e a trilha o guarda"}},
+    REVISION("which revision to reveal; default the last", "qual revisão revelar; padrão a última"),
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal: why, for the trail", "com --reveal: por quê, para a trilha"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_show =
+  {.noun = "outbox",
+   .name = "show",
+   .summary = {"one message and its status for each destination", "uma mensagem e seu estado em cada destino"},
+   .explains = {"Shows everything but the payload, which is the producer's own data: of that, size and SHA-256.",
+                "Mostra tudo menos o payload, que é dado do próprio produtor: dele, tamanho e SHA-256."},
+   .operands = "MESSAGE-ID",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = outbox_show_options,
+   .run = trilha_cli_run_outbox_show};
+/* clang-format on */

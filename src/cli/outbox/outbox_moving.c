@@ -3,6 +3,7 @@
 #include "cli/core/messages.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/outbox_options.h"
 #include "config/yaml.h"
 
 enum { STEP_TIMEOUT_S_MAX = 3600 };
@@ -39,7 +40,7 @@ static trilha_status hold(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   return TRILHA_OK;
 }
 
-int trilha_cli_run_outbox_hold(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_hold(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const needed[] = {"holder", "reason"};
   for (size_t i = 0; i < 2; i++)
     if (trilha_cli_text(args, needed[i]).size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, needed[i]);
@@ -58,7 +59,7 @@ static trilha_status take(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   return TRILHA_OK;
 }
 
-int trilha_cli_run_outbox_take(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_take(trilha_cli *cli, const trilha_cli_args *args) {
   if (trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   if (trilha_cli_number(args, "step-timeout", 0) > STEP_TIMEOUT_S_MAX)
     return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, "step-timeout", STEP_TIMEOUT_S_MAX);
@@ -86,7 +87,7 @@ static trilha_status paths(trilha_cli *cli, const trilha_cli_args *args, trilha_
   return status;
 }
 
-int trilha_cli_run_outbox_paths(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_paths(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, paths);
 }
 
@@ -142,7 +143,7 @@ static int import(trilha_cli *cli, const trilha_cli_args *args, trilha_text mapp
   return options.dry_run || imported.finished ? TRILHA_EXIT_OK : TRILHA_EXIT_FAILED;
 }
 
-int trilha_cli_run_outbox_import(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_import(trilha_cli *cli, const trilha_cli_args *args) {
   bool copies = trilha_cli_has(args, "yes") && !cli->dry_run;
   TRILHA_BUFFER_SCOPED json;
   trilha_error error = {0};
@@ -153,3 +154,90 @@ int trilha_cli_run_outbox_import(trilha_cli *cli, const trilha_cli_args *args) {
   if (read_mapping(args->operands[0], &json, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
   return import(cli, args, trilha_buffer_text(&json));
 }
+
+/* clang-format off */
+static const trilha_cli_option outbox_hold_options[] = {
+    SCHEMA,
+    {"holder", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"what you call the other dispatcher (needed)", "como se chama o outro despachante (obrigatória)"}},
+    REASON, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_hold =
+  {.noun = "outbox",
+   .name = "hold",
+   .summary = {"leave types to another dispatcher", "deixar tipos com outro despachante"},
+   .explains = {"Says that another dispatcher delivers the types of PATTERN (a type, the beginning of one followed by *, or *). From now on this outbox "
+                "accepts none of them and its workers send none: two live paths would repeat an effect. 'trilha outbox take' ends it.",
+                "Diz que outro despachante entrega os tipos de PATTERN (um tipo, o começo de um seguido de *, ou *). A partir de agora este outbox não aceita "
+                "nenhum deles e seus workers não enviam nenhum: dois caminhos vivos repetiriam um efeito. 'trilha outbox take' o encerra."},
+   .operands = "PATTERN",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE,
+   .options = outbox_hold_options,
+   .examples = {{"trilha outbox hold 'invoice.*' --holder old-relay --schema billing --reason 'moving over'", {"before its backlog is imported", "antes de importar seu acúmulo"}}},
+   .run = trilha_cli_run_outbox_hold};
+
+static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_paths =
+  {.noun = "outbox",
+   .name = "paths",
+   .summary = {"types that another dispatcher holds", "tipos que outro despachante detém"},
+   .explains = {"Lists the types that this outbox neither accepts nor sends, with who delivers them, since when and why.",
+                "Lista os tipos que este outbox não aceita nem envia, com quem os entrega, desde quando e por quê."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = outbox_schema_options,
+   .run = trilha_cli_run_outbox_paths};
+
+static const trilha_cli_option outbox_import_options[] = {
+    SCHEMA, REASON, STEP_TIMEOUT,
+    {"batch", 0, TRILHA_CLI_NUMBER, false, 1, "N",
+     {"rows of one transaction; default 500, at most 10000", "linhas de uma transação; padrão 500, no máximo 10000"}},
+    {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"do it; otherwise it is only told", "fazê-lo; senão apenas se mostra"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_import =
+  {.noun = "outbox",
+   .name = "import",
+   .summary = {"copy another dispatcher's backlog, once", "copiar o acúmulo de outro despachante, uma vez"},
+   .explains = {"Copies the rows that FILE describes (YAML or JSON; docs/moving.md) from a table of the same database into the outbox, in their order, with "
+                "their ids and payloads, while their dispatcher holds the path of their types. Without --yes it only counts and checks. What is interrupted "
+                "or killed goes on when it is run again, without a repeat or a gap. As the owner of the schema.",
+                "Copia as linhas que FILE descreve (YAML ou JSON; docs/moving.md) de uma tabela do mesmo banco para o outbox, na sua ordem, com seus ids e "
+                "payloads, enquanto seu despachante detém o caminho dos seus tipos. Sem --yes apenas conta e confere. O que é interrompido ou morto continua "
+                "quando é rodado de novo, sem repetição nem lacuna. Como dono do schema."},
+   .operands = "FILE",
+   .operand_kind = TRILHA_CLI_FILE,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = outbox_import_options,
+   .examples = {{"trilha outbox import old-outbox.yaml --schema billing", {"what would be copied", "o que seria copiado"}},
+                {"trilha outbox import old-outbox.yaml --schema billing --yes --reason 'moving over'", {"copy it", "copiá-lo"}}},
+   .run = trilha_cli_run_outbox_import};
+
+static const trilha_cli_option outbox_take_options[] = {
+    SCHEMA, REASON, STEP_TIMEOUT,
+    {"override", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"although its backlog is not imported, or changed since", "embora seu acúmulo não esteja importado, ou tenha mudado desde então"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_take =
+  {.noun = "outbox",
+   .name = "take",
+   .summary = {"deliver types that another dispatcher held", "entregar tipos que outro despachante detinha"},
+   .explains = {"From now on this outbox accepts and sends the types of PATTERN, and nothing can be imported for them any more. Refused while the backlog of "
+                "who held them is being imported, or when its table changed since. Lanes that were put aside go on. As the owner of the schema.",
+                "A partir de agora este outbox aceita e envia os tipos de PATTERN, e nada mais pode ser importado para eles. Recusado enquanto o acúmulo de quem "
+                "os detinha está sendo importado, ou se sua tabela mudou desde então. Faixas que estavam de lado seguem. Como dono do schema."},
+   .operands = "PATTERN",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE,
+   .options = outbox_take_options,
+   .examples = {{"trilha outbox take 'invoice.*' --schema billing --reason 'old relay is off'", {"after the import", "depois da importação"}}},
+   .run = trilha_cli_run_outbox_take};
+/* clang-format on */

@@ -5,6 +5,7 @@
 #include "cli/core/messages.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/outbox_options.h"
 
 enum { PAYLOAD_BYTES_MAX = 1048576, ASK_SECONDS_MAX = 3600 };
 
@@ -166,11 +167,11 @@ static int run_operation(trilha_cli *cli, const trilha_cli_args *args, trilha_cl
   return trilha_cli_with_outbox(cli, args, work);
 }
 
-int trilha_cli_run_outbox_retry(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_retry(trilha_cli *cli, const trilha_cli_args *args) {
   return run_operation(cli, args, retry);
 }
 
-int trilha_cli_run_outbox_discard(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_discard(trilha_cli *cli, const trilha_cli_args *args) {
   return run_operation(cli, args, discard);
 }
 
@@ -222,7 +223,7 @@ static trilha_status correct(trilha_cli *cli, const trilha_cli_args *args, trilh
   return status;
 }
 
-int trilha_cli_run_outbox_correct(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_correct(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const needed[] = {"reason"};
   int status = check_needed(cli, args, needed, 1);
   return status == TRILHA_EXIT_OK ? trilha_cli_with_outbox(cli, args, correct) : status;
@@ -273,7 +274,7 @@ static int check_asking(trilha_cli *cli, const trilha_cli_args *args) {
   return (args->operand_count > 0) == selects ? trilha_cli_usage(cli, SAY_ONE_OR_MANY) : TRILHA_EXIT_OK;
 }
 
-int trilha_cli_run_outbox_reconcile(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_reconcile(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const needed[] = {"destination", "says"};
   bool asks = trilha_cli_has(args, "exec");
   if (asks == trilha_cli_has(args, "says")) return trilha_cli_usage(cli, SAY_SAYS_OR_EXEC);
@@ -284,8 +285,131 @@ int trilha_cli_run_outbox_reconcile(trilha_cli *cli, const trilha_cli_args *args
                                   : status;
 }
 
-int trilha_cli_run_outbox_applied(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_outbox_applied(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const needed[] = {"destination"};
   int status = check_needed(cli, args, needed, 1);
   return status == TRILHA_EXIT_OK ? trilha_cli_with_outbox(cli, args, applied) : status;
 }
+
+/* clang-format off */
+static const trilha_cli_option outbox_retry_options[] = {
+    SCHEMA, DESTINATION("where it goes (needed)", "para onde vai (obrigatória)"), REASON, SELECTION, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_retry =
+  {.noun = "outbox",
+   .name = "retry",
+   .summary = {"send a dead message again", "enviar de novo uma mensagem morta"},
+   .explains = {"Gives the dead message at the head of its lane a second chance, under the same identity, its attempts "
+                "counted anew. Who and why are kept in the same transaction.",
+                "Dá outra chance à mensagem morta na cabeça da sua faixa, com a mesma identidade e as tentativas "
+                "contadas de novo. Quem e por quê ficam guardados na mesma transação."},
+   .operands = "[MESSAGE-ID]",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 0,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = outbox_retry_options,
+   .run = trilha_cli_run_outbox_retry};
+
+static const trilha_cli_option outbox_discard_options[] = {
+    SCHEMA, DESTINATION("for which destination (needed)", "para qual destino (obrigatória)"), REASON,
+    {"reconciliation", 0, TRILHA_CLI_TEXT, false, 0, "TEXT",
+     {"what the destination says about it; default: what was recorded since it failed", "o que o destino diz sobre ela; padrão: o registrado desde a falha"}},
+    {"override", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"give it up although nothing says what the destination knows", "descartar embora nada diga o que o destino sabe"}},
+    SELECTION, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_discard =
+  {.noun = "outbox",
+   .name = "discard",
+   .summary = {"give a dead message up", "descartar uma mensagem morta"},
+   .explains = {"Gives the dead message at the head of its lane up for one destination, so that what is behind it goes "
+                "on. Look at the destination first and say what it knows of the message.",
+                "Descarta para um destino a mensagem morta na cabeça da sua faixa, para que o que está atrás siga. "
+                "Olhe antes o destino e diga o que ele sabe da mensagem."},
+   .operands = "[MESSAGE-ID]",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 0,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = outbox_discard_options,
+   .run = trilha_cli_run_outbox_discard};
+
+static const trilha_cli_option outbox_correct_options[] = {
+    SCHEMA, REASON, REVISION("the revision that was looked at: refused when there is another by now", "a revisão que foi vista: recusada se já houver outra"),
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_correct =
+  {.noun = "outbox",
+   .name = "correct",
+   .summary = {"give a message other content, under its id and in its place", "dar outro conteúdo a uma mensagem, com seu id e no seu lugar"},
+   .explains = {"Stores the JSON object of FILE (- is standard input) as the next revision of the message; the last revision is what is sent. Earlier "
+                "ones stay, with who, why and a diff that holds no value. Refused while a worker has the message under its lease. Looking at the "
+                "content to compare it is noted in the trail, with --dry-run too.",
+                "Guarda o objeto JSON de FILE (- é a entrada padrão) como próxima revisão da mensagem; a última revisão é a que se envia. As anteriores "
+                "ficam, com quem, por quê e um diff sem valores. Recusado enquanto um worker tem a mensagem sob arrendamento. Olhar o conteúdo para "
+                "comparar fica na trilha, também com --dry-run."},
+   .operands = "MESSAGE-ID FILE",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 2,
+   .operands_max = 2,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_DRY_RUN | TRILHA_CLI_JSON,
+   .options = outbox_correct_options,
+   .run = trilha_cli_run_outbox_correct};
+
+static const trilha_cli_option outbox_reconcile_options[] = {
+    SCHEMA, DESTINATION("which destination was asked (needed)", "qual destino foi consultado (obrigatória)"),
+    {"says", 0, TRILHA_CLI_TEXT, false, 0, "FACT",
+     {"Received, Applied, Refused, Unknown or Conflict", "Received, Applied, Refused, Unknown ou Conflict"}},
+    {"exec", 'x', TRILHA_CLI_COMMAND, false, 0, "CMD ARG…",
+     {"or run a program that asks it: everything up to the end or to --; a JSON line on its input says which message, "
+      "one on its output what the destination says",
+      "ou executar um programa que o consulta: tudo até o fim ou até --; uma linha JSON na entrada diz qual mensagem, uma "
+      "na saída o que o destino diz"}},
+    {"timeout", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS",
+     {"with --exec: for one answer; default 10, at most 3600", "com --exec: para uma resposta; padrão 10, no máximo 3600"}},
+    {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE",
+     {"with --exec: all that are dead with this error code", "com --exec: todas as mortas com este código de erro"}},
+    {"before", 0, TRILHA_CLI_TEXT, false, 0, "TIME",
+     {"with --exec: all that died before this ISO-8601 time", "com --exec: todas as que morreram antes deste momento ISO-8601"}},
+    STATED, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_reconcile =
+  {.noun = "outbox",
+   .name = "reconcile",
+   .summary = {"record what a destination, asked, says about a message", "registrar o que um destino, consultado, diz sobre uma mensagem"},
+   .explains = {"Received, Applied, Refused, Unknown (it does not know the message) or Conflict (it holds other content under this id). A discard "
+                "rests on what was recorded after the message failed. --exec asks for one message, or for all dead ones of a selection, and records each answer.",
+                "Received, Applied, Refused, Unknown (não conhece a mensagem) ou Conflict (tem outro conteúdo sob este id). Um descarte se apoia no "
+                "que foi registrado depois da falha. --exec pergunta por uma mensagem, ou por todas as mortas de uma seleção, e registra cada resposta."},
+   .operands = "[MESSAGE-ID]",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 0,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE,
+   .examples = {{"trilha outbox reconcile --destination erp --schema billing --code HTTP_422 --exec ./ask-erp",
+                 {"whatever it refused", "tudo o que ele recusou"}}},
+   .options = outbox_reconcile_options,
+   .run = trilha_cli_run_outbox_reconcile};
+
+static const trilha_cli_option outbox_applied_options[] = {
+    SCHEMA, DESTINATION("by which destination (needed)", "por qual destino (obrigatória)"),
+    {"received", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"it says it has received it only", "ele diz apenas tê-la recebido"}},
+    STATED, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_applied =
+  {.noun = "outbox",
+   .name = "applied",
+   .summary = {"record that a destination has applied a message", "registrar que um destino aplicou uma mensagem"},
+   .explains = {"That a destination acknowledged a message says that it has the bytes. That it has received and that it has applied it are facts of its "
+                "own, each kept once for a revision, with the time it states.",
+                "Que um destino aceitou uma mensagem diz que ele tem os bytes. Que a recebeu e que a aplicou são fatos dele, cada um guardado uma vez "
+                "por revisão, com o momento que ele declara."},
+   .operands = "MESSAGE-ID",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE,
+   .options = outbox_applied_options,
+   .run = trilha_cli_run_outbox_applied};
+/* clang-format on */

@@ -3,6 +3,7 @@
 #include "cli/core/messages.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/outbox_options.h"
 #include "cli/outbox/sources.h"
 #include "sources/source_check.h"
 
@@ -152,11 +153,50 @@ static int purge(trilha_cli *cli, const trilha_cli_args *args, bool dry_run) {
   return status == TRILHA_EXIT_OK && *trilha_cli_interrupted() ? tell_stopped(cli) : status;
 }
 
-int trilha_cli_run_purge_plan(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_purge_plan(trilha_cli *cli, const trilha_cli_args *args) {
   return purge(cli, args, true);
 }
 
-int trilha_cli_run_purge_run(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_purge_run(trilha_cli *cli, const trilha_cli_args *args) {
   if (trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   return purge(cli, args, false);
 }
+
+/* clang-format off */
+static const trilha_cli_option purge_plan_options[] = {SCHEMA, SOURCES, PURGE_WINDOWS, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_purge_plan =
+  {.noun = "purge",
+   .name = "plan",
+   .summary = {"what a purge of outbox and inbox would take away", "o que uma limpeza de outbox e inbox removeria"},
+   .explains = {"Counts settled messages and accepted rows of the inbox that are older than --messages and --inbox, as 'trilha purge run' would find them, and "
+                "changes nothing. The windows are checked: the inbox must keep at least --retry plus --restore, settled messages at least --restore.",
+                "Conta as mensagens concluídas e as linhas aceitas do inbox mais antigas que --messages e --inbox, como 'trilha purge run' as acharia, e não "
+                "muda nada. As janelas são conferidas: o inbox deve guardar ao menos --retry mais --restore, mensagens concluídas ao menos --restore."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = purge_plan_options,
+   .examples = {{"trilha purge plan --schema billing --messages 30d --inbox 60d --retry 30d --restore 14d", {"before the first time", "antes da primeira vez"}}},
+   .run = trilha_cli_run_purge_plan};
+
+static const trilha_cli_option purge_run_options[] = {SCHEMA, SOURCES, PURGE_WINDOWS, REASON, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_purge_run =
+  {.noun = "purge",
+   .name = "run",
+   .summary = {"take settled messages and old rows of the inbox away", "remover mensagens concluídas e linhas antigas do inbox"},
+   .explains = {"Deletes, in short transactions that hold up neither producers nor workers, messages that every destination accepted or an operator gave up "
+                "longer ago than --messages, and rows of the inbox older than --inbox. A message goes only with every earlier one of its aggregate. Trail, "
+                "revisions without their content, receipts and the last sequences stay. Refused when a repeat that may still come would be taken for new. "
+                "An interrupt ends it between two transactions; running it again goes on.",
+                "Remove, em transações curtas que não atrasam produtores nem workers, mensagens que todo destino aceitou ou um operador descartou há mais tempo "
+                "que --messages, e linhas do inbox mais antigas que --inbox. Uma mensagem só sai com todas as anteriores do seu agregado. Trilha, revisões "
+                "sem seu conteúdo, recibos e as últimas sequências ficam. Recusado quando uma repetição ainda possível seria tomada por nova. Uma interrupção "
+                "a encerra entre duas transações; rodar de novo continua."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = purge_run_options,
+   .examples = {{"trilha purge run --schema billing --messages 30d --inbox 60d --retry 30d --restore 14d --reason 'monthly purge'",
+                 {"as a scheduled job", "como tarefa agendada"}}},
+   .run = trilha_cli_run_purge_run};
+/* clang-format on */

@@ -2,6 +2,7 @@
 #include "cli/core/messages.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/outbox_options.h"
 
 static trilha_service_grant key_of(const trilha_cli_args *args) {
   return (trilha_service_grant){.credential = trilha_text_of(args->operands[0]),
@@ -46,11 +47,11 @@ static int run_change(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_o
   return trilha_cli_with_outbox(cli, args, work);
 }
 
-int trilha_cli_run_service_grant(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_service_grant(trilha_cli *cli, const trilha_cli_args *args) {
   return run_change(cli, args, grant);
 }
 
-int trilha_cli_run_service_revoke(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_service_revoke(trilha_cli *cli, const trilha_cli_args *args) {
   return run_change(cli, args, revoke);
 }
 
@@ -84,6 +85,72 @@ static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   return status;
 }
 
-int trilha_cli_run_service_list(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_service_list(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, list);
 }
+
+/* clang-format off */
+static const trilha_cli_option service_options[] = {
+    SCHEMA, DESTINATION("to which destination (needed)", "para qual destino (obrigatória)"),
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"of which tenant (needed)", "de qual inquilino (obrigatória)"}},
+    {"company", 0, TRILHA_CLI_TEXT, false, 0, "COMPANY",
+     {"of which company; default: messages that name none", "de qual empresa; padrão: mensagens que não nomeiam nenhuma"}},
+    {"operation", 0, TRILHA_CLI_TEXT, false, 0, "TYPE", {"the message type that is dispatched (needed)", "o tipo de mensagem despachado (obrigatória)"}},
+    REASON, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_service_grant =
+  {.noun = "service",
+   .name = "grant",
+   .summary = {"let workers dispatch a message type in a service's name", "deixar workers despachar um tipo de mensagem em nome de um serviço"},
+   .explains = {"CREDENTIAL may dispatch one message type of one tenant, and of one company where messages name one, to one destination: nothing else, and "
+                "there are no wildcards. With the first grant the outbox is closed for good: from then on a message without a grant is dead-lettered "
+                "(SERVICE_FORBIDDEN) and never sent. On PostgreSQL a credential is a role of the database that workers log in as or are members of, "
+                "and only the owner of the outbox grants; on SQLite it is the name of 'worker run --service'. Rights in the database are another matter: "
+                "'outbox grant'. Who and why are kept for good.",
+                "CREDENTIAL pode despachar um tipo de mensagem de um inquilino, e de uma empresa quando as mensagens a nomeiam, para um destino: nada mais, e "
+                "não há curingas. Com a primeira concessão o outbox se fecha de vez: daí em diante uma mensagem sem concessão é morta "
+                "(SERVICE_FORBIDDEN) e nunca enviada. No PostgreSQL uma credencial é um papel do banco com que os workers entram ou de que são membros, "
+                "e só o dono do outbox concede; no SQLite é o nome de 'worker run --service'. Direitos no banco são outra coisa: 'outbox grant'. Quem e "
+                "por quê ficam guardados para sempre."},
+   .operands = "CREDENTIAL",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE,
+   .options = service_options,
+   .examples = {{"trilha service grant billing_relay --schema billing --destination erp --tenant acme --operation invoice.issued --reason 'contract 7'",
+                 {"one type of one tenant", "um tipo de um inquilino"}}},
+   .run = trilha_cli_run_service_grant};
+
+const trilha_cli_verb trilha_cli_verb_service_revoke =
+  {.noun = "service",
+   .name = "revoke",
+   .summary = {"take such a grant back, from the next message on", "retirar essa concessão, a partir da próxima mensagem"},
+   .explains = {"Takes back what 'service grant' gave, named the same way. Running workers obey with their next message. What was dead-lettered for want of a grant "
+                "goes on by 'outbox retry --code SERVICE_FORBIDDEN' once it is granted again.",
+                "Retira o que 'service grant' deu, nomeado do mesmo modo. Workers em execução obedecem na próxima mensagem. O que morreu por falta de concessão "
+                "segue com 'outbox retry --code SERVICE_FORBIDDEN' depois de concedido de novo."},
+   .operands = "CREDENTIAL",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE,
+   .options = service_options,
+   .examples = {{"trilha service revoke billing_relay --schema billing --destination erp --tenant acme --operation invoice.issued --reason 'contract ended'",
+                 {"from the next message on", "a partir da próxima mensagem"}}},
+   .run = trilha_cli_run_service_revoke};
+
+static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_service_list =
+  {.noun = "service",
+   .name = "list",
+   .summary = {"what workers may dispatch in whose name", "o que workers podem despachar em nome de quem"},
+   .explains = {"Lists every grant and how it stands, with who changed it last and why. While there is none, workers dispatch without a credential.",
+                "Lista cada concessão e como está, com quem a mudou por último e por quê. Enquanto não há nenhuma, workers despacham sem credencial."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = outbox_schema_options,
+   .examples = {{"trilha service list --schema billing", {"with who and why", "com quem e por quê"}}},
+   .run = trilha_cli_run_service_list};
+/* clang-format on */

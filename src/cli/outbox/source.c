@@ -69,7 +69,7 @@ static void put_source(void *user, const trilha_config_source *s) {
   trilha_cli_table_add_number(&r->table, s->attempts);
 }
 
-int trilha_cli_run_source_list(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_source_list(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const headings[] = {"SOURCE",     "STORE",    "SCHEMA",  "DESTINATIONS",
                                          "TIMEOUT_MS", "LEASE_MS", "ATTEMPTS"};
   trilha_cli_rows r;
@@ -115,7 +115,7 @@ static void check_source(void *user, const trilha_config_source *source) {
   trilha_source_check_run(&(trilha_source_check){.source = source, .tell = tell, .user = c, .may_name_places = true});
 }
 
-int trilha_cli_run_source_check(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_source_check(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const headings[] = {"SOURCE", "CHECK", "STATUS", "WHAT_TO_DO"};
   checking c = {.all_fine = true};
   trilha_cli_rows_begin(&c.rows, cli, headings, sizeof headings / sizeof headings[0]);
@@ -125,3 +125,50 @@ int trilha_cli_run_source_check(trilha_cli *cli, const trilha_cli_args *args) {
                       (trilha_cli_words){SAY_NO_SOURCES});
   return status != TRILHA_EXIT_OK || c.all_fine ? status : TRILHA_EXIT_FAILED;
 }
+
+/* clang-format off */
+static const trilha_cli_option serve_options[] = {
+    CONFIG_OPTION,
+    {"dev",
+     0,
+     TRILHA_CLI_FLAG,
+     false,
+     0,
+     NULL,
+     {"for development: lists the error codes and their HTTP statuses at the start",
+      "para desenvolver: lista no início os códigos de erro e seus status HTTP"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_source_list =
+  {.noun = "source",
+   .name = "list",
+   .summary = {"the outboxes that the configuration registers", "os outboxes que a configuração registra"},
+   .explains = {"Lists the entries of 'sources' in the configuration with their windows. Passwords are not shown.",
+                "Lista as entradas de 'sources' na configuração com seus prazos. Senhas não são mostradas."},
+   .operands = "[SOURCE]",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_JSON,
+   .options = serve_options,
+   .examples = {{"trilha source list --config /etc/trilha/trilha.yaml", {"what is registered", "o que está registrado"}}},
+   .run = trilha_cli_run_source_list};
+
+const trilha_cli_verb trilha_cli_verb_source_check =
+  {.noun = "source",
+   .name = "check",
+   .summary = {"is each registered outbox as it must be?", "cada outbox registrado está como deve?"},
+   .explains = {"For each entry of 'sources', or one: whether its windows fit together (a lease exceeds time-out and margin, the inbox outlives retries and "
+                "restores), its database is reached, the outbox there is of this version, this role may deliver or operate and nobody can write past the "
+                "functions, and every destination has a route. Each finding says what mends it. Exit status 1 when something is wrong.",
+                "Para cada entrada de 'sources', ou uma: se os prazos combinam (um arrendamento passa de tempo limite e margem, o inbox dura mais que "
+                "repetições e restaurações), o banco é alcançado, o outbox é desta versão, este papel pode entregar ou operar e ninguém escreve sem as funções, e "
+                "cada destino tem uma rota. Cada achado diz o que o resolve. Código de saída 1 quando algo está errado."},
+   .operands = "[SOURCE]",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_JSON,
+   .options = serve_options,
+   .examples = {{"trilha source check billing --config /etc/trilha/trilha.yaml", {"before workers start", "antes de os workers começarem"}}},
+   .run = trilha_cli_run_source_check};
+/* clang-format on */

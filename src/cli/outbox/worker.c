@@ -11,6 +11,7 @@
 #include "cli/core/stop.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/outbox_options.h"
 #include "cli/outbox/relays.h"
 #include "cli/serve/serve_internal.h"
 #include "sources/source_check.h"
@@ -211,7 +212,7 @@ static int pick_transport(trilha_cli *cli, const trilha_cli_args *args, size_t *
   return ways == 1 ? TRILHA_EXIT_OK : trilha_cli_usage(cli, SAY_WORKER_TRANSPORT);
 }
 
-int trilha_cli_run_worker(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_worker(trilha_cli *cli, const trilha_cli_args *args) {
   worker w = {.cli = cli, .lines = PTHREAD_MUTEX_INITIALIZER};
   trilha_cli_sources sources = {.count = 0};
   way out = {.transport.destination = trilha_cli_text(args, "destination")};
@@ -230,3 +231,73 @@ int trilha_cli_run_worker(trilha_cli *cli, const trilha_cli_args *args) {
   free(w.exec.argv);
   return status;
 }
+
+/* clang-format off */
+static const trilha_cli_option worker_options[] = {
+    SCHEMA,
+    SOURCES,
+    DESTINATION("whose messages are sent (needed)", "de quem são as mensagens enviadas (obrigatória)"),
+    {"bus", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"publish them into the event log", "publicá-las no registro de eventos"}},
+    {"log", 0, TRILHA_CLI_TEXT, false, 0, "URL",
+     {"with --bus: the store of that log; default: the same as --store, with sources the configuration's store",
+      "com --bus: o armazenamento desse registro; padrão: o mesmo de --store, com fontes o store da configuração"}},
+    {"stdout", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"write each as a JSON line", "escrever cada uma como uma linha JSON"}},
+    {"webhook", 0, TRILHA_CLI_TEXT, false, 0, "URL",
+     {"POST each as a CloudEvent; only 2xx accepts it", "enviar cada uma por POST como CloudEvent; só 2xx a aceita"}},
+    {"secret-file", 0, TRILHA_CLI_TEXT, false, 0, "FILE",
+     {"with --webhook: whsec_ secrets that sign, newest first, in a file nobody else may read; or TRILHA_WEBHOOK_SECRETS; without either nothing is signed",
+      "com --webhook: segredos whsec_ que assinam, o mais novo primeiro, num arquivo que ninguém mais pode ler; ou TRILHA_WEBHOOK_SECRETS; sem nenhum dos dois nada é assinado"}},
+    {"structured", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"with --webhook: the event as one JSON object", "com --webhook: o evento como um objeto JSON"}},
+    {"allow-network", 0, TRILHA_CLI_TEXT, true, 0, "CIDR",
+     {"with --webhook: may be reached although it is private or the like; repeats",
+      "com --webhook: pode ser alcançada embora seja privada ou semelhante; repetível"}},
+    {"ca-file", 0, TRILHA_CLI_TEXT, false, 0, "FILE",
+     {"with --webhook: certificates to trust instead of the system's", "com --webhook: certificados confiáveis em vez dos do sistema"}},
+    {"exec", 'x', TRILHA_CLI_COMMAND, false, 0, "CMD ARG…",
+     {"run a program for each, with the message as a JSON line on its input: everything up to the end or to --",
+      "executar um programa para cada uma, com a mensagem como linha JSON na sua entrada: tudo até o fim ou até --"}},
+    {"timeout", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS", {"of one send; default 10", "de um envio; padrão 10"}},
+    {"lease", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS",
+     {"default 30; must exceed --timeout by more than 5", "padrão 30; deve passar de --timeout em mais de 5"}},
+    {"attempts", 0, TRILHA_CLI_NUMBER, false, 1, "N", {"then a message is dead-lettered; default 10", "depois a mensagem é morta; padrão 10"}},
+    {"backoff", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS",
+     {"longest pause between attempts; default 300", "maior pausa entre tentativas; padrão 300"}},
+    {"quota", 0, TRILHA_CLI_NUMBER, false, 1, "N",
+     {"most lanes of one tenant in flight; default 8, and more while a backlog lasts",
+      "máximo de faixas de um inquilino em voo; padrão 8, e mais enquanto houver acúmulo"}},
+    {"weight", 0, TRILHA_CLI_NUMBER, false, 1, "N",
+     {"threads that take lanes, each with a connection; default 1", "threads que tomam faixas, cada uma com uma conexão; padrão 1"}},
+    {"service", 0, TRILHA_CLI_TEXT, false, 0, "CREDENTIAL",
+     {"in whose name, where the outbox asks for a grant; default on PostgreSQL the login", "em nome de quem, onde o outbox exige concessão; padrão no PostgreSQL o login"}},
+    {"once", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"end when nothing is due; what fails waits for the next run", "terminar quando nada estiver vencido; o que falha espera a próxima execução"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_worker_run =
+  {.noun = "worker",
+   .name = "run",
+   .summary = {"deliver an outbox's messages to a destination", "entregar as mensagens de um outbox a um destino"},
+   .explains = {"Sends each message at least once, in order within its aggregate. A program of --exec accepts a message "
+                "by exit status 0 and refuses it for good by 65; anything else, and no end within --timeout, is tried "
+                "again after a pause. The last line of its standard error is kept as the reason, so it must hold "
+                "nothing of the payload. A webhook accepts by 2xx and refuses for good by 400, 413, 415 or 422; what "
+                "its URL resolves to must be public or in --allow-network; secrets and TRILHA_WEBHOOK_AUTHORIZATION "
+                "never stand in the command line. Any number of workers may share an outbox. The first SIGTERM lets "
+                "what is under way end.",
+                "Envia cada mensagem ao menos uma vez, em ordem dentro do seu agregado. Um programa de --exec aceita "
+                "uma mensagem com código de saída 0 e a recusa de vez com 65; qualquer outro, ou não terminar dentro "
+                "de --timeout, é tentado de novo após uma pausa. A última linha da sua saída de erros fica como "
+                "motivo, logo não pode conter nada do payload. Um webhook aceita com 2xx e recusa de vez com 400, 413, "
+                "415 ou 422; o endereço da URL deve ser público ou estar em --allow-network; segredos e "
+                "TRILHA_WEBHOOK_AUTHORIZATION nunca ficam na linha de comando. Vários workers podem dividir um outbox. O primeiro "
+                "SIGTERM deixa terminar o que está em andamento."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
+   .options = worker_options,
+   .examples = {{"trilha worker run --schema billing --destination log --bus", {"into the event log", "para o registro de eventos"}},
+                {"trilha worker run --schema billing --destination shop --webhook https://shop.example/hook --secret-file hook.secret",
+                 {"to somebody's server, signed", "para o servidor de alguém, assinadas"}},
+                {"trilha worker run --schema billing --destination erp --exec ./send-to-erp",
+                 {"by a program of yours", "por um programa seu"}}},
+   .run = trilha_cli_run_worker};
+/* clang-format on */

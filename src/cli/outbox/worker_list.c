@@ -2,6 +2,7 @@
 #include "cli/core/messages.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/outbox_options.h"
 #include "trilha/relay.h"
 
 static void put_worker_json(trilha_cli_output *out, const trilha_outbox_worker *w) {
@@ -48,7 +49,7 @@ static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   return status;
 }
 
-int trilha_cli_run_worker_list(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_worker_list(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_with_outbox(cli, args, list);
 }
 
@@ -63,7 +64,47 @@ static trilha_status drain(trilha_cli *cli, const trilha_cli_args *args, trilha_
   return TRILHA_OK;
 }
 
-int trilha_cli_run_worker_drain(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_worker_drain(trilha_cli *cli, const trilha_cli_args *args) {
   if (trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   return trilha_cli_with_outbox(cli, args, drain);
 }
+
+/* clang-format off */
+static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_worker_list =
+  {.noun = "worker",
+   .name = "list",
+   .summary = {"who delivers an outbox's messages", "quem entrega as mensagens de um outbox"},
+   .explains = {"Lists the workers that are registered in the outbox: since when they run, when they were heard of last, what they deliver and how many "
+                "lanes they hold. A worker says every 5 seconds that it is there; one that is silent has ended without a word or cannot reach the "
+                "database, and its leases run out by themselves.",
+                "Lista os workers registrados no outbox: desde quando rodam, quando deram notícia pela última vez, o que entregam e quantas faixas têm em "
+                "mãos. Um worker dá notícia a cada 5 segundos; um silencioso terminou sem avisar ou não alcança o banco, e seus arrendamentos "
+                "expiram sozinhos."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = outbox_schema_options,
+   .examples = {{"trilha worker list --schema billing", {"since when, and with how many leases", "desde quando, e com quantos arrendamentos"}}},
+   .run = trilha_cli_run_worker_list};
+
+static const trilha_cli_option worker_drain_options[] = {SCHEMA, REASON, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_worker_drain =
+  {.noun = "worker",
+   .name = "drain",
+   .summary = {"have a worker finish what it holds, and end", "fazer um worker terminar o que tem em mãos e encerrar"},
+   .explains = {"Asks a worker, wherever it runs, to take no more lanes, to finish those it holds and to end. It hears of it within 5 seconds. Who asked and "
+                "why are kept in the trail.",
+                "Pede a um worker, onde quer que rode, que não pegue mais faixas, termine as que tem e encerre. Ele fica sabendo em até 5 segundos. Quem "
+                "pediu e por quê ficam na trilha."},
+   .operands = "WORKER",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE,
+   .options = worker_drain_options,
+   .examples = {{"trilha worker drain app1:4711:0badcafe --schema billing --reason 'new release'",
+                 {"before its machine is taken away", "antes de retirar a máquina"}}},
+   .run = trilha_cli_run_worker_drain};
+/* clang-format on */

@@ -85,7 +85,7 @@ void trilha_cli_come_to_rest(void) {
 #endif
 }
 
-int trilha_cli_run_config_check(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_config_check(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_config *config = NULL;
   int status = trilha_cli_load_config(cli, args, &config);
   trilha_config_free(config);
@@ -109,7 +109,7 @@ static void show_json(trilha_cli *cli, trilha_setting s, trilha_text value, cons
   trilha_cli_puts(&cli->out, "}\n");
 }
 
-int trilha_cli_run_config_show(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_config_show(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const headings[] = {"SETTING", "VALUE", "ORIGIN", "VARIABLE"};
   trilha_config *config = NULL;
   int status = trilha_cli_load_config(cli, args, &config);
@@ -138,3 +138,41 @@ int trilha_cli_run_config_show(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_config_free(config);
   return TRILHA_EXIT_OK;
 }
+
+/* clang-format off */
+static const trilha_cli_option config_options[] = {
+    CONFIG_OPTION,
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_config_check =
+  {.noun = "config",
+   .name = "check",
+   .summary = {"is the configuration right?", "a configuração está certa?"},
+   .explains = {"Reads the configuration as 'trilha serve' would and lists everything that is wrong, with line and "
+                "column; values are never quoted. Exit status 3 when something is wrong. Files, programs and outboxes "
+                "that it names are not looked at: 'trilha source check' does so for the outboxes.",
+                "Lê a configuração como 'trilha serve' leria e lista tudo o que está errado, com linha e coluna; "
+                "valores nunca são citados. Código de saída 3 quando algo está errado. Arquivos, programas e outboxes "
+                "que ela nomeia não são olhados: 'trilha source check' o faz com os outboxes."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = config_options,
+   .examples = {{"trilha config check --config /etc/trilha/trilha.yaml", {"before a restart", "antes de reiniciar"}}},
+   .run = trilha_cli_run_config_check};
+
+const trilha_cli_verb trilha_cli_verb_config_show =
+  {.noun = "config",
+   .name = "show",
+   .summary = {"every setting, its value and where it came from", "cada ajuste, seu valor e de onde veio"},
+   .explains = {"Lists every setting with its value, where that came from (default, file, environment, flag) and the "
+                "environment variable that sets it. Passwords are not shown.",
+                "Lista cada ajuste com seu valor, de onde ele veio (padrão, arquivo, ambiente, opção) e a variável de "
+                "ambiente que o define. Senhas não são mostradas."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = config_options,
+   .examples = {{"trilha config show --json | jq -r 'select(.origin != \"default\")'",
+                 {"what was changed", "o que foi mudado"}}},
+   .run = trilha_cli_run_config_show};
+/* clang-format on */

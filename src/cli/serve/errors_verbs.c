@@ -67,15 +67,43 @@ int trilha_cli_show_error_codes(trilha_cli *cli) {
   return with_map(cli, show_all, NULL);
 }
 
-int trilha_cli_run_errors_list(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_errors_list(trilha_cli *cli, const trilha_cli_args *args) {
   (void)args;
   return trilha_cli_show_error_codes(cli);
 }
 
-int trilha_cli_run_errors_explain(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_errors_explain(trilha_cli *cli, const trilha_cli_args *args) {
   int status = with_map(cli, show_one, args->operands[0]);
   trilha_error known = {0};
   memcpy(known.code, args->operands[0], strnlen(args->operands[0], sizeof known.code - 1));
   trilha_cli_hint_remedy(cli, &known);
   return status;
 }
+
+/* clang-format off */
+const trilha_cli_verb trilha_cli_verb_errors_list =
+  {.noun = "errors",
+   .name = "list",
+   .summary = {"HTTP statuses of error codes, and why", "status HTTP dos códigos de erro, e por quê"},
+   .explains = {"Lists the rules that give an error code its HTTP status: exact mappings with their reason, then the "
+                "ten suffixes, then 400. The reason is never part of an answer.",
+                "Lista as regras que dão a um código de erro seu status HTTP: os mapeamentos exatos com sua razão, "
+                "depois os dez sufixos, depois 400. A razão nunca faz parte de uma resposta."},
+   .operands = "",
+   .shared = TRILHA_CLI_JSON,
+   .examples = {{"trilha errors list", {"the whole table", "a tabela inteira"}}},
+   .run = trilha_cli_run_errors_list};
+
+const trilha_cli_verb trilha_cli_verb_errors_explain =
+  {.noun = "errors",
+   .name = "explain",
+   .summary = {"one error code", "um código de erro"},
+   .explains = {"Says which HTTP status a code has, by which rule and why, and what to do about it where that is known.",
+                "Diz qual status HTTP um código tem, por qual regra e por quê, e o que fazer quando se sabe."},
+   .operands = "CODE",
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_JSON,
+   .examples = {{"trilha errors explain STORE_URL_INVALID", {"what to do?", "o que fazer?"}}},
+   .run = trilha_cli_run_errors_explain};
+/* clang-format on */

@@ -17,30 +17,6 @@
 #include "cli/serve/serve_messages.h"
 #include "json/json.h"
 
-#define CONFIG_OPTION                                                                                                 \
-  {                                                                                                                   \
-    "config", 'c', TRILHA_CLI_FILE, false, 0, "FILE", {                                                               \
-      "the configuration; default: trilha.yaml, if it is there", "a configuração; padrão: trilha.yaml, se existir" \
-    }                                                                                                                 \
-  }
-
-const trilha_cli_option trilha_cli_serve_options[] = {
-    CONFIG_OPTION,
-    {"dev",
-     0,
-     TRILHA_CLI_FLAG,
-     false,
-     0,
-     NULL,
-     {"for development: lists the error codes and their HTTP statuses at the start",
-      "para desenvolver: lista no início os códigos de erro e seus status HTTP"}},
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
-const trilha_cli_option trilha_cli_config_options[] = {
-    CONFIG_OPTION,
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
-
 /* --- diagnostics: one JSON object a line ------------------------------------------------------------------------ */
 
 static void add_field(trilha_buffer *line, const trilha_field *field) {
@@ -168,7 +144,7 @@ static int serve_store(trilha_cli *cli, const trilha_cli_args *args, const trilh
   return TRILHA_EXIT_OK;
 }
 
-int trilha_cli_run_serve(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_serve(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_config *config = NULL;
   trilha *handle = NULL;
   trilha_error error = {0};
@@ -194,3 +170,42 @@ int trilha_cli_run_serve(trilha_cli *cli, const trilha_cli_args *args) {
   close(signals);
   return status;
 }
+
+/* clang-format off */
+static const trilha_cli_option serve_options[] = {
+    CONFIG_OPTION,
+    {"dev",
+     0,
+     TRILHA_CLI_FLAG,
+     false,
+     0,
+     NULL,
+     {"for development: lists the error codes and their HTTP statuses at the start",
+      "para desenvolver: lista no início os códigos de erro e seus status HTTP"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_serve =
+  {.name = "serve",
+   .summary = {"the operators' API, health and metrics", "a API dos operadores, saúde e métricas"},
+   .explains = {"Runs the HTTP API for operators (queries of the log, dead letters, types, consumers, reprocessing) and, "
+                "on a second listener, /livez, /readyz, /metrics and /statusz. Both listen on loopback unless told "
+                "otherwise. Nobody is let in without a token (JWT) and an allowed address; without keys the API does "
+                "not start. No route publishes. SIGTERM lets requests under way end; SIGHUP reads allowlists, keys and "
+                "token rules anew. Diagnostics are JSON lines on standard error. The program that serve.alerts.command "
+                "names is told of dead letters, those of outboxes in 'sources' too; 'trilha config show' lists the "
+                "settings.",
+                "Executa a API HTTP dos operadores (consultas ao registro, DLQ, tipos, consumidores, reprocessamento) "
+                "e, num segundo endereço, /livez, /readyz, /metrics e /statusz. Ambos escutam no loopback salvo ordem "
+                "em contrário. Ninguém entra sem um token (JWT) e um endereço permitido; sem chaves a API não inicia. "
+                "Nenhuma rota publica. SIGTERM deixa terminar os pedidos em andamento; SIGHUP lê de novo listas de "
+                "endereços, chaves e regras de token. Os diagnósticos são linhas JSON na saída de erros. O programa em "
+                "serve.alerts.command é avisado de entradas na DLQ, e das mortas de outboxes em 'sources'; "
+                "'trilha config show' lista as configurações."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE,
+   .options = serve_options,
+   .examples = {{"trilha serve --config /etc/trilha/trilha.yaml", {"as a service", "como serviço"}},
+                {"trilha serve --dev", {"while writing a client", "ao escrever um cliente"}}},
+   .run = trilha_cli_run_serve};
+/* clang-format on */

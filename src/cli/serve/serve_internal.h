@@ -5,6 +5,13 @@
 #include "cli/core/cli_internal.h"
 #include "config/config.h"
 
+#define CONFIG_OPTION                                                                                                 \
+  {                                                                                                                   \
+    "config", 'c', TRILHA_CLI_FILE, false, 0, "FILE", {                                                               \
+      "the configuration; default: trilha.yaml, if it is there", "a configuração; padrão: trilha.yaml, se existir" \
+    }                                                                                                                 \
+  }
+
 /* The file that --config names (default: what TRILHA_CONFIG names, else trilha.yaml, if it is there), the environment
  * and --store. On failure every problem was told; the exit status is then 3, or 1 for a file that cannot be read. */
 int trilha_cli_load_config(trilha_cli *cli, const trilha_cli_args *args, trilha_config **ret_config);
@@ -19,18 +26,5 @@ void trilha_cli_come_to_rest(void);
 
 /* The table of `trilha errors list`; the exit status. */
 int trilha_cli_show_error_codes(trilha_cli *cli);
-
-extern const trilha_cli_option trilha_cli_serve_options[];
-extern const trilha_cli_option trilha_cli_config_options[];
-extern const trilha_cli_option trilha_cli_token_options[];
-extern const trilha_cli_option trilha_cli_audit_options[];
-int trilha_cli_run_errors_list(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_errors_explain(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_audit_list(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_audit_lint(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_serve(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_config_check(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_config_show(trilha_cli *cli, const trilha_cli_args *args);
-int trilha_cli_run_token_issue(trilha_cli *cli, const trilha_cli_args *args);
 
 #endif

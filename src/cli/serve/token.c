@@ -10,41 +10,6 @@
 
 enum { MINUTES_DEFAULT = 60 };
 
-const trilha_cli_option trilha_cli_token_options[] = {
-    {"subject",
-     0,
-     TRILHA_CLI_TEXT,
-     false,
-     0,
-     "NAME",
-     {"who it is for; default: your login", "para quem; padrão: seu login"}},
-    {"minutes",
-     0,
-     TRILHA_CLI_NUMBER,
-     false,
-     1,
-     "N",
-     {"how long it is valid; default 60", "por quanto tempo vale; padrão 60"}},
-    {"role",
-     0,
-     TRILHA_CLI_TEXT,
-     true,
-     0,
-     "ROLE",
-     {"one of the claim role; repeats; default admin", "um do claim role; repetível; padrão admin"}},
-    {"audience", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"the claim aud; default trilha", "o claim aud; padrão trilha"}},
-    {"issuer", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"the claim iss; default: none", "o claim iss; padrão: nenhum"}},
-    {"tenant",
-     't',
-     TRILHA_CLI_TEXT,
-     true,
-     0,
-     "TENANT",
-     {"one of the claim tenant, * for all; repeats; default: none",
-      "um do claim tenant, * para todos; repetível; padrão: nenhum"}},
-    {NULL, 0, TRILHA_CLI_FLAG, false, 0, NULL, {NULL, NULL}},
-};
-
 static trilha_text or_else(trilha_text given, const char *otherwise) {
   return given.data == NULL ? trilha_text_of(otherwise) : given;
 }
@@ -108,7 +73,7 @@ static int issue(trilha_cli *cli, const char *path, const trilha_token_claims *c
   return status;
 }
 
-int trilha_cli_run_token_issue(trilha_cli *cli, const trilha_cli_args *args) {
+static int trilha_cli_run_token_issue(trilha_cli *cli, const trilha_cli_args *args) {
   char login[64];
   trilha_text user = trilha_cli_user(login, sizeof login), subject = trilha_cli_text(args, "subject");
   int64_t now_s = trilha_clock_wall_us() / 1000000;
@@ -133,3 +98,60 @@ int trilha_cli_run_token_issue(trilha_cli *cli, const trilha_cli_args *args) {
   free(tenants);
   return status;
 }
+
+/* clang-format off */
+static const trilha_cli_option token_options[] = {
+    {"subject",
+     0,
+     TRILHA_CLI_TEXT,
+     false,
+     0,
+     "NAME",
+     {"who it is for; default: your login", "para quem; padrão: seu login"}},
+    {"minutes",
+     0,
+     TRILHA_CLI_NUMBER,
+     false,
+     1,
+     "N",
+     {"how long it is valid; default 60", "por quanto tempo vale; padrão 60"}},
+    {"role",
+     0,
+     TRILHA_CLI_TEXT,
+     true,
+     0,
+     "ROLE",
+     {"one of the claim role; repeats; default admin", "um do claim role; repetível; padrão admin"}},
+    {"audience", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"the claim aud; default trilha", "o claim aud; padrão trilha"}},
+    {"issuer", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"the claim iss; default: none", "o claim iss; padrão: nenhum"}},
+    {"tenant",
+     't',
+     TRILHA_CLI_TEXT,
+     true,
+     0,
+     "TENANT",
+     {"one of the claim tenant, * for all; repeats; default: none",
+      "um do claim tenant, * para todos; repetível; padrão: nenhum"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_token_issue =
+  {.noun = "token",
+   .name = "issue",
+   .summary = {"a token for the API, for local development", "um token para a API, para desenvolver"},
+   .explains = {"Prints a token (ES256) that the API accepts, signed with the private key in FILE. A FILE that is not "
+                "there is made (mode 0600), with the public key beside it in FILE.pub. Written to the audit trail of "
+                "the store first. For local development: in production an identity provider issues tokens.",
+                "Mostra um token (ES256) que a API aceita, assinado com a chave privada em FILE. Um FILE que não "
+                "existe é criado (modo 0600), com a chave pública ao lado em FILE.pub. Antes, escreve na trilha de "
+                "auditoria do armazenamento. Para desenvolvimento local: em produção quem emite tokens é um provedor "
+                "de identidade."},
+   .operands = "FILE",
+   .operand_kind = TRILHA_CLI_FILE,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE,
+   .options = token_options,
+   .examples = {{"trilha token issue dev.pem --subject ana", {"for an hour", "por uma hora"}}},
+   .run = trilha_cli_run_token_issue};
+/* clang-format on */

@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "relay/relay.h"
 #include "transport/webhook/webhook_internal.h"
+#include "transport/wire/wire.h"
 
 /* --- the guard ------------------------------------------------------------------------------------------------ */
 
