@@ -25,7 +25,7 @@ paths:
         - {name: sequence_inicio, in: query, schema: {type: integer, minimum: 0}, description: inclusive}
         - {name: sequence_fim, in: query, schema: {type: integer, minimum: 1}, description: inclusive}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: above 500 it is lowered to 500}
-        - {name: deslocamento, in: query, schema: {type: integer, minimum: 0, default: 0}, description: not together with apos}
+        - {name: deslocamento, in: query, schema: {type: integer, minimum: 0}, description: not together with apos}
         - {name: apos, in: query, schema: {type: integer, minimum: 0}, description: go on after this sequence; the answer is then a KeysetPage}
       responses:
         '200':
@@ -268,7 +268,7 @@ paths:
       summary: Lanes with work, dead ones first, then failing ones
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: tenant, in: query, schema: {type: string}, description: without it all tenants are looked at, which is audited; a token for one tenant means that one}
+        - {name: tenant, in: query, schema: {type: string}, description: 'without it all tenants are looked at, which is audited; a token for one tenant means that one'}
         - {name: destination, in: query, schema: {type: string}}
         - {name: status, in: query, schema: {enum: [Pending, Dispatching, Failed, DeadLettered]}, description: of the head}
         - {name: code, in: query, schema: {type: string}, description: of the head's last failure}
@@ -338,7 +338,7 @@ paths:
       summary: What consumers accepted, the last first
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: tenant, in: query, schema: {type: string}, description: without it all tenants are looked at, which is audited; a token for one tenant means that one}
+        - {name: tenant, in: query, schema: {type: string}, description: 'without it all tenants are looked at, which is audited; a token for one tenant means that one'}
         - {name: consumer, in: query, schema: {type: string}}
         - {name: message_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: above 1000 it is lowered to 1000}
@@ -360,7 +360,7 @@ paths:
       summary: What came under a known key with other content, the last first
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: tenant, in: query, schema: {type: string}, description: without it all tenants are looked at, which is audited; a token for one tenant means that one}
+        - {name: tenant, in: query, schema: {type: string}, description: 'without it all tenants are looked at, which is audited; a token for one tenant means that one'}
         - {name: consumer, in: query, schema: {type: string}}
         - {name: message_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: above 1000 it is lowered to 1000}
@@ -707,12 +707,14 @@ components:
         colonia: {type: string, minLength: 1, maxLength: 100}
     Reprocessed:
       type: object
-      required: [reprocessados, falhas]
+      required: [reprocessados, falhas, failed, reason]
       additionalProperties: false
       properties:
         reprocessados: {type: integer, minimum: 0}
         falhas: {type: integer, minimum: 0}
         motivo: {enum: [no live listener, nothing pending, not finished in time]}
+        failed: {type: integer, minimum: 0, description: the same as falhas}
+        reason: {type: [string, 'null'], description: the same as motivo; null where motivo is absent}
     DeadLetter:
       type: object
       required: [id, event_id, sequence_number, tipo, colonia, handler_nome, mensagem_erro, pilha_erro, tentativas, ultima_tentativa, status, criado_em, resolvido_em]
@@ -818,14 +820,14 @@ components:
             required: [code, status, rule]
             additionalProperties: false
             properties:
-              code: {type: string, description: a code, a suffix with its underscore, or * for all others}
+              code: {type: string, description: 'a code, a suffix with its underscore, or * for all others'}
               status: {type: integer, minimum: 400, maximum: 599}
               rule: {enum: [exact, suffix, otherwise]}
     Source: {type: string, pattern: '^[a-z][a-z0-9-]{0,62}$'}
     MaybeTime: {type: [string, 'null'], pattern: '^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(Z|[+-][0-9]{2}:[0-9]{2})$'}
     OutboxSource:
       type: object
-      required: [source, store, schema, destinations, timeout_ms, margin_ms, lease_ms, attempts, backoff_ms, quota, weight, messages_days, inbox_days, retry_days, restore_days, batch, run, scan_ms]
+      required: [source, store, schema, destinations, timeout_ms, margin_ms, lease_ms, attempts, backoff_ms, quota, weight, messages_days, inbox_days, retry_days, restore_days, batch, run, scan_ms, destination_names]
       additionalProperties: false
       properties:
         source: {$ref: '#/components/schemas/Source'}
@@ -846,6 +848,7 @@ components:
         batch: {type: integer, minimum: 0}
         run: {type: integer, minimum: 1}
         scan_ms: {type: integer, minimum: 0}
+        destination_names: {type: array, items: {type: string}, description: the same as destinations; an array in the CLI too}
     OutboxSources:
       type: object
       required: [linhas]
@@ -879,12 +882,13 @@ components:
               quota: {type: integer, minimum: 1}
     OutboxCheck:
       type: object
-      required: [check, ok, text]
+      required: [check, ok, text, source]
       additionalProperties: false
       properties:
         check: {enum: [delivery windows, retention windows, reachable, version, grants, destinations]}
         ok: {type: boolean}
         text: {type: [string, 'null'], description: what is wrong and what mends it; of an error of the store only its code}
+        source: {$ref: '#/components/schemas/Source'}
     OutboxChecks:
       type: object
       required: [linhas]
@@ -899,7 +903,7 @@ components:
         linhas: {type: array, maxItems: 63, items: {$ref: '#/components/schemas/OutboxStanding'}}
     OutboxLane:
       type: object
-      required: [destination, tenant_id, aggregate_type, aggregate_key, status, head_sequence, attempts, behind, message_id, message_type, due_at, owner, error_code, error_text, head_at, failed_at, held]
+      required: [destination, tenant_id, aggregate_type, aggregate_key, status, head_sequence, attempts, behind, message_id, message_type, due_at, owner, error_code, error_text, head_at, failed_at, held, place]
       additionalProperties: false
       properties:
         destination: {type: string}
@@ -919,6 +923,7 @@ components:
         head_at: {$ref: '#/components/schemas/MaybeTime'}
         failed_at: {$ref: '#/components/schemas/MaybeTime'}
         held: {type: [string, 'null'], pattern: '^[A-Z][A-Z0-9_]+$', description: why nobody sends it now}
+        place: {$ref: '#/components/schemas/Sequence', description: pagination cursor; pass it as apos to get the lanes after this one}
     OutboxLanes:
       type: object
       required: [linhas, proximo]
@@ -928,13 +933,18 @@ components:
         proximo: {$ref: '#/components/schemas/Next'}
     OutboxMany:
       type: object
-      required: [linhas, count, passed, dry_run]
+      required: [linhas, count, passed, dry_run, selected, done, failed, untried, first_failed]
       additionalProperties: false
       properties:
         linhas: {type: array, maxItems: 1000, items: {$ref: '#/components/schemas/OutboxLane'}}
         count: {type: integer, minimum: 0}
         passed: {type: integer, minimum: 0, description: somebody else changed these meanwhile}
         dry_run: {type: boolean}
+        selected: {type: integer, minimum: 0}
+        done: {type: integer, minimum: 0, description: the same as count}
+        failed: {type: integer, minimum: 0}
+        untried: {type: integer, minimum: 0}
+        first_failed: {type: [string, 'null']}
     OutboxRetryMany:
       description: With code, before or both
       anyOf: [{required: [code]}, {required: [before]}]
@@ -967,7 +977,7 @@ components:
         override: {type: boolean, default: false}
     InboxEntry:
       type: object
-      required: [tenant_id, consumer, message_id, payload_sha256, accepted_at, result_bytes, duplicates, conflicts]
+      required: [tenant_id, consumer, message_id, payload_sha256, accepted_at, result_bytes, duplicates, conflicts, place]
       additionalProperties: false
       properties:
         tenant_id: {type: string}
@@ -978,6 +988,7 @@ components:
         result_bytes: {type: [integer, 'null'], minimum: 0}
         duplicates: {type: integer, minimum: 0}
         conflicts: {type: integer, minimum: 0}
+        place: {$ref: '#/components/schemas/Place'}
     Inbox:
       type: object
       required: [linhas, proximo]
@@ -987,7 +998,7 @@ components:
         proximo: {oneOf: [{$ref: '#/components/schemas/Place'}, {type: 'null'}]}
     InboxConflict:
       type: object
-      required: [tenant_id, consumer, message_id, accepted_sha256, accepted_at, received_sha256, received_at]
+      required: [tenant_id, consumer, message_id, accepted_sha256, accepted_at, received_sha256, received_at, place]
       additionalProperties: false
       properties:
         tenant_id: {type: string}
@@ -997,6 +1008,7 @@ components:
         accepted_at: {$ref: '#/components/schemas/MaybeTime'}
         received_sha256: {type: string, pattern: '^[0-9a-f]{64}$'}
         received_at: {$ref: '#/components/schemas/Time'}
+        place: {$ref: '#/components/schemas/Place'}
     InboxConflicts:
       type: object
       required: [linhas, proximo]
@@ -1177,12 +1189,13 @@ components:
         override: {type: boolean, default: false}
     OutboxDone:
       type: object
-      required: [message_id, destination, done]
+      required: [message_id, destination, done, dry_run]
       additionalProperties: false
       properties:
         message_id: {type: string}
         destination: {type: string}
         done: {enum: [retried, discarded]}
+        dry_run: {const: false}
     OutboxCorrect:
       type: object
       required: [payload, reason]
@@ -1223,7 +1236,7 @@ components:
         tally:
           type: object
           description: Of an operation on many that failed in the middle. What was done stays done, each with its row in the trail; the same request takes what is left
-          required: [selected, done, passed, failed, untried, first_failed]
+          required: [selected, done, passed, failed, untried, first_failed, count, dry_run]
           additionalProperties: false
           properties:
             selected: {type: integer, minimum: 0}
@@ -1232,3 +1245,5 @@ components:
             failed: {type: integer, minimum: 1}
             untried: {type: integer, minimum: 0}
             first_failed: {$ref: '#/components/schemas/Id'}
+            count: {type: integer, minimum: 0, description: the same as done}
+            dry_run: {type: boolean}

@@ -21,6 +21,7 @@ lib_cli = static_library('trilha_cli',
     'core/output.c',
     'core/progress.c',
     'core/reasons.c',
+    'core/record.c',
     'core/run.c',
     'core/say.c',
     'core/stop.c',
@@ -67,5 +68,5 @@ lib_cli = static_library('trilha_cli',
     'serve/serve.c',
     'serve/token.c',
   ), demo_types,
-  include_directories : [include_public, include_rooms], dependencies : [dep_base, dep_json, dep_schema, dep_config, dep_access, dep_sources, dep_serve, dep_transport_exec, dep_utf8proc])
+  include_directories : [include_public, include_rooms], dependencies : [dep_base, dep_json, dep_schema, dep_config, dep_access, dep_sources, dep_view, dep_serve, dep_transport_exec, dep_utf8proc])
 dep_cli = declare_dependency(link_with : lib_cli, include_directories : [include_public, include_rooms], dependencies : [dep_base])

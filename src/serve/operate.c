@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
+#include "view/log.h"
 
 enum { LETTERS_MOST = 500, COLONY_CHARS_MOST = 100 };
 
@@ -20,10 +21,7 @@ static void reprocess(trilha_call *call, trilha_text colony) {
     trilha_answer_error(call, &error);
     return;
   }
-  trilha_buffer_add_format(&call->answer->body, "{\"reprocessados\":%lld,\"falhas\":%lld",
-                           (long long)done.reprocessados, (long long)done.failed);
-  if (done.reason != NULL) trilha_add_member(&call->answer->body, false, "motivo", done.reason);
-  trilha_buffer_add_char(&call->answer->body, '}');
+  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_reprocessed, &done);
   trilha_answer_json(call);
 }
 
@@ -61,23 +59,6 @@ void trilha_api_reprocess(trilha_call *call) {
 /* --- dead letters ---------------------------------------------------------------------------------------------------
  */
 
-static void add_letter(trilha_buffer *out, const trilha_dead_letter *letter) {
-  trilha_buffer_add_format(out, "{\"id\":\"%lld\"", (long long)letter->id);
-  trilha_add_member(out, false, "event_id", letter->event_id);
-  trilha_buffer_add_format(out, ",\"sequence_number\":\"%lld\"", (long long)letter->sequence_number);
-  trilha_add_member(out, false, "tipo", letter->tipo);
-  trilha_add_member(out, false, "colonia", letter->colonia);
-  trilha_add_member(out, false, "handler_nome", letter->handler_nome);
-  trilha_add_member(out, false, "mensagem_erro", letter->mensagem_erro);
-  trilha_add_member(out, false, "pilha_erro", letter->pilha_erro);
-  trilha_buffer_add_format(out, ",\"tentativas\":%lld", (long long)letter->tentativas);
-  trilha_add_member(out, false, "ultima_tentativa", letter->ultima_tentativa);
-  trilha_add_member(out, false, "status", letter->status);
-  trilha_add_member(out, false, "criado_em", letter->criado_em);
-  trilha_add_member(out, false, "resolvido_em", letter->resolvido_em);
-  trilha_buffer_add_char(out, '}');
-}
-
 static trilha_dead_letters *letters_of(trilha_call *call, const trilha_dead_letters_filter *filter) {
   trilha_dead_letters *letters = NULL;
   trilha_error error = {0};
@@ -109,10 +90,7 @@ void trilha_api_letters(trilha_call *call) {
   if (letters == NULL) return;
   trilha_buffer *out = &call->answer->body;
   trilha_buffer_add_string(out, "{\"linhas\":[");
-  for (size_t i = 0; i < letters->count; i++) {
-    if (i != 0) trilha_buffer_add_char(out, ',');
-    add_letter(out, &letters->items[i]);
-  }
+  for (size_t i = 0; i < letters->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_dead_letter, &letters->items[i]);
   if (letters->next_after != 0)
     trilha_buffer_add_format(out, "],\"proximo\":\"%lld\"}", (long long)letters->next_after);
   else
@@ -137,7 +115,7 @@ void trilha_api_letter(trilha_call *call) {
   if (letters->count == 0) {
     trilha_answer_problem(call->answer, 404, "DEAD_LETTER_NOT_FOUND", "there is no dead letter of this number");
   } else {
-    add_letter(&call->answer->body, &letters->items[0]);
+    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_dead_letter, &letters->items[0]);
     trilha_answer_json(call);
   }
   trilha_dead_letters_free(letters);
@@ -151,30 +129,13 @@ void trilha_api_letter_stats(trilha_call *call) {
     trilha_answer_error(call, &error);
     return;
   }
-  trilha_buffer *out = &call->answer->body;
-  trilha_buffer_add_string(out, "{\"pendentes_por_colonia\":{");
-  for (size_t i = 0; i < stats->count; i++) {
-    if (i != 0) trilha_buffer_add_char(out, ',');
-    trilha_json_write_string(out, trilha_text_of(stats->pendentes_por_colonia[i].colonia));
-    trilha_buffer_add_format(out, ":%lld", (long long)stats->pendentes_por_colonia[i].pendentes);
-  }
-  trilha_buffer_add_format(out, "},\"total_pendentes\":%lld}", (long long)stats->total_pendentes);
+  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_dead_letter_stats, stats);
   trilha_answer_json(call);
   trilha_dead_letter_statistics_free(stats);
 }
 
 /* --- types and consumers
  * ------------------------------------------------------------------------------------------------ */
-
-static void add_type(trilha_buffer *out, const trilha_registered_type *type) {
-  trilha_buffer_add_char(out, '{');
-  trilha_add_member(out, true, "tipo", type->tipo);
-  trilha_add_member(out, false, "versao", type->versao);
-  trilha_add_member(out, false, "descricao", type->descricao);
-  trilha_add_member(out, false, "status", type->status);
-  trilha_add_member(out, false, "criado_em", type->criado_em);
-  trilha_buffer_add_format(out, ",\"schema\":%s}", type->schema == NULL ? "null" : type->schema);
-}
 
 void trilha_api_types(trilha_call *call) {
   trilha_parameter p[] = {{.name = "tipo"}};
@@ -189,27 +150,10 @@ void trilha_api_types(trilha_call *call) {
   }
   trilha_buffer *out = &call->answer->body;
   trilha_buffer_add_string(out, "{\"linhas\":[");
-  for (size_t i = 0; i < types->count; i++) {
-    if (i != 0) trilha_buffer_add_char(out, ',');
-    add_type(out, &types->items[i]);
-  }
+  for (size_t i = 0; i < types->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_type, &types->items[i]);
   trilha_buffer_add_string(out, "]}");
   trilha_answer_json(call);
   trilha_registered_types_free(types);
-}
-
-static void add_consumer(trilha_buffer *out, const trilha_consumer_state *state) {
-  trilha_buffer_add_char(out, '{');
-  trilha_add_member(out, true, "colonia", state->colonia);
-  trilha_add_member(out, false, "grupo", state->grupo);
-  trilha_add_member(out, false, "tipo", state->tipo);
-  trilha_add_member(out, false, "state", state->state);
-  trilha_add_member(out, false, "holder", state->holder);
-  trilha_buffer_add_format(out, ",\"last_sequence\":\"%lld\",\"lag_events\":%lld,\"lag_seconds\":%lld",
-                           (long long)state->last_sequence, (long long)state->lag_events,
-                           (long long)state->lag_seconds);
-  trilha_add_member(out, false, "updated_at", state->updated_at);
-  trilha_buffer_add_char(out, '}');
 }
 
 void trilha_api_consumers(trilha_call *call) {
@@ -225,10 +169,7 @@ void trilha_api_consumers(trilha_call *call) {
   }
   trilha_buffer *out = &call->answer->body;
   trilha_buffer_add_string(out, "{\"linhas\":[");
-  for (size_t i = 0; i < states->count; i++) {
-    if (i != 0) trilha_buffer_add_char(out, ',');
-    add_consumer(out, &states->items[i]);
-  }
+  for (size_t i = 0; i < states->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_consumer, &states->items[i]);
   trilha_buffer_add_string(out, "]}");
   trilha_answer_json(call);
   trilha_consumer_states_free(states);

@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "serve/serve_internal.h"
+#include "view/outbox.h"
 
 enum { PAYLOAD_CHARS_MOST = 1048576, NAME_CHARS_MOST = 255, TIME_CHARS_MOST = 64 };
 
@@ -52,12 +53,7 @@ static trilha_status operate_one(trilha_call *call, trilha_outbox *outbox, const
     status =
         discard ? trilha_outbox_discard(outbox, &operation, error) : trilha_outbox_retry(outbox, &operation, error);
   if (status != TRILHA_OK) return status;
-  trilha_buffer *out = &call->answer->body;
-  trilha_buffer_add_char(out, '{');
-  trilha_add_member_text(out, true, "message_id", operation.message_id);
-  trilha_add_member_text(out, false, "destination", operation.destination);
-  trilha_add_member(out, false, "done", discard ? "discarded" : "retried");
-  trilha_buffer_add_char(out, '}');
+  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_operated, &operation, discard);
   return TRILHA_OK;
 }
 
@@ -84,21 +80,13 @@ void trilha_api_outbox_discard(trilha_call *call) {
 enum { MANY_TENANT, MANY_CODE, MANY_BEFORE, MANY_LIMIT, MANY_DRY_RUN, MANY_ONE };
 enum { MANY_COUNT = MANY_ONE + ONE_COUNT, MANY_RETRY_COUNT = MANY_ONE + RETRY_COUNT };
 
-typedef struct selected {
-  trilha_buffer *out;
-  bool any;
-} selected;
-
 typedef struct many {
   trilha_member m[MANY_COUNT];
   trilha_outbox_tally tally;
 } many;
 
 static trilha_status add_selected(void *user, const trilha_outbox_lane *lane) {
-  selected *s = user;
-  if (s->any) trilha_buffer_add_char(s->out, ',');
-  s->any = true;
-  trilha_api_add_lane(s->out, lane);
+  TRILHA_VIEW_OBJECT(user, trilha_view_lane, lane);
   return TRILHA_OK;
 }
 
@@ -112,14 +100,15 @@ static trilha_status operate_many(trilha_call *call, trilha_outbox *outbox, many
                                                 .failed_before = m[MANY_BEFORE].text,
                                                 .limit = m[MANY_LIMIT].number};
   bool dry_run = !m[MANY_DRY_RUN].given || m[MANY_DRY_RUN].truth;
-  selected s = {.out = &call->answer->body};
+  trilha_buffer *out = &call->answer->body;
   trilha_outbox_tally *t = &all->tally;
-  trilha_buffer_add_string(s.out, "{\"linhas\":[");
+  trilha_buffer_add_string(out, "{\"linhas\":[");
   trilha_status status =
-      discard ? trilha_outbox_discard_all(outbox, &selection, &operation, dry_run, add_selected, &s, t, error)
-              : trilha_outbox_retry_all(outbox, &selection, &operation, dry_run, add_selected, &s, t, error);
-  trilha_buffer_add_format(s.out, "],\"count\":%lld,\"passed\":%lld,\"dry_run\":%s}", (long long)t->done,
-                           (long long)t->passed, dry_run ? "true" : "false");
+      discard ? trilha_outbox_discard_all(outbox, &selection, &operation, dry_run, add_selected, out, t, error)
+              : trilha_outbox_retry_all(outbox, &selection, &operation, dry_run, add_selected, out, t, error);
+  trilha_buffer_add_char(out, ']');
+  trilha_view_tally(out, t, dry_run);
+  trilha_view_close(out);
   return status;
 }
 
@@ -127,13 +116,8 @@ static trilha_status operate_many(trilha_call *call, trilha_outbox *outbox, many
 static void add_tally(trilha_http_answer *answer, const trilha_outbox_tally *t) {
   TRILHA_BUFFER_SCOPED told;
   trilha_buffer_init(&told, 0);
-  trilha_buffer_add_format(&told,
-                           "\"tally\":{\"selected\":%lld,\"done\":%lld,\"passed\":%lld,\"failed\":%lld,"
-                           "\"untried\":%lld",
-                           (long long)t->selected, (long long)t->done, (long long)t->passed, (long long)t->failed,
-                           (long long)t->untried);
-  trilha_add_member(&told, false, "first_failed", t->first_failed[0] == '\0' ? NULL : t->first_failed);
-  trilha_buffer_add_char(&told, '}');
+  trilha_view_name(&told, "tally");
+  TRILHA_VIEW_OBJECT(&told, trilha_view_tally, t, false); /* nothing fails in a dry run */
   trilha_answer_problem_extend(answer, trilha_buffer_text(&told));
 }
 
@@ -220,13 +204,7 @@ static trilha_status correct(trilha_call *call, trilha_outbox *outbox, void *use
   trilha_status status = trilha_api_check_message(call, outbox, error);
   if (status == TRILHA_OK) status = trilha_outbox_correct(outbox, &correction, &corrected, error);
   if (status != TRILHA_OK) return status;
-  trilha_buffer *out = &call->answer->body;
-  trilha_buffer_add_format(out, "{\"revision\":%lld,\"revived\":%lld,\"dry_run\":%s", (long long)corrected.revision,
-                           (long long)corrected.revived, correction.dry_run ? "true" : "false");
-  trilha_add_member(out, false, "accepted", corrected.accepted);
-  trilha_buffer_add_format(out, ",\"diff\":");
-  trilha_buffer_add_string(out, corrected.diff); /* JSON that the library wrote */
-  trilha_buffer_add_char(out, '}');
+  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_corrected, &corrected, correction.dry_run);
   trilha_outbox_corrected_done(&corrected);
   return TRILHA_OK;
 }

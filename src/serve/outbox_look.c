@@ -1,6 +1,8 @@
 /* serve: what operators see of registered outboxes. Never a payload: that is another route, which says who and why. */
 #include "serve/serve_internal.h"
 #include "sources/quota_holders.h"
+#include "view/outbox.h"
+#include "view/source.h"
 
 /* The rows of an answer, and where a next page goes on. */
 typedef struct rows {
@@ -14,74 +16,28 @@ static rows rows_begin(trilha_call *call) {
   return (rows){.out = &call->answer->body};
 }
 
-static void row_begin(rows *r) {
-  trilha_buffer_add_string(r->out, r->count++ == 0 ? "{" : ",{");
-}
-
-static void add_number(trilha_buffer *out, const char *name, int64_t number) {
-  trilha_buffer_add_format(out, ",\"%s\":%lld", name, (long long)number);
-}
-
-static void add_sequence(trilha_buffer *out, const char *name, int64_t number) {
-  trilha_buffer_add_format(out, ",\"%s\":\"%lld\"", name, (long long)number);
-}
-
-typedef struct named_text {
-  const char *name;
-  trilha_text text;
-} named_text;
-
-static void add_texts(trilha_buffer *out, const named_text *texts, size_t count) {
-  for (size_t i = 0; i < count; i++) trilha_add_member_text(out, false, texts[i].name, texts[i].text);
-}
-
-#define ADD_TEXTS(out, texts) add_texts(out, texts, sizeof(texts) / sizeof((texts)[0]))
-
 /* --- sources ----------------------------------------------------------------------------------------------------- */
-
-static void add_source(rows *r, const trilha_config_source *s) {
-  TRILHA_BUFFER_SCOPED store;
-  trilha_buffer_init(&store, 0);
-  trilha_config_source_show(s, &store);
-  row_begin(r);
-  trilha_add_member_text(r->out, true, "source", s->name);
-  trilha_add_member_text(r->out, false, "store", trilha_buffer_text(&store));
-  trilha_add_member_text(r->out, false, "schema", s->schema);
-  trilha_buffer_add_string(r->out, ",\"destinations\":[");
-  for (size_t i = 0; i < s->destination_count; i++) {
-    if (i > 0) trilha_buffer_add_char(r->out, ',');
-    trilha_json_write_string(r->out, s->destinations[i]);
-  }
-  trilha_buffer_add_char(r->out, ']');
-  const char *name;
-  int64_t number;
-  for (size_t i = 0; (name = trilha_config_source_number(s, i, &number)) != NULL; i++) add_number(r->out, name, number);
-  trilha_buffer_add_char(r->out, '}');
-}
 
 void trilha_api_outbox_sources(trilha_call *call) {
   if (!trilha_api_no_parameters(call) || !trilha_api_lists_sources(call)) return;
   const trilha_config_source *source;
   rows r = rows_begin(call);
-  for (size_t i = 0; (source = trilha_sources_at(call->serve->sources, i)) != NULL; i++) add_source(&r, source);
+  for (size_t i = 0; (source = trilha_sources_at(call->serve->sources, i)) != NULL; i++)
+    TRILHA_VIEW_OBJECT(r.out, trilha_view_source, source, (trilha_text){0});
   trilha_buffer_add_string(r.out, "]}");
   trilha_answer_json(call);
 }
 
 static void add_finding(void *user, const char *check, trilha_text text) {
-  rows *r = user;
-  row_begin(r);
-  trilha_add_member(r->out, true, "check", check);
-  trilha_buffer_add_format(r->out, ",\"ok\":%s", text.size == 0 ? "true" : "false");
-  trilha_add_member_text(r->out, false, "text", text.size == 0 ? (trilha_text){0} : text);
-  trilha_buffer_add_char(r->out, '}');
+  trilha_call *call = user;
+  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_finding, call->operands[0], check, text);
 }
 
 void trilha_api_outbox_check(trilha_call *call) {
   if (!trilha_api_no_parameters(call) || !trilha_api_all_tenants(call)) return;
   trilha_error error = {0};
   rows r = rows_begin(call);
-  trilha_status status = trilha_sources_check(call->serve->sources, call->operands[0], add_finding, &r, &error);
+  trilha_status status = trilha_sources_check(call->serve->sources, call->operands[0], add_finding, call, &error);
   trilha_buffer_add_string(r.out, "]}");
   if (status == TRILHA_OK)
     trilha_answer_json(call);
@@ -98,19 +54,7 @@ typedef struct standings {
 
 static trilha_status add_standing(void *user, const trilha_outbox_standing *s) {
   standings *all = user;
-  rows *r = &all->rows;
-  row_begin(r);
-  trilha_add_member_text(r->out, true, "destination", s->destination);
-  add_number(r->out, "ready", s->ready);
-  add_number(r->out, "waiting", s->waiting);
-  add_number(r->out, "held", s->held);
-  trilha_add_member_text(r->out, false, "held_because", s->held_because);
-  add_number(r->out, "leased", s->leased);
-  add_number(r->out, "dead", s->dead);
-  trilha_add_member_text(r->out, false, "head_at", s->head_at);
-  trilha_buffer_add_string(r->out, ",\"at_quota\":");
-  trilha_quota_holders_write(&all->holders, s->destination, r->out);
-  trilha_buffer_add_char(r->out, '}');
+  TRILHA_VIEW_OBJECT(all->rows.out, trilha_view_standing, s, &all->holders);
   return TRILHA_OK;
 }
 
@@ -130,30 +74,11 @@ void trilha_api_outbox_status(trilha_call *call) {
 
 /* --- lanes ------------------------------------------------------------------------------------------------------- */
 
-void trilha_api_add_lane(trilha_buffer *out, const trilha_outbox_lane *lane) {
-  const named_text of_lane[] = {{"tenant_id", lane->tenant_id},
-                                {"aggregate_type", lane->aggregate_type},
-                                {"aggregate_key", lane->aggregate_key},
-                                {"status", lane->status}};
-  const named_text of_head[] = {
-      {"message_id", lane->message_id}, {"message_type", lane->message_type}, {"due_at", lane->due_at},
-      {"owner", lane->owner},           {"error_code", lane->error_code},     {"error_text", lane->error_text},
-      {"head_at", lane->head_at},       {"failed_at", lane->failed_at},       {"held", lane->held}};
-  trilha_buffer_add_char(out, '{');
-  trilha_add_member_text(out, true, "destination", lane->destination);
-  ADD_TEXTS(out, of_lane);
-  add_sequence(out, "head_sequence", lane->head_sequence);
-  add_number(out, "attempts", lane->attempts);
-  add_number(out, "behind", lane->behind);
-  ADD_TEXTS(out, of_head);
-  trilha_buffer_add_char(out, '}');
-}
-
 static trilha_status add_lane(void *user, const trilha_outbox_lane *lane) {
   rows *r = user;
-  if (r->count++ > 0) trilha_buffer_add_char(r->out, ',');
+  r->count++;
   r->last = lane->place;
-  trilha_api_add_lane(r->out, lane);
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_lane, lane);
   return TRILHA_OK;
 }
 
@@ -204,52 +129,14 @@ void trilha_api_outbox_lanes(trilha_call *call) {
 /* --- one message ---------------------------------------------------------------------------------------------------
  */
 
-static void add_message(trilha_buffer *out, const trilha_outbox_entry *e) {
-  const named_text texts[] = {{"company_id", e->company_id},
-                              {"aggregate_type", e->aggregate_type},
-                              {"aggregate_key", e->aggregate_key},
-                              {"message_type", e->message_type},
-                              {"version", e->version},
-                              {"origin", e->origin},
-                              {"correlation_id", e->correlation_id},
-                              {"causation_id", e->causation_id},
-                              {"traceparent", e->traceparent},
-                              {"occurred_at", e->occurred_at},
-                              {"created_at", e->created_at},
-                              {"payload_sha256", e->payload_sha256}};
-  trilha_add_member_text(out, true, "tenant_id", e->tenant_id);
-  ADD_TEXTS(out, texts);
-  add_sequence(out, "aggregate_sequence", e->aggregate_sequence);
-  add_number(out, "payload_bytes", e->payload_bytes);
-  add_number(out, "revision", e->revision);
-}
-
-static void add_delivery(trilha_buffer *out, const trilha_outbox_entry *e) {
-  const named_text texts[] = {{"status", e->status},
-                              {"held", e->held},
-                              {"next_attempt_at", e->next_attempt_at},
-                              {"lease_until", e->lease_until},
-                              {"dispatched_at", e->dispatched_at},
-                              {"received_at", e->received_at},
-                              {"applied_at", e->applied_at},
-                              {"said", e->said},
-                              {"said_at", e->said_at}};
-  trilha_add_member_text(out, true, "destination", e->destination);
-  ADD_TEXTS(out, texts);
-  add_number(out, "attempts", e->attempts);
-  add_number(out, "dispatched_revision", e->dispatched_revision);
-}
-
 static trilha_status add_entry(void *user, const trilha_outbox_entry *e) {
   rows *r = user;
-  if (r->count == 0) {
-    trilha_buffer_add_char(r->out, '{');
-    add_message(r->out, e);
+  if (r->count++ == 0) {
+    trilha_view_open(r->out);
+    trilha_view_message(r->out, e);
     trilha_buffer_add_string(r->out, ",\"deliveries\":[");
   }
-  row_begin(r);
-  add_delivery(r->out, e);
-  trilha_buffer_add_char(r->out, '}');
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_delivery, e);
   return TRILHA_OK;
 }
 
@@ -268,19 +155,7 @@ void trilha_api_outbox_message(trilha_call *call) {
 
 static trilha_status add_revision(void *user, const trilha_outbox_revision *v) {
   rows *r = user;
-  const named_text texts[] = {{"at", v->at},
-                              {"user", v->user},
-                              {"reason", v->reason},
-                              {"payload_sha256", v->payload_sha256},
-                              {"accepted", v->accepted}};
-  row_begin(r);
-  trilha_buffer_add_format(r->out, "\"revision\":%lld", (long long)v->revision);
-  add_number(r->out, "payload_bytes", v->payload_bytes);
-  ADD_TEXTS(r->out, texts);
-  trilha_buffer_add_string(r->out, ",\"diff\":");
-  trilha_buffer_add_text(r->out,
-                         v->diff.data == NULL ? TRILHA_TEXT("null") : v->diff); /* JSON that the library wrote */
-  trilha_buffer_add_char(r->out, '}');
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_revision, v);
   return TRILHA_OK;
 }
 
@@ -299,18 +174,7 @@ void trilha_api_outbox_revisions(trilha_call *call) {
 
 static trilha_status add_receipt(void *user, const trilha_outbox_receipt *v) {
   rows *r = user;
-  const named_text texts[] = {{"fact", v->fact},
-                              {"operation_id", v->operation_id},
-                              {"stated_at", v->stated_at},
-                              {"recorded_at", v->recorded_at},
-                              {"source", v->source},
-                              {"user", v->user},
-                              {"note", v->note}};
-  row_begin(r);
-  trilha_add_member_text(r->out, true, "destination", v->destination);
-  add_number(r->out, "revision", v->revision);
-  ADD_TEXTS(r->out, texts);
-  trilha_buffer_add_char(r->out, '}');
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_receipt, v);
   return TRILHA_OK;
 }
 
@@ -344,33 +208,16 @@ static void keep_place(rows *r, trilha_text place) {
 
 static trilha_status add_accepted(void *user, const trilha_inbox_entry *e) {
   rows *r = user;
-  const named_text texts[] = {{"consumer", e->consumer},
-                              {"message_id", e->message_id},
-                              {"payload_sha256", e->payload_sha256},
-                              {"accepted_at", e->accepted_at}};
-  row_begin(r);
-  trilha_add_member_text(r->out, true, "tenant_id", e->tenant_id);
-  ADD_TEXTS(r->out, texts);
-  if (e->result_bytes < 0)
-    trilha_buffer_add_string(r->out, ",\"result_bytes\":null");
-  else
-    add_number(r->out, "result_bytes", e->result_bytes);
-  add_number(r->out, "duplicates", e->duplicates);
-  add_number(r->out, "conflicts", e->conflicts);
-  trilha_buffer_add_char(r->out, '}');
+  r->count++;
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_inbox_entry, e);
   keep_place(r, e->place);
   return TRILHA_OK;
 }
 
 static trilha_status add_conflict(void *user, const trilha_inbox_conflict *c) {
   rows *r = user;
-  const named_text texts[] = {
-      {"consumer", c->consumer},       {"message_id", c->message_id},           {"accepted_sha256", c->accepted_sha256},
-      {"accepted_at", c->accepted_at}, {"received_sha256", c->received_sha256}, {"received_at", c->received_at}};
-  row_begin(r);
-  trilha_add_member_text(r->out, true, "tenant_id", c->tenant_id);
-  ADD_TEXTS(r->out, texts);
-  trilha_buffer_add_char(r->out, '}');
+  r->count++;
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_inbox_conflict, c);
   keep_place(r, c->place);
   return TRILHA_OK;
 }
@@ -436,16 +283,7 @@ void trilha_api_outbox_conflicts(trilha_call *call) {
 
 static trilha_status add_worker(void *user, const trilha_outbox_worker *w) {
   rows *r = user;
-  const named_text texts[] = {{"status", w->status},           {"destinations", w->destinations},
-                              {"started_at", w->started_at},   {"seen_at", w->seen_at},
-                              {"expected_by", w->expected_by}, {"drain_at", w->drain_at},
-                              {"drain_user", w->drain_user},   {"drain_reason", w->drain_reason}};
-  row_begin(r);
-  trilha_add_member_text(r->out, true, "worker", w->worker);
-  ADD_TEXTS(r->out, texts);
-  add_number(r->out, "threads", w->threads);
-  add_number(r->out, "leases", w->leases);
-  trilha_buffer_add_char(r->out, '}');
+  TRILHA_VIEW_OBJECT(r->out, trilha_view_worker, w);
   return TRILHA_OK;
 }
 

@@ -301,8 +301,6 @@ void trilha_api_outbox_retry_many(trilha_call *call);
 void trilha_api_outbox_discard_many(trilha_call *call);
 void trilha_api_outbox_drain(trilha_call *call);
 
-void trilha_api_add_lane(trilha_buffer *out, const trilha_outbox_lane *lane);
-
 /* Does something with the outbox that the path names, and answers: what `work` wrote, or its error. */
 typedef trilha_status (*trilha_outbox_work)(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error);
 void trilha_api_with_outbox(trilha_call *call, trilha_outbox_work work, void *user);

@@ -1,25 +1,12 @@
 /* serve: the audit trail. */
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
-
-static void add_record(trilha_buffer *out, const trilha_audit_record *r) {
-  trilha_buffer_add_format(out, "{\"id\":\"%lld\"", (long long)r->id);
-  trilha_add_member(out, false, "created_at", r->created_at);
-  trilha_add_member(out, false, "action", r->action);
-  trilha_add_member(out, false, "user", r->user);
-  trilha_add_member(out, false, "change_type", r->change_type);
-  trilha_add_member(out, false, "entity", r->entity);
-  trilha_add_member(out, false, "entity_id", r->entity_id);
-  trilha_buffer_add_format(out, ",\"metadata\":%s}", r->metadata);
-}
+#include "view/log.h"
 
 static void answer_records(trilha_call *call, const trilha_audit_records *records) {
   trilha_buffer *out = &call->answer->body;
   trilha_buffer_add_string(out, "{\"linhas\":[");
-  for (size_t i = 0; i < records->count; i++) {
-    if (i != 0) trilha_buffer_add_char(out, ',');
-    add_record(out, &records->items[i]);
-  }
+  for (size_t i = 0; i < records->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_audit_record, &records->items[i]);
   if (records->next_after != 0)
     trilha_buffer_add_format(out, "],\"proximo\":\"%lld\"}\n", (long long)records->next_after);
   else

@@ -1,10 +1,10 @@
-/* sources/quota_holders: read, and written as JSON. */
+/* sources/quota_holders: read from an outbox. */
 #include "sources/quota_holders.h"
 
 #include <string.h>
 
 #include "base/error.h"
-#include "json/json.h"
+#include "base/text.h"
 
 static trilha_status keep(void *user, const trilha_outbox_quota *q) {
   trilha_quota_holders *h = user;
@@ -27,18 +27,4 @@ trilha_status trilha_quota_holders_read(trilha_outbox *outbox, trilha_quota_hold
 
 void trilha_quota_holders_done(trilha_quota_holders *holders) {
   trilha_arena_done(&holders->arena);
-}
-
-void trilha_quota_holders_write(const trilha_quota_holders *holders, trilha_text destination, trilha_buffer *out) {
-  bool first = true;
-  trilha_buffer_add_char(out, '[');
-  for (size_t i = 0; i < holders->count; i++) {
-    const trilha_outbox_quota *q = &holders->all[i];
-    if (!trilha_text_equal(q->destination, destination)) continue;
-    trilha_buffer_add_string(out, first ? "{\"tenant_id\":" : ",{\"tenant_id\":");
-    trilha_json_write_string(out, q->tenant_id);
-    trilha_buffer_add_format(out, ",\"leased\":%lld,\"quota\":%lld}", (long long)q->leases, (long long)q->quota);
-    first = false;
-  }
-  trilha_buffer_add_char(out, ']');
 }

@@ -19,7 +19,5 @@ typedef struct trilha_quota_holders {
 trilha_status trilha_quota_holders_read(trilha_outbox *outbox, trilha_quota_holders *holders,
                                         trilha_error *err) TRILHA_MUST_USE;
 void trilha_quota_holders_done(trilha_quota_holders *holders);
-/* Those of a destination, as the value of a JSON member: a list of objects. */
-void trilha_quota_holders_write(const trilha_quota_holders *holders, trilha_text destination, trilha_buffer *out);
 
 #endif

@@ -433,10 +433,10 @@ def test_dead_letter_is_seen_repaired_reprocessed_and_resolved_without_moving_th
         before = cursor(store)
         dry = json.loads(store.run("dlq", "reprocess", "--colony", "D-4", "--dry-run", "--json").out)
         ids = [row["id"] for row in letters(store)]
-        assert dry == {"reprocessados": 0, "failed": 0, "reason": "dry run", "would_try": ids}
+        assert dry == {"reprocessados": 0, "failed": 0, "reason": "dry run", "falhas": 0, "motivo": "dry run", "would_try": ids}
         outcome = store.run("dlq", "reprocess", "--colony", "D-4", "--json", "--exec", PYTHON, "handler.py",
                             REPAIRED="refuse-1")
-        assert outcome.status == 1 and json.loads(outcome.out) == {"reprocessados": 1, "failed": 1, "reason": None}
+        assert outcome.status == 1 and json.loads(outcome.out) == {"reprocessados": 1, "failed": 1, "reason": None, "falhas": 1}
         first, second = letters(store)
         assert first["status"] == "resolved" and first["resolvido_em"] and first["tentativas"] == 2
         assert second["status"] == "pendente" and second["resolvido_em"] is None and second["tentativas"] == 2
@@ -455,7 +455,7 @@ def test_running_consumer_reprocesses_on_request_and_without_one_the_reason_is_n
         assert consume(store, "--from", "start").status == 0
         outcome = store.run("dlq", "reprocess", "--colony", "D-4", "--json")
         assert outcome.status == 1
-        assert json.loads(outcome.out) == {"reprocessados": 0, "failed": 0, "reason": "no live listener"}
+        assert json.loads(outcome.out) == {"reprocessados": 0, "failed": 0, "reason": "no live listener", "falhas": 0, "motivo": "no live listener"}
         assert letters(store)[0]["status"] == "pendente"
         process = store.start(*CONSUME, "--exec", PYTHON, "handler.py", REPAIRED="refuse-1")
         wait_until(lambda: parsed(store.run("consumers", "list", "--json").out)[0]["holder"], "it holds the colony")

@@ -156,7 +156,7 @@ def test_a_correction_shows_its_diff_and_is_what_the_destination_gets():
         told = producer.outbox(*words, "--dry-run")
         assert told.status == 0 and "/customer" in told.out and "would have revision 2" in told.out and "ana" not in told.out
         done = json.loads(producer.outbox(*words, "--json", "--revision", "1").out)
-        assert done == {"revision": 2, "revived": 1, "diff": [{"op": "replace", "path": "/customer"}]}
+        assert done == {"revision": 2, "revived": 1, "dry_run": False, "accepted": None, "diff": [{"op": "replace", "path": "/customer"}]}
         late = producer.outbox(*words, "--revision", "1")
         assert late.status == 1 and "REVISION_CHANGED" in late.err, late
         first, second = parsed(producer.outbox("show", message, "--revisions", "--json").out)

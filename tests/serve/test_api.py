@@ -156,7 +156,7 @@ def test_reprocessing_is_audited_once_a_minute_and_says_why_nothing_was_done():
                            Content_Type="application/x-www-form-urlencoded").status == 415
         answer = server.call("POST", "/api/events/dlq/reprocessar", body={"colonia": "D-4"})
         assert answer.status == 200, answer
-        assert answer.json() == {"reprocessados": 0, "falhas": 0, "motivo": "no live listener"}
+        assert answer.json() == {"reprocessados": 0, "falhas": 0, "motivo": "no live listener", "failed": 0, "reason": "no live listener"}
         answer = server.call("POST", "/api/events/dlq/reprocessar", body={"colonia": "D-4"})
         assert answer.status == 429 and 1 <= int(answer.headers["retry-after"]) <= 60, answer
         assert server.get("/api/events").status == 200, "the other routes go on"

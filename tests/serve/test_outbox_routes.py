@@ -50,10 +50,7 @@ def test_the_routes_and_the_command_line_tell_the_same():
         outbox.say("acme", "waits")
         assert rows_of(server, BASE + "/status") == told(outbox, "outbox", "status"), "status"
         lanes = rows_of(server, BASE + "/lanes")
-        for row in lanes:
-            row.pop("failed_at")
         listed = told(outbox, "outbox", "lanes")
-        assert all(int(row.pop("place")) >= 0 for row in listed), listed  # the route's pages name theirs as `proximo`
         assert list(map(present, lanes)) == list(map(present, listed)) and lanes[0]["status"] == "DeadLettered", lanes
         answer = server.get(f"{BASE}/messages/{first.upper()}").json()
         delivery, = answer.pop("deliveries")
@@ -126,7 +123,7 @@ def test_a_dead_head_is_retried_under_its_identity_and_place():
         first, = dead(outbox)
         outbox.say("acme", "refused-0")
         answer = server.call("POST", f"{BASE}/messages/{first}/retry", body={"destination": "erp", "reason": "mended"})
-        assert answer.status == 200 and answer.json() == {"message_id": first, "destination": "erp", "done": "retried"}, answer
+        assert answer.status == 200 and answer.json() == {"message_id": first, "destination": "erp", "done": "retried", "dry_run": False}, answer
         lane, = rows_of(server, BASE + "/lanes")
         assert (lane["message_id"], lane["head_sequence"], lane["status"], lane["behind"]) == (first, "1", "Pending", 1), lane
         answer = server.call("POST", f"{BASE}/messages/{first}/retry", body={"destination": "erp", "reason": "again"})
@@ -208,7 +205,8 @@ def test_one_of_many_that_is_refused_is_told_with_what_was_done():
             assert server.call("POST", f"{BASE}/messages/{known}/receipts", body=said).status == 200
         answer = server.call("POST", BASE + "/discard", body=chosen)
         assert answer.status == 409 and answer.json()["code"] == "RECONCILIATION_MISSING", answer
-        assert answer.json()["tally"] == {"selected": 3, "done": 2, "passed": 0, "failed": 1, "untried": 0, "first_failed": ids[1]}, answer
+        assert answer.json()["tally"] == {"selected": 3, "done": 2, "passed": 0, "failed": 1, "untried": 0, "first_failed": ids[1],
+                                          "count": 2, "dry_run": False}, answer
         assert len([row for row in outbox.trail() if "discarded" in row[0]]) == 2
         answer = server.call("POST", BASE + "/discard", body={**chosen, "override": True})
         assert answer.status == 200 and answer.json()["count"] == 1 and answer.json()["passed"] == 0, answer

@@ -7,7 +7,9 @@
 #include "cli/consumer/delivery_options.h"
 #include "cli/consumer/exec.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/core/stop.h"
+#include "view/log.h"
 
 enum { LEASE_S_MAX = 3600, BATCH_MAX = 1000 };
 
@@ -105,20 +107,6 @@ static int trilha_cli_run_consume(trilha_cli *cli, const trilha_cli_args *args) 
 
 /* --- who consumes ------------------------------------------------------------------------------------------------- */
 
-static void put_state_json(trilha_cli *cli, const trilha_consumer_state *state) {
-  trilha_cli_output *out = &cli->out;
-  trilha_cli_puts(out, "{");
-  trilha_cli_put_json_member(out, true, "colonia", trilha_text_of(state->colonia));
-  trilha_cli_put_json_member(out, false, "grupo", trilha_text_of(state->grupo));
-  trilha_cli_put_json_member(out, false, "tipo", trilha_text_of(state->tipo));
-  trilha_cli_putf(out, ",\"last_sequence\":\"%lld\",\"lag_events\":%lld,\"lag_seconds\":%lld",
-                  (long long)state->last_sequence, (long long)state->lag_events, (long long)state->lag_seconds);
-  trilha_cli_put_json_member(out, false, "state", trilha_text_of(state->state));
-  trilha_cli_put_json_member(out, false, "holder", trilha_text_of(state->holder));
-  trilha_cli_put_json_member(out, false, "updated_at", trilha_text_of(state->updated_at));
-  trilha_cli_puts(out, "}\n");
-}
-
 static trilha_cli_words state_words(const char *state) {
   static const struct {
     const char *state;
@@ -169,7 +157,7 @@ static int trilha_cli_run_consumers_list(trilha_cli *cli, const trilha_cli_args 
   if (trilha_consumers_list(handle, trilha_cli_text(args, "colony"), &states, &error) != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else if (cli->json) {
-    for (size_t i = 0; i < states->count; i++) put_state_json(cli, &states->items[i]);
+    for (size_t i = 0; i < states->count; i++) TRILHA_CLI_PUT_RECORD(cli, trilha_view_consumer, &states->items[i]);
   } else if (states->count == 0) {
     trilha_cli_tell(cli, SAY_NO_CONSUMERS);
     trilha_cli_puts(&cli->out, "\n");

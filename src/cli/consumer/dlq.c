@@ -6,19 +6,10 @@
 #include "cli/consumer/delivery_messages.h"
 #include "cli/consumer/dlq_internal.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
+#include "view/log.h"
 
 /* --- stats -------------------------------------------------------------------------------------------------- */
-
-static void stats_json(trilha_cli *cli, const trilha_dead_letter_statistics *stats) {
-  trilha_cli_output *out = &cli->out;
-  trilha_cli_puts(out, "{\"pendentes_por_colonia\":{");
-  for (size_t i = 0; i < stats->count; i++) {
-    if (i > 0) trilha_cli_puts(out, ",");
-    trilha_cli_put_json_string(out, trilha_text_of(stats->pendentes_por_colonia[i].colonia));
-    trilha_cli_putf(out, ":%lld", (long long)stats->pendentes_por_colonia[i].pendentes);
-  }
-  trilha_cli_putf(out, "},\"total_pendentes\":%lld}\n", (long long)stats->total_pendentes);
-}
 
 static void stats_table(trilha_cli *cli, const trilha_dead_letter_statistics *stats) {
   trilha_cli_table table;
@@ -48,7 +39,7 @@ static int trilha_cli_run_dlq_stats(trilha_cli *cli, const trilha_cli_args *args
   if (trilha_dead_letter_stats(handle, &stats, &error) != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else if (cli->json) {
-    stats_json(cli, stats);
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_dead_letter_stats, stats);
   } else {
     stats_table(cli, stats);
   }
@@ -58,26 +49,6 @@ static int trilha_cli_run_dlq_stats(trilha_cli *cli, const trilha_cli_args *args
 }
 
 /* --- list ------------------------------------------------------------------------------------------------------- */
-
-/* The columns of core.dead_letter_queue in their order, and the event's type. 64-bit numbers that grow for ever are
- * strings, as sequence numbers are everywhere. */
-static void letter_json(trilha_cli *cli, const trilha_dead_letter *letter) {
-  trilha_cli_output *out = &cli->out;
-  trilha_cli_putf(out, "{\"id\":\"%lld\"", (long long)letter->id);
-  trilha_cli_put_json_member(out, false, "event_id", trilha_text_of(letter->event_id));
-  trilha_cli_putf(out, ",\"sequence_number\":\"%lld\"", (long long)letter->sequence_number);
-  trilha_cli_put_json_member(out, false, "tipo", trilha_text_of(letter->tipo));
-  trilha_cli_put_json_member(out, false, "colonia", trilha_text_of(letter->colonia));
-  trilha_cli_put_json_member(out, false, "handler_nome", trilha_text_of(letter->handler_nome));
-  trilha_cli_put_json_member(out, false, "mensagem_erro", trilha_text_of(letter->mensagem_erro));
-  trilha_cli_put_json_member(out, false, "pilha_erro", trilha_text_of(letter->pilha_erro));
-  trilha_cli_putf(out, ",\"tentativas\":%lld", (long long)letter->tentativas);
-  trilha_cli_put_json_member(out, false, "ultima_tentativa", trilha_text_of(letter->ultima_tentativa));
-  trilha_cli_put_json_member(out, false, "status", trilha_text_of(letter->status));
-  trilha_cli_put_json_member(out, false, "criado_em", trilha_text_of(letter->criado_em));
-  trilha_cli_put_json_member(out, false, "resolvido_em", trilha_text_of(letter->resolvido_em));
-  trilha_cli_puts(out, "}\n");
-}
 
 static void letters_table(trilha_cli *cli, const trilha_dead_letters *letters) {
   static const char *const headings[] = {"ID",     "SEQ",        "COLONIA",          "TIPO",
@@ -108,7 +79,8 @@ static void letters_table(trilha_cli *cli, const trilha_dead_letters *letters) {
 }
 
 void trilha_cli_show_letters(trilha_cli *cli, const trilha_dead_letters *letters) {
-  for (size_t i = 0; cli->json && i < letters->count; i++) letter_json(cli, &letters->items[i]);
+  for (size_t i = 0; cli->json && i < letters->count; i++)
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_dead_letter, &letters->items[i]);
   if (!cli->json && letters->count > 0) letters_table(cli, letters);
 }
 
@@ -200,7 +172,7 @@ static int trilha_cli_run_dlq_show(trilha_cli *cli, const trilha_cli_args *args)
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
   status = find_letter(cli, handle, args->operands[0], &letters);
-  if (status == TRILHA_EXIT_OK && cli->json) letter_json(cli, &letters->items[0]);
+  if (status == TRILHA_EXIT_OK && cli->json) TRILHA_CLI_PUT_RECORD(cli, trilha_view_dead_letter, &letters->items[0]);
   if (status == TRILHA_EXIT_OK && !cli->json) show_letter(cli, &letters->items[0]);
   trilha_dead_letters_free(letters);
   trilha_close(handle);

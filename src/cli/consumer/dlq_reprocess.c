@@ -7,6 +7,8 @@
 #include "cli/consumer/dlq_internal.h"
 #include "cli/consumer/exec.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
+#include "view/log.h"
 
 enum { WAIT_S = 30, WAIT_S_MAX = 86400, TIMEOUT_S_MAX = 100 }; /* a retry's lease is two minutes */
 
@@ -121,10 +123,7 @@ static int tell(const reprocess *r) {
   const trilha_reprocessed *done = &r->done;
   bool nothing = done->reason != NULL && strcmp(done->reason, "nothing pending") == 0;
   if (cli->json) {
-    trilha_cli_putf(&cli->out, "{\"reprocessados\":%lld,\"failed\":%lld", (long long)done->reprocessados,
-                    (long long)done->failed);
-    trilha_cli_put_json_member(&cli->out, false, "reason", trilha_text_of(done->reason));
-    trilha_cli_puts(&cli->out, "}\n");
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_reprocessed, done);
   } else if (done->reason != NULL) {
     trilha_cli_tell(cli, SAY_REPROCESSED_WHY, (long long)done->reprocessados,
                     trilha_cli_choose(cli, why(done->reason)));
@@ -136,13 +135,19 @@ static int tell(const reprocess *r) {
   return done->failed == 0 && (done->reason == NULL || nothing) ? TRILHA_EXIT_OK : TRILHA_EXIT_FAILED;
 }
 
+static void dry_run_members(trilha_buffer *out, const reprocess *r) {
+  trilha_view_reprocessed(out, &(trilha_reprocessed){.reason = "dry run"});
+  trilha_view_name(out, "would_try");
+  trilha_buffer_add_char(out, '[');
+  for (size_t i = 0; i < r->count; i++)
+    trilha_buffer_add_format(out, "%s\"%lld\"", i == 0 ? "" : ",", (long long)r->ids[i]);
+  trilha_buffer_add_char(out, ']');
+}
+
 static int tell_dry(const reprocess *r) {
   trilha_cli *cli = r->cli;
   if (cli->json) {
-    trilha_cli_putf(&cli->out, "{\"reprocessados\":0,\"failed\":0,\"reason\":\"dry run\",\"would_try\":[");
-    for (size_t i = 0; i < r->count; i++)
-      trilha_cli_putf(&cli->out, "%s\"%lld\"", i == 0 ? "" : ",", (long long)r->ids[i]);
-    trilha_cli_puts(&cli->out, "]}\n");
+    TRILHA_CLI_PUT_RECORD(cli, dry_run_members, r);
     return TRILHA_EXIT_OK;
   }
   for (size_t i = 0; i < r->count; i++) trilha_cli_putf(&cli->out, "%lld\n", (long long)r->ids[i]);

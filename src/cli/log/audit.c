@@ -3,21 +3,10 @@
 
 #include <stdio.h>
 
+#include "cli/core/record.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
-
-static void record_json(trilha_cli *cli, const trilha_audit_record *r) {
-  trilha_cli_putf(&cli->out, "{\"id\":\"%lld\"", (long long)r->id);
-  trilha_cli_put_json_member(&cli->out, false, "created_at", trilha_text_of(r->created_at));
-  trilha_cli_put_json_member(&cli->out, false, "action", trilha_text_of(r->action));
-  trilha_cli_put_json_member(&cli->out, false, "user", trilha_text_of(r->user));
-  trilha_cli_put_json_member(&cli->out, false, "change_type", trilha_text_of(r->change_type));
-  trilha_cli_put_json_member(&cli->out, false, "entity", trilha_text_of(r->entity));
-  trilha_cli_put_json_member(&cli->out, false, "entity_id", trilha_text_of(r->entity_id));
-  trilha_cli_puts(&cli->out, ",\"metadata\":");
-  trilha_cli_put_json(&cli->out, trilha_text_of(r->metadata));
-  trilha_cli_puts(&cli->out, "}\n");
-}
+#include "view/log.h"
 
 static void records_table(trilha_cli *cli, const trilha_audit_records *records) {
   static const char *const headings[] = {"ID", "CREATED_AT", "ACTION", "USER", "ENTITY", "ENTITY_ID", "METADATA"};
@@ -54,7 +43,8 @@ static int trilha_cli_run_audit_list(trilha_cli *cli, const trilha_cli_args *arg
   if (trilha_audit_list(handle, &filter, &records, &error) != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else {
-    for (size_t i = 0; cli->json && i < records->count; i++) record_json(cli, &records->items[i]);
+    for (size_t i = 0; cli->json && i < records->count; i++)
+      TRILHA_CLI_PUT_RECORD(cli, trilha_view_audit_record, &records->items[i]);
     if (!cli->json) records_table(cli, records);
     trilha_cli_flush(&cli->out);
     if (records->next_after != 0) trilha_cli_hint(cli, SAY_AUDIT_MORE, (long long)records->next_after);

@@ -3,7 +3,9 @@
 
 #include "base/error.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/log/registry_files.h"
+#include "view/log.h"
 
 static trilha_cli_words words_of(trilha_registry_change change, bool dry_run) {
   switch (change) {
@@ -99,20 +101,6 @@ static int trilha_cli_run_registry_apply(trilha_cli *cli, const trilha_cli_args 
   return status;
 }
 
-static void type_json(trilha_cli *cli, const trilha_registered_type *type, bool schema) {
-  trilha_cli_puts(&cli->out, "{");
-  trilha_cli_put_json_member(&cli->out, true, "tipo", trilha_text_of(type->tipo));
-  trilha_cli_put_json_member(&cli->out, false, "versao", trilha_text_of(type->versao));
-  trilha_cli_put_json_member(&cli->out, false, "descricao", trilha_text_of(type->descricao));
-  trilha_cli_put_json_member(&cli->out, false, "status", trilha_text_of(type->status));
-  trilha_cli_put_json_member(&cli->out, false, "criado_em", trilha_text_of(type->criado_em));
-  if (schema) {
-    trilha_cli_puts(&cli->out, ",\"schema\":");
-    trilha_cli_put_json(&cli->out, trilha_text_of(type->schema == NULL ? "null" : type->schema));
-  }
-  trilha_cli_puts(&cli->out, "}\n");
-}
-
 static void list_table(trilha_cli *cli, const trilha_registered_types *types) {
   static const char *const headings[] = {"TIPO", "VERSAO", "STATUS", "CRIADO_EM", "DESCRICAO"};
   enum { COLUMNS = sizeof headings / sizeof headings[0] };
@@ -142,7 +130,7 @@ static int trilha_cli_run_registry_list(trilha_cli *cli, const trilha_cli_args *
   if (trilha_registry_list(handle, (trilha_text){NULL, 0}, &types, &error) != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else if (cli->json) {
-    for (size_t i = 0; i < types->count; i++) type_json(cli, &types->items[i], false);
+    for (size_t i = 0; i < types->count; i++) TRILHA_CLI_PUT_RECORD(cli, trilha_view_type, &types->items[i]);
   } else if (types->count == 0) {
     trilha_cli_hint(cli, SAY_NO_TYPES);
   } else {
@@ -172,7 +160,7 @@ static size_t show_types(trilha_cli *cli, const trilha_registered_types *types, 
   for (size_t i = 0; i < types->count; i++) {
     if (versao != NULL && strcmp(types->items[i].versao, versao) != 0) continue;
     if (cli->json) {
-      type_json(cli, &types->items[i], true);
+      TRILHA_CLI_PUT_RECORD(cli, trilha_view_type, &types->items[i]);
     } else {
       if (shown > 0) trilha_cli_puts(&cli->out, "\n");
       show_type(cli, &types->items[i]);

@@ -4,10 +4,12 @@
 
 #include "base/error.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "sources/quota_holders.h"
+#include "view/outbox.h"
 
 enum { LANES_DEFAULT = 100 };
 
@@ -148,20 +150,8 @@ static trilha_status put_standing(void *user, const trilha_outbox_standing *s) {
     trilha_cli_table_add(&r->table, s->held_because);
     return TRILHA_OK;
   }
-  trilha_cli_puts(&r->cli->out, "{");
-  trilha_cli_put_json_member(&r->cli->out, true, "destination", s->destination);
-  trilha_cli_putf(&r->cli->out, ",\"ready\":%lld,\"waiting\":%lld,\"held\":%lld,\"leased\":%lld,\"dead\":%lld",
-                  (long long)s->ready, (long long)s->waiting, (long long)s->held, (long long)s->leased,
-                  (long long)s->dead);
-  trilha_cli_put_json_member(&r->cli->out, false, "held_because", s->held_because);
-  trilha_cli_put_json_member(&r->cli->out, false, "head_at", s->head_at);
-  TRILHA_BUFFER_SCOPED holders;
-  trilha_buffer_init(&holders, 0);
-  trilha_quota_holders_write(&all->quotas, s->destination, &holders);
-  trilha_cli_puts(&r->cli->out, ",\"at_quota\":");
-  trilha_cli_put_json(&r->cli->out, trilha_buffer_text(&holders));
-  trilha_cli_puts(&r->cli->out, "}\n");
-  return holders.failed;
+  TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_standing, s, &all->quotas);
+  return TRILHA_OK;
 }
 
 static trilha_status standing(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
@@ -217,28 +207,6 @@ static int trilha_cli_run_outbox_status(trilha_cli *cli, const trilha_cli_args *
   return trilha_cli_with_outbox(cli, args, trilha_cli_has(args, "tenants") ? tenants : standing);
 }
 
-static void put_lane_json(trilha_cli *cli, const trilha_outbox_lane *lane) {
-  trilha_cli_output *out = &cli->out;
-  trilha_cli_puts(out, "{");
-  trilha_cli_put_json_member(out, true, "destination", lane->destination);
-  trilha_cli_put_json_member(out, false, "tenant_id", lane->tenant_id);
-  trilha_cli_put_json_member(out, false, "aggregate_type", lane->aggregate_type);
-  trilha_cli_put_json_member(out, false, "aggregate_key", lane->aggregate_key);
-  trilha_cli_put_json_member(out, false, "status", lane->status);
-  trilha_cli_putf(out, ",\"head_sequence\":\"%lld\"", (long long)lane->head_sequence);
-  trilha_cli_put_json_member(out, false, "message_id", lane->message_id);
-  trilha_cli_put_json_member(out, false, "message_type", lane->message_type);
-  trilha_cli_putf(out, ",\"attempts\":%lld", (long long)lane->attempts);
-  trilha_cli_put_json_member(out, false, "due_at", lane->due_at);
-  trilha_cli_put_json_member(out, false, "owner", lane->owner);
-  trilha_cli_put_json_member(out, false, "error_code", lane->error_code);
-  trilha_cli_put_json_member(out, false, "error_text", lane->error_text);
-  trilha_cli_putf(out, ",\"behind\":%lld", (long long)lane->behind);
-  trilha_cli_put_json_member(out, false, "head_at", lane->head_at);
-  trilha_cli_put_json_member(out, false, "held", lane->held);
-  trilha_cli_putf(out, ",\"place\":\"%lld\"}\n", (long long)lane->place);
-}
-
 /* The rows of a list of lanes, where it ends, and which holds were among them. */
 typedef struct lane_rows {
   trilha_cli_rows rows;
@@ -270,7 +238,7 @@ static trilha_status put_lane(void *user, const trilha_outbox_lane *lane) {
   l->last = lane->place;
   note_hold(l, lane->held);
   if (r->cli->json) {
-    put_lane_json(r->cli, lane);
+    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_lane, lane);
     return TRILHA_OK;
   }
   trilha_cli_table_add(&r->table, lane->status);
@@ -342,6 +310,11 @@ typedef struct named_text {
   trilha_text value;
 } named_text;
 
+static void entry_members(trilha_buffer *out, const trilha_outbox_entry *e) {
+  trilha_view_message(out, e);
+  trilha_view_delivery(out, e);
+}
+
 static trilha_status put_entry(void *user, const trilha_outbox_entry *e) {
   shown *s = user;
   trilha_cli *cli = s->cli;
@@ -370,16 +343,7 @@ static trilha_status put_entry(void *user, const trilha_outbox_entry *e) {
                                  {"said_at", e->said_at}};
   enum { MESSAGE = sizeof message / sizeof message[0], DELIVERY = sizeof delivery / sizeof delivery[0] };
   if (cli->json) {
-    trilha_cli_putf(&cli->out,
-                    "{\"aggregate_sequence\":\"%lld\",\"payload_bytes\":%lld,\"attempts\":%lld,\"revision\":%lld,"
-                    "\"dispatched_revision\":%lld",
-                    (long long)e->aggregate_sequence, (long long)e->payload_bytes, (long long)e->attempts,
-                    (long long)e->revision, (long long)e->dispatched_revision);
-    for (size_t i = 0; i < MESSAGE; i++)
-      trilha_cli_put_json_member(&cli->out, false, message[i].name, message[i].value);
-    for (size_t i = 0; i < DELIVERY; i++)
-      trilha_cli_put_json_member(&cli->out, false, delivery[i].name, delivery[i].value);
-    trilha_cli_puts(&cli->out, "}\n");
+    TRILHA_CLI_PUT_RECORD(cli, entry_members, e);
     return TRILHA_OK;
   }
   for (size_t i = 0; !s->any && i < MESSAGE; i++) put_field(cli, message[i].name, message[i].value);
@@ -402,22 +366,14 @@ static trilha_status put_revision(void *user, const trilha_outbox_revision *r) {
                               {"payload_sha256", r->payload_sha256},
                               {"accepted", r->accepted},
                               {"diff", r->diff}};
-  enum { DIFF = sizeof texts / sizeof texts[0] - 1 };
   if (!cli->json) {
     trilha_cli_puts(&cli->out, "\n");
     put_number_field(cli, "revision", r->revision);
     put_number_field(cli, "payload_bytes", r->payload_bytes);
-    for (size_t i = 0; i <= DIFF; i++) put_field(cli, texts[i].name, texts[i].value);
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) put_field(cli, texts[i].name, texts[i].value);
     return TRILHA_OK;
   }
-  trilha_cli_putf(&cli->out, "{\"revision\":%lld,\"payload_bytes\":%lld", (long long)r->revision,
-                  (long long)r->payload_bytes);
-  for (size_t i = 0; i < DIFF; i++) trilha_cli_put_json_member(&cli->out, false, texts[i].name, texts[i].value);
-  if (r->diff.data != NULL) {
-    trilha_cli_puts(&cli->out, ",\"diff\":");
-    trilha_cli_put(&cli->out, r->diff); /* JSON that the library wrote */
-  }
-  trilha_cli_puts(&cli->out, "}\n");
+  TRILHA_CLI_PUT_RECORD(cli, trilha_view_revision, r);
   return TRILHA_OK;
 }
 
@@ -433,9 +389,7 @@ static trilha_status put_receipt(void *user, const trilha_outbox_receipt *r) {
                               {"note", r->note}};
   enum { TEXTS = sizeof texts / sizeof texts[0] };
   if (cli->json) {
-    trilha_cli_putf(&cli->out, "{\"revision\":%lld", (long long)r->revision);
-    for (size_t i = 0; i < TEXTS; i++) trilha_cli_put_json_member(&cli->out, false, texts[i].name, texts[i].value);
-    trilha_cli_puts(&cli->out, "}\n");
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_receipt, r);
     return TRILHA_OK;
   }
   trilha_cli_puts(&cli->out, "\n");

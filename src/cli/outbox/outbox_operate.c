@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
+#include "view/outbox.h"
 
 enum { PAYLOAD_BYTES_MAX = 1048576, ASK_SECONDS_MAX = 3600 };
 
@@ -29,15 +31,12 @@ static trilha_status find_status(void *user, const trilha_outbox_entry *e) {
   return TRILHA_OK;
 }
 
-static void put_one_json(trilha_cli *cli, const trilha_outbox_operation *o, const char *member, trilha_text said,
-                         bool would) {
-  trilha_cli_puts(&cli->out, "{");
-  trilha_cli_put_json_member(&cli->out, true, "message_id", o->message_id);
-  trilha_cli_put_json_member(&cli->out, false, "destination", o->destination);
-  trilha_cli_put_json_member(&cli->out, false, member, said);
-  trilha_cli_putf(&cli->out, ",\"dry_run\":%s", cli->dry_run ? "true" : "false");
-  if (cli->dry_run) trilha_cli_putf(&cli->out, ",\"would\":%s", would ? "true" : "false");
-  trilha_cli_puts(&cli->out, "}\n");
+static void dry_run_members(trilha_buffer *out, const trilha_outbox_operation *o, const char *status) {
+  trilha_view_text(out, "message_id", o->message_id);
+  trilha_view_text(out, "destination", o->destination);
+  trilha_view_string(out, "status", status[0] == '\0' ? NULL : status);
+  trilha_view_bool(out, "dry_run", true);
+  trilha_view_bool(out, "would", strcmp(status, "DeadLettered") == 0);
 }
 
 static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o,
@@ -47,8 +46,7 @@ static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const tril
   if (status != TRILHA_OK) return status;
   const char *id = o->message_id.data, *destination = o->destination.data;
   if (cli->json) {
-    trilha_text now = s.status[0] == '\0' ? (trilha_text){0} : trilha_text_of(s.status);
-    put_one_json(cli, o, "status", now, strcmp(s.status, "DeadLettered") == 0);
+    TRILHA_CLI_PUT_RECORD(cli, dry_run_members, o, s.status);
     return TRILHA_OK;
   }
   if (s.status[0] == '\0')
@@ -68,7 +66,7 @@ static trilha_status operate_one(trilha_cli *cli, const trilha_cli_args *args, t
       discard ? trilha_outbox_discard(outbox, operation, error) : trilha_outbox_retry(outbox, operation, error);
   if (status != TRILHA_OK) return status;
   if (cli->json) {
-    put_one_json(cli, operation, "done", discard ? TRILHA_TEXT("discarded") : TRILHA_TEXT("retried"), true);
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_operated, operation, discard);
     return TRILHA_OK;
   }
   if (discard)
@@ -82,10 +80,7 @@ static trilha_status operate_one(trilha_cli *cli, const trilha_cli_args *args, t
 static trilha_status put_selected(void *user, const trilha_outbox_lane *lane) {
   trilha_cli *cli = user;
   if (cli->json) {
-    trilha_cli_puts(&cli->out, "{");
-    trilha_cli_put_json_member(&cli->out, true, "message_id", lane->message_id);
-    trilha_cli_put_json_member(&cli->out, false, "error_code", lane->error_code);
-    trilha_cli_puts(&cli->out, "}\n");
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_lane, lane);
     return TRILHA_OK;
   }
   trilha_cli_put_safe(&cli->out, lane->message_id);
@@ -95,20 +90,10 @@ static trilha_status put_selected(void *user, const trilha_outbox_lane *lane) {
   return TRILHA_OK;
 }
 
-static void put_tally_json(trilha_cli *cli, const trilha_outbox_tally *t, bool dry_run) {
-  trilha_text first = t->first_failed[0] == '\0' ? (trilha_text){0} : trilha_text_of(t->first_failed);
-  trilha_cli_putf(&cli->out,
-                  "{\"selected\":%lld,\"done\":%lld,\"passed\":%lld,\"failed\":%lld,\"untried\":%lld,\"dry_run\":%s",
-                  (long long)t->selected, (long long)t->done, (long long)t->passed, (long long)t->failed,
-                  (long long)t->untried, dry_run ? "true" : "false");
-  trilha_cli_put_json_member(&cli->out, false, "first_failed", first);
-  trilha_cli_puts(&cli->out, "}\n");
-}
-
 /* What was done and what not, also when it ends with an error, which follows. */
 static void tell_tally(trilha_cli *cli, const trilha_outbox_tally *t, bool dry_run) {
   if (cli->json) {
-    put_tally_json(cli, t, dry_run);
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_tally, t, dry_run);
     return;
   }
   if (dry_run)
@@ -184,13 +169,7 @@ static trilha_text without_last_line_feed(trilha_text text) {
 
 static void tell_corrected(trilha_cli *cli, const char *id, const trilha_outbox_corrected *corrected) {
   if (cli->json) {
-    trilha_cli_putf(&cli->out, "{\"revision\":%lld,\"revived\":%lld", (long long)corrected->revision,
-                    (long long)corrected->revived);
-    if (corrected->accepted != NULL)
-      trilha_cli_put_json_member(&cli->out, false, "accepted", trilha_text_of(corrected->accepted));
-    trilha_cli_puts(&cli->out, ",\"diff\":");
-    trilha_cli_puts(&cli->out, corrected->diff);
-    trilha_cli_puts(&cli->out, "}\n");
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_corrected, corrected, cli->dry_run);
     return;
   }
   trilha_cli_put_safe(&cli->out, trilha_text_of(corrected->diff));

@@ -1,6 +1,8 @@
 /* cli/outbox/source: `trilha source list|check`: the outboxes that the configuration registers, and whether each is as
  * it must be. */
+#include "view/source.h"
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/sources.h"
@@ -34,20 +36,6 @@ static void put_destinations(trilha_buffer *out, const trilha_config_source *s) 
   }
 }
 
-static void put_source_json(trilha_cli_output *out, const trilha_config_source *s, trilha_text store,
-                            trilha_text destinations) {
-  const char *name;
-  int64_t number;
-  trilha_cli_puts(out, "{");
-  trilha_cli_put_json_member(out, true, "source", s->name);
-  trilha_cli_put_json_member(out, false, "store", store);
-  trilha_cli_put_json_member(out, false, "schema", s->schema);
-  trilha_cli_put_json_member(out, false, "destinations", destinations);
-  for (size_t i = 0; (name = trilha_config_source_number(s, i, &number)) != NULL; i++)
-    trilha_cli_putf(out, ",\"%s\":%lld", name, (long long)number);
-  trilha_cli_puts(out, "}\n");
-}
-
 static void put_source(void *user, const trilha_config_source *s) {
   trilha_cli_rows *r = user;
   TRILHA_BUFFER_SCOPED store, destinations;
@@ -57,7 +45,7 @@ static void put_source(void *user, const trilha_config_source *s) {
   put_destinations(&destinations, s);
   r->count++;
   if (r->cli->json) {
-    put_source_json(&r->cli->out, s, trilha_buffer_text(&store), trilha_buffer_text(&destinations));
+    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_source, s, trilha_buffer_text(&destinations));
     return;
   }
   trilha_cli_table_add(&r->table, s->name);
@@ -101,12 +89,7 @@ static void tell(void *user, const char *check, trilha_text text) {
     trilha_cli_table_add(&c->rows.table, fine ? (trilha_text){0} : text);
     return;
   }
-  trilha_cli_puts(&cli->out, "{");
-  trilha_cli_put_json_member(&cli->out, true, "source", c->source->name);
-  trilha_cli_put_json_member(&cli->out, false, "check", trilha_text_of(check));
-  trilha_cli_putf(&cli->out, ",\"ok\":%s", fine ? "true" : "false");
-  trilha_cli_put_json_member(&cli->out, false, "text", fine ? (trilha_text){0} : text);
-  trilha_cli_puts(&cli->out, "}\n");
+  TRILHA_CLI_PUT_RECORD(cli, trilha_view_finding, c->source->name, check, text);
 }
 
 static void check_source(void *user, const trilha_config_source *source) {

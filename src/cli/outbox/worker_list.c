@@ -1,30 +1,17 @@
 /* cli/outbox/worker_list: who delivers an outbox, and asking one of them to drain. */
 #include "cli/core/messages.h"
+#include "cli/core/record.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "trilha/relay.h"
-
-static void put_worker_json(trilha_cli_output *out, const trilha_outbox_worker *w) {
-  trilha_cli_puts(out, "{");
-  trilha_cli_put_json_member(out, true, "worker", w->worker);
-  trilha_cli_put_json_member(out, false, "status", w->status);
-  trilha_cli_put_json_member(out, false, "destinations", w->destinations);
-  trilha_cli_putf(out, ",\"threads\":%lld,\"leases\":%lld", (long long)w->threads, (long long)w->leases);
-  trilha_cli_put_json_member(out, false, "started_at", w->started_at);
-  trilha_cli_put_json_member(out, false, "seen_at", w->seen_at);
-  trilha_cli_put_json_member(out, false, "expected_by", w->expected_by);
-  trilha_cli_put_json_member(out, false, "drain_at", w->drain_at);
-  trilha_cli_put_json_member(out, false, "drain_user", w->drain_user);
-  trilha_cli_put_json_member(out, false, "drain_reason", w->drain_reason);
-  trilha_cli_puts(out, "}\n");
-}
+#include "view/outbox.h"
 
 static trilha_status put_worker(void *user, const trilha_outbox_worker *w) {
   trilha_cli_rows *r = user;
   r->count++;
   if (r->cli->json) {
-    put_worker_json(&r->cli->out, w);
+    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_worker, w);
     return TRILHA_OK;
   }
   trilha_cli_table_add(&r->table, w->worker);

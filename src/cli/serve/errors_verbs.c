@@ -1,7 +1,14 @@
 /* cli/serve/errors_verbs: `trilha errors list|explain`: which HTTP status a code has, and by which rule. */
+#include "cli/core/record.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
 #include "trilha/errors.h"
+#include "view/log.h"
+
+static void row_members(trilha_buffer *out, const char *code, unsigned status, const char *rule, const char *because) {
+  trilha_view_error_code(out, code, status, rule);
+  trilha_view_string(out, "because", because);
+}
 
 static void row(trilha_cli *cli, trilha_cli_table *table, const char *code, unsigned status, const char *rule,
                 const char *because) {
@@ -15,12 +22,7 @@ static void row(trilha_cli *cli, trilha_cli_table *table, const char *code, unsi
     for (size_t i = 0; i < 4; i++) trilha_cli_table_add(table, trilha_text_of(cells[i]));
     return;
   }
-  trilha_cli_puts(&cli->out, "{");
-  trilha_cli_put_json_member(&cli->out, true, "code", trilha_text_of(code));
-  trilha_cli_putf(&cli->out, ",\"status\":%s", number);
-  trilha_cli_put_json_member(&cli->out, false, "rule", trilha_text_of(rule));
-  trilha_cli_put_json_member(&cli->out, false, "because", trilha_text_of(because));
-  trilha_cli_puts(&cli->out, "}\n");
+  TRILHA_CLI_PUT_RECORD(cli, row_members, code, status, rule, because);
 }
 
 static int with_map(trilha_cli *cli,

@@ -1,0 +1,76 @@
+/* view/log: JSON members of the records of the event log and its consumers. */
+#include "view/log.h"
+
+void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type) {
+  trilha_view_string(out, "tipo", type->tipo);
+  trilha_view_string(out, "versao", type->versao);
+  trilha_view_string(out, "descricao", type->descricao);
+  trilha_view_string(out, "status", type->status);
+  trilha_view_string(out, "criado_em", type->criado_em);
+  trilha_view_json(out, "schema", trilha_text_of(type->schema));
+}
+
+void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state) {
+  trilha_view_string(out, "colonia", state->colonia);
+  trilha_view_string(out, "grupo", state->grupo);
+  trilha_view_string(out, "tipo", state->tipo);
+  trilha_view_sequence(out, "last_sequence", state->last_sequence);
+  trilha_view_number(out, "lag_events", state->lag_events);
+  trilha_view_number(out, "lag_seconds", state->lag_seconds);
+  trilha_view_string(out, "state", state->state);
+  trilha_view_string(out, "holder", state->holder);
+  trilha_view_string(out, "updated_at", state->updated_at);
+}
+
+void trilha_view_dead_letter(trilha_buffer *out, const trilha_dead_letter *letter) {
+  trilha_view_sequence(out, "id", letter->id);
+  trilha_view_string(out, "event_id", letter->event_id);
+  trilha_view_sequence(out, "sequence_number", letter->sequence_number);
+  trilha_view_string(out, "tipo", letter->tipo);
+  trilha_view_string(out, "colonia", letter->colonia);
+  trilha_view_string(out, "handler_nome", letter->handler_nome);
+  trilha_view_string(out, "mensagem_erro", letter->mensagem_erro);
+  trilha_view_string(out, "pilha_erro", letter->pilha_erro);
+  trilha_view_number(out, "tentativas", letter->tentativas);
+  trilha_view_string(out, "ultima_tentativa", letter->ultima_tentativa);
+  trilha_view_string(out, "status", letter->status);
+  trilha_view_string(out, "criado_em", letter->criado_em);
+  trilha_view_string(out, "resolvido_em", letter->resolvido_em);
+}
+
+void trilha_view_dead_letter_stats(trilha_buffer *out, const trilha_dead_letter_statistics *stats) {
+  trilha_view_name(out, "pendentes_por_colonia");
+  trilha_view_open(out);
+  for (size_t i = 0; i < stats->count; i++) {
+    trilha_view_item(out, trilha_text_of(stats->pendentes_por_colonia[i].colonia));
+    trilha_buffer_add_char(out, ':');
+    trilha_buffer_add_i64(out, stats->pendentes_por_colonia[i].pendentes);
+  }
+  trilha_view_close(out);
+  trilha_view_number(out, "total_pendentes", stats->total_pendentes);
+}
+
+void trilha_view_reprocessed(trilha_buffer *out, const trilha_reprocessed *result) {
+  trilha_view_number(out, "reprocessados", result->reprocessados);
+  trilha_view_number(out, "failed", result->failed);
+  trilha_view_string(out, "reason", result->reason);
+  trilha_view_number(out, "falhas", result->failed);
+  if (result->reason != NULL) trilha_view_string(out, "motivo", result->reason);
+}
+
+void trilha_view_audit_record(trilha_buffer *out, const trilha_audit_record *record) {
+  trilha_view_sequence(out, "id", record->id);
+  trilha_view_string(out, "created_at", record->created_at);
+  trilha_view_string(out, "action", record->action);
+  trilha_view_string(out, "user", record->user);
+  trilha_view_string(out, "change_type", record->change_type);
+  trilha_view_string(out, "entity", record->entity);
+  trilha_view_string(out, "entity_id", record->entity_id);
+  trilha_view_json(out, "metadata", trilha_text_of(record->metadata));
+}
+
+void trilha_view_error_code(trilha_buffer *out, const char *code, unsigned status, const char *rule) {
+  trilha_view_string(out, "code", code);
+  trilha_view_number(out, "status", status);
+  trilha_view_string(out, "rule", rule);
+}

@@ -1,0 +1,11 @@
+view_rooms = [dep_base, dep_json, dep_config, dep_sources]
+lib_view = static_library('trilha_view',
+  files(
+    'log.c',
+    'object.c',
+    'outbox.c',
+    'source.c',
+  ),
+  include_directories : [include_public, include_rooms], dependencies : view_rooms)
+dep_view = declare_dependency(link_with : lib_view, include_directories : [include_public, include_rooms],
+  dependencies : view_rooms)

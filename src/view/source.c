@@ -1,0 +1,35 @@
+/* view/source: JSON members of registered sources and their checks. */
+#include "view/source.h"
+
+static void destinations(trilha_buffer *out, const char *name, const trilha_config_source *source) {
+  trilha_view_name(out, name);
+  trilha_buffer_add_char(out, '[');
+  for (size_t i = 0; i < source->destination_count; i++) trilha_view_item(out, source->destinations[i]);
+  trilha_buffer_add_char(out, ']');
+}
+
+void trilha_view_source(trilha_buffer *out, const trilha_config_source *source, trilha_text joined_destinations) {
+  TRILHA_BUFFER_SCOPED store;
+  trilha_buffer_init(&store, 0);
+  trilha_config_source_show(source, &store);
+  if (out->failed == TRILHA_OK) out->failed = store.failed;
+  trilha_view_text(out, "source", source->name);
+  trilha_view_text(out, "store", trilha_buffer_text(&store));
+  trilha_view_text(out, "schema", source->schema);
+  if (joined_destinations.data == NULL)
+    destinations(out, "destinations", source);
+  else
+    trilha_view_text(out, "destinations", joined_destinations);
+  destinations(out, "destination_names", source);
+  const char *name = NULL;
+  int64_t number = 0;
+  for (size_t i = 0; (name = trilha_config_source_number(source, i, &number)) != NULL; i++)
+    trilha_view_number(out, name, number);
+}
+
+void trilha_view_finding(trilha_buffer *out, trilha_text source, const char *check, trilha_text problem) {
+  trilha_view_text(out, "source", source);
+  trilha_view_string(out, "check", check);
+  trilha_view_bool(out, "ok", problem.size == 0);
+  trilha_view_text(out, "text", problem.size == 0 ? (trilha_text){0} : problem);
+}
