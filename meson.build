@@ -36,7 +36,7 @@ dep_crypto = dependency('libcrypto')
 dep_pcre2 = dependency('libpcre2-8')
 dep_utf8proc = dependency('libutf8proc')
 dep_idn2 = dependency('libidn2')
-dep_sqlite = dependency('sqlite3')
+dep_sqlite = dependency('sqlite3', version : '>=3.37.0')
 dep_pq = dependency('libpq') # for tests and examples, which bring connections of their own
 dep_fyaml = dependency('libfyaml')
 dep_microhttpd = dependency('libmicrohttpd')

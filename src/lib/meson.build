@@ -32,6 +32,7 @@ libs_trilha = both_libraries('trilha',
   files(
     'api.c',
     'audit.c',
+    'backup.c',
     'delivery.c',
     'open.c',
     'outbox.c',

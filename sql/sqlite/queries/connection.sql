@@ -62,3 +62,30 @@ PRAGMA query_only = ON;
 -- Sorters and the statement journals that triggers make necessary stay in memory. In files they would be a quarter cheaper for each row (measured), but an
 -- append of many rows would need a writable folder for temporary files, and pages of the log would be written there.
 PRAGMA temp_store = MEMORY;
+
+-- name: backup_snapshot
+-- Starts the read transaction's snapshot and counts the event log tables in it. Takes a read lock; scans the schema table.
+SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'core_event_log';
+
+-- name: backup_page_size
+-- Bytes of one page.
+PRAGMA page_size;
+
+-- name: backup_settings
+-- The copy is a private temporary file that is fsynced once, at the end. Exclusive mode needs no -shm file, so the
+-- destination may be on any file system. CHECK constraints are the application's business and may call its functions.
+PRAGMA locking_mode = EXCLUSIVE;
+PRAGMA synchronous = OFF;
+PRAGMA ignore_check_constraints = ON;
+
+-- name: backup_no_journal
+-- A failed copy is deleted, never rolled back.
+PRAGMA journal_mode = OFF;
+
+-- name: backup_integrity_check
+-- Reads every page and compares every index with its table; stops at the first fault.
+PRAGMA integrity_check(1);
+
+-- name: backup_quick_check
+-- Reads every page but does not compare indexes with tables.
+PRAGMA quick_check(1);

@@ -61,6 +61,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
 /* clang-format off */
 #define SUBCOMMANDS(X) \
   X(init) \
+  X(backup) \
   X(publish) \
   X(events_list) \
   X(events_show) \

@@ -25,8 +25,16 @@ static bool is_foreign(sqlite3 *db) {
   return can_tell;
 }
 
+trilha_status trilha_sqlite_check_version(trilha_error *err) {
+  enum { OLDEST_SUPPORTED = 3037000 }; /* as in meson.build */
+  if (sqlite3_libversion_number() >= OLDEST_SUPPORTED) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_SQLITE_BUILD",
+                          "Trilha needs SQLite 3.37.0 or newer, but this process loaded %s; upgrade libsqlite3",
+                          sqlite3_libversion());
+}
+
 trilha_status trilha_sqlite_check_handle(sqlite3 *db, trilha_error *err) {
-  if (!is_foreign(db)) return TRILHA_OK;
+  if (!is_foreign(db)) return trilha_sqlite_check_version(err);
   return trilha_error_set(err, TRILHA_USAGE, "HANDLE_FOREIGN",
                           "the handle is of another copy of SQLite than the one this program is linked to, as a "
                           "language's own build brings one: use the SQL form there");

@@ -74,6 +74,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
   files(
     'append.c',
     'audit.c',
+    'backup.c',
     'connection.c',
     'cursors.c',
     'due.c',

@@ -50,7 +50,7 @@ static trilha_status refuse_folder(const char *folder, int os_errno, trilha_erro
 
 /* The file's own absolute path, so that every way of naming one file leads to one lock file. A file that is not there
  * yet is named by its folder. */
-static trilha_status resolve(const char *path, char **ret_path, trilha_error *err) {
+trilha_status trilha_sqlite_resolve(const char *path, char **ret_path, trilha_error *err) {
   char *whole = realpath(path, NULL);
   if (whole == NULL && errno != ENOENT) return refuse_folder(path, errno, err);
   if (whole == NULL) {
@@ -135,7 +135,7 @@ trilha_status trilha_sqlite_not_initialized(const trilha_sqlite_store *s, trilha
                           s->display_url);
 }
 
-static trilha_status sync_folder(const char *path, trilha_error *err) {
+trilha_status trilha_sqlite_sync_folder(const char *path, trilha_error *err) {
   TRILHA_BUFFER_SCOPED folder = {0};
   const char *slash = strrchr(path, '/');
   trilha_buffer_append(&folder, path, slash == path ? 1 : (size_t)(slash - path));
@@ -161,7 +161,7 @@ trilha_status trilha_sqlite_create_file(trilha_sqlite_store *s, trilha_error *er
     return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_CANNOT_OPEN", errno,
                                   "cannot create the database '%s'; its folder must be writable", s->path);
   close(fd);
-  return sync_folder(s->path, err);
+  return trilha_sqlite_sync_folder(s->path, err);
 }
 
 static void warn_of_network(const trilha_sqlite_store *s) {
@@ -264,7 +264,7 @@ static trilha_sqlite_store *new_store(const trilha_store_options *o) {
 static trilha_status name_store(trilha_sqlite_store *s, trilha_text url, trilha_error *err) {
   TRILHA_BUFFER_SCOPED path = {0}, shown = {0};
   trilha_status status = path_of_url(url, &path, err);
-  if (status == TRILHA_OK) status = resolve(path.data, &s->path, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_resolve(path.data, &s->path, err);
   if (status == TRILHA_OK) status = check_file(s->path, err);
   if (status != TRILHA_OK) return status;
   trilha_buffer_add_text(&shown, url);
@@ -292,11 +292,13 @@ trilha_status trilha_sqlite_open(const trilha_store_options *options, trilha_sto
   if (!sqlite3_threadsafe())
     return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_SQLITE_BUILD",
                             "this SQLite was built without thread safety");
+  trilha_status status = trilha_sqlite_check_version(err);
+  if (status != TRILHA_OK) return status;
   trilha_sqlite_store *s = new_store(options);
   if (s == NULL) return trilha_error_no_memory(err);
   trilha_deadline deadline =
       trilha_deadline_in_ms(options->connect_timeout_ms > 0 ? options->connect_timeout_ms : CONNECT_MS);
-  trilha_status status = name_store(s, options->url, err);
+  status = name_store(s, options->url, err);
   if (status == TRILHA_OK) status = check_schema(s, deadline, err);
   if (status != TRILHA_OK) {
     trilha_error_while(err, "opening the store '%.*s'", (int)options->url.size, options->url.data);

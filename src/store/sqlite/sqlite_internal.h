@@ -145,6 +145,8 @@ void trilha_sqlite_set_deadline(trilha_sqlite_connection *c, trilha_deadline dea
 trilha_status trilha_sqlite_fail(trilha_sqlite_connection *c, int rc, trilha_error *err, const char *doing);
 /* Whether the connection must be closed and opened again after this answer. */
 bool trilha_sqlite_is_sick(int rc);
+/* UNSUPPORTED (STORE_SQLITE_BUILD) when the loaded SQLite is older than the one the build requires. */
+trilha_status trilha_sqlite_check_version(trilha_error *err);
 /* USAGE (HANDLE_FOREIGN), before anything else touches a caller's handle. */
 trilha_status trilha_sqlite_check_handle(sqlite3 *db, trilha_error *err);
 /* NOT_FOUND (OUTBOX_NOT_INSTALLED). */
@@ -231,6 +233,10 @@ static inline trilha_sqlite_store *trilha_sqlite_of(trilha_store *store) {
 }
 
 /* open.c */
+/* The absolute path with links resolved; the file need not exist. The caller frees *ret_path, also after an error. */
+trilha_status trilha_sqlite_resolve(const char *path, char **ret_path, trilha_error *err);
+/* Fsyncs the folder that holds the absolute `path`. */
+trilha_status trilha_sqlite_sync_folder(const char *path, trilha_error *err);
 trilha_status trilha_sqlite_check_process(const trilha_sqlite_store *s, trilha_error *err);
 trilha_status trilha_sqlite_create_file(trilha_sqlite_store *s, trilha_error *err);
 bool trilha_sqlite_file_exists(const trilha_sqlite_store *s);

@@ -1,0 +1,34 @@
+/* lib/backup: the public entry of an online backup. */
+#include "trilha/backup.h"
+
+#include "base/error.h"
+#include "base/sized.h"
+#include "lib/handle.h"
+#include "store/sqlite/backup.h"
+#include "store/sqlite/sqlite.h"
+
+static trilha_status check_store_kind(trilha_text url, trilha_error *error) {
+  const trilha_adapter *adapter = trilha_text_find(url, ':') == NULL ? NULL : trilha_adapter_find(url);
+  if (adapter == NULL) /* the URL is not repeated: it may hold a password */
+    return trilha_error_set(error, TRILHA_USAGE, "STORE_URL_INVALID", "the store must be given as sqlite:PATH");
+  if (adapter->open == trilha_sqlite_open) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_UNSUPPORTED, "BACKUP_UNSUPPORTED",
+                          "only SQLite files are backed up this way; back up PostgreSQL with pg_basebackup and WAL "
+                          "archiving, or with your provider's snapshots");
+}
+
+trilha_status trilha_backup(const trilha_backup_options *options, trilha_backup_result *ret_result,
+                            trilha_error *error) {
+  trilha_backup_options own;
+  trilha_backup_result result = {.size = sizeof result};
+  trilha_status status = trilha_sized_read(&own, sizeof own, options, "trilha_backup_options", error);
+  /* A result struct without a size is refused before any file is written. */
+  if (status == TRILHA_OK && ret_result != NULL)
+    status = trilha_sized_write(ret_result, &result, sizeof result, "trilha_backup_result", error);
+  if (status != TRILHA_OK) return status;
+  if (own.store_url == NULL) own.store_url = "sqlite:trilha.db";
+  status = check_store_kind(trilha_text_of(own.store_url), error);
+  if (status == TRILHA_OK) status = trilha_sqlite_backup(&own, &result, error);
+  if (status != TRILHA_OK || ret_result == NULL) return status;
+  return trilha_sized_write(ret_result, &result, sizeof result, "trilha_backup_result", error);
+}

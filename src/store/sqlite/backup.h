@@ -1,0 +1,11 @@
+/* store/sqlite: online backup. Room: store/sqlite. Module header, for src/lib only. */
+#ifndef TRILHA_STORE_SQLITE_BACKUP_H
+#define TRILHA_STORE_SQLITE_BACKUP_H
+
+#include "trilha/backup.h"
+
+/* trilha_backup() with full-size structs and a store_url that is set. */
+trilha_status trilha_sqlite_backup(const trilha_backup_options *options, trilha_backup_result *ret_result,
+                                   trilha_error *err) TRILHA_MUST_USE;
+
+#endif
