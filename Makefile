@@ -8,7 +8,7 @@ MESON_FLAGS ?=
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format tidy sanitize threads valgrind bench bench-peers fault fuzz memory volume requests handover install clean fresh
+.PHONY: help deps build test demo check format lint tidy sanitize threads valgrind bench bench-peers fault fuzz memory volume requests handover install clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -17,6 +17,7 @@ help: ## this list
 
 deps: ## install the Debian packages that are missing
 	@tools/install-deps build test check
+	@tools/install-tools test check
 
 build: ## build the program (build/trilha) and the library
 	@command -v meson >/dev/null && command -v ninja >/dev/null || \
@@ -41,6 +42,9 @@ check: ## what CI checks beside the tests: format, rooms and style, both compile
 
 format: ## format all C sources in place
 	@git ls-files '*.c' '*.h' '*.cc' | xargs clang-format-14 -i
+
+lint: ## run the linters and type checkers on files newer than release 0.1.0 (after make test)
+	@tools/lint
 
 tidy: ## check the rules of rooms and style
 	@tools/tidy

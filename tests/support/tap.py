@@ -1,7 +1,7 @@
 # support: tests written in Python print the Test Anything Protocol that Meson reads.
 """run(globals()) runs every function named test_*, in order of the source, and exits with 1 if one failed.
 
-A test fails by raising; skip("why") skips it. TRILHA_TEST=part runs only tests whose name holds the part."""
+A test fails by raising; skip("why") skips it when a tool or data is missing. TRILHA_TEST=part runs only tests whose name holds the part."""
 import os
 import sys
 import traceback
@@ -13,6 +13,11 @@ class Skipped(Exception):
 
 def skip(reason):
     raise Skipped(reason)
+
+
+def only_if(condition):
+    """Decorator: unless the condition holds, the test cannot apply and is not registered."""
+    return lambda test: test if condition else None
 
 
 def run(names):

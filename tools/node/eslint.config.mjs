@@ -1,0 +1,5 @@
+// The rules that tools/lint applies to TypeScript.
+import js from '@eslint/js';
+import typescript from 'typescript-eslint';
+
+export default [js.configs.recommended, ...typescript.configs.recommended];
