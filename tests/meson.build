@@ -40,6 +40,7 @@ if get_option('tests')
   subdir('fault')
   subdir('fuzz')
   subdir('lib')
+  subdir('release')
   subdir('docs')
   subdir('tools')
 endif

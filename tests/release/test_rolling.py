@@ -1,0 +1,185 @@
+# release: real 0.1.0 processes beside a database that is upgraded, and 0.1.0 programs on this library.
+"""test_rolling.py PROGRAM SHARED_LIBRARY CC CACHE_FOLDER"""
+import concurrent.futures
+import contextlib
+import functools
+import json
+import os
+import re
+import subprocess
+import sys
+
+import scenario
+from deployment import OUTBOX, TIMEOUT_S, Deployment, Server, records, tap, until
+from previous import Previous
+from scenario import CONSUME, worker_for
+
+PROGRAM, LIBRARY, CC, CACHE = sys.argv[1:5]
+NEWER = re.compile(r"\b(STORE|OUTBOX)_NEWER\b")
+FUTURE = "29990101000000_future"
+BOOKS = ("{core}trilha_migration", "{p}outbox_migration")
+previous = functools.cache(lambda: Previous(CACHE, CC))
+
+
+class OldProcesses:
+    """A publisher, an application on the library, a consumer, a worker and a server, all of release 0.1.0."""
+
+    def __init__(self, site):
+        self.site, self.rounds = site, 0
+        self.events, self.messages = [], []  # the names that were acknowledged
+        start = functools.partial(site.start, program=previous().program)
+        self.processes = {"publisher": start("publisher", "publish", "--ndjson", "--json", role="writer"),
+                          "application": site.start("application", program=previous().application),
+                          "consumer": start("consumer", *CONSUME, "--each", "--shell", "cat >>handled", role="writer"),
+                          "worker": start("worker", *worker_for(site, "erp"), "--backoff", "1", "--stdout", role="relay")}
+        self.server = Server(site, previous().program)
+
+    def stopped(self, name):
+        """Whether the process has ended. It may do so only with a code that says that the database is newer."""
+        status = self.processes[name].poll()
+        said = self.site.read(f"{name}.err")
+        assert status is None or (status > 0 and NEWER.search(said)), f"the {name} ended with status {status}:\n{said}"
+        return status is not None
+
+    def ask(self, name, line):
+        """The process's answer to one line of input, or None if it has stopped."""
+        with contextlib.suppress(BrokenPipeError):
+            self.processes[name].stdin.write(line.encode() + b"\n")
+        until(lambda: len(self.site.read(f"{name}.out").splitlines()) == self.rounds or self.stopped(name), f"the {name} answers")
+        return next(iter(self.site.read(f"{name}.out").splitlines()[self.rounds - 1:]), None)
+
+    def write(self):
+        """One write by the publisher and one by the application. Returns the codes of those that were refused."""
+        self.rounds += 1
+        name, refused = f"round {self.rounds}", []
+        if answer := self.ask("publisher", json.dumps(scenario.order(name))):
+            if json.loads(answer)["status"] == "ok":
+                self.events.append(name)
+            else:
+                refused.append(json.loads(answer)["code"])
+        if answer := self.ask("application", name):
+            if answer == f"{name} ok":
+                self.events += [f"{name}/{n}" for n in range(3)]
+                self.messages.append(name)
+            else:
+                refused.append(answer.removeprefix(name + " "))
+        return refused
+
+    def handled(self):
+        return [event["payload"]["order"] for event in records(self.site.read("handled"))]
+
+    def sent(self):
+        return records(self.site.read("worker.out"))
+
+    def must_work_or_stop_clearly(self):
+        refused = self.write()
+        assert all(map(NEWER.search, refused)), refused
+        until(lambda: set(self.events) <= set(self.handled()) or self.stopped("consumer"), "the consumer has handled every event")
+        until(lambda: set(self.messages) <= {message["payload"]["name"] for message in self.sent()} or self.stopped("worker"), "the worker has sent all")
+        for path in ("/api/events", "/api/v1/dead-letters", "/api/v1/consumers",
+                     *(f"/api/v1/outbox/billing/{name}" for name in ("status", "lanes", "workers", "inbox"))):
+            status, text = self.server.call("GET", path)
+            assert status == 200 or NEWER.search(text), (path, status, text)
+
+    def write_during(self, action):
+        """A write may lose to the migration's locks, but then it says so with a code."""
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            running = pool.submit(action)
+            while not running.done():
+                assert all(refused := self.write()), refused
+                concurrent.futures.wait([running], timeout=0.05)
+            running.result()
+
+    def stop(self):
+        for name in ("publisher", "application"):
+            self.processes[name].stdin.close()
+        for process in (self.processes["consumer"], self.processes["worker"], self.server.process):
+            process.terminate()
+        for process in (*self.processes.values(), self.server.process):
+            process.wait(TIMEOUT_S)
+
+
+def upgrade(site):
+    """PostgreSQL may end the migration's transaction to resolve a deadlock. The operator then repeats the command."""
+    for command in (("init",), ("outbox", "install", *OUTBOX)):
+        for _ in range(10):
+            done = site.run(*command, status=None)
+            if not re.search("deadlock|STORE_BUSY", done.stderr, re.I):
+                break
+        assert done.returncode == 0, done.stderr
+
+
+def migrate_to_the_future(site):
+    """Stands for migrations that are not written yet: every table gains a column, and both lists gain an unknown migration."""
+    for table in site.tables():
+        site.execute(f"ALTER TABLE {table} ADD COLUMN added_later integer NOT NULL DEFAULT 0")
+    for book in BOOKS:
+        row = {**site.query(f"SELECT * FROM {book} LIMIT 1")[0], "name": FUTURE}
+        site.execute(f"INSERT INTO {book} ({', '.join(row)}) VALUES ({', '.join(map(repr, row.values()))})")
+
+
+def start_afterwards(site):
+    """Processes of 0.1.0 that are started on the newer database refuse it and write nothing. Only a worker may go on; returns what it sent."""
+    written = ["SELECT count(*) AS n FROM {core}event_log", "SELECT * FROM {p}outbox_lane ORDER BY aggregate_id", *(f"SELECT * FROM {book}" for book in BOOKS)]
+    before = site.queries(written)
+    for words in (("init",), ("publish", "--ndjson"), (*CONSUME, "--once", "--shell", "true"), ("serve", "--config", "trilha.yaml"),
+                  ("outbox", "install", *OUTBOX), ()):
+        done = site.run(*words, program=previous().program if words else previous().application, status=None,
+                        stdin=json.dumps(scenario.order("too late")) + "\n")
+        assert done.returncode > 0 and NEWER.search(done.stdout + done.stderr), (words, done)
+    assert site.queries(written) == before
+    done = site.run(*worker_for(site, "erp"), "--once", "--stdout", role="relay", program=previous().program, status=None)
+    assert (done.returncode == 0 and done.stdout) or (NEWER.search(done.stderr) and site.queries(written) == before), done
+    return records(done.stdout)
+
+
+def nothing_is_lost(site, old, sent_afterwards):
+    """This version finishes the work. Delivery is at least once, so repeats are allowed; gaps and reordering are not."""
+    site.execute(";".join(f"DELETE FROM {book} WHERE name = '{FUTURE}'" for book in BOOKS))
+    site.run(*CONSUME, "--once", "--each", "--shell", "cat >>handled", role="writer")
+    scenario.make_lanes_due(site)
+    sent = old.sent() + sent_afterwards + records(site.run(*worker_for(site, "erp"), "--once", "--stdout", role="relay").stdout)
+    log = [event["payload"]["order"] for event in records(site.run("events", "replay").stdout)]
+    assert [name for name in log if name in old.events] == old.events, (log, old.events)
+    assert list(dict.fromkeys(old.handled())) == log[log.index("unread"):], (old.handled(), log)
+    delivered = dict.fromkeys((int(message["aggregate_sequence"]), message["payload"]["name"]) for message in sent if message["aggregate_key"] == "application")
+    assert list(delivered) == list(enumerate([*old.messages, "waiting"], 1)), (delivered, old.messages)
+    assert len(site.json("dlq", "list")) == 3 and [lane["aggregate_key"] for lane in site.json("outbox", "lanes", "--destination", "erp", *OUTBOX)] == ["dead"]
+
+
+def roll(store):
+    previous()
+    with Deployment(store, PROGRAM) as site:
+        site.load_fixture()
+        old = OldProcesses(site)
+        old.must_work_or_stop_clearly()
+        assert old.events and old.messages
+        for migrate in (upgrade, migrate_to_the_future):
+            old.write_during(functools.partial(migrate, site))
+            old.must_work_or_stop_clearly()
+        old.stop()
+        scenario.enqueue(site, ("application", "waiting"))
+        nothing_is_lost(site, old, start_afterwards(site))
+
+
+def test_released_processes_survive_an_upgrade_on_sqlite():
+    roll("sqlite")
+
+
+def test_released_processes_survive_an_upgrade_on_postgresql():
+    roll("postgresql")
+
+
+def test_the_released_examples_run_on_this_library_without_being_rebuilt():
+    folder = os.path.dirname(os.path.abspath(LIBRARY))
+    environment = {**os.environ, "LD_LIBRARY_PATH": folder}
+    assert len(previous().examples) == 17
+    for name in previous().examples:
+        example = previous().build / "examples" / name
+        assert f"{folder}/libtrilha.so.0 " in subprocess.run(["ldd", example], env=environment, capture_output=True, text=True, check=True).stdout
+        with Deployment("sqlite", PROGRAM) as site:
+            done = subprocess.run([example, site.url()], env=environment, capture_output=True, encoding="utf-8", timeout=TIMEOUT_S, check=False)
+        assert (done.returncode, done.stdout) == (0, (previous().tree / f"examples/expected/{name}.txt").read_text(encoding="utf-8")), (name, done)
+
+
+tap.run(globals())

@@ -1,0 +1,121 @@
+# release: a database written by 0.1.0 is upgraded without loss, and then works, with the grants that it had.
+"""test_upgrade.py STORE PROGRAM APPLICATION"""
+import collections
+import json
+import sys
+
+import scenario
+from deployment import OUTBOX, ROOT, Deployment, Server, records, tap
+from scenario import CONSUME, identifier, worker_for
+
+STORE, PROGRAM, APPLICATION = sys.argv[1:4]
+# Tables in which an upgrade may record itself. Every other table keeps exactly its rows.
+JOURNALS = ("trilha_migration", "outbox_migration", "audit_log", "outbox_operation")
+
+
+def snapshot(site, tables):
+    return dict(zip(tables, site.queries([f"SELECT * FROM {table}" for table in tables])))
+
+
+def differences(before, after):
+    """Compares every old row in every old column."""
+    found = []
+    for table, rows in before.items():
+        columns = list(rows[0]) if rows else []
+        old, new = (collections.Counter(repr([(name, row.get(name, "no such column")) for name in columns]) for row in side)
+                    for side in (rows, after[table]))
+        found += [f"{table} lost {row}" for row in old - new]
+        found += [f"{table} gained {row}" for row in new - old if not table.endswith(JOURNALS)]
+    return found
+
+
+def statuses(site):
+    rows = site.query("SELECT message_id, status FROM {p}producer_outbox", role="operator")
+    by_id = {row["message_id"]: row["status"] for row in rows}
+    return {name: by_id[identifier(name)] for name in (*scenario.KEYS, "behind")}
+
+
+def use_log(site):
+    old = records(site.run("events", "replay", role="reader").stdout)
+    assert [event["payload"]["order"] for event in old] == ["first", "fails", "recovers", "hopeless", "last", "unread"], old
+    again, _ = scenario.publish(site, scenario.order("fails"), scenario.order("new"))
+    assert again["duplicate"], again
+    new, = records(site.run("events", "replay", "--after", old[-1]["sequence_number"], role="reader").stdout)
+    assert new["payload"] == {**old[0]["payload"], "order": "new"} and scenario.CUSTOMER not in json.dumps(new, ensure_ascii=False), (old[0], new)
+    deprecated, = scenario.publish(site, {**scenario.order("old version"), "versao_schema": "1.0.0"}, status=1)
+    assert deprecated["code"] == "EVENT_TYPE_DEPRECATED", deprecated
+
+    letters = site.json("dlq", "list", role="operator")
+    assert [letter["status"] for letter in letters] == ["pendente", "resolved", "failed_permanent"], letters
+    site.run(*CONSUME, "--once", "--each", "--shell", "cat >>handled", role="writer")
+    assert [event["payload"]["order"] for event in records(site.read("handled"))] == ["unread", "new"]
+    site.run("dlq", "retry", str(letters[2]["id"]), "--reason", "after the upgrade", role="operator")
+    site.run("dlq", "reprocess", "--colony", "D-4", "--each", "--shell", "cat >/dev/null", role="writer")
+    assert [letter["status"] for letter in site.json("dlq", "list", role="operator")] == ["resolved"] * 3
+    assert "after the upgrade" in site.run("audit", "list", "--json", role="operator").stdout
+
+
+def use_outbox(site):
+    assert statuses(site) == {"dispatched": "Dispatched", "dead": "DeadLettered", "behind": "Pending", "failed": "Failed", "discarded": "Discarded",
+                              "corrected": "Pending", "retried": "Pending", "leased": "Dispatching", "pending": "Pending"}, statuses(site)
+    scenario.enqueue(site, ("dispatched", "next"))
+    scenario.operate(site, "retry", "dead", "--destination", "erp", "--reason", "after the upgrade")
+    sent = []
+    for _ in range(2):  # taking over the lease counts as a failed attempt, which may be followed by a backoff
+        scenario.make_lanes_due(site)
+        sent += records(site.run(*worker_for(site, "erp"), "--once", "--stdout", role="relay").stdout)
+    names = [message["payload"]["name"] for message in sent]
+    assert sorted(names) == sorted(["dead", "behind", "failed", "corrected", "retried", "leased", "pending", "next"]), names
+    by_name = dict(zip(names, sent))
+    assert names.index("dead") < names.index("behind") and all(message["message_id"] == identifier(name) for name, message in by_name.items())
+    assert (by_name["next"]["aggregate_sequence"], by_name["next"]["previous_sequence"]) == ("2", "1")
+    assert (by_name["corrected"]["payload"]["text"], by_name["pending"]["payload"]["text"]) == ("fixed", "ação")
+    assert set(statuses(site).values()) == {"Dispatched", "Discarded"}
+
+    assert site.run(*worker_for(site, "archive"), "--once", "--stdout", role="relay").stdout == ""
+    site.run("outbox", "take", "note.*", "--reason", "the old relay is off", *OUTBOX)
+    scenario.make_lanes_due(site)
+    assert [message["payload"] for message in records(site.run(*worker_for(site, "archive"), "--once", "--stdout", role="relay").stdout)] == [{"name": "held"}]
+    assert [scenario.accept(site, "once"), scenario.accept(site, "once", digest="b"), scenario.accept(site, "fresh")] == ["duplicate", "conflict", "new"]
+
+
+def use_api(site):
+    server = Server(site)
+    for path, expected in (("/api/events", identifier("first")), ("/api/v1/outbox/billing/inbox/conflicts", identifier("twice")),
+                           ("/api/v1/outbox/billing/status", "erp"), ("/api/v1/outbox/billing/lanes", "[]"), ("/api/v1/outbox/billing/workers", "{"),
+                           (f"/api/v1/outbox/billing/messages/{identifier('dispatched')}/receipts", "erp-17")):
+        status, text = server.call("GET", path)
+        assert status == 200 and expected in text, (path, status, text)
+
+
+def test_the_released_database_is_upgraded_with_every_row_and_then_works():
+    with Deployment(STORE, PROGRAM) as site:
+        site.load_fixture()
+        tables = site.tables()
+        before = snapshot(site, tables)
+        site.upgrade()
+        after = snapshot(site, tables)
+        assert not (found := differences(before, after)), "\n".join(found)
+
+        folder = ROOT / "sql" / ("postgres" if site.postgres else "sqlite")
+        for book, migrations in (("{core}trilha_migration", "migrations"), ("{p}outbox_migration", "outbox")):
+            assert {row["name"] for row in after[site.expand(book)]} == {path.stem for path in (folder / migrations).glob("[0-9]*.sql")}
+        site.upgrade()
+        assert not (found := differences(after, snapshot(site, tables))), "\n".join(found)
+
+        use_log(site)
+        use_outbox(site)
+        use_api(site)
+        # A program compiled against the released headers, on this library.
+        assert site.run(program=APPLICATION, stdin="a\nb\n").stdout == "a ok\nb ok\n"
+        assert site.query("SELECT count(*) AS n FROM {core}event_log WHERE origem = 'application'") == [{"n": 6}]
+
+
+def test_a_changed_value_a_lost_column_and_a_repeated_row_are_found():
+    before = {"t": [{"a": 1, "b": "x"}]}
+    assert not differences(before, {"t": [{"a": 1, "b": "x", "added": 0}]})
+    for rows in ([{"a": 1, "b": "y"}], [{"a": 1}], before["t"] * 2, []):
+        assert differences(before, {"t": rows}), rows
+
+
+tap.run(globals())
