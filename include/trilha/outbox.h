@@ -1,8 +1,8 @@
 /* trilha/outbox.h: a producer's outbox: its tables, routes, and what operators see and do.
  *
  * A message is born in the producer's own transaction: through trilha/postgres.h, trilha/sqlite.h, or plain SQL
- * (docs/outbox.md). The relay (trilha/relay.h) delivers it at least once, in order within its aggregate; the consumer's
- * inbox makes the effect single.
+ * (docs/guide/outbox.md). The relay (trilha/relay.h) delivers it at least once, in order within its aggregate; the
+ * consumer's inbox makes the effect single.
  *
  * Sources: specification 001, rules 3 to 8; rulings R24, R30, R31, R33, R34. An outbox handle is used by one thread at
  * a time.
@@ -16,7 +16,7 @@
 extern "C" {
 #endif
 
-/** Limits (docs/limits.md). */
+/** Limits (docs/reference/limits.md). */
 enum {
   TRILHA_OUTBOX_DESTINATIONS_MAX = 63,     /**< destinations of one outbox */
   TRILHA_OUTBOX_LANES_MAX = 1000,          /**< lanes told at once */
@@ -430,7 +430,7 @@ TRILHA_API trilha_status trilha_outbox_paths(trilha_outbox *outbox, trilha_outbo
                                              trilha_error *error) TRILHA_MUST_USE;
 
 typedef struct trilha_import_options {
-  trilha_text mapping;      /**< JSON, as docs/outbox-import.schema.json says; docs/moving.md explains it */
+  trilha_text mapping;      /**< JSON, as docs/outbox-import.schema.json says; docs/guide/migrating.md explains it */
   int64_t batch;            /**< rows of one transaction; 0: 500; at most TRILHA_IMPORT_BATCH_MAX */
   bool dry_run;             /**< only counts, and finds what can be found without copying */
   trilha_text user, reason; /**< needed unless it is a dry run */

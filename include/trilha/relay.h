@@ -17,7 +17,7 @@
 extern "C" {
 #endif
 
-/** Limits (docs/limits.md). */
+/** Limits (docs/reference/limits.md). */
 enum {
   TRILHA_RELAY_WORKERS_MAX = 64,           /**< threads of one relay */
   TRILHA_RELAY_LANES_MAX = 256,            /**< lanes of one claim */

@@ -14,7 +14,7 @@
 extern "C" {
 #endif
 
-/** Limits (docs/limits.md). */
+/** Limits (docs/reference/limits.md). */
 enum {
   TRILHA_TRANSPORT_AT_ONCE_MAX = 64,          /**< threads that one worker lends to one transport's send */
   TRILHA_TRANSPORT_BATCH_MAX = 1000,          /**< messages of one call of send_batch */
@@ -37,7 +37,7 @@ typedef struct trilha_envelope {
   int64_t attempt;         /**< from 1 */
   unsigned timeout_ms;     /**< the answer must be there by then; the lease outlives it by the margin */
   trilha_text credential;  /**< the service credential that was checked for this message; absent: the outbox asks for
-                              none (docs/outbox.md, "Services"). Never sent anywhere by Trilha's own transports */
+                              none (docs/guide/outbox.md, "Services"). Never sent anywhere by Trilha's own transports */
   int64_t enqueued_at_us;  /**< microseconds since 1970, by the clock of the producer's database; 0: unknown. Not in the
                               envelope's JSON */
 } trilha_envelope;

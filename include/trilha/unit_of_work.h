@@ -31,7 +31,7 @@ extern "C" {
 struct pg_conn; /* PGconn of libpq */
 struct sqlite3; /* of the SQLite library this program is linked to */
 
-/** Limits (docs/limits.md). */
+/** Limits (docs/reference/limits.md). */
 enum {
   TRILHA_UNIT_OF_WORK_EVENTS_MAX = 10000,           /**< waiting in one transaction */
   TRILHA_UNIT_OF_WORK_BYTES_MAX = 16 * 1024 * 1024, /**< of their types and payloads */

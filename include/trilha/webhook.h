@@ -28,7 +28,7 @@
 extern "C" {
 #endif
 
-/** Limits (docs/limits.md). */
+/** Limits (docs/reference/limits.md). */
 enum {
   TRILHA_WEBHOOK_SECRETS_MAX = 8,          /**< signatures of one message */
   TRILHA_WEBHOOK_SECRET_BYTES_MIN = 24,    /**< as Standard Webhooks says */

@@ -13,7 +13,7 @@
 #include "registry/registry.h"
 #include "telemetry/telemetry.h"
 
-/* Limits (docs/limits.md; rulings R2 and R8). Characters are code points. */
+/* Limits (docs/reference/limits.md; rulings R2 and R8). Characters are code points. */
 #define TRILHA_PAYLOAD_BYTES_MAX    ((size_t)1048576)
 #define TRILHA_PAYLOAD_DEPTH_MAX    255
 #define TRILHA_TIPO_CHARS_MAX       255

@@ -10,7 +10,7 @@
 #include "store/delivery.h"
 #include "trilha/delivery.h"
 
-/* Limits (docs/limits.md), bytes after scrubbing, cut at a character boundary. */
+/* Limits (docs/reference/limits.md), bytes after scrubbing, cut at a character boundary. */
 #define TRILHA_FAILURE_MESSAGE_MAX      ((size_t)4096)
 #define TRILHA_FAILURE_STACK_MAX        ((size_t)65536)
 #define TRILHA_DEAD_LETTER_ALERT_AT     100 /* default of dead_letter_alert_at (requirement E18) */

@@ -10,7 +10,7 @@
 #include "store/store.h"
 #include "trilha/trilha.h"
 
-/* Limits (docs/limits.md). */
+/* Limits (docs/reference/limits.md). */
 #define TRILHA_EVENTLOG_BATCH_MAX 1000 /* rows of one group commit */
 #define TRILHA_EVENTLOG_BATCH_BYTES_MAX \
   ((size_t)8 << 20)                      /* payload bytes of one group commit; one larger row goes alone */

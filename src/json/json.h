@@ -60,7 +60,7 @@ typedef struct trilha_json_document {
   uint32_t depth; /* deepest nesting of arrays and objects: 0 for a scalar root, 1 for [] */
 } trilha_json_document;
 
-/* --- limits (docs/limits.md) ------------------------------------------------------------------------ */
+/* --- limits (docs/reference/limits.md) ------------------------------------------------------------------------ */
 
 typedef struct trilha_json_limits {
   size_t bytes_max;         /* of the text */

@@ -26,7 +26,7 @@ typedef struct trilha_schema_options {
                              "x-redacao"; absent: none */
 } trilha_schema_options;
 
-/* Limits, with their reasons in docs/limits.md. */
+/* Limits, with their reasons in docs/reference/limits.md. */
 #define TRILHA_SCHEMA_BYTES_MAX        ((size_t)1 << 20)  /* text of one schema */
 #define TRILHA_SCHEMA_DEPTH_MAX        500                /* nested subschemas */
 #define TRILHA_SCHEMA_PROGRAM_MAX      ((size_t)1 << 20)  /* compiled instructions */

@@ -1,4 +1,4 @@
-# cli: the table of a dead letter's states in docs/delivery.md is what the program does.
+# cli: the table of a dead letter's states in docs/guide/consumers.md is what the program does.
 import json
 import re
 import sqlite3
@@ -7,7 +7,7 @@ import sys
 from program import PROGRAM, ROOT, tap
 from stores import Store, parsed
 
-TEXT = (ROOT / "docs/delivery.md").read_text(encoding="utf-8")
+TEXT = (ROOT / "docs/guide/consumers.md").read_text(encoding="utf-8")
 
 # --- the table of states ------------------------------------------------------------------------------------------
 

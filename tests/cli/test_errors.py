@@ -4,7 +4,7 @@ import os
 from program import ROOT, run, tap
 from stores import parsed
 
-DOCUMENT = ROOT / "docs/errors.md"
+DOCUMENT = ROOT / "docs/reference/http-statuses.md"
 HEAD = """# Error codes and HTTP statuses
 
 A code's status is its exact mapping, else that of its suffix, else 400. Why a mapping is exact is for readers of this page and of the code; an answer never
@@ -45,7 +45,7 @@ def test_the_documentation_is_the_table():
                           for row in rows)
     if os.environ.get("TRILHA_UPDATE_DOCS"):
         DOCUMENT.write_text(text, encoding="utf-8")
-    assert DOCUMENT.read_text(encoding="utf-8") == text, "TRILHA_UPDATE_DOCS=1 writes docs/errors.md anew"
+    assert DOCUMENT.read_text(encoding="utf-8") == text, "TRILHA_UPDATE_DOCS=1 writes docs/reference/http-statuses.md anew"
 
 
 if __name__ == "__main__":

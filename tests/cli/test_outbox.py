@@ -257,7 +257,7 @@ def test_printed_sql_for_postgresql_is_of_the_named_schema_alone():
 
 
 def test_the_documentation_s_sql_for_sqlite_is_accepted():
-    text = (ROOT / "docs/outbox.md").read_text(encoding="utf-8")
+    text = (ROOT / "docs/guide/outbox.md").read_text(encoding="utf-8")
     block = re.search(r"^INSERT INTO billing_outbox_enqueue.*?;", text, re.M | re.S).group(0)
     with Producer() as producer:
         db = sqlite3.connect(producer.path / "app.db")

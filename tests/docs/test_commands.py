@@ -23,7 +23,7 @@ PRINTED_URL = "postgresql://app@localhost/app"  # what the pages call the reader
 PAGE_SECONDS = 600
 MARK = "\x1e"
 TOOLS = ("jq", "curl", "sqlite3", "psql", "pg_dump")
-FIRST_EFFECT = "docs/first-effect.md"
+FIRST_EFFECT = "docs/guide/first-effect.md"
 IN_NODE = 'shop="node node/shop.js" erp="node node/erp.js"'  # as that page prints it
 
 

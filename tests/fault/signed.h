@@ -9,7 +9,8 @@ typedef struct signed_hook signed_hook;
 
 /* Routes every message that is enqueued from now on to it too. */
 signed_hook *signed_open(const trilha_fixture *f);
-/* As docs/outbox.md says: the new secret before the old, the receiver changes, the old one goes. Messages must flow. */
+/* As docs/guide/outbox.md says: the new secret before the old, the receiver changes, the old one goes. Messages must
+ * flow. */
 void signed_rotate(signed_hook *hook);
 /* The test fails unless the receiver refused nothing, and had in their order all messages that had an effect. */
 void signed_close(signed_hook *take_hook, const trilha_producer *p);

@@ -3,7 +3,8 @@
 
 #include "json_test.h"
 
-/* What this reader does with the texts that RFC 8259 leaves open; NULL for acceptance. The table is in docs/json.md. */
+/* What this reader does with the texts that RFC 8259 leaves open; NULL for acceptance. The table is in
+ * docs/reference/json.md. */
 static const struct {
   const char *name, *code;
 } left_open[] = {

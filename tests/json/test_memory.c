@@ -153,7 +153,7 @@ static void a_reader_survives_a_failed_allocation(void **state) {
   __real_free((void *)(uintptr_t)text.data);
 }
 
-/* docs/json.md: nine bytes and a quarter for each byte of the text, and 64 KiB. */
+/* docs/reference/json.md: nine bytes and a quarter for each byte of the text, and 64 KiB. */
 static void assert_within_bound(char *text, size_t size, const char *pieces) {
   size_t piece = strlen(pieces), n = 1;
   text[0] = '[';

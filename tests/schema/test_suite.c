@@ -1,7 +1,8 @@
 /* schema: the official test suite of draft 2020-12, required, optional and format. Skipped when ../shared is absent. */
 #include "suite.h"
 
-/* What does not pass, with the reason; docs/schema.md tells the same. A test that begins to pass must leave this table.
+/* What does not pass, with the reason; docs/reference/json-schema.md tells the same. A test that begins to pass must
+ * leave this table.
  */
 static const suite_exception not_passed[] = {
     {"optional/cross-draft.json", "refs to historic drafts are processed as historic drafts",

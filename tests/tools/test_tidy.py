@@ -55,10 +55,10 @@ int trilha_log_append(row *r, const trilha_diagnostics *sink) {
 static int forward(row *r) { return names[0][0] + table[0].a + r->time; }
 """,
     "tests/log/test_append.c": "/* log: appending. */\nint main(void) { cmocka_unit_test(append_writes_one_row); }\n",
-    "docs/limits.md": "| `TRILHA_TEXT_SIZE_MAX` | 3 |\n",
-    "docs/diagnostics.md": "| `log.appended` | said after |\n",
+    "docs/reference/limits.md": "| `TRILHA_TEXT_SIZE_MAX` | 3 |\n",
+    "docs/reference/diagnostics.md": "| `log.appended` | said after |\n",
     "docs/fault-points.md": "| `log.append.before_commit` | where |\n",
-    "README.md": "# Log\n\n[limits](docs/limits.md) [here](#log) [web](https://example.org/x)\n",
+    "README.md": "# Log\n\n[limits](docs/reference/limits.md) [here](#log) [web](https://example.org/x)\n",
     "sql/queries/x.sql": "CREATE TABLE t();\n",
     "sql/sqlite/queries/log.sql": "-- name: append\n-- no lock\nSELECT 1;\n",
 }
@@ -126,10 +126,10 @@ BROKEN = {
         ({"docs/fault-points.md": "| `log.append.before_commit` |\n| `log.gone.away` |\n"}, "nowhere"),
         ({"src/log/more.c": '/* log/more: x. */\nint trilha_x(void) { return TRILHA_FAULT("log.append.before_commit"); }\n'}, "stands also"),
         ({"src/log/more.c": '/* log/more: x. */\nint trilha_x(void) { return TRILHA_FAULT("here"); }\n'}, "room.verb.moment")],
-    "limits_are_listed": [({"docs/limits.md": "none\n"}, "TRILHA_TEXT_SIZE_MAX"),
-                          ({"docs/limits.md": "`TRILHA_TEXT_SIZE_MAX` `TRILHA_GONE_MAX`\n"}, "nowhere")],
+    "limits_are_listed": [({"docs/reference/limits.md": "none\n"}, "TRILHA_TEXT_SIZE_MAX"),
+                          ({"docs/reference/limits.md": "`TRILHA_TEXT_SIZE_MAX` `TRILHA_GONE_MAX`\n"}, "nowhere")],
     "diagnostics_are_listed": [
-        ({"docs/diagnostics.md": "none\n"}, "not listed"), ({"docs/diagnostics.md": "| `log.appended` |\n| `log.gone` |\n"}, "nowhere"),
+        ({"docs/reference/diagnostics.md": "none\n"}, "not listed"), ({"docs/reference/diagnostics.md": "| `log.appended` |\n| `log.gone` |\n"}, "nowhere"),
         ({"src/log/more.c": "/* log/more: x. */\nvoid trilha_x(int s) { trilha_emit(s, 1, name, 0, 0); }\n"}, "literal name"),
         ({"src/log/more.c": '/* log/more: x. */\nstatic const char *const lost = "log.lost";\nvoid trilha_x(int s) { trilha_emit(s, 1, lost, 0, 0); }\n'},
          "'log.lost' is not listed"),
@@ -137,7 +137,7 @@ BROKEN = {
          "'log.more' is not listed")],
     "links_of_documents_resolve": [({"README.md": "[x](docs/none.md)\n"}, "nowhere"), ({"README.md": "# A\n[x](#b)\n"}, "no heading"),
                                    ({"README.md": "[x](../../outside.md)\n"}, "nowhere"),
-                                   ({"README.md": "[x](docs/limits.md#none)\n"}, "no heading")],
+                                   ({"README.md": "[x](docs/reference/limits.md#none)\n"}, "no heading")],
     "sql_queries_say_their_locks_and_index": [({"sql/sqlite/queries/log.sql": "-- name: append\nSELECT 1;\n"}, "locks")],
     "programs_can_be_run": [({"tools/x": "#!/bin/sh\n"}, "run bit")],
 }
@@ -192,7 +192,7 @@ def test_each_rule_has_a_tree_that_breaks_it():
 
 
 def test_tap_names_the_rule_that_is_broken_and_only_that():
-    with tree({"src/log/append.c": "/* log/append: x. */\nstatic int count;\n", "docs/fault-points.md": None, "docs/diagnostics.md": None}) as folder:
+    with tree({"src/log/append.c": "/* log/append: x. */\nstatic int count;\n", "docs/fault-points.md": None, "docs/reference/diagnostics.md": None}) as folder:
         done = tidy(folder, "--tap")
         broken = [line for line in done.stdout.splitlines() if line.startswith("not ok")]
         assert len(broken) == 1 and broken[0].endswith("nothing_global_can_change"), done.stdout

@@ -3,8 +3,8 @@ import os
 import re
 
 FAULTS = "docs/fault-points.md"
-LIMITS = "docs/limits.md"
-DIAGNOSTICS = "docs/diagnostics.md"
+LIMITS = "docs/reference/limits.md"
+DIAGNOSTICS = "docs/reference/diagnostics.md"
 
 # Data of others, and the texts that must name what they forbid.
 EXEMPT = ("tests/data/", "tests/tools/", "tools/tidy_rules/", "tests/fuzz/corpus/")

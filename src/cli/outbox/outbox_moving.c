@@ -202,10 +202,10 @@ const trilha_cli_verb trilha_cli_verb_outbox_import =
   {.noun = "outbox",
    .name = "import",
    .summary = {"copy another dispatcher's backlog, once", "copiar o acúmulo de outro despachante, uma vez"},
-   .explains = {"Copies the rows that FILE describes (YAML or JSON; docs/moving.md) from a table of the same database into the outbox, in their order, with "
+   .explains = {"Copies the rows that FILE describes (YAML or JSON; docs/guide/migrating.md) from a table of the same database into the outbox, in their order, with "
                 "their ids and payloads, while their dispatcher holds the path of their types. Without --yes it only counts and checks. What is interrupted "
                 "or killed goes on when it is run again, without a repeat or a gap. As the owner of the schema.",
-                "Copia as linhas que FILE descreve (YAML ou JSON; docs/moving.md) de uma tabela do mesmo banco para o outbox, na sua ordem, com seus ids e "
+                "Copia as linhas que FILE descreve (YAML ou JSON; docs/guide/migrating.md) de uma tabela do mesmo banco para o outbox, na sua ordem, com seus ids e "
                 "payloads, enquanto seu despachante detém o caminho dos seus tipos. Sem --yes apenas conta e confere. O que é interrompido ou morto continua "
                 "quando é rodado de novo, sem repetição nem lacuna. Como dono do schema."},
    .operands = "FILE",

@@ -14,7 +14,7 @@
 #include "base/text.h"
 #include "trilha/error.h"
 
-/* Limits (docs/limits.md), bytes. */
+/* Limits (docs/reference/limits.md), bytes. */
 enum {
   TRILHA_CHILD_LINE_MAX = 65536, /* one line of a child's answer */
   TRILHA_CHILD_TAIL_MAX = 32768  /* what is kept of the end of its standard error, at least; twice that at most */

@@ -48,7 +48,7 @@ static trilha_text number(char out[NUMBER_SIZE], int64_t value) {
   return (trilha_text){at, (size_t)(end - at)};
 }
 
-/* docs/outbox.md lists them. */
+/* docs/guide/outbox.md lists them. */
 static trilha_status collect(attributes *a, const trilha_envelope *e, trilha_error *err) {
   *a = (attributes){.count = 0};
   trilha_buffer_init(&a->source, 0);

@@ -1,4 +1,4 @@
-# What docs/delivery.md and docs/registry.md take for granted: a store, two types in a folder, and three orders.
+# What docs/guide/consumers.md and docs/guide/types.md take for granted: a store, two types in a folder, and three orders.
 {
   mkdir types
   cp "$SOURCE"/examples/types/demanda.recebida-*.json types
