@@ -5,11 +5,14 @@ UPDATE {{p}}outbox_total SET sent = sent + ?1, failed = failed + ?2, dead_letter
 -- name: gauges
 -- ?1 now_us. A row for each number: its name, what it is of, its value. What it costs grows with the lanes that have work, an entry of two indexes each,
 -- and never with the messages.
-WITH hold (name) AS MATERIALIZED (SELECT j.key FROM {{p}}outbox_worker w, json_each(w.holds) j WHERE w.expected_us >= ?1
-    GROUP BY j.key HAVING min(j.value) <> ''),
+WITH hold (name, code) AS MATERIALIZED (SELECT h.name, coalesce(h.dispatch, nullif(w.code, ''), h.breaker, CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
+    LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?1 GROUP BY j.key) w ON w.key = h.name),
 lane AS MATERIALIZED (
     SELECT d.name AS destination, l.tenant_id, l.state, l.attempts, l.due_us > ?1 AS ahead,
-        l.state = 'R' AND (l.due_us >= 253402214400000000 OR h.name IS NOT NULL) AS held, a.last_sequence - l.head_sequence AS behind,
+        l.state = 'R' AND (l.due_us >= 253402214400000000 OR h.code IS NOT NULL) AS held,
+        CASE WHEN l.head_sequence < (SELECT s.minimum_sequence FROM {{p}}outbox_state s) -- the lane may span a jump of the sequence
+            THEN (SELECT count(*) - 1 FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
+            ELSE a.last_sequence - l.head_sequence END AS behind,
         (SELECT m.created_us FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence
             AND (m.destinations >> l.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1) AS head_us
     FROM {{p}}outbox_destination d LEFT JOIN hold h ON h.name = d.name LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination
@@ -34,6 +37,7 @@ UNION ALL SELECT 'dead', destination, dead FROM place
 UNION ALL SELECT 'behind_dead', destination, behind_dead FROM place
 UNION ALL SELECT 'backlog', destination, backlog FROM place
 UNION ALL SELECT 'head_age_us', destination, head_age_us FROM place
+UNION ALL SELECT 'breaker_open', name, breaker IS NOT NULL FROM {{p}}outbox_hold
 UNION ALL SELECT * FROM (SELECT 'tenant', tenant_id, count(*) FROM lane WHERE tenant_id IS NOT NULL GROUP BY tenant_id ORDER BY 3 DESC, 2 LIMIT 100)
 UNION ALL SELECT 'tenants_rest', NULL, max(count(DISTINCT tenant_id) - 100, 0) FROM lane
 UNION ALL SELECT 'sent', NULL, sent FROM {{p}}outbox_total

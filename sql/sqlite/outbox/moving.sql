@@ -57,7 +57,8 @@ SELECT ?1 IS NULL OR EXISTS (SELECT 1 FROM {{p}}outbox_path h WHERE h.importing 
 -- ?1 name, ?2 tenant, ?3 aggregate type, ?4 key, after the row's enqueue. No change: not all messages before it are this import's.
 INSERT OR REPLACE INTO {{p}}outbox_import_aggregate (aggregate_id, name, imported)
 SELECT a.aggregate_id, ?1, a.last_sequence FROM {{p}}outbox_aggregate a WHERE a.tenant_id = ?2 AND a.aggregate_type = ?3 AND a.aggregate_key = ?4
-    AND a.last_sequence = 1 + coalesce((SELECT b.imported FROM {{p}}outbox_import_aggregate b WHERE b.aggregate_id = a.aggregate_id AND b.name = ?1), 0);
+    AND a.last_sequence = max((SELECT s.minimum_sequence FROM {{p}}outbox_state s),
+        1 + coalesce((SELECT b.imported FROM {{p}}outbox_import_aggregate b WHERE b.aggregate_id = a.aggregate_id AND b.name = ?1), 0));
 
 -- name: import_at
 -- ?1 name, ?2 position, ?3 rows more, ?4 the digest with them.

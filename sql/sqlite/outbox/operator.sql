@@ -1,24 +1,25 @@
 -- name: status
--- ?1 now_us. A destination is held while each of its workers that is heard of leaves it alone.
-WITH hold (name, code) AS MATERIALIZED (SELECT j.key, min(j.value) FROM {{p}}outbox_worker w, json_each(w.holds) j WHERE w.expected_us >= ?1
-    GROUP BY j.key HAVING min(j.value) <> ''),
-lane AS (SELECT d.name, l.state, l.attempts, l.aggregate_id, l.head_sequence,
+-- ?1 now_us. A destination is held for a reason in outbox_hold, or while each of its live workers reports one.
+WITH hold (name, code) AS MATERIALIZED (SELECT h.name, coalesce(h.dispatch, nullif(w.code, ''), h.breaker, CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
+    LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?1 GROUP BY j.key) w ON w.key = h.name),
+lane AS (SELECT d.name, d.destination, l.state, l.attempts, l.aggregate_id, l.head_sequence,
         CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END END AS held
     FROM {{p}}outbox_destination d LEFT JOIN hold h ON h.name = d.name LEFT JOIN {{p}}outbox_lane l ON l.destination = d.destination)
 SELECT x.name, coalesce(sum(x.state = 'R' AND x.attempts = 0 AND x.held IS NULL), 0), coalesce(sum(x.state = 'R' AND x.attempts > 0 AND x.held IS NULL), 0),
     coalesce(sum(x.state = 'L'), 0), coalesce(sum(x.state = 'X'), 0),
-    min((SELECT m.created_us FROM {{p}}outbox_message m WHERE m.aggregate_id = x.aggregate_id AND m.aggregate_sequence = x.head_sequence)),
+    min((SELECT m.created_us FROM {{p}}outbox_message m WHERE m.aggregate_id = x.aggregate_id AND m.aggregate_sequence >= x.head_sequence
+        AND (m.destinations >> x.destination) & 1 = 1 ORDER BY m.aggregate_sequence LIMIT 1)),
     count(x.held), replace(group_concat(DISTINCT x.held), ',', ', ')
 FROM lane x GROUP BY x.name ORDER BY x.name;
 
 -- name: lanes
 -- ?1 tenant, ?2 destination, ?3 status, NULL: any; ?4 limit, ?5 now_us; ?6 error code, ?7 failed before, NULL: any; ?8 by place, behind this;
 -- NULL: by urgency. held: as in status.
-WITH hold (name, code) AS MATERIALIZED (SELECT j.key, min(j.value) FROM {{p}}outbox_worker w, json_each(w.holds) j WHERE w.expected_us >= ?5
-    GROUP BY j.key HAVING min(j.value) <> '')
-SELECT x.name, x.tenant_id, a.aggregate_type, a.aggregate_key, x.status, x.head_sequence, m.message_id, m.message_type, x.attempts,
+WITH hold (name, code) AS MATERIALIZED (SELECT h.name, coalesce(h.dispatch, nullif(w.code, ''), h.breaker, CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
+    LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?5 GROUP BY j.key) w ON w.key = h.name)
+SELECT x.name, x.tenant_id, a.aggregate_type, a.aggregate_key, x.status, coalesce(m.aggregate_sequence, x.head_sequence), m.message_id, m.message_type, x.attempts,
     CASE WHEN x.state <> 'X' AND NOT x.aside THEN x.due_us END, x.lease_owner, x.error_code, x.error_text,
-    (SELECT count(*) FROM (SELECT 1 FROM {{p}}outbox_message b WHERE b.aggregate_id = x.aggregate_id AND b.aggregate_sequence > x.head_sequence
+    (SELECT count(*) FROM (SELECT 1 FROM {{p}}outbox_message b WHERE b.aggregate_id = x.aggregate_id AND b.aggregate_sequence > m.aggregate_sequence
         AND (b.destinations >> x.destination) & 1 = 1 LIMIT 1000)), m.created_us, x.failed_us, x.place,
     x.held
 FROM (SELECT l.*, d.name, l.state = 'R' AND l.due_us >= 253402214400000000 AS aside,
@@ -26,7 +27,8 @@ FROM (SELECT l.*, d.name, l.state = 'R' AND l.due_us >= 253402214400000000 AS as
             WHEN l.attempts > 0 THEN 'Failed' ELSE 'Pending' END AS status
         FROM {{p}}outbox_lane l JOIN {{p}}outbox_destination d ON d.destination = l.destination LEFT JOIN hold h ON h.name = d.name) x
 JOIN {{p}}outbox_aggregate a ON a.aggregate_id = x.aggregate_id
-LEFT JOIN {{p}}outbox_message m ON m.aggregate_id = x.aggregate_id AND m.aggregate_sequence = x.head_sequence
+LEFT JOIN {{p}}outbox_message m ON m.aggregate_id = x.aggregate_id AND m.aggregate_sequence = (SELECT o.aggregate_sequence FROM {{p}}outbox_message o
+    WHERE o.aggregate_id = x.aggregate_id AND o.aggregate_sequence >= x.head_sequence AND (o.destinations >> x.destination) & 1 = 1 ORDER BY 1 LIMIT 1)
 WHERE (?1 IS NULL OR x.tenant_id = ?1) AND (?2 IS NULL OR x.name = ?2) AND (?3 IS NULL OR x.status = ?3)
     AND (?6 IS NULL OR x.error_code = ?6 OR x.held = ?6) AND (?7 IS NULL OR x.failed_us < ?7)
     AND (?8 IS NULL OR x.place > ?8)
@@ -35,6 +37,8 @@ ORDER BY CASE WHEN ?8 IS NOT NULL THEN x.place END, x.state = 'X' DESC, x.attemp
 -- name: message
 -- ?1 its id, ?2 now_us. A row for each destination. The payload of the last revision, for its size and digest. dispatched_revision: the one that was current when the
 -- destination acknowledged; a correction is refused while a lease on the message lives.
+WITH hold (name, code) AS (SELECT h.name, coalesce(h.dispatch, nullif(w.code, ''), h.breaker, CASE WHEN w.code IS NULL THEN h.route END) FROM {{p}}outbox_hold h
+    LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?2 GROUP BY j.key) w ON w.key = h.name)
 SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.version, m.origin, m.correlation_id,
     m.causation_id, m.traceparent, m.occurred_us, m.created_us,
     coalesce((SELECT r.payload FROM {{p}}outbox_revision r
@@ -49,7 +53,7 @@ SELECT m.tenant_id, m.company_id, m.aggregate_type, m.aggregate_key, m.aggregate
         AND f.aggregate_sequence = m.aggregate_sequence AND f.destination = d.destination AND f.fact = 'Applied'),
     s.fact, s.recorded_us,
     CASE WHEN v.next_attempt_us >= 253402214400000000 THEN 'PATH_HELD' WHEN v.next_attempt_us IS NOT NULL
-        THEN (SELECT nullif(min(j.value), '') FROM {{p}}outbox_worker w, json_each(w.holds) j WHERE w.expected_us >= ?2 AND j.key = d.name) END
+        THEN (SELECT h.code FROM hold h WHERE h.name = d.name) END
 FROM {{p}}outbox_message m
 JOIN {{p}}producer_outbox v ON v.message_id = m.message_id
 JOIN {{p}}outbox_destination d ON d.name = v.destination
@@ -149,14 +153,20 @@ ORDER BY f.id DESC LIMIT 1;
 
 -- name: find
 -- ?1 message, ?2 destination: its lane's head and state, when it is at the head; NULLs otherwise.
-SELECT m.aggregate_id, m.aggregate_sequence, l.state, l.failed_us FROM {{p}}outbox_message m
-LEFT JOIN {{p}}outbox_lane l ON l.destination = ?2 AND l.aggregate_id = m.aggregate_id AND l.head_sequence = m.aggregate_sequence
+SELECT m.aggregate_id, m.aggregate_sequence, l.state, l.failed_us, l.due_us, l.lease_token FROM {{p}}outbox_message m
+LEFT JOIN {{p}}outbox_lane l ON l.destination = ?2 AND l.aggregate_id = m.aggregate_id AND m.aggregate_sequence = (SELECT o.aggregate_sequence
+    FROM {{p}}outbox_message o WHERE o.aggregate_id = m.aggregate_id AND o.aggregate_sequence >= l.head_sequence AND (o.destinations >> ?2) & 1 = 1 ORDER BY 1 LIMIT 1)
 WHERE m.message_id = ?1;
 
 -- name: revive
 -- ?1 destination, ?2 aggregate, ?3 head, ?4 now_us.
-UPDATE {{p}}outbox_lane SET state = 'R', attempts = 0, due_us = ?4, error_code = NULL, error_text = NULL, failed_us = NULL, head_sequence = ?3
-WHERE destination = ?1 AND aggregate_id = ?2 AND state = 'X';
+UPDATE {{p}}outbox_lane SET state = 'R', attempts = 0, due_us = ?4, lease_owner = NULL, error_code = NULL, error_text = NULL, failed_us = NULL, head_sequence = ?3
+WHERE destination = ?1 AND aggregate_id = ?2;
+
+-- name: park_discarded
+-- ?1 destination, ?2 aggregate, ?3 head. Deletes the lane if no message is left: it may have no worker.
+DELETE FROM {{p}}outbox_lane WHERE destination = ?1 AND aggregate_id = ?2
+    AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_message WHERE aggregate_id = ?2 AND aggregate_sequence >= ?3 AND (destinations >> ?1) & 1 = 1);
 
 -- name: operation
 -- ?1 now_us, ?2 action, ?3 destination, ?4 aggregate, ?5 sequence, ?6 message, ?7 user, ?8 reason, ?9 reconciliation.

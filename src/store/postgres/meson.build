@@ -56,6 +56,11 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261130030197_outbox_handlers.sql',
     '../../../sql/postgres/outbox/20261130030200_outbox_grants.sql',
     '../../../sql/postgres/outbox/20261130030210_outbox_quotas.sql',
+    '../../../sql/postgres/outbox/20261225020000_outbox_state.sql',
+    '../../../sql/postgres/outbox/20261225020100_outbox_enqueue.sql',
+    '../../../sql/postgres/outbox/20261225020200_outbox_breaker.sql',
+    '../../../sql/postgres/outbox/20261225020300_outbox_leases.sql',
+    '../../../sql/postgres/outbox/20261225020400_outbox_held_lanes.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

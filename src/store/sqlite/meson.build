@@ -62,6 +62,8 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261130030195_outbox_moving.sql',
     '../../../sql/sqlite/outbox/20261130030197_outbox_handlers.sql',
     '../../../sql/sqlite/outbox/20261130030210_outbox_quotas.sql',
+    '../../../sql/sqlite/outbox/20261225020000_outbox_state.sql',
+    '../../../sql/sqlite/outbox/20261225020200_outbox_breaker.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
