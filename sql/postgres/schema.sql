@@ -521,6 +521,203 @@ BEGIN
     RETURN NULL;
 END
 $$;
+CREATE FUNCTION core.trilha_grant(role_name text, duty text) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $_$
+BEGIN
+    IF duty IS NULL OR duty NOT IN ('writer', 'operator', 'reader') THEN
+        RAISE EXCEPTION 'a duty is one of %', concat_ws(', ', 'writer', 'operator', 'reader') USING ERRCODE = 'TL001';
+    END IF;
+    role_name := role_name::name;
+    IF role_name IS DISTINCT FROM 'public' AND NOT EXISTS (SELECT FROM pg_roles r WHERE r.rolname = role_name) THEN
+        RAISE EXCEPTION 'role "%" does not exist', role_name USING ERRCODE = 'undefined_object';
+    END IF;
+    PERFORM pg_advisory_xact_lock(7526741208934106113);
+    INSERT INTO "core".trilha_duty VALUES ($1, $2, true) ON CONFLICT ON CONSTRAINT trilha_duty_pkey DO UPDATE SET granted = true;
+    PERFORM "core".trilha_rights_repair(role_name, NULL);
+END
+$_$;
+CREATE FUNCTION core.trilha_revoke(role_name text, duty text) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $_$
+BEGIN
+    IF duty NOT IN ('writer', 'operator', 'reader') THEN
+        RAISE EXCEPTION 'a duty is one of %', concat_ws(', ', 'writer', 'operator', 'reader') USING ERRCODE = 'TL001';
+    END IF;
+    role_name := role_name::name;
+    PERFORM pg_advisory_xact_lock(7526741208934106113);
+    DELETE FROM "core".trilha_duty d WHERE d.role_name = $1 AND d.duty = coalesce($2, d.duty);
+    IF NOT FOUND AND role_name IS DISTINCT FROM 'public' AND NOT EXISTS (SELECT FROM pg_roles r WHERE r.rolname = role_name) THEN
+        RAISE EXCEPTION 'role "%" does not exist', role_name USING ERRCODE = 'undefined_object';
+    END IF;
+    INSERT INTO "core".trilha_duty SELECT $1, s.name, false FROM unnest(ARRAY['writer', 'operator', 'reader']) s(name)
+    WHERE true AND $1 = 'trilha_' || s.name AND s.name = coalesce($2, s.name);
+    IF true AND duty IS NULL AND role_name <> 'public' AND EXISTS (SELECT FROM pg_roles r WHERE r.rolname = role_name)
+            AND role_name::name <> (SELECT pg_get_userbyid(c.relowner) FROM pg_class c WHERE c.oid = '"core".trilha_duty'::regclass) THEN
+        EXECUTE format('REVOKE ALL ON FUNCTION core.cursors_advance(text, text, bigint, text[], bigint[], uuid[]) FROM %I CASCADE', role_name);
+    END IF;
+    PERFORM "core".trilha_rights_repair(NULL, role_name);
+END
+$_$;
+CREATE FUNCTION core.trilha_rights_differences(leaving text) RETURNS TABLE(stage integer, role_name text, object text, statement text)
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    SET quote_all_identifiers TO 'off'
+    AS $_$
+WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
+    ('table', 'dead_letter_queue', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'colony_schema', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'consumer_lease', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'dead_letter_lease', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'reprocess_request', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'handler_guarantee', 'reader,writer,operator', 'SELECT', ''),
+    ('sequence', 'fencing_token', '', 'USAGE', ''),
+    ('function', 'cursors_read(text, text[])', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'consumers_list(text)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'handlers_list()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'request_create(text, text)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'request_withdraw(bigint)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'dead_letter_reopen(bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'cursors_advance(text, text, bigint, text[], bigint[], uuid[])', 'writer,colony', 'EXECUTE', ''),
+    ('function', 'cursors_prepare(text, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'cursors_seed(text, text, bigint, text[], bigint[], text, text, text, text, text, jsonb)', 'writer', 'EXECUTE', ''),
+    ('function', 'lease_acquire(text, text, text, text[], bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'lease_extend(text, text, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'lease_declare(text, text, bigint, text, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'dead_letter_fail(uuid, bigint, text, text, text, text, bigint, text, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'dead_letter_resolve(uuid, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'dead_letters_take(text, text[], bigint[], bigint, text, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'dead_letter_settle(bigint, bigint, boolean, text, text, text, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'dead_letter_extend(bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'dead_letters_recover()', 'writer', 'EXECUTE', ''),
+    ('function', 'request_waiting(text, text, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'request_take(text, text, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'request_settle(text, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('table', 'trilha_duty', '', 'SELECT', ''),
+    ('function', 'trilha_grant(text, text)', '', 'EXECUTE', ''),
+    ('function', 'trilha_revoke(text, text)', '', 'EXECUTE', ''),
+    ('function', 'trilha_rights_differences(text)', '', 'EXECUTE', ''),
+    ('function', 'trilha_rights_repair(text, text)', '', 'EXECUTE', ''),
+    ('table', 'trilha_migration', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'event_log', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'event_log', 'writer', 'INSERT', 'event_id,tipo,versao_schema,timestamp,origem,correlacao_id,payload,criado_em'),
+    ('table', 'event_log', 'writer', 'INSERT', 'tenant_id,company_id,aggregate_type,aggregate_key,aggregate_sequence'),
+    ('table', 'event_log', 'writer', 'INSERT', 'causation_id,traceparent,tracestate,digest'),
+    ('sequence', 'event_log_sequence_number_seq', 'writer', 'USAGE', ''),
+    ('table', 'event_log_turn', 'writer', 'UPDATE', ''),
+    ('function', 'event_append(uuid[], text[], text[], timestamptz[], text[], uuid[], jsonb[], text[], text[], text[], text[], bigint[], uuid[], text[], text[], text[], bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
+    ('function', 'event_append_one(uuid, text, text, timestamptz, text, uuid, jsonb, text, text, text, text, bigint, uuid, text, text, text, bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
+    ('function', 'event_log_settle(bigint, boolean, boolean)', 'writer', 'EXECUTE', ''),
+    ('function', 'event_log_flush()', 'writer', 'EXECUTE', ''),
+    ('function', 'refuse_change()', '', 'EXECUTE', ''),
+    ('function', 'take_event_log_turn()', '', 'EXECUTE', ''),
+    ('table', 'event_type_version', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'event_type_version', 'writer', 'INSERT', 'tipo,versao,descricao,status,schema'),
+    ('table', 'event_type_version', 'writer', 'UPDATE', 'descricao,status'),
+    ('sequence', 'event_type_version_seq_seq', 'writer', 'USAGE', ''),
+    ('table', 'registry_revision', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'registry_revision', 'writer', 'UPDATE', 'revision'),
+    ('function', 'date_deprecation()', '', 'EXECUTE', ''),
+    ('table', 'audit_log', 'operator', 'SELECT', ''),
+    ('table', 'audit_log', 'writer,operator', 'INSERT', 'entity,entity_id,change_type,action,user_name,metadata'),
+    ('sequence', 'audit_log_id_seq', 'writer,operator', 'USAGE', '')),
+home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
+        true AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
+    FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'trilha_migration' WHERE n.nspname = 'core'),
+listed AS MATERIALIZED (SELECT m.*, CASE WHEN m.kind <> 'function' THEN to_regclass('"core".' || m.name)::oid
+        WHEN EXISTS (SELECT FROM pg_proc p WHERE p.proname = split_part(m.name, '(', 1)::name) THEN to_regprocedure('"core".' || m.name)::oid END AS oid
+    FROM manifest m),
+relation(oid) AS (SELECT l.oid FROM listed l WHERE l.kind <> 'function'
+    UNION SELECT c.oid FROM relation r JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = r.oid
+        AND d.classid = 'pg_class'::regclass AND d.deptype IN ('a', 'i')
+    JOIN pg_class c ON c.oid = d.objid AND (c.relkind = 'S' OR (c.relispartition AND c.relkind IN ('r', 'p')))),
+object(is_routine, oid, label, owner, acl, acl_kind, keeps_owner) AS MATERIALIZED (
+    -- Adopted tables keep their owner, and a table's sequence follows the table.
+    SELECT false, c.oid, CASE c.relkind WHEN 'S' THEN 'SEQUENCE ' ELSE 'TABLE ' END || c.oid::regclass, c.relowner, c.relacl,
+        CASE c.relkind WHEN 'S' THEN 's' ELSE 'r' END::"char",
+        c.relname IN ('event_log', 'dead_letter_queue') OR (c.relkind = 'S' AND EXISTS (SELECT FROM pg_depend d
+            WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype IN ('a', 'i')))
+    FROM pg_class c WHERE c.oid = ANY (ARRAY(SELECT r.oid FROM relation r))
+    UNION ALL
+    SELECT true, p.oid, 'ROUTINE ' || p.oid::regprocedure, p.proowner, p.proacl, 'f', false
+    FROM pg_proc p WHERE p.oid = ANY (ARRAY(SELECT l.oid FROM listed l WHERE l.kind = 'function'))),
+actual(label, owner, column_name, grantor, grantee, privilege, grantable) AS MATERIALIZED (
+    SELECT o.label, o.owner, '', a.* FROM object o, aclexplode(coalesce(o.acl, acldefault(o.acl_kind, o.owner))) a
+    UNION ALL
+    SELECT o.label, o.owner, t.attname::text COLLATE "default", a.* FROM object o
+    JOIN pg_attribute t ON t.attrelid = o.oid AND NOT o.is_routine AND NOT t.attisdropped, aclexplode(t.attacl) a),
+recorded(role_name, duty, granted) AS (SELECT d.role_name, d.duty, d.granted FROM "core".trilha_duty d),
+holder(role, duty) AS MATERIALIZED (
+    SELECT coalesce(r.oid, 0::oid), d.duty FROM recorded d LEFT JOIN pg_roles r ON r.rolname = d.role_name
+    WHERE d.granted AND (r.oid IS NOT NULL OR d.role_name = 'public')
+    UNION SELECT r.oid, s.duty FROM unnest(ARRAY['writer', 'operator', 'reader']) s(duty) JOIN pg_roles r ON r.rolname = 'trilha_' || s.duty
+    WHERE true AND NOT EXISTS (SELECT FROM recorded d WHERE d.role_name = r.rolname AND d.duty = s.duty)
+    -- A colony's own role is granted cursors_advance by hand. A role with lease_acquire too is a writer or got a schema-wide GRANT.
+    UNION SELECT a.grantee, 'colony' FROM actual a WHERE a.grantee <> 0 AND a.grantee <> a.owner GROUP BY a.grantee
+    HAVING bool_or(starts_with(a.label, 'ROUTINE core.cursors_advance(')) AND NOT bool_or(starts_with(a.label, 'ROUTINE core.lease_acquire('))),
+wanted(label, column_name, grantee, privilege) AS MATERIALIZED (
+    SELECT o.label, coalesce(c.name, ''), h.role, l.privilege
+    FROM listed l JOIN object o ON o.oid = l.oid AND o.is_routine = (l.kind = 'function')
+    JOIN holder h ON h.duty = ANY (string_to_array(l.duties, ',')) AND h.role <> o.owner
+    LEFT JOIN unnest(string_to_array(l.columns, ',')) c(name) ON true
+    UNION SELECT o.label, '', o.owner, a.privilege_type FROM object o, aclexplode(acldefault(o.acl_kind, o.owner)) a WHERE a.grantee = o.owner),
+needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
+    SELECT 1, h.owner, o.label, '', '', 0::oid, 'ALTER %2$s OWNER TO %3$s' FROM object o, home h WHERE o.owner <> h.owner AND NOT o.keeps_owner
+    UNION ALL
+    SELECT CASE WHEN a.grantor = a.owner THEN 2 ELSE 3 END, a.grantee, a.label, a.column_name, a.privilege, a.grantor,
+        -- Only the grantor can revoke its grant, but the owner can make it fall with the grantor's grant option.
+        CASE WHEN a.grantor <> a.owner THEN 'GRANT %1$s ON %2$s TO %4$s WITH GRANT OPTION; REVOKE GRANT OPTION FOR %1$s ON %2$s FROM %4$s CASCADE'
+            WHEN w.label IS NULL THEN 'REVOKE %1$s ON %2$s FROM %3$s CASCADE' ELSE 'REVOKE GRANT OPTION FOR %1$s ON %2$s FROM %3$s CASCADE' END
+    FROM home h, actual a LEFT JOIN wanted w USING (label, column_name, grantee, privilege)
+    WHERE a.grantee NOT IN (a.owner, h.owner) AND (w.label IS NULL OR a.grantable OR a.grantor <> a.owner)
+    UNION ALL
+    SELECT 4, m.grantee, m.label, m.column_name, m.privilege, 0, 'GRANT %1$s ON %2$s TO %3$s'
+    FROM (SELECT * FROM wanted EXCEPT SELECT a.label, a.column_name, a.grantee, a.privilege FROM actual a WHERE a.grantor = a.owner) m
+    UNION ALL
+    -- The schema may be the application's. It loses a privilege only while it holds nothing but Trilha's objects.
+    SELECT 2, a.grantee, 'SCHEMA ' || h.oid::regnamespace, '', a.privilege_type, 0, 'REVOKE %1$s ON %2$s FROM %3$s CASCADE'
+    FROM home h, aclexplode(h.nspacl) a
+    WHERE a.grantee NOT IN (h.nspowner, h.owner) AND a.grantor = h.nspowner AND pg_has_role(h.nspowner, 'USAGE')
+        AND (h.created_by_trilha OR (a.privilege_type = 'USAGE' AND pg_get_userbyid(a.grantee) = $1::text))
+        AND NOT (a.privilege_type = 'USAGE' AND a.grantee IN (SELECT d.role FROM holder d))
+        AND NOT EXISTS (SELECT FROM pg_class c WHERE c.relnamespace = h.oid AND c.relkind NOT IN ('i', 'I', 'c')
+            AND c.oid NOT IN (SELECT o.oid FROM object o WHERE NOT o.is_routine))
+        AND NOT EXISTS (SELECT FROM pg_proc p WHERE p.pronamespace = h.oid AND p.oid NOT IN (SELECT o.oid FROM object o WHERE o.is_routine))
+    UNION ALL
+    SELECT DISTINCT 4, d.role, 'SCHEMA ' || h.oid::regnamespace, '', 'USAGE', 0::oid, 'GRANT %1$s ON %2$s TO %3$s' FROM home h, holder d
+    WHERE d.role <> h.nspowner AND has_schema_privilege(h.oid, 'USAGE WITH GRANT OPTION')
+        AND NOT EXISTS (SELECT FROM aclexplode(h.nspacl) a WHERE a.grantee = d.role AND a.privilege_type = 'USAGE'))
+SELECT n.stage, CASE n.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(n.grantee)::text END, n.label,
+    format(n.pattern, string_agg(n.privilege || coalesce(' (' || quote_ident(nullif(n.column_name, '')) || ')', ''), ', ' ORDER BY n.privilege, n.column_name),
+        n.label, CASE n.grantee WHEN 0 THEN 'PUBLIC' ELSE n.grantee::regrole::text END, n.grantor::regrole)
+FROM needed n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern ORDER BY 1, 2, 3
+$_$;
+CREATE FUNCTION core.trilha_rights_repair(joining text, leaving text) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    statements text[];
+    one text;
+BEGIN
+    PERFORM pg_advisory_xact_lock(7526741208934106113);
+    FOR pass IN 1..8 LOOP
+        SELECT array_agg(d.statement ORDER BY d.stage, d.role_name, d.object) INTO statements FROM "core".trilha_rights_differences(leaving) d
+        WHERE coalesce(joining, leaving) IS NULL OR (d.role_name = joining AND d.stage = 4) OR (d.role_name = leaving AND d.stage > 1);
+        IF statements IS NULL THEN RETURN; END IF;
+        BEGIN
+            FOREACH one IN ARRAY statements LOOP EXECUTE one; END LOOP;
+        EXCEPTION WHEN insufficient_privilege THEN
+            RAISE EXCEPTION 'cannot repair the rights (%): have the object''s owner run: %', SQLERRM, one USING ERRCODE = 'insufficient_privilege';
+        END;
+    END LOOP;
+    -- PostgreSQL answers some statements of a role that is not the owner with a warning and no effect.
+    RAISE EXCEPTION 'cannot repair the rights: have the object''s owner run: %', one USING ERRCODE = 'insufficient_privilege';
+END
+$$;
 CREATE TABLE core.audit_log (
     id bigint NOT NULL,
     entity text NOT NULL,
@@ -670,6 +867,11 @@ ALTER TABLE core.reprocess_request ALTER COLUMN id ADD GENERATED ALWAYS AS IDENT
     NO MAXVALUE
     CACHE 1
 );
+CREATE TABLE core.trilha_duty (
+    role_name text NOT NULL,
+    duty text NOT NULL,
+    granted boolean DEFAULT true NOT NULL
+);
 CREATE TABLE core.trilha_migration (
     name text NOT NULL,
     checksum text NOT NULL,
@@ -705,6 +907,8 @@ ALTER TABLE ONLY core.registry_revision
     ADD CONSTRAINT registry_revision_pkey PRIMARY KEY (only_row);
 ALTER TABLE ONLY core.reprocess_request
     ADD CONSTRAINT reprocess_request_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY core.trilha_duty
+    ADD CONSTRAINT trilha_duty_pkey PRIMARY KEY (role_name, duty);
 ALTER TABLE ONLY core.trilha_migration
     ADD CONSTRAINT trilha_migration_pkey PRIMARY KEY (name);
 CREATE INDEX audit_log_action_idx ON core.audit_log USING btree (action, created_at);
@@ -734,21 +938,21 @@ ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_fkey FOREIGN KEY (dead_letter_id) REFERENCES core.dead_letter_queue(id);
 ALTER TABLE ONLY core.dead_letter_queue
     ADD CONSTRAINT dead_letter_queue_event_id_fkey FOREIGN KEY (event_id) REFERENCES core.event_log(event_id);
+GRANT USAGE ON SCHEMA core TO trilha_operator;
 GRANT USAGE ON SCHEMA core TO trilha_reader;
 GRANT USAGE ON SCHEMA core TO trilha_writer;
-GRANT USAGE ON SCHEMA core TO trilha_operator;
 REVOKE ALL ON FUNCTION core.consumers_list(p_colonia text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_reader;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_writer;
-GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_operator;
 REVOKE ALL ON FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_prepare(p_colonia text, p_schema text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursors_prepare(p_colonia text, p_schema text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) TO trilha_operator;
 GRANT ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) TO trilha_reader;
 GRANT ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) TO trilha_writer;
-GRANT ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) TO trilha_operator;
 REVOKE ALL ON FUNCTION core.cursors_seed(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursors_seed(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.date_deprecation() FROM PUBLIC;
@@ -757,8 +961,8 @@ GRANT ALL ON FUNCTION core.dead_letter_extend(p_id bigint, p_token bigint, p_lea
 REVOKE ALL ON FUNCTION core.dead_letter_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letter_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 GRANT ALL ON FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letter_resolve(p_event_id uuid, p_colonia text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letter_resolve(p_event_id uuid, p_colonia text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, p_failed boolean, p_handler text, p_message text, p_stack text, p_max bigint) FROM PUBLIC;
@@ -776,9 +980,9 @@ GRANT ALL ON FUNCTION core.event_log_flush() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.handlers_list() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.handlers_list() TO trilha_operator;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_reader;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_writer;
-GRANT ALL ON FUNCTION core.handlers_list() TO trilha_operator;
 REVOKE ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_declare(p_colonia text, p_grupo text, p_token bigint, p_guarantee text, p_because text) FROM PUBLIC;
@@ -787,8 +991,8 @@ REVOKE ALL ON FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token b
 GRANT ALL ON FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.refuse_change() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) TO trilha_writer;
 GRANT ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) TO trilha_operator;
+GRANT ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.request_settle(p_colonia text, p_grupo text, p_token bigint, p_reprocessados bigint, p_failed bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.request_settle(p_colonia text, p_grupo text, p_token bigint, p_reprocessados bigint, p_failed bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.request_take(p_colonia text, p_grupo text, p_token bigint) FROM PUBLIC;
@@ -796,39 +1000,43 @@ GRANT ALL ON FUNCTION core.request_take(p_colonia text, p_grupo text, p_token bi
 REVOKE ALL ON FUNCTION core.request_waiting(p_colonia text, p_grupo text, p_token bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.request_waiting(p_colonia text, p_grupo text, p_token bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.request_withdraw(p_request bigint) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.request_withdraw(p_request bigint) TO trilha_writer;
 GRANT ALL ON FUNCTION core.request_withdraw(p_request bigint) TO trilha_operator;
+GRANT ALL ON FUNCTION core.request_withdraw(p_request bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.take_event_log_turn() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.trilha_grant(role_name text, duty text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.trilha_revoke(role_name text, duty text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.trilha_rights_differences(leaving text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.trilha_rights_repair(joining text, leaving text) FROM PUBLIC;
 GRANT SELECT ON TABLE core.audit_log TO trilha_operator;
-GRANT INSERT(entity) ON TABLE core.audit_log TO trilha_writer;
 GRANT INSERT(entity) ON TABLE core.audit_log TO trilha_operator;
-GRANT INSERT(entity_id) ON TABLE core.audit_log TO trilha_writer;
+GRANT INSERT(entity) ON TABLE core.audit_log TO trilha_writer;
 GRANT INSERT(entity_id) ON TABLE core.audit_log TO trilha_operator;
-GRANT INSERT(change_type) ON TABLE core.audit_log TO trilha_writer;
+GRANT INSERT(entity_id) ON TABLE core.audit_log TO trilha_writer;
 GRANT INSERT(change_type) ON TABLE core.audit_log TO trilha_operator;
-GRANT INSERT(action) ON TABLE core.audit_log TO trilha_writer;
+GRANT INSERT(change_type) ON TABLE core.audit_log TO trilha_writer;
 GRANT INSERT(action) ON TABLE core.audit_log TO trilha_operator;
-GRANT INSERT(user_name) ON TABLE core.audit_log TO trilha_writer;
+GRANT INSERT(action) ON TABLE core.audit_log TO trilha_writer;
 GRANT INSERT(user_name) ON TABLE core.audit_log TO trilha_operator;
-GRANT INSERT(metadata) ON TABLE core.audit_log TO trilha_writer;
+GRANT INSERT(user_name) ON TABLE core.audit_log TO trilha_writer;
 GRANT INSERT(metadata) ON TABLE core.audit_log TO trilha_operator;
-GRANT USAGE ON SEQUENCE core.audit_log_id_seq TO trilha_writer;
+GRANT INSERT(metadata) ON TABLE core.audit_log TO trilha_writer;
 GRANT USAGE ON SEQUENCE core.audit_log_id_seq TO trilha_operator;
+GRANT USAGE ON SEQUENCE core.audit_log_id_seq TO trilha_writer;
+GRANT SELECT ON TABLE core.colony_schema TO trilha_operator;
 GRANT SELECT ON TABLE core.colony_schema TO trilha_reader;
 GRANT SELECT ON TABLE core.colony_schema TO trilha_writer;
-GRANT SELECT ON TABLE core.colony_schema TO trilha_operator;
+GRANT SELECT ON TABLE core.consumer_lease TO trilha_operator;
 GRANT SELECT ON TABLE core.consumer_lease TO trilha_reader;
 GRANT SELECT ON TABLE core.consumer_lease TO trilha_writer;
-GRANT SELECT ON TABLE core.consumer_lease TO trilha_operator;
+GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_operator;
 GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_reader;
 GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_writer;
-GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_operator;
+GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_operator;
 GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_reader;
 GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_writer;
-GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_operator;
+GRANT SELECT ON TABLE core.event_log TO trilha_operator;
 GRANT SELECT ON TABLE core.event_log TO trilha_reader;
 GRANT SELECT ON TABLE core.event_log TO trilha_writer;
-GRANT SELECT ON TABLE core.event_log TO trilha_operator;
 GRANT INSERT(event_id) ON TABLE core.event_log TO trilha_writer;
 GRANT INSERT(tipo) ON TABLE core.event_log TO trilha_writer;
 GRANT INSERT(versao_schema) ON TABLE core.event_log TO trilha_writer;
@@ -848,25 +1056,25 @@ GRANT INSERT(tracestate) ON TABLE core.event_log TO trilha_writer;
 GRANT INSERT(digest) ON TABLE core.event_log TO trilha_writer;
 GRANT USAGE ON SEQUENCE core.event_log_sequence_number_seq TO trilha_writer;
 GRANT UPDATE ON TABLE core.event_log_turn TO trilha_writer;
+GRANT SELECT ON TABLE core.event_type_version TO trilha_operator;
 GRANT SELECT ON TABLE core.event_type_version TO trilha_reader;
 GRANT SELECT ON TABLE core.event_type_version TO trilha_writer;
-GRANT SELECT ON TABLE core.event_type_version TO trilha_operator;
 GRANT INSERT(tipo) ON TABLE core.event_type_version TO trilha_writer;
 GRANT INSERT(versao) ON TABLE core.event_type_version TO trilha_writer;
 GRANT INSERT(descricao),UPDATE(descricao) ON TABLE core.event_type_version TO trilha_writer;
 GRANT INSERT(status),UPDATE(status) ON TABLE core.event_type_version TO trilha_writer;
 GRANT INSERT(schema) ON TABLE core.event_type_version TO trilha_writer;
 GRANT USAGE ON SEQUENCE core.event_type_version_seq_seq TO trilha_writer;
+GRANT SELECT ON TABLE core.handler_guarantee TO trilha_operator;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_reader;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_writer;
-GRANT SELECT ON TABLE core.handler_guarantee TO trilha_operator;
+GRANT SELECT ON TABLE core.registry_revision TO trilha_operator;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_reader;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_writer;
-GRANT SELECT ON TABLE core.registry_revision TO trilha_operator;
 GRANT UPDATE(revision) ON TABLE core.registry_revision TO trilha_writer;
+GRANT SELECT ON TABLE core.reprocess_request TO trilha_operator;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_reader;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_writer;
-GRANT SELECT ON TABLE core.reprocess_request TO trilha_operator;
+GRANT SELECT ON TABLE core.trilha_migration TO trilha_operator;
 GRANT SELECT ON TABLE core.trilha_migration TO trilha_reader;
 GRANT SELECT ON TABLE core.trilha_migration TO trilha_writer;
-GRANT SELECT ON TABLE core.trilha_migration TO trilha_operator;

@@ -1,24 +1,5 @@
 -- The book of migrations and what start-up checks.
 
--- name: migration_turn
--- Held until the migrating transaction ends: one migrates at a time in this database. The number is ours, at random.
--- Advisory, because the first migration has no table to lock yet.
-SELECT pg_catalog.pg_advisory_xact_lock(7526741208934106113);
-
--- name: migration_schema
--- Under migration_turn.
-CREATE SCHEMA IF NOT EXISTS core;
-
--- name: migration_book
--- Under migration_turn.
-CREATE TABLE IF NOT EXISTS core.trilha_migration (
-    name       TEXT        NOT NULL,
-    checksum   TEXT        NOT NULL,
-    applied_at TIMESTAMPTZ NOT NULL DEFAULT CURRENT_TIMESTAMP,
-
-    CONSTRAINT trilha_migration_pkey PRIMARY KEY (name)
-);
-
 -- name: migration_state
 -- No locks. Is there the schema; the book; the log; may this role use the schema (and, if the book is there, read it)?
 WITH found AS (SELECT n.oid AS schema,
@@ -41,10 +22,6 @@ SELECT m.name, m.checksum FROM core.trilha_migration m ORDER BY m.name COLLATE "
 -- name: migration_record
 -- $1 name, $2 checksum.
 INSERT INTO core.trilha_migration (name, checksum) VALUES ($1::text, $2::text);
-
--- name: migration_record_printed
--- As migration_record, for people who run the SQL by hand: @NAME@ and @CHECKSUM@ are replaced when it is printed.
-INSERT INTO core.trilha_migration (name, checksum) VALUES ('@NAME@', '@CHECKSUM@');
 
 -- name: adoption_has_second
 -- Whether another tool applied the second specified migration too. No locks.
@@ -105,6 +82,7 @@ actual(object, definition, may_be_more) AS (
         regexp_replace(pg_catalog.pg_get_constraintdef(k.oid), ' ON (UPDATE|DELETE) (CASCADE|RESTRICT|NO ACTION)', '', 'g'),
         false
     FROM ours o JOIN pg_catalog.pg_constraint k ON k.conrelid = o.oid
+    WHERE k.contype <> 'n' OR NOT k.convalidated -- PostgreSQL 18 lists NOT NULL here too; it is compared with the columns
     UNION ALL
     SELECT 'index ' || x.relname, CASE WHEN i.indisunique THEN 'UNIQUE ' ELSE '' END
             || regexp_replace(pg_catalog.pg_get_indexdef(x.oid), '^.*? ON core[.]', 'ON core.'),

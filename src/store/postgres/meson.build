@@ -21,6 +21,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261130028000_deprecated_at.sql',
     '../../../sql/postgres/migrations/20261130029000_one_cursor_moves.sql',
     '../../../sql/postgres/migrations/20261130029500_lag_by_the_type.sql',
+    '../../../sql/postgres/migrations/20261225010000_duties.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -56,6 +57,8 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261130030197_outbox_handlers.sql',
     '../../../sql/postgres/outbox/20261130030200_outbox_grants.sql',
     '../../../sql/postgres/outbox/20261130030210_outbox_quotas.sql',
+    '../../../sql/postgres/outbox/20261225010000_outbox_duties.sql',
+    '../../../sql/postgres/outbox/20261225010100_outbox_replication.sql',
     '../../../sql/postgres/outbox/20261225020000_outbox_state.sql',
     '../../../sql/postgres/outbox/20261225020100_outbox_enqueue.sql',
     '../../../sql/postgres/outbox/20261225020200_outbox_breaker.sql',
@@ -68,6 +71,12 @@ postgres_unit_queries = custom_target('postgres_unit_queries', output : ['postgr
   input : files('../../../sql/postgres/unit_of_work/queries.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_unit', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
+postgres_install_queries = custom_target('postgres_install_queries', output : ['postgres_install_queries.c', 'postgres_install_queries.h'],
+  input : files('../../../sql/postgres/install/rights.sql', '../../../sql/postgres/install/script.sql'),
+  command : [tool_embed_sql, 'queries', 'install', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+postgres_rights = custom_target('postgres_rights', output : ['postgres_rights.c', 'postgres_rights.h'], depfile : 'postgres_rights.d',
+  command : [find_program('../../../tools/embed-rights'), meson.project_source_root() / 'sql/postgres', '@OUTPUT0@', '@OUTPUT1@', '@DEPFILE@'])
+
 lib_store_postgres = static_library('trilha_store_postgres',
   files(
     'append.c',
@@ -79,6 +88,9 @@ lib_store_postgres = static_library('trilha_store_postgres',
     'durable.c',
     'exchange.c',
     'failure.c',
+    'install/rights.c',
+    'install/script.c',
+    'install/template.c',
     'late_pq.c',
     'migrate.c',
     'open.c',
@@ -105,6 +117,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
     'write.c',
   ),
   sql_postgres_queries, sql_postgres_migrations, postgres_outbox_queries, postgres_outbox_migrations, postgres_unit_queries,
+  postgres_install_queries, postgres_rights,
   include_directories : [include_public, include_rooms, include_directories('.')],
   dependencies : [dep_base, dep_store, dep_late, dep_late_pq, dep_threads])
 dep_store_postgres = declare_dependency(link_with : lib_store_postgres, include_directories : [include_public, include_rooms],

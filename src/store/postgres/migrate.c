@@ -1,10 +1,8 @@
 /* store/postgres: migrations. All of them run in one transaction under one lock: a store is migrated or as it was. */
-#include <string.h>
-
-#include "base/assert.h"
 #include "base/error.h"
 #include "postgres_internal.h"
 #include "postgres_migrations.h"
+#include "store/postgres/install/install.h"
 
 enum { MIGRATIONS = TRILHA_SQL_POSTGRES_MIGRATION_COUNT };
 
@@ -88,7 +86,8 @@ trilha_status trilha_pg_check_schema(trilha_pg_store *s, bool allow_unmigrated, 
   if (status != TRILHA_OK) return status;
   if (!state.may_use)
     return trilha_error_set(err, TRILHA_DENIED, "STORE_DENIED",
-                            "this role may not use the schema core: GRANT trilha_writer (or trilha_reader) TO it");
+                            "this role may not use the schema core: have the owner run `trilha grant ROLE --duty DUTY` "
+                            "(or, for every database of the cluster, GRANT trilha_writer TO it)");
   if (!state.has_book) return allow_unmigrated ? TRILHA_OK : refuse_uninitialized(&state, err);
   const trilha_pg_step queries[] = {{.sql = trilha_sql_postgres_migration_list, .once = true},
                                     {.sql = trilha_sql_postgres_store_alterations, .once = true}};
@@ -113,6 +112,7 @@ typedef struct migration_run {
   trilha_pg_connection *c;
   bool dry_run;
   migration_fate fates[MIGRATIONS];
+  trilha_pg_rights rights;
 } migration_run;
 
 static trilha_status ask(migration_run *m, const char *sql, const trilha_pg_parameters *p, PGresult **ret_result,
@@ -137,7 +137,7 @@ static trilha_status begin(migration_run *m, trilha_error *err) {
   if (status == TRILHA_OK) status = tell(m, trilha_sql_postgres_transaction_settings, &settings, err);
   if (status == TRILHA_OK) status = tell(m, trilha_sql_postgres_transaction_free_plans, NULL, err);
   if (status == TRILHA_OK) status = tell(m, trilha_sql_postgres_migration_search_path, NULL, err);
-  if (status == TRILHA_OK) status = tell(m, trilha_sql_postgres_migration_turn, NULL, err);
+  if (status == TRILHA_OK) status = trilha_pg_install_lock(m->c, NULL, err);
   return status;
 }
 
@@ -190,15 +190,6 @@ static trilha_status adopt(migration_run *m, trilha_error *err) {
   return TRILHA_OK;
 }
 
-static trilha_status open_book(migration_run *m, const schema_state *state, trilha_error *err) {
-  if (m->dry_run) return TRILHA_OK;
-  trilha_status status = TRILHA_OK;
-  /* IF NOT EXISTS alone would ask for the right to create schemas even when there is nothing to create. */
-  if (!state->has_schema) status = tell(m, trilha_sql_postgres_migration_schema, NULL, err);
-  if (status == TRILHA_OK && !state->has_book) status = tell(m, trilha_sql_postgres_migration_book, NULL, err);
-  return status;
-}
-
 static trilha_status find_fates(migration_run *m, const schema_state *state, trilha_error *err) {
   if (!state->has_book) return state->has_log ? adopt(m, err) : TRILHA_OK;
   TRILHA_PG_RESULT_SCOPED *book = NULL;
@@ -221,7 +212,7 @@ static trilha_status apply_one(migration_run *m, int i, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   if (m->fates[i] == PRESENT) return TRILHA_OK;
   if (m->fates[i] == PENDING) {
-    status = trilha_pg_script(m->c, migration->sql, err);
+    status = trilha_pg_install_run(m->c, NULL, migration, err);
     if (status == TRILHA_OK) m->fates[i] = APPLIED;
   }
   if (status == TRILHA_OK) status = record(m, migration, err);
@@ -230,7 +221,7 @@ static trilha_status apply_one(migration_run *m, int i, trilha_error *err) {
 }
 
 static trilha_status apply_all(migration_run *m, trilha_error *err) {
-  trilha_status status = TRILHA_OK;
+  trilha_status status = trilha_pg_install_prepare(m->c, NULL, err);
   for (int i = 0; i < MIGRATIONS && status == TRILHA_OK; i++) status = apply_one(m, i, err);
   if (status != TRILHA_OK) return status;
   TRILHA_PG_RESULT_SCOPED *alterations = NULL;
@@ -245,10 +236,11 @@ static trilha_status run_in_transaction(migration_run *m, trilha_error *err) {
   if (status == TRILHA_OK) status = ask(m, trilha_sql_postgres_migration_state, NULL, &found, err);
   if (status != TRILHA_OK) return status;
   fill_state(found, &state);
-  status = open_book(m, &state, err);
-  if (status == TRILHA_OK) status = find_fates(m, &state, err);
-  if (status != TRILHA_OK || m->dry_run) return status;
-  status = apply_all(m, err);
+  status = find_fates(m, &state, err);
+  bool migrating = refuse_outdated(m->fates, NULL) != TRILHA_OK;
+  if (status == TRILHA_OK) status = trilha_pg_rights_compare(&m->rights, m->c, migrating, err);
+  if (status == TRILHA_OK && !m->dry_run) status = apply_all(m, err);
+  if (status == TRILHA_OK) status = trilha_pg_rights_repair(&m->rights, m->c, err);
   return status == TRILHA_OK ? tell(m, trilha_sql_postgres_transaction_commit, NULL, err) : status;
 }
 
@@ -269,51 +261,16 @@ static const char *word_of(migration_fate fate) {
 trilha_status trilha_pg_migrate(trilha_store *store, bool dry_run,
                                 void (*report)(void *user, const char *name, const char *what), void *user,
                                 trilha_error *err) {
-  migration_run m = {.s = trilha_pg_of(store), .dry_run = dry_run};
+  migration_run m = {.s = trilha_pg_of(store), .dry_run = dry_run, .rights = {.dry_run = dry_run}};
   trilha_status status = trilha_pg_take_writer(m.s, TRILHA_NO_DEADLINE, &m.c, err);
   if (status != TRILHA_OK) return status;
   status = run_in_transaction(&m, err);
   /* The connection goes: it rolls back what is open, and its prepared statements may not fit what was altered. */
   trilha_pg_disconnect(m.c);
   trilha_pg_give_back(m.s, m.c);
+  if (status == TRILHA_OK) trilha_pg_rights_report(&m.rights, &m.s->diagnostics);
+  trilha_pg_rights_done(&m.rights);
   for (int i = 0; status == TRILHA_OK && report != NULL && i < MIGRATIONS; i++)
     report(user, trilha_sql_postgres_migrations[i].name, word_of(m.fates[i]));
   return status;
-}
-
-/* --- printing --------------------------------------------------------------------------------------------------------
- */
-
-static void print_statement(trilha_buffer *out, const char *sql) {
-  trilha_buffer_add_string(out, sql);
-  trilha_buffer_add_string(out, ";\n\n");
-}
-
-static void print_record(trilha_buffer *out, const trilha_sql_migration *migration) {
-  const char *sql = trilha_sql_postgres_migration_record_printed;
-  const char *name = strstr(sql, "@NAME@"), *sum = strstr(sql, "@CHECKSUM@");
-  TRILHA_ASSERT(name != NULL && sum != NULL && name < sum);
-  trilha_buffer_append(out, sql, (size_t)(name - sql));
-  trilha_buffer_add_string(out, migration->name);
-  name += strlen("@NAME@");
-  trilha_buffer_append(out, name, (size_t)(sum - name));
-  trilha_buffer_add_string(out, migration->sha256);
-  print_statement(out, sum + strlen("@CHECKSUM@"));
-}
-
-trilha_status trilha_postgres_migrations_sql(trilha_buffer *out, trilha_error *err) {
-  print_statement(out, trilha_sql_postgres_transaction_begin_write);
-  print_statement(out, trilha_sql_postgres_migration_search_path);
-  print_statement(out, trilha_sql_postgres_migration_turn);
-  print_statement(out, trilha_sql_postgres_migration_schema);
-  print_statement(out, trilha_sql_postgres_migration_book);
-  for (int i = 0; i < MIGRATIONS; i++) {
-    const trilha_sql_migration *migration = &trilha_sql_postgres_migrations[i];
-    trilha_buffer_add_format(out, "-- migration %s\n\n", migration->name);
-    trilha_buffer_add_string(out, migration->sql);
-    trilha_buffer_add_char(out, '\n');
-    print_record(out, migration);
-  }
-  print_statement(out, trilha_sql_postgres_transaction_commit);
-  return trilha_buffer_check(out, err);
 }

@@ -29,6 +29,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261130028000_deprecated_at.sql',
     '../../../sql/sqlite/migrations/20261130029000_one_cursor_moves.sql',
     '../../../sql/sqlite/migrations/20261130029500_lag_by_the_type.sql',
+    '../../../sql/sqlite/migrations/20261225010000_duties.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -145,9 +145,9 @@ char *fixture_source(const char *path) {
   snprintf(full, sizeof full, "%s/%s", source_root(), path);
   FILE *file = fopen(full, "r");
   if (file == NULL) fail_msg("cannot read %s", full);
-  char *text = calloc(1, 65536);
+  char *text = calloc(1, 1 << 20);
   assert_non_null(text);
-  size_t size = fread(text, 1, 65535, file);
+  size_t size = fread(text, 1, (1 << 20) - 1, file);
   text[size] = '\0';
   fclose(file);
   return text;

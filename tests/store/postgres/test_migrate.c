@@ -203,7 +203,7 @@ static void url_of_role(const fixture *f, const char *role, char out[FIXTURE_URL
   snprintf(out, FIXTURE_URL_SIZE, "postgresql://%s:pw@127.0.0.1:%d/%s", role, fixture_port(f->url), f->database);
 }
 
-static void a_role_that_may_not_create_roles_or_schemas_is_told_what_to_do(void **state) {
+static void an_owner_needs_the_right_to_create_the_schema_but_not_roles(void **state) {
   fixture *f = *state;
   char role[96], url[FIXTURE_URL_SIZE];
   snprintf(role, sizeof role, "plain_%s", f->database);
@@ -214,11 +214,7 @@ static void a_role_that_may_not_create_roles_or_schemas_is_told_what_to_do(void 
   assert_string_equal(err.sqlstate, "42501");
   fixture_run(f->sql, "GRANT CREATE ON DATABASE %s TO %s", f->database, role);
   err = (trilha_error){0};
-  trilha_status status = fixture_migrate(url, &err); /* the two roles exist when another test made them: then it may */
-  if (status != TRILHA_OK) {
-    assert_int_equal(status, TRILHA_DENIED);
-    assert_non_null(strstr(err.text, "CREATE ROLE trilha_reader NOLOGIN"));
-  }
+  if (fixture_migrate(url, &err) != TRILHA_OK) fail_msg("%s", err.text);
   fixture_run(f->sql, "DROP OWNED BY %s CASCADE", role);
   fixture_run(f->sql, "DROP ROLE %s", role);
 }
@@ -363,7 +359,7 @@ int main(void) {
       ON_MIGRATED(a_newer_or_edited_or_older_store_is_refused),
       ON_MIGRATED(an_older_store_opens_only_to_be_migrated),
       ON_MIGRATED(a_sequence_that_caches_and_a_disabled_trigger_are_refused),
-      ON_EMPTY(a_role_that_may_not_create_roles_or_schemas_is_told_what_to_do),
+      ON_EMPTY(an_owner_needs_the_right_to_create_the_schema_but_not_roles),
       ON_EMPTY(the_printed_sql_run_by_hand_makes_the_same_store),
       ON_MIGRATED(events_of_before_there_were_actions_become_actions_where_they_fit),
       ON_MIGRATED(the_specified_seed_runs_unmodified),

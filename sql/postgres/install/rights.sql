@@ -1,0 +1,243 @@
+-- The rights step: compares the privileges on Trilha's objects with the manifests, and repairs them. The same text serves the
+-- log and an outbox. install/template.c fills in the marks:
+--   {{schema}} the schema's name     {{p}} the quoted name and a dot     {{n}} trilha_ or outbox_     {{lock}} the migration lock's key
+--   {{manifest}} the manifests' rows     {{duties}} the duties that can be granted     {{shared}} whether the cluster-wide roles apply
+--   {{recorded}} one of the recorded_ queries     {{differences}} the query of that name
+-- Everything runs with search_path = pg_catalog, pg_temp.
+
+-- name: recorded_duties
+SELECT d.role_name, d.duty, d.granted FROM {{p}}{{n}}duty d;
+
+-- name: recorded_none
+-- For a log that has no trilha_duty yet.
+SELECT NULL::text, NULL::text, NULL::boolean WHERE false;
+
+-- name: recorded_by_functions
+-- For an outbox that has no outbox_duty yet: the rows that 20261225010000_outbox_duties.sql is going to insert.
+SELECT h.role_name, d.duty, true
+FROM (SELECT CASE a.grantee WHEN 0 THEN 'public' ELSE pg_catalog.pg_get_userbyid(a.grantee)::text END, pg_catalog.array_agg(p.proname::text)
+    FROM pg_catalog.pg_proc p CROSS JOIN LATERAL pg_catalog.aclexplode(p.proacl) a
+    WHERE p.pronamespace = (SELECT c.relnamespace FROM pg_catalog.pg_class c WHERE c.oid = '{{p}}outbox_migration'::pg_catalog.regclass)
+        AND a.grantee <> p.proowner GROUP BY a.grantee) h(role_name, functions)
+JOIN (VALUES ('producer', ARRAY['outbox_enqueue']),
+    ('relay', ARRAY['outbox_claim', 'outbox_fetch', 'outbox_renew', 'outbox_settle']),
+    ('consumer', ARRAY['inbox_accept', 'inbox_accept_all', 'inbox_accept_ordered', 'inbox_finish']),
+    ('operator', ARRAY['outbox_status', 'outbox_reveal', 'outbox_operate', 'outbox_correct', 'outbox_purge_messages'])) d(duty, functions)
+    ON h.functions @> d.functions AND NOT h.functions @> ARRAY['outbox_refuse_change'];
+
+-- name: differences
+-- One row per statement that is needed. $1 is a role that has just lost a duty, or NULL. Reads only the catalog and the duties.
+-- The stages: 1 change an owner, 2 revoke, 3 revoke what another role granted, 4 grant. Each can change what the later ones need.
+WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
+{{manifest}}),
+home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
+        {{shared}} AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
+    FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = '{{n}}migration' WHERE n.nspname = '{{schema}}'),
+listed AS MATERIALIZED (SELECT m.*, CASE WHEN m.kind <> 'function' THEN to_regclass('{{p}}' || m.name)::oid
+        WHEN EXISTS (SELECT FROM pg_proc p WHERE p.proname = split_part(m.name, '(', 1)::name) THEN to_regprocedure('{{p}}' || m.name)::oid END AS oid
+    FROM manifest m),
+-- A table brings its partitions and its serial and identity sequences.
+relation(oid) AS (SELECT l.oid FROM listed l WHERE l.kind <> 'function'
+    UNION SELECT c.oid FROM relation r JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = r.oid
+        AND d.classid = 'pg_class'::regclass AND d.deptype IN ('a', 'i')
+    JOIN pg_class c ON c.oid = d.objid AND (c.relkind = 'S' OR (c.relispartition AND c.relkind IN ('r', 'p')))),
+object(is_routine, oid, label, owner, acl, acl_kind, keeps_owner) AS MATERIALIZED (
+    -- Adopted tables keep their owner, and a table's sequence follows the table.
+    SELECT false, c.oid, CASE c.relkind WHEN 'S' THEN 'SEQUENCE ' ELSE 'TABLE ' END || c.oid::regclass, c.relowner, c.relacl,
+        CASE c.relkind WHEN 'S' THEN 's' ELSE 'r' END::"char",
+        c.relname IN ('event_log', 'dead_letter_queue') OR (c.relkind = 'S' AND EXISTS (SELECT FROM pg_depend d
+            WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype IN ('a', 'i')))
+    FROM pg_class c WHERE c.oid = ANY (ARRAY(SELECT r.oid FROM relation r))
+    UNION ALL
+    SELECT true, p.oid, 'ROUTINE ' || p.oid::regprocedure, p.proowner, p.proacl, 'f', false
+    FROM pg_proc p WHERE p.oid = ANY (ARRAY(SELECT l.oid FROM listed l WHERE l.kind = 'function'))),
+actual(label, owner, column_name, grantor, grantee, privilege, grantable) AS MATERIALIZED (
+    SELECT o.label, o.owner, '', a.* FROM object o, aclexplode(coalesce(o.acl, acldefault(o.acl_kind, o.owner))) a
+    UNION ALL
+    SELECT o.label, o.owner, t.attname::text COLLATE "default", a.* FROM object o
+    JOIN pg_attribute t ON t.attrelid = o.oid AND NOT o.is_routine AND NOT t.attisdropped, aclexplode(t.attacl) a),
+recorded(role_name, duty, granted) AS ({{recorded}}),
+holder(role, duty) AS MATERIALIZED (
+    SELECT coalesce(r.oid, 0::oid), d.duty FROM recorded d LEFT JOIN pg_roles r ON r.rolname = d.role_name
+    WHERE d.granted AND (r.oid IS NOT NULL OR d.role_name = 'public')
+    UNION SELECT r.oid, s.duty FROM unnest(ARRAY[{{duties}}]) s(duty) JOIN pg_roles r ON r.rolname = 'trilha_' || s.duty
+    WHERE {{shared}} AND NOT EXISTS (SELECT FROM recorded d WHERE d.role_name = r.rolname AND d.duty = s.duty)
+    -- A colony's own role is granted cursors_advance by hand. A role with lease_acquire too is a writer or got a schema-wide GRANT.
+    UNION SELECT a.grantee, 'colony' FROM actual a WHERE a.grantee <> 0 AND a.grantee <> a.owner GROUP BY a.grantee
+    HAVING bool_or(starts_with(a.label, 'ROUTINE core.cursors_advance(')) AND NOT bool_or(starts_with(a.label, 'ROUTINE core.lease_acquire('))),
+wanted(label, column_name, grantee, privilege) AS MATERIALIZED (
+    SELECT o.label, coalesce(c.name, ''), h.role, l.privilege
+    FROM listed l JOIN object o ON o.oid = l.oid AND o.is_routine = (l.kind = 'function')
+    JOIN holder h ON h.duty = ANY (string_to_array(l.duties, ',')) AND h.role <> o.owner
+    LEFT JOIN unnest(string_to_array(l.columns, ',')) c(name) ON true
+    UNION SELECT o.label, '', o.owner, a.privilege_type FROM object o, aclexplode(acldefault(o.acl_kind, o.owner)) a WHERE a.grantee = o.owner),
+needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
+    SELECT 1, h.owner, o.label, '', '', 0::oid, 'ALTER %2$s OWNER TO %3$s' FROM object o, home h WHERE o.owner <> h.owner AND NOT o.keeps_owner
+    UNION ALL
+    SELECT CASE WHEN a.grantor = a.owner THEN 2 ELSE 3 END, a.grantee, a.label, a.column_name, a.privilege, a.grantor,
+        -- Only the grantor can revoke its grant, but the owner can make it fall with the grantor's grant option.
+        CASE WHEN a.grantor <> a.owner THEN 'GRANT %1$s ON %2$s TO %4$s WITH GRANT OPTION; REVOKE GRANT OPTION FOR %1$s ON %2$s FROM %4$s CASCADE'
+            WHEN w.label IS NULL THEN 'REVOKE %1$s ON %2$s FROM %3$s CASCADE' ELSE 'REVOKE GRANT OPTION FOR %1$s ON %2$s FROM %3$s CASCADE' END
+    FROM home h, actual a LEFT JOIN wanted w USING (label, column_name, grantee, privilege)
+    WHERE a.grantee NOT IN (a.owner, h.owner) AND (w.label IS NULL OR a.grantable OR a.grantor <> a.owner)
+    UNION ALL
+    SELECT 4, m.grantee, m.label, m.column_name, m.privilege, 0, 'GRANT %1$s ON %2$s TO %3$s'
+    FROM (SELECT * FROM wanted EXCEPT SELECT a.label, a.column_name, a.grantee, a.privilege FROM actual a WHERE a.grantor = a.owner) m
+    UNION ALL
+    -- The schema may be the application's. It loses a privilege only while it holds nothing but Trilha's objects.
+    SELECT 2, a.grantee, 'SCHEMA ' || h.oid::regnamespace, '', a.privilege_type, 0, 'REVOKE %1$s ON %2$s FROM %3$s CASCADE'
+    FROM home h, aclexplode(h.nspacl) a
+    WHERE a.grantee NOT IN (h.nspowner, h.owner) AND a.grantor = h.nspowner AND pg_has_role(h.nspowner, 'USAGE')
+        AND (h.created_by_trilha OR (a.privilege_type = 'USAGE' AND pg_get_userbyid(a.grantee) = $1::text))
+        AND NOT (a.privilege_type = 'USAGE' AND a.grantee IN (SELECT d.role FROM holder d))
+        AND NOT EXISTS (SELECT FROM pg_class c WHERE c.relnamespace = h.oid AND c.relkind NOT IN ('i', 'I', 'c')
+            AND c.oid NOT IN (SELECT o.oid FROM object o WHERE NOT o.is_routine))
+        AND NOT EXISTS (SELECT FROM pg_proc p WHERE p.pronamespace = h.oid AND p.oid NOT IN (SELECT o.oid FROM object o WHERE o.is_routine))
+    UNION ALL
+    SELECT DISTINCT 4, d.role, 'SCHEMA ' || h.oid::regnamespace, '', 'USAGE', 0::oid, 'GRANT %1$s ON %2$s TO %3$s' FROM home h, holder d
+    WHERE d.role <> h.nspowner AND has_schema_privilege(h.oid, 'USAGE WITH GRANT OPTION')
+        AND NOT EXISTS (SELECT FROM aclexplode(h.nspacl) a WHERE a.grantee = d.role AND a.privilege_type = 'USAGE'))
+SELECT n.stage, CASE n.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(n.grantee)::text END, n.label,
+    format(n.pattern, string_agg(n.privilege || coalesce(' (' || quote_ident(nullif(n.column_name, '')) || ')', ''), ', ' ORDER BY n.privilege, n.column_name),
+        n.label, CASE n.grantee WHEN 0 THEN 'PUBLIC' ELSE n.grantee::regrole::text END, n.grantor::regrole)
+FROM needed n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern ORDER BY 1, 2, 3;
+
+-- name: shared_roles
+-- Creates the cluster-wide roles where the owner may. Without them, duties are granted to logins directly.
+DO $roles$
+DECLARE
+    wanted text;
+    present pg_roles%ROWTYPE;
+BEGIN
+    FOREACH wanted IN ARRAY ARRAY['trilha_reader', 'trilha_writer', 'trilha_operator'] LOOP
+        CONTINUE WHEN EXISTS (SELECT FROM core.trilha_duty d WHERE d.role_name = wanted AND NOT d.granted);
+        SELECT * INTO present FROM pg_roles r WHERE r.rolname = wanted;
+        IF NOT FOUND THEN
+            BEGIN
+                EXECUTE format('CREATE ROLE %I NOLOGIN NOINHERIT', wanted);
+            EXCEPTION WHEN insufficient_privilege OR duplicate_object OR unique_violation THEN NULL; -- the last two: another database was faster
+            END;
+        ELSIF (present.rolsuper OR present.rolbypassrls OR present.rolcreaterole) AND NOT EXISTS (SELECT FROM pg_class c, aclexplode(c.relacl) a
+                WHERE c.oid = 'core.trilha_migration'::regclass AND a.grantee = present.oid) THEN
+            RAISE EXCEPTION 'role % exists with SUPERUSER, BYPASSRLS or CREATEROLE: take these away first', wanted USING ERRCODE = 'insufficient_privilege';
+        END IF;
+    END LOOP;
+END
+$roles$;
+
+-- name: repair
+-- Under the migration lock, after all migrations. The functions run with the caller's rights, and only the owner may call them.
+CREATE OR REPLACE FUNCTION {{p}}{{n}}rights_differences(leaving text) RETURNS TABLE (stage integer, role_name text, object text, statement text)
+    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp SET jit = off SET quote_all_identifiers = off AS $function$
+{{differences}}
+$function$;
+
+-- With `joining` it only grants to that role, with `leaving` it only changes that role, with neither it repairs everything.
+CREATE OR REPLACE FUNCTION {{p}}{{n}}rights_repair(joining text, leaving text) RETURNS void
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $function$
+DECLARE
+    statements text[];
+    one text;
+BEGIN
+    PERFORM pg_advisory_xact_lock({{lock}});
+    FOR pass IN 1..8 LOOP
+        SELECT array_agg(d.statement ORDER BY d.stage, d.role_name, d.object) INTO statements FROM {{p}}{{n}}rights_differences(leaving) d
+        WHERE coalesce(joining, leaving) IS NULL OR (d.role_name = joining AND d.stage = 4) OR (d.role_name = leaving AND d.stage > 1);
+        IF statements IS NULL THEN RETURN; END IF;
+        BEGIN
+            FOREACH one IN ARRAY statements LOOP EXECUTE one; END LOOP;
+        EXCEPTION WHEN insufficient_privilege THEN
+            RAISE EXCEPTION 'cannot repair the rights (%): have the object''s owner run: %', SQLERRM, one USING ERRCODE = 'insufficient_privilege';
+        END;
+    END LOOP;
+    -- PostgreSQL answers some statements of a role that is not the owner with a warning and no effect.
+    RAISE EXCEPTION 'cannot repair the rights: have the object''s owner run: %', one USING ERRCODE = 'insufficient_privilege';
+END
+$function$;
+
+CREATE OR REPLACE FUNCTION {{p}}{{n}}grant(role_name text, duty text) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $function$
+BEGIN
+    IF duty IS NULL OR duty NOT IN ({{duties}}) THEN
+        RAISE EXCEPTION 'a duty is one of %', concat_ws(', ', {{duties}}) USING ERRCODE = 'TL001';
+    END IF;
+    role_name := role_name::name;
+    IF role_name IS DISTINCT FROM 'public' AND NOT EXISTS (SELECT FROM pg_roles r WHERE r.rolname = role_name) THEN
+        RAISE EXCEPTION 'role "%" does not exist', role_name USING ERRCODE = 'undefined_object';
+    END IF;
+    PERFORM pg_advisory_xact_lock({{lock}});
+    INSERT INTO {{p}}{{n}}duty VALUES ($1, $2, true) ON CONFLICT ON CONSTRAINT {{n}}duty_pkey DO UPDATE SET granted = true;
+    PERFORM {{p}}{{n}}rights_repair(role_name, NULL);
+END
+$function$;
+
+-- A NULL duty revokes all of them. The role keeps exactly the privileges of its remaining duties.
+CREATE OR REPLACE FUNCTION {{p}}{{n}}revoke(role_name text, duty text) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $function$
+BEGIN
+    IF duty NOT IN ({{duties}}) THEN
+        RAISE EXCEPTION 'a duty is one of %', concat_ws(', ', {{duties}}) USING ERRCODE = 'TL001';
+    END IF;
+    role_name := role_name::name;
+    PERFORM pg_advisory_xact_lock({{lock}});
+    DELETE FROM {{p}}{{n}}duty d WHERE d.role_name = $1 AND d.duty = coalesce($2, d.duty);
+    IF NOT FOUND AND role_name IS DISTINCT FROM 'public' AND NOT EXISTS (SELECT FROM pg_roles r WHERE r.rolname = role_name) THEN
+        RAISE EXCEPTION 'role "%" does not exist', role_name USING ERRCODE = 'undefined_object';
+    END IF;
+    INSERT INTO {{p}}{{n}}duty SELECT $1, s.name, false FROM unnest(ARRAY[{{duties}}]) s(name)
+    WHERE {{shared}} AND $1 = 'trilha_' || s.name AND s.name = coalesce($2, s.name);
+    IF {{shared}} AND duty IS NULL AND role_name <> 'public' AND EXISTS (SELECT FROM pg_roles r WHERE r.rolname = role_name)
+            AND role_name::name <> (SELECT pg_get_userbyid(c.relowner) FROM pg_class c WHERE c.oid = '{{p}}{{n}}duty'::regclass) THEN
+        EXECUTE format('REVOKE ALL ON FUNCTION core.cursors_advance(text, text, bigint, text[], bigint[], uuid[]) FROM %I CASCADE', role_name);
+    END IF;
+    PERFORM {{p}}{{n}}rights_repair(NULL, role_name);
+END
+$function$;
+
+-- A later role of the same name must not inherit the duties of a dropped one.
+DELETE FROM {{p}}{{n}}duty d WHERE d.granted AND d.role_name <> 'public' AND NOT EXISTS (SELECT FROM pg_roles r WHERE r.rolname = d.role_name);
+
+DO $repair$ BEGIN PERFORM {{p}}{{n}}rights_repair(NULL, NULL); END $repair$;
+
+-- name: state
+-- No locks. Is there an installed or adoptable object; the table of duties; may this role act as the owner?
+SELECT count(*) FILTER (WHERE c.relname <> '{{n}}duty') > 0, count(*) FILTER (WHERE c.relname = '{{n}}duty') > 0,
+    coalesce(bool_and(pg_has_role(c.relowner, 'USAGE')) FILTER (WHERE c.relname = '{{n}}migration'), true),
+    set_config('jit', 'off', true), set_config('quote_all_identifiers', 'off', true)
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE n.nspname = '{{schema}}' AND (c.relname IN ('{{n}}migration', '{{n}}duty') OR ({{shared}} AND c.relname = 'event_log'));
+
+-- name: missing_roles
+-- No locks. Duties of roles that were dropped or renamed.
+SELECT d.role_name, string_agg(d.duty, ', ' ORDER BY d.duty) FROM {{p}}{{n}}duty d
+WHERE d.granted AND d.role_name <> 'public' AND NOT EXISTS (SELECT FROM pg_roles r WHERE r.rolname = d.role_name) GROUP BY 1 ORDER BY 1;
+
+-- name: shared_reach
+-- No locks. The cluster-wide roles that have privileges both here and in another database, and the first three such databases.
+SELECT string_agg(DISTINCT r.rolname::text, ', '), array_to_string((array_agg(DISTINCT b.datname::text))[1:3], ', ')
+FROM pg_roles r JOIN pg_shdepend s ON s.refclassid = 'pg_authid'::regclass AND s.refobjid = r.oid AND s.deptype = 'a'
+JOIN pg_database b ON b.oid = s.dbid AND b.datname <> current_database()
+WHERE r.rolname IN ('trilha_reader', 'trilha_writer', 'trilha_operator')
+    AND EXISTS (SELECT FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = to_regclass('core.trilha_migration') AND a.grantee = r.oid)
+HAVING count(*) > 0;
+
+-- name: grant
+-- $1 role, $2 duty. Takes the migration lock.
+SELECT {{p}}{{n}}grant($1::text, $2::text);
+
+-- name: revoke
+-- $1 role, $2 duty or NULL. Takes the migration lock.
+SELECT {{p}}{{n}}revoke($1::text, $2::text);
+
+-- name: after_grant
+-- $1 role, $2 duty. No locks. A row if the role cannot use the schema, which happens when the schema has another owner.
+SELECT format('GRANT USAGE ON SCHEMA {{schema}} TO %I', $1::text) WHERE NOT has_schema_privilege($1::text::name, '{{schema}}', 'USAGE');
+
+-- name: after_revoke
+-- $1 role, $2 duty or NULL. No locks. A row if the role still has the duty's privileges by way of other roles.
+SELECT string_agg(DISTINCT h.role_name, ', ') FROM pg_roles me, (
+    SELECT d.role_name, d.duty FROM {{p}}{{n}}duty d WHERE d.granted
+    UNION SELECT 'trilha_' || s.duty, s.duty FROM unnest(ARRAY[{{duties}}]) s(duty)
+    WHERE {{shared}} AND NOT EXISTS (SELECT FROM {{p}}{{n}}duty d WHERE d.role_name = 'trilha_' || s.duty AND d.duty = s.duty)
+    UNION SELECT pg_get_userbyid(c.relowner)::text COLLATE "default", $2::text FROM pg_class c WHERE c.oid = '{{p}}{{n}}duty'::regclass) h
+LEFT JOIN pg_roles r ON r.rolname = h.role_name
+WHERE me.rolname = $1::text AND ($2::text IS NULL OR h.duty = $2::text) AND (h.role_name = 'public' OR pg_has_role(me.oid, r.oid, 'MEMBER'))
+HAVING count(*) > 0;

@@ -1,0 +1,77 @@
+-- Migrations as text for other tools. The marks are those of rights.sql, and {{name}}, {{checksum}} and {{body}}.
+
+-- name: lock
+-- Held until the migrating transaction ends. Advisory, because the first migration has no table to lock yet.
+SELECT pg_catalog.pg_advisory_xact_lock({{lock}});
+
+-- name: prepare
+-- Under the migration lock. IF NOT EXISTS would need the right to create even when there is nothing to create.
+-- The rights step leaves the privileges of a schema alone when the table of migrations has this comment.
+DO $prepare$
+DECLARE
+    schema_existed boolean := EXISTS (SELECT FROM pg_namespace n WHERE n.nspname = '{{schema}}');
+BEGIN
+    IF NOT schema_existed THEN CREATE SCHEMA "{{schema}}"; END IF;
+    IF to_regclass('{{p}}{{n}}migration') IS NOT NULL THEN RETURN; END IF;
+    CREATE TABLE {{p}}{{n}}migration (
+        name       text        NOT NULL,
+        checksum   text        NOT NULL,
+        applied_at timestamptz NOT NULL DEFAULT CURRENT_TIMESTAMP,
+        CONSTRAINT {{n}}migration_pkey PRIMARY KEY (name)
+    );
+    IF schema_existed AND {{shared}} THEN COMMENT ON TABLE {{p}}{{n}}migration IS 'Trilha did not create this schema.'; END IF;
+END
+$prepare$;
+
+-- name: block_begin
+-- A block is one statement, so it is atomic with or without a transaction around it. It puts the caller's search_path back.
+DO $trilha$
+DECLARE
+    callers_path pg_catalog.text := pg_catalog.current_setting('search_path');
+BEGIN
+PERFORM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
+PERFORM pg_advisory_xact_lock({{lock}});
+
+-- name: block_end
+PERFORM set_config('search_path', callers_path, true);
+END
+$trilha$;
+
+-- name: block_run
+EXECUTE $step$
+{{body}}
+$step$;
+
+-- name: block_migrate
+-- Skips a migration that the database has.
+IF NOT EXISTS (SELECT FROM {{p}}{{n}}migration m WHERE m.name = '{{name}}') THEN
+EXECUTE $migration$
+{{body}}
+INSERT INTO {{p}}{{n}}migration (name, checksum) VALUES ('{{name}}', '{{checksum}}');
+$migration$;
+END IF;
+
+-- name: close_new_objects
+-- A tool may commit after each file. Until the rights step in the last one, only the owner may use what a file creates.
+DO $close$
+DECLARE
+    statement text;
+BEGIN
+    FOR statement IN
+        WITH manifest(kind, name) AS (VALUES
+{{manifest}}),
+        relation AS (SELECT to_regclass('{{p}}' || m.name)::oid AS oid FROM manifest m WHERE m.kind <> 'function')
+        SELECT DISTINCT format('REVOKE ALL ON %s FROM %s', o.label, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END)
+        FROM (SELECT 'TABLE ' || c.oid::regclass, c.relowner, c.relacl FROM pg_class c
+            WHERE c.oid IN (SELECT r.oid FROM relation r) OR (c.relkind = 'S' AND c.oid IN (SELECT d.objid FROM pg_depend d, relation r
+                WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass AND d.refobjid = r.oid))
+            UNION ALL
+            SELECT 'ROUTINE ' || p.oid::regprocedure, p.proowner, coalesce(p.proacl, acldefault('f', p.proowner)) FROM pg_proc p
+            WHERE p.oid IN (SELECT to_regprocedure('{{p}}' || m.name) FROM manifest m WHERE m.kind = 'function')) o(label, owner, acl),
+            aclexplode(o.acl) a
+        WHERE a.grantee <> o.owner
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END
+$close$;

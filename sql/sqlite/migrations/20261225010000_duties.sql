@@ -1,0 +1,1 @@
+-- SQLite has no roles: the file's permissions decide who may read and write.

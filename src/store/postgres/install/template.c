@@ -1,0 +1,142 @@
+/* store/postgres/install/template: the SQL that installs the log or an outbox, for running and for printing. */
+#include <string.h>
+
+#include "base/assert.h"
+#include "postgres_rights.h"
+#include "store/postgres/install/install.h"
+#include "store/postgres/outbox/outbox.h"
+
+enum { TO_THE_END = 1 << 20 };
+
+/* Lines of released migrations that are never run. They create the schema and roles, grant to roles that may not exist,
+ * or revoke by pattern and so reach the application's objects. The rights step does their job. The files cannot change,
+ * because databases hold their checksums, so the line numbers are stable. */
+static const struct {
+  const char *migration;
+  int first, last;
+} omitted[] = {
+    {"20260808112047_init_core", 2, 2},
+    {"20261130010400_roles", 1, TO_THE_END},
+    {"20261130020000_delivery", 402, TO_THE_END},
+    {"20261130026000_operator_role", 1, TO_THE_END},
+    {"20261130027000_handler_guarantees", 40, TO_THE_END},
+    {"20261130030200_outbox_grants", 29, TO_THE_END},
+    {"20261130030210_outbox_quotas", 84, 107},
+};
+
+static const char *line_start(const char *text, int number) {
+  for (int line = 1; line < number && *text != '\0'; text++) line += *text == '\n';
+  return text;
+}
+
+static void add_for_schema(trilha_buffer *out, const char *outbox, const char *sql) {
+  char prefix[TRILHA_OUTBOX_PREFIX_SIZE];
+  trilha_pg_outbox_prefix(outbox == NULL ? "core" : outbox, prefix);
+  trilha_outbox_sql(out, sql, prefix);
+}
+
+void trilha_pg_add_migration(trilha_buffer *out, const char *outbox, const trilha_sql_migration *migration) {
+  TRILHA_BUFFER_SCOPED kept;
+  trilha_buffer_init(&kept, 0);
+  const char *rest = migration->sql;
+  for (size_t i = 0; i < sizeof omitted / sizeof omitted[0]; i++) {
+    if (strcmp(omitted[i].migration, migration->name) != 0) continue;
+    trilha_buffer_append(&kept, rest, (size_t)(line_start(rest, omitted[i].first) - rest));
+    rest = line_start(rest, omitted[i].last + 1);
+  }
+  trilha_buffer_add_string(&kept, rest);
+  if (kept.failed != TRILHA_OK) out->failed = kept.failed;
+  add_for_schema(out, outbox, trilha_buffer_text(&kept).data);
+}
+
+static const trilha_sql_right *rights_of(const char *outbox) {
+  return outbox == NULL ? trilha_sql_core_rights : trilha_sql_outbox_rights;
+}
+
+bool trilha_pg_creates_objects(const char *outbox, const trilha_sql_migration *migration) {
+  for (const trilha_sql_right *right = rights_of(outbox); right->row != NULL; right++)
+    if (strcmp(right->migration, migration->name) == 0) return true;
+  return false;
+}
+
+static void add_manifest(trilha_buffer *out, const trilha_pg_marks *marks) {
+  const char *separator = "    ";
+  for (const trilha_sql_right *right = rights_of(marks->outbox); right->row != NULL; right++) {
+    if (marks->migration != NULL && strcmp(right->migration, marks->migration->name) != 0) continue;
+    trilha_buffer_add_string(out, separator);
+    add_for_schema(out, marks->outbox, right->row);
+    separator = ",\n    ";
+  }
+}
+
+/* The marks that stand for a plain text. NULL for the others. */
+static const char *text_of(trilha_text mark, const trilha_pg_marks *marks) {
+  const struct {
+    const char *mark, *log, *outbox;
+  } texts[] = {
+      {"schema", "core", marks->outbox},
+      {"n", "trilha_", "outbox_"},
+      {"lock", "7526741208934106113", "7526741208934106114"}, /* arbitrary; every version must use the same keys */
+      {"shared", "true", "false"},
+      {"duties", "'writer', 'operator', 'reader'", "'producer', 'relay', 'consumer', 'operator'"},
+  };
+  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+    if (trilha_text_is(mark, texts[i].mark)) return marks->outbox == NULL ? texts[i].log : texts[i].outbox;
+  if (trilha_text_is(mark, "body")) return marks->body;
+  if (marks->migration != NULL && trilha_text_is(mark, "name")) return marks->migration->name;
+  if (marks->migration != NULL && trilha_text_is(mark, "checksum")) return marks->migration->sha256;
+  return NULL;
+}
+
+void trilha_pg_fill(trilha_buffer *out, const char *sql, const trilha_pg_marks *marks) {
+  for (const char *open; (open = strstr(sql, "{{")) != NULL;) {
+    const trilha_text mark = {open + 2, strcspn(open + 2, "}")};
+    const char *text = text_of(mark, marks);
+    trilha_buffer_append(out, sql, (size_t)(open - sql));
+    sql = mark.data + mark.size + 2;
+    if (text != NULL) {
+      trilha_buffer_add_string(out, text);
+    } else if (trilha_text_is(mark, "p")) {
+      add_for_schema(out, marks->outbox, "{{p}}");
+    } else if (trilha_text_is(mark, "manifest")) {
+      add_manifest(out, marks);
+    } else if (trilha_text_is(mark, "recorded")) {
+      trilha_pg_fill(out, marks->recorded == NULL ? trilha_sql_install_recorded_duties : marks->recorded, marks);
+    } else {
+      TRILHA_ASSERT(trilha_text_is(mark, "differences"));
+      trilha_pg_fill(out, trilha_sql_install_differences, marks);
+    }
+  }
+  trilha_buffer_add_string(out, sql);
+}
+
+void trilha_pg_add_rights_step(trilha_buffer *out, const char *outbox) {
+  if (outbox == NULL) trilha_buffer_add_format(out, "%s;\n\n", trilha_sql_install_shared_roles);
+  trilha_pg_fill(out, trilha_sql_install_repair, &(trilha_pg_marks){.outbox = outbox});
+  trilha_buffer_add_char(out, ';');
+}
+
+static trilha_status run_template(trilha_pg_connection *c, const char *outbox, const char *text, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED sql;
+  trilha_buffer_init(&sql, 0);
+  trilha_pg_fill(&sql, text, &(trilha_pg_marks){.outbox = outbox});
+  trilha_status status = trilha_buffer_check(&sql, err);
+  return status == TRILHA_OK ? trilha_pg_script(c, sql.data, err) : status;
+}
+
+trilha_status trilha_pg_install_lock(trilha_pg_connection *c, const char *outbox, trilha_error *err) {
+  return run_template(c, outbox, trilha_sql_install_lock, err);
+}
+
+trilha_status trilha_pg_install_prepare(trilha_pg_connection *c, const char *outbox, trilha_error *err) {
+  return run_template(c, outbox, trilha_sql_install_prepare, err);
+}
+
+trilha_status trilha_pg_install_run(trilha_pg_connection *c, const char *outbox, const trilha_sql_migration *migration,
+                                    trilha_error *err) {
+  TRILHA_BUFFER_SCOPED sql;
+  trilha_buffer_init(&sql, 0);
+  trilha_pg_add_migration(&sql, outbox, migration);
+  trilha_status status = trilha_buffer_check(&sql, err);
+  return status == TRILHA_OK && sql.size > 0 ? trilha_pg_script(c, sql.data, err) : status;
+}
