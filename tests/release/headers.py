@@ -14,7 +14,7 @@ def declarations(cc, folder):
     """The top-level declarations of the headers in FOLDER/trilha, each on one line. Inline functions lose their bodies."""
     text = subprocess.run([cc, "-E", "-xc", f"-I{folder}", "-"], input=includes(folder), stdout=subprocess.PIPE, text=True, check=True).stdout
     parts = re.split(r'(?m)^# \d+ "(.*)".*$', text)
-    own = " ".join(part for path, part in zip(parts[1::2], parts[2::2]) if path.startswith(str(folder)))
+    own = " ".join(part for path, part in zip(parts[1::2], parts[2::2], strict=True) if path.startswith(str(folder)))
     found, depth, current = [], 0, ""
     for token in re.split(r"([{};])", own):
         depth += (token == "{") - (token == "}")

@@ -69,7 +69,7 @@ def enqueue(site, *messages, kind="invoice.issued"):
         payload = json.dumps({"name": name, "text": "ação"}, ensure_ascii=False)
         values = [f"'{value}'" for value in ("acme", "invoice", key, kind, "1.0.0", payload, "billing", CORRELATION, identifier(name))]
         if site.postgres:
-            statements.append(f"SELECT {{p}}outbox_enqueue({', '.join(f'{c} => {v}' for c, v in zip(columns, values))})")
+            statements.append(f"SELECT {{p}}outbox_enqueue({', '.join(f'{c} => {v}' for c, v in zip(columns, values, strict=True))})")
         else:
             statements.append(f"INSERT INTO {{p}}outbox_enqueue ({', '.join(columns)}) VALUES ({', '.join(values)})")
     site.execute(";".join(statements), role="producer")

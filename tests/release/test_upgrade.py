@@ -14,7 +14,7 @@ JOURNALS = ("trilha_migration", "outbox_migration", "audit_log", "outbox_operati
 
 
 def snapshot(site, tables):
-    return dict(zip(tables, site.queries([f"SELECT * FROM {table}" for table in tables])))
+    return dict(zip(tables, site.queries([f"SELECT * FROM {table}" for table in tables]), strict=True))
 
 
 def differences(before, after):
@@ -66,7 +66,7 @@ def use_outbox(site):
         sent += records(site.run(*worker_for(site, "erp"), "--once", "--stdout", role="relay").stdout)
     names = [message["payload"]["name"] for message in sent]
     assert sorted(names) == sorted(["dead", "behind", "failed", "corrected", "retried", "leased", "pending", "next"]), names
-    by_name = dict(zip(names, sent))
+    by_name = dict(zip(names, sent, strict=True))
     assert names.index("dead") < names.index("behind") and all(message["message_id"] == identifier(name) for name, message in by_name.items())
     assert (by_name["next"]["aggregate_sequence"], by_name["next"]["previous_sequence"]) == ("2", "1")
     assert (by_name["corrected"]["payload"]["text"], by_name["pending"]["payload"]["text"]) == ("fixed", "ação")
