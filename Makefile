@@ -8,7 +8,7 @@ MESON_FLAGS ?=
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format lint tidy sanitize threads valgrind bench bench-peers fault fuzz memory volume requests handover install clean fresh
+.PHONY: help deps build test demo check format lint tidy sanitize threads valgrind bench bench-large bench-peers fault fuzz memory volume requests handover install clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -91,12 +91,15 @@ requests: ## a million requests of the API on each store: the server's memory st
 	@bench/record bench/results/serve_memory.json bench/serve build-bench/trilha build-bench/bench/serve_direct --memory 1000000
 
 # The pages show what was measured last; $(1): what is summed up at the end.
-SHOWN = status=$$?; bench/figures docs/performance.md && bench/figures docs/benchmarks.md && bench/plots && bench/summary $(1) && exit $$status
+SHOWN = status=$$?; bench/figures docs/performance.md && bench/plots && bench/summary $(1) && exit $$status
 
-bench: ## run the benchmarks
+bench: ## run the benchmarks (at most 15 minutes; T=NAME: one)
 	@test -f build-bench/build.ninja || meson setup build-bench -Dtests=false --buildtype=release >/dev/null
-	@ninja -C build-bench --quiet && meson test -C build-bench --benchmark --verbose $(if $(T),$(T),--no-suite peers); \
-	  $(call SHOWN,$(if $(T),$(T),against_ajv sqlite_append postgres_publish serve outbox claims footprint growth))
+	@ninja -C build-bench --quiet && meson test -C build-bench --benchmark --verbose $(if $(T),$(T),--no-suite peers --no-suite large); \
+	  $(call SHOWN,$(if $(T),$(T),against_ajv sqlite_append postgres_publish serve outbox footprint))
+
+bench-large: ## run the benchmarks on up to ten million rows (about two hours)
+	@$(MAKE) --no-print-directory bench T='$(or $(T),replay outbox_large claims growth)'
 
 # Set up anew, since what was installed now may not have been there before.
 bench-peers: ## run the benchmarks beside programs of others, which npm installs into bench/peers

@@ -1,4 +1,5 @@
-# `make bench` runs these; what needs data beside the checkout (../shared) runs where it is.
+# `make bench` runs the benchmarks that are in no suite, and must stay within 15 minutes: README.md has the budget.
+# What needs data beside the checkout (../shared) runs where it is.
 fs = import('fs')
 bench_sets = []
 bench_documents = []
@@ -46,18 +47,25 @@ endif
 benchmark('sqlite_append', record, timeout : 300, args : [results / 'sqlite_append.json', bench_sqlite_append])
 benchmark('idle_consumer', bench_idle_consumer, timeout : 120)
 # On a server of its own with fsync; the figures go to bench/results.
-benchmark('postgres_publish', record, timeout : 1800, depends : bench_postgres_publish,
-  args : [results / 'postgres_publish.json', files('against-postgres'), bench_postgres_publish])
+benchmark('postgres_publish', record, timeout : 900, depends : bench_postgres_publish,
+  args : [results / 'postgres_publish.json', files('against-postgres'), bench_postgres_publish, '--seconds', '1',
+    'latency', 'bulk', 'lag', 'processes', 'callers'])
 benchmark('serve', record, timeout : 600, depends : [exe_trilha, bench_serve_direct],
-  args : [results / 'serve.json', files('serve'), exe_trilha, bench_serve_direct])
-benchmark('outbox', record, timeout : 1800, depends : bench_outbox,
-  args : [results / 'outbox.json', files('against-postgres'), bench_outbox,
-    'enqueue', 'wal', 'latency', 'hot', 'first', 'idle', 'tenants', 'drain', 'bare', 'bare-inbox', 'singles', 'inbox', 'batches', 'ordered', 'snapshot'])
-# Counts, in backlogs of up to ten million messages: twenty minutes.
-benchmark('claims', record, timeout : 7200, depends : bench_outbox,
+  args : [results / 'serve.json', files('against-postgres'), files('serve'), exe_trilha, bench_serve_direct, '--seconds', '1'])
+benchmark('outbox', record, timeout : 900, depends : bench_outbox,
+  args : [results / 'outbox.json', files('against-postgres'), bench_outbox, '--seconds', '1',
+    'enqueue', 'wal', 'latency', 'drain', 'bare', 'bare-inbox', 'singles', 'inbox', 'batches', 'ordered'])
+benchmark('footprint', record, timeout : 300, depends : exe_trilha,
+  args : [results / 'footprint.json', files('against-postgres'), files('footprint'), exe_trilha])
+# `make bench-large`: millions of rows, or long waits. Each has a results file of its own, which `make bench` leaves alone.
+benchmark('replay', record, timeout : 1800, depends : bench_postgres_publish, suite : 'large',
+  args : [results / 'replay.json', files('against-postgres'), bench_postgres_publish, 'replay'])
+benchmark('outbox_large', record, timeout : 1800, depends : bench_outbox, suite : 'large',
+  args : [results / 'outbox_large.json', files('against-postgres'), bench_outbox, 'extremes', 'hot', 'first', 'idle', 'tenants', 'snapshot'])
+benchmark('claims', record, timeout : 7200, depends : bench_outbox, suite : 'large',
   args : [results / 'claims.json', files('against-postgres'), '--counting', bench_outbox, '--largest', '10000000', 'claims', 'dead-head'])
-benchmark('footprint', record, timeout : 300, depends : exe_trilha, args : [results / 'footprint.json', files('footprint'), exe_trilha])
-benchmark('growth', record, timeout : 10800, depends : bench_growth, args : [results / 'growth.json', files('growth'), bench_growth, '--largest', '10000000'])
+benchmark('growth', record, timeout : 10800, depends : bench_growth, suite : 'large',
+  args : [results / 'growth.json', files('growth'), bench_growth, '--largest', '10000000'])
 # Beside programs of others: `make bench-peers` installs them and runs this suite.
 benchmark('peers', record, timeout : 3000, depends : bench_outbox, suite : 'peers',
   args : [results / 'peers.json', files('against-postgres'), files('against-peers'), bench_outbox])

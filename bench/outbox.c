@@ -103,6 +103,7 @@ static const struct {
   const char *name;
   void (*measure)(trilha_bench *b);
 } measures[] = {{"enqueue", trilha_bench_enqueue},
+                {"extremes", trilha_bench_enqueue_extremes},
                 {"wal", trilha_bench_wal},
                 {"latency", trilha_bench_latency},
                 {"hot", trilha_bench_hot_latency},

@@ -39,6 +39,7 @@ void trilha_bench_claims(trilha_bench *b);
 void trilha_bench_dead_head(trilha_bench *b);
 /* outbox_enqueue.c */
 void trilha_bench_enqueue(trilha_bench *b);
+void trilha_bench_enqueue_extremes(trilha_bench *b);
 void trilha_bench_wal(trilha_bench *b);
 /* outbox_relay.c */
 void trilha_bench_snapshot(trilha_bench *b);

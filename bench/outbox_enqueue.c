@@ -95,12 +95,19 @@ static void judge_load(trilha_bench *b, const load *l, double bar) {
     trilha_judge_told(name, ratio, DETAIL);
 }
 
+static void judge_producers(trilha_bench *b, int aggregates) {
+  for (int producers = 1; producers <= 16; producers *= 4)
+    judge_load(b, &(load){aggregates, producers, false}, aggregates == 1000 && producers == 4 ? 0.7 : 0);
+}
+
 void trilha_bench_enqueue(trilha_bench *b) {
-  static const int aggregates[] = {10, 1000, 100000}, producers[] = {1, 4, 16};
-  for (size_t a = 0; a < sizeof aggregates / sizeof aggregates[0]; a++)
-    for (size_t p = 0; p < sizeof producers / sizeof producers[0]; p++)
-      judge_load(b, &(load){aggregates[a], producers[p], false}, aggregates[a] == 1000 && producers[p] == 4 ? 0.7 : 0);
+  judge_producers(b, 1000);
   judge_load(b, &(load){1000, 4, true}, 0);
+}
+
+void trilha_bench_enqueue_extremes(trilha_bench *b) {
+  judge_producers(b, 10);
+  judge_producers(b, 100000);
 }
 
 /* --- the log ----------------------------------------------------------------------------------------------------- */

@@ -28,6 +28,7 @@ enum {
   PRODUCERS = 4,
   AGGREGATES = 1000,
   IDLE_TIMES = 8,
+  SCAN_MS = 1000, /* the relay's default */
   BIG_TENANT = 100000,
   SMALL_HZ = 50
 };
@@ -484,9 +485,10 @@ void trilha_bench_first(trilha_bench *b) {
   double ms[IDLE_TIMES];
   first_after_idle(b, false, ms);
   double median = trilha_judge_at_part(ms, IDLE_TIMES, 0.5);
-  trilha_judge_figure(&b->missed, "latency of the first after idleness, ms", ms[IDLE_TIMES - 1], 1000, true,
-                      "the longest of %d, median %.0f, least %.0f; the bar is the scan interval", IDLE_TIMES, median,
-                      ms[0]);
+  trilha_judge_told("latency of the first after idleness, ms", ms[IDLE_TIMES - 1],
+                    "the longest of %d, median %.0f, least %.0f", IDLE_TIMES, median, ms[0]);
+  trilha_judge_figure(&b->missed, "latency of the first after idleness, scan intervals", ms[IDLE_TIMES - 1] / SCAN_MS,
+                      1, true, "it waits for the next scan");
   first_after_idle(b, true, ms);
   trilha_judge_rounds(&b->missed, "latency of the first with a hint, ms", ms, IDLE_TIMES, 0, true,
                       "NOTIFY after the commit, its own time included");
@@ -518,11 +520,18 @@ void trilha_bench_hot_latency(trilha_bench *b) {
 void trilha_bench_latency(trilha_bench *b) {
   double p50[ROUNDS], p99[ROUNDS], commit[ROUNDS];
   flow(b, AGGREGATES, p50, p99, commit);
-  trilha_judge_rounds(
-      &b->missed, "latency at 800/s, p50 ms", p50, ROUNDS, 1.5, true,
-      "commit answered to handler called, behind a commit of the claim; the producers' own took %.2f ms",
-      trilha_judge_at_part(commit, ROUNDS, 0.5));
-  trilha_judge_rounds(&b->missed, "latency at 800/s, p99 ms", p99, ROUNDS, 8, true, "the same messages");
+  double p50_commits[ROUNDS], p99_commits[ROUNDS];
+  for (int i = 0; i < ROUNDS; i++) {
+    p50_commits[i] = p50[i] / commit[i];
+    p99_commits[i] = p99[i] / commit[i];
+  }
+  trilha_judge_rounds(&b->missed, "latency at 800/s, p50 ms", p50, ROUNDS, 0, true,
+                      "commit answered to handler called");
+  trilha_judge_rounds(&b->missed, "latency at 800/s, p99 ms", p99, ROUNDS, 0, true, "the same messages");
+  trilha_judge_rounds(&b->missed, "latency at 800/s, p50 in commits", p50_commits, ROUNDS, 3.75, true,
+                      "against the producers' own commit of %.2f ms", trilha_judge_at_part(commit, ROUNDS, 0.5));
+  trilha_judge_rounds(&b->missed, "latency at 800/s, p99 in commits", p99_commits, ROUNDS, 20, true,
+                      "the same messages");
 }
 
 /* --- a small tenant beside a big one

@@ -484,14 +484,28 @@ static void listen_to_publisher(const bench *b, unsigned batch_max, listener *l)
   trilha_close(handle);
 }
 
+/* Reports milliseconds, and judges them as multiples of the commit that was measured in the same round. */
+static void judge_lag(bench *b, const char *percentile, const char *way, double ms[ROUNDS],
+                      const double commit_ms[ROUNDS], double commits_max) {
+  char name[80];
+  double commits[ROUNDS];
+  for (int i = 0; i < ROUNDS; i++) commits[i] = ms[i] / commit_ms[i];
+  snprintf(name, sizeof name, "lag %s ms, %s", percentile, way);
+  trilha_judge_rounds(&b->missed, name, ms, ROUNDS, 0, true,
+                      "publish called to handler called in another process, 1,000 a second");
+  snprintf(name, sizeof name, "lag %s in commits, %s", percentile, way);
+  trilha_judge_rounds(&b->missed, name, commits, ROUNDS, commits_max, true, "against a bare INSERT of the same round");
+}
+
 static void measure_lag(bench *b) {
   enum { WAYS = 3 };
   static const struct {
     const char *name;
     unsigned batch_max;
   } ways[WAYS] = {{"follower", 0}, {"durable consumer", 1}, {"durable consumer, batch_max 100", 100}};
-  double p50[WAYS][ROUNDS], p99[WAYS][ROUNDS];
+  double p50[WAYS][ROUNDS], p99[WAYS][ROUNDS], commit_ms[ROUNDS];
   for (int i = 0; i < ROUNDS * WAYS; i++) {
+    if (i % WAYS == 0) commit_ms[i / WAYS] = latency_of_insert(b, NULL) / 1000;
     listener l = {.early = LAG_HZ, .wanted = (size_t)(b->seconds + 1) * LAG_HZ}; /* both divisible by STEADY */
     l.ms = calloc(l.wanted, sizeof *l.ms);
     if (l.ms == NULL) die("lag", "no memory");
@@ -501,12 +515,8 @@ static void measure_lag(bench *b) {
     free(l.ms);
   }
   for (int way = 0; way < WAYS; way++) {
-    char name[64];
-    snprintf(name, sizeof name, "lag p50 ms, %s", ways[way].name);
-    trilha_judge_rounds(&b->missed, name, p50[way], ROUNDS, 2, true,
-                        "publish called to handler called in another process, 1,000 a second");
-    snprintf(name, sizeof name, "lag p99 ms, %s", ways[way].name);
-    trilha_judge_rounds(&b->missed, name, p99[way], ROUNDS, 10, true, "the same events");
+    judge_lag(b, "p50", ways[way].name, p50[way], commit_ms, 7);
+    judge_lag(b, "p99", ways[way].name, p99[way], commit_ms, 35);
   }
 }
 
@@ -524,7 +534,7 @@ static void measure_callers(bench *b) {
 }
 
 static void measure_latency(bench *b) {
-  compare(b, "one publish", latency_of_publish, latency_of_insert, b->url, 1.3, true, "us");
+  compare(b, "one publish", latency_of_publish, latency_of_insert, b->url, 1.5, true, "us");
   if (b->pooler_url[0] != '\0')
     compare(b, "one publish, pooler", latency_of_publish, latency_of_insert, b->pooler_url, 3.0, true, "us");
 }

@@ -38,12 +38,12 @@ def test_readme_program_compiles_without_a_warning():
 
 
 def test_the_page_on_performance_shows_the_stored_results():
-    done = subprocess.run([ROOT / "bench/figures", "--check", ROOT / "docs/performance.md", "against_ajv", "sqlite_append"], stderr=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run([ROOT / "bench/figures", "--check", ROOT / "docs/performance.md"], stderr=subprocess.PIPE, text=True, check=False)
     assert done.returncode == 0, done.stderr
 
 
-def test_the_page_on_benchmarks_shows_the_stored_results():
-    done = subprocess.run([ROOT / "bench/figures", "--check", ROOT / "docs/benchmarks.md"], stderr=subprocess.PIPE, text=True, check=False)
+def test_the_plots_of_the_benchmarks_show_the_stored_results():
+    done = subprocess.run([ROOT / "bench/plots", "--check"], stderr=subprocess.PIPE, text=True, check=False)
     assert done.returncode == 0, done.stderr
 
 
