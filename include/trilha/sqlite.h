@@ -25,8 +25,23 @@ extern "C" {
 
 struct sqlite3; /* of the same SQLite library */
 
+/** Returns the name of the SQLite VFS that Trilha's own connections use, and registers it on first use.
+ *
+ * Pass it as the last argument of sqlite3_open_v2() to give your connection the same protection: its locks survive a
+ * close() of the file elsewhere in the process, it is safe from SQLite's WAL-reset bug, and a write or COMMIT fails
+ * with SQLITE_IOERR_VNODE once the database or its WAL was removed or replaced. It does its I/O through the default
+ * VFS, so do not build a default VFS on top of it. The string is static. Thread-safe. */
+TRILHA_API const char *trilha_sqlite_vfs(void);
+
+/** Returns the version of the loaded SQLite if that version has the WAL-reset bug, and NULL if it has the fix.
+ *
+ * The bug can lose commits when two connections that do not use trilha_sqlite_vfs() write and checkpoint at once. Only
+ * the version number is examined, so a distribution's own patch is not seen. The string is static. Thread-safe. */
+TRILHA_API const char *trilha_sqlite_version_with_wal_reset_bug(void);
+
 /** Enqueues into the outbox. INVALID (MESSAGE_REFUSED), NOT_FOUND (NO_ROUTE, OUTBOX_NOT_INSTALLED), CONFLICT
- * (MESSAGE_ID_TAKEN), TIMEOUT (STORE_BUSY: another writer). */
+ * (MESSAGE_ID_TAKEN), TIMEOUT (STORE_BUSY: another writer), UNAVAILABLE (STORE_REPLACED: the database or its WAL was
+ * removed). */
 TRILHA_API trilha_status trilha_outbox_enqueue_sqlite(struct sqlite3 *connection, const char *schema,
                                                       const trilha_message *message, trilha_enqueued *ret_enqueued,
                                                       trilha_error *error) TRILHA_MUST_USE;

@@ -36,10 +36,12 @@ libs_trilha = both_libraries('trilha',
     'delivery.c',
     'open.c',
     'outbox.c',
+    'sqlite_safety.c',
     'telemetry.c',
     'unit_of_work.c',
   ),
   include_directories : [include_public, include_rooms],
+  link_args : '-Wl,-z,nodelete', # SQLite keeps a pointer to the library's VFS, so dlclose() must not unmap it
   link_whole : rooms_of_library, version : meson.project_version(), soversion : '0', install : true)
 dep_trilha = declare_dependency(link_with : libs_trilha.get_shared_lib(), include_directories : include_public)
 dep_trilha_static = declare_dependency(link_with : libs_trilha.get_static_lib(), include_directories : include_public)

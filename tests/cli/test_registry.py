@@ -43,7 +43,7 @@ def test_init_dev_makes_a_store_to_develop_against_and_again_changes_nothing():
         assert first.status == 0 and "export TRILHA_KEYRING=file:trilha.keyring" in first.err, first
         assert stat.S_IMODE(os.stat(folder.path / "trilha.keyring").st_mode) == 0o600
         again = folder.run("init", "--dev")
-        assert again.status == 0 and again.err == "" and again.out.count("with the same content") == 3, again
+        assert again.status == 0 and "TRILHA_KEYRING" not in again.err and again.out.count("with the same content") == 3, again
         page = json.loads(folder.run("events", "list", "--json").out)
         assert [row["timestamp"] for row in page["linhas"]] == ["2026-06-15T10:30:00Z", "2026-06-15T10:30:05Z",
                                                                "2026-06-15T10:30:10Z"]

@@ -1,6 +1,7 @@
 /* cli/log/init: `trilha init`: the store's schema, created or upgraded. */
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
+#include "cli/core/sqlite_warning.h"
 
 trilha_cli_words trilha_cli_migration_words(const char *what) {
   static const struct {
@@ -50,6 +51,7 @@ static int trilha_cli_run_init(trilha_cli *cli, const trilha_cli_args *args) {
   if (trilha_migrate(&options, cli->dry_run, on_migration, cli, &error) != TRILHA_OK) {
     return trilha_cli_fail(cli, &error);
   }
+  trilha_cli_warn_of_sqlite_bug(cli);
   return trilha_cli_has(args, "dev") && !cli->dry_run ? trilha_cli_fill_for_development(cli) : TRILHA_EXIT_OK;
 }
 

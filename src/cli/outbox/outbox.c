@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
+#include "cli/core/sqlite_warning.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -46,7 +47,9 @@ static void on_migration(void *user, const char *name, const char *what) {
 }
 
 static trilha_status install(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  return trilha_outbox_install(outbox, cli->dry_run, on_migration, cli, error);
+  trilha_status status = trilha_outbox_install(outbox, cli->dry_run, on_migration, cli, error);
+  if (status == TRILHA_OK) trilha_cli_warn_of_sqlite_bug(cli);
+  return status;
 }
 
 static int print_sql(trilha_cli *cli, const trilha_cli_args *args) {

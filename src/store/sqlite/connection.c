@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "sqlite_queries.h"
+#include "store/sqlite/safety.h"
 #include "store/sqlite/sqlite_internal.h"
 
 enum { PROGRESS_STEPS = 5000 /* of SQLite's machine between two looks at the deadline: well under a millisecond */ };
@@ -108,7 +109,8 @@ trilha_status trilha_sqlite_connect(const char *path, trilha_sqlite_use use, tri
   trilha_sqlite_connection *c = calloc(1, sizeof *c);
   if (c == NULL) return trilha_error_no_memory(err);
   trilha_status status = TRILHA_OK;
-  int rc = sqlite3_open_v2(path, &c->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, NULL);
+  int rc = sqlite3_open_v2(path, &c->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE,
+                           trilha_sqlite_register_vfs());
   if (rc != SQLITE_OK) {
     status = trilha_sqlite_fail(c, rc, err, "opening the database");
   } else {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "store/sqlite/outbox/outbox.h"
+#include "store/sqlite/safety.h"
 
 static bool begins_with_vfs_of_ours(sqlite3 *db) {
   const sqlite3_vfs *first;
@@ -31,6 +32,14 @@ trilha_status trilha_sqlite_check_version(trilha_error *err) {
   return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_SQLITE_BUILD",
                           "Trilha needs SQLite 3.37.0 or newer, but this process loaded %s; upgrade libsqlite3",
                           sqlite3_libversion());
+}
+
+/* Fixed in 3.51.3, and in the maintenance releases 3.50.7 and 3.44.6. */
+const char *trilha_sqlite_unfixed_version(void) {
+  int version = sqlite3_libversion_number();
+  bool fixed =
+      version >= 3051003 || (version >= 3050007 && version < 3051000) || (version >= 3044006 && version < 3045000);
+  return fixed ? NULL : sqlite3_libversion();
 }
 
 trilha_status trilha_sqlite_check_handle(sqlite3 *db, trilha_error *err) {

@@ -14,6 +14,7 @@
 #include "base/arena.h"
 #include "base/error.h"
 #include "store/sqlite/sqlite.h"
+#include "store/sqlite/vfs/vfs.h"
 #include "store/sqlite/writers_lock.h"
 
 enum {
@@ -149,6 +150,8 @@ bool trilha_sqlite_is_sick(int rc);
 trilha_status trilha_sqlite_check_version(trilha_error *err);
 /* USAGE (HANDLE_FOREIGN), before anything else touches a caller's handle. */
 trilha_status trilha_sqlite_check_handle(sqlite3 *db, trilha_error *err);
+/* UNAVAILABLE (STORE_REPLACED) when a caller's handle would commit into a database or WAL that was removed. */
+trilha_status trilha_sqlite_check_caller_files(sqlite3 *db, trilha_error *err);
 /* NOT_FOUND (OUTBOX_NOT_INSTALLED). */
 trilha_status trilha_sqlite_no_outbox(trilha_error *err);
 

@@ -145,13 +145,22 @@ static trilha_status fail_of_statement(const char *said, trilha_error *err) {
   return trilha_error_set(err, TRILHA_INTERNAL, "STORE_STATEMENT_FAILED", "SQLite says: %s", said);
 }
 
+/* A caller's handle may return primary result codes only. */
+static bool was_replaced(const trilha_sqlite_connection *c) {
+  return c != NULL && c->db != NULL && sqlite3_extended_errcode(c->db) == TRILHA_SQLITE_FILES_REPLACED;
+}
+
 trilha_status trilha_sqlite_fail(trilha_sqlite_connection *c, int rc, trilha_error *err, const char *doing) {
   const char *said = c != NULL && c->db != NULL ? sqlite3_errmsg(c->db) : sqlite3_errstr(rc);
   int os_errno = c != NULL && c->db != NULL ? sqlite3_system_errno(c->db) : 0;
   const meaning *m = meaning_of(rc);
   if (rc == SQLITE_IOERR_NOMEM) m = meaning_of(SQLITE_NOMEM);
   trilha_status status;
-  if (m == NULL)
+  if (rc == TRILHA_SQLITE_FILES_REPLACED || (m != NULL && m->primary == SQLITE_IOERR && was_replaced(c)))
+    status = trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_REPLACED",
+                              "the database or its -wal or -shm file was removed or replaced while it was open; stop "
+                              "every program that uses the database, then start them again");
+  else if (m == NULL)
     status = fail_of_statement(said, err);
   else if ((m->primary == SQLITE_IOERR || m->primary == SQLITE_CANTOPEN) && os_errno != 0)
     status = trilha_error_set_errno(err, m->status, m->code, os_errno, "%s (SQLite %d: %s)", m->advice, rc, said);

@@ -10,6 +10,12 @@ static void drop_writer(trilha_sqlite_store *s) {
   s->writer = NULL;
 }
 
+/* A removed WAL still holds acknowledged commits, and only open connections can read it. The VFS skips the checkpoint
+ * where it would do harm. */
+static void save_removed_wal(trilha_sqlite_store *s) {
+  sqlite3_wal_checkpoint_v2(s->writer->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+}
+
 static trilha_status open_writer(trilha_sqlite_store *s, trilha_deadline deadline, trilha_error *err) {
   trilha_status status = trilha_sqlite_check_file(s, err);
   if (status != TRILHA_OK) return status;
@@ -35,7 +41,10 @@ static trilha_status begin(trilha_sqlite_store *s, trilha_deadline deadline, tri
   }
   status = trilha_sqlite_fail(s->writer, rc, err, "beginning a write transaction");
   sqlite3_reset(statement);
-  if (trilha_sqlite_is_sick(rc)) drop_writer(s);
+  if (rc == TRILHA_SQLITE_FILES_REPLACED)
+    save_removed_wal(s);
+  else if (trilha_sqlite_is_sick(rc))
+    drop_writer(s);
   return status;
 }
 
@@ -107,6 +116,7 @@ static trilha_status commit(trilha_sqlite_store *s, trilha_error *err) {
     if (err != NULL) err->os_errno = cause.os_errno;
   }
   sqlite3_reset(statement);
+  if (rc == TRILHA_SQLITE_FILES_REPLACED) save_removed_wal(s);
   return status;
 }
 

@@ -211,6 +211,7 @@ static trilha_status commit(trilha_unit_store *store, trilha_unit_of_work_outcom
   *ret_resolved = false;
   *ret_outcome = TRILHA_UNIT_OF_WORK_COMMITTED;
   int rc = sqlite3_exec(u->db, trilha_sql_sqlite_commit, NULL, NULL, NULL);
+  if (rc == SQLITE_OK && trilha_sqlite_check_caller_files(u->db, NULL) != TRILHA_OK) rc = TRILHA_SQLITE_FILES_REPLACED;
   if (rc == SQLITE_OK) return TRILHA_OK;
   bool open = !sqlite3_get_autocommit(u->db), absent = trilha_sqlite_commit_certainly_absent(rc);
   trilha_status status = absent ? fail(u, rc, "committing", err) : unknown(u, rc, err);

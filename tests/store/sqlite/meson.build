@@ -1,10 +1,10 @@
 sqlite_test_fixture = static_library('sqlite_test_fixture', 'sqlite_fixture.c', 'faulty_vfs.c',
   dependencies : [dep_store_sqlite, dep_cmocka])
-foreach name : ['faults', 'log', 'migrations', 'open', 'plans', 'wal', 'writers']
+foreach name : ['faults', 'log', 'migrations', 'no_loss', 'open', 'plans', 'wal', 'writers']
   test('store-sqlite-' + name,
     executable('test_store_sqlite_' + name, 'test_' + name + '.c', sqlite_migrations[1], sqlite_queries[1],
-      link_with : sqlite_test_fixture, dependencies : [dep_store_sqlite, dep_cmocka],
-      include_directories : include_store_sqlite),
+      link_with : sqlite_test_fixture, dependencies : [dep_store_sqlite, dep_cmocka, dep_dl],
+      include_directories : [include_store_sqlite, include_tests]),
     protocol : 'tap', suite : 'store', timeout : 180,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()])
 endforeach

@@ -9,6 +9,7 @@
 
 static trilha_status check_caller(sqlite3 *db, trilha_error *err) {
   trilha_status status = trilha_sqlite_check_handle(db, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_check_caller_files(db, err);
   if (status != TRILHA_OK || !sqlite3_get_autocommit(db)) return status;
   return trilha_error_set(err, TRILHA_USAGE, "NO_TRANSACTION",
                           "the database handle has no open transaction: BEGIN before the fact this belongs to");

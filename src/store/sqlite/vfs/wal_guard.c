@@ -1,0 +1,79 @@
+/* store/sqlite/vfs: noticing that the database, its WAL or its WAL index was removed or replaced while open. */
+#include <string.h>
+
+#include "store/sqlite/vfs/vfs.h"
+
+/* From SQLite's description of the WAL and WAL index formats. */
+enum { WAL_HEADER_BYTES = 32, WAL_SALT_OFFSET = 16, FRAME_HEADER_BYTES = 24 };
+
+typedef struct index_header {
+  uint32_t version, unused, changes;
+  uint8_t initialised, big_endian_checksums;
+  uint16_t page_bytes; /* 1 stands for 65536 */
+  uint32_t frames, database_pages, frame_checksum[2];
+  uint64_t salt;
+  uint32_t checksum[2];
+} index_header;
+
+/* The index begins with two copies of its header, which other processes may be writing. */
+static index_header read_header(const trilha_vfs_database *d, size_t copy) {
+  enum { WORDS = sizeof(index_header) / sizeof(uint32_t) };
+  uint32_t words[WORDS] = {0};
+  index_header header;
+  for (size_t i = 0; d->region_count > 0 && i < WORDS; i++)
+    words[i] = __atomic_load_n((const uint32_t *)(void *)d->regions[0].address + copy * WORDS + i, __ATOMIC_ACQUIRE);
+  memcpy(&header, words, sizeof header);
+  return header;
+}
+
+uint64_t trilha_vfs_wal_salt(const trilha_vfs_database *d) {
+  return read_header(d, 0).salt;
+}
+
+/* False when the index describes frames that this WAL does not have: the WAL was truncated, or it was created after the
+ * real one was removed. SQLite would append to it, and recovery would never reach those frames. */
+static bool wal_matches_index(const trilha_vfs_database *d, off_t wal_bytes, bool check_salt) {
+  index_header header = read_header(d, 0), second = read_header(d, 1);
+  uint64_t salt = 0;
+  if (header.frames == 0 || memcmp(&header, &second, sizeof header) != 0) return true; /* empty, or to be rebuilt */
+  off_t page_bytes = header.page_bytes == 1 ? 65536 : header.page_bytes;
+  if (wal_bytes < WAL_HEADER_BYTES + (off_t)header.frames * (page_bytes + FRAME_HEADER_BYTES)) return false;
+  return !check_salt ||
+         (d->wal->pMethods->xRead(d->wal, &salt, sizeof salt, WAL_SALT_OFFSET) == SQLITE_OK && salt == header.salt);
+}
+
+static bool is_at(const char *path, trilha_vfs_identity identity, struct stat *ret_stat) {
+  return stat(path, ret_stat) == 0 && trilha_vfs_is(identity, ret_stat);
+}
+
+bool trilha_vfs_commit_is_reachable(const trilha_vfs_database *d) {
+  struct stat st;
+  return is_at(d->path, d->identity, &st) && (d->wal == NULL || is_at(d->wal_path, d->wal_identity, &st));
+}
+
+bool trilha_vfs_may_write(trilha_vfs_database *d) {
+  struct stat st;
+  if (d->wal == NULL) return true;
+  if (!is_at(d->shm_path, d->shm_identity, &st) || !is_at(d->wal_path, d->wal_identity, &st)) return false;
+  d->wal_header_checked = wal_matches_index(d, st.st_size, !d->wal_header_checked);
+  return d->wal_header_checked;
+}
+
+/* A WAL that was only removed is still open here, and a checkpoint saves its commits. Once another connection has put a
+ * WAL with frames or a new index in its place, copying the old frames would corrupt the database. */
+bool trilha_vfs_may_checkpoint(const trilha_vfs_database *d) {
+  struct stat shm, wal;
+  sqlite3_int64 wal_bytes = 0;
+  if (d->wal == NULL) return true;
+  bool has_shm = stat(d->shm_path, &shm) == 0;
+  if (has_shm && !trilha_vfs_is(d->shm_identity, &shm)) return false;
+  if (stat(d->wal_path, &wal) == 0 && !trilha_vfs_is(d->wal_identity, &wal) && (wal.st_size > 0 || !has_shm))
+    return false;
+  /* A writer may append between reading the size and reading the index, so a mismatch must be seen on a stable index.
+   */
+  index_header before = read_header(d, 0);
+  if (d->wal->pMethods->xFileSize(d->wal, &wal_bytes) != SQLITE_OK) return false;
+  if (wal_matches_index(d, wal_bytes, true)) return true;
+  index_header after = read_header(d, 0);
+  return memcmp(&before, &after, sizeof before) != 0;
+}
