@@ -1,5 +1,7 @@
-# cli: `trilha backup` copies a live SQLite file whole, and never leaves a partial or surprising file.
+# cli: `trilha backup` copies a live SQLite file whole, and never leaves a partial or surprising file; the
+# commands that create such a file warn of a faulty SQLite.
 import contextlib
+import ctypes
 import json
 import os
 import signal
@@ -127,6 +129,14 @@ def test_a_schema_with_the_applications_own_collation_and_function_is_backed_up(
 def test_postgresql_is_pointed_to_pg_basebackup_without_its_password():
     done = run("backup", "--store", "postgresql://app:s3cret@127.0.0.1/app", "copy.db")
     assert done.status == 1 and "pg_basebackup" in done.err and "s3cret" not in done.err, done
+
+
+def test_init_and_outbox_install_name_the_wal_reset_bug_where_the_library_has_it():
+    version = ctypes.CDLL("libsqlite3.so.0").sqlite3_libversion_number()
+    fixed = version >= 3051003 or version in range(3050007, 3051000) or version in range(3044006, 3045000)
+    for words in (["init"], ["outbox", "install"]):
+        done = run(*words, "--json")
+        assert done.status == 0 and ("WAL-reset bug" in done.err) != fixed and "WAL-reset" not in done.out, done
 
 
 if __name__ == "__main__":

@@ -237,8 +237,8 @@ static void a_replaced_shm_file_refuses_appends_and_keeps_what_others_wrote(void
 
 static void a_file_removed_during_a_transaction_gives_no_acknowledgement(void **state) {
   fixture *f = *state;
-  const char *const suffixes[] = {"-wal", ""};
-  for (size_t i = 0; i < 2; i++) {
+  const char *const suffixes[] = {"-wal", "-shm", ""};
+  for (size_t i = 0; i < 3; i++) {
     trilha_sqlite_store *s = trilha_sqlite_of(f->store);
     trilha_sqlite_connection *c = NULL;
     assert_int_equal(trilha_sqlite_write_begin(s, TRILHA_NO_DEADLINE, &c, NULL), TRILHA_OK);
@@ -246,7 +246,7 @@ static void a_file_removed_during_a_transaction_gives_no_acknowledgement(void **
     assert_int_equal(unlink(path_with(f, suffixes[i])), 0);
     assert_int_equal(trilha_sqlite_write_commit(s, NULL), TRILHA_OUTCOME_UNKNOWN);
     close_store(f);
-    if (i == 0) f->store = fixture_open(f);
+    if (i < 2) f->store = fixture_open(f);
   }
 }
 
@@ -383,6 +383,34 @@ static void control_two_plain_connections_lose_commits_only_where_trilha_warns(v
   assert_true(lost == 0 || trilha_sqlite_unfixed_version() != NULL);
 }
 
+/* --- the library's version --------------------------------------------------------------------------------- */
+
+static int pretended_version; /* 0: the real one */
+
+int sqlite3_libversion_number(void) {
+  int (*real)(void) = NULL;
+  *(void **)&real = dlsym(RTLD_NEXT, "sqlite3_libversion_number");
+  return pretended_version != 0 ? pretended_version : real();
+}
+
+static void an_old_library_is_refused_and_fixed_versions_are_recognised(void **state) {
+  const fixture *f = *state;
+  static const int fixed[] = {3044006, 3050007, 3051003, 3053000}, unfixed[] = {3044005, 3045000, 3050006, 3051002};
+  for (size_t i = 0; i < 4; i++) {
+    pretended_version = fixed[i];
+    assert_null(trilha_sqlite_unfixed_version());
+    pretended_version = unfixed[i];
+    assert_non_null(trilha_sqlite_unfixed_version());
+  }
+  trilha_store *store = NULL;
+  trilha_error err = {0};
+  pretended_version = 3036000;
+  trilha_status status = fixture_try_open(f->url, true, &store, &err);
+  pretended_version = 0;
+  assert_int_equal(status, TRILHA_UNSUPPORTED);
+  assert_non_null(strstr(err.text, "3.37.0"));
+}
+
 int main(int argc, char **argv) {
   if (argc == 3) return be_visitor(argv[1], argv[2]);
   const struct CMUnitTest tests[] = {
@@ -404,6 +432,7 @@ int main(int argc, char **argv) {
     MIGRATED(the_wal_reset_race_loses_nothing_when_the_application_checkpoints),
     MIGRATED(the_wal_reset_race_loses_nothing_when_the_application_writes),
     MIGRATED(control_two_plain_connections_lose_commits_only_where_trilha_warns),
+    EMPTY(an_old_library_is_refused_and_fixed_versions_are_recognised),
   };
   return cmocka_run_group_tests_name("sqlite loses nothing", tests, NULL, NULL);
 }

@@ -100,7 +100,7 @@ void trilha_vfs_shm_unmap(trilha_vfs_database *d, bool remove);
 uint64_t trilha_vfs_wal_salt(const trilha_vfs_database *d);
 /* Holding the write lock: whether the next open of the database would find a frame written now. */
 bool trilha_vfs_may_write(trilha_vfs_database *d);
-/* After a commit: whether the database and the WAL are still at their paths. */
+/* After a commit: whether the database, the WAL and its index are still at their paths. */
 bool trilha_vfs_commit_is_reachable(const trilha_vfs_database *d);
 /* Whether this connection's WAL is still the database's only history, so that copying it in is safe. */
 bool trilha_vfs_may_checkpoint(const trilha_vfs_database *d);

@@ -48,7 +48,8 @@ static bool is_at(const char *path, trilha_vfs_identity identity, struct stat *r
 
 bool trilha_vfs_commit_is_reachable(const trilha_vfs_database *d) {
   struct stat st;
-  return is_at(d->path, d->identity, &st) && (d->wal == NULL || is_at(d->wal_path, d->wal_identity, &st));
+  return is_at(d->path, d->identity, &st) && (d->wal == NULL || is_at(d->wal_path, d->wal_identity, &st)) &&
+         (!d->shm_attached || is_at(d->shm_path, d->shm_identity, &st));
 }
 
 bool trilha_vfs_may_write(trilha_vfs_database *d) {
