@@ -11,7 +11,7 @@ import time
 import program
 from program import run, tap
 from stores import Store, order, parsed
-from test_postgres import SERVER, Database, PostgresStore, psql
+from test_postgres import SERVER, Database, PostgresStore, query
 
 TYPE = "pedido.criado"
 CONSUME = ("consume", "--colony", "D-4", "--type", TYPE)
@@ -58,7 +58,7 @@ def stores():
         store.write("handler.py", HANDLER)
         yield store
     if SERVER:
-        with Database() as database, PostgresStore(database.url) as store:
+        with Database(migrated=True) as database, PostgresStore(database.url) as store:
             store.write("handler.py", HANDLER)
             yield store
 
@@ -109,7 +109,7 @@ def finish(process):
 def end_leases(store):
     """What a dead consumer holds ends now: waiting for it would be the test's time."""
     if isinstance(store, PostgresStore):
-        psql(store.url, "-c", "UPDATE core.consumer_lease SET expires_at = clock_timestamp()")
+        query(store.url, "UPDATE core.consumer_lease SET expires_at = clock_timestamp()")
         return
     with contextlib.closing(sqlite3.connect(store.path / "trilha.db", timeout=60)) as database, database:
         database.execute("UPDATE core_consumer_lease SET boot_us = 0")
@@ -373,12 +373,13 @@ def test_killed_consumer_resumes_without_a_gap_and_repeats_at_most_the_one_in_fl
         fill(store, *[f"P-{n}" for n in range(count)])
         kills = 0
         for pause in (40, 90, 150, 220):
-            process = store.start(*CONSUME, "--from", "start", "--lease", "1", "--exec", PYTHON, "handler.py")
+            process = store.start(*CONSUME, "--from", "start", "--lease", "30", "--exec", PYTHON, "handler.py")
             wait_until(lambda wanted=pause: len(set(sequences(store))) >= wanted, "some events passed")
             process.kill()
             finish(process)
+            end_leases(store)
             kills += 1
-        assert consume(store, "--lease", "1").status == 0
+        assert consume(store, "--lease", "30").status == 0
         everything = sequences(store)
         assert sorted(set(everything)) == list(range(1, count + 1)), "a gap"
         assert len(everything) <= count + kills, f"{len(everything) - count} repeats after {kills} kills"

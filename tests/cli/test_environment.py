@@ -73,14 +73,14 @@ def test_an_event_lives_with_sixteen_open_files():
                                 prepare=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (16, 16))) == {"peso": 61.3}
 
 
-def skip_when_sanitized():
+def is_sanitized():
+    """A sanitizer needs files and address space of its own."""
     with open(PROGRAM, "rb") as program:
-        if b"__asan_init" in program.read():
-            tap.skip("a sanitizer needs files and address space of its own")
+        return b"__asan_init" in program.read()
 
 
+@tap.only_if(not is_sanitized())
 def test_too_few_open_files_are_an_error_and_not_a_crash():
-    skip_when_sanitized()
     with Folder() as folder:
         types, store = prepared(folder)
         life_of_an_event(folder.path, store, types)
@@ -95,8 +95,8 @@ def test_too_few_open_files_are_an_error_and_not_a_crash():
         assert met > 0, "no limit was low enough"
 
 
+@tap.only_if(not is_sanitized())
 def test_too_little_memory_is_an_error_and_the_store_stays_whole():
-    skip_when_sanitized()
     with Folder() as folder:
         types, store = prepared(folder)
         life_of_an_event(folder.path, store, types)

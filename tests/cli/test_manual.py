@@ -89,7 +89,7 @@ def test_every_printed_example_is_understood_by_the_program():
     found = list(printed_examples())
     assert len(found) >= 50, found
     for where, line in found:
-        words = words_of(line)[1:]
+        words = words_of(re.sub(r"(https?://)[^/\s'\"]+", r"\g<1>127.0.0.1:1", line))[1:]  # no example reaches beyond loopback
         if words[:2] == ["events", "tail"] or words[0] == "serve" or any("postgresql://" in word for word in words):
             words.append("--help")  # would wait, or wants a server: --help is read with the other options
         with Folder() as folder:

@@ -1,5 +1,7 @@
 # cli: the same commands on a PostgreSQL database.
+import atexit
 import contextlib
+import functools
 import json
 import os
 import secrets
@@ -9,6 +11,7 @@ import time
 
 import program
 from program import tap
+from postgres import Error, disconnect, query  # program puts tests/support on the path
 from stores import Store, order, parsed
 
 SERVER = os.environ.get("TRILHA_TEST_POSTGRES_URL", "")
@@ -19,29 +22,43 @@ def psql(url, *words, **more):
                           stderr=subprocess.PIPE, text=True, timeout=program.TIMEOUT_S, **more).stdout
 
 
-def psql_patiently(*words):
+def query_patiently(sql):
     """Making and dropping databases is refused while the server has not ended a session of them in time."""
     for _ in range(20):
-        with contextlib.suppress(subprocess.CalledProcessError):
-            return psql(*words)
+        with contextlib.suppress(Error):
+            return query(SERVER, sql)
         time.sleep(0.5)
-    return psql(*words)
+    return query(SERVER, sql)
+
+
+@functools.cache
+def template():
+    """The name of a database on which `trilha init` has run, once per test program."""
+    database = Database().__enter__()
+    atexit.register(database.__exit__)
+    outcome = program.run("init", "--store", database.url)
+    assert outcome.status == 0, outcome
+    return database.name
 
 
 class Database:
-    """An empty database of the test server; gone afterwards."""
+    """A database of the test server, empty or a migrated copy of the template; gone afterwards."""
+
+    def __init__(self, migrated=False):
+        self.migrated = migrated
 
     def __enter__(self):
         if not SERVER or shutil.which("psql") is None:
             tap.skip("no test server (TRILHA_TEST_POSTGRES_URL) or no psql")
         self.name = "cli_" + secrets.token_hex(6)
-        psql_patiently(SERVER, "-c", f"CREATE DATABASE {self.name}")
-        base, _, query = SERVER.partition("?")
-        self.url = base.rsplit("/", 1)[0] + "/" + self.name + ("?" + query if query else "")
+        query_patiently(f"CREATE DATABASE {self.name}" + (f" TEMPLATE {template()}" if self.migrated else ""))
+        base, _, options = SERVER.partition("?")
+        self.url = base.rsplit("/", 1)[0] + "/" + self.name + ("?" + options if options else "")
         return self
 
     def __exit__(self, *_):
-        psql_patiently(SERVER, "-c", f"DROP DATABASE {self.name} WITH (FORCE)")
+        disconnect(self.url)
+        query_patiently(f"DROP DATABASE {self.name} WITH (FORCE)")
 
 
 class PostgresStore(Store):

@@ -32,7 +32,7 @@ def test_init_print_sql_is_sql_for_the_kind_of_store_and_touches_nothing():
     with Folder() as folder:
         sqlite = folder.run("init", "--print-sql")
         assert sqlite.status == 0 and "core_event_log" in sqlite.out
-        postgres = folder.run("init", "--print-sql", "--store", "postgresql://nobody@nowhere.invalid/none")
+        postgres = folder.run("init", "--print-sql", "--store", "postgresql://nobody@127.0.0.1:1/none")
         assert postgres.status == 0 and "core.event_log" in postgres.out and "GRANT" in postgres.out.upper()
         assert list(folder.path.iterdir()) == []
 

@@ -93,7 +93,7 @@ static trilha *open_role(const char *url) {
 
 static int role_consumer(const char *url) {
   trilha *handle = open_role(url);
-  run(handle, (trilha_consumer_options){.handler = note, .lease_ms = 1000});
+  run(handle, (trilha_consumer_options){.handler = note, .lease_ms = 30000});
   trilha_close(handle);
   return 0;
 }
@@ -163,6 +163,7 @@ static void killed_at(void **state, const char *fault, int64_t attempts) {
   for (int i = 1; i <= EVENTS; i++) publish_number(handle, "teste.a", i);
   int status = run_role(f, "consumer", fault);
   if (!WIFSIGNALED(status) || WTERMSIG(status) != SIGKILL) fail_msg("%s: not killed (%d)", fault, status);
+  trilha_fixture_expire_consumer_leases(f);
   assert_int_equal(run_role(f, "consumer", NULL), 0);
   delivered d = read_delivered(f);
   for (int i = 1; i <= EVENTS; i++) assert_in_range(d.times[i], 1, 2);

@@ -80,7 +80,7 @@ static int role_consumer(const char *url, const char *path, const char *crash_af
                                      .handler = note,
                                      .user = &n,
                                      .from = TRILHA_FROM_START,
-                                     .lease_ms = 1000,
+                                     .lease_ms = 30000,
                                      .once = true};
   trilha_consumer *consumer = NULL;
   trilha_error err = {0};
@@ -194,6 +194,7 @@ static int run_with_crashes(trilha_fixture *f, const char *role, const char *pat
     pid_t pid = spawn_role(role, f->url, path, after);
     waitpid(pid, &status, 0);
     crashes += WIFSIGNALED(status);
+    trilha_fixture_expire_consumer_leases(f);
   }
   return crashes;
 }

@@ -97,8 +97,7 @@ def check(units, found):
 def run_page(page, change=lambda text: text, node_path=None):
     """`change`: what the reader types instead of a printed text; `node_path`: where the driver of a Node program is."""
     units = [unit._replace(text=change(unit.text)) for unit in pages.units_of(page) if STORE in unit.stores]
-    if not units:
-        tap.skip(f"nothing to type on {STORE}")
+    assert units, f"nothing to type on {STORE}"
     absent = [tool for tool in TOOLS if shutil.which(tool) is None and any(re.search(rf"\b{tool}\b", unit.text) for unit in units)]
     if STORE == "postgresql" and any("/usr/bin/python3" in unit.text for unit in units) and \
             subprocess.run(["/usr/bin/python3", "-c", "import psycopg2"], stderr=subprocess.DEVNULL, check=False).returncode != 0:
@@ -160,12 +159,11 @@ def test_no_command_hides_in_a_block_that_is_not_followed():
             assert kind != "sql" and not hidden, f"{page}: the fence of this block must say sh, console or sql STORE: {hidden or text}"
 
 
+@tap.only_if(STORE == "postgresql")  # Node has no driver of its own for SQLite
 def test_the_first_effect_works_from_node_as_printed():
-    """Without a registry: the driver is there or it is not (NODE_PATH, the example's own folder, bench/peers, a package of the system)."""
-    if STORE != "postgresql":
-        tap.skip("Node has no driver of its own for SQLite")
+    """Without a registry: the driver is there or it is not (NODE_PATH, the example's own folder, tools/node, a package of the system)."""
     assert IN_NODE in pages.read(FIRST_EFFECT), "the page names the programs otherwise"
-    path = os.pathsep.join([*filter(None, [os.environ.get("NODE_PATH")]), *(str(pages.ROOT / folder / "node_modules") for folder in ("examples/foreign/node", "bench/peers"))])
+    path = os.pathsep.join([*filter(None, [os.environ.get("NODE_PATH")]), *(str(pages.ROOT / folder / "node_modules") for folder in ("examples/foreign/node", "tools/node"))])
     node = shutil.which("node")
     if node is None or subprocess.run([node, "-e", "require('pg')"], env={**os.environ, "NODE_PATH": path}, stderr=subprocess.DEVNULL,
                                       check=False).returncode != 0:
@@ -236,7 +234,7 @@ def test_every_make_target_and_tool_in_prose_exists():
 # --- one test a page ------------------------------------------------------------------------------------------------
 
 for name in pages.names():
-    if any(kind in ("sh", "console") or kind.startswith("sql ") for kind, _ in pages.blocks_of(name)):
+    if any(STORE in unit.stores for unit in pages.units_of(name)):
         title = "test_commands_of_" + re.sub(r"\W+", "_", name) + "_work_as_printed"
         globals()[title] = functools.partial(run_page, name)
 

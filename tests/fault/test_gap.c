@@ -29,6 +29,7 @@
 #include "base/text.h"
 #include "base/uuid.h"
 #include "conformance/publishing.h"
+#include "support/cases.h"
 #include "support/own_program.h"
 
 extern char **environ;
@@ -413,8 +414,8 @@ static void wait_until_it_reads(const child *reader) {
 }
 
 static void control_a_cursor_on_a_bare_bigserial_is_caught_skipping(void **state) {
+  /* SQLite has one writer: its control is the shortened history of the first test */
   trilha_fixture *f = *state;
-  if (!f->is_postgres) skip(); /* SQLite has one writer: its control is the shortened history of the first test */
   PGconn *c = PQconnectdb(f->url);
   PQclear(PQexec(c,
                  "CREATE TABLE bare_log (sequence_number BIGSERIAL PRIMARY KEY, event_id uuid, tipo text, origem "
@@ -454,7 +455,7 @@ int main(int argc, char **argv) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
       ON_A_FRESH_STORE(no_consumer_skips_or_reorders_while_writers_pause_before_commit),
-      ON_A_FRESH_STORE(control_a_cursor_on_a_bare_bigserial_is_caught_skipping),
+      ON_POSTGRES(ON_A_FRESH_STORE(control_a_cursor_on_a_bare_bigserial_is_caught_skipping)),
   };
   return cmocka_run_group_tests_name("gap", tests, NULL, NULL);
 }

@@ -22,7 +22,7 @@
 #include "fault/history.h"
 #include "trilha/delivery.h"
 
-enum { PUBLISHERS = 3, KILLS = 40, PAUSE_MS = 90, LEASE_MS = 3000, BUFFER = 20, PATH = 200 };
+enum { PUBLISHERS = 3, KILLS = 40, PAUSE_MS = 90, LEASE_MS = 30000, BUFFER = 20, PATH = 200 };
 
 /* --- roles ----------------------------------------------------------------------------------------------------------
  */
@@ -95,6 +95,7 @@ static void start_publisher(run *r, int i) {
 
 static void start_consumer(run *r, const char *how) {
   const char *words[] = {"consumer", r->f->url, r->seen_path, how, NULL};
+  trilha_fixture_expire_consumer_leases(r->f);
   r->consumer = fault_start(words, NULL);
 }
 
@@ -110,7 +111,7 @@ static void start_all(run *r) {
   fault_wait_for_lines(r->seen_path, 1, 60);
 }
 
-/* One in eight kills is the consumer's: each makes the next one wait for the lease. */
+/* One in eight kills is the consumer's. */
 static void kill_one(run *r) {
   trilha_clock_sleep_ms(1 + fault_draw(&r->seed, PAUSE_MS));
   if (fault_draw(&r->seed, 8) == 0) {

@@ -16,7 +16,7 @@ sys.path.insert(0, str(ROOT / "tests/cli"))
 import program  # pylint: disable=wrong-import-position
 from program import tap  # pylint: disable=wrong-import-position
 from stores import CORRELATION, Store, order, parsed  # pylint: disable=wrong-import-position
-from test_postgres import SERVER, Database, PostgresStore, psql  # pylint: disable=wrong-import-position
+from test_postgres import SERVER, Database, PostgresStore, query  # pylint: disable=wrong-import-position
 
 EVENTS = 300
 SEED = int(os.environ.get("TRILHA_FAULT_SEED", time.time_ns() % 1000000))
@@ -38,7 +38,7 @@ def stores():
     with Store() as store:
         yield store
     if SERVER:
-        with Database() as database, PostgresStore(database.url) as store:
+        with Database(migrated=True) as database, PostgresStore(database.url) as store:
             yield store
 
 
@@ -133,7 +133,7 @@ def test_following_ends_when_its_reader_leaves():
 def enqueue(store, key):
     values = f"('acme', 'invoice', '{key}', 'invoice.issued', '1.0.0', '{{}}', 'billing', '{CORRELATION}')"
     if isinstance(store, PostgresStore):
-        psql(store.url, "-c", f"SELECT billing.outbox_enqueue{values}")
+        query(store.url, f"SELECT billing.outbox_enqueue{values}")
         return
     db = sqlite3.connect(store.path / "trilha.db", isolation_level=None)
     db.execute("INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, "

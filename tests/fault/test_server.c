@@ -179,6 +179,7 @@ static void expect_all_kept(run *r, fault_history *h, int breaks) {
   fault_expect_clean(&after);
   assert_int_equal(after.stored, h->count);
   fault_kill(r->consumer);
+  trilha_fixture_expire_consumer_leases(r->f);
   start_consumer(r, "once");
   fault_expect_end(r->consumer);
   fault_deliveries d = fault_check_deliveries(r->seen_path, r->f->handle);

@@ -15,6 +15,7 @@
 
 #include "base/text.h"
 #include "outbox/producer.h"
+#include "support/cases.h"
 #include "support/expect.h"
 #include "trilha/relay.h"
 
@@ -184,11 +185,11 @@ static void a_traceparent_is_judged_alike_on_both_stores(void **state) {
 
 /* SQLite's length(), GLOB and json_valid() end at a NUL: "ID NUL x" would be a second message with that id. */
 static void a_text_with_a_nul_is_refused(void **state) {
+  /* PostgreSQL's texts cannot hold one */
   static const char *const columns[] = {
       "tenant_id",      "aggregate_type", "aggregate_key", "message_type", "version",     "payload",    "origin",
       "correlation_id", "message_id",     "company_id",    "causation_id", "traceparent", "occurred_at"};
   const trilha_fixture *f = *state;
-  if (f->is_postgres) skip(); /* its texts cannot hold one */
   trilha_producer p = trilha_producer_open(f, true);
   for (size_t i = 0; i < sizeof columns / sizeof columns[0]; i++) {
     const char *right = i < DEFAULTS ? defaults[i][1]
@@ -355,8 +356,8 @@ static void an_ordered_inbox_refuses_what_would_lose_an_effect_without_a_word(vo
 }
 
 static void the_sql_inbox_says_what_is_wrong_with_a_call(void **state) {
+  /* SQLite has no such function */
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip(); /* SQLite has no such function */
   trilha_producer p = trilha_producer_open(f, true);
   static const char *const wrong[][2] = {
       {"NULL, 'stock', gen_random_uuid(), " SHA, "tenant_id"},
@@ -402,8 +403,8 @@ static void the_sql_inbox_says_what_is_wrong_with_a_call(void **state) {
  */
 
 static void texts_are_utf8_whatever_the_connection_of_the_caller_speaks(void **state) {
+  /* SQLite is told the encoding with each value */
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip(); /* SQLite is told the encoding with each value */
   trilha_producer plain = trilha_producer_open(f, true), latin = trilha_producer_open(f, false);
   const trilha_message message = trilha_producer_message("são joão", "1"), wrong = trilha_producer_message("", "1");
   const trilha_inbox_message incoming = {.tenant_id = message.tenant_id,
@@ -432,6 +433,7 @@ static void texts_are_utf8_whatever_the_connection_of_the_caller_speaks(void **s
 }
 
 static void settings_of_the_caller_change_nothing_of_what_is_accepted(void **state) {
+  /* SQLite has none of these */
   static const char *const settings[] = {
       "SET standard_conforming_strings = off",
       "SET plpgsql.extra_errors = 'all'",
@@ -450,7 +452,6 @@ static void settings_of_the_caller_change_nothing_of_what_is_accepted(void **sta
       "CREATE DOMAIN pg_temp.json AS text CHECK (false); SET search_path = pg_temp, pg_catalog",
   };
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip(); /* SQLite has none of these */
   trilha_producer first = trilha_producer_open(f, true);
   for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
     trilha_producer p = trilha_producer_open(f, false); /* whose functions nobody has read yet */
@@ -538,8 +539,8 @@ static void a_collation_of_the_callers_own_changes_nothing_of_what_is_accepted(v
 }
 
 static void a_database_that_reads_backslashes_in_texts_gets_the_same_outbox(void **state) {
+  /* SQLite has none of these */
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip(); /* SQLite has none of these */
   trilha_fixture_change(f,
                         "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET standard_conforming_strings = off', "
                         "current_database()); END $$",
@@ -553,8 +554,8 @@ static void a_database_that_reads_backslashes_in_texts_gets_the_same_outbox(void
 
 /* A common habit: whatever the owner makes in the schema, the application may use. Of an outbox it may not. */
 static void default_privileges_of_the_owner_give_nobody_a_right_on_an_outbox(void **state) {
+  /* SQLite has no roles */
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip(); /* SQLite has no roles */
   trilha_producer p = trilha_producer_open(f, false);
   char role[64], sql[1024];
   snprintf(role, sizeof role, "t_habit_%d", PQbackendPID(p.pg));
@@ -629,8 +630,8 @@ static void a_transaction_with_an_older_snapshot_is_refused_and_its_repeat_leave
 
 /* Two-phase commit: the aggregate waits for the second phase, others do not, and nothing is seen before it. */
 static void a_prepared_transaction_keeps_its_place_until_its_second_phase(void **state) {
+  /* SQLite has none of these */
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip(); /* SQLite has none of these */
   trilha_producer p = trilha_producer_open(f, true), other = trilha_producer_open(f, false);
   if (trilha_producer_count(&p, "SELECT setting FROM pg_settings WHERE name = 'max_prepared_transactions'") == 0) {
     trilha_producer_close(&other);
@@ -674,19 +675,19 @@ int main(void) {
       TEST(a_stored_time_that_is_out_of_bounds_is_told_as_the_nearest),
       TEST(a_version_is_judged_alike_on_both_stores),
       TEST(a_traceparent_is_judged_alike_on_both_stores),
-      TEST(a_text_with_a_nul_is_refused),
+      ON_SQLITE(TEST(a_text_with_a_nul_is_refused)),
       TEST(names_are_as_long_as_an_index_of_either_store_takes),
       TEST(bytes_that_are_no_text_reach_no_destination_and_hold_up_no_other_lane),
       TEST(a_payload_that_nests_without_end_is_refused_and_not_a_fault),
       TEST(an_ordered_inbox_refuses_what_would_lose_an_effect_without_a_word),
-      TEST(the_sql_inbox_says_what_is_wrong_with_a_call),
-      TEST(settings_of_the_caller_change_nothing_of_what_is_accepted),
-      TEST(texts_are_utf8_whatever_the_connection_of_the_caller_speaks),
+      ON_POSTGRES(TEST(the_sql_inbox_says_what_is_wrong_with_a_call)),
+      ON_POSTGRES(TEST(settings_of_the_caller_change_nothing_of_what_is_accepted)),
+      ON_POSTGRES(TEST(texts_are_utf8_whatever_the_connection_of_the_caller_speaks)),
       TEST(a_collation_of_the_callers_own_changes_nothing_of_what_is_accepted),
-      TEST(a_database_that_reads_backslashes_in_texts_gets_the_same_outbox),
-      TEST(default_privileges_of_the_owner_give_nobody_a_right_on_an_outbox),
+      ON_POSTGRES(TEST(a_database_that_reads_backslashes_in_texts_gets_the_same_outbox)),
+      ON_POSTGRES(TEST(default_privileges_of_the_owner_give_nobody_a_right_on_an_outbox)),
       TEST(a_transaction_with_an_older_snapshot_is_refused_and_its_repeat_leaves_no_gap),
-      TEST(a_prepared_transaction_keeps_its_place_until_its_second_phase),
+      ON_POSTGRES(TEST(a_prepared_transaction_keeps_its_place_until_its_second_phase)),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,6 +10,7 @@
 
 #include "base/text.h"
 #include "outbox/producer.h"
+#include "support/cases.h"
 #include "support/expect.h"
 
 #define LAST     "\xf4\x8f\xbf\xbf" /* U+10FFFF */
@@ -80,7 +81,6 @@ static void a_type_goes_to_every_destination_whose_pattern_takes_it(void **state
 /* SQLite has one writer: there nobody changes a route meanwhile. */
 static void what_others_change_counts_from_their_commit_inside_a_producers_transaction(void **state) {
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip();
   trilha_producer p = trilha_producer_open(f, true), other = trilha_producer_open(f, false);
   trilha_error err = {0};
   trilha_producer_run(&p, "BEGIN");
@@ -116,7 +116,6 @@ static void what_others_change_counts_from_their_commit_inside_a_producers_trans
 
 static void those_who_change_routes_at_once_lose_none(void **state) {
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip();
   trilha_producer p = trilha_producer_open(f, true), other = trilha_producer_open(f, false);
   char why[512];
   trilha_error err = {0};
@@ -148,8 +147,8 @@ int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
       TEST(a_type_goes_to_every_destination_whose_pattern_takes_it),
-      TEST(what_others_change_counts_from_their_commit_inside_a_producers_transaction),
-      TEST(those_who_change_routes_at_once_lose_none),
+      ON_POSTGRES(TEST(what_others_change_counts_from_their_commit_inside_a_producers_transaction)),
+      ON_POSTGRES(TEST(those_who_change_routes_at_once_lose_none)),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,6 +8,7 @@
 #include "relay/relay_internal.h"
 #include "store/outbox.h"
 #include "store/postgres/postgres.h"
+#include "support/cases.h"
 
 enum {
   TENANTS = 4,
@@ -298,7 +299,6 @@ static void drain_all(model *m) {
 
 static void nothing_ready_is_passed_by_for_longer_than_the_bound_and_tenants_keep_their_turns(void **state) {
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip();
   model *m = begin(f);
   int steps = 0;
   unsigned seed = m->seed;
@@ -313,7 +313,6 @@ static void nothing_ready_is_passed_by_for_longer_than_the_bound_and_tenants_kee
 /* The control: floors that are never looked below. */
 static void the_model_catches_floors_that_are_kept_for_ever(void **state) {
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip();
   model *m = begin(f);
   m->blind = true;
   for (int i = 0; i < 40 * STEPS && m->violated == NULL; i++) step(m);
@@ -326,8 +325,8 @@ static void the_model_catches_floors_that_are_kept_for_ever(void **state) {
 int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
-      TEST(nothing_ready_is_passed_by_for_longer_than_the_bound_and_tenants_keep_their_turns),
-      TEST(the_model_catches_floors_that_are_kept_for_ever),
+      ON_POSTGRES(TEST(nothing_ready_is_passed_by_for_longer_than_the_bound_and_tenants_keep_their_turns)),
+      ON_POSTGRES(TEST(the_model_catches_floors_that_are_kept_for_ever)),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,7 @@
 
 #include "base/fault.h"
 #include "relay/destination.h"
+#include "support/cases.h"
 
 enum { ROWS = 60, KEYS = 5 };
 
@@ -508,7 +509,6 @@ static void a_row_without_a_position_is_a_change_and_the_way_values_are_printed_
 }
 
 static void a_backlog_that_a_policy_hides_is_not_taken_for_an_empty_one(void **state) {
-  if (!((const trilha_fixture *)*state)->is_postgres) skip();
   scene s = open_scene(state, ROWS);
   char why[400];
   trilha_producer_run(&s.p,
@@ -664,7 +664,7 @@ int main(void) {
       TEST(a_message_enqueued_between_two_batches_gets_no_old_row_behind_it),
       TEST(a_change_that_keeps_the_count_is_seen_at_the_end_of_the_import_and_at_the_take),
       TEST(a_row_without_a_position_is_a_change_and_the_way_values_are_printed_is_none),
-      TEST(a_backlog_that_a_policy_hides_is_not_taken_for_an_empty_one),
+      ON_POSTGRES(TEST(a_backlog_that_a_policy_hides_is_not_taken_for_an_empty_one)),
       TEST(an_empty_backlog_and_a_table_that_does_not_fit_are_told),
       TEST(a_mapping_that_is_wrong_is_refused_with_its_pointers),
       TEST(no_duty_gives_the_right_to_move_over),

@@ -1,5 +1,6 @@
 /* relay: claim, send, settle (specification 001, rules 5 to 8; rulings R30 to R35, R41; field reports B05 to B11). */
 #include "relay/destination.h"
+#include "support/cases.h"
 
 /* --- the main job
  * -------------------------------------------------------------------------------------------------------- */
@@ -369,7 +370,6 @@ static int64_t pages_of_a_claim(const trilha_producer *p) {
 /* On PostgreSQL alone: on SQLite the statements name their index. */
 static void a_claim_costs_the_same_however_much_is_blocked_behind_a_dead_head(void **state) {
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip();
   trilha_producer p = trilha_producer_open(f, true);
   char key[8];
   for (int i = 0; i < 9; i++) {
@@ -588,7 +588,7 @@ int main(void) {
       TEST(a_message_whose_workers_never_end_is_dead_after_the_same_number_of_attempts),
       TEST(a_tenant_with_many_lanes_does_not_delay_another_beyond_one_claim),
       TEST(every_tenant_gets_its_turn_where_there_are_more_than_a_claim_can_visit),
-      TEST(a_claim_costs_the_same_however_much_is_blocked_behind_a_dead_head),
+      ON_POSTGRES(TEST(a_claim_costs_the_same_however_much_is_blocked_behind_a_dead_head)),
       TEST(windows_that_do_not_fit_are_refused_with_their_numbers),
       TEST(a_destination_that_is_not_routed_is_an_error_not_an_idle_relay),
       TEST(several_workers_deliver_everything_once_and_in_order_while_producers_go_on),

@@ -6,6 +6,7 @@
 #include "base/fault.h"
 #include "relay/destination.h"
 #include "relay/relay_internal.h"
+#include "support/cases.h"
 
 typedef struct heard { /* of relay.store_away with the code STORE_REPLACED; written by the relay's thread */
   atomic_int replaced;
@@ -45,8 +46,8 @@ static void wait_until_dispatched(const trilha_producer *p) {
 }
 
 static void a_worker_whose_file_is_exchanged_waits_for_it_and_touches_no_other(void **state) {
+  /* a file is SQLite's: the other test is PostgreSQL's */
   const trilha_fixture *f = *state;
-  if (f->is_postgres) skip(); /* a file is SQLite's: the other test is PostgreSQL's */
   trilha_producer p = trilha_producer_open(f, true);
   static destination d = DESTINATION;
   static heard h;
@@ -108,7 +109,6 @@ static void wait_until_sent_again(destination *d, int64_t sequence, size_t befor
  * database and a lost file are the same to it. */
 static void a_lane_whose_file_went_away_before_its_settle_goes_on_after_its_lease(void **state) {
   const trilha_fixture *f = *state;
-  if (f->is_postgres) skip();
   trilha_producer p = trilha_producer_open(f, true);
   static destination d = DESTINATION;
   static heard h;
@@ -146,7 +146,6 @@ static void a_lane_whose_file_went_away_before_its_settle_goes_on_after_its_leas
 
 static void a_worker_whose_schema_is_taken_away_ends_and_says_what_is_missing(void **state) {
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip();
   trilha_producer p = trilha_producer_open(f, true);
   static destination d = DESTINATION;
   const trilha_transport transport = {TRILHA_TEXT("everything"), receive, &d, .guarantee = TRILHA_GUARANTEE_DURABLE};
@@ -288,10 +287,10 @@ int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(an_outage_of_an_hour_is_told_about_once_a_minute_and_another_cause_at_once),
-      TEST(a_worker_whose_file_is_exchanged_waits_for_it_and_touches_no_other),
-      TEST(a_lane_whose_file_went_away_before_its_settle_goes_on_after_its_lease),
+      ON_SQLITE(TEST(a_worker_whose_file_is_exchanged_waits_for_it_and_touches_no_other)),
+      ON_SQLITE(TEST(a_lane_whose_file_went_away_before_its_settle_goes_on_after_its_lease)),
       TEST(claims_that_pass_end_no_outage_while_lanes_cannot_be_read_or_settled),
-      TEST(a_worker_whose_schema_is_taken_away_ends_and_says_what_is_missing),
+      ON_POSTGRES(TEST(a_worker_whose_schema_is_taken_away_ends_and_says_what_is_missing)),
       TEST(an_outage_ends_although_another_worker_took_the_lanes_that_could_not_be_settled),
       TEST(a_send_that_is_under_way_when_a_claim_fails_is_settled),
   };

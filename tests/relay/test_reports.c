@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "relay/destination.h"
+#include "support/cases.h"
 
 static void begin(const trilha_producer *p) {
   trilha_producer_run(p, p->pg != NULL ? "BEGIN" : "BEGIN IMMEDIATE");
@@ -84,7 +85,6 @@ static void G6_an_outbox_opened_before_a_fork_is_refused_in_the_child_and_unharm
 /* On PostgreSQL, whose sessions an incident ends: the relay goes on without a restart and as quickly as before. */
 static void B19_after_its_sessions_were_ended_a_relay_delivers_again_by_itself(void **state) {
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip();
   trilha_producer p = trilha_producer_open(f, true);
   static destination d = DESTINATION;
   d.count = 0;
@@ -118,7 +118,7 @@ int main(void) {
       TEST(B05_what_was_rolled_back_does_not_leave_with_the_next_commit_of_its_connection),
       TEST(G4_the_same_id_enqueued_again_after_a_savepoint_rollback_leaves_exactly_once),
       TEST(G6_an_outbox_opened_before_a_fork_is_refused_in_the_child_and_unharmed_in_the_parent),
-      TEST(B19_after_its_sessions_were_ended_a_relay_delivers_again_by_itself),
+      ON_POSTGRES(TEST(B19_after_its_sessions_were_ended_a_relay_delivers_again_by_itself)),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

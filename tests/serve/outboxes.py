@@ -53,7 +53,7 @@ class Outbox:
         """Enqueues as a producer would; the message's id."""
         values = f"('{tenant}', 'invoice', '{key}', 'invoice.issued', '1.0.0', '{payload}', 'billing', '{CORRELATION}'"
         if KIND == "postgresql":
-            return test_postgres.psql(self.url, "-At", "-c", f"SELECT message_id FROM billing.outbox_enqueue{values}::uuid)").strip()
+            return test_postgres.query(self.url, f"SELECT message_id FROM billing.outbox_enqueue{values}::uuid)")[0][0]
         db = sqlite3.connect(self.url[len("sqlite:"):], isolation_level=None, timeout=30)
         db.execute("INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, "
                    f"correlation_id) VALUES {values})")
@@ -65,8 +65,8 @@ class Outbox:
         """One message of each: tenant-1 and so on."""
         values = f"'invoice', '1', 'invoice.issued', '1.0.0', '{{}}', 'billing', '{CORRELATION}'"
         if KIND == "postgresql":
-            test_postgres.psql(self.url, "-At", "-c", f"SELECT count(*) FROM generate_series(1, {tenants}) i, "
-                               f"LATERAL billing.outbox_enqueue('tenant-' || i, {values}::uuid)")
+            test_postgres.query(self.url, f"SELECT count(*) FROM generate_series(1, {tenants}) i, "
+                                f"LATERAL billing.outbox_enqueue('tenant-' || i, {values}::uuid)")
             return
         db = sqlite3.connect(self.url[len("sqlite:"):], timeout=30)
         for i in range(tenants):
@@ -78,8 +78,7 @@ class Outbox:
     def ask(self, sql):
         """Rows of a query on the producer's tables, as texts; {p} stands before their names."""
         if KIND == "postgresql":
-            rows = test_postgres.psql(self.url, "-At", "-F", "\t", "-c", sql.format(p="billing."))
-            return [tuple(line.split("\t")) for line in rows.splitlines()]
+            return test_postgres.query(self.url, sql.format(p="billing."))
         db = sqlite3.connect(self.url[len("sqlite:"):], isolation_level=None, timeout=30)
         rows = [tuple("" if value is None else str(value) for value in row) for row in db.execute(sql.format(p="billing_"))]
         db.close()

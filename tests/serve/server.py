@@ -44,7 +44,7 @@ class Server:
 
     def __enter__(self):
         if KIND == "postgresql":
-            self.database = test_postgres.Database().__enter__()
+            self.database = test_postgres.Database(migrated=True).__enter__()
             self.store = test_postgres.PostgresStore(self.database.url)
         else:
             self.store = Store()
@@ -142,13 +142,12 @@ class Server:
         """The database lets nobody in for a while, and ends who is."""
         name = self.database.name
         allow = f"UPDATE pg_database SET datallowconn = {{}} WHERE datname = '{name}'"
-        test_postgres.psql(test_postgres.SERVER, "-c", allow.format("false"))
-        test_postgres.psql(test_postgres.SERVER, "-c", "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = "
-                           f"'{name}'")
+        test_postgres.query(test_postgres.SERVER, allow.format("false"))
+        test_postgres.query(test_postgres.SERVER, f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{name}'")
         try:
             yield
         finally:
-            test_postgres.psql(test_postgres.SERVER, "-c", allow.format("true"))
+            test_postgres.query(test_postgres.SERVER, allow.format("true"))
 
     def until(self, ask, seconds=program.TIMEOUT_S):
         """Asks again until it is true."""

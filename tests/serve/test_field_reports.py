@@ -209,7 +209,8 @@ def test_B34_no_output_of_the_service_shows_a_password():
         for words, status in ((("config", "show"), 0), (("config", "show", "--json"), 0), (("source", "list", "--json"), 0), (("source", "check"), None),
                               (("serve", "--store", bad), 4), (("serve", "--store", f"postgresql://u:{MARK}@127.0.0.1:port/app"), None),
                               (("serve", "--store", f"postgresql://u:{MARK}%zz@127.0.0.1/app"), None),
-                              (("serve", "--store", f"postgresql://u:{MARK}@nowhere.invalid/app"), 4)):
+                              # A name with an empty label fails in the resolver, before any query is sent.
+                              (("serve", "--store", f"postgresql://u:{MARK}@no..where/app"), 4)):
             outcome = server.store.run(*words)
             assert outcome.status == status if status is not None else outcome.status != 0, (words, outcome)
             assert status == 0 or outcome.err or outcome.out, words

@@ -1,6 +1,6 @@
 # serve: a tool of other people's, which knows only docs/openapi.yaml, finds no answer that the document does not tell.
-"""schemathesis 4 is no Debian package: it is taken from PATH, or from what TRILHA_SCHEMATHESIS names (a program in a virtual
-environment, `pip install schemathesis`). Without it the test says so; test_openapi.py asks generated requests of our own."""
+"""schemathesis 4 is no Debian package: `make test` installs it into build-tools/test, and TRILHA_SCHEMATHESIS
+names another. Without it the test says so; test_openapi.py asks generated requests of our own."""
 import os
 import re
 import shutil
@@ -17,9 +17,9 @@ CHECKS = "not_a_server_error,status_code_conformance,content_type_conformance,re
 
 
 def the_tool():
-    tool = os.environ.get("TRILHA_SCHEMATHESIS") or shutil.which("schemathesis")
+    tool = os.environ.get("TRILHA_SCHEMATHESIS") or shutil.which("schemathesis", path=program.ROOT / "build-tools/test/bin")
     if not tool:
-        tap.skip("schemathesis is not installed (pip install schemathesis; TRILHA_SCHEMATHESIS names the program)")
+        tap.skip("schemathesis is not installed (tools/install-tools test; TRILHA_SCHEMATHESIS names the program)")
     version = subprocess.run([tool, "--version"], capture_output=True, text=True, check=False).stdout
     if not re.search(r"version 4\.", version):
         tap.skip(f"schemathesis 4 is needed, not {version.strip() or 'what does not run'}")

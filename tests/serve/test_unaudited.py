@@ -43,8 +43,7 @@ class Scene:
     def sql(self, text):
         """Rows as tuples of texts."""
         if POSTGRES:
-            out = test_postgres.psql(self.server.database.url, "-A", "-t", "-F", "\x1f", "-R", "\x1e", "-c", text)
-            return [tuple(row.split("\x1f")) for row in out.rstrip("\n").split("\x1e") if row]
+            return test_postgres.query(self.server.database.url, text)
         with contextlib.closing(sqlite3.connect(self.store.path / "trilha.db", isolation_level=None, timeout=60)) as database:
             return [tuple(map(str, row)) for row in database.execute(text).fetchall()]
 

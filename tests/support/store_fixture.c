@@ -176,6 +176,11 @@ void trilha_fixture_change(const trilha_fixture *f, const char *postgres, const 
   sqlite3_close(db);
 }
 
+void trilha_fixture_expire_consumer_leases(const trilha_fixture *f) {
+  trilha_fixture_change(f, "UPDATE core.consumer_lease SET expires_at = clock_timestamp()",
+                        "UPDATE core_consumer_lease SET boot_us = 0");
+}
+
 /* --- handles ------------------------------------------------------------------------------------------- */
 
 static trilha *open_with(const trilha_fixture *f, const char *keyring, bool record_it) {

@@ -30,6 +30,8 @@ void trilha_fixture_register(trilha *handle, const char *tipo, const char *versa
 int64_t trilha_fixture_count(const trilha_fixture *f, const char *sql);
 /* One statement on the raw store, behind Trilha's back: the one of its kind. */
 void trilha_fixture_change(const trilha_fixture *f, const char *postgres, const char *sqlite);
+/* Expires every consumer lease now, so that a successor does not wait for that of a killed consumer. */
+void trilha_fixture_expire_consumer_leases(const trilha_fixture *f);
 /* How many diagnostics of this name were emitted, and the last one's message ("" when none). */
 size_t trilha_fixture_diagnostics(const trilha_fixture *f, const char *name, const char **ret_message);
 

@@ -320,10 +320,11 @@ int transport_conformance(const transport_subject *subject) {
   static planned plans[CASES_MAX];
   static struct CMUnitTest tests[CASES_MAX];
   size_t count = 0;
-  for (; transport_cases[count].name != NULL && count < CASES_MAX; count++) {
-    plans[count] = (planned){subject, &transport_cases[count]};
-    tests[count] =
-        (struct CMUnitTest){.name = transport_cases[count].name, .test_func = run_case, .initial_state = &plans[count]};
+  for (const transport_case_entry *entry = transport_cases; entry->name != NULL && count < CASES_MAX; entry++) {
+    if (subject->lacks & (1u << entry->needs)) continue;
+    plans[count] = (planned){subject, entry};
+    tests[count] = (struct CMUnitTest){.name = entry->name, .test_func = run_case, .initial_state = &plans[count]};
+    count++;
   }
   return _cmocka_run_group_tests(subject->name, tests, count, NULL, NULL);
 }

@@ -47,13 +47,14 @@ typedef struct transport_subject {
    * output is appended to the file `output` of the scratch folder. */
   trilha_transport (*transport)(void *self, trilha_text destination);
   char **(*command)(void *self);
-  /* False: the destination has no such mood, and what needs it is skipped by name. */
+  /* False: the destination has no such mood. A case that needs it is skipped, unless `lacks` names the mood. */
   bool (*set)(void *self, transport_mood mood, int times);
   /* What came so far, oldest first, accepted or not; how many. */
   size_t (*arrivals)(void *self, transport_arrival *out, size_t max);
   size_t (*holding)(void *self); /* how many it holds now; NULL: it does not hold */
   size_t (*effects)(void *self); /* how many different messages had an effect; NULL: it does not know repeats */
   int64_t patience_ms;           /* 0: TRANSPORT_PATIENCE_MS; for subjects that are made to fail */
+  unsigned lacks; /* 1u << mood for each mood that the destination does not have: their cases are not registered */
 } transport_subject;
 
 /* --- cases.c ------------------------------------------------------------------------------------------------------ */
@@ -64,6 +65,7 @@ typedef const char *(*transport_case)(transport_bench *bench);
 typedef struct transport_case_entry {
   const char *name; /* a sentence */
   transport_case run;
+  transport_mood needs;
 } transport_case_entry;
 extern const transport_case_entry transport_cases[]; /* ended by a NULL name */
 /* Returned by a case whose mood the destination does not have. */

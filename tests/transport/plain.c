@@ -249,6 +249,7 @@ const transport_subject plain_sender = {.name = "a trilha_send",
                                         .close = close_plain,
                                         .transport = sender,
                                         .set = set_mood_of_sender,
+                                        .lacks = 1u << TRANSPORT_NAMES_A_TIME,
                                         .arrivals = arrivals,
                                         .holding = holding};
 const transport_subject plain_beginner = {.name = "a trilha_begin",

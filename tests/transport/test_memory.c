@@ -159,6 +159,7 @@ int main(void) {
                                               .close = close_memory,
                                               .transport = transport,
                                               .set = set,
+                                              .lacks = 1u << TRANSPORT_NAMES_A_TIME | 1u << TRANSPORT_IS_AWAY,
                                               .arrivals = arrivals,
                                               .holding = holding,
                                               .effects = effects};

@@ -22,6 +22,7 @@
 #include "base/text.h"
 #include "store/postgres/relay.h"
 #include "store/sqlite/faulty_vfs.h"
+#include "support/cases.h"
 #include "support/own_program.h"
 #include "support/sanitized.h"
 #include "unit_of_work/session.h"
@@ -69,17 +70,10 @@ static int64_t stored(const wire *w) {
   return trilha_producer_count(&w->direct, "SELECT count(*) FROM effect");
 }
 
-static bool skips(const trilha_fixture *f, bool wants_postgres) {
-  if (f->is_postgres == wants_postgres) return false;
-  skip();
-  return true;
-}
-
 /* A commit is two requests: the last question, then COMMIT. */
 static void B07_a_connection_lost_before_commit_arrives_rolls_back_and_says_so(void **state) {
   wire w;
   trilha_unit_of_work_result result;
-  if (skips(*state, true)) return;
   wire_open(&w, *state);
   relay_set_later(w.relay, RELAY_CUT_REQUEST, 1);
   REFUSED(trilha_unit_of_work_commit(w.s.unit, &result, error), TRILHA_UNAVAILABLE, "STORE_UNREACHABLE");
@@ -94,7 +88,6 @@ static void B07_a_connection_lost_before_commit_arrives_rolls_back_and_says_so(v
 
 static void B07_a_lost_answer_to_a_commit_is_resolved_and_its_events_leave(void **state) {
   wire w;
-  if (skips(*state, true)) return;
   wire_open(&w, *state);
   relay_set_later(w.relay, RELAY_CUT_ANSWER, 1);
   const trilha_unit_of_work_result result = session_commit(&w.s);
@@ -107,7 +100,6 @@ static void B07_a_lost_answer_to_a_commit_is_resolved_and_its_events_leave(void 
 
 static void an_answer_that_does_not_come_in_time_is_resolved_too(void **state) {
   wire w;
-  if (skips(*state, true)) return;
   wire_open(&w, *state);
   trilha_unit_of_work_close(w.s.unit); /* which rolls back */
   CHECKED(session_open_unit_with(&w.s, SILENCE_MS, 0, error));
@@ -125,7 +117,6 @@ static void an_answer_that_does_not_come_in_time_is_resolved_too(void **state) {
 static void a_connection_lost_before_the_last_question_rolls_back(void **state) {
   wire w;
   trilha_unit_of_work_result result;
-  if (skips(*state, true)) return;
   wire_open(&w, *state);
   relay_set(w.relay, RELAY_CUT_REQUEST);
   REFUSED(trilha_unit_of_work_commit(w.s.unit, &result, error), TRILHA_UNAVAILABLE, "STORE_UNREACHABLE");
@@ -140,7 +131,6 @@ static void a_connection_lost_in_the_middle_rolls_back_and_every_call_is_told(vo
   wire w;
   trilha_unit_of_work_result result;
   const trilha_post_commit_event event = {.type = TRILHA_TEXT("E2")};
-  if (skips(*state, true)) return;
   wire_open(&w, *state);
   session_begin(&w.s);
   relay_set(w.relay, RELAY_CUT_REQUEST);
@@ -157,7 +147,6 @@ static void a_connection_lost_in_the_middle_rolls_back_and_every_call_is_told(vo
 static void a_connection_that_was_reset_is_another_one(void **state) {
   wire w;
   trilha_unit_of_work_result result;
-  if (skips(*state, true)) return;
   wire_open(&w, *state);
   PQreset(w.s.p.pg);
   REFUSED(trilha_unit_of_work_commit(w.s.unit, &result, error), TRILHA_UNAVAILABLE, "STORE_UNREACHABLE");
@@ -176,7 +165,6 @@ static void a_connection_that_was_reset_is_another_one(void **state) {
 static void a_transaction_that_wrote_nothing_stays_unknown_and_its_events_are_reported(void **state) {
   wire w;
   trilha_unit_of_work_result result;
-  if (skips(*state, true)) return;
   wire_open(&w, *state);
   session_rollback(&w.s);
   session_begin(&w.s);
@@ -194,7 +182,6 @@ static void a_failed_transaction_whose_answer_is_lost_is_not_taken_for_the_one_b
   wire w;
   trilha_unit_of_work_result result;
   char why[200];
-  if (skips(*state, true)) return;
   wire_open(&w, *state);
   session_commit(&w.s);
   session_begin(&w.s);
@@ -212,7 +199,6 @@ static void a_failed_transaction_whose_answer_is_lost_is_not_taken_for_the_one_b
 static void where_nobody_can_be_asked_the_outcome_is_unknown(void **state) {
   wire w;
   trilha_unit_of_work_result result;
-  if (skips(*state, true)) return;
   wire_open(&w, *state);
   session_rollback(&w.s);
   trilha_unit_of_work_close(w.s.unit);
@@ -232,7 +218,6 @@ static void where_nobody_can_be_asked_the_outcome_is_unknown(void **state) {
 
 static void a_command_under_way_is_told(void **state) {
   wire w;
-  if (skips(*state, true)) return;
   wire_open(&w, *state);
   assert_int_equal(PQsendQuery(w.s.p.pg, "SELECT 1"), 1);
   REFUSED(trilha_unit_of_work_commit(w.s.unit, NULL, error), TRILHA_USAGE, "CONNECTION_BUSY");
@@ -248,7 +233,6 @@ static void a_command_under_way_is_told(void **state) {
 static void a_commit_that_a_full_disk_refuses_is_rolled_back(void **state) {
   session s;
   trilha_unit_of_work_result result;
-  if (skips(*state, false)) return;
   session_open(&s, *state, true);
   session_begin(&s);
   session_run(&s, INSERT);
@@ -265,7 +249,6 @@ static void a_commit_that_a_full_disk_refuses_is_rolled_back(void **state) {
 static void a_commit_whose_file_system_fails_is_unknown_and_its_events_are_reported(void **state) {
   session s;
   trilha_unit_of_work_result result;
-  if (skips(*state, false)) return;
   session_open(&s, *state, true);
   session_run(&s, "PRAGMA synchronous = FULL");
   session_begin(&s);
@@ -287,7 +270,6 @@ static void a_commit_that_a_reader_holds_up_may_be_tried_again(void **state) {
   sqlite3 *reader = NULL;
   char path[256];
   trilha_unit_of_work_result result;
-  if (skips(f, false)) return;
   snprintf(path, sizeof path, "%s/plain.db", f->folder);
   assert_int_equal(sqlite3_open(path, &s.p.db), SQLITE_OK);
   assert_int_equal(sqlite3_open(path, &reader), SQLITE_OK);
@@ -311,7 +293,6 @@ static void a_commit_that_a_reader_holds_up_may_be_tried_again(void **state) {
 
 static void raising_an_event_is_not_seen_in_what_the_caller_asks_of_his_handle(void **state) {
   session s;
-  if (skips(*state, false)) return;
   session_open(&s, *state, true);
   session_begin(&s);
   session_run(&s, INSERT);
@@ -328,7 +309,6 @@ static void raising_an_event_is_not_seen_in_what_the_caller_asks_of_his_handle(v
 static void a_query_of_the_caller_outlives_a_savepoint_that_the_first_transaction_undoes(void **state) {
   session s;
   sqlite3_stmt *rows = NULL;
-  if (skips(*state, false)) return;
   session_open(&s, *state, true);
   session_run(&s, "INSERT INTO effect VALUES ('a'), ('b')");
   session_begin(&s);
@@ -344,8 +324,7 @@ static void a_query_of_the_caller_outlives_a_savepoint_that_the_first_transactio
 /* The library once more, with data of its own, as a language's own build brings it along. */
 static void a_handle_of_another_copy_of_sqlite_is_refused_untouched(void **state) {
   session s = {0};
-  if (skips(*state, false)) return;
-  if (SANITIZED) skip(); /* its run-time library cannot be loaded twice */
+  /* Not under a sanitizer, whose run-time library cannot be loaded twice. */
   void *copy = dlmopen(LM_ID_NEWLM, "libsqlite3.so.0", RTLD_NOW | RTLD_LOCAL);
   assert_non_null(copy);
   int (*open_there)(const char *, sqlite3 **) =
@@ -456,22 +435,23 @@ int main(int argc, char **argv) {
   if (trilha_fixture_skips()) return 0;
   faulty_register();
   const struct CMUnitTest tests[] = {
-      TEST(B07_a_connection_lost_before_commit_arrives_rolls_back_and_says_so),
-      TEST(B07_a_lost_answer_to_a_commit_is_resolved_and_its_events_leave),
-      TEST(an_answer_that_does_not_come_in_time_is_resolved_too),
-      TEST(a_connection_lost_before_the_last_question_rolls_back),
-      TEST(a_connection_lost_in_the_middle_rolls_back_and_every_call_is_told),
-      TEST(a_connection_that_was_reset_is_another_one),
-      TEST(a_transaction_that_wrote_nothing_stays_unknown_and_its_events_are_reported),
-      TEST(a_failed_transaction_whose_answer_is_lost_is_not_taken_for_the_one_before),
-      TEST(where_nobody_can_be_asked_the_outcome_is_unknown),
-      TEST(a_command_under_way_is_told),
-      TEST(a_commit_that_a_full_disk_refuses_is_rolled_back),
-      TEST(a_commit_whose_file_system_fails_is_unknown_and_its_events_are_reported),
-      TEST(a_commit_that_a_reader_holds_up_may_be_tried_again),
-      TEST(raising_an_event_is_not_seen_in_what_the_caller_asks_of_his_handle),
-      TEST(a_query_of_the_caller_outlives_a_savepoint_that_the_first_transaction_undoes),
-      TEST(a_handle_of_another_copy_of_sqlite_is_refused_untouched),
+      ON_POSTGRES(TEST(B07_a_connection_lost_before_commit_arrives_rolls_back_and_says_so)),
+      ON_POSTGRES(TEST(B07_a_lost_answer_to_a_commit_is_resolved_and_its_events_leave)),
+      ON_POSTGRES(TEST(an_answer_that_does_not_come_in_time_is_resolved_too)),
+      ON_POSTGRES(TEST(a_connection_lost_before_the_last_question_rolls_back)),
+      ON_POSTGRES(TEST(a_connection_lost_in_the_middle_rolls_back_and_every_call_is_told)),
+      ON_POSTGRES(TEST(a_connection_that_was_reset_is_another_one)),
+      ON_POSTGRES(TEST(a_transaction_that_wrote_nothing_stays_unknown_and_its_events_are_reported)),
+      ON_POSTGRES(TEST(a_failed_transaction_whose_answer_is_lost_is_not_taken_for_the_one_before)),
+      ON_POSTGRES(TEST(where_nobody_can_be_asked_the_outcome_is_unknown)),
+      ON_POSTGRES(TEST(a_command_under_way_is_told)),
+      ON_SQLITE(TEST(a_commit_that_a_full_disk_refuses_is_rolled_back)),
+      ON_SQLITE(TEST(a_commit_whose_file_system_fails_is_unknown_and_its_events_are_reported)),
+      ON_SQLITE(TEST(a_commit_that_a_reader_holds_up_may_be_tried_again)),
+      ON_SQLITE(TEST(raising_an_event_is_not_seen_in_what_the_caller_asks_of_his_handle)),
+      ON_SQLITE(TEST(a_query_of_the_caller_outlives_a_savepoint_that_the_first_transaction_undoes)),
+      CASE_IF(!SANITIZED && !trilha_test_store_is_postgres(),
+              TEST(a_handle_of_another_copy_of_sqlite_is_refused_untouched)),
 #ifdef TRILHA_FAULT_POINTS
       TEST(a_process_killed_between_the_commit_and_its_events_loses_them_and_no_message),
       TEST(a_process_killed_before_the_commit_leaves_nothing),

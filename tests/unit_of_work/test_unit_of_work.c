@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "support/cases.h"
 #include "unit_of_work/session.h"
 
 #define INSERT "INSERT INTO effect VALUES ('done')"
@@ -509,9 +510,7 @@ static void events_savepoints_and_calls_have_limits(void **state) {
 
 /* The same collector on both stores: where each raise is a round trip, it is not filled again. */
 static void as_many_events_as_are_allowed_leave_in_their_order(void **state) {
-  const trilha_fixture *f = *state;
   session s;
-  if (f->is_postgres) skip();
   session_open(&s, *state, true);
   session_begin(&s);
   const trilha_post_commit_event event = {.type = TRILHA_TEXT("E")};
@@ -524,9 +523,9 @@ static void as_many_events_as_are_allowed_leave_in_their_order(void **state) {
 
 /* It would fit better than the server's own, which converts the integer, and run with the caller's rights. */
 static void an_operator_that_others_made_in_public_is_not_used(void **state) {
+  /* SQLite has none of these */
   const trilha_fixture *f = *state;
   session s;
-  if (!f->is_postgres) skip(); /* SQLite has none of these */
   session_open(&s, f, true);
   session_run(&s,
               "CREATE FUNCTION public.times(numeric, integer) RETURNS numeric LANGUAGE plpgsql AS $$ BEGIN RAISE "
@@ -566,8 +565,8 @@ int main(void) {
       TEST(a_savepoint_that_was_ended_with_sql_is_told),
       TEST(a_connection_closed_under_its_unit_is_noticed),
       TEST(events_savepoints_and_calls_have_limits),
-      TEST(as_many_events_as_are_allowed_leave_in_their_order),
-      TEST(an_operator_that_others_made_in_public_is_not_used),
+      ON_SQLITE(TEST(as_many_events_as_are_allowed_leave_in_their_order)),
+      ON_POSTGRES(TEST(an_operator_that_others_made_in_public_is_not_used)),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

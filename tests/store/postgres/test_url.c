@@ -39,8 +39,8 @@ static void B34_a_malformed_url_is_refused_without_repeating_it(void **state) {
 
 static void B34_an_unreachable_server_is_named_without_the_password(void **state) {
   (void)state;
-  expect_secret_kept("postgresql://user:S3CRET9@no-such-host.invalid:5432/db", TRILHA_UNAVAILABLE,
-                     "no-such-host.invalid");
+  /* A name with an empty label fails in the resolver, before any query is sent. */
+  expect_secret_kept("postgresql://user:S3CRET9@no..such-host:5432/db", TRILHA_UNAVAILABLE, "no..such-host");
   expect_secret_kept("postgresql://user:S3CR%2FRET9@127.0.0.1:1/db", TRILHA_UNAVAILABLE, "127.0.0.1");
   expect_secret_kept("postgresql:///db?host=/no/such/folder&password=S3CRET9", TRILHA_UNAVAILABLE, "/no/such/folder");
 }

@@ -222,6 +222,7 @@ int main(int argc, char **argv) {
                                   .close = free,
                                   .command = command,
                                   .set = set_exec,
+                                  .lacks = 1u << TRANSPORT_NAMES_A_TIME,
                                   .arrivals = arrivals_of_exec,
                                   .holding = holding};
   const transport_subject output = {.name = "stdout",
@@ -229,6 +230,7 @@ int main(int argc, char **argv) {
                                     .close = free,
                                     .command = command,
                                     .set = set_stdout,
+                                    .lacks = ~(1u << TRANSPORT_ACCEPTS),
                                     .arrivals = arrivals_of_stdout};
   const char *form = getenv("TRILHA_TEST_TRANSPORT");
   return transport_conformance(form != NULL && strcmp(form, "stdout") == 0 ? &output : &exec);

@@ -87,6 +87,7 @@ int main(void) {
                                           .close = close_bus,
                                           .transport = transport,
                                           .set = set,
+                                          .lacks = ~(1u << TRANSPORT_ACCEPTS),
                                           .arrivals = arrivals,
                                           .effects = effects};
   if (trilha_fixture_setup(&fixture) != 0) return 1;

@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 
 #include "relay/destination.h"
+#include "support/cases.h"
 #include "trilha/reaction.h"
 
 typedef struct scene {
@@ -321,7 +322,6 @@ static void in_sql_all_are_accepted_or_none_is(void **state) {
                                            {ACCEPT(ID(1) "," ID(2), "'b'"), "hexadecimal"},
                                            {ACCEPT(ID(1) "," ID(2), "NULL"), "hexadecimal"}};
   char said[300];
-  if (!((trilha_fixture *)*state)->is_postgres) skip();
   trilha_producer p = trilha_producer_open(*state, true);
   for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
     assert_false(trilha_producer_try(&p, refused[i][0], said, sizeof said));
@@ -351,7 +351,7 @@ int main(void) {
       TEST(a_batch_ends_before_a_type_that_another_path_delivers),
       TEST(after_a_slow_batch_the_next_is_smaller),
       TEST(what_cannot_be_a_batch_is_refused),
-      TEST(in_sql_all_are_accepted_or_none_is),
+      ON_POSTGRES(TEST(in_sql_all_are_accepted_or_none_is)),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

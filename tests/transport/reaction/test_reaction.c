@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 #include "relay/destination.h"
+#include "support/cases.h"
 #include "trilha/reaction.h"
 
 #define MESSAGE_ID "01a22b42-62b6-70d6-925b-e4ab243a1dc6"
@@ -332,7 +333,6 @@ static void B11_two_copies_of_a_message_at_the_same_instant_have_one_effect(void
 /* On PostgreSQL: SQLite has one writer. */
 static void lanes_are_handled_at_once_each_on_a_connection_of_its_own(void **state) {
   const trilha_fixture *f = *state;
-  if (!f->is_postgres) skip();
   trilha_producer p = trilha_producer_open(f, true);
   hand h = {.trick = WAIT_FOR_ANOTHER};
   trilha_reaction *reaction = begin_with(f, &h, true);
@@ -395,7 +395,7 @@ int main(void) {
       TEST(success_in_a_transaction_that_is_over_or_broken_is_not_believed),
       TEST(what_a_handler_leaves_in_the_session_is_not_the_next_message_s),
       TEST(B11_two_copies_of_a_message_at_the_same_instant_have_one_effect),
-      TEST(lanes_are_handled_at_once_each_on_a_connection_of_its_own),
+      ON_POSTGRES(TEST(lanes_are_handled_at_once_each_on_a_connection_of_its_own)),
       TEST(options_that_cannot_work_are_refused_before_any_message),
       TEST(without_an_inbox_a_message_is_tried_again_and_the_text_says_what_to_run),
   };

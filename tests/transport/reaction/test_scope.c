@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 #include "relay/destination.h"
+#include "support/cases.h"
 #include "trilha/reaction.h"
 
 typedef struct hand {
@@ -345,7 +346,6 @@ static void names_that_no_setting_can_have_are_refused(void **state) {
 
 static void an_effect_waits_for_the_disk_whatever_the_database_s_default_is(void **state) {
   scene s;
-  if (!((trilha_fixture *)*state)->is_postgres) skip();
   open_scene(&s, state, NULL);
   run(s.p.pg,
       "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET synchronous_commit = off', current_database()); END $$");
@@ -359,7 +359,6 @@ static void an_effect_waits_for_the_disk_whatever_the_database_s_default_is(void
 
 static void a_handler_may_deallocate_every_statement(void **state) {
   scene s;
-  if (!((trilha_fixture *)*state)->is_postgres) skip();
   open_scene(&s, state, NULL);
   s.hand.before = "DEALLOCATE ALL";
   for (int i = 0; i < 3; i++) assert_int_equal(give(&s, "acme", "-"), TRILHA_OK);
@@ -369,7 +368,6 @@ static void a_handler_may_deallocate_every_statement(void **state) {
 
 static void a_number_that_one_tenant_drew_is_not_told_to_the_next(void **state) {
   scene s;
-  if (!((trilha_fixture *)*state)->is_postgres) skip();
   open_scene(&s, state, NULL);
   run(s.p.pg, "CREATE SEQUENCE numbers");
   s.hand.before = "SELECT nextval('numbers')";
@@ -391,9 +389,9 @@ int main(void) {
       TEST(policies_that_ask_other_settings_are_served_by_their_names),
       TEST(a_connection_that_cannot_be_cleared_is_closed_counted_and_not_used_again),
       TEST(tenants_that_are_handled_at_once_keep_their_own_scopes),
-      TEST(an_effect_waits_for_the_disk_whatever_the_database_s_default_is),
-      TEST(a_handler_may_deallocate_every_statement),
-      TEST(a_number_that_one_tenant_drew_is_not_told_to_the_next),
+      ON_POSTGRES(TEST(an_effect_waits_for_the_disk_whatever_the_database_s_default_is)),
+      ON_POSTGRES(TEST(a_handler_may_deallocate_every_statement)),
+      ON_POSTGRES(TEST(a_number_that_one_tenant_drew_is_not_told_to_the_next)),
       TEST(names_that_no_setting_can_have_are_refused),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
