@@ -1,21 +1,26 @@
 # The phone book: `make help` lists what there is. CI calls only this and .ci/run.
 BUILD ?= build
 TEST_BUILD ?= build-test
+ASAN_BUILD ?= build-asan
 SECONDS ?= 60
 PREFIX ?= /usr/local
 # Options for `meson setup`, used when a build folder is made.
 MESON_FLAGS ?=
+# More options for tools/run-tests.
+RUN_FLAGS =
+# SHARE=yes: test, sanitize and threads each run only their share of the tests (tools/test-shares), as in .ci/run.
+SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format lint tidy sanitize threads valgrind bench bench-large bench-peers fault fuzz memory volume requests handover install clean fresh
+.PHONY: help deps build test demo check format lint tidy sanitize threads model valgrind bench bench-large bench-peers fault fuzz memory volume requests handover install clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
 	@echo
 	@echo 'make test T=base_clock runs one test; make fuzz T=json SECONDS=600 one fuzz target.'
 
-deps: ## install the Debian packages that are missing
+deps: ## install the Debian packages and pinned tools that are missing
 	@tools/install-deps build test check
 	@tools/install-tools test check
 
@@ -29,7 +34,9 @@ build: ## build the program (build/trilha) and the library
 
 test: ## install what is missing, build with fault points, run all tests (T=NAME: one)
 	@tools/install-deps build test
-	@tools/run-tests $(TEST_BUILD) --postgres --times=4 --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(T)
+	@tools/install-tools test || echo "going on: the tests that need schemathesis or Node's pg are skipped"
+	@tools/run-tests $(TEST_BUILD) --postgres --times=4 --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) \
+	  $(RUN_FLAGS) $(if $(SHARE),--share=gcc,$(T))
 
 demo: ## install what is missing, build, and show the main job step by step
 	@tools/install-deps build
@@ -37,7 +44,7 @@ demo: ## install what is missing, build, and show the main job step by step
 	@$(MAKE) --no-print-directory build
 	@$(BUILD)/trilha demo
 
-check: ## what CI checks beside the tests: format, rooms and style, both compilers, exports, headers
+check: ## what CI checks beside the tests: format, rooms and style, linters, both compilers, exports, headers
 	@.ci/run --checks
 
 format: ## format all C sources in place
@@ -50,8 +57,10 @@ tidy: ## check the rules of rooms and style
 	@tools/tidy
 
 # Both with clang; -O1 keeps the reports readable. Without the tests in which they meet no code that others do not show them.
-SANITIZED = CC=clang CXX=clang++ tools/run-tests $(1) --postgres --setup=-Db_sanitize=$(2) --setup=-Db_lundef=false --setup=-Doptimization=1 \
-  --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag))
+# Line tables are all the debug information that reports need, and lld links the many test programs much faster.
+LLD = $(if $(shell command -v ld.lld-14),CC_LD=lld-14 CXX_LD=lld-14)
+SANITIZED = CC=clang CXX=clang++ $(LLD) tools/run-tests $(1) --postgres --setup=-Db_sanitize=$(2) --setup=-Db_lundef=false --setup=-Doptimization=1 \
+  --setup=-Ddebug=false --setup=-Dc_args=-gline-tables-only --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS)
 ADDRESS = address,undefined
 # Suites of rooms in which more than one thread runs.
 THREADED = threads http eventlog registry redaction bus conformance
@@ -61,10 +70,16 @@ STEADY = $$(setarch -R true 2>/dev/null && echo setarch -R)
 sanitize: ## run the tests under the address and undefined behaviour sanitizers
 	@UBSAN_OPTIONS=$${UBSAN_OPTIONS:-halt_on_error=1:abort_on_error=1:print_stacktrace=1} \
 	  LSAN_OPTIONS=suppressions=$(CURDIR)/tests/support/leaks-of-libraries:print_suppressions=0 \
-	  $(call SANITIZED,build-asan,$(ADDRESS)) --times=8 $(if $(T),$(T),--no-suite=tools --no-suite=processes --no-suite=plain)
+	  $(call SANITIZED,$(ASAN_BUILD),$(ADDRESS)) --times=8 \
+	  $(or $(T),$(if $(SHARE),--share=address,--no-suite=tools --no-suite=processes --no-suite=plain))
 
 threads: ## run the tests of rooms with threads under the thread sanitizer
-	@$(STEADY) env $(call SANITIZED,build-tsan,thread) --times=12 $(if $(T),$(T),--no-suite=plain $(foreach suite,$(THREADED),--suite=$(suite)))
+	@$(STEADY) env $(call SANITIZED,build-tsan,thread) --times=12 \
+	  $(or $(T),$(if $(SHARE),--share=thread,--no-suite=plain $(foreach suite,$(THREADED),--suite=$(suite))))
+
+model: ## verify the model of the outbox protocol with Spin and record its digest, so that CI need not
+	@command -v spin >/dev/null || { echo "spin is needed: make deps installs it" >&2; exit 1; }
+	@TRILHA_TEST= python3 tests/model/test_outbox.py && sha256sum tests/model/outbox.pml tests/model/test_outbox.py >tests/model/verified.sha256
 
 valgrind: ## every C test program under valgrind, on both stores (hours; T=NAME: one)
 	@tools/install-deps build test valgrind
@@ -120,4 +135,5 @@ fresh: ## prove `make demo` and `make test` on an empty Debian 12 (root, needs d
 	@tools/try-fresh
 
 clean: ## remove every build folder
-	@rm -rf build build-test build-asan build-tsan build-bench build-fuzz build-gcc build-clang build-install build-ci
+	@rm -rf build build-test build-asan build-asan-fuzz build-tsan build-bench build-fuzz build-gcc build-clang build-install build-ci \
+	  build-tools tools/node/node_modules

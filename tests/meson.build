@@ -2,6 +2,8 @@ if get_option('tests')
   # Whoever uses cmocka says a failure at once; the linker is made to take what the library would otherwise define itself.
   dep_cmocka = declare_dependency(include_directories : include_tests, link_args : '-Wl,-u,test_failures', dependencies : dependency('cmocka'),
     link_with : static_library('test_loud', 'support/loud.c', include_directories : include_tests))
+  # For the env of a test that reads or changes server-wide state: support/skips starts a PostgreSQL server for it alone.
+  own_server = ['TRILHA_TEST_OWN_SERVER=1']
   add_test_setup('default', exe_wrapper : find_program('support/skips'), is_default : true)
   add_test_setup('plain') # for --wrap: meson test --setup=plain --wrap='valgrind -q' base_text
   subdir('base')

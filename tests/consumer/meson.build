@@ -3,7 +3,8 @@ foreach name, program : {'consumer' : 'test_consumer', 'consumer-crash' : 'test_
     'consumer-batch' : 'test_batch', 'consumer-guarantees' : 'test_guarantees'}
   built = executable(program, program + '.c', dependencies : dep_store_fixture)
   foreach store : stores_of_tests
-    test(name + '-' + store, built, protocol : 'tap', suite : name == 'consumer-handover' ? ['consumer'] : ['consumer', 'threads'], timeout : 300, is_parallel : false,
+    test(name + '-' + store, built, protocol : 'tap', timeout : 300, # the handover's bound on resident memory holds only without a sanitizer
+      suite : ['consumer', name == 'consumer-handover' ? 'gcc' : 'threads'],
       env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
   endforeach
 endforeach

@@ -3,8 +3,8 @@ costs_batches = executable('test_costs_batches', 'test_batches.c', 'backlog.c', 
 costs_wire = executable('test_costs_wire', 'test_wire.c', dependencies : [dep_outbox_producer, dep_pq, dep_threads, dep_dl],
   export_dynamic : true)
 foreach name, program : {'batches' : costs_batches, 'wire' : costs_wire}
-  test('costs-' + name, program, protocol : 'tap', suite : ['costs', 'plain'], timeout : 300,
-    env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=postgresql'])
+  test('costs-' + name, program, protocol : 'tap', suite : ['costs', 'plain'], timeout : 300, priority : 1,
+    env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=postgresql'] + own_server)
 endforeach
 # Sanitizers would count themselves.
 if get_option('b_sanitize') == 'none'

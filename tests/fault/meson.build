@@ -9,15 +9,15 @@ foreach name : fault_threaded + fault_processes + ['canaries']
   program = executable('test_fault_' + name, 'test_' + name + '.c', link_with : fault_history, dependencies : dep_outbox_producer)
   foreach store : stores_of_tests
     test('fault-' + name + '-' + store, program, protocol : 'tap',
-      suite : ['fault'] + (name in fault_threaded ? ['threads'] : []) + (name in fault_processes ? ['processes'] : []), timeout : 300, is_parallel : name != 'gap',
-      env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
+      suite : ['fault'] + (name in fault_threaded ? ['threads'] : []) + (name in fault_processes ? ['processes'] : []), timeout : 300,
+      env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store] + (store == 'postgresql' and name in ['idle', 'canaries'] ? own_server : []))
   endforeach
 endforeach
 # On a server of its own, which it kills.
 test('fault-server',
   executable('test_fault_server', 'test_server.c', 'server.c', link_with : [fault_effects, fault_history, postgres_test_fixture],
     dependencies : dep_outbox_producer),
-  protocol : 'tap', suite : ['fault', 'processes'], timeout : 300,
+  protocol : 'tap', suite : ['fault', 'processes'], timeout : 300, priority : 1,
   env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()])
 # The relay and the memory transport: killed, stopped, cut off.
 fault_relay = executable('test_fault_relay', 'test_relay.c', link_with : [fault_effects, fault_history], dependencies : dep_outbox_producer)
@@ -29,7 +29,7 @@ foreach name, more : {'relay-server' : [], 'soak' : ['signed.c']}
   test('fault-' + name,
     executable('test_fault_' + name.underscorify(), 'test_' + name.underscorify() + '.c', 'server.c', more,
       link_with : [fault_effects, fault_history, postgres_test_fixture], dependencies : dep_outbox_producer),
-    protocol : 'tap', suite : ['fault', 'processes'], timeout : 300,
+    protocol : 'tap', suite : ['fault', 'processes'], timeout : 300, priority : 1,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()])
 endforeach
 # SQLite over a disk that lies.
@@ -37,7 +37,7 @@ fault_layer = shared_module('fault_layer', 'layer.c', dependencies : [dep_thread
   name_prefix : '', override_options : ['b_sanitize=none', 'b_lundef=false'])
 test('fault-disk',
   executable('test_fault_disk', 'test_disk.c', link_with : [fault_effects, fault_history], dependencies : dep_outbox_producer),
-  depends : fault_layer, protocol : 'tap', suite : ['fault', 'processes'], timeout : 300,
+  depends : fault_layer, protocol : 'tap', suite : ['fault', 'processes'], timeout : 300, priority : 1,
   env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=sqlite', 'TRILHA_TEST_LAYER=' + fault_layer.full_path()])
 test('fault-outbox-disk',
   executable('test_fault_outbox_disk', 'test_outbox_disk.c', link_with : sqlite_test_fixture, dependencies : dep_outbox_producer),

@@ -1,4 +1,5 @@
 # Each target twice: with libFuzzer (-Dfuzz=true, clang; tools/fuzz runs them), else as a test that replays the kept inputs.
+# libFuzzer starts with the same inputs under the sanitizers, so CI replays them with gcc.
 fuzz_targets = {
   'timestamp' : 'base',
   'encoding' : 'base',
@@ -39,6 +40,6 @@ foreach name, room : fuzz_targets
       include_directories : include_tests, link_args : ['-fsanitize=fuzzer'])
   else
     test('fuzz_' + name, executable('fuzz_' + name, sources, files('replay.c'), dependencies : [get_variable('dep_' + room), fuzz_libraries.get(name, [])],
-      include_directories : include_tests), args : meson.current_source_dir() / 'corpus' / name, protocol : 'tap', suite : 'fuzz')
+      include_directories : include_tests), args : meson.current_source_dir() / 'corpus' / name, protocol : 'tap', suite : ['fuzz', 'gcc'])
   endif
 endforeach

@@ -5,7 +5,7 @@ heap_wraps = ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc', '-
 memory_calls = executable('test_memory_calls', 'test_calls.c', '../support/failing_heap.c', dependencies : dep_store_fixture,
   link_args : heap_wraps)
 foreach store : stores_of_tests
-  test('memory-calls-' + store, memory_calls, protocol : 'tap', suite : 'memory', timeout : 300,
+  test('memory-calls-' + store, memory_calls, protocol : 'tap', suite : 'memory', timeout : 300, priority : 1,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
 endforeach
 memory_volume = executable('test_memory_volume', 'test_volume.c', dependencies : dep_store_fixture)
@@ -16,7 +16,7 @@ endforeach
 memory_threads = executable('test_memory_threads', 'test_threads.c', dependencies : dep_relay_destination,
   link_args : '-Wl,--wrap=pthread_create')
 foreach store : stores_of_tests
-  test('memory-threads-' + store, memory_threads, protocol : 'tap', suite : ['memory', 'threads'], timeout : 300, is_parallel : false,
+  test('memory-threads-' + store, memory_threads, protocol : 'tap', suite : ['memory', 'threads'], timeout : 300,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
 endforeach
 memory_batches = executable('test_memory_batches', 'test_batches.c', '../support/failing_heap.c', dependencies : dep_relay_destination,

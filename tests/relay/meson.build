@@ -6,7 +6,7 @@ foreach name, program : {'relay' : 'test_relay', 'relay-lanes' : 'test_lanes', '
     'relay-quota' : 'test_quota', 'relay-window' : 'test_window', 'relay-session' : 'test_session', 'relay-deprecation' : 'test_deprecation'}
   built = executable(program, program + '.c', dependencies : dep_relay_destination)
   foreach store : name in ['relay-floors', 'relay-session'] ? ['postgresql'] : stores_of_tests # floors and sessions are PostgreSQL's alone
-    test(name + '-' + store, built, protocol : 'tap', suite : ['relay', 'threads'], timeout : 300, is_parallel : false,
-      env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
+    test(name + '-' + store, built, protocol : 'tap', suite : ['relay', 'threads'], timeout : 300,
+      env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store] + (name == 'relay' and store == 'postgresql' ? own_server : []))
   endforeach
 endforeach

@@ -6,7 +6,7 @@ foreach store : ['sqlite', 'postgresql']
     env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   test('serve openapi ' + store, python, args : [files('test_openapi.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
-  test('serve alerts ' + store, python, args : [files('test_alerts.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
+  test('serve alerts ' + store, python, args : [files('test_alerts.py'), exe_trilha], protocol : 'tap', suite : serve_suites, priority : 1,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve outboxes ' + store, python, args : [files('test_outboxes.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
@@ -35,5 +35,5 @@ test('serve restart', python, args : [files('test_restart.py'), exe_trilha], pro
   timeout : 300)
 test('serve prometheus', python, args : [files('test_prometheus.py'), exe_trilha], protocol : 'tap', suite : 'serve', depends : exe_trilha,
   timeout : 300)
-test('serve schemathesis', python, args : [files('test_schemathesis.py'), exe_trilha], protocol : 'tap', suite : 'serve', depends : exe_trilha,
+test('serve schemathesis', python, args : [files('test_schemathesis.py'), exe_trilha], protocol : 'tap', suite : 'serve', priority : 1, depends : exe_trilha,
   timeout : 600)

@@ -1,4 +1,4 @@
-# On both stores; what only one of them can show is skipped by name on the other.
+# On both stores; the faults on SQLite have a case that no sanitizer can run.
 test_unit_session = static_library('test_unit_session', 'session.c', dependencies : dep_outbox_producer)
 dep_unit_session = declare_dependency(link_with : test_unit_session, dependencies : dep_outbox_producer)
 unit_of_work_tests = {
@@ -14,7 +14,8 @@ unit_of_work_tests = {
 }
 foreach name, program : unit_of_work_tests
   foreach store : stores_of_tests
-    test(name + '-' + store, program, protocol : 'tap', suite : ['outbox', 'threads'], timeout : 300,
+    test(name + '-' + store, program, protocol : 'tap', timeout : 300,
+      suite : ['outbox', 'threads'] + (name == 'unit-of-work-faults' and store == 'sqlite' ? ['gcc'] : []),
       env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
   endforeach
 endforeach

@@ -5,6 +5,7 @@ foreach name : ['url', 'migrate', 'append', 'order', 'plans', 'pooler', 'wait']
   test('store-postgres-' + name,
     executable('test_store_postgres_' + name, 'test_' + name + '.c', link_with : postgres_test_fixture,
       dependencies : [dep_store_postgres, dep_pq, dep_postgres_queries, dep_cmocka]),
-    protocol : 'tap', suite : ['store', 'threads'], timeout : 180,
-    env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()])
+    protocol : 'tap', suite : ['store', 'threads'] + (name == 'plans' ? ['gcc'] : []), timeout : 180,
+    env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_SOURCE_ROOT=' + meson.project_source_root()]
+      + (name in ['migrate', 'append', 'plans'] ? own_server : []))
 endforeach
