@@ -151,6 +151,7 @@ def roll(store):
     previous()
     with Deployment(store, PROGRAM) as site:
         site.load_fixture()
+        scenario.make_lanes_due(site)
         old = OldProcesses(site)
         old.must_work_or_stop_clearly()
         assert old.events and old.messages

@@ -56,6 +56,7 @@ def use_log(site):
 
 
 def use_outbox(site):
+    scenario.make_lanes_due(site, "state = 'L'", year=2200)  # the fixture's lease has run out since it was recorded
     assert statuses(site) == {"dispatched": "Dispatched", "dead": "DeadLettered", "behind": "Pending", "failed": "Failed", "discarded": "Discarded",
                               "corrected": "Pending", "retried": "Pending", "leased": "Dispatching", "pending": "Pending"}, statuses(site)
     scenario.enqueue(site, ("dispatched", "next"))
