@@ -190,7 +190,7 @@ static void a_store_opened_in_a_forked_child_has_locks_of_its_own(void **state) 
 
 static void a_forked_child_does_not_keep_the_write_lock_of_a_parent_that_died(void **state) {
   fixture *f = *state;
-  int ready[2], done[2];
+  int ready[2] = {-1, -1}, done[2] = {-1, -1};
   char byte = 0;
   assert_true(pipe2(ready, O_CLOEXEC) == 0 && pipe2(done, O_CLOEXEC) == 0);
   pid_t parent = fork();

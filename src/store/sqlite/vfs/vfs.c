@@ -189,7 +189,7 @@ static int open_file(sqlite3_vfs *vfs, const char *path, sqlite3_file *base, int
   if (f->inner == NULL) return SQLITE_NOMEM;
   memset(f->inner, 0, (size_t)inner->szOsFile);
   int rc = inner->xOpen(inner, path, f->inner, flags, ret_flags);
-  if (rc == SQLITE_OK && (flags & SQLITE_OPEN_WAL) != 0) rc = track_wal(f, path);
+  if (rc == SQLITE_OK && (flags & SQLITE_OPEN_WAL) != 0 && path != NULL) rc = track_wal(f, path);
   if (rc == SQLITE_OK)
     base->pMethods = &other_methods;
   else
