@@ -14,6 +14,8 @@ SELECT h.role_name, d.duty
 FROM (SELECT CASE a.grantee WHEN 0 THEN 'public' ELSE pg_catalog.pg_get_userbyid(a.grantee)::text END, pg_catalog.array_agg(p.proname::text)
     FROM pg_catalog.pg_proc p CROSS JOIN LATERAL pg_catalog.aclexplode(p.proacl) a
     WHERE p.pronamespace = (SELECT c.relnamespace FROM pg_catalog.pg_class c WHERE c.oid = '{{p}}outbox_migration'::pg_catalog.regclass)
+        AND (p.proname <> 'outbox_enqueue' -- not an overload of the application's
+            OR p.oid = pg_catalog.to_regprocedure('{{p}}outbox_enqueue(text, text, text, text, text, text, text, uuid, uuid, text, uuid, text, timestamptz)'))
         AND a.grantee <> p.proowner GROUP BY a.grantee) h(role_name, functions)
 JOIN (VALUES ('producer', ARRAY['outbox_enqueue']),
     ('relay', ARRAY['outbox_claim', 'outbox_fetch', 'outbox_renew', 'outbox_settle']),

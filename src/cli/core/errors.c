@@ -89,6 +89,7 @@ static const explained explanations[] = {
     {"RECONCILE_FAILED", "nem toda pergunta foi respondida", {NULL, NULL}},
     {"PURGE_OPTIONS", "uma opção da limpeza está fora dos limites", {NULL, NULL}},
     {"DUTY_UNKNOWN", "essa função não existe", {NULL, NULL}},
+    {"ROLE_UNKNOWN", "o servidor não tem esse papel", {NULL, NULL}},
     {"GRANT_UNSUPPORTED", "o SQLite não tem papéis", {NULL, NULL}},
     {"LIBRARY_MISSING", "falta neste computador uma biblioteca que isso usa", {NULL, NULL}},
     {"STORE_UNAVAILABLE", "o armazenamento está indisponível", {REMEDY_SERVER}},

@@ -105,11 +105,11 @@
 #define REMEDY_SCHEMA                                                     \
   "give --schema NAME, the schema of the application whose outbox it is", \
       "informe --schema NOME, o schema da aplicação a que o outbox pertence"
-#define REMEDY_GRANT                                                                                                   \
-  "PostgreSQL: grant the role trilha_writer, or trilha_operator to trilha serve, or trilha_reader to read only; "      \
-  "SQLite: check the file's permissions",                                                                              \
-      "PostgreSQL: conceda o papel trilha_writer, ou trilha_operator ao trilha serve, ou trilha_reader só para ler; " \
-      "SQLite: confira as permissões do arquivo"
+#define REMEDY_GRANT                                                                                                    \
+  "PostgreSQL: have the owner run 'trilha grant ROLE --duty writer' (operator for trilha serve, reader to read "        \
+  "only); only the owner may init, grant and revoke; SQLite: check the file's permissions",                             \
+      "PostgreSQL: peça ao dono que rode 'trilha grant ROLE --duty writer' (operator para o trilha serve, reader só " \
+      "para ler); só o dono pode rodar init, grant e revoke; SQLite: confira as permissões do arquivo"
 #define REMEDY_DUTY                                                                                                   \
   "PostgreSQL: have the schema's owner run 'trilha outbox grant ROLE --duty DUTY'; install and grant are the "        \
   "owner's own; SQLite: check the file's permissions",                                                                \

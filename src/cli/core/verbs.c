@@ -61,6 +61,8 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
 /* clang-format off */
 #define SUBCOMMANDS(X) \
   X(init) \
+  X(grant) \
+  X(revoke) \
   X(backup) \
   X(publish) \
   X(events_list) \
@@ -84,6 +86,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(keyring_list) \
   X(outbox_install) \
   X(outbox_grant) \
+  X(outbox_revoke) \
   X(outbox_route) \
   X(outbox_routes) \
   X(outbox_status) \

@@ -2,6 +2,7 @@
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
 #include "cli/core/sqlite_warning.h"
+#include "cli/log/scripts.h"
 
 trilha_cli_words trilha_cli_migration_words(const char *what) {
   static const struct {
@@ -47,6 +48,7 @@ static int print_sql(trilha_cli *cli) {
 static int trilha_cli_run_init(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_options options = trilha_cli_options(cli);
   trilha_error error = {0};
+  if (trilha_cli_wants_scripts(args)) return trilha_cli_run_scripts(cli, args, false);
   if (trilha_cli_has(args, "print-sql")) return print_sql(cli);
   if (trilha_migrate(&options, cli->dry_run, on_migration, cli, &error) != TRILHA_OK) {
     return trilha_cli_fail(cli, &error);
@@ -65,6 +67,7 @@ static const trilha_cli_option init_options[] = {
      NULL,
      {"print the SQL of all migrations instead of running them",
       "mostrar o SQL de todas as migrações em vez de executá-las"}},
+    TRILHA_CLI_SCRIPT_OPTIONS,
     {"dev",
      0,
      TRILHA_CLI_FLAG,
@@ -80,9 +83,10 @@ const trilha_cli_verb trilha_cli_verb_init =
   {.name = "init",
    .summary = {"create or upgrade the store", "criar ou atualizar o armazenamento"},
    .explains = {"Creates what Trilha needs in the store, or brings it up to this version: each migration runs once, "
-                "under a lock. Running it again does no harm.",
+                "under a lock. On PostgreSQL it also repairs the privileges on Trilha's objects. Running it again does no harm.",
                 "Cria no armazenamento o que a Trilha precisa, ou o atualiza para esta versão: cada migração roda "
-                "uma vez, sob uma trava. Rodar de novo não faz mal."},
+                "uma vez, sob uma trava. No PostgreSQL também repara os privilégios sobre os objetos da Trilha. "
+                "Rodar de novo não faz mal."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = init_options,
@@ -92,6 +96,9 @@ const trilha_cli_verb trilha_cli_verb_init =
                  {"tables, roles and grants in a PostgreSQL database",
                   "tabelas, papéis e permissões em um banco PostgreSQL"}},
                 {"trilha init --store postgresql: --print-sql > trilha.sql",
-                 {"the SQL, for those who review it before it runs", "o SQL, para quem o revisa antes de rodar"}}},
+                 {"the SQL, for those who review it before it runs", "o SQL, para quem o revisa antes de rodar"}},
+                {"trilha init --store postgresql: --write-sql migrations",
+                 {"one file per migration, for your migration tool",
+                  "um arquivo por migração, para a sua ferramenta de migração"}}},
    .run = trilha_cli_run_init};
 /* clang-format on */

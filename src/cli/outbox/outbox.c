@@ -6,6 +6,7 @@
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/core/sqlite_warning.h"
+#include "cli/log/scripts.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -65,6 +66,7 @@ static int print_sql(trilha_cli *cli, const trilha_cli_args *args) {
 }
 
 static int trilha_cli_run_outbox_install(trilha_cli *cli, const trilha_cli_args *args) {
+  if (trilha_cli_wants_scripts(args)) return trilha_cli_run_scripts(cli, args, true);
   return trilha_cli_has(args, "print-sql") ? print_sql(cli, args) : trilha_cli_with_outbox(cli, args, install);
 }
 
@@ -436,6 +438,7 @@ static const trilha_cli_option outbox_install_options[] = {
     SCHEMA,
     {"print-sql", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"print the SQL instead, for the producer's own migrations", "mostrar o SQL em vez disso, para as migrações do próprio produtor"}},
+    TRILHA_CLI_SCRIPT_OPTIONS,
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_install =

@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "sqlite_migrations.h"
 #include "sqlite_queries.h"
+#include "store/sqlite/setup.h"
 #include "store/sqlite/sqlite_internal.h"
 
 enum { SPECIFIED = 2 /* the first migrations, which another tool may have made (ruling R13) */ };
@@ -275,20 +276,27 @@ static void add_record_text(trilha_buffer *out, const trilha_sql_migration *m) {
   trilha_buffer_add_string(out, ";\n");
 }
 
+static void add_part(trilha_buffer *out, const trilha_script_part *part) {
+  if (part->first) trilha_buffer_add_format(out, "%s;\n", trilha_sql_sqlite_migration_table);
+  trilha_buffer_add_format(out, "\n-- %s\n%s\n", part->migration->name, part->adopted ? "" : part->migration->sql);
+  add_record_text(out, part->migration);
+}
+
+trilha_script_source trilha_sqlite_script_source(void) {
+  return (trilha_script_source){.migrations = trilha_sql_sqlite_migrations,
+                                .count = TRILHA_SQL_SQLITE_MIGRATION_COUNT,
+                                .begin = trilha_sql_sqlite_begin_write,
+                                .commit = trilha_sql_sqlite_commit,
+                                .add_part = add_part};
+}
+
 trilha_status trilha_sqlite_migrations_sql(trilha_buffer *out, trilha_error *err) {
   trilha_buffer_add_string(out, trilha_sql_sqlite_journal_mode_wal);
   trilha_buffer_add_string(out, ";\n\n");
   trilha_buffer_add_string(out, trilha_sql_sqlite_begin_write);
   trilha_buffer_add_string(out, ";\n\n");
-  trilha_buffer_add_string(out, trilha_sql_sqlite_migration_table);
-  trilha_buffer_add_string(out, ";\n");
-  for (int i = 0; i < TRILHA_SQL_SQLITE_MIGRATION_COUNT; i++) {
-    const trilha_sql_migration *m = &trilha_sql_sqlite_migrations[i];
-    trilha_buffer_add_format(out, "\n-- %s\n", m->name);
-    trilha_buffer_add_string(out, m->sql);
-    trilha_buffer_add_string(out, "\n");
-    add_record_text(out, m);
-  }
+  for (int i = 0; i < TRILHA_SQL_SQLITE_MIGRATION_COUNT; i++)
+    add_part(out, &(trilha_script_part){.migration = &trilha_sql_sqlite_migrations[i], .first = i == 0});
   trilha_buffer_add_string(out, "\n");
   trilha_buffer_add_string(out, trilha_sql_sqlite_commit);
   trilha_buffer_add_string(out, ";\n");

@@ -4,6 +4,7 @@
 #include "sqlite_outbox_migrations.h"
 #include "sqlite_queries.h"
 #include "store/sqlite/outbox/outbox.h"
+#include "store/sqlite/setup.h"
 
 enum { MIGRATIONS = TRILHA_SQL_SQLITE_OUTBOX_MIGRATION_COUNT };
 
@@ -120,18 +121,30 @@ static void print(trilha_buffer *out, const char *sql, const char *prefix) {
   trilha_buffer_add_string(out, ";\n\n");
 }
 
-trilha_status trilha_sqlite_outbox_sql(const char *schema, trilha_buffer *out, trilha_error *err) {
+static void add_part(trilha_buffer *out, const trilha_script_part *part) {
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE];
-  trilha_sqlite_outbox_prefix(schema, prefix);
-  print(out, trilha_sql_sqlite_begin_write, prefix);
-  print(out, trilha_sql_sqlite_outbox_book, prefix);
+  trilha_sqlite_outbox_prefix(part->schema, prefix);
+  if (part->first) print(out, trilha_sql_sqlite_outbox_book, prefix);
+  trilha_buffer_add_format(out, "-- migration %s\n\n", part->migration->name);
+  trilha_outbox_sql(out, part->migration->sql, prefix);
+  trilha_buffer_add_char(out, '\n');
+  trilha_outbox_sql_record(out, trilha_sql_sqlite_outbox_record_printed, part->migration, prefix);
+}
+
+trilha_script_source trilha_sqlite_outbox_script_source(void) {
+  return (trilha_script_source){.migrations = trilha_sql_sqlite_outbox_migrations,
+                                .count = MIGRATIONS,
+                                .begin = trilha_sql_sqlite_begin_write,
+                                .commit = trilha_sql_sqlite_commit,
+                                .add_part = add_part};
+}
+
+trilha_status trilha_sqlite_outbox_sql(const char *schema, trilha_buffer *out, trilha_error *err) {
+  print(out, trilha_sql_sqlite_begin_write, "");
   for (int i = 0; i < MIGRATIONS; i++) {
     const trilha_sql_migration *migration = &trilha_sql_sqlite_outbox_migrations[i];
-    trilha_buffer_add_format(out, "-- migration %s\n\n", migration->name);
-    trilha_outbox_sql(out, migration->sql, prefix);
-    trilha_buffer_add_char(out, '\n');
-    trilha_outbox_sql_record(out, trilha_sql_sqlite_outbox_record_printed, migration, prefix);
+    add_part(out, &(trilha_script_part){.schema = schema, .migration = migration, .first = i == 0});
   }
-  print(out, trilha_sql_sqlite_commit, prefix);
+  print(out, trilha_sql_sqlite_commit, "");
   return trilha_buffer_check(out, err);
 }

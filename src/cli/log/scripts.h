@@ -1,0 +1,28 @@
+/* cli/scripts: the options by which `init` and `outbox install` export their migrations. Room: cli. */
+#ifndef TRILHA_CLI_LOG_SCRIPTS_H
+#define TRILHA_CLI_LOG_SCRIPTS_H
+
+#include "cli/core/cli_internal.h"
+
+/* clang-format off */
+#define TRILHA_CLI_SCRIPT_OPTIONS \
+    {"no-transaction", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
+     {"with --print-sql: no BEGIN and COMMIT, for a migration tool's own transaction", \
+      "com --print-sql: sem BEGIN e COMMIT, para a transação de uma ferramenta de migração"}}, \
+    {"write-sql", 0, TRILHA_CLI_FOLDER, false, 0, "FOLDER", \
+     {"write one file per migration into a migration tool's folder, except those it already has", \
+      "escrever um arquivo por migração na pasta de uma ferramenta de migração, exceto os que ela já tem"}}, \
+    {"file-name", 0, TRILHA_CLI_TEXT, false, 0, "PATTERN", \
+     {"with --write-sql: how files are named; default: {version}_{name}.sql", \
+      "com --write-sql: o nome dos arquivos; padrão: {version}_{name}.sql"}}, \
+    {"pending", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
+     {"with --print-sql or --write-sql: only the migrations that the store lacks", \
+      "com --print-sql ou --write-sql: só as migrações que faltam ao armazenamento"}}
+/* clang-format on */
+
+/* Whether one of these options was given. */
+bool trilha_cli_wants_scripts(const trilha_cli_args *args);
+/* Prints or writes the migrations of the log or of the outbox in --schema. Returns the exit status. */
+int trilha_cli_run_scripts(trilha_cli *cli, const trilha_cli_args *args, bool outbox);
+
+#endif

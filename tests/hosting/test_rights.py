@@ -1,0 +1,220 @@
+# hosting: rights are per database, need no CREATEROLE, and are repaired without touching the application's objects.
+from cluster import APPEND, ENQUEUE, READ, ROOT, SHOP, Cluster, default_privileges, tap
+
+ADVANCE = "core.cursors_advance(text,text,bigint,text[],bigint[],uuid[])"
+
+
+def grant_everything(role):
+    return "".join(f"GRANT ALL ON ALL {kind} IN SCHEMA core, shop TO {role};" for kind in ("TABLES", "SEQUENCES", "ROUTINES"))
+
+
+def test_every_object_is_in_a_manifest_so_default_privileges_give_nothing():
+    with Cluster("anon") as c:
+        c.sql("owner", default_privileges("anon"))
+        assert c.install() == ""
+        unlisted = c.held_by("anon") | c.held_by("-")
+        assert not unlisted, f"list these in sql/postgres/rights: {sorted(unlisted)}"
+        assert not any(c.may("anon", statement) for statement in (READ, APPEND, ENQUEUE, "CREATE TABLE core.mine ()"))
+
+
+def test_an_owner_without_createrole_grants_and_revokes_each_duty():
+    allowed = {"writer": [True, True, False], "operator": [True, False, True], "reader": [True, False, False]}
+    statements = (READ, APPEND, "SELECT count(*) FROM core.audit_log")
+    with Cluster(*allowed) as c:
+        assert c.trilha("owner", "init").err == ""
+        assert c.sql(None, "SELECT count(*) FROM pg_roles WHERE rolname ~ '^trilha_(writer|operator|reader)'") == [("0",)]
+        closed = c.privileges()
+        assert "trilha grant" in c.trilha("writer", "events", "list", status=4).err
+        for duty, expected in allowed.items():
+            assert c.trilha("owner", "grant", duty, "--duty", duty).err == ""
+            assert [c.may(duty, statement) for statement in statements] == expected, duty
+        c.publish("writer")
+        assert "P-1" in c.trilha("reader", "events", "replay").out
+        c.trilha("writer", "grant", "reader", "--duty", "writer", status=1)
+        assert "rights.unchecked" in c.trilha("writer", "init").err
+
+        c.trilha("owner", "grant", "writer", "--duty", "reader")
+        c.trilha("owner", "revoke", "writer", "--duty", "writer")
+        assert c.held_by("writer") == c.held_by("reader")
+        for duty in allowed:
+            assert c.trilha("owner", "revoke", duty).err == ""
+        assert c.privileges() == closed
+
+
+def test_mistakes_name_their_cause_and_odd_role_names_work():
+    with Cluster() as c:
+        assert "trilha init" in c.trilha("owner", "grant", "owner", "--duty", "reader", status=1).err
+        c.trilha("owner", "init")
+        assert 'no role "Nobody"' in c.trilha("owner", "grant", "Nobody", "--duty", "reader", status=1).err
+        assert 'no role "Nobody"' in c.trilha("owner", "revoke", "Nobody", status=1).err
+        assert "writer, operator or reader" in c.trilha("owner", "grant", "owner", "--duty", "relay", status=2).err
+        assert "outbox install" in c.trilha("owner", "outbox", "revoke", "owner", *SHOP, status=1).err
+        assert "SQLite has no roles" in c.run("grant", "owner", "--duty", "reader").err
+        assert "still has access" in c.trilha("owner", "revoke", "owner").err and c.may("owner", APPEND)
+        odd = "Zé's \"app\" %s; --"
+        c.sql(None, "CREATE ROLE \"" + odd.replace('"', '""') + "\" LOGIN PASSWORD 'pw'")
+        c.trilha("owner", "grant", odd, "--duty", "reader")
+        assert c.may(odd, READ) and c.trilha("owner", "init").err == ""
+        c.trilha("owner", "revoke", odd)
+        assert not c.may(odd, READ)
+
+
+def test_staging_does_not_reach_production():
+    with Cluster("second", "staging_app", "old_app") as c:
+        c.sql(None, "ALTER ROLE owner CREATEROLE; ALTER ROLE second CREATEROLE")
+        c.create_database("staging", "second")
+        assert c.trilha("owner", "init").err == ""
+        warning = c.trilha("second", "init", database="staging").err
+        assert "trilha_writer" in warning and "(app)" in warning and "trilha revoke" in warning, warning
+        c.trilha("second", "grant", "staging_app", "--duty", "writer", database="staging")
+        c.publish("staging_app", "staging")
+        assert not c.may("staging_app", READ) and not c.may("staging_app", APPEND)
+
+        c.sql("owner", "GRANT trilha_writer TO old_app")
+        assert c.may("old_app", APPEND) and c.may("old_app", APPEND, "staging")
+        assert "member of: trilha_writer" in c.trilha("owner", "revoke", "old_app").err
+        for duty in ("writer", "operator", "reader"):
+            c.trilha("owner", "revoke", "trilha_" + duty)
+        assert c.trilha("owner", "init").err == ""
+        assert not c.may("old_app", READ) and c.may("old_app", APPEND, "staging")
+        c.trilha("owner", "grant", "trilha_writer", "--duty", "writer")
+        assert c.may("old_app", APPEND)
+
+
+def test_a_cluster_wide_role_with_dangerous_attributes_is_refused():
+    with Cluster() as c:
+        c.sql(None, "CREATE ROLE trilha_reader BYPASSRLS")
+        assert "BYPASSRLS" in c.trilha("owner", "init", status=1).err
+        assert c.privileges() == set()
+
+
+def test_an_owner_with_only_schemas_installs_directly_and_by_script():
+    with Cluster("tenant", "app") as c:
+        c.create_database("scripted", "owner")
+        for database in ("app", "scripted"):
+            c.sql(None, "CREATE SCHEMA core AUTHORIZATION tenant; CREATE SCHEMA shop AUTHORIZATION tenant; GRANT USAGE ON SCHEMA core TO owner", database)
+        assert c.install("tenant") == "" and c.install("tenant") == ""
+        for words in (("init",), ("outbox", "install", *SHOP)):
+            c.sql("tenant", c.run(*words, "--print-sql", "--store", "postgresql:").out, "scripted")
+        assert c.privileges("scripted") == c.privileges() and ("core", "tenant", "owner", "USAGE") in c.privileges()
+        c.trilha("tenant", "grant", "app", "--duty", "writer", database="scripted")
+        c.publish("app", "scripted")
+
+
+def test_a_schema_of_another_owner_is_enough_and_a_missing_usage_is_named():
+    with Cluster("tenant", "app") as c:
+        c.sql("owner", "CREATE SCHEMA core; GRANT ALL ON SCHEMA core TO tenant")
+        c.trilha("tenant", "init")
+        assert "GRANT USAGE ON SCHEMA core TO app" in c.trilha("tenant", "grant", "app", "--duty", "reader").err
+        c.sql("owner", "GRANT USAGE ON SCHEMA core TO app")
+        assert c.may("app", READ)
+
+
+def test_the_applications_objects_keep_their_rights():
+    with Cluster("app") as c:
+        for schema in ("core", "shop"):
+            c.sql("owner", f"CREATE SCHEMA {schema}; GRANT ALL ON SCHEMA {schema} TO PUBLIC; CREATE TABLE {schema}.outbox_legacy (id serial);"
+                  + "".join(f"CREATE FUNCTION {schema}.{name} RETURNS int LANGUAGE sql AS 'SELECT 1';"
+                            for name in ("inbox_unread()", "outbox_quotas(date)", "outbox_enqueue(date)", "cursors_read(date)")))
+        c.sql("owner", grant_everything("app, PUBLIC"))
+        before = c.privileges()
+        names = {row[0] for row in before}
+        assert c.install() == "" and c.install() == ""
+        assert {row for row in c.privileges() if row[0] in names} == before and c.held_by("-") == names - {"core", "shop"}
+        c.sql(None, "CREATE ROLE worker")
+        c.trilha("owner", "outbox", "grant", "worker", *SHOP, "--duty", "producer")
+        assert "shop.outbox_enqueue(date)" not in c.held_by("worker")
+        c.trilha("owner", "outbox", "grant", "app", *SHOP, "--duty", "producer")
+        c.trilha("owner", "outbox", "revoke", "app", *SHOP)
+        assert c.held_by("app") == names - {"core", "shop"} and c.may("app", "SELECT shop.inbox_unread()")
+
+
+def test_every_kind_of_drift_is_reported_and_repaired():
+    with Cluster("app", "anon", "friend", "colony") as c:
+        c.sql(None, "ALTER ROLE owner CREATEROLE")
+        c.install()
+        c.trilha("owner", "grant", "app", "--duty", "writer")
+        c.trilha("owner", "outbox", "grant", "app", *SHOP, "--duty", "producer")
+        c.sql("owner", f"GRANT USAGE ON SCHEMA core TO colony; GRANT EXECUTE ON FUNCTION {ADVANCE} TO colony; GRANT USAGE ON SCHEMA shop TO anon")
+        right = c.privileges()
+        c.sql("owner", grant_everything("PUBLIC") + grant_everything("anon WITH GRANT OPTION") + """
+            GRANT ALL ON SCHEMA core TO anon, PUBLIC; GRANT SELECT ON core.event_log TO app WITH GRANT OPTION;
+            GRANT INSERT ON core.event_log TO app; GRANT UPDATE (payload) ON core.event_log TO friend;
+            REVOKE INSERT (action) ON core.audit_log FROM app; REVOKE ALL ON ALL ROUTINES IN SCHEMA shop FROM app;
+            REVOKE USAGE ON SCHEMA core FROM app; REVOKE ALL ON shop.outbox_lane FROM owner""")
+        c.sql("anon", "GRANT SELECT (payload) ON core.event_log TO friend; GRANT SELECT ON shop.outbox_message TO friend")
+        drifted = c.privileges()
+        planned = c.trilha("owner", "init", "--dry-run", "--verbose").err
+        assert "would repair: role anon has privileges outside" in planned and "GRANT USAGE ON SCHEMA core TO app" in planned, planned
+        assert c.privileges() == drifted
+        warnings = c.install()
+        assert all(f"repaired: role {role} " in warnings for role in ("anon", "app", "friend", "public", "owner")), warnings
+        assert c.privileges() == right, c.privileges() ^ right
+        assert c.install() == ""
+
+        c.sql(None, "ALTER TABLE core.audit_log OWNER TO anon; ALTER FUNCTION shop.outbox_routes OWNER TO anon")
+        assert "have the object's owner run: ALTER TABLE core.audit_log OWNER TO owner" in c.trilha("owner", "init", status=1).err
+        c.install(None)
+        assert c.privileges() == right, c.privileges() ^ right
+
+        c.create_database("restored", "owner")
+        dump = c.server.client("pg_dump", "--no-privileges", "--no-owner", c.url("owner"))
+        c.server.client("psql", "-Xq", "-v", "ON_ERROR_STOP=1", c.url("owner", "restored"), stdin=dump)
+        c.install(database="restored")
+        assert c.privileges("restored") == {row for row in right if row[2] not in ("colony", "anon")}
+
+
+def test_a_dropped_role_does_not_pass_its_duty_to_a_namesake():
+    with Cluster("app") as c:
+        c.trilha("owner", "init")
+        c.trilha("owner", "grant", "app", "--duty", "writer")
+        c.sql(None, "DROP OWNED BY app; DROP ROLE app")
+        assert "role app no longer exists" in c.trilha("owner", "init").err
+        c.sql(None, "CREATE ROLE app")
+        c.trilha("owner", "init")
+        assert c.held_by("app") == set()
+
+
+def test_an_upgrade_by_a_superuser_keeps_the_releases_duties_and_closes_its_holes():
+    duties = ("producer", "relay", "consumer", "operator")
+    with Cluster("anon", *duties) as c:
+        c.sql("owner", default_privileges("anon"))
+        c.install_release()
+        c.sql("owner", "".join(f"SELECT shop.outbox_grant('{duty}', '{duty}');" for duty in duties))
+        c.sql("owner", "GRANT ALL ON ALL FUNCTIONS IN SCHEMA shop TO anon")
+        assert c.may("anon", APPEND)
+        released = {row for row in c.privileges() if row[2] != "anon"}
+        planned = c.trilha("owner", "outbox", "install", *SHOP, "--dry-run").err
+        assert "role anon" in planned and planned.count("would repair") == 1, planned
+        warnings = c.install(None)
+        assert warnings.count("repaired") == warnings.count("repaired: role anon") == 2, warnings
+        now = c.privileges()
+        kept = {row[0] for row in now}
+        assert {row for row in released if row[0] in kept} <= now
+        assert c.held_by("anon") == set() and {row[1] for row in now} == {"owner"}
+        assert set(c.sql("owner", "SELECT role_name, duty FROM shop.outbox_duty")) == {(duty, duty) for duty in duties}
+        for duty in duties:  # granting again adds nothing: the holders got the new functions with the upgrade
+            c.sql("owner", f"SELECT shop.outbox_grant('{duty}', '{duty}')")
+        assert c.privileges() == now
+        c.trilha("owner", "outbox", "revoke", "relay", *SHOP, "--duty", "relay")
+        c.sql(None, "DROP ROLE relay")
+
+
+def test_the_specified_tables_are_adopted_directly_and_by_script():
+    specified = "".join(path.read_text(encoding="utf-8") for path in sorted((ROOT / "sql/postgres/migrations").glob("202608*.sql")))
+    with Cluster() as c:
+        c.create_database("scripted", "owner")
+        for database in ("app", "scripted"):
+            c.sql("owner", specified + APPEND, database)
+        c.sql("owner", "ALTER TABLE core.event_log ALTER origem DROP NOT NULL")
+        assert "column event_log.origem" in c.trilha("owner", "init", status=1).err
+        c.sql("owner", "ALTER TABLE core.event_log ALTER origem SET NOT NULL")
+        assert c.trilha("owner", "init").out.count("adopted") == 2
+        c.sql("owner", c.trilha("owner", "init", "--print-sql", "--pending", database="scripted").out, "scripted")
+        for database in ("app", "scripted"):
+            c.publish("owner", database)
+            assert c.sql("owner", READ, database) == [("2",)]
+
+
+if __name__ == "__main__":
+    tap.run(globals())
