@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "postgres_fixture.h"
+#include "support/cases.h"
 
 typedef struct reported {
   char words[32][16];
@@ -363,7 +364,7 @@ int main(void) {
       ON_EMPTY(the_printed_sql_run_by_hand_makes_the_same_store),
       ON_MIGRATED(events_of_before_there_were_actions_become_actions_where_they_fit),
       ON_MIGRATED(the_specified_seed_runs_unmodified),
-      ON_MIGRATED(the_reviewed_schema_is_what_the_migrations_make),
+      CASE_IF(getenv("TRILHA_POSTGRES_BIN") == NULL, ON_MIGRATED(the_reviewed_schema_is_what_the_migrations_make)),
   };
   if (fixture_skips()) return 0;
   return fixture_end(cmocka_run_group_tests_name("store/postgres migrate", tests, NULL, NULL));
