@@ -15,6 +15,10 @@ from postgres import Error, disconnect, query  # program puts tests/support on t
 from stores import Store, order, parsed
 
 SERVER = os.environ.get("TRILHA_TEST_POSTGRES_URL", "")
+# Trilha takes a copy of the template for a restored database, and would report it: record the copy's identity as the installed one.
+ADOPT_COPY = """DO $$ BEGIN IF to_regclass('core.restore_step') IS NOT NULL THEN
+    INSERT INTO core.restore_step (id, action, identity, user_name) VALUES (2, 'installed', core.restore_identity(), 'tests');
+END IF; END $$"""
 
 
 def psql(url, *words, **more):
@@ -54,6 +58,9 @@ class Database:
         query_patiently(f"CREATE DATABASE {self.name}" + (f" TEMPLATE {template()}" if self.migrated else ""))
         base, _, options = SERVER.partition("?")
         self.url = base.rsplit("/", 1)[0] + "/" + self.name + ("?" + options if options else "")
+        if self.migrated:
+            query(self.url, ADOPT_COPY)
+            disconnect(self.url)
         return self
 
     def __exit__(self, *_):

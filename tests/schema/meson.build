@@ -10,13 +10,14 @@ schema_sources = {
 foreach name : ['suite', 'reference', 'verdicts', 'report', 'annotate', 'hostile', 'compile', 'memory']
   test('schema_' + name, executable('test_schema_' + name, 'test_' + name + '.c', 'schema_test.c',
     schema_sources.get(name, []), dependencies : [dep_schema, dep_cmocka], link_args : schema_wraps.get(name, [])), protocol : 'tap', env : schema_env,
-    suite : name == 'reference' ? ['schema', 'plain'] : 'schema', timeout : 120) # fuzz_verdict asks the same under the sanitizers
+    suite : ['schema'] + {'reference' : ['plain'], 'verdicts' : ['gcc']}.get(name, []), timeout : 120) # fuzz_verdict asks the same under the sanitizers
 endforeach
 
 # The inside of the room: patterns and formats.
 foreach name : ['pattern', 'pattern_ways', 'pattern_agreement', 'format']
   test('schema_' + name, executable('test_schema_' + name, 'test_' + name + '.c',
-    dependencies : [dep_schema, dep_cmocka, dep_threads]), protocol : 'tap', env : schema_env, suite : 'schema', timeout : 120)
+    dependencies : [dep_schema, dep_cmocka, dep_threads]), protocol : 'tap', env : schema_env, timeout : 120,
+    suite : name == 'pattern_ways' ? ['schema', 'gcc'] : 'schema') # it bounds CPU time
 endforeach
 
 # Patterns against the regular expressions of ECMAScript itself.
