@@ -182,9 +182,17 @@ static void a_commit_that_the_server_turned_into_a_rollback_counts_as_failed(voi
 static void a_reset_of_all_settings_drops_no_event_in_silence(void **state) {
   session s;
   session_open(&s, *state, true);
-  for (int raises_again = 0; s.p.pg != NULL && raises_again < 2; raises_again++) { /* SQLite has no such statement */
+  for (int variant = 0; s.p.pg != NULL && variant < 4; variant++) { /* SQLite has no such statement */
+    const bool raises_again = variant % 2 == 1, adopted = variant >= 2;
     trilha_unit_of_work_result result;
-    session_begin(&s);
+    if (adopted) {
+      session_run(&s, "BEGIN; SAVEPOINT before");
+      CHECKED(trilha_unit_of_work_adopt(s.unit, 0, error));
+      session_say(&s, "E0");
+      session_run(&s, "ROLLBACK TO SAVEPOINT before"); /* empties the mark too, and is no reset */
+    } else {
+      session_begin(&s);
+    }
     session_run(&s, "RESET ALL"); /* before the first event there is nothing to forget */
     session_run(&s, INSERT);
     session_say(&s, "E1");

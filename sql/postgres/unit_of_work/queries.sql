@@ -39,6 +39,18 @@ SELECT pg_catalog.current_setting('trilha.unit_of_work', true),
     (extract(epoch FROM pg_catalog.transaction_timestamp()) OPERATOR(pg_catalog.*) 1000000)::pg_catalog.int8,
     pg_catalog.pg_current_xact_id_if_assigned();
 
+-- name: unit_witness_take
+-- $1: the unit's random key. Takes a shared advisory lock, with the first event of an adopted transaction. A rollback that undoes
+-- that event releases the lock; RESET ALL and pg_advisory_unlock_all() do not.
+SELECT pg_catalog.pg_advisory_xact_lock_shared($1::pg_catalog.int8);
+
+-- name: unit_witness_held
+-- $1: the same key. No locks. Scans the server's lock table, so it is asked only when the mark is missing.
+SELECT pg_catalog.count(*) FROM pg_catalog.pg_locks
+WHERE locktype OPERATOR(pg_catalog.=) 'advisory' AND pid OPERATOR(pg_catalog.=) pg_catalog.pg_backend_pid()
+    AND ((classid::pg_catalog.int8 OPERATOR(pg_catalog.<<) 32) OPERATOR(pg_catalog.|) objid::pg_catalog.int8)
+        OPERATOR(pg_catalog.=) $1::pg_catalog.int8;
+
 -- name: unit_savepoint
 -- No locks.
 SAVEPOINT {{p}};

@@ -176,9 +176,23 @@ static int64_t read_mark(const trilha_pg_unit *u, const PGresult *result) {
   return strncmp(text, u->token, size) == 0 && text[size] == '.' ? strtoll(text + size + 1, NULL, 10) : 0;
 }
 
-/* In an adopted transaction a reset cannot be told from a rollback to a savepoint of before the adoption. */
-static trilha_status check_not_reset(const trilha_pg_unit *u, const PGresult *result, trilha_error *err) {
-  if (u->adopted || !u->marked || PQgetvalue(result, 0, 0)[0] != '\0') return TRILHA_OK;
+/* Runs a query about the advisory lock that stands for "this transaction has events that were not rolled back". */
+static trilha_status ask_witness(trilha_pg_unit *u, const char *sql, PGresult **ret_result, trilha_error *err) {
+  char key[24];
+  bool answered = false;
+  snprintf(key, sizeof key, "%llu", strtoull(u->token, NULL, 16) >> 1);
+  return ask(u, sql, key, ret_result, &answered, err);
+}
+
+/* In an adopted transaction a rollback to a savepoint from before the adoption empties the mark too. Such a rollback
+ * also releases the witness lock, which RESET ALL does not. */
+static trilha_status check_not_reset(trilha_pg_unit *u, const PGresult *result, trilha_error *err) {
+  if (!u->marked || PQgetvalue(result, 0, 0)[0] != '\0') return TRILHA_OK;
+  if (u->adopted) {
+    TRILHA_PG_RESULT_SCOPED *held = NULL;
+    trilha_status status = ask_witness(u, trilha_sql_postgres_unit_unit_witness_held, &held, err);
+    if (status != TRILHA_OK || number(held, 0) == 0) return status;
+  }
   return trilha_error_set(err, TRILHA_USAGE, "UNIT_OF_WORK_RESET",
                           "RESET ALL made the transaction forget its events, so it is not stored: reset settings by "
                           "name, or between transactions");
@@ -196,6 +210,8 @@ static trilha_status mark(trilha_unit_store *store, int64_t new_mark, int64_t *r
   *ret_before = read_mark(u, r);
   *ret_same = number(r, 1) == u->began_us;
   if (*ret_same) status = check_not_reset(u, r, err);
+  if (status == TRILHA_OK && *ret_same && u->adopted && *ret_before == 0)
+    status = ask_witness(u, trilha_sql_postgres_unit_unit_witness_take, NULL, err);
   u->marked = true;
   return status;
 }
