@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/store_url.h"
 #include "config/config_internal.h"
 #include "config/yaml.h"
 #include "config_schema.h" /* generated: docs/trilha.schema.json */
@@ -343,6 +344,8 @@ trilha_setting_origin trilha_config_origin(const trilha_config *config, trilha_s
 
 /* user:password@ and every parameter of a URL: too much hidden rather than too little. */
 void trilha_config_show_url(trilha_text url, trilha_buffer *out) {
+  const size_t whole = url.size;
+  url.size = trilha_store_url_password_at(url);
   size_t scheme = 0, at = 0, colon = 0, question = url.size;
   for (size_t i = 0; i + 2 < url.size && scheme == 0; i++)
     if (memcmp(url.data + i, "://", 3) == 0) scheme = i + 3;
@@ -360,6 +363,7 @@ void trilha_config_show_url(trilha_text url, trilha_buffer *out) {
   }
   if (scheme != 0 && question != url.size) trilha_buffer_add_string(out, "?****");
   if (scheme == 0 && question != url.size) trilha_buffer_append(out, url.data + question, url.size - question);
+  if (url.size < whole && question == url.size) trilha_buffer_add_string(out, "****");
 }
 
 void trilha_config_show(const trilha_config *config, trilha_setting setting, trilha_buffer *out) {

@@ -9,6 +9,7 @@
 
 #include "base/error.h"
 #include "eventlog/eventlog_internal.h"
+#include "eventlog/outage.h"
 #include "eventlog/read_ahead.h"
 
 enum { STREAM_PAGE_ROWS = 500, AHEAD_PAGE_ROWS = 1000, STREAM_WAIT_MS = 250 };
@@ -117,10 +118,12 @@ static trilha_status wait_for_more(trilha_eventlog *log, const trilha_stream_opt
 
 static trilha_status stream(trilha_eventlog *log, const trilha_stream_options *options, trilha_event_handler handler,
                             void *user, page *p, int64_t *cursor, trilha_error *err) {
+  bool in_outage = false;
   while (!asked_to_stop(options)) {
     if (options->until != 0 && *cursor >= options->until) return TRILHA_OK;
     int64_t scanned_to = *cursor;
     trilha_status status = read_page(log, options, *cursor, p, &scanned_to, err);
+    if (trilha_eventlog_waits_out(log, options, status, &in_outage, err)) continue;
     if (status == TRILHA_OK) status = deliver(p, options, handler, user, cursor, err);
     if (status != TRILHA_OK) return status;
     bool whole = p->count == 0 || *cursor == p->events[p->count - 1].sequence_number;

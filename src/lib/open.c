@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/store_url.h"
 #include "lib/handle.h"
 #include "store/postgres/postgres.h"
 #include "store/sqlite/sqlite.h"
@@ -19,8 +20,8 @@ static const struct {
 };
 
 const trilha_adapter *trilha_adapter_find(trilha_text url_or_kind) {
-  const char *colon = trilha_text_find(url_or_kind, ':');
-  trilha_text scheme = {url_or_kind.data, colon == NULL ? url_or_kind.size : (size_t)(colon - url_or_kind.data)};
+  const char *kind = trilha_store_url_kind_name(url_or_kind);
+  trilha_text scheme = *kind == '\0' ? url_or_kind : trilha_text_of(kind);
   for (size_t i = 0; i < sizeof adapters / sizeof adapters[0]; i++)
     if (trilha_text_is(scheme, adapters[i].scheme)) return &adapters[i].adapter;
   return NULL;
@@ -29,10 +30,8 @@ const trilha_adapter *trilha_adapter_find(trilha_text url_or_kind) {
 static trilha_status open_store(const trilha_options *options, bool unmigrated, trilha_store **ret_store,
                                 trilha_error *err) {
   trilha_text url = trilha_text_of(options->store_url == NULL ? "sqlite:trilha.db" : options->store_url);
-  const trilha_adapter *adapter = trilha_text_find(url, ':') == NULL ? NULL : trilha_adapter_find(url);
-  if (adapter == NULL) /* the text is not repeated: it may hold a password */
-    return trilha_error_set(err, TRILHA_USAGE, "STORE_URL_INVALID",
-                            "the store must be given as sqlite:PATH or postgresql://USER@HOST:PORT/DATABASE");
+  const trilha_adapter *adapter = trilha_adapter_find(trilha_text_of(trilha_store_url_kind_name(url)));
+  if (adapter == NULL) return trilha_store_url_refuse(url, "the store", err);
   trilha_store_options store_options = {.url = url,
                                         .lock_timeout_ms = options->lock_timeout_ms,
                                         .allow_unmigrated = unmigrated,

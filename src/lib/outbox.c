@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/store_url.h"
 #include "lib/handle.h"
 #include "outbox/outbox.h"
 #include "relay/relay.h"
@@ -33,11 +34,11 @@ static const struct {
      SCAN_MS_POSTGRES, REACTIONS_POSTGRES},
 };
 
-/* By the part before a colon, or the whole; -1: none. */
-static int find_adapter(const char *url_or_kind, bool needs_colon) {
-  const char *colon = url_or_kind == NULL ? NULL : strchr(url_or_kind, ':');
-  if (url_or_kind == NULL || (needs_colon && colon == NULL)) return -1;
-  trilha_text scheme = {url_or_kind, colon == NULL ? strlen(url_or_kind) : (size_t)(colon - url_or_kind)};
+/* By a connection string or, unless `needs_url`, by the bare name of a kind; -1: none. */
+static int find_adapter(const char *url_or_kind, bool needs_url) {
+  if (url_or_kind == NULL) return -1;
+  const char *kind = trilha_store_url_kind_name(trilha_text_of(url_or_kind));
+  trilha_text scheme = trilha_text_of(*kind == '\0' && !needs_url ? url_or_kind : kind);
   for (size_t i = 0; i < sizeof adapters / sizeof adapters[0]; i++)
     if (trilha_text_is(scheme, adapters[i].scheme)) return (int)i;
   return -1;
@@ -47,10 +48,7 @@ static int find_adapter(const char *url_or_kind, bool needs_colon) {
 
 static trilha_status check_place(const trilha_outbox_options *options, int *ret_adapter, trilha_error *err) {
   *ret_adapter = find_adapter(options->url, true);
-  if (*ret_adapter < 0) /* the text is not repeated: it may hold a password */
-    return trilha_error_set(
-        err, TRILHA_USAGE, "STORE_URL_INVALID",
-        "the producer's database must be given as sqlite:PATH or postgresql://USER@HOST:PORT/DATABASE");
+  if (*ret_adapter < 0) return trilha_store_url_refuse(trilha_text_of(options->url), "the producer's database", err);
   return options->schema == NULL ? TRILHA_OK : trilha_outbox_schema_check(options->schema, err);
 }
 

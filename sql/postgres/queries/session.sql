@@ -3,7 +3,29 @@
 -- name: session_greeting
 -- No locks. Tells a transaction-mode pooler (another process answers than the one that greeted) and what we need of the server.
 SELECT pg_catalog.pg_backend_pid(), pg_catalog.current_setting('server_encoding'),
-    pg_catalog.current_setting('server_version_num')::int4;
+    pg_catalog.current_setting('server_version_num')::int4,
+    pg_catalog.current_setting('transaction_read_only')::bool, pg_catalog.pg_postmaster_start_time();
+
+-- name: pooler_backend
+-- No locks. Which session serves this transaction.
+SELECT pg_catalog.pg_backend_pid();
+
+-- name: pooler_listen
+-- No locks. In this and the next three queries PID is replaced by the pid of the session under test.
+LISTEN trilha_pooler_test_PID;
+
+-- name: pooler_notify
+-- Takes the notification queue's lock while it commits.
+NOTIFY trilha_pooler_test_PID;
+
+-- name: pooler_listening
+-- No locks. No row when a pooler only emulates LISTEN.
+SELECT pg_catalog.pg_backend_pid() FROM pg_catalog.pg_listening_channels() AS channel
+WHERE channel OPERATOR(pg_catalog.=) 'trilha_pooler_test_PID';
+
+-- name: pooler_unlisten
+-- No locks.
+UNLISTEN trilha_pooler_test_PID;
 
 -- name: session_settings
 -- Direct connections only: the server notices within about 25 s that a client's machine is gone. No locks.
@@ -17,10 +39,11 @@ SELECT pg_catalog.set_config('tcp_keepalives_idle', '10', false),
 SELECT pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', false);
 
 -- name: session_of_relay
--- $1 lock timeout in ms. Direct connections only. No locks. What transaction_begin_write, transaction_settings and transaction_durable
+-- $1 lock timeout in ms; $2 true where a read-only default may mark a demoted primary, and must hold.
+-- Direct connections only. No locks. What transaction_begin_write, transaction_settings and transaction_durable
 -- give one transaction, for all of the session, whatever the defaults of the role or the database are. Change them together.
 SELECT pg_catalog.set_config('default_transaction_isolation', 'read committed', false),
-    pg_catalog.set_config('default_transaction_read_only', 'off', false),
+    CASE WHEN NOT $2::bool THEN pg_catalog.set_config('default_transaction_read_only', 'off', false) END,
     pg_catalog.set_config('statement_timeout', '0', false), pg_catalog.set_config('lock_timeout', $1::int8::text, false),
     pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', false),
     pg_catalog.set_config('enable_seqscan', 'off', false), pg_catalog.set_config('enable_bitmapscan', 'off', false),
@@ -35,6 +58,10 @@ BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY;
 -- name: transaction_begin_write
 -- No locks yet. Each statement sees what was committed before it, whatever the database's default is.
 BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE;
+
+-- name: transaction_begin_write_if_allowed
+-- No locks yet. Replaces transaction_begin_write where there are several hosts: its writes fail on a server that was set read-only.
+BEGIN ISOLATION LEVEL READ COMMITTED;
 
 -- name: transaction_settings
 -- $1 statement timeout, $2 lock timeout, both ms; $3 plan_cache_mode. For the transaction only: behind a pooler the session
@@ -84,7 +111,7 @@ ROLLBACK;
 SELECT pg_catalog.pg_try_advisory_lock_shared(1953655148, 1);
 
 -- name: listen
--- No locks; never through a pooler.
+-- No locks; never through a pooler in transaction mode.
 LISTEN trilha_event_log;
 
 -- name: notify

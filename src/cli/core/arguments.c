@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/store_url.h"
 #include "cli/core/cli_internal.h"
 
 static void blank(char *from, const char *to) {
@@ -18,12 +19,13 @@ static void blank_secrets(char *url) {
 
 void trilha_cli_hide_secrets(int argc, char **argv) {
   for (int i = 1; i < argc; i++) {
-    char *scheme = strstr(argv[i], "postgres");
-    char *url = scheme == NULL ? NULL : strstr(scheme, "://");
-    if (url == NULL) continue;
+    char *url = strstr(argv[i], "://");
+    size_t size = strlen(argv[i]), password = trilha_store_url_password_at(trilha_text_of(argv[i]));
+    if (url == NULL && password == size) continue;
     char *copy = strdup(argv[i]);
     if (copy == NULL) continue; /* nothing works any more without memory; the run ends with that error */
-    blank_secrets(url + 3);
+    if (url != NULL) blank_secrets(url + 3);
+    blank(argv[i] + password, argv[i] + size); /* to the end: where an unquoted password stops is not known */
     argv[i] = copy;
   }
 }

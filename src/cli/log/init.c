@@ -1,4 +1,5 @@
 /* cli/log/init: `trilha init`: the store's schema, created or upgraded. */
+#include "base/store_url.h"
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
 #include "cli/core/sqlite_warning.h"
@@ -32,7 +33,7 @@ static void on_migration(void *user, const char *name, const char *what) {
 }
 
 static bool is_postgres(const char *url) {
-  return url != NULL && (strncmp(url, "postgresql:", 11) == 0 || strncmp(url, "postgres:", 9) == 0);
+  return url != NULL && trilha_store_url_kind(trilha_text_of(url)) == TRILHA_STORE_KIND_POSTGRES;
 }
 
 static int print_sql(trilha_cli *cli) {

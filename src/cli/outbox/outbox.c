@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/store_url.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/core/sqlite_warning.h"
@@ -56,7 +57,9 @@ static trilha_status install(trilha_cli *cli, const trilha_cli_args *args, trilh
 static int print_sql(trilha_cli *cli, const trilha_cli_args *args) {
   char *sql = NULL;
   trilha_error error = {0};
-  bool postgres = cli->store_url != NULL && strncmp(cli->store_url, "postgres", 8) == 0;
+  bool postgres =
+      cli->store_url != NULL && (strncmp(cli->store_url, "postgres", 8) == 0 ||
+                                 trilha_store_url_kind(trilha_text_of(cli->store_url)) == TRILHA_STORE_KIND_POSTGRES);
   if (trilha_outbox_install_sql(postgres ? "postgresql" : "sqlite", trilha_cli_value(args, "schema"), &sql, &error) !=
       TRILHA_OK)
     return trilha_cli_fail(cli, &error);

@@ -20,6 +20,9 @@ bool trilha_pg_wait_socket(const PGconn *pg, bool or_writable, trilha_deadline d
 }
 
 void trilha_pg_disconnect(trilha_pg_connection *c) {
+  trilha_pg_monitor_remove(c);
+  atomic_store(&c->watch.retired, false);
+  atomic_store(&c->watch.aborted, false);
   if (c->pg != NULL) PQfinish(c->pg);
   c->pg = NULL;
   c->pooled = c->hung_up = c->settled = false;
@@ -33,19 +36,37 @@ static void hear_notice(void *user, const PGresult *result) {
   if (severity != NULL && (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0)) c->hung_up = true;
 }
 
-static PGconn *start(const char *url, trilha_pg_connection *c) {
+static PGconn *start(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint, const char *attributes,
+                     trilha_pg_connection *c) {
+  static const trilha_pg_host as_given = {"", "", ""}; /* libpq ignores empty values */
+  const trilha_pg_host *host = endpoint->host == NULL ? &as_given : endpoint->host;
+  const char *address = *endpoint->address != '\0' ? endpoint->address : host->address;
   /* What stands before dbname the URL may override, what stands after it not. The keepalives find a dead server. */
-  const char *const names[] = {
-      "fallback_application_name", "keepalives_idle", "keepalives_interval", "keepalives_count",
-      "tcp_user_timeout",          "dbname",          "client_encoding",     NULL};
-  const char *const values[] = {"trilha", "10", "5", "3", "25000", url, "UTF8", NULL};
+  const char *const names[] = {"fallback_application_name",
+                               "keepalives_idle",
+                               "keepalives_interval",
+                               "keepalives_count",
+                               "tcp_user_timeout",
+                               "dbname",
+                               "client_encoding",
+                               "host",
+                               "hostaddr",
+                               "port",
+                               "target_session_attrs",
+                               NULL};
+  const char *const values[] = {"trilha", "10",       "5",     "3",        "25000",    target->conninfo,
+                                "UTF8",   host->name, address, host->port, attributes, NULL};
   PGconn *pg = PQconnectStartParams(names, values, 1);
   if (pg != NULL) PQsetNoticeReceiver(pg, hear_notice, c);
   return pg;
 }
 
-static trilha_status shake_hands(const trilha_pg_target *target, PGconn *pg, trilha_deadline deadline,
-                                 trilha_error *err) {
+trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint,
+                                  const char *attributes, trilha_pg_connection *c, trilha_deadline deadline,
+                                  bool *ret_silent, trilha_error *err) {
+  PGconn *pg = c->pg = start(target, endpoint, attributes, c);
+  c->server = (trilha_pg_server){.endpoint = *endpoint};
+  *ret_silent = false;
   if (pg == NULL) return trilha_error_no_memory(err);
   PostgresPollingStatusType want = PQstatus(pg) == CONNECTION_BAD ? PGRES_POLLING_FAILED : PGRES_POLLING_WRITING;
   while (want != PGRES_POLLING_OK) {
@@ -53,17 +74,30 @@ static trilha_status shake_hands(const trilha_pg_target *target, PGconn *pg, tri
       return trilha_pg_lost(pg, target->password, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", err);
     struct pollfd fd = {.fd = PQsocket(pg), .events = want == PGRES_POLLING_READING ? POLLIN : POLLOUT};
     int ready = poll(&fd, 1, (int)trilha_deadline_left_ms(deadline, poll_ms_max));
-    if (ready == 0 && trilha_deadline_passed(deadline))
+    if (ready == 0 && trilha_deadline_passed(deadline)) {
+      *ret_silent = true;
       return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE",
                               "PostgreSQL at %s did not answer a connection in time",
                               PQhost(pg) == NULL ? "?" : PQhost(pg));
-    if (ready > 0) want = PQconnectPoll(pg);
+    }
+    if (ready <= 0) continue;
+    bool awaits_tcp = PQstatus(pg) == CONNECTION_STARTED;
+    want = PQconnectPoll(pg);
+    *ret_silent = awaits_tcp && want == PGRES_POLLING_FAILED;
   }
   return PQsetnonblocking(pg, 1) == 0 ? TRILHA_OK : trilha_error_no_memory(err);
 }
 
-static trilha_status judge_greeting(trilha_pg_connection *c, const PGresult *greeting, trilha_error *err) {
-  c->pooled = trilha_pg_get_i64(greeting, 0, 0) != PQbackendPID(c->pg);
+trilha_status trilha_pg_greet(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) {
+  trilha_pg_reach reach;
+  TRILHA_PG_RESULT_SCOPED *greeting = NULL;
+  const trilha_pg_step ask = {.sql = trilha_sql_postgres_session_greeting, .once = true};
+  trilha_status status = trilha_pg_run(c, &ask, 1, deadline, &greeting, &reach, err);
+  if (status != TRILHA_OK) return status;
+  c->server.backend_pid = trilha_pg_get_i64(greeting, 0, 0);
+  c->server.proxied = c->server.backend_pid != PQbackendPID(c->pg);
+  c->server.read_only = trilha_pg_get_bool(greeting, 0, 3);
+  c->server.started_us = trilha_pg_get_time(greeting, 0, 4);
   if (!trilha_text_is(trilha_pg_get_text(greeting, 0, 1), "UTF8"))
     return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_ENCODING", "the database's encoding must be UTF8");
   if (trilha_pg_get_i64(greeting, 0, 2) < TRILHA_PG_VERSION_MIN)
@@ -71,16 +105,34 @@ static trilha_status judge_greeting(trilha_pg_connection *c, const PGresult *gre
   return TRILHA_OK;
 }
 
-static trilha_status greet(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) {
+static trilha_status set_up_session(trilha_pg_target *target, trilha_pg_connection *c, trilha_deadline deadline,
+                                    trilha_error *err) {
+  bool pooled = target->declared_pooled || (c->server.proxied && !trilha_pg_keeps_session(target, c, deadline));
+  if (c->pg == NULL)
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", "the connection to the pooler was lost");
+  c->pooled = pooled;
+  if (pooled) return TRILHA_OK;
   trilha_pg_reach reach;
-  TRILHA_PG_RESULT_SCOPED *greeting = NULL;
-  const trilha_pg_step ask = {.sql = trilha_sql_postgres_session_greeting, .once = true};
-  trilha_status status = trilha_pg_run(c, &ask, 1, deadline, &greeting, &reach, err);
-  if (status == TRILHA_OK) status = judge_greeting(c, greeting, err);
-  if (status != TRILHA_OK || c->pooled) return status;
   TRILHA_PG_RESULT_SCOPED *settings = NULL;
   const trilha_pg_step set = {.sql = trilha_sql_postgres_session_settings, .once = true};
   return trilha_pg_run(c, &set, 1, deadline, &settings, &reach, err);
+}
+
+/* With a single address there is nowhere to move to, except when a name that led to a primary now leads to a standby:
+ * its DNS record may be about to change. */
+static bool needs_monitor(trilha_pg_target *target, const trilha_pg_connection *c) {
+  if (target->monitor == NULL) return false;
+  return c->server.endpoint.has_alternatives ||
+         (c->server.read_only && target->wanted == TRILHA_PG_WANTS_PRIMARY && atomic_load(&target->seen_primary));
+}
+
+/* The server reports a change of this setting with its next answer, so checking it costs no round trip. */
+static bool still_suitable(trilha_pg_connection *c) {
+  if (c->server.follows_read_only && !c->server.read_only && !c->pooled) {
+    const char *read_only = PQparameterStatus(c->pg, "default_transaction_read_only");
+    if (read_only != NULL && strcmp(read_only, "on") == 0) trilha_pg_monitor_demoted(c);
+  }
+  return !atomic_load(&c->watch.retired);
 }
 
 /* False: the server hung up while the connection lay idle. An answer nobody asked for (a notice, a changed setting) is
@@ -96,15 +148,15 @@ static bool still_there(const trilha_pg_connection *c) {
   return true;
 }
 
-trilha_status trilha_pg_connect(const trilha_pg_target *target, trilha_pg_connection *c, trilha_deadline deadline,
+trilha_status trilha_pg_connect(trilha_pg_target *target, trilha_pg_connection *c, trilha_deadline deadline,
                                 trilha_error *err) {
-  if (c->pg != NULL && still_there(c)) return TRILHA_OK;
+  if (c->pg != NULL && still_there(c) && still_suitable(c)) return TRILHA_OK;
   trilha_pg_disconnect(c);
   deadline = trilha_deadline_earlier(deadline, trilha_deadline_in_ms(target->connect_timeout_ms));
   c->generation++;
-  c->pg = start(target->url, c);
-  trilha_status status = shake_hands(target, c->pg, deadline, err);
-  if (status == TRILHA_OK) status = greet(c, deadline, err);
+  trilha_status status = trilha_pg_search(target, false, c, deadline, err);
+  if (status == TRILHA_OK) status = set_up_session(target, c, deadline, err);
+  if (status == TRILHA_OK && needs_monitor(target, c)) status = trilha_pg_monitor_add(target->monitor, c, err);
   if (status == TRILHA_OK) return TRILHA_OK;
   trilha_error_while(err, "connecting to the store");
   trilha_pg_disconnect(c);

@@ -203,6 +203,9 @@ static trilha_status broken(exchange *x, trilha_status how, trilha_error *err) {
   trilha_status status = how;
   if (x->failed != NULL) /* the server said why before it hung up */
     status = trilha_pg_failure(x->failed, err);
+  else if (how != TRILHA_TIMEOUT && atomic_load(&x->c->watch.aborted))
+    trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE",
+                     "PostgreSQL stopped answering or is no longer the primary; the next call tries the other hosts");
   else if (how == TRILHA_TIMEOUT)
     trilha_error_set(err, TRILHA_TIMEOUT, "STORE_TIMEOUT", "PostgreSQL did not answer in time");
   else
@@ -219,6 +222,19 @@ static trilha_status check_parameters(const exchange *x, trilha_error *err) {
   return status;
 }
 
+/* BEGIN READ WRITE would write to a primary that an operator has just demoted with default_transaction_read_only. */
+static void follow_read_only(exchange *x, trilha_pg_step copy[TRILHA_PG_STEPS_MAX]) {
+  if (!x->c->server.follows_read_only || x->steps[0].sql != trilha_sql_postgres_transaction_begin_write) return;
+  memcpy(copy, x->steps, x->count * sizeof *copy);
+  copy[0].sql = trilha_sql_postgres_transaction_begin_write_if_allowed;
+  x->steps = copy;
+}
+
+static bool shows_demotion(const exchange *x) {
+  const char *sqlstate = PQresultErrorField(x->failed, PG_DIAG_SQLSTATE);
+  return !x->c->server.read_only && sqlstate != NULL && strcmp(sqlstate, "25006") == 0;
+}
+
 trilha_status trilha_pg_run(trilha_pg_connection *c, const trilha_pg_step *steps, size_t count,
                             trilha_deadline deadline, PGresult **ret_results, trilha_pg_reach *ret_reach,
                             trilha_error *err) {
@@ -230,18 +246,23 @@ trilha_status trilha_pg_run(trilha_pg_connection *c, const trilha_pg_step *steps
   for (size_t i = 0; i < count; i++) ret_results[i] = NULL; /* all, before the first way out: callers clear them */
   trilha_status status = check_parameters(&x, err);
   if (status != TRILHA_OK) return status;
+  trilha_pg_step copy[TRILHA_PG_STEPS_MAX];
+  follow_read_only(&x, copy);
   note_prepared(&x);
   if (TRILHA_FAULT("postgres.exchange.before_send"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", "fault point");
   *ret_reach = TRILHA_PG_LOST;
+  atomic_fetch_add(&c->watch.exchanges, 1);
   status = send_all(&x);
   if (status == TRILHA_OK) status = receive_all(&x);
+  atomic_fetch_add(&c->watch.exchanges, 1);
   if (TRILHA_FAULT("postgres.exchange.after_answer")) status = TRILHA_UNAVAILABLE;
   if (status != TRILHA_OK) {
     status = broken(&x, status, err);
   } else if (x.failed != NULL) {
     *ret_reach = TRILHA_PG_ANSWERED;
     status = trilha_pg_failure(x.failed, err);
+    if (shows_demotion(&x)) trilha_pg_monitor_demoted(c);
     if (lost_its_statements(x.failed))
       trilha_pg_disconnect(c);
     else

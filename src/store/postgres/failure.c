@@ -17,6 +17,10 @@ static const failure_kind kinds[] = {
     {"55P03", TRILHA_TIMEOUT, "STORE_BUSY", "another writer held the lock for too long"},
     {"57014", TRILHA_TIMEOUT, "STORE_TIMEOUT", NULL},
     {"25006", TRILHA_UNAVAILABLE, "STORE_READ_ONLY", "the server is a standby or in read-only mode"},
+    {"25P03", TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", "idle_in_transaction_session_timeout ended the session"},
+    {"25P04", TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", "transaction_timeout ended the session"},
+    {"55006", TRILHA_UNAVAILABLE, "STORE_CONTENTION", NULL},
+    {"72000", TRILHA_UNAVAILABLE, "STORE_CONTENTION", NULL},
     {"26000", TRILHA_UNAVAILABLE, "STORE_SESSION_CHANGED", "a pooler gave the session to somebody else"},
     {"42P05", TRILHA_UNAVAILABLE, "STORE_SESSION_CHANGED", "a pooler gave us somebody else's session"},
     {"0A000", TRILHA_UNAVAILABLE, "STORE_SESSION_CHANGED", "the schema changed under a prepared statement"},
@@ -90,11 +94,21 @@ static void tell(const PGresult *result, const failure_kind *kind, const char *s
   }
 }
 
+/* An error that ends the session is an outage unless its SQLSTATE says more. Proxies send XX000 for their own. */
+static const failure_kind *classify(const PGresult *result, const char *sqlstate) {
+  static const failure_kind session_ended = {"", TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", NULL};
+  const failure_kind *kind = kind_of(sqlstate);
+  if (kind != NULL && strcmp(sqlstate, "XX000") != 0) return kind;
+  const char *severity = field(result, PG_DIAG_SEVERITY_NONLOCALIZED);
+  if (*severity == '\0') severity = field(result, PG_DIAG_SEVERITY);
+  return strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0 ? &session_ended : kind;
+}
+
 trilha_status trilha_pg_failure(const PGresult *result, trilha_error *err) {
   const char *sqlstate = field(result, PG_DIAG_SQLSTATE);
   if (*sqlstate == '\0') /* libpq's own: the connection broke, or it ran out of memory */
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", "the connection to PostgreSQL was lost");
-  const failure_kind *kind = kind_of(sqlstate);
+  const failure_kind *kind = classify(result, sqlstate);
   trilha_status status = kind == NULL ? TRILHA_INTERNAL : kind->status;
   if (err != NULL && err->status == TRILHA_OK) {
     tell(result, kind, sqlstate, err);

@@ -15,12 +15,7 @@ static void close_store(trilha_store *store) {
   for (unsigned i = 0; i < s->reader_count; i++) trilha_pg_disconnect(&s->readers[i]);
   pthread_cond_destroy(&s->freed);
   pthread_mutex_destroy(&s->lock);
-  if (s->target.password != NULL) {
-    explicit_bzero(s->target.password, strlen(s->target.password));
-    explicit_bzero(s->target.url, strlen(s->target.url));
-  }
-  free(s->target.password);
-  free(s->target.url);
+  trilha_pg_target_done(&s->target);
   free(s->display_url);
   free(s);
 }
@@ -86,30 +81,25 @@ static trilha_pg_store *new_store(const trilha_store_options *o) {
   return s;
 }
 
-static trilha_status keep_password(trilha_pg_target *target, trilha_error *err) {
-  PQconninfoOption *options = PQconninfoParse(target->url, NULL);
-  if (options == NULL) return trilha_error_no_memory(err); /* it was parsed a moment ago */
-  bool failed = false;
-  for (PQconninfoOption *o = options; o->keyword != NULL; o++)
-    if (strcmp(o->keyword, "password") == 0 && o->val != NULL) failed = (target->password = strdup(o->val)) == NULL;
-  PQconninfoFree(options);
-  return failed ? trilha_error_no_memory(err) : TRILHA_OK;
-}
-
-static trilha_status take_url(trilha_pg_store *s, trilha_text url, trilha_error *err) {
-  trilha_status status = trilha_pg_url_check(url, err);
-  if (status == TRILHA_OK) status = trilha_libpq_load(err);
+static trilha_status take_url(trilha_pg_store *s, const trilha_store_options *options, trilha_error *err) {
+  trilha_pg_target *target = &s->target;
+  TRILHA_BUFFER_SCOPED conninfo = {0};
+  trilha_status status = trilha_pg_url_translate(options->url, &conninfo, &target->declared_pooled, err);
+  const char *text = trilha_buffer_text(&conninfo).data;
+  if (status == TRILHA_OK) status = trilha_pg_target_init(target, text, target->connect_timeout_ms, err);
+  if (status == TRILHA_OK) status = trilha_pg_url_display(text, &s->display_url, err);
+  if (conninfo.data != NULL) explicit_bzero(conninfo.data, conninfo.size);
   if (status != TRILHA_OK) return status;
-  s->target.url = strndup(url.data, url.size);
-  if (s->target.url == NULL) return trilha_error_no_memory(err);
-  status = trilha_pg_url_display(s->target.url, &s->display_url, err);
-  return status == TRILHA_OK ? keep_password(&s->target, err) : status;
+  int64_t all_hosts_ms = target->host_timeout_ms * (int64_t)(target->host_count == 0 ? 1 : target->host_count);
+  if (options->connect_timeout_ms <= 0 && all_hosts_ms > target->connect_timeout_ms)
+    target->connect_timeout_ms = all_hosts_ms;
+  return trilha_pg_monitor_new(target, s->display_url, &s->diagnostics, err);
 }
 
 trilha_status trilha_pg_open_bare(const trilha_store_options *options, trilha_pg_store **ret_store, trilha_error *err) {
   trilha_pg_store *s = new_store(options);
   if (s == NULL) return trilha_error_no_memory(err);
-  trilha_status status = take_url(s, options->url, err);
+  trilha_status status = take_url(s, options, err);
   if (status == TRILHA_OK)
     *ret_store = s;
   else
@@ -124,7 +114,8 @@ void trilha_pg_close(trilha_pg_store *take_store) {
 trilha_status trilha_postgres_open(const trilha_store_options *options, trilha_store **ret_store, trilha_error *err) {
   trilha_pg_store *s = new_store(options);
   if (s == NULL) return trilha_error_no_memory(err);
-  trilha_status status = take_url(s, options->url, err);
+  s->target.detects_session_pooling = true;
+  trilha_status status = take_url(s, options, err);
   if (status == TRILHA_OK) status = trilha_pg_signals_new(s, &s->signals, err);
   if (status == TRILHA_OK) {
     trilha_deadline deadline = trilha_deadline_in_ms(s->target.connect_timeout_ms);

@@ -11,6 +11,7 @@
 #include "postgres_queries.h"
 #include "store/postgres/postgres.h"
 #include "store/store.h"
+#include "target.h"
 
 enum {
   TRILHA_PG_PARAMETERS_MAX = 20,         /* of one statement */
@@ -36,10 +37,15 @@ enum {
 
 /* --- url.c: connection strings and what may be shown of them ------------------------------------------- */
 
-/* Refuses what libpq would misread (and then show in an error): see url.c. USAGE, code STORE_URL_INVALID; the URL is
- * never repeated. */
-trilha_status trilha_pg_url_check(trilha_text url, trilha_error *err) TRILHA_MUST_USE;
-/* "postgresql://user@host:port/database", malloc'd; the URL has passed the check. */
+/* Translates a connection string in any accepted syntax into libpq's keyword/value syntax, appended to `out`.
+ * *ret_pooled: it has pgbouncer=true. USAGE (STORE_URL_INVALID) names the part at fault and never shows a password. */
+trilha_status trilha_pg_url_translate(trilha_text url, trilha_buffer *out, bool *ret_pooled,
+                                      trilha_error *err) TRILHA_MUST_USE;
+/* Appends keyword='value' and a space, escaped for libpq. */
+void trilha_pg_conninfo_add(trilha_buffer *out, const char *keyword, const char *value);
+/* NULL: not set. */
+const char *trilha_pg_conninfo_value(const PQconninfoOption *options, const char *keyword);
+/* "postgresql://user@host:port/database", malloc'd; `url` is in libpq's syntax. */
 trilha_status trilha_pg_url_display(const char *url, char **ret_display, trilha_error *err) TRILHA_MUST_USE;
 
 /* --- failure.c: PostgreSQL's errors as ours ------------------------------------------------------------ */
@@ -119,7 +125,7 @@ void trilha_pg_get_event(const PGresult *result, int row, trilha_event_row *out)
 /* Queries are numbered: those of trilha_sql_postgres_queries, then those of trilha_sql_postgres_outbox_queries. */
 enum { TRILHA_PG_QUERY_COUNT = TRILHA_SQL_POSTGRES_QUERY_COUNT + TRILHA_SQL_POSTGRES_OUTBOX_QUERY_COUNT };
 
-typedef struct trilha_pg_connection {
+struct trilha_pg_connection {
   PGconn *pg;                           /* NULL: not connected */
   bool pooled;                          /* a transaction-mode pooler is between: nothing may outlive a transaction */
   uint64_t generation;                  /* raised by each connecting */
@@ -128,18 +134,13 @@ typedef struct trilha_pg_connection {
   bool settled; /* the session brings along what an append relies on (core.event_log_settle), or a relay
                    (session_of_relay) */
   bool busy;    /* handed out; guarded by the pool's mutex */
-} trilha_pg_connection;
+  trilha_pg_server server;
+  trilha_pg_watch watch;
+};
 
-/* What every connection of a store needs to know. Constant after open. */
-typedef struct trilha_pg_target {
-  char *url;
-  char *password; /* to be masked in messages, NULL: none in the URL */
-  int64_t connect_timeout_ms;
-} trilha_pg_target;
-
-/* Connects when not connected or when the server has hung up meanwhile. Nothing is sent on a connection known to be
- * dead. */
-trilha_status trilha_pg_connect(const trilha_pg_target *target, trilha_pg_connection *c, trilha_deadline deadline,
+/* Connects when not connected or when the server has hung up or stopped being the primary. Nothing is sent on a
+ * connection known to be dead. */
+trilha_status trilha_pg_connect(trilha_pg_target *target, trilha_pg_connection *c, trilha_deadline deadline,
                                 trilha_error *err) TRILHA_MUST_USE;
 void trilha_pg_disconnect(trilha_pg_connection *c);
 /* Waits until the socket can be read (or written, when `or_writable`). False: the deadline passed. */

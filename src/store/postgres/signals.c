@@ -28,6 +28,7 @@ struct trilha_pg_signals {
   /* the thread's own */
   trilha_pg_connection connection;
   bool listening;
+  int64_t server_started_us;  /* of the server that it was last connected to */
   int64_t pause_ms;           /* before the next attempt to connect */
   trilha_deadline unfollowed; /* until then nobody listens, as far as we know: nothing is announced */
 };
@@ -107,6 +108,15 @@ static trilha_status listen(trilha_pg_signals *g, trilha_error *err) {
   return TRILHA_OK;
 }
 
+/* A promoted standby may lack the newest events: their numbers would wake every waiter at once, again and again. */
+static void forget_newest(trilha_pg_signals *g) {
+  pthread_mutex_lock(&g->lock);
+  g->newest = 0;
+  g->look_again++;
+  pthread_cond_broadcast(&g->grown);
+  pthread_mutex_unlock(&g->lock);
+}
+
 /* Connected, and listening where that is wanted and possible. */
 static trilha_status attend(trilha_pg_signals *g, bool wants_listening, trilha_error *err) {
   uint64_t before = g->connection.generation;
@@ -115,6 +125,8 @@ static trilha_status attend(trilha_pg_signals *g, bool wants_listening, trilha_e
   if (status == TRILHA_OK && before != g->connection.generation) {
     if (g->listening) tell_restored(g); /* the server hung up and took us back at once */
     g->listening = false;
+    if (g->server_started_us != 0 && g->server_started_us != g->connection.server.started_us) forget_newest(g);
+    g->server_started_us = g->connection.server.started_us;
   }
   if (status != TRILHA_OK || g->listening || !wants_listening || g->connection.pooled) return status;
   return listen(g, err);
@@ -167,6 +179,7 @@ static void sleep_until_needed(trilha_pg_signals *g, bool announces_later) {
   struct pollfd fds[2] = {{.fd = g->wake_fd, .events = POLLIN}, {.fd = -1, .events = POLLIN}};
   if (g->connection.pg != NULL) fds[1].fd = PQsocket(g->connection.pg);
   int wait_ms = announces_later ? (int)trilha_deadline_left_ms(g->unfollowed, TRILHA_PG_UNFOLLOWED_MS) : -1;
+  if (wait_ms < 0 && g->connection.watch.monitor != NULL) wait_ms = TRILHA_PG_MONITOR_TICK_MS; /* it may be retired */
   if (poll(fds, 2, wait_ms) > 0 && fds[0].revents != 0) drain_wake_ups(g);
 }
 

@@ -7,27 +7,12 @@
 
 enum { AGAIN_MS = 20 }; /* the server may not have noticed yet that the client is gone, or may be starting */
 
-/* As libpq reads it: name='value', with quotes and backslashes escaped. */
-static void add_setting(trilha_buffer *out, const char *name, const char *value) {
-  trilha_buffer_add_string(out, name);
-  trilha_buffer_add_string(out, "='");
-  for (const char *at = value; *at != '\0'; at++) {
-    if (*at == '\'' || *at == '\\') trilha_buffer_add_char(out, '\\');
-    trilha_buffer_add_char(out, *at);
-  }
-  trilha_buffer_add_string(out, "' ");
-}
-
-/* What the lost connection was made with, its password too: it lives in `out` and in libpq only. */
-static trilha_status parameters_of(PGconn *pg, trilha_buffer *out, char **ret_password, trilha_error *err) {
+/* What the lost connection was made with, its password too. */
+static trilha_status parameters_of(PGconn *pg, trilha_buffer *out, trilha_error *err) {
   PQconninfoOption *options = PQconninfo(pg);
   if (options == NULL) return trilha_error_no_memory(err);
-  *ret_password = NULL;
   for (const PQconninfoOption *o = options; o->keyword != NULL; o++)
-    if (o->val != NULL && *o->val != '\0') {
-      add_setting(out, o->keyword, o->val);
-      if (strcmp(o->keyword, "password") == 0) *ret_password = strdup(o->val);
-    }
+    if (o->val != NULL && *o->val != '\0') trilha_pg_conninfo_add(out, o->keyword, o->val);
   PQconninfoFree(options);
   return trilha_buffer_check(out, err);
 }
@@ -60,8 +45,7 @@ static trilha_status look(const trilha_pg_unit *u, trilha_pg_connection *c, tril
 }
 
 /* Until somebody knows: the server ends what a lost client left as soon as it notices. */
-static trilha_unit_of_work_outcome ask_until(const trilha_pg_unit *u, const trilha_pg_target *target,
-                                             trilha_error *err) {
+static trilha_unit_of_work_outcome ask_until(const trilha_pg_unit *u, trilha_pg_target *target, trilha_error *err) {
   trilha_unit_of_work_outcome outcome = TRILHA_UNIT_OF_WORK_UNKNOWN;
   trilha_deadline deadline = trilha_deadline_in_ms(u->resolve_timeout_ms);
   trilha_pg_connection c = {0};
@@ -89,7 +73,6 @@ static void wipe(char *secret, size_t size) {
 
 trilha_unit_of_work_outcome trilha_pg_unit_verdict(const trilha_pg_unit *u, trilha_error *err) {
   trilha_unit_of_work_outcome outcome = TRILHA_UNIT_OF_WORK_UNKNOWN;
-  char *password = NULL;
   if (*u->xid == '\0' || u->system_id == 0) {
     trilha_error_set(err, TRILHA_UNSUPPORTED, "TRANSACTION_UNNAMED", "%s",
                      *u->xid == '\0' ? "it had written nothing, so it has no number"
@@ -98,12 +81,11 @@ trilha_unit_of_work_outcome trilha_pg_unit_verdict(const trilha_pg_unit *u, tril
   }
   TRILHA_BUFFER_SCOPED parameters;
   trilha_buffer_init(&parameters, 0);
-  if (parameters_of(u->pg, &parameters, &password, err) == TRILHA_OK) {
-    const trilha_pg_target target = {parameters.data, password, u->resolve_timeout_ms};
+  trilha_pg_target target = {0};
+  if (parameters_of(u->pg, &parameters, err) == TRILHA_OK &&
+      trilha_pg_target_init(&target, parameters.data, u->resolve_timeout_ms, err) == TRILHA_OK)
     outcome = ask_until(u, &target, err);
-  }
   wipe(parameters.data, parameters.size);
-  wipe(password, password == NULL ? 0 : strlen(password));
-  free(password);
+  trilha_pg_target_done(&target);
   return outcome;
 }

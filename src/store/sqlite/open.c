@@ -11,6 +11,7 @@
 #include "base/diagnostics.h"
 #include "store/sqlite/delivery.h"
 #include "store/sqlite/sqlite_internal.h"
+#include "store/sqlite/url.h"
 
 enum { FILE_MODE = 0660 /* less the umask: who is not named by owner or group sees no event */ };
 
@@ -272,11 +273,11 @@ static trilha_sqlite_store *new_store(const trilha_store_options *o) {
 
 static trilha_status name_store(trilha_sqlite_store *s, trilha_text url, trilha_error *err) {
   TRILHA_BUFFER_SCOPED path = {0}, shown = {0};
-  trilha_status status = path_of_url(url, &path, err);
+  trilha_status status = trilha_sqlite_url_translate(url, &shown, err);
+  if (status == TRILHA_OK) status = path_of_url(trilha_buffer_text(&shown), &path, err);
   if (status == TRILHA_OK) status = trilha_sqlite_resolve(path.data, &s->path, err);
   if (status == TRILHA_OK) status = check_file(s->path, err);
   if (status != TRILHA_OK) return status;
-  trilha_buffer_add_text(&shown, url);
   s->display_url = trilha_buffer_take(&shown, NULL);
   return s->display_url == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
 }

@@ -17,14 +17,10 @@ static void expect_secret_kept(const char *url, trilha_status expected, const ch
 static void B34_a_malformed_url_is_refused_without_repeating_it(void **state) {
   (void)state;
   static const char *const urls[] = {
-      "postgresql://user:S3CRET9@127.0.0.1:54x2/db",     /* bad port */
-      "postgresql://user:S3CR%zzRET9@127.0.0.1:5432/db", /* bad escape */
-      "postgresql://user:S3CRET9%@127.0.0.1/db",         /* cut escape */
-      "postgresql://user:S3CR%00RET9@127.0.0.1/db",      /* NUL */
-      "postgresql://user:S3CR/RET9@127.0.0.1/db",        /* unescaped: libpq would call S3CR a port */
-      "postgresql://user:S3CR?RET9@127.0.0.1/db",        /* and here options */
-      "postgresql://user:S3CR@RET9@127.0.0.1/db",        /* and here RET9@127.0.0.1 a host */
-      "postgresql://user:S3CR#@RET9@h/db",
+      "postgresql://user:S3CRET9@127.0.0.1:54x2/db", /* bad port */
+      "postgresql://user:S3CRET9@127.0.0.1/d%zz",    /* bad escape */
+      "postgresql://user:S3CR@RET9/x@127.0.0.1/db",  /* RET9 could be the host */
+      "postgresql://user:1/S3CRET9@127.0.0.1/db",    /* 1 could be a port */
       "postgresql://user:S3CRET9",                   /* no host: the password reads as a port */
       "postgresql://user:S3CRET9@h1:1,h2:RET9/db",   /* a bad port in a list */
       "postgresql://user:S3CRET9@[::1:RET9/db",      /* an open bracket */

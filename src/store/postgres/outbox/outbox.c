@@ -40,6 +40,7 @@ static trilha_status run_bare(trilha_pg_outbox *o, trilha_pg_connection *c, cons
     TRILHA_PG_RESULT_SCOPED *made = NULL;
     trilha_pg_parameters_init(&p);
     trilha_pg_add_i64(&p, o->timeout_ms);
+    trilha_pg_add_bool(&p, c->server.follows_read_only);
     const trilha_pg_step settings = {.sql = trilha_sql_postgres_session_of_relay, .parameters = &p, .once = true};
     trilha_status status = trilha_pg_run(c, &settings, 1, deadline, &made, &reach, err);
     if (status != TRILHA_OK) return status;
@@ -202,6 +203,7 @@ trilha_status trilha_postgres_outbox_open(const trilha_store_options *options, c
     return status;
   }
   o->timeout_ms = o->s->lock_timeout_ms;
+  o->s->target.detects_session_pooling = true;
   *ret_store = &o->port;
   return TRILHA_OK;
 }

@@ -1,0 +1,126 @@
+/* store/postgres/target: the servers that a connection string names, and which of them a connection is on.
+ * Room: store/postgres, inside. */
+#ifndef TRILHA_STORE_POSTGRES_TARGET_H
+#define TRILHA_STORE_POSTGRES_TARGET_H
+
+#include <stdatomic.h>
+
+#include "base/clock.h"
+#include "base/diagnostics.h"
+#include "base/text.h"
+
+enum {
+  TRILHA_PG_ADDRESSES_MAX = 16,     /* tried of one host name */
+  TRILHA_PG_ADDRESS_SIZE = 64,      /* a numeric address as text, with an IPv6 zone */
+  TRILHA_PG_HOST_TIMEOUT_MS = 4000, /* to connect to one of several addresses, unless connect_timeout is set */
+  TRILHA_PG_MONITOR_TICK_MS = 1000
+};
+
+typedef struct trilha_pg_connection trilha_pg_connection;
+typedef struct trilha_pg_monitor trilha_pg_monitor;
+
+/* One entry of the host list. `name` or `address` may be "". */
+typedef struct trilha_pg_host {
+  const char *name, *address, *port;
+} trilha_pg_host;
+
+/* One address to connect to. */
+typedef struct trilha_pg_endpoint {
+  const trilha_pg_host *host;           /* NULL: libpq chooses */
+  char address[TRILHA_PG_ADDRESS_SIZE]; /* "": a Unix socket, or libpq resolves the name */
+  bool has_alternatives;                /* another host or address may lead to another server */
+} trilha_pg_endpoint;
+
+typedef enum trilha_pg_wanted {
+  TRILHA_PG_WANTS_PRIMARY,       /* target_session_attrs is not set, read-write or primary */
+  TRILHA_PG_WANTS_STANDBY_FIRST, /* prefer-standby */
+  TRILHA_PG_WANTS_AS_GIVEN       /* any, read-only or standby: libpq checks it */
+} trilha_pg_wanted;
+
+/* What the connections of one store share. Only the atomic members change once a connection exists. */
+typedef struct trilha_pg_target {
+  char *conninfo;             /* in libpq's keyword/value syntax */
+  char *password;             /* to be masked in messages; NULL: the string has none */
+  int64_t connect_timeout_ms; /* for all hosts together */
+  int64_t host_timeout_ms;    /* the string's connect_timeout; 0: not set */
+  trilha_pg_host *hosts;
+  size_t host_count; /* 0: libpq chooses */
+  char *host_texts;  /* what `hosts` points into */
+  trilha_pg_wanted wanted;
+  bool declared_pooled;         /* pgbouncer=true */
+  bool detects_session_pooling; /* otherwise every pooler is treated as one in transaction mode */
+  trilha_pg_monitor *monitor;   /* NULL: connections are not monitored */
+
+  atomic_size_t preferred_host;        /* the last one that was accepted is tried first */
+  _Atomic uint64_t preferred_address;  /* the same among a name's addresses, as a hash */
+  atomic_bool seen_primary;            /* from then on a host list accepts no read-only server */
+  atomic_bool seen_transaction_pooler; /* no need to test for session mode again */
+} trilha_pg_target;
+
+/* What a connection learned about its server when it connected. */
+typedef struct trilha_pg_server {
+  trilha_pg_endpoint endpoint;
+  int64_t started_us; /* identifies the server: one address may lead to another after a failover */
+  int64_t backend_pid;
+  bool proxied;           /* a pooler answered the handshake */
+  bool read_only;         /* a standby, or default_transaction_read_only */
+  bool follows_read_only; /* writes do not override default_transaction_read_only: it may mark a demoted primary */
+} trilha_pg_server;
+
+/* A connection's entry in the monitor's list. */
+typedef struct trilha_pg_watch {
+  trilha_pg_monitor *monitor; /* NULL: not in a list */
+  trilha_pg_connection *next;
+  int socket;            /* a duplicate: libpq may close its own descriptor at any time */
+  atomic_uint exchanges; /* raised before and after each exchange, so odd during one */
+  atomic_bool retired;   /* reconnect before the next use */
+  atomic_bool aborted;   /* the monitor shut the socket down */
+  unsigned seen;         /* the monitor's: `exchanges` at its last tick */
+  int stalled_ticks;     /* the monitor's */
+} trilha_pg_watch;
+
+/* --- target.c ----------------------------------------------------------------------------------------------------- */
+
+/* Fills a zeroed target from a string in libpq's syntax, its service file and the PG* variables. Call
+ * trilha_pg_target_done() after a failure too. */
+trilha_status trilha_pg_target_init(trilha_pg_target *target, const char *conninfo, int64_t connect_timeout_ms,
+                                    trilha_error *err) TRILHA_MUST_USE;
+void trilha_pg_target_done(trilha_pg_target *target);
+
+/* --- search.c ----------------------------------------------------------------------------------------------------- */
+
+/* Connects `c` to the first suitable server, with a deadline for each address. With `primary_only` a read-only server
+ * is never accepted. */
+trilha_status trilha_pg_search(trilha_pg_target *target, bool primary_only, trilha_pg_connection *c,
+                               trilha_deadline deadline, trilha_error *err) TRILHA_MUST_USE;
+
+/* --- connection.c: the steps of connecting; after a failure the caller disconnects -------------------------------- */
+
+/* `attributes` replaces target_session_attrs unless NULL. *ret_silent: the address accepted no TCP connection, or did
+ * not answer in time. */
+trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint,
+                                  const char *attributes, trilha_pg_connection *c, trilha_deadline deadline,
+                                  bool *ret_silent, trilha_error *err) TRILHA_MUST_USE;
+/* Fills c->server. UNSUPPORTED: the server's version or encoding. */
+trilha_status trilha_pg_greet(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) TRILHA_MUST_USE;
+
+/* --- pooler.c ----------------------------------------------------------------------------------------------------- */
+
+/* Whether the pooler in front of `c` provably keeps one server session for it. `c` may be disconnected afterwards. */
+bool trilha_pg_keeps_session(trilha_pg_target *target, trilha_pg_connection *c, trilha_deadline deadline);
+
+/* --- monitor.c ---------------------------------------------------------------------------------------------------- */
+
+/* Sets target->monitor. Its thread starts with the first connection that is added. `store` and `diagnostics` must
+ * outlive it. */
+trilha_status trilha_pg_monitor_new(trilha_pg_target *target, const char *store, const trilha_diagnostics *diagnostics,
+                                    trilha_error *err) TRILHA_MUST_USE;
+/* Call it after all connections are closed. NULL is allowed. */
+void trilha_pg_monitor_free(trilha_pg_monitor *take_monitor);
+trilha_status trilha_pg_monitor_add(trilha_pg_monitor *monitor, trilha_pg_connection *c,
+                                    trilha_error *err) TRILHA_MUST_USE;
+void trilha_pg_monitor_remove(trilha_pg_connection *c);
+/* The server of `c` turned read-only: every connection to it reconnects before its next use. */
+void trilha_pg_monitor_demoted(trilha_pg_connection *c);
+
+#endif

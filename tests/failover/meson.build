@@ -1,0 +1,7 @@
+failover_service = executable('failover_service', 'service.c', dependencies : [dep_trilha_static, dep_pq, dep_threads],
+  link_args : ['-Wl,--wrap=getaddrinfo'])
+# It starts its own two servers and mostly waits for time-outs.
+test('failover', python, args : [files('test_failover.py'), exe_trilha, failover_service], protocol : 'tap',
+  suite : ['failover', 'threads'], timeout : 300, priority : 1)
+test('connection-strings', python, args : [files('test_connection_strings.py'), exe_trilha], protocol : 'tap', suite : 'failover',
+  timeout : 180)

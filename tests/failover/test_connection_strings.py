@@ -1,0 +1,184 @@
+# failover: connection strings as people paste them, the errors of a session that ends, and PgBouncer in session mode.
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import socket
+import subprocess
+import sys
+import time
+import urllib.parse
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
+import program
+from program import Folder, tap
+from test_postgres import Database, PostgresStore
+
+import postgres  # isort: skip
+
+
+@contextlib.contextmanager
+def login(database, password):
+    """A role with that password, which may read the log."""
+    role = database.name + "_login"
+    postgres.query(database.url, f"CREATE ROLE {role} LOGIN SUPERUSER PASSWORD $x${password}$x$")
+    try:
+        yield role
+    finally:
+        postgres.query(database.url, f"DROP ROLE {role}")
+
+
+def expect_working(folder, *texts):
+    for text in texts:
+        outcome = folder.run("events", "list", "--json", TRILHA_STORE=text)
+        assert outcome.status == 0, (text, outcome)
+
+
+def test_the_strings_of_other_clients_and_env_files_work():
+    with Database() as database, PostgresStore(database.url), Folder() as folder:
+        url, u, name = database.url.partition("?")[0], urllib.parse.urlsplit(database.url), database.name
+        rest = url.partition(":")[2]
+        pairs = f"host={u.hostname} port = {u.port} dbname='{name}' user={u.username} password={u.password}"
+        npgsql = f"Host={u.hostname};Port={u.port};Database={name};Username={u.username};Password={u.password};SSL Mode=Prefer;Pooling=true;"
+        expect_working(
+            folder, url + "?schema=public&connection_limit=5&pgbouncer=true&pool_timeout=10", url + "?ssl=false&sslaccept=accept_invalid_certs",
+            f"jdbc:postgresql://{u.hostname}:{u.port}/{name}?user={u.username}&password={u.password}&application_name=a@b&currentSchema=x"
+            "&ApplicationName=app&targetServerType=primary&loginTimeout=60",
+            "postgresql+psycopg2:" + rest, "POSTGRES:" + rest, pairs, npgsql,
+            f"User ID={u.username}; Password=\"{u.password}\"; Server={u.hostname}:{u.port},{u.hostname}:{u.port}; Database={name}",
+            f'"{url}"', f" {url}\r\n", f"\ufeffexport DATABASE_URL='{url}'\r", f"psql '{url}'", f'DATABASE_URL="{pairs}"')
+        for words in (("outbox", "install", "-S", "billing"), ("outbox", "route", "*", "x", "-S", "billing")):
+            outcome = folder.run(*words, TRILHA_STORE=npgsql)
+            assert outcome.status == 0, outcome
+        for words in (("init",), ("outbox", "install", "-S", "billing")):
+            assert "plpgsql" in folder.run(*words, "--print-sql", TRILHA_STORE=pairs).out
+
+
+def test_a_password_may_hold_unescaped_characters():
+    with Database() as database, PostgresStore(database.url), Folder() as folder:
+        u = urllib.parse.urlsplit(database.url)
+        for password in ("p@ss:w#rd[1]&x=y", "a/b?c+d=", "100%sure it's \\"):
+            with login(database, password) as role:
+                place = f"@{u.hostname}:{u.port}/{database.name}"
+                expect_working(folder, *(f"postgresql://{role}:{form}{place}" for form in (password, urllib.parse.quote(password, safe=""))))
+
+
+def test_the_ways_to_ask_for_tls_are_never_served_in_clear_text():
+    """The test server has no TLS."""
+    with Database() as database, Folder() as folder:
+        url = database.url.partition("?")[0]
+        for text in (url + "?sslmode=no-verify", url + "?ssl=true", url + "?ssl=require", url + "?sslaccept=strict", f"jdbc:{url}?ssl=true"):
+            outcome = folder.run("events", "list", TRILHA_STORE=text)
+            assert outcome.status == 4 and "SSL was required" in " ".join(outcome.err.split()), (text, outcome)
+
+
+def test_a_refusal_names_the_part_at_fault_and_never_the_password():
+    with Folder() as folder, socket.create_server(("127.0.0.1", 0)) as unused:
+        host, port = unused.getsockname()
+        url = f"postgresql://u:S3CRET9@{host}:{port}/db"
+        for text, named in (
+                (url + "?schema=public&conection_limit=5", "'conection_limit'"), (url + "?pasword=S3CRET9", "'pasword'"),
+                (url + "?sslmode=S3CRET9", "sslmode must be"), (url + "?target_session_attrs=rw", "target_session_attrs must be"),
+                (url + "?sslidentity=client.p12", "sslidentity"), (url + "?password=S3CR&RET9=1", "after the password"),
+                (url + "?password=S3CR&RET9", "%26"), (url + "%zz", "the database name"), (url + "?port=99999", "a port"),
+                (f"postgresql://u:S3CR@RET9/x@{host}:{port}/db", "where the password ends"),
+                (f"postgresql://u:1/S3CRET9@{host}:{port}/db", "where the password ends"), ("postgresql://u:S3CRET9", "a port"),
+                (f"host={host} port={port} passwrd=S3CRET9", "'passwrd'"), (f"host={host} port={port} password=S3CR RET9", "parameter 4"),
+                (f"host={host} port={port} password='S3CRET9", "quote in parameter 3"),
+                (f"Host={host};Port={port};Password=S3CR;RET9=x", "after the password"),
+                (f"Host={host};Port={port};Colour=blue;Password=S3CRET9", "'Colour'"),
+                (url.replace("postgresql", "mysql"), "'mysql'"), ("prisma+" + url, "'prisma+postgresql'"),
+                ('"' + url, "quote"), ("${DATABASE_URL}", "not expanded"), ("file:./dev.db?mode=memory", "'mode'")):
+            outcome = folder.run("events", "list", TRILHA_STORE=text)
+            assert outcome.status == 2 and named in " ".join(outcome.err.split()), (text, outcome)
+            assert "S3CR" not in outcome.err and "RET9" not in outcome.err, (text, outcome)
+
+
+def test_neither_the_process_list_nor_the_configuration_shows_a_password():
+    with Folder() as folder, socket.create_server(("127.0.0.1", 0)) as silent:
+        host, port = silent.getsockname()
+        silent.settimeout(program.TIMEOUT_S)
+        for text in (f"host={host} port={port} password = 'S3CR RET9'", f"Host={host};Port={port};Pwd=S3CRET9",
+                     f"jdbc:postgresql://{host}:{port}/db?user=a@b&password=S3CR@RET9", f"'POSTGRES://u:S3CR/RET9@{host}:{port}/db'"):
+            with folder.start("events", "list", f"--store={text}") as running:
+                try:
+                    with silent.accept()[0]:
+                        shown = pathlib.Path(f"/proc/{running.pid}/cmdline").read_text()
+                finally:
+                    running.kill()
+            outcome = folder.run("config", "show", TRILHA_STORE=text)
+            assert outcome.status == 0 and "****" in outcome.out, outcome
+            for seen in (shown, outcome.out):
+                assert host in seen and "S3CR" not in seen and "RET9" not in seen, seen
+
+
+def test_the_spellings_of_a_sqlite_file_name_the_same_file():
+    with Folder() as folder:
+        (folder.path / "prisma").mkdir()
+        assert folder.run("init", TRILHA_STORE="file:./app.db").status == 0
+        assert folder.run("init", TRILHA_STORE="sqlite:prisma/dev one.db").status == 0
+        whole = folder.path / "app.db"
+        expect_working(folder, "sqlite:app.db", "file:app.db?connection_limit=1", f"file://{whole}", f"sqlite://{whole}", f"sqlite:///{whole}",
+                       "sqlite:///./app.db", "sqlite:///app.db", "sqlite+aiosqlite:///app.db", "jdbc:sqlite:app.db", '"sqlite:app.db"\r',
+                       "file:./dev one.db", "file:prisma/dev%20one.db")
+        assert sorted(str(path.relative_to(folder.path)) for path in folder.path.rglob("*.db")) == ["app.db", "prisma/dev one.db"]
+
+
+def test_a_session_that_a_server_time_limit_ended_is_an_outage():
+    with Database() as database, PostgresStore(database.url) as store:
+        for sqlstate in ("25P03", "25P04"):  # PostgreSQL 15 never raises the second by itself
+            postgres.query(database.url, "CREATE OR REPLACE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS "
+                           f"$$ BEGIN RAISE 'time is up' USING ERRCODE = '{sqlstate}'; END $$;"
+                           "CREATE OR REPLACE TRIGGER refuse BEFORE INSERT ON core.event_log EXECUTE FUNCTION refuse()")
+            outcome = store.publish({"pedido": "P-1"})
+            assert outcome.status == 4 and sqlstate in outcome.err, outcome
+
+
+def wait_until(condition, what):
+    end = time.monotonic() + program.TIMEOUT_S
+    while not condition():
+        assert time.monotonic() < end, what
+        time.sleep(0.05)
+
+
+@contextlib.contextmanager
+def pgbouncer(database, mode):
+    """Yields a URL through it. It listens on a Unix socket, so that no port has to be found."""
+    binary = shutil.which("pgbouncer", path=os.environ["PATH"] + ":/usr/sbin") or tap.skip("no pgbouncer")
+    u = urllib.parse.urlsplit(database.url)
+    with Folder() as folder:
+        folder.path.chmod(0o777)
+        settings = folder.write("pgbouncer.ini", f"[databases]\napp = host={u.hostname} port={u.port} dbname={database.name} user={u.username} "
+                                f"password={u.password}\n[pgbouncer]\nunix_socket_dir = {folder.path}\nauth_type = any\npool_mode = {mode}\n")
+        os.chmod(settings, 0o644)
+        with subprocess.Popen([binary, "-q", settings], user="nobody" if os.getuid() == 0 else None) as process:
+            try:
+                wait_until((folder.path / ".s.PGSQL.6432").exists, "pgbouncer does not listen")
+                yield f"host={folder.path} port=6432 dbname=app user=app"
+            finally:
+                process.kill()
+
+
+def test_followers_listen_through_pgbouncer_in_session_mode_only():
+    listeners = ("SELECT count(*) FROM pg_locks JOIN pg_database d ON d.oid = database "
+                 "WHERE locktype = 'advisory' AND mode = 'ShareLock' AND datname = current_database()")
+    with Database() as database, PostgresStore(database.url) as store:
+        assert store.run("outbox", "install", "-S", "billing").status == 0
+        assert store.publish({"pedido": "P-1"}).status == 0
+        for mode in ("transaction", "session"):
+            with pgbouncer(database, mode) as url, store.start("events", "tail", "--from-start", "--store", url) as tail:
+                try:
+                    assert json.loads(program.read_lines(tail, 1)[0])["payload"] == {"pedido": "P-1"}
+                    if mode == "session":
+                        wait_until(lambda: postgres.query(database.url, listeners) == [("1",)], "nobody listens")
+                    else:
+                        assert store.publish({"pedido": "P-2"}).status == 0
+                        program.read_lines(tail, 1)
+                        assert postgres.query(database.url, listeners) == [("0",)]
+                finally:
+                    tail.kill()
+
+
+if __name__ == "__main__":
+    tap.run(globals())
