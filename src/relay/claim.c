@@ -139,6 +139,11 @@ static void note_first_lease(trilha_relay *relay, const trilha_lane_lease *first
   atomic_compare_exchange_strong(&relay->first_lease_us, &none, begun_us);
 }
 
+/* A lane that never failed is the best probe: it passes if only the failed messages are at fault. */
+static bool prefers_untried(const trilha_relay_round *round) {
+  return (round->gate.shut || round->gate.probe) && round->gate.failing && !round->probes_any;
+}
+
 static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group, size_t lanes, trilha_error *err) {
   const trilha_relay_options *o = &round->worker->relay->options;
   trilha_outbox_store *store = round->worker->store;
@@ -150,7 +155,10 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
                         .lanes = (int64_t)lanes,
                         .quota = trilha_relay_quota(round),
                         .lease_ms = o->lease_ms,
-                        .failed_before_us = atomic_load(&round->worker->relay->first_lease_us)};
+                        .failed_before_us = atomic_load(&round->worker->relay->first_lease_us),
+                        .ret_gate = &round->gate};
+  group->untried_only = prefers_untried(round);
+  if (group->untried_only) asked.failed_before_us = 1;
   trilha_relay_floors_give(&round->floors, &asked);
   note_quota(round->worker->relay, (unsigned)asked.quota);
   group->begun_ns = trilha_clock_monotonic_ns();
@@ -159,8 +167,12 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
   if (o->once && group->count > 0) note_first_lease(round->worker->relay, &group->leases[0]);
   follow(round, group->count, after);
   for (size_t i = 0; i < group->count; i++)
-    group->lanes[i] =
-        (trilha_sending){.round = round, .group = group, .lease = &group->leases[i], .lease_end = end, .next = NULL};
+    group->lanes[i] = (trilha_sending){.round = round,
+                                       .group = group,
+                                       .lease = &group->leases[i],
+                                       .lease_end = end,
+                                       .probe = round->gate.probe,
+                                       .requested = group->requested};
   return TRILHA_OK;
 }
 
@@ -215,22 +227,31 @@ static void plan_after_nothing(trilha_relay_round *round, int64_t now) {
     round->claim_by = trilha_deadline_earlier(round->claim_by, trilha_relay_floors_next(&round->floors));
 }
 
-static void plan_next(trilha_relay_round *round, size_t lanes) {
+static void plan_next(trilha_relay_round *round, size_t lanes, bool untried_only) {
   int64_t now = trilha_clock_monotonic_ns();
   if (lanes > 0) round->busy_ns = now;
+  if (lanes > 0 || round->gate.shut) round->probes_any = false;
   round->dry = false;
   round->claim_by = trilha_deadline_in_ms(0);
-  if (!came_round(round)) return;
-  plan_after_nothing(round, now);
+  if (round->gate.shut)
+    round->floored = false; /* no tenant has anything to give */
+  else if (!came_round(round))
+    return;
   round->barren = false;
+  if (untried_only && !round->gate.shut)
+    round->probes_any = round->floors.all_first = true; /* at once, and from before the lanes that were passed by */
+  else
+    plan_after_nothing(round, now);
 }
 
-static size_t room_in(trilha_relay_round *round) {
+static size_t room_in(trilha_relay_round *round, bool *ret_requested) {
   const trilha_transport *transport = round->transport;
   size_t room = round->window > round->open ? round->window - round->open : 0;
   if (room == 0 || transport->capacity == NULL) return room;
   int64_t again_ms = 0;
   size_t most = transport->capacity(transport->user, &again_ms);
+  *ret_requested = most == 0 && trilha_relay_probe_is_requested(round);
+  if (*ret_requested) return 1;
   most = most > round->waiting.count ? most - round->waiting.count : 0;
   if (most == 0) { /* lanes stay where they are: nothing is attempted */
     int64_t scan = round->worker->relay->options.scan_ms;
@@ -242,24 +263,28 @@ static size_t room_in(trilha_relay_round *round) {
 
 trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
   if (!trilha_deadline_passed(round->claim_by)) return TRILHA_OK;
-  size_t lanes = room_in(round);
+  bool requested = false;
+  size_t lanes = room_in(round, &requested);
   if (lanes == 0) return TRILHA_OK;
   trilha_relay_group *group = make_group(round, lanes);
   if (group == NULL) return trilha_error_no_memory(err);
+  group->requested = requested;
   trilha_status status = lease(round, group, lanes, err);
+  bool untried_only = group->untried_only;
   if (status == TRILHA_OK) status = fill(round, group, err);
   if (status == TRILHA_OK) trilha_relay_store_answered(round->worker);
   if (status != TRILHA_OK) round->worker->outage.with_lanes = group->count > 0;
   if (status != TRILHA_OK || group->count == 0) {
     free_group(group); /* the leases of what could not be read run out */
     trilha_relay_forget_spare(round);
-    if (status == TRILHA_OK) plan_next(round, 0);
-    return status;
+    if (status != TRILHA_OK) return status;
+    plan_next(round, 0, untried_only);
+    return trilha_relay_resume(round, err);
   }
   size_t count = group->count;
   group->open = count;
   group->window = round->window;
   for (size_t i = 0; i < count; i++) enter(&group->lanes[i]);
-  plan_next(round, count);
-  return TRILHA_OK;
+  plan_next(round, count, untried_only);
+  return trilha_relay_resume(round, err);
 }

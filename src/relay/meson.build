@@ -2,9 +2,11 @@ relay_rooms = [dep_base, dep_json, dep_store, dep_threads]
 lib_relay = static_library('trilha_relay',
   files(
     'batch.c',
+    'breaker.c',
     'claim.c',
     'floors.c',
     'grant.c',
+    'outage.c',
     'presence.c',
     'relay.c',
     'send.c',

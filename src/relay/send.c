@@ -78,7 +78,8 @@ void trilha_relay_renew_waiting(trilha_relay_round *round) {
 
 /* The lane's message at hand failed: the lane is settled with it as its head. */
 static void end_with_failure(trilha_sending *lane, trilha_status status, int64_t attempt) {
-  lane->outcome.next_sequence = lane->messages[lane->at].aggregate_sequence;
+  lane->outcome.last = &lane->messages[lane->at];
+  lane->outcome.next_sequence = lane->outcome.last->aggregate_sequence;
   trilha_relay_fail(lane, status, attempt);
   trilha_relay_finish(lane);
 }
@@ -135,8 +136,11 @@ static size_t room_in(const trilha_relay_round *round) {
   return room < round->waiting.count ? room : round->waiting.count;
 }
 
-static bool is_held(const trilha_relay_round *round) {
+static bool is_held(const trilha_sending *lane) {
+  const trilha_relay_round *round = lane->round;
   int64_t again_ms = 0;
+  if (round->gate.shut && !lane->probe) return true;
+  if (lane->requested) return false;
   return round->transport->capacity != NULL && round->transport->capacity(round->transport->user, &again_ms) == 0;
 }
 
@@ -152,6 +156,7 @@ static void put_aside(trilha_sending *lane) {
                    "held)",
                    (int)row->held_by.size, row->held_by.data, (int)row->message_type.size, row->message_type.data);
   lane->outcome.held = true;
+  lane->outcome.last = row;
   lane->outcome.next_sequence = row->aggregate_sequence;
   lane->outcome.code = trilha_text_of(why->code);
   lane->outcome.text = trilha_text_of(why->text);
@@ -197,7 +202,7 @@ static bool dispatch_next(trilha_relay_round *round, size_t others) {
   const trilha_relay_options *o = &round->worker->relay->options;
   int64_t needed_ms = (int64_t)o->timeout_ms + o->margin_ms;
   trilha_sending *lane = trilha_relay_take(&round->waiting);
-  if (trilha_relay_stops(round->worker->relay) || is_held(round))
+  if (trilha_relay_stops(round->worker->relay) || is_held(lane))
     give_back(lane);
   else if (lane->messages[lane->at].held_by.data != NULL)
     put_aside(lane);
@@ -265,7 +270,9 @@ static int64_t end_scope(trilha_sending *lane) {
 void trilha_relay_accepted(trilha_sending *lane, size_t count) {
   atomic_fetch_add(&lane->round->worker->relay->sent, (int64_t)count);
   lane->at += count;
-  lane->outcome.next_sequence = lane->messages[lane->at - 1].aggregate_sequence + 1;
+  lane->round->accepted_ns = trilha_clock_monotonic_ns();
+  lane->outcome.last = &lane->messages[lane->at - 1];
+  lane->outcome.next_sequence = lane->outcome.last->aggregate_sequence + 1;
   if (lane->at < lane->count)
     trilha_relay_put(&lane->round->waiting, lane);
   else
@@ -289,6 +296,7 @@ void trilha_relay_arrived(trilha_sending *lane) {
     trilha_error_clear(&lane->result.error);
     trilha_error_set(&lane->result.error, status, "FAULT", "fault point relay.send.after");
   }
+  if (lane->batch == NULL && status != TRILHA_OK) trilha_relay_note_failure(lane, status);
   if (lane->batch != NULL)
     trilha_relay_batch_arrived(lane, status);
   else if (status == TRILHA_OK)

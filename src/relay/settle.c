@@ -40,8 +40,8 @@ void trilha_relay_fail(trilha_sending *lane, trilha_status status, int64_t failu
   if (why->code[0] == '\0')
     trilha_error_set(why, status, "SEND_FAILED", "the transport gave no reason (%s)", trilha_status_name(status));
   o->failed = true;
-  o->dead = status == TRILHA_INVALID || status == TRILHA_CONFLICT ||
-            failures >= lane->round->worker->relay->options.attempts_max;
+  bool refused = (status == TRILHA_INVALID || status == TRILHA_CONFLICT) && lane->failure.kind != TRILHA_FAILURE_OUTAGE;
+  o->dead = refused || failures >= lane->round->worker->relay->options.attempts_max;
   o->delay_ms = o->dead ? 0 : pause_before(lane, failures);
   o->code = trilha_text_of(why->code);
   size_t size = strlen(why->text);
@@ -81,7 +81,7 @@ static void count_outcome(trilha_relay_round *round, const trilha_lane_outcome *
     count_lost_outcome(round, o);
     return;
   }
-  if (!o->failed) return;
+  if (!o->failed || o->spared) return;
   atomic_fetch_add(&relay->failed, 1);
   if (!o->dead) return;
   trilha_fields fields;
@@ -100,9 +100,12 @@ static bool may_pass(trilha_status status) {
 /* Repeating is safe: what an unanswered commit did settle is told as lost the second time, and changes nothing. */
 static trilha_status write_down(trilha_relay_round *round, size_t count, trilha_error *err) {
   trilha_outbox_store *store = round->worker->store;
+  bool reported = false;
   for (int tries = 1;; tries++) {
     trilha_error own = {0};
-    trilha_status status = store->op->settle(store, round->transport->destination, round->outcomes, count, &own);
+    trilha_status status = reported ? TRILHA_OK : trilha_relay_report_to_breaker(round, &own);
+    reported = status == TRILHA_OK;
+    if (reported) status = store->op->settle(store, round->transport->destination, round->outcomes, count, &own);
     if (status == TRILHA_OK) return TRILHA_OK;
     if (!may_pass(status) || tries == TRILHA_RELAY_SETTLE_TRIES_MAX) return trilha_error_copy(err, &own);
     trilha_clock_sleep_ms(trilha_relay_backoff_ms(&round->worker->relay->options, 1));
@@ -119,11 +122,12 @@ trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) 
   trilha_status status = write_down(round, count, err);
   if (status != TRILHA_OK) return status;
   for (size_t i = 0; i < count; i++) count_outcome(round, &round->outcomes[i]);
+  status = trilha_relay_recheck_deaths(round, err);
   for (trilha_sending *lane = trilha_relay_take(&round->finished); lane != NULL;
        lane = trilha_relay_take(&round->finished))
     trilha_relay_close_lane(lane);
   round->claim_by = trilha_deadline_in_ms(0); /* there is room again, and a lane may have gone on */
   if (TRILHA_FAULT("relay.settle.after"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.settle.after");
-  return TRILHA_OK;
+  return status;
 }

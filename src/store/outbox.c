@@ -50,6 +50,17 @@ void trilha_outbox_sql_record(trilha_buffer *out, const char *sql, const trilha_
   trilha_buffer_add_string(out, ";\n\n");
 }
 
+static void copy_cut(char *out, size_t size, trilha_text text) {
+  size_t kept = text.size < size ? text.size : trilha_utf8_boundary(text.data, size - 1);
+  if (kept > 0) memcpy(out, text.data, kept);
+  out[kept] = '\0';
+}
+
+void trilha_stored_breaker_set_error(trilha_stored_breaker *breaker, trilha_text code, trilha_text text) {
+  copy_cut(breaker->code, sizeof breaker->code, code);
+  copy_cut(breaker->text, sizeof breaker->text, text);
+}
+
 /* --- places in the inbox ----------------------------------------------------------------------------------------- */
 
 /* The time, the id, the length of the tenant's name, and both names: none of them needs to be free of any character. */

@@ -27,8 +27,10 @@ typedef struct trilha_lane_lease {
   int64_t head_sequence;
   int64_t attempts; /* failures of the head so far, leases that ran out included */
   int64_t token;
-  int64_t until_us; /* the database's time; with the rest it addresses the lane */
-  int64_t place;    /* the adapter's own: where to look for it first */
+  int64_t until_us;  /* the database's time; with the rest it addresses the lane */
+  int64_t place;     /* the adapter's own: where to look for it first */
+  int64_t failed_us; /* when the head last failed; 0: never */
+  int64_t server_us; /* the adapter's own: identifies the run of the server that granted it */
 } trilha_lane_lease;
 
 /* From where on a tenant's lanes are looked at, as a claim before told it; INT64_MIN: from the first. */
@@ -45,6 +47,33 @@ typedef struct trilha_tenant_look {
 } trilha_tenant_look;
 typedef void (*trilha_tenant_looked)(void *user, const trilha_tenant_look *look);
 
+/* What the outbox's state and the destination's breaker allowed a claim. */
+typedef struct trilha_claim_gate {
+  bool shut;    /* nothing */
+  bool probe;   /* one lane */
+  bool failing; /* a send has failed since the destination last accepted a message */
+} trilha_claim_gate;
+
+/* A destination's circuit breaker: the columns of outbox_breaker. A time of 0 is NULL. */
+typedef struct trilha_stored_breaker {
+  int64_t version, failing_since_us, failures, lanes, opened_us, probes, probe_us, retry_us;
+  bool requested;
+  char code[TRILHA_ERROR_CODE_MAX], text[TRILHA_ERROR_TEXT_MAX]; /* of the last failure */
+  int64_t now_us;                                                /* when it was read */
+} trilha_stored_breaker;
+typedef trilha_status (*trilha_stored_breaker_visit)(void *user, trilha_text destination,
+                                                     const trilha_stored_breaker *breaker);
+/* Copies both texts, cut at a character boundary. */
+void trilha_stored_breaker_set_error(trilha_stored_breaker *breaker, trilha_text code, trilha_text text);
+
+typedef struct trilha_breaker_change {
+  trilha_stored_breaker state; /* with the version that was read */
+  int64_t revive_since_us;     /* heads that died of state.code since then get that attempt back; 0: none */
+  bool wake;                   /* ends the backoff of the destination's lanes */
+  bool stored;                 /* out: false if somebody else changed the breaker; then nothing was done */
+  int64_t revived;             /* out */
+} trilha_breaker_change;
+
 typedef struct trilha_claim {
   trilha_text destination;
   trilha_text owner;    /* for operators to see */
@@ -58,6 +87,7 @@ typedef struct trilha_claim {
   size_t known_count;
   trilha_tenant_looked looked; /* NULL: nobody wants to know */
   void *user;
+  trilha_claim_gate *ret_gate; /* may be NULL */
 } trilha_claim;
 
 typedef struct trilha_outbox_row { /* one message of a leased lane */
@@ -110,6 +140,9 @@ typedef struct trilha_lane_outcome {
   bool held;        /* another path has the type of next_sequence: put aside until it is taken, no attempt counts */
   int64_t delay_ms; /* to its next attempt; also of one that is given back, neither failed nor drained */
   trilha_text code, text;
+  bool spared; /* with `failed`: the failure is the destination's and uses no attempt */
+  /* The message that failed, else the last one delivered; NULL: none. Nothing is settled if the outbox lacks it. */
+  const trilha_outbox_row *last;
   bool settled; /* out: false: the lease is somebody else's, and nothing was changed */
 } trilha_lane_outcome;
 
@@ -200,6 +233,15 @@ typedef struct trilha_outbox_operations {
                          int64_t lease_ms, trilha_error *err);
   trilha_status (*settle)(trilha_outbox_store *store, trilha_text destination, trilha_lane_outcome *outcomes,
                           size_t count, trilha_error *err);
+
+  /* Every destination, by name. */
+  trilha_status (*breakers)(trilha_outbox_store *store, trilha_stored_breaker_visit visit, void *user,
+                            trilha_error *err);
+  trilha_status (*breaker_store)(trilha_outbox_store *store, trilha_text destination, trilha_breaker_change *change,
+                                 trilha_error *err);
+  /* *ret_failing false: there is nothing to probe. NOT_FOUND (DESTINATION_UNKNOWN). */
+  trilha_status (*breaker_probe)(trilha_outbox_store *store, trilha_text destination, bool *ret_failing,
+                                 trilha_error *err);
 
   /* Hints between processes that something may be due (docs/adr/0028-a-hint-after-the-commit.md). All three are NULL
    * where a store has none. */

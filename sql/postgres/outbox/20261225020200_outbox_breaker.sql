@@ -58,14 +58,15 @@ BEGIN
 END
 $$;
 
--- An operator asks for a probe now, also before a time that the destination named. False: the breaker is closed.
+-- An operator asks for a probe now, also before a time that the destination named. False: nothing has failed since it last accepted a message.
 CREATE FUNCTION {{p}}outbox_breaker_probe(p_destination text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     d smallint := {{p}}outbox_destination_number(p_destination);
 BEGIN
-    UPDATE {{p}}outbox_breaker b SET probe_at = clock_timestamp(), retry_at = NULL, requested = true, version = b.version + 1
-    WHERE b.destination = d AND b.opened_at IS NOT NULL;
+    UPDATE {{p}}outbox_breaker b SET probe_at = CASE WHEN b.probe_at IS NOT NULL THEN clock_timestamp() END, retry_at = NULL, requested = true,
+        version = b.version + 1
+    WHERE b.destination = d AND b.failing_since IS NOT NULL;
     IF NOT FOUND THEN RETURN false; END IF;
     PERFORM {{p}}outbox_lanes_wake(d);
     RETURN true;

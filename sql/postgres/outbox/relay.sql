@@ -5,19 +5,22 @@ FROM {{p}}outbox_claim({{p}}outbox_destination_number($1::text), $2::text, $3::t
     $9::timestamptz[], $10::timestamptz) c;
 
 -- name: fetch
--- $1 destination, $2 aggregates, $3 heads, $4 run, $5 bytes of a run. The function's columns as they are: any other list would be put together for each row.
+-- $1 destination, $2 aggregates, $3 heads, $4 run, $5 bytes of a run; arrays: $6 tenants, $7 types, $8 keys, $9 dues; $10 the server that granted the leases.
+-- The function's columns as they are: any other list would be put together for each row.
 SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
     f.causation_id, f.traceparent, f.occurred_at, f.payload, f.revision, f.guarded, f.held_by, f.created_at
-FROM {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3::int8[], $4::int8, $5::int8) f;
+FROM {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3::int8[], $4::int8, $5::int8, $6::text[], $7::text[], $8::text[],
+    $9::timestamptz[], $10::timestamptz) f;
 
 -- name: renew
 -- $1 destination, $2 tenant, $3 due, $4 aggregate, $5 token, $6 lease in ms.
 SELECT {{p}}outbox_renew({{p}}outbox_destination_number($1::text), $2::text, $3::timestamptz, $4::int8, $5::int8, $6::int8);
 
 -- name: settle
--- $1 destination; arrays: $2 places, $3 tenants, $4 dues, $5 aggregates, $6 tokens, $7 nexts, $8 drained, $9 delays, $10 codes, $11 texts.
+-- $1 destination; arrays: $2 places, $3 tenants, $4 dues, $5 aggregates, $6 tokens, $7 nexts, $8 drained, $9 delays, $10 codes, $11 texts, $12 messages;
+-- $13 the server that granted the leases.
 SELECT s.settled FROM {{p}}outbox_settle({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[], $6::int8[],
-    $7::int8[], $8::int8[], $9::int8[], $10::text[], $11::text[]) s;
+    $7::int8[], $8::int8[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz) s;
 
 -- name: hint
 -- $1 the schema's name. In a transaction of its own: its commit takes a lock of the whole server.
@@ -26,3 +29,17 @@ SELECT pg_catalog.pg_notify('trilha_outbox', $1::text);
 -- name: listen
 -- No locks; never through a pooler.
 LISTEN trilha_outbox;
+
+-- name: breakers
+SELECT b.destination, b.version, b.failing_since, b.failures, b.lanes, b.opened_at, b.probes, b.probe_at, b.retry_at, b.requested, b.error_code,
+    b.error_text, b.read_at
+FROM {{p}}outbox_breakers() b;
+
+-- name: breaker_store
+-- $1 destination, $2 the version that was read, $3 to $12 the state, $13 revive since, $14 wake.
+SELECT {{p}}outbox_breaker_store({{p}}outbox_destination_number($1::text), $2::int8, $3::timestamptz, $4::int8, $5::int8, $6::timestamptz, $7::int8,
+    $8::timestamptz, $9::timestamptz, $10::bool, $11::text, $12::text, $13::timestamptz, $14::bool);
+
+-- name: breaker_probe
+-- $1 destination.
+SELECT {{p}}outbox_breaker_probe($1::text);

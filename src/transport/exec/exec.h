@@ -7,7 +7,7 @@
 
 typedef struct trilha_exec_transport {
   char **argv;                                          /* ended by NULL */
-  int stderr_fd;                                        /* receives the program's standard error */
+  int stderr_fd;                                        /* receives the program's standard error, masked */
   void (*escape)(trilha_buffer *out, trilha_text text); /* makes that output safe to store and print */
 } trilha_exec_transport;
 

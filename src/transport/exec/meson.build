@@ -1,4 +1,4 @@
-transport_exec_rooms = [dep_base, dep_transport_wire]
+transport_exec_rooms = [dep_base, dep_json, dep_deadletter, dep_transport_wire]
 lib_transport_exec = static_library('trilha_transport_exec',
   files(
     'child.c',

@@ -251,7 +251,10 @@ static trilha_status judge_answer(long code, trilha_error *err) {
   if (code == 404)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_NOT_FOUND",
                             "the receiver answered 404: nothing is at the path of the webhook's URL");
-  return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_STATUS", "the receiver answered %ld", code);
+  /* The status tells the relay whether the receiver is down, or may have failed on this message. */
+  bool down = code == 408 || code == 429 || code >= 502;
+  return trilha_error_set(err, down ? TRILHA_UNAVAILABLE : TRILHA_IO, "WEBHOOK_STATUS", "the receiver answered %ld",
+                          code);
 }
 
 /* Capped: whoever names the next century does not get it. */

@@ -16,7 +16,8 @@ static void refuse(trilha_sending *sending, trilha_status status, bool held, con
 
 static void begin(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
   trilha_webhook *w = user;
-  if (!trilha_breaker_enter(&w->breaker)) {
+  /* The relay has asked `capacity`. If it begins all the same, an operator asked for a probe. */
+  if (!trilha_breaker_enter(&w->breaker) && trilha_breaker_state(&w->breaker) == TRILHA_WEBHOOK_GONE) {
     refuse(sending, TRILHA_UNAVAILABLE, true, "WEBHOOK_HELD", "the receiver is left alone for a while");
     return;
   }

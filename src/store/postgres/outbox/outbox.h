@@ -43,6 +43,14 @@ trilha_status trilha_pg_inbox_question(trilha_pg_parameters *p, const trilha_inb
                                        const char **ret_query, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_pg_inbox_answer(const PGresult *r, trilha_inbox_answer *ret, trilha_error *err) TRILHA_MUST_USE;
 
+/* breaker.c */
+trilha_status trilha_pg_outbox_breakers(trilha_outbox_store *store, trilha_stored_breaker_visit visit, void *user,
+                                        trilha_error *err);
+trilha_status trilha_pg_outbox_breaker_store(trilha_outbox_store *store, trilha_text destination,
+                                             trilha_breaker_change *change, trilha_error *err);
+trilha_status trilha_pg_outbox_breaker_probe(trilha_outbox_store *store, trilha_text destination, bool *ret_failing,
+                                             trilha_error *err);
+
 /* outbox_relay.c */
 trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
                                      trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after,

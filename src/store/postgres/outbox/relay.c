@@ -17,7 +17,8 @@ static trilha_status read_lease(const PGresult *r, int row, trilha_arena *arena,
                              .attempts = trilha_pg_get_i64(r, row, 5),
                              .token = trilha_pg_get_i64(r, row, 6),
                              .until_us = trilha_pg_get_time(r, row, 7),
-                             .place = trilha_pg_get_tid(r, row, 12)};
+                             .place = trilha_pg_get_tid(r, row, 12),
+                             .failed_us = PQgetisnull(r, row, 8) ? 0 : trilha_pg_get_time(r, row, 8)};
   trilha_status status = copy(arena, trilha_pg_get_text(r, row, 1), &out->tenant_id, err);
   if (status == TRILHA_OK) status = copy(arena, trilha_pg_get_text(r, row, 2), &out->aggregate_type, err);
   if (status == TRILHA_OK) status = copy(arena, trilha_pg_get_text(r, row, 3), &out->aggregate_key, err);
@@ -56,6 +57,11 @@ static void tell_look(const trilha_claim *claim, const PGresult *r, int row) {
   if (claim->looked != NULL) claim->looked(claim->user, &look);
 }
 
+static trilha_claim_gate read_gate(const PGresult *r, int row) {
+  int64_t lanes = PQgetisnull(r, row, 10) ? -1 : trilha_pg_get_i64(r, row, 10);
+  return (trilha_claim_gate){.shut = lanes == 0, .probe = lanes == 1, .failing = trilha_pg_get_bool(r, row, 11)};
+}
+
 trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
                                      trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after,
                                      trilha_error *err) {
@@ -85,6 +91,9 @@ trilha_status trilha_pg_outbox_claim(trilha_outbox_store *store, const trilha_cl
       status = read_lease(r, row, arena, &leases[count++], err);
   }
   if (status == TRILHA_OK) status = copy(arena, trilha_pg_get_text(r, last, 1), ret_after, err);
+  int64_t server_us = PQgetisnull(r, last, 7) ? 0 : trilha_pg_get_time(r, last, 7);
+  for (size_t i = 0; i < count; i++) leases[i].server_us = server_us;
+  if (claim->ret_gate != NULL) *claim->ret_gate = read_gate(r, last);
   if (status == TRILHA_OK) *ret_count = count;
   return status;
 }
@@ -140,6 +149,22 @@ static trilha_status visit_rows(const PGresult *r, trilha_outbox_row_visit visit
   return status;
 }
 
+/* The leases are those of one claim. */
+static void add_identities(trilha_pg_parameters *p, const trilha_lane_lease *leases, size_t count) {
+  for (int part = 0; part < 3; part++) {
+    trilha_pg_array_begin(p, TRILHA_PG_TEXT, count);
+    for (size_t i = 0; i < count; i++) {
+      const trilha_text parts[] = {leases[i].tenant_id, leases[i].aggregate_type, leases[i].aggregate_key};
+      trilha_pg_element_text(p, parts[part]);
+    }
+    trilha_pg_array_end(p);
+  }
+  trilha_pg_array_begin(p, TRILHA_PG_TIMESTAMPTZ, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_time(p, leases[i].until_us);
+  trilha_pg_array_end(p);
+  trilha_pg_add_time(p, count > 0 ? leases[0].server_us : 0);
+}
+
 trilha_status trilha_pg_outbox_fetch(trilha_outbox_store *store, trilha_text destination,
                                      const trilha_lane_lease *leases, size_t count, int64_t run, int64_t run_bytes,
                                      trilha_arena *arena, trilha_outbox_row_visit visit, void *user,
@@ -156,6 +181,7 @@ trilha_status trilha_pg_outbox_fetch(trilha_outbox_store *store, trilha_text des
   trilha_pg_array_end(&p);
   trilha_pg_add_i64(&p, run);
   trilha_pg_add_i64(&p, run_bytes);
+  add_identities(&p, leases, count);
   trilha_status status =
       trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_fetch, &p, &r, err);
   if (status != TRILHA_OK) return status;
@@ -196,6 +222,7 @@ static int64_t next_of(const trilha_lane_outcome *o) {
   return o->next_sequence;
 }
 static int64_t drained_of(const trilha_lane_outcome *o) {
+  if (o->spared) return 2;
   return o->drained ? 1 : o->failed ? 0 : -o->delay_ms;
 }
 
@@ -226,6 +253,21 @@ static void add_failures(trilha_pg_parameters *p, const trilha_lane_outcome *out
   }
 }
 
+static void add_last_messages(trilha_pg_parameters *p, const trilha_lane_outcome *outcomes, size_t count) {
+  int64_t server_us = count > 0 ? outcomes[0].lease->server_us : 0;
+  trilha_pg_array_begin(p, TRILHA_PG_UUID, count);
+  for (size_t i = 0; i < count; i++) {
+    unsigned char id[16];
+    if (outcomes[i].last != NULL && trilha_uuid_parse(trilha_text_of(outcomes[i].last->message_id), id))
+      trilha_pg_element_uuid(p, id);
+    else
+      trilha_pg_element_null(p);
+    if (outcomes[i].lease->server_us != server_us) server_us = 0; /* matches no server, so all are checked */
+  }
+  trilha_pg_array_end(p);
+  trilha_pg_add_time(p, server_us);
+}
+
 trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text destination,
                                       trilha_lane_outcome *outcomes, size_t count, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
@@ -246,6 +288,7 @@ trilha_status trilha_pg_outbox_settle(trilha_outbox_store *store, trilha_text de
   add_numbers(&p, outcomes, count, next_of);
   add_numbers(&p, outcomes, count, drained_of);
   add_failures(&p, outcomes, count);
+  add_last_messages(&p, outcomes, count);
   trilha_status status =
       trilha_pg_outbox_call_often(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_settle, &p, &r, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)

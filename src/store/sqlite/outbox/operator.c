@@ -229,10 +229,12 @@ trilha_status trilha_sqlite_outbox_message(trilha_outbox_store *store, const uns
 
 typedef struct dead_head {
   int64_t destination, aggregate_id, sequence, failed_us;
+  bool unclaimed; /* no worker has had the lane */
 } dead_head;
 
-static trilha_status find_dead(trilha_sqlite_connection *c, const char *prefix, const char *id, dead_head *ret,
-                               trilha_error *err) {
+/* A dead head; to discard, also one that waits. */
+static trilha_status find_head(trilha_sqlite_connection *c, const char *prefix, const char *id, bool discard,
+                               dead_head *ret, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *find = NULL;
   bool row = false;
   trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_find, &find, err);
@@ -245,10 +247,31 @@ static trilha_status find_dead(trilha_sqlite_connection *c, const char *prefix, 
   ret->aggregate_id = sqlite3_column_int64(find, 0);
   ret->sequence = sqlite3_column_int64(find, 1);
   ret->failed_us = sqlite3_column_int64(find, 3);
-  if (trilha_text_is(trilha_sqlite_borrow(find, 2), "X")) return TRILHA_OK;
-  return trilha_error_set(
-      err, TRILHA_CONFLICT, "LANE_NOT_DEAD",
-      "the message is not a dead letter at the head of its lane: only such a one can be retried or discarded");
+  trilha_text state = trilha_sqlite_borrow(find, 2);
+  ret->unclaimed = trilha_text_is(state, "R") && sqlite3_column_int64(find, 5) == 0;
+  if (trilha_text_is(state, "X")) return TRILHA_OK;
+  if (!discard)
+    return trilha_error_set(err, TRILHA_CONFLICT, "LANE_NOT_DEAD",
+                            "the message is not a dead letter at the head of its lane: only such a one can be retried");
+  if (state.data == NULL)
+    return trilha_error_set(
+        err, TRILHA_CONFLICT, "LANE_NOT_DEAD",
+        "the message is not the head of its lane: `trilha outbox lanes` lists the heads, which can be discarded");
+  if (trilha_text_is(state, "L") && sqlite3_column_int64(find, 4) > trilha_clock_wall_us())
+    return trilha_error_set(err, TRILHA_CONFLICT, "MESSAGE_IN_FLIGHT",
+                            "a worker is sending the message: discard it when the attempt is over");
+  return TRILHA_OK;
+}
+
+static trilha_status park_discarded(trilha_sqlite_connection *c, const char *prefix, const dead_head *head,
+                                    trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *park = NULL;
+  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_park_discarded, &park, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(park, 1, head->destination);
+  sqlite3_bind_int64(park, 2, head->aggregate_id);
+  sqlite3_bind_int64(park, 3, head->sequence + 1);
+  return trilha_sqlite_outbox_run(c, park, NULL, err);
 }
 
 static trilha_status revive(trilha_sqlite_connection *c, const char *prefix, const dead_head *head, bool discard,
@@ -300,8 +323,9 @@ static trilha_status reconciliation_of(trilha_sqlite_connection *c, const char *
     *ret = trilha_text_of(text);
     return text == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
   }
-  *ret = TRILHA_TEXT("the destination was not asked (override)");
-  if (status != TRILHA_OK || operation->override_reconciliation) return status;
+  *ret = trilha_text_of(head->unclaimed ? "no worker has claimed the message"
+                                        : "the destination was not asked (override)");
+  if (status != TRILHA_OK || head->unclaimed || operation->override_reconciliation) return status;
   return trilha_error_set(
       err, TRILHA_CONFLICT, "RECONCILIATION_MISSING",
       "nothing says what the destination knows of this message since it failed: reconcile it, state it, or override");
@@ -317,10 +341,11 @@ static trilha_status operate_in(trilha_sqlite_connection *c, const char *prefix,
                                .reason = operation->reason,
                                .now_us = trilha_clock_wall_us()};
   trilha_status status = trilha_sqlite_outbox_destination(c, prefix, operation->destination, &head.destination, err);
-  if (status == TRILHA_OK) status = find_dead(c, prefix, id, &head, err);
+  if (status == TRILHA_OK) status = find_head(c, prefix, id, discard, &head, err);
   if (status == TRILHA_OK && discard)
     status = reconciliation_of(c, prefix, &head, id, operation, arena, &trail.reconciliation, err);
   if (status == TRILHA_OK) status = revive(c, prefix, &head, discard, trail.now_us, err);
+  if (status == TRILHA_OK && discard) status = park_discarded(c, prefix, &head, err);
   trail.destination = head.destination;
   trail.aggregate_id = head.aggregate_id;
   trail.sequence = head.sequence;

@@ -76,6 +76,14 @@ typedef struct trilha_sqlite_trail {
 trilha_status trilha_sqlite_outbox_note(trilha_sqlite_connection *c, const char *prefix,
                                         const trilha_sqlite_trail *trail, trilha_error *err);
 
+/* breaker.c */
+trilha_status trilha_sqlite_outbox_breakers(trilha_outbox_store *store, trilha_stored_breaker_visit visit, void *user,
+                                            trilha_error *err);
+trilha_status trilha_sqlite_outbox_breaker_store(trilha_outbox_store *store, trilha_text destination,
+                                                 trilha_breaker_change *change, trilha_error *err);
+trilha_status trilha_sqlite_outbox_breaker_probe(trilha_outbox_store *store, trilha_text destination, bool *ret_failing,
+                                                 trilha_error *err);
+
 /* outbox_relay.c */
 trilha_status trilha_sqlite_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,
                                          trilha_lane_lease *leases, size_t *ret_count, trilha_text *ret_after,

@@ -12,7 +12,8 @@ typedef struct claiming {
   trilha_sqlite_connection *c;
   const char *prefix;
   const trilha_claim *claim;
-  int64_t destination, now_us;
+  int64_t destination, now_us, lanes;
+  trilha_claim_gate gate;
   trilha_arena *arena;
   trilha_lane_lease *leases;
   size_t count;
@@ -46,7 +47,8 @@ static trilha_status read_due(claiming *k, sqlite3_stmt *due, trilha_lane_lease 
   *out = (trilha_lane_lease){.aggregate_id = sqlite3_column_int64(due, 0),
                              .head_sequence = sqlite3_column_int64(due, 4),
                              .attempts = sqlite3_column_int64(due, 5),
-                             .until_us = k->now_us + k->claim->lease_ms * 1000};
+                             .until_us = k->now_us + k->claim->lease_ms * 1000,
+                             .failed_us = sqlite3_column_int64(due, 6)};
   trilha_status status = trilha_sqlite_column(due, 1, k->arena, &out->tenant_id, err);
   if (status == TRILHA_OK) status = trilha_sqlite_column(due, 2, k->arena, &out->aggregate_type, err);
   if (status == TRILHA_OK) status = trilha_sqlite_column(due, 3, k->arena, &out->aggregate_key, err);
@@ -57,7 +59,9 @@ static trilha_status lease(claiming *k, trilha_lane_lease *l, trilha_error *err)
   TRILHA_SQLITE_SCOPED *fence = NULL, *put = NULL;
   bool any = false;
   trilha_status status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_fence, &fence, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_step(k->c, fence, &any, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(fence, 1, k->now_us);
+  status = trilha_sqlite_step(k->c, fence, &any, err);
   if (status != TRILHA_OK) return status;
   l->token = sqlite3_column_int64(fence, 0);
   status = trilha_sqlite_execute(k->c, fence, err); /* to its end: an UPDATE with RETURNING is done then */
@@ -74,7 +78,7 @@ static trilha_status lease(claiming *k, trilha_lane_lease *l, trilha_error *err)
 }
 
 static trilha_status claim_of(claiming *k, trilha_text tenant, trilha_error *err) {
-  int64_t flying = 0, left = k->claim->lanes - (int64_t)k->count;
+  int64_t flying = 0, left = k->lanes - (int64_t)k->count;
   trilha_status status = in_flight(k, tenant, &flying, err);
   int64_t share = k->claim->quota - flying < left ? k->claim->quota - flying : left;
   size_t first = k->count;
@@ -103,8 +107,7 @@ static trilha_status claim_round(claiming *k, trilha_text *ret_after, trilha_err
   bool wrapped = k->claim->after.size == 0;
   trilha_text tenant = k->claim->after;
   trilha_status status = TRILHA_OK;
-  for (int64_t visits = 0;
-       status == TRILHA_OK && (int64_t)k->count < k->claim->lanes && visits < 2 * k->claim->lanes;) {
+  for (int64_t visits = 0; status == TRILHA_OK && (int64_t)k->count < k->lanes && visits < 2 * k->claim->lanes;) {
     status = next_tenant(k, tenant, &tenant, err);
     if (status != TRILHA_OK) break;
     bool round =
@@ -122,26 +125,57 @@ static trilha_status claim_round(claiming *k, trilha_text *ret_after, trilha_err
   return status;
 }
 
-static trilha_status look_in(trilha_sqlite_connection *c, const char *prefix, trilha_text destination, bool *ret_due,
-                             trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *look = NULL;
-  int64_t number = 0, one = 0;
-  trilha_status status = trilha_sqlite_outbox_destination(c, prefix, destination, &number, err);
+/* Sets the destination's number, the time and the gate. */
+static trilha_status read_gate(claiming *k, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *gate = NULL;
+  bool row = false;
+  k->now_us = trilha_clock_wall_us();
+  trilha_status status = trilha_sqlite_outbox_destination(k->c, k->prefix, k->claim->destination, &k->destination, err);
   if (status == TRILHA_OK)
-    status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_anything_due, &look, err);
+    status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_gate, &gate, err);
   if (status != TRILHA_OK) return status;
-  sqlite3_bind_int64(look, 1, number);
-  sqlite3_bind_int64(look, 2, trilha_clock_wall_us());
-  return trilha_sqlite_value(c, look, &one, ret_due, err);
+  sqlite3_bind_int64(gate, 1, k->destination);
+  status = trilha_sqlite_step(k->c, gate, &row, err);
+  if (status != TRILHA_OK || !row) return status;
+  int64_t probe_us = sqlite3_column_int64(gate, 2);
+  k->gate.shut = sqlite3_column_int64(gate, 0) != 0 || probe_us > k->now_us;
+  k->gate.probe = !k->gate.shut && probe_us != 0;
+  k->gate.failing = sqlite3_column_int64(gate, 1) != 0;
+  return TRILHA_OK;
+}
+
+static trilha_status look_in(claiming *k, bool *ret_due, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *look = NULL;
+  int64_t one = 0;
+  trilha_status status = read_gate(k, err);
+  if (status != TRILHA_OK || k->gate.shut) return status;
+  status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_anything_due, &look, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(look, 1, k->destination);
+  sqlite3_bind_int64(look, 2, k->now_us);
+  return trilha_sqlite_value(k->c, look, &one, ret_due, err);
+}
+
+static trilha_status claim_in(claiming *k, trilha_text *ret_after, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *taken = NULL;
+  trilha_status status = read_gate(k, err);
+  if (status != TRILHA_OK || k->gate.shut) return status;
+  k->lanes = k->gate.probe ? 1 : k->claim->lanes;
+  status = claim_round(k, ret_after, err);
+  if (status != TRILHA_OK || !k->gate.probe || k->count == 0) return status;
+  status = trilha_sqlite_outbox_prepare(k->c, k->prefix, trilha_sql_sqlite_outbox_probe_taken, &taken, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(taken, 1, k->destination);
+  sqlite3_bind_int64(taken, 2, k->leases[0].until_us);
+  return trilha_sqlite_outbox_run(k->c, taken, NULL, err);
 }
 
 /* An idle relay takes no writer's lock and waits for no producer: readers and the writer do not meet. */
-static trilha_status anything_due(trilha_sqlite_outbox *o, trilha_text destination, bool *ret_due, trilha_error *err) {
-  trilha_sqlite_connection *c = NULL;
-  trilha_status status = trilha_sqlite_read_begin(o->s, trilha_deadline_in_ms(o->s->lock_timeout_ms), &c, err);
+static trilha_status anything_due(trilha_sqlite_outbox *o, claiming *k, bool *ret_due, trilha_error *err) {
+  trilha_status status = trilha_sqlite_read_begin(o->s, trilha_deadline_in_ms(o->s->lock_timeout_ms), &k->c, err);
   if (status != TRILHA_OK) return status;
-  status = look_in(c, o->prefix, destination, ret_due, err);
-  trilha_sqlite_read_end(o->s, c);
+  status = look_in(k, ret_due, err);
+  trilha_sqlite_read_end(o->s, k->c);
   return status;
 }
 
@@ -151,20 +185,14 @@ trilha_status trilha_sqlite_outbox_claim(trilha_outbox_store *store, const trilh
   trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
   claiming k = {.prefix = o->prefix, .claim = claim, .arena = arena, .leases = leases};
   bool due = false;
-  trilha_status status = anything_due(o, claim->destination, &due, err);
-  if (status == TRILHA_OK && !due) {
-    *ret_count = 0;
-    *ret_after = TRILHA_TEXT("");
-  }
-  if (status != TRILHA_OK || !due) return status;
-  status = trilha_sqlite_outbox_begin(o, &k.c, err);
+  *ret_after = TRILHA_TEXT("");
+  trilha_status status = anything_due(o, &k, &due, err);
+  if (status == TRILHA_OK && due) status = trilha_sqlite_outbox_begin(o, &k.c, err);
+  if (status == TRILHA_OK && due) status = trilha_sqlite_outbox_end(o, claim_in(&k, ret_after, err), err);
   if (status != TRILHA_OK) return status;
-  k.now_us = trilha_clock_wall_us();
-  status = trilha_sqlite_outbox_destination(k.c, o->prefix, claim->destination, &k.destination, err);
-  if (status == TRILHA_OK) status = claim_round(&k, ret_after, err);
-  status = trilha_sqlite_outbox_end(o, status, err);
-  if (status == TRILHA_OK) *ret_count = k.count;
-  return status;
+  *ret_count = k.count;
+  if (claim->ret_gate != NULL) *claim->ret_gate = k.gate;
+  return TRILHA_OK;
 }
 
 /* --- fetch ------------------------------------------------------------------------------------------------------- */
@@ -220,8 +248,9 @@ static trilha_status fetch_lane(const fetching *f, size_t lane, const trilha_lan
   bind_lane(f, previous, lease);
   bind_lane(f, fetch, lease);
   sqlite3_bind_int64(fetch, 4, f->run);
+  sqlite3_bind_int64(previous, 4, lease->token);
   status = trilha_sqlite_value(f->c, previous, &message.previous_sequence, &row, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_step(f->c, fetch, &row, err);
+  if (status == TRILHA_OK && row) status = trilha_sqlite_step(f->c, fetch, &row, err);
   for (bool first = true; status == TRILHA_OK && row; first = false) {
     bytes += sqlite3_column_bytes(fetch, 10);
     if (!first && bytes > f->run_bytes) break;
@@ -347,13 +376,28 @@ static int64_t due_after(const trilha_lane_outcome *outcome, bool aside, int64_t
   return now_us + outcome->delay_ms * 1000;
 }
 
+static trilha_status message_stands(trilha_sqlite_connection *c, const char *prefix, const trilha_lane_outcome *outcome,
+                                    bool *ret_stands, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *look = NULL;
+  *ret_stands = outcome->last == NULL || outcome->last->message_id[0] == '\0'; /* a malformed id names nothing */
+  if (*ret_stands) return TRILHA_OK;
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_message_stands, &look, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(look, 1, outcome->lease->aggregate_id);
+  sqlite3_bind_int64(look, 2, outcome->last->aggregate_sequence);
+  trilha_sqlite_bind(look, 3, trilha_text_of(outcome->last->message_id));
+  return trilha_sqlite_step(c, look, ret_stands, err);
+}
+
 static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix, int64_t destination, int64_t now_us,
                                 trilha_lane_outcome *outcome, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *settle = NULL;
-  bool parked = false, aside = false, told = outcome->failed || outcome->held;
+  bool stands = false, parked = false, aside = false, told = outcome->failed || outcome->held;
   int changes = 0;
   outcome->settled = false;
-  trilha_status status = is_held(c, prefix, outcome, &aside, err);
+  trilha_status status = message_stands(c, prefix, outcome, &stands, err);
+  if (status != TRILHA_OK || !stands) return status;
+  status = is_held(c, prefix, outcome, &aside, err);
   if (status == TRILHA_OK && outcome->drained && !told)
     status = try_park(c, prefix, destination, outcome, &parked, err);
   if (status != TRILHA_OK || parked) return status;
@@ -364,11 +408,14 @@ static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix,
   sqlite3_bind_int64(settle, 3, outcome->lease->token);
   trilha_sqlite_bind(settle, 4, outcome->failed && outcome->dead ? TRILHA_TEXT("X") : TRILHA_TEXT("R"));
   sqlite3_bind_int64(settle, 5, outcome->next_sequence);
-  sqlite3_bind_int64(settle, 6, outcome->failed ? 1 : 0);
+  sqlite3_bind_int64(settle, 6, outcome->failed && !outcome->spared ? 1 : 0);
   sqlite3_bind_int64(settle, 7, due_after(outcome, aside, now_us));
   trilha_sqlite_bind(settle, 8, told ? outcome->code : (trilha_text){0});
   trilha_sqlite_bind(settle, 9, told ? outcome->text : (trilha_text){0});
-  sqlite3_bind_int64(settle, 10, now_us);
+  if (outcome->failed)
+    sqlite3_bind_int64(settle, 10, now_us);
+  else
+    sqlite3_bind_null(settle, 10);
   status = trilha_sqlite_outbox_run(c, settle, &changes, err);
   outcome->settled = status == TRILHA_OK && changes == 1;
   return status;

@@ -1,0 +1,44 @@
+/* relay/breaker: the rules of a destination's circuit breaker. No I/O: outage.c reads and stores the state. */
+#ifndef TRILHA_RELAY_BREAKER_H
+#define TRILHA_RELAY_BREAKER_H
+
+#include "store/outbox.h"
+
+/* Limits (docs/limits.md). */
+enum {
+  TRILHA_BREAKER_FAILURES_MAX = 5,    /* in a row, or lanes refused in a row: then the breaker opens */
+  TRILHA_BREAKER_PAUSE_MS_MAX = 60000 /* between two probes */
+};
+
+/* What a failed send suggests about the destination. */
+typedef enum trilha_failure_kind {
+  TRILHA_FAILURE_NONE,    /* nothing: no send failed, or the cause is certainly the message */
+  TRILHA_FAILURE_OUTAGE,  /* it is unreachable, silent or unavailable */
+  TRILHA_FAILURE_ERROR,   /* it answered with an error, which the message may have caused */
+  TRILHA_FAILURE_REFUSAL, /* it refused the message permanently, as it would with a wrong secret */
+  TRILHA_FAILURE_HOLD     /* the transport reports that it takes nothing now */
+} trilha_failure_kind;
+
+typedef struct trilha_failure {
+  trilha_failure_kind kind;
+  int64_t failed_before_us; /* when the same message last failed, by the database's clock; 0: never */
+  int64_t retry_after_ms;   /* 0: the destination named no time */
+  bool probe;               /* the lane was claimed as a probe */
+  bool fatal;               /* counted as an attempt, it would make a dead letter */
+} trilha_failure;
+
+trilha_failure_kind trilha_failure_classify(trilha_status status, const trilha_send_result *result);
+
+/* The destination accepted a message. Returns false if a Retry-After keeps the breaker open. */
+bool trilha_stored_breaker_pass(trilha_stored_breaker *b);
+void trilha_stored_breaker_fail(trilha_stored_breaker *b, const trilha_failure *f, const trilha_relay_options *options);
+/* Lets the next probe go now, unless a Retry-After forbids it. */
+void trilha_stored_breaker_hasten(trilha_stored_breaker *b);
+/* Whether the destination's state accounts for failures of this kind. */
+bool trilha_stored_breaker_explains(const trilha_stored_breaker *b, trilha_failure_kind kind);
+/* Whether a failure that `b` has counted uses no attempt. `was_open`: before the batch of that failure. */
+bool trilha_stored_breaker_spares(const trilha_stored_breaker *b, bool was_open, const trilha_failure *f);
+int64_t trilha_stored_breaker_pause_ms(const trilha_stored_breaker *b, const trilha_failure *f,
+                                       const trilha_relay_options *options);
+
+#endif
