@@ -376,6 +376,45 @@ paths:
         '404': {$ref: '#/components/responses/Missing'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/breakers:
+    get:
+      operationId: listOutboxBreakers
+      summary: The circuit breaker of each destination; for tokens for all tenants
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+      responses:
+        '200':
+          description: The rows
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxBreakers'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/probe:
+    post:
+      operationId: probeOutboxDestination
+      summary: Asks the workers to try a failing destination now; for tokens for all tenants
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OutboxProbe'}}
+      responses:
+        '200':
+          description: Whether there was anything to probe
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxProbed'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/workers:
     get:
       operationId: listOutboxWorkers
@@ -1016,6 +1055,39 @@ components:
       properties:
         linhas: {type: array, maxItems: 1000, items: {$ref: '#/components/schemas/InboxConflict'}}
         proximo: {oneOf: [{$ref: '#/components/schemas/Place'}, {type: 'null'}]}
+    OutboxBreaker:
+      type: object
+      required: [destination, state, failures, failing_since, opened_at, probe_at, retry_at, error_code, error_text]
+      additionalProperties: false
+      properties:
+        destination: {type: string}
+        state: {enum: [open, closed]}
+        failures: {type: integer, minimum: 0, description: since the destination last accepted a message}
+        failing_since: {$ref: '#/components/schemas/MaybeTime'}
+        opened_at: {$ref: '#/components/schemas/MaybeTime'}
+        probe_at: {$ref: '#/components/schemas/MaybeTime'}
+        retry_at: {$ref: '#/components/schemas/MaybeTime'}
+        error_code: {type: [string, 'null']}
+        error_text: {type: [string, 'null']}
+    OutboxBreakers:
+      type: object
+      required: [linhas]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, maxItems: 63, items: {$ref: '#/components/schemas/OutboxBreaker'}}
+    OutboxProbe:
+      type: object
+      required: [destination]
+      additionalProperties: false
+      properties:
+        destination: {type: string, minLength: 1, maxLength: 255}
+    OutboxProbed:
+      type: object
+      required: [destination, asked]
+      additionalProperties: false
+      properties:
+        destination: {type: string}
+        asked: {type: boolean, description: false when no send has failed since the last accepted message}
     OutboxWorker:
       type: object
       required: [worker, status, destinations, started_at, seen_at, expected_by, drain_at, drain_user, drain_reason, threads, leases]

@@ -63,6 +63,21 @@ groups:
         annotations:
           summary: Dead letters block {{ $value }} lanes of {{ $labels.source }} to {{ $labels.destination }}
           description: trilha outbox lanes --status DeadLettered tells why; retry, correct or discard.
+      - alert: TrilhaOutboxDestinationDown
+        # A probe takes its lane out of the held ones for as long as it lasts.
+        expr: max_over_time(trilha_outbox_lanes_held[2m]) > 0 and trilha_outbox_breaker_open == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The destination {{ $labels.destination }} of {{ $labels.source }} is failing; {{ $value }} lanes are held
+          description: trilha outbox breakers shows why. The lanes drain by themselves when the destination accepts a probe.
+      - alert: TrilhaOutboxLanesHeld
+        expr: trilha_outbox_lanes_held > 0 unless trilha_outbox_breaker_open == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} lanes of {{ $labels.source }} to {{ $labels.destination }} are held"
+          description: trilha outbox status shows the reason, such as a removed route.
       - alert: TrilhaOutboxWithoutWorker
         expr: trilha_outbox_workers == 0 and on (source) sum by (source) (trilha_outbox_lanes_ready) > 0
         for: 10m

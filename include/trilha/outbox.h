@@ -210,8 +210,9 @@ typedef struct trilha_outbox_operation {
  * at a head. */
 TRILHA_API trilha_status trilha_outbox_retry(trilha_outbox *outbox, const trilha_outbox_operation *operation,
                                              trilha_error *error) TRILHA_MUST_USE;
-/** Gives it up for this destination, the only way past a dead head (ruling R31). CONFLICT (RECONCILIATION_MISSING):
- * nothing says what the destination knows of it. */
+/** Gives up the dead or waiting head of a lane for this destination. CONFLICT: it is not a head (LANE_NOT_DEAD), a
+ * worker is sending it (MESSAGE_IN_FLIGHT), or it may have been sent and nothing says what the destination knows of it
+ * (RECONCILIATION_MISSING). */
 TRILHA_API trilha_status trilha_outbox_discard(trilha_outbox *outbox, const trilha_outbox_operation *operation,
                                                trilha_error *error) TRILHA_MUST_USE;
 /** What became of a selection; the five numbers are all of it. */
@@ -228,7 +229,8 @@ typedef struct trilha_outbox_tally {
  * operation's message_id and destination are not looked at. A dry run changes nothing. visit (may be NULL) is told each
  * lane before any is touched. One that somebody else changed meanwhile is passed over; one that is refused (CONFLICT)
  * does not keep the others waiting; any other failure ends it. What is returned is the first failure, and *ret_tally is
- * written on failure too: the same call again takes what is left. */
+ * written on failure too: the same call again takes what is left. A discard with the error code ROUTE_REMOVED takes the
+ * heads that are held for that reason instead. */
 TRILHA_API trilha_status trilha_outbox_retry_all(trilha_outbox *outbox, const trilha_outbox_lanes_filter *selection,
                                                  const trilha_outbox_operation *operation, bool dry_run,
                                                  trilha_outbox_lane_visit visit, void *user,

@@ -70,7 +70,9 @@ static inline trilha_scope trilha_envelope_scope(const trilha_envelope *envelope
 
 /** Sends one message and returns when its fate is known. TRILHA_OK: the destination has accepted it. TRILHA_INVALID,
  * TRILHA_CONFLICT: it never will: dead-lettered at once, and its lane blocks until an operator acts. Anything else:
- * tried again after a pause. The error's code and text are kept with the lane and must hold nothing of the payload.
+ * tried again after a pause. Return TRILHA_UNAVAILABLE or TRILHA_TIMEOUT when the destination is down: the relay then
+ * opens its circuit breaker instead of using up attempts, as it does after TRILHA_INVALID on several lanes in a row
+ * (trilha/breaker.h). The error's code and text are kept with the lane and must hold nothing of the payload.
  * Called from up to `at_once` threads of each worker, never twice at once for one lane. */
 typedef trilha_status (*trilha_send)(void *user, const trilha_envelope *envelope, trilha_error *error);
 
@@ -91,8 +93,8 @@ typedef struct trilha_send_result {
   bool held;              /**< with a status that is not OK: the destination takes nothing at all now. The message costs
                              no attempt and keeps its place; `capacity` says when to ask again */
   int64_t retry_after_ms; /**< with a failure: the destination asked not to be tried before; at most
-                             TRILHA_TRANSPORT_RETRY_AFTER_S_MAX counts. 0: the relay's own backoff. With `held`
-                             it counts for a message that failed before */
+                             TRILHA_TRANSPORT_RETRY_AFTER_S_MAX counts. 0: the relay's own backoff. It binds every
+                             worker of the destination */
 } trilha_send_result;
 
 /** Begins to send and returns soon; trilha_sending_done() is called exactly once for it, from any thread, within the

@@ -187,7 +187,8 @@ static trilha_status operate_all(trilha_outbox *outbox, const trilha_outbox_lane
   if (status != TRILHA_OK) return status;
   trilha_outbox_lanes_filter asked = *selection;
   trilha_outbox_operation each = *operation;
-  asked.status = TRILHA_TEXT("DeadLettered");
+  bool of_removed_route = discard && trilha_text_is(asked.error_code, "ROUTE_REMOVED");
+  asked.status = of_removed_route ? (trilha_text){0} : TRILHA_TEXT("DeadLettered");
   if (asked.limit <= 0 || asked.limit > TRILHA_OUTBOX_LANES_MAX) asked.limit = TRILHA_OUTBOX_LANES_MAX;
   each.destination = asked.destination;
   s->ids = calloc((size_t)asked.limit, sizeof *s->ids);

@@ -1,10 +1,10 @@
-/* relay/breaker: the rules of a destination's circuit breaker. No I/O: outage.c reads and stores the state. */
+/* relay/breaker: the rules of a destination's circuit breaker, without I/O. Room: relay. */
 #ifndef TRILHA_RELAY_BREAKER_H
 #define TRILHA_RELAY_BREAKER_H
 
 #include "store/outbox.h"
 
-/* Limits (docs/limits.md). */
+/* Limits (docs/reference/limits.md). */
 enum {
   TRILHA_BREAKER_FAILURES_MAX = 5,    /* in a row, or lanes refused in a row: then the breaker opens */
   TRILHA_BREAKER_PAUSE_MS_MAX = 60000 /* between two probes */

@@ -19,7 +19,7 @@
 #include "serve/serve_internal.h"
 
 enum { TICK_MS = 1000, RUN_MS = 30000, AGAIN_MS = 60000, LOOKS_AWAY = 3, ENVIRONMENT_EXTRA = 4, VARIABLE_SIZE = 96 };
-enum { DEAD_LETTERS, STORE, OUTBOX, OUTBOX_DEAD, OUTBOX_QUOTA, ALERTS };
+enum { DEAD_LETTERS, STORE, OUTBOX, OUTBOX_DEAD, OUTBOX_QUOTA, OUTBOX_OUTAGE, ALERTS };
 /* Lanes come and go between two looks: a tenant that is at its quota is seen so again and again, at least so often. */
 enum { SEEN_AGAIN_MIN_MS = 10000, SEEN_AGAIN_PART = 8 };
 
@@ -47,7 +47,8 @@ struct trilha_alerts {
   bool ended;
 };
 
-static const char *const NAMES[ALERTS] = {"dead_letters", "store", "outbox", "outbox_dead", "outbox_quota"};
+static const char *const NAMES[ALERTS] = {"dead_letters", "store",        "outbox",
+                                          "outbox_dead",  "outbox_quota", "outbox_outage"};
 
 /* What is not known ends nothing: an outbox that is away may still have dead letters. */
 static void hear(alert *about, bool known, int64_t value) {
@@ -73,6 +74,7 @@ static void look_at_outboxes(trilha_alerts *a) {
   const trilha_outboxes_standing now = trilha_outboxes_stand(a->outboxes);
   hear(&a->alerts[OUTBOX], now.known, now.away);
   hear(&a->alerts[OUTBOX_DEAD], now.known, now.dead);
+  hear(&a->alerts[OUTBOX_OUTAGE], now.known, now.outages);
   look_at_quotas(a, &now);
 }
 

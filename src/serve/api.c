@@ -39,6 +39,8 @@ static const route ROUTES[] = {
     {OUTBOX "/inbox/conflicts", "GET", TRILHA_ROUTE_OUTBOX_CONFLICTS, trilha_api_outbox_conflicts},
     {OUTBOX "/workers", "GET", TRILHA_ROUTE_OUTBOX_WORKERS, trilha_api_outbox_workers},
     {OUTBOX "/workers/*/drain", "POST", TRILHA_ROUTE_OUTBOX_DRAIN, trilha_api_outbox_drain},
+    {OUTBOX "/breakers", "GET", TRILHA_ROUTE_OUTBOX_BREAKERS, trilha_api_outbox_breakers},
+    {OUTBOX "/probe", "POST", TRILHA_ROUTE_OUTBOX_PROBE, trilha_api_outbox_probe},
     {MESSAGE, "GET", TRILHA_ROUTE_OUTBOX_MESSAGE, trilha_api_outbox_message},
     {MESSAGE "/revisions", "GET", TRILHA_ROUTE_OUTBOX_REVISIONS, trilha_api_outbox_revisions},
     {MESSAGE "/receipts", "GET", TRILHA_ROUTE_OUTBOX_RECEIPTS, trilha_api_outbox_receipts},

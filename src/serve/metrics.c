@@ -32,6 +32,8 @@ const char *trilha_route_name(trilha_route route) {
                                                         "outbox-inbox-conflicts",
                                                         "outbox-workers",
                                                         "outbox-drain",
+                                                        "outbox-breakers",
+                                                        "outbox-probe",
                                                         "outbox-message",
                                                         "outbox-revisions",
                                                         "outbox-receipts",

@@ -190,6 +190,18 @@ static int64_t sum_of(const watched *w, const char *name) {
   return sum;
 }
 
+static bool is_positive(const gauge *g, const char *name) {
+  return g->value > 0 && g->label != NULL && strcmp(g->name, name) == 0;
+}
+
+static int64_t count_outages(const look *l) {
+  int64_t outages = 0;
+  for (size_t i = 0; i < l->count; i++)
+    for (size_t k = 0; is_positive(&l->gauges[i], "breaker_open") && k < l->count; k++)
+      outages += is_positive(&l->gauges[k], "backlog") && strcmp(l->gauges[k].label, l->gauges[i].label) == 0;
+  return outages;
+}
+
 trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *all) {
   trilha_outboxes_standing standing = {.known = true};
   if (all == NULL) return standing;
@@ -201,6 +213,7 @@ trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *all) {
     standing.away += w->failed_looks == LOOKS_AWAY;
     if (!up) continue;
     standing.dead += sum_of(w, "dead");
+    standing.outages += count_outages(&w->last);
     standing.at_quota += sum_of(w, "tenants_at_quota");
   }
   pthread_mutex_unlock(&all->mutex);
@@ -222,8 +235,9 @@ static const metric METRICS[] = {
     {"waiting", "trilha_outbox_lanes_waiting", "gauge", "destination",
      "Lanes whose head failed and waits for its next attempt.", false},
     {"held", "trilha_outbox_lanes_held", "gauge", "destination",
-     "Lanes that nobody sends now: another dispatcher has their type, or every worker leaves their destination alone.",
-     false},
+     "Lanes that nobody sends now; trilha outbox status gives the reason.", false},
+    {"breaker_open", "trilha_outbox_breaker_open", "gauge", "destination",
+     "Whether the destination's circuit breaker is open.", false},
     {"leased", "trilha_outbox_lanes_leased", "gauge", "destination", "Lanes under a live lease.", false},
     {"expired", "trilha_outbox_leases_expired", "gauge", "destination",
      "Lanes whose lease ran out and that nobody has taken over yet.", false},

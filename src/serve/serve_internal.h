@@ -128,6 +128,7 @@ typedef struct trilha_outboxes_standing {
   int64_t away;     /* outboxes that did not answer at three looks */
   int64_t dead;     /* lanes that a dead letter blocks */
   int64_t at_quota; /* tenants that hold all they may have of a destination while more of theirs is due */
+  int64_t outages;  /* destinations whose breaker is open while messages wait */
 } trilha_outboxes_standing;
 /* Any thread; NULL: none is registered. */
 trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *outboxes);
@@ -192,6 +193,8 @@ typedef enum trilha_route {
   TRILHA_ROUTE_OUTBOX_CONFLICTS,
   TRILHA_ROUTE_OUTBOX_WORKERS,
   TRILHA_ROUTE_OUTBOX_DRAIN,
+  TRILHA_ROUTE_OUTBOX_BREAKERS,
+  TRILHA_ROUTE_OUTBOX_PROBE,
   TRILHA_ROUTE_OUTBOX_MESSAGE,
   TRILHA_ROUTE_OUTBOX_REVISIONS,
   TRILHA_ROUTE_OUTBOX_RECEIPTS,
@@ -300,6 +303,8 @@ void trilha_api_outbox_correct(trilha_call *call);
 void trilha_api_outbox_retry_many(trilha_call *call);
 void trilha_api_outbox_discard_many(trilha_call *call);
 void trilha_api_outbox_drain(trilha_call *call);
+void trilha_api_outbox_breakers(trilha_call *call);
+void trilha_api_outbox_probe(trilha_call *call);
 
 /* Does something with the outbox that the path names, and answers: what `work` wrote, or its error. */
 typedef trilha_status (*trilha_outbox_work)(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error);

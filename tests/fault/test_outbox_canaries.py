@@ -45,10 +45,8 @@ def through_the_log(outbox):
 
 
 def through_a_command(outbox):
-    """Its standard error is passed on as its own: the worker adds nothing of it."""
     message = outbox.say("acme", "command", VALID)
-    lines = work(outbox, "--exec", "sh", "-c", f"grep -o {MARK} >&2; exit 65").splitlines()
-    expect_clean("\n".join(line for line in lines if line != MARK), "COMMAND_REFUSED")
+    expect_clean(work(outbox, "--exec", "sh", "-c", f"grep -o {MARK} >&2; exit 65"), "COMMAND_REFUSED", "[…]")
     return message
 
 
@@ -75,7 +73,7 @@ def test_no_value_of_a_payload_and_no_word_of_a_destination_is_in_a_metric_a_spa
         through_the_log(outbox)
         path = "/api/v1/outbox/billing/messages/" + through_a_command(outbox)
         through_a_webhook(outbox)
-        assert outbox.ask(f"SELECT error_code FROM {{p}}outbox_lane WHERE error_text LIKE '%{MARK}%'") == [("COMMAND_REFUSED",)]
+        assert outbox.ask(f"SELECT error_code FROM {{p}}outbox_lane WHERE error_text LIKE '%{MARK}%'") == []
         server.start("--verbose")
         server.until(lambda: outbox.metric("outbox_up") == 1)
         assert MARK.encode() in server.call("POST", path + "/reveal", body={"reason": "ticket 7"}).body

@@ -32,13 +32,16 @@
 #ifndef ATTEMPTS
 #define ATTEMPTS 2        /* failures of a head before its lane is dead */
 #endif
+#ifndef DISCARDS
+#define DISCARDS 0        /* heads that an operator discards although they are not dead */
+#endif
 #define MESSAGES (PRODUCERS * EACH)
 #define NOBODY 255
 #define PRODUCER_ID(me) (100 + (me))
 
 /* --- what the database holds, committed ------------------------------------------------------------------------------ */
 byte last;                /* outbox_aggregate.last_sequence */
-bool awake;               /* its bit for the destination: a lane row exists */
+bool awake;               /* its bit for the destination, or its row in outbox_lane_key: a lane row exists */
 byte aggregate_lock = NOBODY;
 bool stored[MESSAGES + 2]; /* outbox_message, by sequence */
 mtype = { none, ready, leased, dead };
@@ -60,7 +63,7 @@ byte effects[MESSAGES + 2];
 bool discarded[MESSAGES + 2];
 
 byte done;                /* producers that have ended */
-byte rollbacks, crashes, late, failures;
+byte rollbacks, crashes, late, failures, discards;
 #ifdef MUTANT_NO_SCAN
 bool hint;                /* a wake-up in flight; it may be lost */
 #endif
@@ -128,7 +131,11 @@ inline may_crash() {                       /* its session ends: locks and an ope
 inline release() {
   if :: next != head -> attempts = 0 :: else fi;
   head = next;
-  if :: failed -> attempts++ :: else fi;
+  if
+  :: failed -> attempts++
+  :: failed -> failed = false              /* the breaker is open: the failure uses no attempt */
+  :: else
+  fi;
   if
   :: failed && attempts >= ATTEMPTS -> lane = dead
   :: else -> lane = ready
@@ -250,18 +257,25 @@ ended:
 }
 
 /* --- time and people ------------------------------------------------------------------------------------------------- */
+/* outbox_operate: the head is given up, and its lane is parked if the aggregate is free and no message is left. */
+inline discard() {
+  discarded[head] = true;
+  if :: head > reached -> reached = head :: else fi;
+  head++; lane = ready; attempts = 0;
+  if :: aggregate_lock == NOBODY && !stored[head] -> lane = none; awake = false; head = 0 :: else fi
+}
+
 /* A lease may run out under a relay that lives, which then is late; it does run out when its relay is gone. The operator retries a
- * dead head as it is, or discards it with a reason. */
+ * dead head as it is, or discards any head that is not under a live lease. */
 active proctype surroundings() {
   do
   :: all_delivered -> break
   :: atomic { lane == leased && !expired && lane_lock == NOBODY && orphan -> expired = true }
   :: atomic { lane == leased && !expired && lane_lock == NOBODY && late < LATE -> late++; expired = true }
   :: atomic { lane == dead && lane_lock == NOBODY -> lane = ready; attempts = 0 }
-  :: atomic { lane == dead && lane_lock == NOBODY ->
-       discarded[head] = true;
-       if :: head > reached -> reached = head :: else fi;
-       head++; lane = ready; attempts = 0 }
+  :: atomic { lane == dead && lane_lock == NOBODY -> discard() }
+  :: atomic { claimable && stored[head] && discards < DISCARDS ->
+       discards++; current[0] = false; current[1] = false; expired = false; orphan = false; discard() }
 #ifdef MUTANT_NO_SCAN
   :: hint -> hint = false                  /* a wake-up may be lost on the way */
 #endif

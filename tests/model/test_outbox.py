@@ -17,6 +17,7 @@ HOLDS = {
     "four_messages_and_a_late_relay_and_a_dead_head": dict(EACH=2, FAILURES=1, ATTEMPTS=1, CRASHES=0, LATE=1, ROLLBACKS=0),
     "four_messages_and_a_crash_and_a_rollback": dict(EACH=2, FAILURES=0, CRASHES=1, LATE=0, ROLLBACKS=1),
     "two_messages_and_all_that_can_go_wrong": dict(EACH=1, FAILURES=2, CRASHES=1, LATE=1, ROLLBACKS=0),
+    "two_messages_and_a_waiting_head_that_is_discarded": dict(EACH=1, FAILURES=1, CRASHES=1, LATE=1, ROLLBACKS=0, DISCARDS=1),
 }
 SMALL = dict(EACH=1, FAILURES=1, CRASHES=1, LATE=1, ROLLBACKS=0)
 STUCK, BROKEN = "invalid end state", "assertion violated"

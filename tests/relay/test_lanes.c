@@ -400,19 +400,15 @@ static void be_told_to_wait(const trilha_fixture *f) {
   assert_true(atomic_load(&g.closed_for) > 0);
 }
 
-static void the_pause_that_a_failed_message_is_told_while_held_binds_other_workers_too(void **state) {
+static void the_pause_that_a_held_message_is_told_binds_other_workers_too(void **state) {
   trilha_producer p = trilha_producer_open(*state, true);
   static destination d = DESTINATION;
-  d.fail_key = "1";
-  d.fail_times = 1;
-  d.fail_with = TRILHA_UNAVAILABLE;
   trilha_producer_say(&p, "acme", "1");
   be_told_to_wait(*state);
-  assert_int_equal(drain(*state, &d, 1).failed, 1); /* what is pending has no pause that nobody could end */
-  be_told_to_wait(*state);
-  assert_int_equal(drain(*state, &d, 1).sent, 0);
-  assert_int_equal(trilha_producer_count(&p, "SELECT attempts FROM {p}outbox_lane WHERE error_code = 'AWAY'"), 1);
-  assert_status(&p, "1", 1, "Failed");
+  drain(*state, &d, 1);
+  assert_int_equal(d.count, 0);
+  assert_int_equal(trilha_producer_count(&p, "SELECT attempts FROM {p}outbox_lane"), 0);
+  assert_status(&p, "1", 1, "Pending");
   trilha_producer_close(&p);
 }
 
@@ -429,7 +425,7 @@ int main(void) {
       TEST(a_run_that_is_to_end_tries_what_fails_once_and_delivers_all_the_rest),
       TEST(lanes_that_every_worker_leaves_alone_are_held_and_told_why),
       TEST(a_lane_that_is_put_aside_for_a_path_is_held_and_due_at_no_time),
-      TEST(the_pause_that_a_failed_message_is_told_while_held_binds_other_workers_too),
+      TEST(the_pause_that_a_held_message_is_told_binds_other_workers_too),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

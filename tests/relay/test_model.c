@@ -276,7 +276,8 @@ static void operate(model *m) {
   if (sequence == 0 || roll(m, 4) == 0) sequence = 1 + roll(m, (int)m->count[key]); /* often one that must be refused */
   bool discard = roll(m, 3) == 0;
   known_lane *lane = &m->lanes[key][destination];
-  bool allowed = lane->dead && sequence == head_of(m, key, destination);
+  bool leased = lane->token != 0 && !lane->expired;
+  bool allowed = (lane->dead || (discard && !leased)) && sequence == head_of(m, key, destination);
   unsigned char id[16];
   assert_true(trilha_uuid_parse(trilha_text_of(m->messages[key][sequence - 1].id), id));
   const trilha_outbox_operation operation = {
@@ -285,7 +286,7 @@ static void operate(model *m) {
       .reason = TRILHA_TEXT("dice"),
       .reconciliation = discard ? TRILHA_TEXT("unknown there") : (trilha_text){0}};
   trilha_status status = m->store->op->operate(m->store, id, &operation, discard, NULL);
-  expect(m, (status == TRILHA_OK) == allowed, "an operator passes what is not a dead head, or cannot pass one");
+  expect(m, (status == TRILHA_OK) == allowed, "an operator passes what may not be passed, or cannot pass what may");
   if (status != TRILHA_OK) return;
   *lane = (known_lane){0};
   m->operated++;

@@ -42,6 +42,22 @@ def test_a_command_that_fails_is_told_and_one_that_hangs_holds_nothing_up():
         assert server.stop() == 0
 
 
+def test_a_destination_that_is_down_is_shown_and_alerts_until_it_accepts_a_probe():
+    with Server(alerts=SAY) as server:
+        outbox = Outbox(server)
+        outbox.say_for_many(5)
+        outbox.work("--exec", "sh", "-c", "exit 75")
+        server.until(lambda: told(server) == ["outbox_outage firing 1 1"], seconds=60)
+        assert outbox.metric("outbox_breaker_open", ',destination="erp"') == 1
+        assert {"name": "breaker_open", "of": "erp", "value": 1} in server.status("/statusz").json()["outboxes"][0]["gauges"]
+        breaker, = server.get("/api/v1/outbox/billing/breakers").json()["linhas"]
+        assert (breaker["state"], breaker["error_code"]) == ("open", "COMMAND_FAILED"), breaker
+        assert server.call("POST", "/api/v1/outbox/billing/probe", body={"destination": "erp"}).json() == {"destination": "erp", "asked": True}
+        assert server.call("POST", "/api/v1/outbox/billing/probe", body={"destination": "nobody"}).status == 404
+        outbox.work()
+        server.until(lambda: told(server)[1:] == ["outbox_outage resolved 0 1"], seconds=60)
+
+
 def test_a_dead_letter_of_an_outbox_is_told_until_somebody_mends_it():
     with Server(alerts=SAY) as server:
         outbox = Outbox(server)

@@ -91,6 +91,8 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(outbox_routes) \
   X(outbox_status) \
   X(outbox_lanes) \
+  X(outbox_breakers) \
+  X(outbox_probe) \
   X(outbox_guarantees) \
   X(guarantees) \
   X(outbox_show) \

@@ -90,6 +90,19 @@ static int trilha_cli_run_outbox_grant(trilha_cli *cli, const trilha_cli_args *a
 /* --- routes ----------------------------------------------------------------------------------------------------------
  */
 
+typedef struct removed_route {
+  trilha_cli *cli;
+  const char *destination;
+} removed_route;
+
+static trilha_status warn_of_lanes(void *user, const trilha_outbox_standing *s) {
+  const removed_route *route = user;
+  int64_t lanes = s->ready + s->waiting + s->held + s->leased + s->dead;
+  if (lanes > 0 && trilha_text_is(s->destination, route->destination))
+    trilha_cli_say(route->cli, SAY_ROUTE_LEAVES_LANES, (long long)lanes, route->destination);
+  return TRILHA_OK;
+}
+
 static trilha_status route(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   const char *pattern = args->operands[0], *destination = args->operands[1];
   bool remove = trilha_cli_has(args, "remove");
@@ -102,7 +115,8 @@ static trilha_status route(trilha_cli *cli, const trilha_cli_args *args, trilha_
   else
     trilha_cli_tell(cli, SAY_ROUTE_ADDED, pattern, destination);
   trilha_cli_puts(&cli->out, "\n");
-  return TRILHA_OK;
+  removed_route removed = {cli, destination};
+  return remove ? trilha_outbox_status(outbox, warn_of_lanes, &removed, error) : TRILHA_OK;
 }
 
 static int trilha_cli_run_outbox_route(trilha_cli *cli, const trilha_cli_args *args) {
@@ -219,7 +233,7 @@ static int trilha_cli_run_outbox_status(trilha_cli *cli, const trilha_cli_args *
 typedef struct lane_rows {
   trilha_cli_rows rows;
   int64_t last;
-  bool path, gone, open, other;
+  bool path, gone, open, route, other;
 } lane_rows;
 
 static void note_hold(lane_rows *l, trilha_text held) {
@@ -227,6 +241,7 @@ static void note_hold(lane_rows *l, trilha_text held) {
   bool *seen = trilha_text_is(held, "PATH_HELD")       ? &l->path
                : trilha_text_is(held, "ENDPOINT_GONE") ? &l->gone
                : trilha_text_is(held, "BREAKER_OPEN")  ? &l->open
+               : trilha_text_is(held, "ROUTE_REMOVED") ? &l->route
                                                        : &l->other;
   *seen = true;
 }
@@ -236,6 +251,7 @@ static void tell_holds(trilha_cli *cli, const lane_rows *l) {
   if (l->path) trilha_cli_hint(cli, SAY_HELD_PATH);
   if (l->gone) trilha_cli_hint(cli, SAY_HELD_GONE);
   if (l->open) trilha_cli_hint(cli, SAY_HELD_OPEN);
+  if (l->route) trilha_cli_hint(cli, SAY_HELD_ROUTE);
   if (l->other) trilha_cli_hint(cli, SAY_HELD_OTHER);
 }
 

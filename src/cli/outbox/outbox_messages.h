@@ -15,10 +15,19 @@
 #define SAY_HELD_GONE                                                                                            \
   "ENDPOINT_GONE: the receiver answered 410; correct its address, then start its workers (`trilha worker run`)", \
       "ENDPOINT_GONE: o receptor respondeu 410; corrija o endereço e inicie os workers (`trilha worker run`)"
-#define SAY_HELD_OPEN                                                                                             \
-  "BREAKER_OPEN: the receiver keeps failing; repair it, and its workers, which ask it now and then, go on alone", \
-      "BREAKER_OPEN: o receptor continua falhando; repare-o, e os workers, que tentam de vez em quando, seguem "  \
-      "sozinhos"
+#define SAY_HELD_OPEN                                                                                                  \
+  "BREAKER_OPEN: the destination keeps failing (`trilha outbox breakers`); its lanes drain when it accepts a probe",   \
+      "BREAKER_OPEN: o destino continua falhando (`trilha outbox breakers`); as faixas escoam quando ele aceitar uma " \
+      "sondagem"
+#define SAY_HELD_ROUTE                                                                                          \
+  "ROUTE_REMOVED: the destination has no route and no worker; start a worker to send these, or `trilha outbox " \
+  "discard`",                                                                                                   \
+      "ROUTE_REMOVED: o destino não tem rota nem worker; inicie um worker para enviá-las, ou `trilha outbox discard`"
+#define SAY_ROUTE_LEAVES_LANES                                                                          \
+  "warning: %lld lanes still have messages for %s, and any worker of that destination will send them; " \
+  "`trilha outbox lanes` lists them and `trilha outbox discard` gives them up",                         \
+      "aviso: %lld faixas ainda têm mensagens para %s, e qualquer worker desse destino as enviará; "  \
+      "`trilha outbox lanes` as lista e `trilha outbox discard` as descarta"
 #define SAY_HELD_OTHER                                                                  \
   "held: no worker of the destination takes more now; `trilha worker list` names them", \
       "retida: nenhum worker do destino aceita mais agora; `trilha worker list` mostra quais são"

@@ -1,6 +1,7 @@
 /* cli/outbox/outbox_operate: retry, discard and correct, and what destinations say. */
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
@@ -22,6 +23,9 @@ static int check_needed(trilha_cli *cli, const trilha_cli_args *args, const char
 typedef struct sought {
   trilha_text destination;
   char status[24];
+  trilha_text message_id;
+  int64_t place, rows; /* of the last page of lanes */
+  bool would;
 } sought;
 
 static trilha_status find_status(void *user, const trilha_outbox_entry *e) {
@@ -31,27 +35,52 @@ static trilha_status find_status(void *user, const trilha_outbox_entry *e) {
   return TRILHA_OK;
 }
 
-static void dry_run_members(trilha_buffer *out, const trilha_outbox_operation *o, const char *status) {
+static trilha_status find_head(void *user, const trilha_outbox_lane *lane) {
+  sought *s = user;
+  s->place = lane->place;
+  s->rows++;
+  if (lane->message_id.size == s->message_id.size &&
+      strncasecmp(lane->message_id.data, s->message_id.data, s->message_id.size) == 0)
+    s->would = !trilha_text_is(lane->status, "Dispatching");
+  return TRILHA_OK;
+}
+
+/* A message that waits can be discarded if it is the head of its lane. */
+static trilha_status find_waiting_head(trilha_outbox *outbox, sought *s, trilha_error *error) {
+  trilha_outbox_lanes_filter page = {.destination = s->destination, .limit = TRILHA_OUTBOX_LANES_MAX, .by_place = true};
+  trilha_status status = TRILHA_OK;
+  do {
+    page.after_place = s->place;
+    s->rows = 0;
+    status = trilha_outbox_lanes(outbox, &page, find_head, s, error);
+  } while (status == TRILHA_OK && !s->would && s->rows == page.limit);
+  return status;
+}
+
+static void dry_run_members(trilha_buffer *out, const trilha_outbox_operation *o, const char *status, bool would) {
   trilha_view_text(out, "message_id", o->message_id);
   trilha_view_text(out, "destination", o->destination);
   trilha_view_string(out, "status", status[0] == '\0' ? NULL : status);
   trilha_view_bool(out, "dry_run", true);
-  trilha_view_bool(out, "would", strcmp(status, "DeadLettered") == 0);
+  trilha_view_bool(out, "would", would);
 }
 
-static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o,
+static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o, bool discard,
                               trilha_error *error) {
-  sought s = {.destination = o->destination};
+  sought s = {.destination = o->destination, .message_id = o->message_id};
   trilha_status status = trilha_outbox_message(outbox, o->message_id, find_status, &s, error);
+  s.would = strcmp(s.status, "DeadLettered") == 0;
+  if (status == TRILHA_OK && discard && (strcmp(s.status, "Pending") == 0 || strcmp(s.status, "Failed") == 0))
+    status = find_waiting_head(outbox, &s, error);
   if (status != TRILHA_OK) return status;
   const char *id = o->message_id.data, *destination = o->destination.data;
   if (cli->json) {
-    TRILHA_CLI_PUT_RECORD(cli, dry_run_members, o, s.status);
+    TRILHA_CLI_PUT_RECORD(cli, dry_run_members, o, s.status, s.would);
     return TRILHA_OK;
   }
   if (s.status[0] == '\0')
     trilha_cli_tell(cli, SAY_NOT_FOR_DESTINATION, id, destination);
-  else if (strcmp(s.status, "DeadLettered") == 0)
+  else if (s.would)
     trilha_cli_tell(cli, SAY_LANE_WOULD, id, destination, s.status);
   else
     trilha_cli_tell(cli, SAY_LANE_WOULD_NOT, id, destination, s.status);
@@ -61,7 +90,7 @@ static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const tril
 
 static trilha_status operate_one(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                  const trilha_outbox_operation *operation, bool discard, trilha_error *error) {
-  if (cli->dry_run) return foretell(cli, outbox, operation, error);
+  if (cli->dry_run) return foretell(cli, outbox, operation, discard, error);
   trilha_status status =
       discard ? trilha_outbox_discard(outbox, operation, error) : trilha_outbox_retry(outbox, operation, error);
   if (status != TRILHA_OK) return status;
@@ -301,10 +330,10 @@ static const trilha_cli_option outbox_discard_options[] = {
 const trilha_cli_verb trilha_cli_verb_outbox_discard =
   {.noun = "outbox",
    .name = "discard",
-   .summary = {"give a dead message up", "descartar uma mensagem morta"},
-   .explains = {"Gives the dead message at the head of its lane up for one destination, so that what is behind it goes "
+   .summary = {"give up the message at the head of a lane", "descartar a mensagem na cabeça de uma faixa"},
+   .explains = {"Gives up a dead or waiting message at the head of its lane for one destination, so that what is behind it goes "
                 "on. Look at the destination first and say what it knows of the message.",
-                "Descarta para um destino a mensagem morta na cabeça da sua faixa, para que o que está atrás siga. "
+                "Descarta para um destino a mensagem morta ou em espera na cabeça da sua faixa, para que o que está atrás siga. "
                 "Olhe antes o destino e diga o que ele sabe da mensagem."},
    .operands = "[MESSAGE-ID]",
    .operand_kind = TRILHA_CLI_TEXT,

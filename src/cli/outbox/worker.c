@@ -279,15 +279,15 @@ const trilha_cli_verb trilha_cli_verb_worker_run =
    .summary = {"deliver an outbox's messages to a destination", "entregar as mensagens de um outbox a um destino"},
    .explains = {"Sends each message at least once, in order within its aggregate. A program of --exec accepts a message "
                 "by exit status 0 and refuses it for good by 65; anything else, and no end within --timeout, is tried "
-                "again after a pause. The last line of its standard error is kept as the reason, so it must hold "
-                "nothing of the payload. A webhook accepts by 2xx and refuses for good by 400, 413, 415 or 422; what "
+                "again after a pause. Exit status 69 or 75 means that the destination is down: its lanes are then held, and no message dies of it. "
+                "Its standard error is logged and the last line kept as the reason, with the payload's words masked. A webhook accepts by 2xx and refuses for good by 400, 413, 415 or 422; what "
                 "its URL resolves to must be public or in --allow-network; secrets and TRILHA_WEBHOOK_AUTHORIZATION "
                 "never stand in the command line. Any number of workers may share an outbox. The first SIGTERM lets "
                 "what is under way end.",
                 "Envia cada mensagem ao menos uma vez, em ordem dentro do seu agregado. Um programa de --exec aceita "
                 "uma mensagem com código de saída 0 e a recusa de vez com 65; qualquer outro, ou não terminar dentro "
-                "de --timeout, é tentado de novo após uma pausa. A última linha da sua saída de erros fica como "
-                "motivo, logo não pode conter nada do payload. Um webhook aceita com 2xx e recusa de vez com 400, 413, "
+                "de --timeout, é tentado de novo após uma pausa. O código 69 ou 75 indica que o destino caiu: as faixas ficam retidas, e nenhuma mensagem morre por isso. "
+                "A saída de erros vai para o log e a última linha fica como motivo, com as palavras do payload mascaradas. Um webhook aceita com 2xx e recusa de vez com 400, 413, "
                 "415 ou 422; o endereço da URL deve ser público ou estar em --allow-network; segredos e "
                 "TRILHA_WEBHOOK_AUTHORIZATION nunca ficam na linha de comando. Vários workers podem dividir um outbox. O primeiro "
                 "SIGTERM deixa terminar o que está em andamento."},

@@ -1,0 +1,39 @@
+/* serve: the routes that show a registered outbox's circuit breakers and ask for a probe. */
+#include "serve/serve_internal.h"
+#include "view/breaker.h"
+
+enum { DESTINATION_CHARS = 255 };
+
+static trilha_status add_breaker(void *user, const trilha_outbox_breaker *breaker) {
+  trilha_buffer *out = user;
+  TRILHA_VIEW_OBJECT(out, trilha_view_breaker, breaker);
+  return TRILHA_OK;
+}
+
+static trilha_status list_breakers(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  (void)user;
+  trilha_buffer_add_string(&call->answer->body, "{\"linhas\":[");
+  trilha_status status = trilha_outbox_breakers(outbox, add_breaker, &call->answer->body, error);
+  trilha_buffer_add_string(&call->answer->body, "]}");
+  return status;
+}
+
+void trilha_api_outbox_breakers(trilha_call *call) {
+  if (trilha_api_no_parameters(call) && trilha_api_all_tenants(call)) trilha_api_with_outbox(call, list_breakers, NULL);
+}
+
+static trilha_status probe(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
+  const trilha_member *destination = user;
+  bool asked = false;
+  trilha_status status = trilha_outbox_probe(outbox, destination->text, &asked, error);
+  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_probe, destination->text, asked);
+  return status;
+}
+
+void trilha_api_outbox_probe(trilha_call *call) {
+  trilha_member destination = {.name = "destination", .needed = true, .chars_max = DESTINATION_CHARS};
+  trilha_json_document *document = NULL;
+  if (!trilha_api_no_parameters(call) || !trilha_api_all_tenants(call)) return;
+  if (trilha_api_body(call, &destination, 1, &document)) trilha_api_with_outbox(call, probe, &destination);
+  trilha_json_document_free(document);
+}

@@ -1,0 +1,127 @@
+# cli: workers beside a destination that is down, as an operator sees it.
+import contextlib
+import json
+import socket
+import threading
+import time
+
+from program import tap
+from stores import parsed
+from test_webhook import STORE, Producer, Receiver, reply
+
+
+def outbox(producer, *words):
+    return producer.run("outbox", *words, *STORE)
+
+
+def lanes(producer):
+    return parsed(outbox(producer, "lanes", "--json").out)
+
+
+def breaker(producer):
+    return parsed(outbox(producer, "breakers", "--json").out)[0]
+
+
+def work(producer, *how):
+    outcome = producer.run("worker", "run", *STORE, "--destination", "shop", "--once", *how)
+    assert outcome.status == 0, outcome
+    return outcome
+
+
+def outlasts_its_attempts(producer, *how):
+    """Seven runs against the failing destination, with six attempts allowed. A probe ends the backoff between them."""
+    producer.say()
+    for _ in range(7):
+        outcome = work(producer, "--attempts", "6", *how)
+        outbox(producer, "probe", "--destination", "shop")
+    lane, = lanes(producer)
+    assert (lane["status"], lane["held"], lane["attempts"]) == ("Failed", "BREAKER_OPEN", 5), lane
+    assert breaker(producer)["failures"] == 7 and "relay.breaker_open" in outcome.err, outcome
+    assert "sent 1" in work(producer, "--stdout").err and breaker(producer)["state"] == "closed"
+
+
+def test_a_gateway_error_holds_a_single_lane():
+    with Producer() as producer, Receiver(lambda peer, n: reply(502 if n % 2 else 504)(peer, n)) as receiver:
+        outlasts_its_attempts(producer, "--webhook", receiver.url, "--allow-network", "127.0.0.0/8")
+
+
+def test_a_closed_port_holds_a_single_lane():
+    with Producer() as producer, socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        outlasts_its_attempts(producer, "--webhook", f"http://127.0.0.1:{unused.getsockname()[1]}/", "--allow-network", "127.0.0.0/8")
+
+
+def test_a_program_that_reports_a_temporary_failure_holds_a_single_lane():
+    with Producer() as producer:
+        outlasts_its_attempts(producer, "--exec", "sh", "-c", "exit 75")
+
+
+def test_a_wrong_secret_holds_the_destination():
+    with Producer() as producer, Receiver(reply(400)) as wrong, Receiver() as right:
+        for key in range(40):
+            producer.say(key=str(key))
+        producer.work(wrong.url)
+        assert {(lane["status"], lane["held"]) for lane in lanes(producer)} == {("Pending", "BREAKER_OPEN")}
+        assert "WEBHOOK_REFUSED" in outbox(producer, "breakers").out
+        assert "sent 40" in producer.work(right.url).err
+
+
+def test_retry_after_binds_a_second_worker():
+    with Producer() as producer, Receiver(reply(429, "Retry-After: 600")) as receiver:
+        producer.say()
+        producer.work(receiver.url)
+        for key in range(8):
+            producer.say(key=str(key))
+        producer.work(receiver.url)
+        assert len(receiver.requests) == 1 and breaker(producer)["retry_at"] is not None
+
+
+def until(condition):
+    end = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < end
+        time.sleep(0.05)
+
+
+def test_a_probe_reaches_a_running_worker_that_was_told_to_wait():
+    back = threading.Event()
+    with Producer() as producer, Receiver(lambda peer, n: (reply(204) if back.is_set() else reply(503, "Retry-After: 3000"))(peer, n)) as receiver:
+        assert "nothing to probe" in outbox(producer, "probe", "--destination", "shop").out
+        producer.say()
+        producer.say()
+        with contextlib.ExitStack() as stack:
+            worker = producer.start("worker", "run", *STORE, "--destination", "shop", "--webhook", receiver.url, "--allow-network", "127.0.0.1",
+                                    stderr="worker.log")
+            stack.callback(worker.communicate, timeout=60)
+            stack.callback(worker.terminate)
+            until(lambda: lanes(producer)[0]["status"] == "Failed")
+            back.set()
+            assert "probe it now" in outbox(producer, "probe", "--destination", "shop").out
+            until(lambda: lanes(producer) == [])
+        assert len(receiver.requests) == 3
+
+
+def test_removing_a_route_warns_and_its_messages_can_be_discarded():
+    with Producer() as producer:
+        for key in ("1", "1", "2"):
+            producer.say(key=key)
+        removed = outbox(producer, "route", "--remove", "*", "shop")
+        assert removed.status == 0 and "warning: 2 lanes" in removed.err, removed
+        assert [lane["held"] for lane in lanes(producer)] == ["ROUTE_REMOVED"] * 2
+        words = ("--destination", "shop", "--reason", "the shop closed")
+        assert json.loads(outbox(producer, "discard", lanes(producer)[0]["message_id"], *words, "--dry-run", "--json").out)["would"]
+        for changed in (2, 1):
+            assert f"{changed} changed" in outbox(producer, "discard", *words, "--code", "ROUTE_REMOVED", "--yes").out
+        assert lanes(producer) == []
+
+
+def test_a_payload_on_a_programs_standard_error_is_masked():
+    with Producer() as producer:
+        producer.say(payload=json.dumps({"cpf": "123.456.789-09", "nome": "Conceição Albuquerque"}))
+        log = work(producer, "--exec", "sh", "-c", "printf 'rejected Conceição: ' >&2; sed 's/.*\"payload\"://' >&2; exit 1").err
+        for text in (log, lanes(producer)[0]["error_text"], breaker(producer)["error_text"]):
+            assert "rejected […]" in text and not any(word in text for word in ("456", "Concei", "Albuquerque")), text
+
+
+if __name__ == "__main__":
+    tap.run(globals())

@@ -1,0 +1,374 @@
+/* relay: an outage kills no message, and a bad message still ends dead. Pauses last a millisecond, so a few dozen runs
+ * stand for days. */
+#include <stdatomic.h>
+
+#include "relay/destination.h"
+#include "trilha/breaker.h"
+#include "trilha/reaction.h"
+
+enum { LANES = 12, ATTEMPTS = 10 };
+
+/* Fails every message whose key begins with `failing`; "" is all of them. */
+typedef struct receiver {
+  destination accepted;
+  const char *_Atomic failing;
+  trilha_status status;
+  int64_t retry_after_ms;
+  atomic_int requests;
+} receiver;
+
+static void answer(void *user, const trilha_envelope *e, trilha_sending *sending) {
+  receiver *r = user;
+  trilha_send_result result = {0};
+  const char *failing = r->failing;
+  if (failing != NULL && strncmp(e->aggregate_key.data, failing, strlen(failing)) == 0) {
+    result = (trilha_send_result){.status = r->status, .retry_after_ms = r->retry_after_ms};
+    snprintf(result.error.code, sizeof result.error.code, "NO");
+  } else {
+    result.status = receive(&r->accepted, e, &result.error);
+  }
+  r->requests++;
+  trilha_sending_done(sending, &result);
+}
+
+typedef struct scene {
+  trilha_producer p;
+  trilha_outbox *outbox;
+  receiver r;
+  trilha_transport transport;
+  trilha_relay_options options;
+} scene;
+
+static scene *open_scene(const trilha_fixture *f, const char *failing, trilha_status status) {
+  scene *s = calloc(1, sizeof *s);
+  assert_non_null(s);
+  s->p = trilha_producer_open(f, true);
+  s->outbox = trilha_producer_outbox(f);
+  pthread_mutex_init(&s->r.accepted.lock, NULL);
+  s->r.failing = failing;
+  s->r.status = status;
+  s->transport = (trilha_transport){
+      .destination = TRILHA_TEXT("everything"), .begin = answer, .user = &s->r, .guarantee = TRILHA_GUARANTEE_DURABLE};
+  s->options = fast(f, &s->transport, 1);
+  return s;
+}
+
+static void close_scene(scene *s) {
+  trilha_outbox_close(s->outbox);
+  trilha_producer_close(&s->p);
+  pthread_mutex_destroy(&s->r.accepted.lock);
+  free(s);
+}
+
+static void fill(scene *s, const char *prefix, int lanes, int each) {
+  trilha_producer_run(&s->p, "BEGIN");
+  for (int i = 0; i < lanes * each; i++) {
+    char key[32];
+    trilha_enqueued said;
+    snprintf(key, sizeof key, "%s%d", prefix, i % lanes);
+    const trilha_message message = trilha_producer_message("acme", key);
+    CHECKED(trilha_producer_enqueue(&s->p, &message, &said, error));
+  }
+  trilha_producer_run(&s->p, "COMMIT");
+}
+
+static int64_t dead(const scene *s) {
+  return trilha_producer_count(&s->p, "SELECT count(*) FROM {p}outbox_lane WHERE state = 'X'");
+}
+
+static int64_t waiting(const scene *s) {
+  return trilha_producer_count(&s->p, "SELECT count(*) FROM {p}outbox_lane WHERE state <> 'X'");
+}
+
+static trilha_status keep_open(void *user, const trilha_outbox_breaker *b) {
+  *(bool *)user = b->open;
+  return TRILHA_OK;
+}
+
+static bool is_open(const scene *s) {
+  bool open = false;
+  CHECKED(trilha_outbox_breakers(s->outbox, keep_open, &open, error));
+  return open;
+}
+
+static trilha_status count_held(void *user, const trilha_outbox_lane *lane) {
+  *(int *)user += lane->held.data != NULL;
+  return TRILHA_OK;
+}
+
+static int held_for(const scene *s, const char *code) {
+  const trilha_outbox_lanes_filter filter = {.error_code = trilha_text_of(code)};
+  int lanes = 0;
+  CHECKED(trilha_outbox_lanes(s->outbox, &filter, count_held, &lanes, error));
+  return lanes;
+}
+
+#define WAIT_UNTIL(condition)                                      \
+  do {                                                             \
+    trilha_deadline patience = trilha_deadline_in_ms(PATIENCE_MS); \
+    while (!(condition)) {                                         \
+      assert_false(trilha_deadline_passed(patience));              \
+      trilha_clock_sleep_ms(5);                                    \
+    }                                                              \
+  } while (0)
+
+typedef struct running {
+  trilha_relay *relay;
+  pthread_t thread;
+} running;
+
+static running start(const scene *s, unsigned workers) {
+  running r;
+  trilha_relay_options options = s->options;
+  options.once = false;
+  options.workers = workers;
+  CHECKED(trilha_relay_new(&options, &r.relay, error));
+  assert_int_equal(pthread_create(&r.thread, NULL, run_relay, r.relay), 0);
+  return r;
+}
+
+static void stop(running *r) {
+  trilha_relay_stop(r->relay);
+  pthread_join(r->thread, NULL);
+  trilha_relay_free(r->relay);
+}
+
+static void expect_in_order(scene *s, int lanes, int each) {
+  int64_t last[LANES] = {0};
+  assert_int_equal(s->r.accepted.count, lanes * each);
+  for (size_t i = 0; i < s->r.accepted.count; i++) {
+    const seen *m = &s->r.accepted.items[i];
+    assert_int_equal(m->sequence, ++last[strtol(m->key, NULL, 10)]);
+  }
+}
+
+/* Two workers meet a destination that fails for more requests than all lanes have attempts; then it returns. */
+static void survive(void **state, trilha_status status, int lanes, unsigned attempts) {
+  scene *s = open_scene(*state, "", status);
+  s->options.attempts_max = attempts;
+  fill(s, "", lanes, 2);
+  drain_with(s->options, 1); /* so that several lanes have failed, however the two are scheduled */
+  running r = start(s, 2);
+  WAIT_UNTIL(s->r.requests > lanes * (int)attempts + 2);
+  stop(&r);
+  assert_int_equal(dead(s), 0);
+  assert_true(is_open(s));
+  assert_int_equal(held_for(s, "BREAKER_OPEN"), lanes); /* with no worker left */
+  int before = s->r.requests;
+  r = start(s, 2);
+  WAIT_UNTIL(s->r.requests > before);
+  s->r.failing = NULL;
+  WAIT_UNTIL(waiting(s) == 0);
+  stop(&r);
+  expect_in_order(s, lanes, 2);
+  assert_false(is_open(s));
+  close_scene(s);
+}
+
+static void a_single_lane_survives_an_outage_and_drains(void **state) {
+  survive(state, TRILHA_TIMEOUT, 1, ATTEMPTS);
+}
+
+static void many_lanes_survive_an_outage_with_a_single_attempt_each(void **state) {
+  survive(state, TRILHA_UNAVAILABLE, LANES, 1);
+}
+
+static void errors_on_several_lanes_are_an_outage(void **state) {
+  survive(state, TRILHA_IO, 2, ATTEMPTS);
+}
+
+static void refusals_on_every_lane_kill_nothing(void **state) {
+  survive(state, TRILHA_INVALID, LANES, 1);
+}
+
+static void runs_that_end_share_the_breaker(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_UNAVAILABLE);
+  fill(s, "", 1, 1);
+  while (s->r.requests <= ATTEMPTS && dead(s) == 0) drain_with(s->options, 1);
+  assert_int_equal(dead(s), 0);
+  s->r.failing = NULL;
+  assert_int_equal(drain_with(s->options, 1).sent, 1);
+  close_scene(s);
+}
+
+static void messages_refused_before_the_breaker_opened_are_revived(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_INVALID);
+  fill(s, "", 4, 1);
+  assert_int_equal(drain_with(s->options, 1).dead, 4);
+  fill(s, "late", 1, 1);
+  drain_with(s->options, 1);
+  assert_int_equal(dead(s), 0);
+  assert_int_equal(trilha_producer_count(&s->p, "SELECT sum(attempts) FROM {p}outbox_lane"), 0);
+  s->r.failing = NULL;
+  assert_int_equal(drain_with(s->options, 1).sent, 5);
+  close_scene(s);
+}
+
+/* The bad messages come first and open the breaker. Good ones then arrive one at a time. */
+static void die_while_others_pass(void **state, trilha_status status, int lanes) {
+  scene *s = open_scene(*state, "bad", status);
+  fill(s, "bad", lanes, 1);
+  running r = start(s, 1);
+  WAIT_UNTIL(is_open(s));
+  for (size_t good = 1; dead(s) < lanes; good++) {
+    assert_in_range(good, 1, SEEN_MAX / 4);
+    trilha_producer_say(&s->p, "acme", "good");
+    WAIT_UNTIL(times_seen(&s->r.accepted, "good", 0) == good);
+    int requests = s->r.requests;
+    WAIT_UNTIL(s->r.requests > requests || waiting(s) == 0);
+  }
+  stop(&r);
+  close_scene(s);
+}
+
+static void a_message_that_times_out_while_others_pass_ends_dead(void **state) {
+  die_while_others_pass(state, TRILHA_TIMEOUT, 1);
+}
+
+static void messages_that_fail_while_others_pass_end_dead(void **state) {
+  die_while_others_pass(state, TRILHA_IO, 3);
+}
+
+static void messages_that_are_refused_while_others_pass_end_dead(void **state) {
+  die_while_others_pass(state, TRILHA_INVALID, LANES);
+}
+
+static void a_single_message_that_causes_an_error_ends_dead(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_IO);
+  fill(s, "", 1, 1);
+  running r = start(s, 1);
+  WAIT_UNTIL(dead(s) == 1);
+  stop(&r);
+  assert_int_equal(s->r.requests, ATTEMPTS);
+  assert_false(is_open(s));
+  close_scene(s);
+}
+
+static void retry_after_binds_every_worker_until_an_operator_asks_for_a_probe(void **state) {
+  scene *s = open_scene(*state, "first", TRILHA_UNAVAILABLE);
+  bool asked = true;
+  s->r.retry_after_ms = 3600000;
+  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), &asked, error));
+  assert_false(asked);
+  fill(s, "first", 1, 1);
+  fill(s, "beside", 1, 1); /* its success, at the same time, does not lift the hold */
+  drain_with(s->options, 1);
+  int before = s->r.requests;
+  fill(s, "", LANES, 1);
+  s->r.failing = NULL;
+  drain_with(s->options, 2);
+  assert_int_equal(s->r.requests, before);
+  REFUSED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("nobody"), NULL, error), "DESTINATION_UNKNOWN");
+  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), &asked, error));
+  assert_true(asked);
+  drain_with(s->options, 1);
+  assert_int_equal(waiting(s), 0);
+  close_scene(s);
+}
+
+static trilha_status do_nothing(void *user, const trilha_envelope *e, trilha_reaction_call *call, trilha_error *error) {
+  (void)user, (void)e, (void)call, (void)error;
+  return TRILHA_OK;
+}
+
+static void set_closed(const scene *s, const trilha_fixture *inbox, const char *database, bool closed) {
+  char text[1024];
+  if (inbox->is_postgres) {
+    snprintf(text, sizeof text, "ALTER DATABASE %s ALLOW_CONNECTIONS %s", database, closed ? "false" : "true");
+    trilha_producer_run(&s->p, text);
+    return;
+  }
+  const char *path = inbox->url + strlen("sqlite:");
+  snprintf(text, sizeof text, "%s.away", path);
+  assert_int_equal(closed ? rename(path, text) : rename(text, path), 0);
+}
+
+static void a_reaction_whose_database_is_closed_is_an_outage(void **state) {
+  scene *s = open_scene(*state, NULL, TRILHA_OK);
+  void *inbox = NULL;
+  char database[128] = "";
+  assert_int_equal(trilha_fixture_setup(&inbox), 0);
+  trilha_producer consumer = trilha_producer_open(inbox, true);
+  if (consumer.pg != NULL) trilha_producer_text(&consumer, "SELECT current_database()", database, sizeof database);
+  trilha_producer_close(&consumer);
+  const trilha_reaction_options options = {.inbox = trilha_producer_options(inbox), .react = do_nothing};
+  trilha_reaction *reaction = NULL;
+  trilha_reaction_counts counts = {0};
+  CHECKED(trilha_reaction_new(&options, &reaction, error));
+  s->transport = trilha_reaction_transport(reaction, TRILHA_TEXT("everything"));
+  set_closed(s, inbox, database, true);
+  fill(s, "", 1, 2);
+  running r = start(s, 1);
+  WAIT_UNTIL((trilha_reaction_counted(reaction, &counts), counts.failed > ATTEMPTS));
+  set_closed(s, inbox, database, false);
+  WAIT_UNTIL(waiting(s) == 0);
+  stop(&r);
+  trilha_reaction_counted(reaction, &counts);
+  assert_int_equal(counts.effects, 2);
+  trilha_reaction_free(reaction);
+  assert_int_equal(trilha_fixture_teardown(&inbox), 0);
+  close_scene(s);
+}
+
+static trilha_status discard(const scene *s, const trilha_enqueued *m, bool override, trilha_error *error) {
+  const trilha_outbox_operation operation = {.message_id = trilha_text_of(m->message_id),
+                                             .destination = TRILHA_TEXT("everything"),
+                                             .user = TRILHA_TEXT("ana"),
+                                             .reason = TRILHA_TEXT("cancelled"),
+                                             .override_reconciliation = override};
+  return trilha_outbox_discard(s->outbox, &operation, error);
+}
+
+static void a_waiting_head_can_be_discarded_but_not_one_in_flight(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_UNAVAILABLE);
+  const trilha_enqueued first = trilha_producer_say(&s->p, "acme", "1"),
+                        second = trilha_producer_say(&s->p, "acme", "1");
+  drain_with(s->options, 1);
+  REFUSED(discard(s, &second, true, error), "LANE_NOT_DEAD");
+  REFUSED(discard(s, &first, false, error), "RECONCILIATION_MISSING"); /* it may have arrived */
+  trilha_producer_run(&s->p, s->p.pg != NULL ? "UPDATE {p}outbox_lane SET state = 'L', due_at = '3000-01-01'"
+                                             : "UPDATE {p}outbox_lane SET state = 'L', due_us = 32503680000000000");
+  REFUSED(discard(s, &first, true, error), "MESSAGE_IN_FLIGHT");
+  trilha_producer_run(&s->p, "UPDATE {p}outbox_lane SET state = 'R'");
+  CHECKED(discard(s, &first, true, error));
+  s->r.failing = NULL;
+  assert_int_equal(drain_with(s->options, 1).sent, 1);
+  assert_true(s->r.accepted.items[0].sequence == 2 && s->r.accepted.items[0].previous == 0);
+  close_scene(s);
+}
+
+static void lanes_of_a_removed_route_are_named_and_go_away_when_discarded(void **state) {
+  scene *s = open_scene(*state, NULL, TRILHA_OK);
+  const trilha_enqueued said = trilha_producer_say(&s->p, "acme", "1");
+  CHECKED(trilha_outbox_route_remove(s->outbox, TRILHA_TEXT("*"), TRILHA_TEXT("everything"), error));
+  assert_int_equal(held_for(s, "ROUTE_REMOVED"), 1);
+  CHECKED(discard(s, &said, false, error)); /* never claimed, so there is nothing to reconcile */
+  assert_int_equal(waiting(s), 0);
+  CHECKED(trilha_outbox_route_add(s->outbox, TRILHA_TEXT("*"), TRILHA_TEXT("everything"), error));
+  trilha_producer_say(&s->p, "acme", "1");
+  assert_int_equal(drain_with(s->options, 1).sent, 1);
+  close_scene(s);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+
+int main(void) {
+  if (trilha_fixture_skips()) return 0;
+  const struct CMUnitTest tests[] = {
+      TEST(a_single_lane_survives_an_outage_and_drains),
+      TEST(many_lanes_survive_an_outage_with_a_single_attempt_each),
+      TEST(errors_on_several_lanes_are_an_outage),
+      TEST(refusals_on_every_lane_kill_nothing),
+      TEST(runs_that_end_share_the_breaker),
+      TEST(messages_refused_before_the_breaker_opened_are_revived),
+      TEST(a_message_that_times_out_while_others_pass_ends_dead),
+      TEST(messages_that_fail_while_others_pass_end_dead),
+      TEST(messages_that_are_refused_while_others_pass_end_dead),
+      TEST(a_single_message_that_causes_an_error_ends_dead),
+      TEST(retry_after_binds_every_worker_until_an_operator_asks_for_a_probe),
+      TEST(a_reaction_whose_database_is_closed_is_an_outage),
+      TEST(a_waiting_head_can_be_discarded_but_not_one_in_flight),
+      TEST(lanes_of_a_removed_route_are_named_and_go_away_when_discarded),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
