@@ -204,6 +204,18 @@ static void messages_refused_before_the_breaker_opened_are_revived(void **state)
   close_scene(s);
 }
 
+static void a_retried_message_counts_as_one_lane(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_INVALID);
+  const trilha_outbox_lanes_filter all = {.destination = TRILHA_TEXT("everything")};
+  const trilha_outbox_operation retry = {.user = TRILHA_TEXT("ana"), .reason = TRILHA_TEXT("again")};
+  trilha_outbox_tally tally;
+  fill(s, "", 3, 1);
+  assert_int_equal(drain_with(s->options, 1).dead, 3);
+  CHECKED(trilha_outbox_retry_all(s->outbox, &all, &retry, false, NULL, NULL, &tally, error));
+  assert_int_equal(drain_with(s->options, 1).dead, 3);
+  close_scene(s);
+}
+
 /* The bad messages come first and open the breaker. Good ones then arrive one at a time. */
 static void die_while_others_pass(void **state, trilha_status status, int lanes) {
   scene *s = open_scene(*state, "bad", status);
@@ -361,6 +373,7 @@ int main(void) {
       TEST(refusals_on_every_lane_kill_nothing),
       TEST(runs_that_end_share_the_breaker),
       TEST(messages_refused_before_the_breaker_opened_are_revived),
+      TEST(a_retried_message_counts_as_one_lane),
       TEST(a_message_that_times_out_while_others_pass_ends_dead),
       TEST(messages_that_fail_while_others_pass_end_dead),
       TEST(messages_that_are_refused_while_others_pass_end_dead),

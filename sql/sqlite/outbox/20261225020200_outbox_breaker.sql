@@ -21,3 +21,10 @@ SELECT d.name, CASE WHEN (SELECT s.dispatch_held FROM {{p}}outbox_state s) THEN 
     (SELECT 'BREAKER_OPEN' FROM {{p}}outbox_breaker b WHERE b.destination = d.destination AND b.opened_us IS NOT NULL) AS breaker,
     CASE WHEN NOT EXISTS (SELECT 1 FROM {{p}}outbox_route r WHERE r.destination = d.destination) THEN 'ROUTE_REMOVED' END AS route
 FROM {{p}}outbox_destination d;
+
+-- A head that an operator retried, corrected or discarded no longer counts towards opening the breaker; else retrying three refused messages would count as six
+-- lanes.
+CREATE TRIGGER {{p}}outbox_operation_forgets_lane AFTER INSERT ON {{p}}outbox_operation WHEN NEW.action <> 'trilha.outbox-message.revealed' BEGIN
+    UPDATE {{p}}outbox_breaker SET lanes = lanes - 1, failures = failures - 1, version = version + 1
+    WHERE destination = coalesce(NEW.destination, destination) AND opened_us IS NULL AND lanes > 0;
+END;
