@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format lint tidy sanitize threads model valgrind bench bench-large bench-peers fault fuzz memory volume requests handover install clean fresh
+.PHONY: help deps build test demo check format lint tidy sanitize threads model valgrind bench bench-large bench-peers fault fuzz memory volume requests handover restore-drill install clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -91,6 +91,10 @@ fault: ## the fault suite in its long form (SEED=N draws the same again): kills,
 
 handover: ## a durable consumer from 260,000 events behind to live, killed at random, on both stores (minutes)
 	@TRILHA_HANDOVER_EVENTS=260000 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=10 consumer-handover-sqlite consumer-handover-postgresql
+
+restore-drill: build ## back up under load, destroy, restore and reconcile on both stores; prints RPO, RTO and lost effects
+	@tools/install-deps build test
+	@for store in sqlite postgresql; do python3 tests/lifecycle/drill.py $(BUILD)/trilha --store $$store --messages 5000 --controls || exit 1; done
 
 memory: ## the Nth allocation fails, for every public call and every N, on both stores (half an hour)
 	@TRILHA_TEST_THOROUGH=1 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=10 memory-calls-sqlite memory-calls-postgresql

@@ -98,6 +98,19 @@ groups:
         annotations:
           summary: A message came to the inbox of {{ $labels.source }} again with other content
           description: trilha inbox conflicts tells which.
+      - alert: TrilhaDatabaseChanged
+        expr: trilha_database_changed == 1 or trilha_outbox_database_changed == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The database was restored, failed over or moved
+          description: If data was lost, run trilha restore begin; otherwise trilha restore acknowledge.
+      - alert: TrilhaRestoreUnfinished
+        expr: trilha_restore_in_progress == 1 or trilha_outbox_restore_in_progress == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A restore has been holding delivery for an hour
+          description: trilha restore status shows what remains before trilha restore finish.
       - alert: TrilhaConnectionsRefused
         expr: rate(trilha_http_connections_refused_total[5m]) > 0
         for: 5m

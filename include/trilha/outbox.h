@@ -494,7 +494,7 @@ TRILHA_API trilha_status trilha_outbox_purge(trilha_outbox *outbox, const trilha
 typedef enum trilha_inbox_outcome {
   TRILHA_INBOX_NEW = 1,       /**< do the effect and commit it with this acceptance */
   TRILHA_INBOX_DUPLICATE = 2, /**< done before; the result that was stored, if any, comes with it */
-  TRILHA_INBOX_CONFLICT = 3,  /**< this key came before with other content: do nothing, report it */
+  TRILHA_INBOX_CONFLICT = 3,  /**< its key has other content, or its sequence another id: do nothing, report it */
   TRILHA_INBOX_HELD = 4       /**< ordered: an earlier message is missing; nothing was kept, it must come again */
 } trilha_inbox_outcome;
 

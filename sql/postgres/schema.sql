@@ -1,5 +1,20 @@
 -- What the migrations make, as pg_dump 15 tells it, for review; a test compares it with a fresh store.
 CREATE SCHEMA core;
+CREATE FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) RETURNS boolean
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $$
+BEGIN
+    -- OFFSET 0 keeps the planner from choosing the index on origem.
+    RETURN EXISTS (SELECT FROM (SELECT e.origem, e.tenant_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence FROM core.event_log e
+                WHERE hashtextextended(e.tenant_id || e.aggregate_key, e.aggregate_sequence) = hashtextextended(p_tenant || p_key, p_sequence)
+                    AND e.aggregate_sequence IS NOT NULL OFFSET 0) c
+            WHERE (c.origem, c.tenant_id, c.aggregate_type, c.aggregate_key, c.aggregate_sequence) = (p_origin, p_tenant, p_type, p_key, p_sequence))
+        AND NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = p_event);
+END
+$$;
 CREATE FUNCTION core.consumers_list(p_colonia text) RETURNS TABLE(colonia text, grupo text, holder text, live boolean, token bigint, tipo text, last_sequence bigint, updated_at timestamp with time zone, lag bigint, oldest timestamp with time zone)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -503,6 +518,98 @@ BEGIN
     RETURN FOUND;
 END
 $$;
+CREATE FUNCTION core.restore_apply(p_action text, p_user text, p_reason text, p_next bigint) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    AS $$
+DECLARE
+    counter constant regclass := 'core.event_log_sequence_number_seq';
+    minimum bigint;
+    newest timestamptz;
+BEGIN
+    IF p_action = 'started' THEN
+        LOCK TABLE core.consumer_lease IN SHARE ROW EXCLUSIVE MODE;
+        PERFORM setval('core.fencing_token', greatest(nextval('core.fencing_token'), (extract(epoch FROM clock_timestamp()) * 1000000)::bigint));
+        UPDATE core.consumer_lease l SET holder = 'trilha restore', token = nextval('core.fencing_token'),
+            expires_at = CASE WHEN l.grupo LIKE 'live %' THEN '-infinity' ELSE '9999-12-31 00:00:00+00' END::timestamptz;
+        UPDATE core.dead_letter_lease SET token = nextval('core.fencing_token'), expires_at = '-infinity';
+        SELECT e.criado_em INTO newest FROM core.event_log e ORDER BY e.sequence_number DESC LIMIT 1;
+        newest := coalesce((SELECT s.newest_at FROM core.restore_state() s), newest);
+    ELSIF p_action = 'finished' THEN
+        UPDATE core.consumer_lease SET expires_at = '-infinity' WHERE holder = 'trilha restore';
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    PERFORM core.restore_sequences(true);
+    IF p_action IN ('started', 'finished') THEN
+        minimum := greatest(p_next, coalesce(pg_sequence_last_value(counter), 0) + 1);
+        IF minimum > 1 THEN PERFORM setval(counter, minimum - 1); END IF;
+    END IF;
+    INSERT INTO core.restore_step (id, action, identity, next_sequence, newest_at, user_name)
+    VALUES ((SELECT coalesce(max(s.id), 0) + 1 FROM core.restore_step s), p_action, core.restore_identity(), minimum, newest, p_user);
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('restore', 'event-log', 'Updated', 'trilha.restore.' || p_action, p_user,
+        jsonb_strip_nulls(jsonb_build_object('reason', p_reason, 'next_sequence', minimum::text)));
+END
+$$;
+CREATE FUNCTION core.restore_identity() RETURNS text
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    cluster text;
+BEGIN
+    BEGIN
+        cluster := format('system %s, timeline %s, ', (pg_control_system()).system_identifier, CASE WHEN pg_is_in_recovery()
+            THEN (pg_control_checkpoint()).timeline_id ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::integer END);
+    EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_prerequisite_state THEN
+        cluster := '';
+    END;
+    RETURN cluster || format('database %s, table %s', (SELECT d.oid FROM pg_database d WHERE d.datname = current_database()), 'core.restore_step'::regclass::oid);
+END
+$$;
+CREATE FUNCTION core.restore_sequences(p_move boolean) RETURNS bigint
+    LANGUAGE sql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT count(*) FILTER (WHERE core.sequence_advance(t.name::regclass, t.id, p_move))
+    FROM (VALUES ('core.event_log', 'sequence_number'), ('core.audit_log', 'id'), ('core.dead_letter_queue', 'id'), ('core.event_type_version', 'seq'),
+        ('core.reprocess_request', 'id')) t (name, id)
+$$;
+CREATE FUNCTION core.restore_state() RETURNS TABLE(started_at timestamp with time zone, started_by text, newest_at timestamp with time zone, recorded_identity text, current_identity text, next_sequence bigint, sequences_behind bigint, grants bigint, highest_reported bigint)
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    AS $$
+    SELECT o.at, o.user_name, o.newest_at,
+        (SELECT s.identity FROM core.restore_step s WHERE s.action IN ('installed', 'finished', 'acknowledged') ORDER BY s.id DESC LIMIT 1),
+        core.restore_identity(), (SELECT max(s.next_sequence) FROM core.restore_step s), core.restore_sequences(false), 0::bigint, NULL::bigint
+    FROM (SELECT) one LEFT JOIN core.restore_step o ON o.action = 'started'
+        AND o.id = (SELECT max(x.id) FROM core.restore_step x WHERE x.action IN ('started', 'finished'))
+$$;
+CREATE FUNCTION core.sequence_advance(p_table regclass, p_column text, p_move boolean) RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    counter regclass := pg_get_serial_sequence(p_table::text, p_column);
+    largest bigint;
+BEGIN
+    EXECUTE format('SELECT max(%I) FROM %s', p_column, p_table) INTO largest;
+    IF counter IS NULL OR (largest > coalesce(pg_sequence_last_value(counter), 0)) IS NOT TRUE THEN RETURN false; END IF;
+    IF p_move THEN PERFORM setval(counter, largest); END IF;
+    RETURN true;
+END
+$$;
+CREATE FUNCTION core.sequence_guard() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    PERFORM core.sequence_advance(TG_RELID, TG_ARGV[0], true);
+    RETURN NULL;
+END
+$$;
 CREATE FUNCTION core.take_event_log_turn() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     AS $$
@@ -511,12 +618,16 @@ DECLARE
     unused pg_catalog.text;
 BEGIN
     LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
-    IF pg_catalog.current_setting('idle_in_transaction_session_timeout') OPERATOR(pg_catalog.<>) '30s' THEN
-        quiet := pg_catalog.current_setting('idle_in_transaction_session_timeout');
-        IF quiet OPERATOR(pg_catalog.=) '0'
-            OR quiet::pg_catalog.interval OPERATOR(pg_catalog.>) pg_catalog.make_interval(secs => 30) THEN
-            unused := pg_catalog.set_config('idle_in_transaction_session_timeout', '30s', true);
-        END IF;
+    IF pg_catalog.current_setting('idle_in_transaction_session_timeout') OPERATOR(pg_catalog.=) '30s'
+        AND pg_catalog.current_setting('trilha.log_sequence_checked', true) OPERATOR(pg_catalog.=) 'on' THEN
+        RETURN NULL;
+    END IF;
+    quiet := pg_catalog.current_setting('idle_in_transaction_session_timeout');
+    IF quiet OPERATOR(pg_catalog.=) '0' OR quiet::pg_catalog.interval OPERATOR(pg_catalog.>) pg_catalog.make_interval(secs => 30) THEN
+        unused := pg_catalog.set_config('idle_in_transaction_session_timeout', '30s', true);
+    END IF;
+    IF (pg_catalog.current_setting('trilha.log_sequence_checked', true) OPERATOR(pg_catalog.=) 'on') IS NOT TRUE THEN
+        PERFORM core.sequence_advance(TG_RELID, 'sequence_number', true), pg_catalog.set_config('trilha.log_sequence_checked', 'on', false);
     END IF;
     RETURN NULL;
 END
@@ -623,7 +734,15 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'date_deprecation()', '', 'EXECUTE', ''),
     ('table', 'audit_log', 'operator', 'SELECT', ''),
     ('table', 'audit_log', 'writer,operator', 'INSERT', 'entity,entity_id,change_type,action,user_name,metadata'),
-    ('sequence', 'audit_log_id_seq', 'writer,operator', 'USAGE', '')),
+    ('sequence', 'audit_log_id_seq', 'writer,operator', 'USAGE', ''),
+    ('table', 'restore_step', '', 'SELECT', ''),
+    ('function', 'restore_identity()', '', 'EXECUTE', ''),
+    ('function', 'restore_sequences(boolean)', '', 'EXECUTE', ''),
+    ('function', 'restore_apply(text, text, text, bigint)', '', 'EXECUTE', ''),
+    ('function', 'restore_state()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'aggregate_sequence_taken(uuid, text, text, text, text, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'sequence_advance(regclass, text, boolean)', '', 'EXECUTE', ''),
+    ('function', 'sequence_guard()', '', 'EXECUTE', '')),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         true AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'trilha_migration' WHERE n.nspname = 'core'),
@@ -867,6 +986,15 @@ ALTER TABLE core.reprocess_request ALTER COLUMN id ADD GENERATED ALWAYS AS IDENT
     NO MAXVALUE
     CACHE 1
 );
+CREATE TABLE core.restore_step (
+    id bigint NOT NULL,
+    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    action text NOT NULL,
+    identity text NOT NULL,
+    next_sequence bigint,
+    newest_at timestamp with time zone,
+    user_name text NOT NULL
+);
 CREATE TABLE core.trilha_duty (
     role_name text NOT NULL,
     duty text NOT NULL,
@@ -907,6 +1035,8 @@ ALTER TABLE ONLY core.registry_revision
     ADD CONSTRAINT registry_revision_pkey PRIMARY KEY (only_row);
 ALTER TABLE ONLY core.reprocess_request
     ADD CONSTRAINT reprocess_request_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY core.restore_step
+    ADD CONSTRAINT restore_step_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY core.trilha_duty
     ADD CONSTRAINT trilha_duty_pkey PRIMARY KEY (role_name, duty);
 ALTER TABLE ONLY core.trilha_migration
@@ -918,6 +1048,7 @@ CREATE INDEX dead_letter_queue_colonia_sequence_idx ON core.dead_letter_queue US
 CREATE UNIQUE INDEX dead_letter_queue_event_id_colonia_key ON core.dead_letter_queue USING btree (event_id, colonia);
 CREATE INDEX dead_letter_queue_status_colonia_idx ON core.dead_letter_queue USING btree (status, colonia);
 CREATE INDEX dead_letter_queue_status_idx ON core.dead_letter_queue USING btree (status);
+CREATE INDEX event_log_aggregate_sequence_idx ON core.event_log USING btree (hashtextextended((tenant_id || aggregate_key), aggregate_sequence)) WHERE (aggregate_sequence IS NOT NULL);
 CREATE INDEX event_log_correlacao_id_idx ON core.event_log USING btree (correlacao_id);
 CREATE UNIQUE INDEX event_log_event_id_key ON core.event_log USING btree (event_id);
 CREATE INDEX event_log_origem_idx ON core.event_log USING btree (origem);
@@ -929,11 +1060,17 @@ CREATE INDEX reprocess_request_request_idx ON core.reprocess_request USING btree
 CREATE INDEX reprocess_request_unfinished_idx ON core.reprocess_request USING btree (colonia, grupo) WHERE ((status)::text = ANY ((ARRAY['open'::character varying, 'taken'::character varying])::text[]));
 CREATE TRIGGER audit_log_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.audit_log FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.audit_log ENABLE ALWAYS TRIGGER audit_log_append_only;
+CREATE TRIGGER audit_log_sequence BEFORE INSERT ON core.audit_log FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
+CREATE TRIGGER dead_letter_queue_sequence BEFORE INSERT ON core.dead_letter_queue FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
 CREATE TRIGGER event_log_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.event_log FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_append_only;
 CREATE TRIGGER event_log_turn BEFORE INSERT ON core.event_log FOR EACH STATEMENT EXECUTE FUNCTION core.take_event_log_turn();
 ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_turn;
 CREATE TRIGGER event_type_version_date_deprecation BEFORE UPDATE OF status ON core.event_type_version FOR EACH ROW WHEN (((old.status)::text <> (new.status)::text)) EXECUTE FUNCTION core.date_deprecation();
+CREATE TRIGGER event_type_version_sequence BEFORE INSERT ON core.event_type_version FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('seq');
+CREATE TRIGGER reprocess_request_sequence BEFORE INSERT ON core.reprocess_request FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
+CREATE TRIGGER restore_step_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.restore_step FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
+ALTER TABLE core.restore_step ENABLE ALWAYS TRIGGER restore_step_append_only;
 ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_fkey FOREIGN KEY (dead_letter_id) REFERENCES core.dead_letter_queue(id);
 ALTER TABLE ONLY core.dead_letter_queue
@@ -941,6 +1078,8 @@ ALTER TABLE ONLY core.dead_letter_queue
 GRANT USAGE ON SCHEMA core TO trilha_operator;
 GRANT USAGE ON SCHEMA core TO trilha_reader;
 GRANT USAGE ON SCHEMA core TO trilha_writer;
+REVOKE ALL ON FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.consumers_list(p_colonia text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_reader;
@@ -1002,6 +1141,15 @@ GRANT ALL ON FUNCTION core.request_waiting(p_colonia text, p_grupo text, p_token
 REVOKE ALL ON FUNCTION core.request_withdraw(p_request bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.request_withdraw(p_request bigint) TO trilha_operator;
 GRANT ALL ON FUNCTION core.request_withdraw(p_request bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.restore_apply(p_action text, p_user text, p_reason text, p_next bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.restore_identity() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.restore_sequences(p_move boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.restore_state() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.restore_state() TO trilha_operator;
+GRANT ALL ON FUNCTION core.restore_state() TO trilha_reader;
+GRANT ALL ON FUNCTION core.restore_state() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.sequence_advance(p_table regclass, p_column text, p_move boolean) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.sequence_guard() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.take_event_log_turn() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_grant(role_name text, duty text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_revoke(role_name text, duty text) FROM PUBLIC;

@@ -132,6 +132,8 @@ CREATE TABLE core_event_log (
     CHECK (causation_id GLOB '[0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f]-[0-9a-f][0-9a-f][0-9a-f][0-9a-f]-[0-9a-f][0-9a-f][0-9a-f][0-9a-f]-'
                || '[0-9a-f][0-9a-f][0-9a-f][0-9a-f]-[0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f]'), traceparent TEXT, tracestate TEXT, digest TEXT) STRICT;
 
+CREATE INDEX core_event_log_aggregate_sequence_idx ON core_event_log (aggregate_key, aggregate_sequence, tenant_id) WHERE aggregate_sequence IS NOT NULL;
+
 CREATE INDEX core_event_log_correlacao_id_idx  ON core_event_log (correlacao_id);
 
 CREATE UNIQUE INDEX core_event_log_event_id_key ON core_event_log (event_id);
@@ -237,6 +239,15 @@ CREATE TABLE core_reprocess_request (
 CREATE INDEX core_reprocess_request_request_idx ON core_reprocess_request (request);
 
 CREATE INDEX core_reprocess_request_unfinished_idx ON core_reprocess_request (colonia, grupo) WHERE status IN ('open', 'taken');
+
+CREATE TABLE core_restore_step (
+    id            INTEGER PRIMARY KEY,
+    at_us         INTEGER NOT NULL,
+    action        TEXT NOT NULL,
+    next_sequence INTEGER, -- started, finished: no later event gets a lower number
+    newest_us     INTEGER, -- started: when the newest event was stored
+    user_name     TEXT NOT NULL
+) STRICT;
 
 CREATE TABLE core_trilha_migration (
     name       TEXT PRIMARY KEY,

@@ -212,5 +212,5 @@ trilha_status trilha_reaction_new(const trilha_reaction_options *options, trilha
 trilha_status trilha_send_to_bus(void *user, const trilha_envelope *e, trilha_error *error) {
   trilha *handle = user;
   trilha_status status = trilha_handle_check(handle, error);
-  return status == TRILHA_OK ? trilha_log_transport_send(handle->bus, e, error) : status;
+  return status == TRILHA_OK ? trilha_log_transport_send(handle->bus, handle->store, e, error) : status;
 }

@@ -188,6 +188,7 @@ static void write_store(trilha_serve *serve, trilha_buffer *out) {
   one(out, "trilha_audit_writable", "gauge", "Whether the audit trail took its last row.",
       sample->trail_code[0] == '\0' ? 1 : 0);
   if (up) {
+    trilha_serve_restore_write_metrics(&sample->restore, out);
     one(out, "trilha_event_log_last_sequence", "gauge", "Largest sequence number of the log.", sample->last_sequence);
     trilha_metrics_head(out, "dead_letter_queue_pending", "gauge", "Dead letters pendente or retrying, by colony.");
     for (size_t i = 0; i < sample->colony_count; i++) {

@@ -78,6 +78,7 @@ static trilha_status keep(void *user, const trilha_outbox_gauge *g) {
 static trilha_status look_at(watched *w, look *l, trilha_error *err) {
   const trilha_outbox_options where = {.url = w->url, .schema = w->schema, .lock_timeout_ms = LOOK_MS};
   trilha_status status = w->outbox == NULL ? trilha_outbox_open(&where, &w->outbox, err) : TRILHA_OK;
+  if (status == TRILHA_OK) status = trilha_serve_restore_gauges(w->outbox, keep, l, err);
   return status == TRILHA_OK ? trilha_outbox_gauges(w->outbox, keep, l, err) : status;
 }
 
@@ -212,6 +213,7 @@ trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *all) {
     standing.known = standing.known && up;
     standing.away += w->failed_looks == LOOKS_AWAY;
     if (!up) continue;
+    standing.restoring = standing.restoring || sum_of(w, "restore_in_progress") > 0;
     standing.dead += sum_of(w, "dead");
     standing.outages += count_outages(&w->last);
     standing.at_quota += sum_of(w, "tenants_at_quota");
@@ -259,6 +261,10 @@ static const metric METRICS[] = {
      "Messages that were dead-lettered, as workers told.", false},
     {"fenced", "trilha_outbox_leases_fenced_total", "counter", NULL,
      "Leases that were somebody else's when a worker wanted to go on or confirm.", false},
+    {"restore_in_progress", "trilha_outbox_restore_in_progress", "gauge", NULL,
+     "Whether the outbox is between restore begin and finish.", false},
+    {"database_changed", "trilha_outbox_database_changed", "gauge", NULL,
+     "Whether the outbox's database has another identity than recorded, or a sequence behind its table.", false},
     {"workers", "trilha_outbox_workers", "gauge", NULL, "Workers that are registered and heard of.", false},
     {"workers_silent", "trilha_outbox_workers_silent", "gauge", NULL,
      "Workers that ended without a word or cannot reach the database, of the last day.", false},

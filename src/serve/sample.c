@@ -14,12 +14,14 @@ typedef struct look {
   int64_t last_sequence;
   trilha_dead_letter_statistics *letters;
   trilha_consumer_states *consumers;
+  trilha_restore_state restore;
 } look;
 
 static trilha_status look_at(trilha *handle, look *l, trilha_error *err) {
   trilha_status status = trilha_last_sequence(handle, &l->last_sequence, err);
   if (status == TRILHA_OK) status = trilha_dead_letter_stats(handle, &l->letters, err);
   if (status == TRILHA_OK) status = trilha_consumers_list(handle, (trilha_text){NULL, 0}, &l->consumers, err);
+  if (status == TRILHA_OK) status = trilha_serve_restore_of_log(handle, &l->restore, err);
   return status;
 }
 
@@ -43,6 +45,7 @@ static void keep(trilha_sample *sample, look *l) {
   for (size_t i = 0; i < l->consumers->count; i++) (void)colony_of(sample, l->consumers->items[i].colonia);
   sample->pending_total = l->letters->total_pendentes;
   sample->last_sequence = l->last_sequence;
+  sample->restore = l->restore;
   trilha_consumer_states *old = sample->consumers;
   sample->consumers = l->consumers;
   l->consumers = old;
@@ -170,5 +173,5 @@ bool trilha_sample_is_up(const trilha_sample *sample) {
 }
 
 bool trilha_sample_is_ready(const trilha_sample *sample) {
-  return trilha_sample_is_up(sample) && sample->trail_code[0] == '\0';
+  return trilha_sample_is_up(sample) && sample->trail_code[0] == '\0' && !sample->restore.in_progress;
 }

@@ -10,6 +10,7 @@
 #include "http/http.h"
 #include "json/json.h"
 #include "serve/jwks.h"
+#include "serve/restore.h"
 #include "serve/serve.h"
 #include "sources/source_check.h"
 #include "trilha/delivery.h"
@@ -95,6 +96,7 @@ typedef struct trilha_sample {
   char trail_code[TRILHA_ERROR_CODE_MAX];
   int64_t probe_ns; /* from when on the trail may be probed again */
   int64_t last_sequence, pending_total;
+  trilha_restore_state restore;
   trilha_sample_colony *colonies; /* every one that was ever seen: 0 once drained */
   size_t colony_count;
   trilha_consumer_states *consumers; /* NULL: none */
@@ -129,6 +131,7 @@ typedef struct trilha_outboxes_standing {
   int64_t dead;     /* lanes that a dead letter blocks */
   int64_t at_quota; /* tenants that hold all they may have of a destination while more of theirs is due */
   int64_t outages;  /* destinations whose breaker is open while messages wait */
+  bool restoring;   /* one is between restore begin and finish */
 } trilha_outboxes_standing;
 /* Any thread; NULL: none is registered. */
 trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *outboxes);

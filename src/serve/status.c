@@ -31,8 +31,9 @@ void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
   trilha_sample *sample = &serve->sample;
   char started[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(serve->started_us / 1000000 * 1000000, started);
+  bool restoring = trilha_outboxes_stand(serve->outboxes).restoring;
   pthread_mutex_lock(&sample->mutex);
-  bool up = trilha_sample_is_up(sample), ready = trilha_sample_is_ready(sample);
+  bool up = trilha_sample_is_up(sample), ready = trilha_sample_is_ready(sample) && !restoring;
   trilha_buffer_add_char(out, '{');
   trilha_add_member(out, true, "version", trilha_version());
   trilha_add_member(out, false, "started", started);
@@ -52,6 +53,7 @@ void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
     }
     trilha_buffer_add_string(out, "}}");
     write_consumers(sample->consumers, out);
+    trilha_serve_restore_write_status(&sample->restore, out);
   }
   pthread_mutex_unlock(&sample->mutex);
   trilha_outboxes_write_status(serve->outboxes, out);
@@ -62,7 +64,7 @@ static bool is_ready(trilha_serve *serve) {
   pthread_mutex_lock(&serve->sample.mutex);
   bool ready = trilha_sample_is_ready(&serve->sample);
   pthread_mutex_unlock(&serve->sample.mutex);
-  return ready;
+  return ready && !trilha_outboxes_stand(serve->outboxes).restoring;
 }
 
 static void for_the_allowed(trilha_serve *serve, const trilha_http_request *request, trilha_http_answer *answer) {

@@ -5,6 +5,7 @@ lib_view = static_library('trilha_view',
     'log.c',
     'object.c',
     'outbox.c',
+    'restore.c',
     'source.c',
   ),
   include_directories : [include_public, include_rooms], dependencies : view_rooms)

@@ -72,3 +72,13 @@ found AS (
 SELECT c.tenant_id, c.consumer, c.message_id, i.payload_sha256, i.accepted_us, c.payload_sha256, c.at_us, c.id
 FROM found c LEFT JOIN {{p}}inbox_message i ON i.tenant_id = c.tenant_id AND i.consumer = c.consumer AND i.message_id = c.message_id
 ORDER BY c.id DESC;
+
+-- name: inbox_put_ordered
+-- As inbox_put; ?6 aggregate type, ?7 key, ?8 sequence.
+INSERT INTO {{p}}inbox_message (tenant_id, consumer, message_id, payload_sha256, accepted_us, aggregate_type, aggregate_key, aggregate_sequence)
+VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8);
+
+-- name: inbox_was_purged
+-- ?1 tenant, ?2 consumer, ?3 message, ?4 aggregate type, ?5 key, ?6 sequence. A row: the message can have been accepted and purged. Index: inbox_purged_pkey.
+SELECT 1 FROM {{p}}inbox_purged_range WHERE tenant_id = ?1 AND consumer = ?2 AND aggregate_type = ?4 AND aggregate_key = ?5 AND ?6 <= last_sequence
+    AND NOT (substr(?3, 15, 1) = '7' AND ?3 BETWEEN newer_from AND newer_to);

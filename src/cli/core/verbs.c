@@ -115,6 +115,11 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(inbox_conflicts) \
   X(purge_plan) \
   X(purge_run) \
+  X(restore_status) \
+  X(restore_begin) \
+  X(restore_reconcile) \
+  X(restore_finish) \
+  X(restore_acknowledge) \
   X(source_list) \
   X(source_check) \
   X(serve) \

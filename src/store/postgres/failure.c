@@ -64,6 +64,8 @@ static const failure_kind kinds[] = {
     {"TL020", TRILHA_CONFLICT, "IMPORT_CHANGED", NULL},
     {"TL021", TRILHA_NOT_FOUND, "PATH_NOT_HELD", NULL},
     {"TL022", TRILHA_CONFLICT, "IMPORT_ORDER", NULL},
+    {"TL030", TRILHA_CONFLICT, "RESTORE_IN_PROGRESS", NULL},
+    {"TL031", TRILHA_UNAVAILABLE, "SEQUENCE_BEHIND", "a sequence is behind its table: see `trilha restore status`"},
     {"XX", TRILHA_CORRUPT, "STORE_CORRUPT", NULL},
 };
 
@@ -76,6 +78,13 @@ static const failure_kind *kind_of(const char *sqlstate) {
 static const char *field(const PGresult *result, int code) {
   const char *value = PQresultErrorField(result, code);
   return value == NULL ? "" : value;
+}
+
+/* These keys come from sequences, so a repeated one is no fault of the row. */
+static bool is_sequence_behind(const PGresult *result) {
+  const char *constraint = field(result, PG_DIAG_CONSTRAINT_NAME);
+  return strcmp(constraint, "event_log_pkey") == 0 ||
+         strcmp(constraint, "outbox_sequence_behind_run_trilha_restore_acknowledge") == 0;
 }
 
 /* DETAIL and HINT are never shown: they repeat rows and keys. A data exception's own message repeats the value. */
@@ -108,7 +117,7 @@ trilha_status trilha_pg_failure(const PGresult *result, trilha_error *err) {
   const char *sqlstate = field(result, PG_DIAG_SQLSTATE);
   if (*sqlstate == '\0') /* libpq's own: the connection broke, or it ran out of memory */
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", "the connection to PostgreSQL was lost");
-  const failure_kind *kind = classify(result, sqlstate);
+  const failure_kind *kind = is_sequence_behind(result) ? kind_of("TL031") : classify(result, sqlstate);
   trilha_status status = kind == NULL ? TRILHA_INTERNAL : kind->status;
   if (err != NULL && err->status == TRILHA_OK) {
     tell(result, kind, sqlstate, err);

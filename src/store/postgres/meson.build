@@ -1,6 +1,7 @@
 sql_postgres_queries = custom_target('postgres_queries', output : ['postgres_queries.c', 'postgres_queries.h'],
   input : files('../../../sql/postgres/queries/events.sql', '../../../sql/postgres/queries/migrate.sql',
     '../../../sql/postgres/queries/delivery.sql',
+    '../../../sql/postgres/queries/aggregate.sql',
     '../../../sql/postgres/queries/registry.sql', '../../../sql/postgres/queries/session.sql'),
   command : [tool_embed_sql, 'queries', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgres_migrations.c', 'postgres_migrations.h'],
@@ -22,6 +23,8 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261130029000_one_cursor_moves.sql',
     '../../../sql/postgres/migrations/20261130029500_lag_by_the_type.sql',
     '../../../sql/postgres/migrations/20261225010000_duties.sql',
+    '../../../sql/postgres/migrations/20261225030000_sequence_guards.sql',
+    '../../../sql/postgres/migrations/20261225030100_restore.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -64,8 +67,15 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261225020200_outbox_breaker.sql',
     '../../../sql/postgres/outbox/20261225020300_outbox_leases.sql',
     '../../../sql/postgres/outbox/20261225020400_outbox_held_lanes.sql',
+    '../../../sql/postgres/outbox/20261225030000_inbox_purge_marks.sql',
+    '../../../sql/postgres/outbox/20261225030050_outbox_sequence_guards.sql',
+    '../../../sql/postgres/outbox/20261225030100_outbox_restore.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
+postgres_restore_queries = custom_target('postgres_restore_queries', output : ['postgres_restore_queries.c', 'postgres_restore_queries.h'],
+  input : files('../../../sql/postgres/queries/restore.sql'),
+  command : [tool_embed_sql, 'queries', 'postgres_restore', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_unit_queries = custom_target('postgres_unit_queries', output : ['postgres_unit_queries.c', 'postgres_unit_queries.h'],
   input : files('../../../sql/postgres/unit_of_work/queries.sql'),
@@ -112,6 +122,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
     'pooler.c',
     'read.c',
     'registry.c',
+    'restore.c',
     'result.c',
     'search.c',
     'signals.c',
@@ -125,6 +136,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
   ),
   sql_postgres_queries, sql_postgres_migrations, postgres_outbox_queries, postgres_outbox_migrations, postgres_unit_queries,
   postgres_install_queries, postgres_rights,
+  postgres_restore_queries,
   include_directories : [include_public, include_rooms, include_directories('.')],
   dependencies : [dep_base, dep_store, dep_late, dep_late_pq, dep_threads])
 dep_store_postgres = declare_dependency(link_with : lib_store_postgres, include_directories : [include_public, include_rooms],

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "delivery.h"
 #include "postgres_internal.h"
+#include "store/postgres/restore.h"
 
 static void close_store(trilha_store *store) {
   if (store == NULL) return;
@@ -45,6 +46,7 @@ static const trilha_store_operations operations = {
     .types_apply = trilha_pg_types_apply,
     .audit_insert = trilha_pg_audit_insert,
     .audit_list = trilha_pg_audit_list,
+    .restore = &trilha_postgres_restore,
     .migrate = trilha_pg_migrate,
     .kind = kind,
     .display_url = display_url,

@@ -3,6 +3,7 @@ sqlite_queries = custom_target('sqlite_queries', output : ['sqlite_queries.c', '
     '../../../sql/sqlite/queries/events.sql',
     '../../../sql/sqlite/queries/registry.sql',
     '../../../sql/sqlite/queries/delivery.sql',
+    '../../../sql/sqlite/queries/aggregate.sql',
     '../../../sql/sqlite/queries/migration.sql',
     '../../../sql/sqlite/queries/connection.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -30,6 +31,8 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261130029000_one_cursor_moves.sql',
     '../../../sql/sqlite/migrations/20261130029500_lag_by_the_type.sql',
     '../../../sql/sqlite/migrations/20261225010000_duties.sql',
+    '../../../sql/sqlite/migrations/20261225030000_sequence_guards.sql',
+    '../../../sql/sqlite/migrations/20261225030100_restore.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -65,8 +68,14 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261130030210_outbox_quotas.sql',
     '../../../sql/sqlite/outbox/20261225020000_outbox_state.sql',
     '../../../sql/sqlite/outbox/20261225020200_outbox_breaker.sql',
+    '../../../sql/sqlite/outbox/20261225030000_inbox_purge_marks.sql',
+    '../../../sql/sqlite/outbox/20261225030100_outbox_restore.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
+sqlite_restore_queries = custom_target('sqlite_restore_queries', output : ['sqlite_restore_queries.c', 'sqlite_restore_queries.h'],
+  input : files('../../../sql/sqlite/queries/restore.sql'),
+  command : [tool_embed_sql, 'queries', 'sqlite_restore', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_unit_queries = custom_target('sqlite_unit_queries', output : ['sqlite_unit_queries.c', 'sqlite_unit_queries.h'],
   input : files('../../../sql/sqlite/unit_of_work/queries.sql'),
@@ -105,6 +114,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
     'queue.c',
     'read.c',
     'registry.c',
+    'restore.c',
     'row.c',
     'statement.c',
     'transaction.c',
@@ -120,6 +130,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
     'writers_lock.c',
   ),
   sqlite_queries, sqlite_colony, sqlite_migrations, sqlite_outbox_queries, sqlite_import_queries, sqlite_outbox_migrations, sqlite_unit_queries,
+  sqlite_restore_queries,
   include_directories : include_store_sqlite,
   dependencies : [dep_base, dep_store, dep_sqlite, dep_threads])
 dep_store_sqlite = declare_dependency(link_with : lib_store_sqlite,

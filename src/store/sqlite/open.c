@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/diagnostics.h"
 #include "store/sqlite/delivery.h"
+#include "store/sqlite/restore.h"
 #include "store/sqlite/sqlite_internal.h"
 #include "store/sqlite/url.h"
 
@@ -246,6 +247,7 @@ static const trilha_store_operations operations = {
     .types_apply = trilha_sqlite_types_apply,
     .audit_insert = trilha_sqlite_audit_insert,
     .audit_list = trilha_sqlite_audit_list,
+    .restore = &trilha_sqlite_restore,
     .migrate = trilha_sqlite_migrate,
     .kind = kind,
     .display_url = display_url,

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/uuid.h"
+#include "store/restore.h"
 
 /* What repeating cannot change: the content or its type is refused. */
 static bool is_refusal(trilha_status status) {
@@ -24,7 +26,26 @@ static void tell_cause(trilha_error *own, const trilha_publish_result *result, t
   trilha_error_copy(error, own);
 }
 
-trilha_status trilha_log_transport_send(trilha_bus *bus, const trilha_envelope *e, trilha_error *error) {
+/* A restored producer can give a new message an aggregate sequence that the log already has. */
+static trilha_status check_sequence(trilha_store *log, const trilha_envelope *e, trilha_error *error) {
+  trilha_event_row event = {.origem = e->origin,
+                            .tenant_id = e->tenant_id,
+                            .aggregate_type = e->aggregate_type,
+                            .aggregate_key = e->aggregate_key,
+                            .aggregate_sequence = e->aggregate_sequence};
+  bool taken = false;
+  if (!trilha_uuid_parse(e->message_id, event.event_id)) return TRILHA_OK; /* publishing reports it */
+  trilha_status status = log->op->restore->aggregate_sequence_taken(log, &event, &taken, error);
+  if (status != TRILHA_OK || !taken) return status;
+  return trilha_error_set(error, TRILHA_CONFLICT, "AGGREGATE_SEQUENCE_REUSED",
+                          "the log holds another event of this origin with this aggregate sequence; if the producer "
+                          "was restored, run `trilha restore begin` on it");
+}
+
+trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, const trilha_envelope *e,
+                                        trilha_error *error) {
+  trilha_status checked = check_sequence(log, e, error);
+  if (checked != TRILHA_OK) return checked;
   const trilha_publication publication = {.tipo = e->message_type,
                                           .origem = e->origin,
                                           .payload = e->payload,

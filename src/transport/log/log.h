@@ -6,6 +6,7 @@
 #include "trilha/relay.h"
 
 /* As trilha_send_to_bus(), on the bus of an open handle. */
-trilha_status trilha_log_transport_send(trilha_bus *bus, const trilha_envelope *e, trilha_error *error) TRILHA_MUST_USE;
+trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, const trilha_envelope *e,
+                                        trilha_error *error) TRILHA_MUST_USE;
 
 #endif

@@ -1,4 +1,4 @@
-transport_log_rooms = [dep_base, dep_bus]
+transport_log_rooms = [dep_base, dep_store, dep_bus]
 lib_transport_log = static_library('trilha_transport_log',
   files(
     'log.c',

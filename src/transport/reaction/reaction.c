@@ -132,7 +132,8 @@ static trilha_status handle_repeat(trilha_reaction *r, trilha_inbox_outcome outc
   atomic_fetch_add(outcome == TRILHA_INBOX_DUPLICATE ? &r->duplicates : &r->conflicts, 1);
   if (outcome == TRILHA_INBOX_DUPLICATE) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_CONFLICT, "INBOX_CONFLICT",
-                          "the inbox holds this message with other content: its effect, if any, is of that one");
+                          "the inbox holds this message with other content, or another message with its aggregate "
+                          "sequence (was the producer restored?): this one had no effect");
 }
 
 static trilha_status obey(trilha_reaction *r, trilha_inbox_outcome outcome, trilha_reaction_call *call,

@@ -37,10 +37,19 @@ static void close_bus(void *self) {
   free(b);
 }
 
+/* Each case has a new outbox, whose sequences start again: to the shared log it must be another producer. */
+static trilha_status send_as_own_origin(void *user, const trilha_envelope *envelope, trilha_error *error) {
+  const bus *b = user;
+  char origin[40];
+  trilha_envelope own = *envelope;
+  snprintf(origin, sizeof origin, "producer-%lld", (long long)b->begun_after);
+  own.origin = trilha_text_of(origin);
+  return trilha_send_to_bus(b->handle, &own, error);
+}
+
 static trilha_transport transport(void *self, trilha_text destination) {
-  const bus *b = self;
   return (trilha_transport){
-      .destination = destination, .send = trilha_send_to_bus, .user = b->handle, .guarantee = TRILHA_GUARANTEE_DURABLE};
+      .destination = destination, .send = send_as_own_origin, .user = self, .guarantee = TRILHA_GUARANTEE_DURABLE};
 }
 
 /* The log takes what it is given, or refuses a type or a content; it has no moods. */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "store/postgres/restore.h"
 
 void trilha_pg_outbox_prefix(const char *schema, char out[TRILHA_OUTBOX_PREFIX_SIZE]) {
   snprintf(out, TRILHA_OUTBOX_PREFIX_SIZE, "\"%s\".", schema); /* checked: no quote is in it */
@@ -145,6 +146,7 @@ static const trilha_outbox_operations operations = {.texts_are_utf8 = true, /* a
                                                     .close = close_outbox,
                                                     .install = trilha_pg_outbox_install,
                                                     .grant = grant,
+                                                    .restore = &trilha_postgres_restore,
                                                     .route_add = route_add,
                                                     .route_remove = route_remove,
                                                     .routes = routes,

@@ -26,6 +26,7 @@ static trilha_status explain(trilha_sqlite_connection *c, trilha_error *own, tri
     trilha_status status;
   } raised[] = {{"MESSAGE_REFUSED", TRILHA_INVALID},
                 {"NO_ROUTE", TRILHA_NOT_FOUND},
+                {"RESTORE_IN_PROGRESS", TRILHA_CONFLICT},
                 {"MESSAGE_ID_TAKEN", TRILHA_CONFLICT},
                 {"PATH_HELD", TRILHA_CONFLICT}};
   const char *said = sqlite3_errmsg(c->db);
@@ -209,9 +210,36 @@ static trilha_status last_of(inbox *i, int64_t *ret_last, trilha_error *err) {
   return trilha_sqlite_value(&i->c, find, ret_last, &any, err);
 }
 
+static void bind_position(sqlite3_stmt *statement, int first, const trilha_inbox_message *m) {
+  trilha_sqlite_bind(statement, first, m->aggregate_type);
+  trilha_sqlite_bind(statement, first + 1, m->aggregate_key);
+  sqlite3_bind_int64(statement, first + 2, m->aggregate_sequence);
+}
+
+/* An unknown id at or below the last sequence is a duplicate if it was purged; else its producer reused the number. */
+static trilha_status classify_unknown(inbox *i, trilha_inbox_outcome *ret_outcome, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *find = NULL;
+  bool purged = false;
+  trilha_status status = prepare(i, trilha_sql_sqlite_outbox_inbox_was_purged, &find, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(find, 3, trilha_text_of(i->id));
+  bind_position(find, 4, i->m);
+  status = trilha_sqlite_step(&i->c, find, &purged, err);
+  *ret_outcome = purged ? TRILHA_INBOX_DUPLICATE : TRILHA_INBOX_CONFLICT;
+  return status;
+}
+
 static trilha_status put(inbox *i, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *insert = NULL;
-  trilha_status status = prepare(i, trilha_sql_sqlite_outbox_inbox_put, &insert, err);
+  trilha_error own = {0};
+  bool ordered = i->m->aggregate_type.data != NULL;
+  trilha_status status = ordered ? prepare(i, trilha_sql_sqlite_outbox_inbox_put_ordered, &insert, &own) : TRILHA_OK;
+  if (insert != NULL)
+    bind_position(insert, 6, i->m);
+  else if (!ordered || strstr(sqlite3_errmsg(i->c.db), "no column named") != NULL) /* not upgraded yet */
+    status = prepare(i, trilha_sql_sqlite_outbox_inbox_put, &insert, err);
+  else
+    trilha_error_copy(err, &own);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(insert, 3, trilha_text_of(i->id));
   trilha_sqlite_bind(insert, 4, trilha_text_of(i->digest));
@@ -254,8 +282,8 @@ trilha_status trilha_sqlite_inbox_accept(sqlite3 *db, const char *schema, const 
   if (status == TRILHA_OK) status = look_up(&i, &answer, err);
   if (status == TRILHA_OK && answer.outcome == 0 && ordered) {
     status = last_of(&i, &last, err);
-    if (m->aggregate_sequence <= last)
-      answer.outcome = TRILHA_INBOX_DUPLICATE; /* its row was purged; the last sequence never goes back */
+    if (status == TRILHA_OK && m->aggregate_sequence <= last)
+      status = classify_unknown(&i, &answer.outcome, err);
     else if (m->previous_sequence > last)
       answer.outcome = TRILHA_INBOX_HELD;
   }

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/sqlite/restore.h"
+
 void trilha_sqlite_outbox_prefix(const char *schema, char out[TRILHA_OUTBOX_PREFIX_SIZE]) {
   if (schema == NULL)
     out[0] = '\0';
@@ -132,6 +134,7 @@ static trilha_status route_remove(trilha_outbox_store *store, trilha_text patter
 static const trilha_outbox_operations operations = {.close = close_outbox,
                                                     .install = trilha_sqlite_outbox_install,
                                                     .grant = grant,
+                                                    .restore = &trilha_sqlite_restore,
                                                     .route_add = route_add,
                                                     .route_remove = route_remove,
                                                     .routes = trilha_sqlite_outbox_routes,

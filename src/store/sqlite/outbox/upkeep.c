@@ -135,7 +135,7 @@ trilha_status trilha_sqlite_outbox_note_upkeep(trilha_sqlite_connection *c, cons
   if (u->rows >= 0) sqlite3_bind_int64(insert, 5, u->rows);
   trilha_sqlite_bind(insert, 6, u->user);
   trilha_sqlite_bind(insert, 7, u->reason);
-  return trilha_sqlite_outbox_run(c, insert, NULL, err);
+  return trilha_sqlite_outbox_run_enqueue(c, insert, NULL, err);
 }
 
 /* --- workers ----------------------------------------------------------------------------------------------------- */

@@ -1,0 +1,30 @@
+-- Restores of the log and of outboxes. The functions' migrations describe their locks and indexes; {{p}} is an outbox's quoted schema and a dot.
+
+-- name: parts
+-- No locks; reads the catalog. One row for the log and one for each outbox.
+SELECT c.relname = 'trilha_migration', n.nspname::text FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind = 'r' AND (c.relname = 'outbox_migration' OR (c.relname = 'trilha_migration' AND n.nspname = 'core')) ORDER BY 1 DESC, n.nspname;
+
+-- name: log_state
+-- No locks.
+SELECT * FROM core.restore_state();
+
+-- name: log_apply
+-- Takes the append lock. $1 action, $2 user, $3 reason, $4 next sequence.
+SELECT core.restore_apply($1::text, $2::text, $3::text, $4::int8);
+
+-- name: outbox_state
+-- No locks.
+SELECT * FROM {{p}}outbox_restore_state();
+
+-- name: outbox_apply
+-- Locks outbox_restore_step. As log_apply; $5 grants, $6 destination, $7 unsettled, $8 missing, $9 highest sequence.
+SELECT {{p}}outbox_restore_apply($1::text, $2::text, $3::text, $4::int8, $5::text, $6::text, $7::int8, $8::int8, $9::int8);
+
+-- name: destinations
+-- No locks.
+SELECT * FROM {{p}}outbox_restore_destinations();
+
+-- name: unsettled
+-- No locks. $1 destination; after $2 aggregate and $3 sequence; $4 limit.
+SELECT * FROM {{p}}outbox_restore_unsettled($1::text, $2::int8, $3::int8, $4::int8);

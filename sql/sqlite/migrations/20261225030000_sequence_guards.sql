@@ -1,0 +1,1 @@
+-- SQLite numbers a row above the largest in its table, so a sequence cannot fall behind. This migration exists so that both stores list the same names.

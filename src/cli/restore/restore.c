@@ -1,0 +1,264 @@
+/* cli/restore/restore: `trilha restore status`, `begin`, `finish` and `acknowledge`. */
+#include "view/restore.h"
+
+#include "base/error.h"
+#include "cli/core/messages.h"
+#include "cli/core/record.h"
+#include "cli/outbox/outbox_options.h"
+#include "cli/restore/parts.h"
+#include "trilha/delivery.h"
+
+/* clang-format off */
+#define SAY_IDLE        "no restore in progress\n", "nenhuma restauração em andamento\n"
+#define SAY_IN_PROGRESS "restore in progress since %s\n", "restauração em andamento desde %s\n"
+#define SAY_NEWEST      "  newest data is from %s\n", "  os dados mais novos são de %s\n"
+#define SAY_NEXT        "  new sequence numbers start at %lld\n", "  novos números de sequência começam em %lld\n"
+#define SAY_GRANTS      "  service grants to confirm or revoke: %lld\n", "  concessões de serviço a confirmar ou revogar: %lld\n"
+#define SAY_IDENTITY    "  the database's identity changed\n    was %s\n    now %s\n", "  a identidade do banco mudou\n    era %s\n    agora %s\n"
+#define SAY_BEHIND      "  sequences behind their tables: %lld\n", "  sequências atrás de suas tabelas: %lld\n"
+#define SAY_ANSWER      "  if data was lost, run `trilha restore begin`; otherwise `trilha restore acknowledge`\n", \
+                        "  se dados foram perdidos, execute `trilha restore begin`; senão, `trilha restore acknowledge`\n"
+#define SAY_UNSETTLED   "  destination %.*s: %lld unsettled, ", "  destino %.*s: %lld pendentes, "
+#define SAY_UNASKED     "not reconciled\n", "não conciliado\n"
+#define SAY_RECONCILED  "reconciled\n", "conciliado\n"
+#define SAY_MISSING     "reconciled, %lld missing from the outbox\n", "conciliado, %lld ausentes do outbox\n"
+#define SAY_CURSOR      "; see `trilha consumers repair`\n", "; veja `trilha consumers repair`\n"
+#define SAY_NOT_ASKED   "destination %.*s was not reconciled; its unsettled messages (%lld) are sent again all the same", \
+                        "o destino %.*s não foi conciliado; suas mensagens pendentes (%lld) são reenviadas mesmo assim"
+#define SAY_GRANTS_WORD "--grants is confirm or revoke", "--grants é confirm ou revoke"
+/* clang-format on */
+
+/* --- showing a part ------------------------------------------------------------------------------------------- */
+
+static trilha_status print_destination(void *user, const trilha_restore_destination *d) {
+  trilha_cli *cli = user;
+  trilha_cli_tell(cli, SAY_UNSETTLED, (int)d->name.size, d->name.data, (long long)d->unsettled);
+  if (d->reconciled_at.data == NULL)
+    trilha_cli_tell(cli, SAY_UNASKED);
+  else if (d->missing < 0)
+    trilha_cli_tell(cli, SAY_RECONCILED);
+  else
+    trilha_cli_tell(cli, SAY_MISSING, (long long)d->missing);
+  return TRILHA_OK;
+}
+
+static trilha_status add_destination(void *user, const trilha_restore_destination *d) {
+  TRILHA_VIEW_OBJECT((trilha_buffer *)user, trilha_view_restore_destination, d);
+  return TRILHA_OK;
+}
+
+/* Prints the consumers whose cursors do not fit the log, or adds them to `json` if that is not NULL. */
+static trilha_status list_cursors(trilha_cli *cli, trilha *log, trilha_buffer *json, trilha_error *error) {
+  trilha_consumer_states *states = NULL;
+  trilha_status status = trilha_consumers_list(log, (trilha_text){0}, &states, error);
+  for (size_t i = 0; status == TRILHA_OK && i < states->count; i++) {
+    const trilha_consumer_state *c = &states->items[i];
+    if (strncmp(c->state, "cursor-", strlen("cursor-")) != 0) continue;
+    if (json != NULL) {
+      trilha_view_open(json);
+      trilha_view_string(json, "colonia", c->colonia);
+      trilha_view_string(json, "tipo", c->tipo);
+      trilha_view_string(json, "state", c->state);
+      trilha_view_close(json);
+      continue;
+    }
+    const char *const words[] = {"  ", c->colonia, " ", c->tipo, ": ", c->state};
+    for (size_t k = 0; k < sizeof words / sizeof words[0]; k++)
+      trilha_cli_put_safe(&cli->out, trilha_text_of(words[k]));
+    trilha_cli_tell(cli, SAY_CURSOR);
+  }
+  trilha_consumer_states_free(states);
+  return status;
+}
+
+static trilha_status print_json(trilha_cli *cli, const trilha_cli_part *part, const trilha_restore_state *state,
+                                trilha_error *error) {
+  TRILHA_BUFFER_SCOPED json;
+  trilha_buffer_init(&json, 0);
+  trilha_view_open(&json);
+  trilha_view_string(&json, "part", part->log != NULL ? "log" : "outbox");
+  trilha_view_string(&json, "schema", part->schema);
+  trilha_view_restore_state(&json, state);
+  trilha_view_name(&json, part->log != NULL ? "invalid_cursors" : "destinations");
+  trilha_buffer_add_char(&json, '[');
+  trilha_status status = part->log != NULL ? list_cursors(cli, part->log, &json, error)
+                                           : trilha_restore_destinations(part->restore, add_destination, &json, error);
+  trilha_buffer_add_char(&json, ']');
+  trilha_view_close(&json);
+  if (status == TRILHA_OK) trilha_cli_put_record(cli, &json);
+  return status;
+}
+
+static trilha_status show(trilha_cli *cli, const trilha_cli_part *part, void *unused, trilha_error *error) {
+  trilha_restore_state s = {.size = sizeof s};
+  trilha_status status = trilha_restore_status(part->restore, &s, error);
+  if (status != TRILHA_OK) return status;
+  if (cli->json) return print_json(cli, part, &s, error);
+  trilha_cli_putf(&cli->out, "%s: ", part->name);
+  if (s.in_progress)
+    trilha_cli_tell(cli, SAY_IN_PROGRESS, s.started_at);
+  else
+    trilha_cli_tell(cli, SAY_IDLE);
+  if (s.newest_at[0] != '\0') trilha_cli_tell(cli, SAY_NEWEST, s.newest_at);
+  if (s.next_sequence > 0) trilha_cli_tell(cli, SAY_NEXT, (long long)s.next_sequence);
+  if (s.restored_grants > 0) trilha_cli_tell(cli, SAY_GRANTS, (long long)s.restored_grants);
+  if (s.identity_changed) trilha_cli_tell(cli, SAY_IDENTITY, s.recorded_identity, s.current_identity);
+  if (s.sequences_behind > 0) trilha_cli_tell(cli, SAY_BEHIND, (long long)s.sequences_behind);
+  if (!s.in_progress && (s.identity_changed || s.sequences_behind > 0)) trilha_cli_tell(cli, SAY_ANSWER);
+  if (part->log != NULL) return list_cursors(cli, part->log, NULL, error);
+  return s.in_progress ? trilha_restore_destinations(part->restore, print_destination, cli, error) : TRILHA_OK;
+}
+
+/* --- steps ---------------------------------------------------------------------------------------------------- */
+
+typedef struct request {
+  trilha_restore_options options;
+  char user[256];
+  size_t in_progress; /* parts that finish found in a restore */
+} request;
+
+static trilha_status begin(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
+  trilha_status status = trilha_restore_begin(part->restore, &((request *)user)->options, error);
+  return status == TRILHA_OK ? show(cli, part, NULL, error) : status;
+}
+
+static trilha_status acknowledge(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
+  trilha_status status = trilha_restore_acknowledge(part->restore, &((request *)user)->options, error);
+  return status == TRILHA_OK ? show(cli, part, NULL, error) : status;
+}
+
+static trilha_status warn_unreconciled(void *user, const trilha_restore_destination *d) {
+  if (d->reconciled_at.data == NULL)
+    trilha_cli_say(user, SAY_NOT_ASKED, (int)d->name.size, d->name.data, (long long)d->unsettled);
+  return TRILHA_OK;
+}
+
+/* Skips a part that is not in a restore, so that the command can be repeated after one part has failed. */
+static trilha_status finish(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
+  request *r = user;
+  trilha_restore_state state = {.size = sizeof state};
+  trilha_status status = trilha_restore_status(part->restore, &state, error);
+  if (status != TRILHA_OK || !state.in_progress) return status;
+  r->in_progress++;
+  bool refused = state.restored_grants > 0 && r->options.grants == TRILHA_RESTORE_GRANTS_UNDECIDED;
+  if (part->outbox != NULL && !refused)
+    status = trilha_restore_destinations(part->restore, warn_unreconciled, cli, error);
+  if (status == TRILHA_OK) status = trilha_restore_finish(part->restore, &r->options, error);
+  return status == TRILHA_OK ? show(cli, part, NULL, error) : status;
+}
+
+static int run_step(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work step) {
+  request r = {.options = {.size = sizeof r.options,
+                           .reason = trilha_cli_text(args, "reason"),
+                           .next_sequence = trilha_cli_number(args, "next-sequence", 0)}};
+  trilha_text grants = trilha_cli_text(args, "grants");
+  r.options.user = trilha_cli_user(r.user, sizeof r.user);
+  if (trilha_text_is(grants, "confirm")) r.options.grants = TRILHA_RESTORE_GRANTS_CONFIRM;
+  if (trilha_text_is(grants, "revoke")) r.options.grants = TRILHA_RESTORE_GRANTS_REVOKE;
+  if (r.options.reason.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  if (grants.data != NULL && r.options.grants == TRILHA_RESTORE_GRANTS_UNDECIDED)
+    return trilha_cli_usage(cli, SAY_GRANTS_WORD);
+  int exit_status = trilha_cli_each_part(cli, args, step, &r);
+  if (exit_status != TRILHA_EXIT_OK || step != finish || r.in_progress > 0) return exit_status;
+  trilha_error error = {0};
+  trilha_error_set(&error, TRILHA_CONFLICT, "RESTORE_NOT_BEGUN",
+                   "no restore is in progress: run `trilha restore begin` first");
+  return trilha_cli_fail(cli, &error);
+}
+
+static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
+  return trilha_cli_each_part(cli, args, show, NULL);
+}
+
+static int run_begin(trilha_cli *cli, const trilha_cli_args *args) {
+  return run_step(cli, args, begin);
+}
+
+static int run_finish(trilha_cli *cli, const trilha_cli_args *args) {
+  return run_step(cli, args, finish);
+}
+
+static int run_acknowledge(trilha_cli *cli, const trilha_cli_args *args) {
+  return run_step(cli, args, acknowledge);
+}
+
+/* clang-format off */
+#define ONE_OUTBOX {"schema", 'S', TRILHA_CLI_TEXT, false, 0, "NAME", \
+    {"only this outbox; default: the log and every outbox in the database", "só este outbox; padrão: o registro e todos os outboxes do banco"}}
+
+static const trilha_cli_option status_options[] = {ONE_OUTBOX, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_restore_status =
+  {.noun = "restore",
+   .name = "status",
+   .summary = {"show whether the database was restored or moved", "mostrar se o banco foi restaurado ou movido"},
+   .explains = {"Shows, for the log and each outbox, the restore in progress and what remains to be done. On PostgreSQL it also reports another server, "
+                "timeline or database than the recorded one, and sequences that are behind their tables. A copied file cannot be recognised.",
+                "Mostra, para o registro e cada outbox, a restauração em andamento e o que falta fazer. No PostgreSQL também informa um servidor, timeline "
+                "ou banco diferente do anotado, e sequências atrás de suas tabelas. Um arquivo copiado não pode ser reconhecido."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = status_options,
+   .examples = {{"trilha restore status", {"after a restore or a failover", "após uma restauração ou um failover"}}},
+   .run = run_status};
+
+static const trilha_cli_option begin_options[] = {
+    ONE_OUTBOX,
+    REASON,
+    {"next-sequence", 0, TRILHA_CLI_NUMBER, false, 1, "N",
+     {"continue from N, which must be above every number ever given out; default: the time in microseconds",
+      "continuar de N, que deve superar todo número já emitido; padrão: o horário em microssegundos"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_restore_begin =
+  {.noun = "restore",
+   .name = "begin",
+   .summary = {"make a restored database safe to write to", "tornar seguro escrever num banco restaurado"},
+   .explains = {"Run it on the restored database before the application starts. It raises sequence numbers above all that were given out, voids every "
+                "lease, and holds dispatch, durable consumers and purging until 'trilha restore finish'. Meanwhile /readyz answers 503.",
+                "Execute no banco restaurado antes de iniciar a aplicação. Eleva os números de sequência acima de todos os já emitidos, anula todos os "
+                "leases e suspende envio, consumidores duráveis e limpeza até 'trilha restore finish'. Enquanto isso /readyz responde 503."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = begin_options,
+   .examples = {{"trilha restore begin --reason 'disk failure'", {"the log and every outbox", "o registro e todos os outboxes"}}},
+   .run = run_begin};
+
+static const trilha_cli_option finish_options[] = {
+    ONE_OUTBOX,
+    REASON,
+    {"grants", 0, TRILHA_CLI_TEXT, false, 0, "WHAT",
+     {"confirm or revoke the service grants that came back with the backup", "confirm ou revoke para as concessões de serviço que voltaram com o backup"}},
+    {"next-sequence", 0, TRILHA_CLI_NUMBER, false, 1, "N", {"raise sequence numbers to at least N", "elevar os números de sequência ao menos até N"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_restore_finish =
+  {.noun = "restore",
+   .name = "finish",
+   .summary = {"end a restore and resume delivery", "encerrar uma restauração e retomar a entrega"},
+   .explains = {"Raises sequence numbers above all that destinations reported, records the database's identity, and resumes dispatch, consumers and "
+                "purging. Unsettled messages are sent again under their ids. If the backup brought service grants, --grants is required.",
+                "Eleva os números de sequência acima de todos os informados pelos destinos, anota a identidade do banco e retoma envio, consumidores e "
+                "limpeza. Mensagens pendentes são reenviadas com seus ids. Se o backup trouxe concessões de serviço, --grants é obrigatória."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = finish_options,
+   .examples = {{"trilha restore finish --grants confirm --reason 'destinations reconciled'", {"keep the grants", "manter as concessões"}}},
+   .run = run_finish};
+
+static const trilha_cli_option acknowledge_options[] = {ONE_OUTBOX, REASON, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_restore_acknowledge =
+  {.noun = "restore",
+   .name = "acknowledge",
+   .summary = {"confirm that a move of the database lost nothing", "confirmar que uma mudança do banco nada perdeu"},
+   .explains = {"For a clean failover, pg_upgrade, a dump and reload, or logical replication. Records the new identity, which ends the alert, and moves "
+                "sequences that are behind their tables. If committed data may have been lost, run 'trilha restore begin' instead.",
+                "Para failover limpo, pg_upgrade, dump e recarga, ou replicação lógica. Anota a nova identidade, o que encerra o alerta, e avança "
+                "sequências atrás de suas tabelas. Se dados confirmados podem ter sido perdidos, execute 'trilha restore begin'."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = acknowledge_options,
+   .examples = {{"trilha restore acknowledge --reason 'planned switchover'", {"nothing was lost", "nada foi perdido"}}},
+   .run = run_acknowledge};
+/* clang-format on */

@@ -1,0 +1,26 @@
+/* lib/restore: the calls of trilha/restore.h that look inside a handle. */
+#include "lib/handle.h"
+#include "lifecycle/lifecycle.h"
+#include "outbox/outbox.h"
+
+trilha_status trilha_restore_of_log(trilha *handle, trilha_restore **ret_restore, trilha_error *error) {
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_restore_new((trilha_restore_target){.log = handle->store}, ret_restore, error);
+}
+
+trilha_status trilha_restore_of_outbox(trilha_outbox *outbox, trilha_restore **ret_restore, trilha_error *error) {
+  if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
+  return trilha_restore_new((trilha_restore_target){.outbox = outbox->store}, ret_restore, error);
+}
+
+/* An outbox handle connects without looking at its schema, so any name will do. */
+trilha_status trilha_restore_parts(const char *url, trilha_restore_part_visit visit, void *user, trilha_error *error) {
+  if (url == NULL || visit == NULL) return trilha_outbox_missing(error, "url and visit");
+  const trilha_outbox_options options = {.url = url, .schema = "unused"};
+  trilha_outbox *database = NULL;
+  trilha_status status = trilha_outbox_open(&options, &database, error);
+  if (status == TRILHA_OK) status = database->store->op->restore->parts(database->store, visit, user, error);
+  trilha_outbox_close(database);
+  return status;
+}

@@ -1,0 +1,11 @@
+/* lifecycle: what happens to a database over its life, such as a restore. Room: lifecycle. Module header. */
+#ifndef TRILHA_LIFECYCLE_LIFECYCLE_H
+#define TRILHA_LIFECYCLE_LIFECYCLE_H
+
+#include "store/restore.h"
+
+/* The result is freed with trilha_restore_free(). */
+trilha_status trilha_restore_new(trilha_restore_target target, trilha_restore **ret_restore,
+                                 trilha_error *err) TRILHA_MUST_USE;
+
+#endif

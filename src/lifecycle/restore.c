@@ -1,0 +1,186 @@
+/* lifecycle/restore: the steps of a restore, and when each is allowed. */
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "base/sized.h"
+#include "lifecycle/lifecycle.h"
+
+enum { UNSETTLED_PAGE = 5000 };
+
+struct trilha_restore {
+  trilha_restore_target target;
+  const trilha_restore_operations *op;
+};
+
+static trilha_status missing(trilha_error *err, const char *what) {
+  return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "%s must not be NULL", what);
+}
+
+trilha_status trilha_restore_new(trilha_restore_target target, trilha_restore **ret_restore, trilha_error *err) {
+  if (ret_restore == NULL) return missing(err, "ret_restore");
+  trilha_restore *restore = malloc(sizeof *restore);
+  if (restore == NULL) return trilha_error_no_memory(err);
+  *restore = (trilha_restore){target, target.log != NULL ? target.log->op->restore : target.outbox->op->restore};
+  *ret_restore = restore;
+  return TRILHA_OK;
+}
+
+void trilha_restore_free(trilha_restore *restore) {
+  free(restore);
+}
+
+/* --- state ---------------------------------------------------------------------------------------------------- */
+
+static trilha_status read_state(trilha_restore *restore, trilha_restore_state *state, trilha_error *err) {
+  memset(state, 0, sizeof *state);
+  trilha_status status = restore->op->state(restore->target, state, err);
+  state->identity_changed =
+      state->recorded_identity[0] != '\0' && strcmp(state->recorded_identity, state->current_identity) != 0;
+  return status;
+}
+
+static trilha_status read_begun(trilha_restore *restore, trilha_restore_state *state, trilha_error *err) {
+  trilha_status status = read_state(restore, state, err);
+  if (status != TRILHA_OK || state->in_progress) return status;
+  return trilha_error_set(err, TRILHA_CONFLICT, "RESTORE_NOT_BEGUN",
+                          "no restore is in progress: run `trilha restore begin` first");
+}
+
+trilha_status trilha_restore_status(trilha_restore *restore, trilha_restore_state *ret_state, trilha_error *error) {
+  if (restore == NULL || ret_state == NULL) return missing(error, "restore and ret_state");
+  trilha_restore_state state;
+  trilha_status status = read_state(restore, &state, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_sized_write(ret_state, &state, sizeof state, "trilha_restore_state", error);
+}
+
+/* --- steps ---------------------------------------------------------------------------------------------------- */
+
+static bool is_storable(trilha_text text) {
+  return text.size > 0 && trilha_utf8_valid(text.data, text.size) && trilha_text_find(text, '\0') == NULL;
+}
+
+static trilha_status check_step(const trilha_restore_step *step, int64_t sequence, trilha_error *err) {
+  if (!is_storable(step->user) || !is_storable(step->reason))
+    return trilha_error_set(err, TRILHA_USAGE, "REASON_MISSING",
+                            "user and reason are required, in UTF-8; both go to the audit trail");
+  if (sequence < 0 || sequence > TRILHA_RESTORE_SEQUENCE_MAX)
+    return trilha_error_set(err, TRILHA_USAGE, "RESTORE_OPTIONS", "a sequence number must be from 0 to %lld",
+                            (long long)TRILHA_RESTORE_SEQUENCE_MAX);
+  return TRILHA_OK;
+}
+
+/* Fills `step`, whose action is set, from the caller's options. */
+static trilha_status read_options(const trilha_restore_options *given, trilha_restore_step *step, trilha_error *err) {
+  static const char *const grants[] = {NULL, "confirm", "revoke"};
+  trilha_restore_options options;
+  trilha_status status = trilha_sized_read(&options, sizeof options, given, "trilha_restore_options", err);
+  if (status != TRILHA_OK) return status;
+  if ((unsigned)options.grants > TRILHA_RESTORE_GRANTS_REVOKE)
+    return trilha_error_set(err, TRILHA_USAGE, "RESTORE_OPTIONS", "grants must be a value of trilha_restore_grants");
+  step->user = options.user;
+  step->reason = options.reason;
+  step->next_sequence = options.next_sequence;
+  if (strcmp(step->action, "finished") == 0) step->grants = trilha_text_of(grants[options.grants]);
+  return check_step(step, options.next_sequence, err);
+}
+
+/* No counter advances by one each microsecond, so the clock is above every number that was given out: also above those
+ * of an earlier restore of the same backup, which a jump by a fixed distance would give out again. */
+trilha_status trilha_restore_begin(trilha_restore *restore, const trilha_restore_options *options,
+                                   trilha_error *error) {
+  if (restore == NULL) return missing(error, "restore");
+  trilha_restore_step step = {.action = "started"};
+  trilha_status status = read_options(options, &step, error);
+  if (status != TRILHA_OK) return status;
+  if (step.next_sequence == 0) step.next_sequence = trilha_clock_wall_us();
+  return restore->op->apply(restore->target, &step, error);
+}
+
+trilha_status trilha_restore_finish(trilha_restore *restore, const trilha_restore_options *options,
+                                    trilha_error *error) {
+  if (restore == NULL) return missing(error, "restore");
+  trilha_restore_step step = {.action = "finished"};
+  trilha_restore_state state;
+  trilha_status status = read_options(options, &step, error);
+  if (status == TRILHA_OK) status = read_begun(restore, &state, error);
+  if (status != TRILHA_OK) return status;
+  if (state.restored_grants > 0 && step.grants.data == NULL)
+    return trilha_error_set(error, TRILHA_CONFLICT, "RESTORE_GRANTS_UNDECIDED",
+                            "service grants came back with the backup (%lld) and may have been revoked since: review "
+                            "`trilha service list`, then finish with --grants confirm or --grants revoke",
+                            (long long)state.restored_grants);
+  if (step.next_sequence <= state.highest_reported) step.next_sequence = state.highest_reported + 1;
+  return restore->op->apply(restore->target, &step, error);
+}
+
+trilha_status trilha_restore_acknowledge(trilha_restore *restore, const trilha_restore_options *options,
+                                         trilha_error *error) {
+  if (restore == NULL) return missing(error, "restore");
+  trilha_restore_step step = {.action = "acknowledged"};
+  trilha_restore_state state;
+  trilha_status status = read_options(options, &step, error);
+  if (status == TRILHA_OK) status = read_state(restore, &state, error);
+  if (status != TRILHA_OK) return status;
+  if (state.in_progress)
+    return trilha_error_set(error, TRILHA_CONFLICT, "RESTORE_IN_PROGRESS",
+                            "a restore is in progress: end it with `trilha restore finish`");
+  step.next_sequence = 0;
+  return restore->op->apply(restore->target, &step, error);
+}
+
+/* --- reconciling ---------------------------------------------------------------------------------------------- */
+
+static trilha_status check_outbox(const trilha_restore *restore, trilha_error *err) {
+  if (restore->target.outbox != NULL) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_USAGE, "RESTORE_OPTIONS", "only an outbox has destinations; this is the log");
+}
+
+/* Whether `destination` can be reconciled now. */
+static trilha_status check_destination(trilha_restore *restore, trilha_text destination, trilha_error *err) {
+  trilha_restore_state state;
+  trilha_unsettled_message none = {0};
+  size_t count = 0;
+  trilha_status status = check_outbox(restore, err);
+  if (status == TRILHA_OK) status = read_begun(restore, &state, err);
+  if (status != TRILHA_OK) return status;
+  return restore->op->unsettled(restore->target.outbox, destination, none, &none, 0, &count, err);
+}
+
+trilha_status trilha_restore_destinations(trilha_restore *restore, trilha_restore_destination_visit visit, void *user,
+                                          trilha_error *error) {
+  if (restore == NULL || visit == NULL) return missing(error, "restore and visit");
+  trilha_status status = check_outbox(restore, error);
+  return status == TRILHA_OK ? restore->op->destinations(restore->target.outbox, visit, user, error) : status;
+}
+
+trilha_status trilha_restore_unsettled(trilha_restore *restore, trilha_text destination, trilha_restore_ask ask,
+                                       void *user, trilha_error *error) {
+  if (restore == NULL || ask == NULL) return missing(error, "restore and ask");
+  trilha_status status = check_destination(restore, destination, error);
+  if (status != TRILHA_OK) return status;
+  trilha_unsettled_message after = {0};
+  trilha_unsettled_message *page = calloc(UNSETTLED_PAGE, sizeof *page);
+  if (page == NULL) return trilha_error_no_memory(error);
+  for (size_t count = UNSETTLED_PAGE; status == TRILHA_OK && count == UNSETTLED_PAGE;) {
+    status = restore->op->unsettled(restore->target.outbox, destination, after, page, UNSETTLED_PAGE, &count, error);
+    for (size_t i = 0; status == TRILHA_OK && i < count; i++)
+      status = ask(user, trilha_text_of(page[i].message_id), error);
+    after = page[UNSETTLED_PAGE - 1];
+  }
+  free(page);
+  return status;
+}
+
+trilha_status trilha_restore_reconciled(trilha_restore *restore, const trilha_restore_reconciliation *reconciliation,
+                                        trilha_error *error) {
+  if (restore == NULL || reconciliation == NULL) return missing(error, "restore and reconciliation");
+  trilha_restore_reconciliation own;
+  trilha_status status = trilha_sized_read(&own, sizeof own, reconciliation, "trilha_restore_reconciliation", error);
+  if (status != TRILHA_OK) return status;
+  const trilha_restore_step step = {
+      .action = "reconciled", .user = own.user, .reason = TRILHA_TEXT("reconciliation"), .reconciliation = &own};
+  status = check_step(&step, own.highest_sequence, error);
+  if (status == TRILHA_OK) status = check_destination(restore, own.destination, error);
+  return status == TRILHA_OK ? restore->op->apply(restore->target, &step, error) : status;
+}

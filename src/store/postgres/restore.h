@@ -1,0 +1,9 @@
+/* store/postgres/restore: the port of restores (store/restore.h). Room: store/postgres, private header. */
+#ifndef TRILHA_STORE_POSTGRES_RESTORE_H
+#define TRILHA_STORE_POSTGRES_RESTORE_H
+
+#include "store/restore.h"
+
+extern const trilha_restore_operations trilha_postgres_restore;
+
+#endif

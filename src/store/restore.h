@@ -1,0 +1,53 @@
+/* store/restore: what a restore needs of a database. Room: store (ports). Module header.
+ *
+ * The rules are in src/lifecycle; an adapter only reads the state and applies a step. */
+#ifndef TRILHA_STORE_RESTORE_H
+#define TRILHA_STORE_RESTORE_H
+
+#include "store/outbox.h"
+#include "trilha/restore.h"
+
+/* Exactly one of the two is set; both are borrowed. */
+typedef struct trilha_restore_target {
+  trilha_store *log;
+  trilha_outbox_store *outbox;
+} trilha_restore_target;
+
+typedef struct trilha_restore_step {
+  const char *action; /* "started", "reconciled", "finished" or "acknowledged" */
+  trilha_text user, reason;
+  int64_t next_sequence; /* started, finished; the store never goes below what it has given out */
+  trilha_text grants;    /* finished: "confirm", "revoke" or absent */
+  const trilha_restore_reconciliation *reconciliation; /* reconciled; otherwise NULL */
+} trilha_restore_step;
+
+typedef struct trilha_unsettled_message {
+  int64_t aggregate_id, aggregate_sequence;
+  char message_id[37];
+} trilha_unsettled_message;
+
+typedef struct trilha_restore_operations {
+  trilha_status (*parts)(trilha_outbox_store *any_schema, trilha_restore_part_visit visit, void *user,
+                         trilha_error *err);
+  /* Fills a zeroed state, except for size and identity_changed. */
+  trilha_status (*state)(trilha_restore_target target, trilha_restore_state *state, trilha_error *err);
+  /* One transaction. */
+  trilha_status (*apply)(trilha_restore_target target, const trilha_restore_step *step, trilha_error *err);
+  trilha_status (*destinations)(trilha_outbox_store *outbox, trilha_restore_destination_visit visit, void *user,
+                                trilha_error *err);
+  /* Up to `room` messages after `after` (zeroed: from the first). NOT_FOUND (DESTINATION_UNKNOWN). */
+  trilha_status (*unsettled)(trilha_outbox_store *outbox, trilha_text destination, trilha_unsettled_message after,
+                             trilha_unsettled_message *page, size_t room, size_t *ret_count, trilha_error *err);
+  /* Whether the log lacks this event, and another one of its origin has its aggregate and aggregate sequence. */
+  trilha_status (*aggregate_sequence_taken)(trilha_store *log, const trilha_event_row *event, bool *ret_taken,
+                                            trilha_error *err);
+} trilha_restore_operations;
+
+/* Copies as many whole characters as fit, and a terminator. */
+static inline void trilha_restore_copy_text(char *out, size_t room, trilha_text text) {
+  size_t size = text.size < room ? text.size : trilha_utf8_boundary(text.data, room - 1);
+  if (size > 0) memcpy(out, text.data, size);
+  out[size] = '\0';
+}
+
+#endif

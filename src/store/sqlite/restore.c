@@ -1,0 +1,210 @@
+/* store/sqlite/restore: reads the restore state and applies steps, with the scripts of queries/restore.sql. */
+#include "store/sqlite/restore.h"
+
+#include "base/uuid.h"
+#include "sqlite_restore_queries.h"
+#include "store/sqlite/delivery.h"
+#include "store/sqlite/outbox/outbox.h"
+
+static trilha_sqlite_store *store_of(trilha_restore_target target) {
+  return target.log != NULL ? trilha_sqlite_of(target.log) : trilha_sqlite_outbox_of(target.outbox)->s;
+}
+
+static const char *prefix_of(trilha_restore_target target) {
+  return target.log != NULL ? "" : trilha_sqlite_outbox_of(target.outbox)->prefix;
+}
+
+static trilha_status begin_reading(trilha_sqlite_store *s, trilha_sqlite_connection **ret, trilha_error *err) {
+  return trilha_sqlite_read_begin(s, trilha_deadline_in_ms(s->lock_timeout_ms), ret, err);
+}
+
+/* --- lists ---------------------------------------------------------------------------------------------------- */
+
+typedef struct listener {
+  trilha_restore_part_visit part;
+  trilha_restore_destination_visit destination;
+  void *user;
+} listener;
+
+static trilha_status visit_part(sqlite3_stmt *row, void *user) {
+  const listener *l = user;
+  return l->part(l->user, sqlite3_column_int(row, 0) != 0, trilha_sqlite_borrow(row, 1).data);
+}
+
+static trilha_status parts(trilha_outbox_store *any_schema, trilha_restore_part_visit visit, void *user,
+                           trilha_error *err) {
+  listener l = {.part = visit, .user = user};
+  trilha_sqlite_reading reading = {.query = trilha_sql_sqlite_restore_parts, .tell = visit_part, .user = &l};
+  return trilha_sqlite_outbox_read(any_schema, &reading, err);
+}
+
+static trilha_status visit_destination(sqlite3_stmt *row, void *user) {
+  const listener *l = user;
+  char at[TRILHA_TIMESTAMP_SIZE];
+  const trilha_restore_destination d = {
+      .size = sizeof d,
+      .name = trilha_sqlite_borrow(row, 0),
+      .unsettled = sqlite3_column_int64(row, 1),
+      .reconciled_at = trilha_sqlite_time_text(row, 2, at),
+      .missing = sqlite3_column_type(row, 3) == SQLITE_NULL ? -1 : sqlite3_column_int64(row, 3)};
+  return l->destination(l->user, &d);
+}
+
+static trilha_status destinations(trilha_outbox_store *outbox, trilha_restore_destination_visit visit, void *user,
+                                  trilha_error *err) {
+  listener l = {.destination = visit, .user = user};
+  trilha_sqlite_reading reading = {
+      .query = trilha_sql_sqlite_restore_destinations, .tell = visit_destination, .user = &l};
+  return trilha_sqlite_outbox_read(outbox, &reading, err);
+}
+
+static trilha_status read_page(trilha_sqlite_connection *c, const char *prefix, const int64_t arguments[4],
+                               trilha_unsettled_message *page, size_t *ret_count, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *list = NULL;
+  bool row = false;
+  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_restore_unsettled, &list, err);
+  if (status != TRILHA_OK) return status;
+  for (int i = 0; i < 4; i++) sqlite3_bind_int64(list, i + 1, arguments[i]);
+  for (*ret_count = 0; (status = trilha_sqlite_step(c, list, &row, err)) == TRILHA_OK && row; ++*ret_count) {
+    trilha_unsettled_message *message = &page[*ret_count];
+    message->aggregate_id = sqlite3_column_int64(list, 0);
+    message->aggregate_sequence = sqlite3_column_int64(list, 1);
+    trilha_restore_copy_text(message->message_id, sizeof message->message_id, trilha_sqlite_borrow(list, 2));
+  }
+  return status;
+}
+
+static trilha_status unsettled(trilha_outbox_store *outbox, trilha_text destination, trilha_unsettled_message after,
+                               trilha_unsettled_message *page, size_t room, size_t *ret_count, trilha_error *err) {
+  trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(outbox);
+  trilha_sqlite_connection *c = NULL;
+  int64_t arguments[4] = {0, after.aggregate_id, after.aggregate_sequence, (int64_t)room};
+  trilha_status status = begin_reading(o->s, &c, err);
+  if (status != TRILHA_OK) return status;
+  status = trilha_sqlite_outbox_destination(c, o->prefix, destination, &arguments[0], err);
+  if (status == TRILHA_OK) status = read_page(c, o->prefix, arguments, page, ret_count, err);
+  trilha_sqlite_read_end(o->s, c);
+  return status;
+}
+
+/* --- state ---------------------------------------------------------------------------------------------------- */
+
+static trilha_status read_state(trilha_sqlite_connection *c, trilha_restore_target target, trilha_restore_state *s,
+                                trilha_error *err) {
+  const char *query = target.log != NULL ? trilha_sql_sqlite_restore_log_state : trilha_sql_sqlite_restore_outbox_state;
+  TRILHA_SQLITE_SCOPED *row = NULL;
+  bool any = false;
+  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix_of(target), query, &row, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_step(c, row, &any, err);
+  if (status != TRILHA_OK || !any) return status;
+  s->in_progress = trilha_sqlite_time_text(row, 0, s->started_at).data != NULL;
+  trilha_restore_copy_text(s->started_by, sizeof s->started_by, trilha_sqlite_borrow(row, 1));
+  trilha_sqlite_time_text(row, 2, s->newest_at);
+  s->next_sequence = sqlite3_column_int64(row, 3);
+  s->restored_grants = sqlite3_column_int64(row, 4);
+  s->highest_reported = sqlite3_column_int64(row, 5);
+  return TRILHA_OK;
+}
+
+static trilha_status state(trilha_restore_target target, trilha_restore_state *s, trilha_error *err) {
+  trilha_sqlite_connection *c = NULL;
+  trilha_status status = begin_reading(store_of(target), &c, err);
+  if (status != TRILHA_OK) return status;
+  status = read_state(c, target, s, err);
+  trilha_sqlite_read_end(store_of(target), c);
+  return status;
+}
+
+/* --- steps ---------------------------------------------------------------------------------------------------- */
+
+/* Binds the parameters that the statement names. A negative number stays NULL. */
+static void bind_step(sqlite3_stmt *statement, const trilha_restore_step *step, const trilha_sqlite_moment *moment,
+                      int64_t now_us) {
+  static const trilha_restore_reconciliation none = {.unsettled = -1, .missing = -1, .highest_sequence = -1};
+  const trilha_restore_reconciliation *found = step->reconciliation == NULL ? &none : step->reconciliation;
+  const struct {
+    const char *name;
+    trilha_text text;
+    int64_t number;
+  } values[] = {{":action", trilha_text_of(step->action), -1},
+                {":user", step->user, -1},
+                {":reason", step->reason, -1},
+                {":grants", step->grants, -1},
+                {":destination", found->destination, -1},
+                {":now", trilha_text_of(moment->now), -1},
+                {":boot_id", trilha_text_of(moment->boot_id), -1},
+                {":now_us", {0}, now_us},
+                {":next_sequence", {0}, step->next_sequence},
+                {":unsettled", {0}, found->unsettled},
+                {":missing", {0}, found->missing},
+                {":highest_sequence", {0}, found->highest_sequence}};
+  for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
+    int at = sqlite3_bind_parameter_index(statement, values[i].name);
+    if (at != 0 && values[i].text.data != NULL) trilha_sqlite_bind(statement, at, values[i].text);
+    if (at != 0 && values[i].number >= 0) sqlite3_bind_int64(statement, at, values[i].number);
+  }
+}
+
+static trilha_status run_script(trilha_sqlite_connection *c, const char *script, const trilha_restore_step *step,
+                                trilha_error *err) {
+  trilha_sqlite_moment moment;
+  trilha_sqlite_moment_now(&moment);
+  int64_t now_us = trilha_clock_wall_us();
+  trilha_status status = TRILHA_OK;
+  while (status == TRILHA_OK && *script != '\0') {
+    TRILHA_SQLITE_SCOPED *statement = NULL;
+    int rc = sqlite3_prepare_v2(c->db, script, -1, &statement, &script);
+    if (rc == SQLITE_ERROR && strstr(sqlite3_errmsg(c->db), "no such table") != NULL)
+      return trilha_sqlite_no_outbox(err);
+    if (rc != SQLITE_OK) return trilha_sqlite_fail(c, rc, err, "preparing a step of the restore");
+    if (statement == NULL) break;
+    bind_step(statement, step, &moment, now_us);
+    status = trilha_sqlite_execute(c, statement, err);
+  }
+  return status;
+}
+
+static trilha_status apply(trilha_restore_target target, const trilha_restore_step *step, trilha_error *err) {
+  trilha_sqlite_store *s = store_of(target);
+  trilha_sqlite_connection *c = NULL;
+  TRILHA_BUFFER_SCOPED script;
+  trilha_buffer_init(&script, 0);
+  trilha_outbox_sql(&script,
+                    target.log != NULL ? trilha_sql_sqlite_restore_log_apply : trilha_sql_sqlite_restore_outbox_apply,
+                    prefix_of(target));
+  trilha_status status = trilha_buffer_check(&script, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_write_begin(s, trilha_deadline_in_ms(s->lock_timeout_ms), &c, err);
+  if (status != TRILHA_OK) return status;
+  return trilha_sqlite_write_end(s, run_script(c, script.data, step, err), err);
+}
+
+/* --- the log as a destination --------------------------------------------------------------------------------- */
+
+static trilha_status aggregate_sequence_taken(trilha_store *log, const trilha_event_row *event, bool *ret_taken,
+                                              trilha_error *err) {
+  trilha_sqlite_store *s = trilha_sqlite_of(log);
+  trilha_sqlite_connection *c = NULL;
+  sqlite3_stmt *find = NULL;
+  char id[TRILHA_UUID_TEXT_SIZE];
+  int64_t one = 0;
+  trilha_uuid_format(event->event_id, id);
+  trilha_status status = begin_reading(s, &c, err);
+  if (status != TRILHA_OK) return status;
+  status = trilha_sqlite_prepare(c, TRILHA_SQLITE_AGGREGATE_SEQUENCE_TAKEN, &find, err);
+  if (status == TRILHA_OK) {
+    const trilha_text texts[] = {trilha_text_of(id), event->origem, event->tenant_id, event->aggregate_type,
+                                 event->aggregate_key};
+    for (int i = 0; i < 5; i++) trilha_sqlite_bind(find, i + 1, texts[i]);
+    sqlite3_bind_int64(find, 6, event->aggregate_sequence);
+    status = trilha_sqlite_value(c, find, &one, ret_taken, err);
+  }
+  trilha_sqlite_read_end(s, c);
+  return status;
+}
+
+const trilha_restore_operations trilha_sqlite_restore = {.parts = parts,
+                                                         .state = state,
+                                                         .apply = apply,
+                                                         .destinations = destinations,
+                                                         .unsettled = unsettled,
+                                                         .aggregate_sequence_taken = aggregate_sequence_taken};

@@ -1,0 +1,32 @@
+/* view/restore: the records of a restore as JSON. */
+#include "view/restore.h"
+
+static void add_unless_empty(trilha_buffer *out, const char *name, const char *value) {
+  trilha_view_string(out, name, value[0] == '\0' ? NULL : value);
+}
+
+void trilha_view_restore_state(trilha_buffer *out, const trilha_restore_state *state) {
+  trilha_view_bool(out, "in_progress", state->in_progress);
+  add_unless_empty(out, "started_at", state->started_at);
+  add_unless_empty(out, "started_by", state->started_by);
+  add_unless_empty(out, "newest_at", state->newest_at);
+  if (state->next_sequence > 0)
+    trilha_view_sequence(out, "next_sequence", state->next_sequence);
+  else
+    trilha_view_string(out, "next_sequence", NULL);
+  trilha_view_number(out, "restored_grants", state->restored_grants);
+  trilha_view_bool(out, "identity_changed", state->identity_changed);
+  add_unless_empty(out, "recorded_identity", state->recorded_identity);
+  add_unless_empty(out, "current_identity", state->current_identity);
+  trilha_view_number(out, "sequences_behind", state->sequences_behind);
+}
+
+void trilha_view_restore_destination(trilha_buffer *out, const trilha_restore_destination *destination) {
+  trilha_view_text(out, "destination", destination->name);
+  trilha_view_number(out, "unsettled", destination->unsettled);
+  trilha_view_text(out, "reconciled_at", destination->reconciled_at);
+  if (destination->missing >= 0)
+    trilha_view_number(out, "missing", destination->missing);
+  else
+    trilha_view_string(out, "missing", NULL);
+}

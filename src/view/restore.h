@@ -1,0 +1,11 @@
+/* view/restore: the records of a restore as JSON. Room: view. Each function adds members to an open object. */
+#ifndef TRILHA_VIEW_RESTORE_H
+#define TRILHA_VIEW_RESTORE_H
+
+#include "trilha/restore.h"
+#include "view/object.h"
+
+void trilha_view_restore_state(trilha_buffer *out, const trilha_restore_state *state);
+void trilha_view_restore_destination(trilha_buffer *out, const trilha_restore_destination *destination);
+
+#endif

@@ -1,0 +1,10 @@
+test_lifecycle_api = executable('test_lifecycle_api', 'test_api.c', dependencies : dep_outbox_producer)
+foreach store : stores_of_tests
+  test('lifecycle-api-' + store, test_lifecycle_api, protocol : 'tap', suite : 'lifecycle', timeout : 300,
+    env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
+  test('lifecycle-restore-' + store, python, args : [files('test_restore.py'), exe_trilha], protocol : 'tap', suite : 'lifecycle',
+    depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
+  # The drill starts its own PostgreSQL server.
+  test('lifecycle-drill-' + store, python, args : [files('drill.py'), exe_trilha, '--store', store, '--messages', '40', '--controls'],
+    suite : ['lifecycle', 'plain'], depends : exe_trilha, timeout : 600)
+endforeach

@@ -1,0 +1,116 @@
+/* lifecycle: the C API of restores, and what the library's inbox and enqueue answer after one. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+/* cmocka.h needs the headers above. */
+#include <cmocka.h>
+
+#include "outbox/producer.h"
+#include "support/cases.h"
+#include "trilha/restore.h"
+
+static trilha_inbox_outcome accept_at(const trilha_producer *p, const char *id, int64_t sequence) {
+  const trilha_inbox_message message = {.tenant_id = trilha_text_of("acme"),
+                                        .consumer = trilha_text_of("erp"),
+                                        .message_id = trilha_text_of(id),
+                                        .payload = trilha_text_of("{}"),
+                                        .aggregate_type = trilha_text_of("order"),
+                                        .aggregate_key = trilha_text_of("42"),
+                                        .aggregate_sequence = sequence,
+                                        .previous_sequence = sequence - 1};
+  trilha_inbox_answer answer = {0};
+  trilha_producer_run(p, "BEGIN");
+  assert_int_equal(trilha_producer_accept(p, &message, &answer, NULL), TRILHA_OK);
+  trilha_producer_run(p, "COMMIT");
+  trilha_free(answer.result);
+  return answer.outcome;
+}
+
+static void an_unseen_id_below_the_last_sequence_is_a_conflict_unless_purged(void **state) {
+  static const char first[] = "00000000-0000-4000-8000-000000000001", second[] = "00000000-0000-4000-8000-000000000002",
+                    unseen[] = "00000000-0000-4000-8000-000000000003";
+  trilha_producer p = trilha_producer_open(*state, true);
+  assert_int_equal(accept_at(&p, first, 1), TRILHA_INBOX_NEW);
+  assert_int_equal(accept_at(&p, second, 2), TRILHA_INBOX_NEW);
+  assert_int_equal(accept_at(&p, unseen, 1), TRILHA_INBOX_CONFLICT);
+  trilha_producer_run(&p, "DELETE FROM {p}inbox_message WHERE aggregate_sequence = 1");
+  assert_int_equal(accept_at(&p, first, 1), TRILHA_INBOX_DUPLICATE);
+  assert_int_equal(accept_at(&p, unseen, 2), TRILHA_INBOX_CONFLICT);
+  assert_int_equal(trilha_producer_count(&p, "SELECT count(*) FROM {p}inbox_repeat WHERE outcome = 'conflict'"), 2);
+  trilha_producer_close(&p);
+}
+
+static trilha_status count_message(void *user, trilha_text message_id, trilha_error *error) {
+  ++*(int *)user;
+  return TRILHA_OK;
+}
+
+/* Copies of the only message, with the sequences 2 to 5003. */
+#define COPIES(created, id, occurred)                                                                              \
+  "WITH RECURSIVE n (i) AS (SELECT 2 UNION ALL SELECT i + 1 FROM n WHERE i < 5003) INSERT INTO {p}outbox_message " \
+  "SELECT aggregate_id, i, destinations, " created ", " id                                                         \
+  ", tenant_id, NULL, aggregate_type, aggregate_key, "                                                             \
+  "message_type, version, origin, correlation_id, NULL, NULL, " occurred ", payload FROM {p}outbox_message, n"
+
+static void steps_check_their_options_and_every_unsettled_message_is_listed(void **state) {
+  enum { MESSAGES = 5003 }; /* more than one page */
+  trilha_producer p = trilha_producer_open(*state, true);
+  trilha_outbox *outbox = trilha_producer_outbox(*state);
+  trilha_restore *restore = NULL;
+  trilha_restore_options options = {.size = sizeof options, .user = trilha_text_of("ana")};
+  trilha_restore_state found = {0};
+  int count = 0;
+  trilha_producer_say(&p, "acme", "1");
+  trilha_producer_run(&p, p.pg != NULL ? COPIES("created_at", "gen_random_uuid()", "occurred_at")
+                                       : COPIES("created_us", "printf('%036d', i)", "occurred_us"));
+  assert_int_equal(trilha_restore_of_outbox(outbox, &restore, NULL), TRILHA_OK);
+  assert_int_equal(trilha_restore_status(restore, &found, NULL), TRILHA_USAGE); /* no size */
+  assert_int_equal(trilha_restore_begin(restore, NULL, NULL), TRILHA_USAGE);
+  assert_int_equal(trilha_restore_begin(restore, &options, NULL), TRILHA_USAGE);
+  options.reason = trilha_text_of("disk failure");
+  options.next_sequence = TRILHA_RESTORE_SEQUENCE_MAX + 1;
+  assert_int_equal(trilha_restore_begin(restore, &options, NULL), TRILHA_USAGE);
+  options.next_sequence = 9000;
+  assert_int_equal(trilha_restore_finish(restore, &options, NULL), TRILHA_CONFLICT);
+  assert_int_equal(trilha_restore_begin(restore, &options, NULL), TRILHA_OK);
+  found.size = sizeof found;
+  assert_int_equal(trilha_restore_status(restore, &found, NULL), TRILHA_OK);
+  assert_true(found.in_progress);
+  assert_string_equal(found.started_by, "ana");
+  assert_int_equal(trilha_restore_unsettled(restore, trilha_text_of("everything"), count_message, &count, NULL),
+                   TRILHA_OK);
+  assert_int_equal(count, MESSAGES);
+  options.next_sequence = 10; /* numbers never go down */
+  assert_int_equal(trilha_restore_finish(restore, &options, NULL), TRILHA_OK);
+  assert_int_equal(trilha_producer_say(&p, "acme", "2").aggregate_sequence, 9000);
+  trilha_restore_free(restore);
+  trilha_outbox_close(outbox);
+  trilha_producer_close(&p);
+}
+
+static void an_enqueue_names_the_sequence_that_is_behind(void **state) {
+  trilha_producer p = trilha_producer_open(*state, true);
+  const trilha_message message = trilha_producer_message("beta", "1");
+  trilha_enqueued enqueued;
+  trilha_error error = {0};
+  trilha_producer_say(&p, "acme", "1");
+  trilha_producer_run(&p, "ALTER TABLE {p}outbox_aggregate ALTER aggregate_id RESTART");
+  trilha_producer_run(&p, "BEGIN");
+  assert_int_equal(trilha_producer_enqueue(&p, &message, &enqueued, &error), TRILHA_UNAVAILABLE);
+  assert_string_equal(error.code, "SEQUENCE_BEHIND");
+  trilha_producer_run(&p, "ROLLBACK");
+  trilha_producer_close(&p);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
+
+int main(void) {
+  if (trilha_fixture_skips()) return 0;
+  const struct CMUnitTest tests[] = {
+      TEST(an_unseen_id_below_the_last_sequence_is_a_conflict_unless_purged),
+      TEST(steps_check_their_options_and_every_unsettled_message_is_listed),
+      ON_POSTGRES(TEST(an_enqueue_names_the_sequence_that_is_behind)),
+  };
+  return cmocka_run_group_tests(tests, NULL, NULL);
+}
