@@ -112,7 +112,8 @@ def upgrade(site):
 def migrate_to_the_future(site):
     """Stands for migrations that are not written yet: every table gains a column, and both lists gain an unknown migration."""
     # On PostgreSQL one transaction for each table, which cannot deadlock with the running processes.
-    site.execute(("; COMMIT; BEGIN; " if site.postgres else "; ").join(f"ALTER TABLE {table} ADD COLUMN added_later integer NOT NULL DEFAULT 0" for table in site.tables()))
+    separator = "; COMMIT; BEGIN; " if site.postgres else "; "
+    site.execute(separator.join(f"ALTER TABLE {table} ADD COLUMN added_later integer NOT NULL DEFAULT 0" for table in site.tables()))
     for book in BOOKS:
         row = {**site.query(f"SELECT * FROM {book} LIMIT 1")[0], "name": FUTURE}
         site.execute(f"INSERT INTO {book} ({', '.join(row)}) VALUES ({', '.join(map(repr, row.values()))})")
