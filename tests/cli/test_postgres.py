@@ -16,9 +16,7 @@ from stores import Store, order, parsed
 
 SERVER = os.environ.get("TRILHA_TEST_POSTGRES_URL", "")
 # Trilha takes a copy of the template for a restored database, and would report it: record the copy's identity as the installed one.
-ADOPT_COPY = """DO $$ BEGIN IF to_regclass('core.restore_step') IS NOT NULL THEN
-    INSERT INTO core.restore_step (id, action, identity, user_name) VALUES (2, 'installed', core.restore_identity(), 'tests');
-END IF; END $$"""
+ADOPT_COPY = "INSERT INTO core.restore_step (id, action, identity, user_name) VALUES (2, 'installed', core.restore_identity(), 'tests')"
 
 
 def psql(url, *words, **more):
