@@ -190,6 +190,8 @@ def test_the_primary_is_chosen_unless_the_url_asks_for_a_standby_or_names_only_s
         assert scene.store.run("events", "list", "--store", url).status == 0, url
         outcome = scene.store.run("outbox", "route", "other.*", "stdout", "-S", "billing", "--store", url)
         assert (outcome.status == 0) == writes, (url, outcome)
+    outcome = scene.store.run("events", "list", "--store", scene.pair.url(f"{standby},{primary}") + "?dbname=absent")
+    assert outcome.status == 4 and f"@{standby},{primary}/absent" in outcome.err, outcome
 
 
 def test_all_move_when_a_proxy_in_front_of_the_primary_passes_nothing():

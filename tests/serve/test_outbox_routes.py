@@ -78,7 +78,7 @@ def test_a_source_is_checked_as_the_command_line_checks_it():
 
 def test_a_check_that_does_not_reach_its_source_names_no_place_and_no_password():
     stores = {"file": "sqlite:hidden.db", "folder": "sqlite:hidden/app.db", "away": "postgresql://hidden:hidden@127.0.0.1:1/hidden",
-              "malformed": "postgresql://hidden:hidden%zz@127.0.0.1:1/hidden"}
+              "malformed": "postgresql://hidden:hidden@127.0.0.1:1/hidden%zz"}
     with Server() as server:
         server.stop()
         server.settings["sources"] = json.dumps([{"name": name, "store": url, "schema": "billing"} for name, url in stores.items()])

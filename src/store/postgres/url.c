@@ -43,6 +43,21 @@ static void add_shown(trilha_buffer *b, const char *before, const char *value) {
   trilha_buffer_add_string(b, value);
 }
 
+/* libpq keeps hosts and ports in two lists, and a single port applies to every host. */
+static void add_hosts(trilha_buffer *b, const char *hosts, const char *ports) {
+  if (hosts == NULL) hosts = "";
+  if (ports == NULL) ports = "";
+  for (;;) {
+    size_t host = strcspn(hosts, ","), port = strcspn(ports, ",");
+    trilha_buffer_append(b, hosts, host);
+    if (port > 0) trilha_buffer_add_format(b, ":%.*s", (int)port, ports);
+    if (hosts[host] == '\0') return;
+    trilha_buffer_add_char(b, ',');
+    hosts += host + 1;
+    if (ports[port] == ',') ports += port + 1;
+  }
+}
+
 const char *trilha_pg_conninfo_value(const PQconninfoOption *options, const char *keyword) {
   for (; options->keyword != NULL; options++)
     if (strcmp(options->keyword, keyword) == 0) return options->val;
@@ -57,8 +72,8 @@ trilha_status trilha_pg_url_display(const char *url, char **ret_display, trilha_
   trilha_buffer_add_string(&b, "postgresql://");
   const char *user = trilha_pg_conninfo_value(options, "user"), *host = trilha_pg_conninfo_value(options, "host");
   if (user != NULL && *user != '\0') trilha_buffer_add_string(&b, user), trilha_buffer_add_char(&b, '@');
-  add_shown(&b, "", host != NULL ? host : trilha_pg_conninfo_value(options, "hostaddr"));
-  add_shown(&b, ":", trilha_pg_conninfo_value(options, "port"));
+  if (host == NULL) host = trilha_pg_conninfo_value(options, "hostaddr");
+  add_hosts(&b, host, trilha_pg_conninfo_value(options, "port"));
   add_shown(&b, "/", trilha_pg_conninfo_value(options, "dbname"));
   PQconninfoFree(options);
   if (trilha_buffer_check(&b, err) != TRILHA_OK) return TRILHA_NO_MEMORY;
