@@ -69,6 +69,13 @@ size_t trilha_utf8_boundary(const char *data, size_t size) {
   return size;
 }
 
+trilha_text trilha_utf8_suffix(trilha_text text, size_t max) {
+  if (text.size <= max) return text;
+  size_t from = text.size - max;
+  for (int i = 0; i < 3 && from < text.size && ((unsigned char)text.data[from] & 0xC0) == 0x80; i++) from++;
+  return (trilha_text){text.data + from, text.size - from};
+}
+
 uint32_t trilha_utf8_next(const char *data, size_t size, size_t *at) {
   const unsigned char *p = (const unsigned char *)data + *at;
   size_t left = size - *at;

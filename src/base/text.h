@@ -33,6 +33,8 @@ bool trilha_utf8_valid(const char *data, size_t size);
 size_t trilha_utf8_length(const char *data, size_t size);
 /* The largest n <= size such that data[0..n) does not end inside a character. */
 size_t trilha_utf8_boundary(const char *data, size_t size);
+/* The last at most `max` bytes of a text, beginning at a character. */
+trilha_text trilha_utf8_suffix(trilha_text text, size_t max);
 /* Decodes one code point of valid UTF-8 and moves *at past it. */
 uint32_t trilha_utf8_next(const char *data, size_t size, size_t *at);
 /* Writes one code point (at most 4 bytes) and returns the bytes written. */

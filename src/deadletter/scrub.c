@@ -170,7 +170,7 @@ void trilha_masked_words_free(trilha_masked_words *words) {
 
 /* Invalid UTF-8 and control characters replaced; works on at most `max` bytes of input. */
 static void clean(trilha_buffer *out, trilha_text text, size_t max) {
-  if (text.size > max) text.size = max;
+  if (text.size > max) text.size = trilha_utf8_boundary(text.data, max);
   for (size_t i = 0; i < text.size;) {
     size_t n = text.size - i < 4 ? text.size - i : 4, used = 0;
     for (size_t take = 1; take <= n && used == 0; take++)

@@ -104,7 +104,7 @@ static trilha_text trimmed(trilha_text text) {
 /* The last part of a long text, from a line's beginning where there is one. */
 static trilha_text last_lines(trilha_text text, size_t most) {
   if (text.size <= most) return text;
-  trilha_text last = {text.data + (text.size - most), most};
+  trilha_text last = trilha_utf8_suffix(text, most);
   const char *end = trilha_text_find(last, '\n');
   size_t gone = end == NULL ? 0 : (size_t)(end - last.data) + 1;
   if (gone >= last.size) gone = 0;
@@ -216,7 +216,7 @@ static trilha_status judge(trilha_cli_exec *exec, int64_t sequence, trilha_deliv
     trilha_buffer_add_format(&reason, "the command answered neither \"ok %lld\" nor \"error %lld TEXT\" but \"",
                              (long long)sequence, (long long)sequence);
   }
-  if (line.size > QUOTED_MAX) line.size = QUOTED_MAX;
+  if (line.size > QUOTED_MAX) line.size = trilha_utf8_boundary(line.data, QUOTED_MAX);
   trilha_buffer_add_text(&reason, line);
   trilha_buffer_add_string(&reason, "\"");
   return fail_and_end(exec, delivery, &reason, false);

@@ -149,10 +149,11 @@ trilha_status trilha_pg_lost(const PGconn *pg, const char *password, trilha_stat
                              trilha_error *err) {
   char text[TRILHA_ERROR_TEXT_MAX];
   snprintf(text, sizeof text, "%s", pg == NULL ? "out of memory" : PQerrorMessage(pg));
+  text[trilha_utf8_boundary(text, strlen(text))] = '\0';
   join_lines(text);
   mask(text, password);
   size_t size = strlen(text);
-  if (!trilha_utf8_valid(text, size)) /* cut inside a character, or a server that speaks another encoding */
+  if (!trilha_utf8_valid(text, size)) /* a server that speaks another encoding */
     for (size_t i = 0; i < size; i++)
       if ((unsigned char)text[i] >= 0x80) text[i] = '?';
   return trilha_error_set(err, status, code, "PostgreSQL: %s", *text == '\0' ? "the connection was lost" : text);

@@ -131,10 +131,10 @@ static void write_some(trilha_cli_child *child, trilha_text text, size_t *writte
   }
 }
 
-/* Keeps the last TAIL_MAX bytes at least. */
+/* Keeps about the last TAIL_MAX bytes or more, from the start of a character. */
 static void keep_tail(trilha_buffer *tail, const char *piece, size_t size) {
   if (tail->size + size > 2 * (size_t)TRILHA_CHILD_TAIL_MAX) {
-    size_t gone = tail->size > TRILHA_CHILD_TAIL_MAX ? tail->size - TRILHA_CHILD_TAIL_MAX : 0;
+    size_t gone = tail->size - trilha_utf8_suffix(trilha_buffer_text(tail), TRILHA_CHILD_TAIL_MAX).size;
     memmove(tail->data, tail->data + gone, tail->size - gone);
     tail->size -= gone;
   }
