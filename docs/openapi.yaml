@@ -819,11 +819,14 @@ components:
               colonia: {type: string}
               grupo: {type: [string, 'null']}
               tipo: {type: string}
-              state: {enum: [catching-up, live, behind, stopped]}
+              state: {enum: [catching-up, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, subscription]}
               holder: {type: [string, 'null']}
               last_sequence: {$ref: '#/components/schemas/Sequence'}
-              lag_events: {type: integer, minimum: 0}
-              lag_seconds: {type: integer, minimum: 0}
+              lag_events: {type: [integer, 'null'], minimum: 0}
+              lag_seconds: {type: [integer, 'null'], minimum: 0}
+              resume_after: {$ref: '#/components/schemas/Sequence'}
+              running_sequence: {$ref: '#/components/schemas/Sequence'}
+              running_seconds: {type: integer, minimum: 0}
               updated_at: {$ref: '#/components/schemas/Time'}
     AuditLogs:
       type: object

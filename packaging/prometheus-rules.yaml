@@ -42,6 +42,19 @@ groups:
         annotations:
           summary: Consumer {{ $labels.colonia }} is behind on {{ $labels.tipo }}
           description: The oldest event due to it is {{ $value }} s old.
+      - alert: TrilhaCursorInvalid
+        expr: trilha_consumer_cursor_valid == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The cursor of {{ $labels.colonia }} for {{ $labels.tipo }} was lost or does not fit the log
+          description: Its consumer has stopped. Run trilha consumers repair.
+      - alert: TrilhaHandlerStuck
+        expr: trilha_consumer_handler_running_seconds > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A handler of {{ $labels.colonia }} has been running for {{ $value }} s
       - alert: TrilhaOutboxUnreachable
         expr: trilha_outbox_up == 0
         for: 5m

@@ -26,7 +26,8 @@ TRILHA_API const char *trilha_delivery_correlacao_id(const trilha_delivery *deli
 /** The W3C traceparent of this call: of its span `event.process` where the handle exports spans, else the running
  * event's own; NULL where there is none. What the handler calls may carry it on. */
 TRILHA_API const char *trilha_delivery_traceparent(const trilha_delivery *delivery);
-/** 1 for the first; one more than the failures that are recorded. In a batch: the largest of its events'. */
+/** 1 for the first; one more than the failures that are recorded; at least 2 for an event that may have been in flight
+ * when the previous process died. In a batch: the largest of its events'. */
 TRILHA_API int64_t trilha_delivery_attempt(const trilha_delivery *delivery);
 /** Publishes as trilha_publish() with the context: correlacao_id and causation_id that are absent are taken from the
  * running event (in a batch of several there is none), and its span is a child of the handler's. Its own subscribers
@@ -147,6 +148,24 @@ TRILHA_API trilha_status trilha_reprocess_with(trilha *handle, trilha_text colon
 TRILHA_API trilha_status trilha_dead_letter_retry(trilha *handle, int64_t id, trilha_text user, trilha_text reason,
                                                   trilha_error *error) TRILHA_MUST_USE;
 
+/** Called with the number of the colony's pending dead letters. It may call Trilha, for example trilha_reprocess(), but
+ * must not stop its own watch. Return TRILHA_OK to acknowledge; after anything else it is called again at the next
+ * poll. */
+typedef trilha_status (*trilha_dead_letters_callback)(void *user, const char *colonia, int64_t pending);
+typedef struct trilha_dead_letter_watch trilha_dead_letter_watch;
+
+/** Calls `callback` when the colony has pending dead letters, and again whenever that set of rows has changed.
+ *
+ * A thread of its own polls the store every `interval_ms` (0: 1000), so rows that existed before and rows that other
+ * processes write count too. Stop the watch before trilha_close(). Errors: INVALID (FIELD_LENGTH), IO (THREAD_FAILED).
+ */
+TRILHA_API trilha_status trilha_dead_letter_watch_start(trilha *handle, trilha_text colonia, unsigned interval_ms,
+                                                        trilha_dead_letters_callback callback, void *user,
+                                                        trilha_dead_letter_watch **ret_watch,
+                                                        trilha_error *error) TRILHA_MUST_USE;
+/** Waits for a running callback and frees the watch. NULL is allowed. */
+TRILHA_API void trilha_dead_letter_watch_stop(trilha_dead_letter_watch *take_watch);
+
 /* --- durable consumers ----------------------------------------------------------------------------------- */
 
 typedef struct trilha_consumer trilha_consumer;
@@ -190,7 +209,8 @@ TRILHA_API trilha_status trilha_consumer_new(trilha *handle, const trilha_consum
                                              trilha_consumer **ret_consumer, trilha_error *error) TRILHA_MUST_USE;
 /** Runs until trilha_consumer_stop(), `once`, or an error that does not pass by itself. While another process holds the
  * colony's lease it stands by and takes over. Returns OK after a clean stop; what was delivered and succeeded is then
- * in the cursor. */
+ * in the cursor. CORRUPT (CURSOR_LOST, CURSOR_AHEAD, CURSOR_DIVERGED): events would be skipped; see
+ * trilha_consumer_set_cursor(). UNAVAILABLE (HANDLERS_STUCK): see trilha/timeout.h. */
 TRILHA_API trilha_status trilha_consumer_run(trilha_consumer *consumer, trilha_error *error) TRILHA_MUST_USE;
 /** May be called from another thread or a signal handler; the running handler is waited for. */
 TRILHA_API void trilha_consumer_stop(trilha_consumer *consumer);
@@ -224,9 +244,10 @@ TRILHA_API trilha_status trilha_handlers_list(trilha *handle, trilha_handler_gua
 
 /** One cursor of one consumer, for operators. */
 typedef struct trilha_consumer_state {
-  const char *colonia, *grupo, *tipo, *holder;    /**< holder NULL: nobody */
-  const char *state;                              /**< "catching-up", "live", "behind", "stopped" */
-  int64_t last_sequence, lag_events, lag_seconds; /**< lag_events counted up to 10,000 */
+  const char *colonia, *grupo, *tipo, *holder; /**< holder NULL: nobody */
+  const char *state; /**< "catching-up", "live", "behind", "stopped", "cursor-lost", "cursor-ahead", "cursor-diverged",
+                        "subscription" */
+  int64_t last_sequence, lag_events, lag_seconds; /**< lag_events counted up to 10,000; both lags -1: unknown */
   const char *updated_at;
 } trilha_consumer_state;
 typedef struct trilha_consumer_states {
@@ -237,6 +258,30 @@ typedef struct trilha_consumer_states {
 TRILHA_API trilha_status trilha_consumers_list(trilha *handle, trilha_text colonia, trilha_consumer_states **ret_states,
                                                trilha_error *error) TRILHA_MUST_USE;
 TRILHA_API void trilha_consumer_states_free(trilha_consumer_states *states);
+
+/** More about one item of trilha_consumers_list(). */
+typedef struct trilha_consumer_details {
+  size_t size;          /**< of the library's version of this struct */
+  int64_t resume_after; /**< the newest event that the consumer can have seen: its cursor, unless that needs repair */
+  int64_t running_sequence; /**< the event whose handler has been running for a second or more; 0: none. Updated when
+                               the lease is renewed */
+  int64_t running_seconds;
+  bool needs_repair;    /**< the cursor was lost or does not fit the log */
+  bool is_subscription; /**< no cursor: a plain subscription, listed only while its handler runs for long */
+} trilha_consumer_details;
+/** Returns the details of states->items[index], borrowed from `states`; NULL when there is no such item. */
+TRILHA_API const trilha_consumer_details *trilha_consumer_details_at(const trilha_consumer_states *states,
+                                                                     size_t index);
+
+/** Moves a colony's cursor for one type, back or forward, so that its consumer resumes after the event `after`.
+ *
+ * Recreates a lost cursor. A running consumer is refused its next write and continues from the new position. Audited
+ * as trilha.consumer.repositioned; `user` absent: the handle's. Errors: USAGE (REASON_MISSING), INVALID (CURSOR_AHEAD:
+ * `after` is not between 0 and the end of the log), NOT_FOUND (CURSOR_NOT_FOUND: the colony never consumed the type).
+ */
+TRILHA_API trilha_status trilha_consumer_set_cursor(trilha *handle, trilha_text colonia, trilha_text tipo,
+                                                    int64_t after, trilha_text user, trilha_text reason,
+                                                    trilha_error *error) TRILHA_MUST_USE;
 
 #ifdef __cplusplus
 }

@@ -237,7 +237,8 @@ typedef struct trilha_stream_options {
   int64_t until;             /**< last sequence to deliver; 0: none */
 } trilha_stream_options;
 /** *ret_cursor (may be NULL) is the sequence up to which everything was delivered or is of another type; set on failure
- * too. */
+ * too. With `follow` it ends with CORRUPT (CURSOR_AHEAD) when `after` is beyond the log's end, and with CONFLICT
+ * (LOG_REWOUND) when the log goes back in time; the cursor is not a position to continue from then. */
 TRILHA_API trilha_status trilha_replay_stream(trilha *handle, const trilha_stream_options *options,
                                               trilha_event_handler handler, void *user, int64_t *ret_cursor,
                                               trilha_error *error) TRILHA_MUST_USE;

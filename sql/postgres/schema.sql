@@ -15,6 +15,18 @@ BEGIN
         AND NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = p_event);
 END
 $$;
+CREATE FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) RETURNS integer
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    PERFORM 1 FROM core.consumer_lease WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token FOR KEY SHARE;
+    IF NOT FOUND OR NOT core.lease_is_continuous(p_colonia, p_token, p_writes, p_event_id, ARRAY[p_sequence]) THEN RETURN NULL; END IF;
+    UPDATE core.cursor_anchor a SET token = p_token, writes = p_writes + 1
+    WHERE a.colonia = p_colonia AND a.tipo = (SELECT e.tipo FROM core.event_log e WHERE e.event_id = p_event_id);
+    RETURN core.dead_letter_fail(p_event_id, p_sequence, p_colonia, p_handler, p_message, p_stack, p_max, NULL, NULL);
+END
+$$;
 CREATE FUNCTION core.consumers_list(p_colonia text) RETURNS TABLE(colonia text, grupo text, holder text, live boolean, token bigint, tipo text, last_sequence bigint, updated_at timestamp with time zone, lag bigint, oldest timestamp with time zone)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -38,20 +50,95 @@ BEGIN
     END LOOP;
 END
 $_$;
-CREATE FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) RETURNS boolean
+CREATE FUNCTION core.consumers_status(p_colonia text) RETURNS TABLE(colonia text, grupo text, holder text, live boolean, token bigint, tipo text, last_sequence bigint, updated_at timestamp with time zone, lag bigint, oldest timestamp with time zone, problem text, resume_after bigint, running_sequence bigint, running_ms bigint)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_sort TO 'off'
+    SET enable_incremental_sort TO 'off'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+    RETURN QUERY
+    SELECT s.colonia::text, coalesce(l.grupo, '')::text, l.holder, coalesce(l.expires_at > clock_timestamp(), false), coalesce(l.token, 0),
+        c.tipo, c.last_sequence, c.updated_at,
+        (SELECT count(*) FROM (SELECT 1 FROM core.event_log e WHERE e.tipo = ANY (ARRAY[c.tipo]) AND e.sequence_number > c.last_sequence
+            ORDER BY e.tipo, e.sequence_number LIMIT 10000) n),
+        (SELECT e.criado_em::timestamptz FROM core.event_log e WHERE e.tipo = ANY (ARRAY[c.tipo]) AND e.sequence_number > c.last_sequence
+            ORDER BY e.tipo, e.sequence_number LIMIT 1),
+        c.problem, c.resume_after,
+        (SELECT e.sequence_number FROM core.event_log e WHERE e.sequence_number = l.running_sequence AND e.tipo || '' = c.tipo),
+        (extract(epoch FROM clock_timestamp() - l.running_since) * 1000)::bigint
+    FROM core.colony_schema s
+    CROSS JOIN LATERAL core.cursors_check(s.colonia, NULL) c
+    LEFT JOIN LATERAL (SELECT x.* FROM core.consumer_lease x WHERE x.colonia = s.colonia AND x.grupo NOT LIKE 'live %' AND c.tipo = ANY (x.types)
+        ORDER BY x.expires_at DESC LIMIT 1) l ON true
+    WHERE p_colonia IS NULL OR s.colonia = p_colonia
+    ORDER BY s.colonia COLLATE "C", c.tipo COLLATE "C";
+    RETURN QUERY
+    SELECT l.colonia::text, l.grupo::text, substr(l.holder, 6), true, l.token,
+        (SELECT e.tipo::text FROM core.event_log e WHERE e.sequence_number = l.running_sequence), 0::bigint, l.running_since, 0::bigint,
+        NULL::timestamptz, NULL::text, 0::bigint, l.running_sequence, (extract(epoch FROM clock_timestamp() - l.running_since) * 1000)::bigint
+    FROM core.consumer_lease l
+    WHERE l.grupo LIKE 'live %' AND l.expires_at > clock_timestamp() AND (p_colonia IS NULL OR l.colonia = p_colonia)
+        AND EXISTS (SELECT FROM core.event_log e WHERE e.sequence_number = l.running_sequence)
+    ORDER BY l.colonia COLLATE "C", l.grupo COLLATE "C";
+END
+$$;
+CREATE FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $_$
 DECLARE
+    home CONSTANT text := (SELECT s.schema_name FROM core.colony_schema s WHERE s.colonia = p_colonia);
+BEGIN
+    IF home IS NULL OR NOT EXISTS (SELECT FROM core.cursors_check(p_colonia, ARRAY[p_tipo])) THEN RETURN false; END IF;
+    -- The holder keeps the row: only a new token makes it read the cursors again.
+    UPDATE core.consumer_lease l SET token = greatest(core.fencing_token_next(), l.token + 1)
+    WHERE l.colonia = p_colonia AND l.grupo NOT LIKE 'live %' AND p_tipo = ANY (l.types);
+    IF to_regclass(format('%I.consumer_offset', home)) IS NULL THEN
+        DELETE FROM core.colony_schema s WHERE s.colonia = p_colonia;
+        PERFORM core.cursors_prepare(p_colonia, home);
+    END IF;
+    INSERT INTO core.cursor_anchor (colonia, tipo, last_sequence, event_id, recorded_at)
+    VALUES (p_colonia, p_tipo, p_sequence,
+        (SELECT e.event_id FROM core.event_log e WHERE e.sequence_number <= p_sequence ORDER BY e.sequence_number DESC LIMIT 1), clock_timestamp())
+    ON CONFLICT (colonia, tipo) DO UPDATE SET last_sequence = excluded.last_sequence, event_id = excluded.event_id, recorded_at = excluded.recorded_at;
+    EXECUTE format('INSERT INTO %I.consumer_offset (tipo_evento, last_sequence, updated_at) VALUES ($1, $2, clock_timestamp()) '
+        'ON CONFLICT (tipo_evento) DO UPDATE SET last_sequence = excluded.last_sequence, updated_at = excluded.updated_at', home) USING p_tipo, p_sequence;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata);
+    RETURN true;
+END
+$_$;
+CREATE FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $_$
+DECLARE
+    type_count CONSTANT integer := coalesce(cardinality(p_types), 0);
+    earlier_writes CONSTANT bigint := p_sequences[type_count + 1];
     home text;
     letters boolean;
     closed bigint[];
 BEGIN
-    PERFORM 1 FROM core.consumer_lease WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token FOR SHARE;
+    PERFORM 1 FROM core.consumer_lease WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token FOR KEY SHARE;
     IF NOT FOUND THEN RETURN false; END IF;
+    IF earlier_writes IS NOT NULL
+        AND NOT core.lease_is_continuous(p_colonia, p_token, earlier_writes, p_resolved[cardinality(p_resolved)], p_sequences[1:type_count]) THEN
+        RETURN false;
+    END IF;
     SELECT s.schema_name, EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.event_id = ANY (p_resolved)) INTO home, letters
     FROM core.colony_schema s WHERE s.colonia = p_colonia;
-    IF cardinality(p_types) = 1 THEN
+    FOR i IN 1 .. type_count LOOP
+        UPDATE core.cursor_anchor a SET last_sequence = p_sequences[i], recorded_at = clock_timestamp(), token = p_token,
+            writes = coalesce(earlier_writes, 0) + 1,
+            event_id = (SELECT e.event_id FROM core.event_log e WHERE e.sequence_number <= p_sequences[i] ORDER BY e.sequence_number DESC LIMIT 1)
+        WHERE a.colonia = p_colonia AND a.tipo = p_types[i];
+    END LOOP;
+    IF type_count = 1 THEN
         EXECUTE format('UPDATE %I.consumer_offset SET last_sequence = $2, updated_at = clock_timestamp() WHERE tipo_evento = $1 AND last_sequence < $2', home)
             USING p_types[1], p_sequences[1];
     ELSE
@@ -64,6 +151,47 @@ BEGIN
     SELECT array_agg(r.id) INTO closed FROM resolved r;
     IF closed IS NOT NULL THEN DELETE FROM core.dead_letter_lease l WHERE l.dead_letter_id = ANY (closed); END IF;
     RETURN true;
+END
+$_$;
+CREATE FUNCTION core.cursors_check(p_colonia text, p_types text[]) RETURNS TABLE(tipo text, last_sequence bigint, updated_at timestamp with time zone, problem text, resume_after bigint)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $_$
+DECLARE
+    offsets CONSTANT regclass := (SELECT to_regclass(format('%I.consumer_offset', s.schema_name)) FROM core.colony_schema s WHERE s.colonia = p_colonia);
+    log_end CONSTANT bigint := coalesce((SELECT max(e.sequence_number) FROM core.event_log e), 0);
+    c record;
+    anchor_fits boolean;
+BEGIN
+    FOR c IN EXECUTE format('SELECT coalesce(o.tipo_evento, a.tipo)::text AS tipo, o.last_sequence AS stored, o.updated_at::timestamptz, '
+        'a.last_sequence AS anchored, a.event_id, a.recorded_at::timestamptz '
+        'FROM %s o FULL JOIN (SELECT * FROM core.cursor_anchor WHERE colonia = $1) a ON a.tipo = o.tipo_evento '
+        'WHERE $2 IS NULL OR coalesce(o.tipo_evento, a.tipo) = ANY ($2)',
+        coalesce(offsets::text, '(SELECT NULL::text AS tipo_evento, NULL::bigint AS last_sequence, NULL::timestamptz AS updated_at LIMIT 0)'))
+        USING p_colonia, p_types
+    LOOP
+        tipo := c.tipo;
+        last_sequence := coalesce(c.stored, c.anchored);
+        updated_at := coalesce(c.updated_at, c.recorded_at, 'epoch');
+        anchor_fits := c.anchored <= log_end AND coalesce((SELECT e.event_id IS NOT DISTINCT FROM c.event_id FROM core.event_log e
+            WHERE e.sequence_number <= c.anchored ORDER BY e.sequence_number DESC LIMIT 1), true);
+        problem := CASE
+            WHEN c.stored IS NULL THEN 'lost'
+            WHEN c.stored > log_end THEN 'ahead'
+            WHEN c.anchored <= c.stored AND NOT anchor_fits THEN 'diverged'
+            -- Moved without its anchor: no consumer has seen an event that is newer than the move. Both times are rounded to 1/100 s.
+            WHEN c.anchored IS DISTINCT FROM c.stored AND (SELECT e.criado_em FROM core.event_log e WHERE e.sequence_number <= c.stored
+                ORDER BY e.sequence_number DESC LIMIT 1) > c.updated_at + interval '15 milliseconds' THEN 'diverged'
+            END;
+        resume_after := CASE WHEN anchor_fits AND c.anchored <= last_sequence THEN c.anchored ELSE 0 END;
+        IF problem IS NOT NULL THEN
+            resume_after := coalesce((SELECT e.sequence_number FROM core.event_log e WHERE e.sequence_number > resume_after
+                AND e.sequence_number <= last_sequence AND e.criado_em < updated_at ORDER BY e.sequence_number DESC LIMIT 1), resume_after);
+        END IF;
+        RETURN NEXT;
+    END LOOP;
 END
 $_$;
 CREATE FUNCTION core.cursors_prepare(p_colonia text, p_schema text) RETURNS boolean
@@ -132,6 +260,8 @@ CREATE FUNCTION core.dead_letter_extend(p_id bigint, p_token bigint, p_lease_ms 
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
+    DELETE FROM core.dead_letter_lease WHERE dead_letter_id = p_id AND token = p_token
+        AND NOT EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.id = p_id AND d.status = 'retrying');
     UPDATE core.dead_letter_lease SET expires_at = clock_timestamp() + p_lease_ms * interval '1 millisecond'
     WHERE dead_letter_id = p_id AND token = p_token;
     RETURN FOUND;
@@ -169,6 +299,15 @@ BEGIN
         resolvido_em = CASE WHEN state = 'failed_permanent' THEN clock_timestamp() END
     WHERE id = d.id;
     RETURN d.tentativas;
+END
+$$;
+CREATE FUNCTION core.dead_letter_last_attempt(p_id bigint, p_token bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    UPDATE core.dead_letter_lease SET last_attempt = true WHERE dead_letter_id = p_id AND token = p_token;
+    RETURN FOUND;
 END
 $$;
 CREATE FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
@@ -212,15 +351,16 @@ BEGIN
     -- A statement of its own: joined above, a lease as it stood before the row's lock was waited for would pass.
     PERFORM 1 FROM core.dead_letter_lease l WHERE l.dead_letter_id = p_id AND l.token = p_token;
     IF NOT FOUND THEN RETURN false; END IF;
-    DELETE FROM core.dead_letter_lease WHERE dead_letter_id = p_id;
+    -- Above READ COMMITTED a lease that was renewed after the snapshot cannot be deleted; dead_letter_extend deletes it later.
+    IF current_setting('transaction_isolation') = 'read committed' THEN
+        DELETE FROM core.dead_letter_lease WHERE dead_letter_id = p_id;
+    END IF;
     IF NOT p_failed THEN
         UPDATE core.dead_letter_queue SET status = 'resolved', resolvido_em = clock_timestamp() WHERE id = p_id;
-    ELSIF d.tentativas >= p_max THEN
-        UPDATE core.dead_letter_queue SET status = 'failed_permanent', resolvido_em = clock_timestamp(), handler_nome = p_handler,
-            mensagem_erro = p_message, pilha_erro = p_stack, ultima_tentativa = clock_timestamp() WHERE id = p_id;
     ELSE
-        UPDATE core.dead_letter_queue SET status = 'pendente', handler_nome = p_handler, mensagem_erro = p_message,
-            pilha_erro = p_stack, ultima_tentativa = clock_timestamp() WHERE id = p_id;
+        UPDATE core.dead_letter_queue SET status = CASE WHEN d.tentativas >= p_max THEN 'failed_permanent' ELSE 'pendente' END,
+            resolvido_em = CASE WHEN d.tentativas >= p_max THEN clock_timestamp() END,
+            handler_nome = p_handler, mensagem_erro = p_message, pilha_erro = p_stack, ultima_tentativa = clock_timestamp() WHERE id = p_id;
     END IF;
     RETURN true;
 END
@@ -230,11 +370,12 @@ CREATE FUNCTION core.dead_letters_recover() RETURNS bigint
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
     WITH abandoned AS MATERIALIZED (
-        SELECT d.id FROM core.dead_letter_queue d LEFT JOIN core.dead_letter_lease l ON l.dead_letter_id = d.id
+        SELECT d.id, l.last_attempt FROM core.dead_letter_queue d LEFT JOIN core.dead_letter_lease l ON l.dead_letter_id = d.id
         WHERE d.status = 'retrying' AND (l.dead_letter_id IS NULL OR l.expires_at <= clock_timestamp())
         FOR UPDATE OF d SKIP LOCKED),
     dropped AS (DELETE FROM core.dead_letter_lease l USING abandoned a WHERE l.dead_letter_id = a.id),
-    back AS (UPDATE core.dead_letter_queue d SET status = 'pendente' FROM abandoned a WHERE d.id = a.id RETURNING 1)
+    back AS (UPDATE core.dead_letter_queue d SET status = CASE WHEN a.last_attempt THEN 'failed_permanent' ELSE 'pendente' END,
+        resolvido_em = CASE WHEN a.last_attempt THEN clock_timestamp() END FROM abandoned a WHERE d.id = a.id RETURNING 1)
     SELECT count(*) FROM back
 $$;
 CREATE FUNCTION core.dead_letters_take(p_colonia text, p_types text[], p_ids bigint[], p_limit bigint, p_holder text, p_lease_ms bigint) RETURNS TABLE(id bigint, token bigint, tentativas integer, ultima_tentativa timestamp with time zone, status character varying)
@@ -262,13 +403,13 @@ BEGIN
             LIMIT p_limit FOR UPDATE OF d SKIP LOCKED) c;
     END IF;
     IF chosen IS NULL THEN RETURN; END IF;
-    fresh := nextval('core.fencing_token');
+    fresh := core.fencing_token_next();
     UPDATE core.dead_letter_queue d SET status = 'retrying', tentativas = d.tentativas + 1, ultima_tentativa = clock_timestamp()
     WHERE d.id = ANY (chosen);
     INSERT INTO core.dead_letter_lease (dead_letter_id, holder, token, expires_at)
     SELECT c, p_holder, fresh, clock_timestamp() + p_lease_ms * interval '1 millisecond' FROM unnest(chosen) c
-    ON CONFLICT (dead_letter_id) DO UPDATE SET holder = excluded.holder, token = excluded.token, expires_at = excluded.expires_at;
-    -- What changed goes out from here: the statement that calls this has the rows of its own snapshot, as they were before.
+    ON CONFLICT (dead_letter_id) DO UPDATE SET holder = excluded.holder, token = excluded.token, expires_at = excluded.expires_at, last_attempt = false;
+    -- The calling statement's snapshot has the rows as they were, so the changed columns are returned from here.
     RETURN QUERY SELECT d.id, fresh, d.tentativas, d.ultima_tentativa, d.status FROM core.dead_letter_queue d WHERE d.id = ANY (chosen) ORDER BY d.sequence_number;
 END
 $$;
@@ -392,6 +533,12 @@ BEGIN
     END IF;
 END
 $$;
+CREATE FUNCTION core.fencing_token_next() RETURNS bigint
+    LANGUAGE sql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT greatest(nextval('core.fencing_token'), (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)
+$$;
 CREATE FUNCTION core.handlers_list() RETURNS TABLE(colonia text, grupo text, tipo text, holder text, live boolean, guarantee text, because text, declared_at timestamp with time zone)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -407,21 +554,20 @@ CREATE FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, 
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
-    -- What handles with plain subscriptions left behind.
     DELETE FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo LIKE 'live %' AND l.expires_at <= clock_timestamp()
         AND l.grupo <> p_grupo;
     -- Two groups of one colony that share a type would share its cursor and lose events: the lock decides who is first.
     IF p_grupo NOT LIKE 'live %' THEN
         LOCK TABLE core.consumer_lease IN SHARE ROW EXCLUSIVE MODE;
-        SELECT l.holder INTO held_by FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo <> p_grupo
-            AND l.grupo NOT LIKE 'live %' AND l.expires_at > clock_timestamp() AND l.types && p_types LIMIT 1;
+        SELECT l.holder INTO held_by FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.expires_at > clock_timestamp()
+            AND CASE WHEN l.grupo = p_grupo THEN l.holder <> p_holder ELSE l.grupo NOT LIKE 'live %' AND l.types && p_types END LIMIT 1;
         IF FOUND THEN RETURN; END IF;
     END IF;
     INSERT INTO core.consumer_lease AS l (colonia, grupo, holder, token, expires_at, types)
-    VALUES (p_colonia, p_grupo, p_holder, nextval('core.fencing_token'), clock_timestamp() + p_lease_ms * interval '1 millisecond', p_types)
+    VALUES (p_colonia, p_grupo, p_holder, core.fencing_token_next(), clock_timestamp() + p_lease_ms * interval '1 millisecond', p_types)
     ON CONFLICT (colonia, grupo) DO UPDATE
-        SET holder = excluded.holder, token = nextval('core.fencing_token'), types = excluded.types,
-            expires_at = clock_timestamp() + p_lease_ms * interval '1 millisecond'
+        SET holder = excluded.holder, token = greatest(excluded.token, l.token + 1), types = excluded.types,
+            expires_at = clock_timestamp() + p_lease_ms * interval '1 millisecond', running_sequence = NULL, running_since = NULL
         WHERE l.expires_at <= clock_timestamp() OR l.holder = excluded.holder
     RETURNING l.token INTO token;
     IF token IS NULL THEN
@@ -429,6 +575,31 @@ BEGIN
     END IF;
 END
 $$;
+CREATE FUNCTION core.lease_begin(p_colonia text, p_grupo text, p_token bigint) RETURNS TABLE(working_token bigint, suspect_sequence bigint, suspect_attempt bigint)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $_$
+DECLARE
+    found_lease core.consumer_lease%ROWTYPE;
+BEGIN
+    SELECT l.* INTO found_lease FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo = p_grupo AND l.token = p_token FOR KEY SHARE;
+    IF NOT FOUND THEN RETURN; END IF;
+    PERFORM 1 FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.tipo = ANY (found_lease.types) FOR UPDATE;
+    EXECUTE format('INSERT INTO core.cursor_anchor AS a (colonia, tipo, last_sequence, event_id, recorded_at) '
+        'SELECT $1, o.tipo_evento, o.last_sequence, '
+        '(SELECT e.event_id FROM core.event_log e WHERE e.sequence_number <= o.last_sequence ORDER BY e.sequence_number DESC LIMIT 1), o.updated_at '
+        'FROM %I.consumer_offset o WHERE o.tipo_evento = ANY ($2) '
+        'ON CONFLICT (colonia, tipo) DO UPDATE SET last_sequence = excluded.last_sequence, event_id = excluded.event_id, recorded_at = excluded.recorded_at '
+        'WHERE a.last_sequence <> excluded.last_sequence',
+        (SELECT s.schema_name FROM core.colony_schema s WHERE s.colonia = p_colonia)) USING p_colonia, found_lease.types;
+    UPDATE core.consumer_lease l SET working_token = p_token,
+        suspect_sequence = CASE WHEN l.working_token IS NOT NULL THEN l.suspect_sequence END
+    WHERE l.colonia = p_colonia AND l.grupo = p_grupo;
+    RETURN QUERY SELECT found_lease.working_token, found_lease.suspect_sequence, found_lease.suspect_attempt;
+END
+$_$;
 CREATE FUNCTION core.lease_declare(p_colonia text, p_grupo text, p_token bigint, p_guarantee text, p_because text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -450,6 +621,38 @@ CREATE FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, 
 BEGIN
     UPDATE core.consumer_lease SET expires_at =
         CASE WHEN p_lease_ms = 0 THEN '-infinity' ELSE clock_timestamp() + p_lease_ms * interval '1 millisecond' END
+    WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
+    RETURN FOUND;
+END
+$$;
+CREATE FUNCTION core.lease_is_continuous(p_colonia text, p_token bigint, p_writes bigint, p_event_id uuid, p_sequences bigint[]) RETURNS boolean
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+    RETURN (p_writes = 0 OR EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.token = p_token AND a.writes >= p_writes))
+        AND coalesce((SELECT e.sequence_number FROM core.event_log e WHERE e.event_id = p_event_id) = ANY (p_sequences), false);
+END
+$$;
+CREATE FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_token bigint, p_sequence bigint, p_attempt bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    UPDATE core.consumer_lease SET suspect_sequence = p_sequence, suspect_attempt = p_attempt
+    WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
+    RETURN FOUND;
+END
+$$;
+CREATE FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    UPDATE core.consumer_lease SET
+        expires_at = CASE WHEN p_lease_ms = 0 THEN '-infinity' ELSE clock_timestamp() + p_lease_ms * interval '1 millisecond' END,
+        working_token = CASE WHEN p_lease_ms = 0 THEN nullif(working_token, token) ELSE working_token END,
+        running_sequence = nullif(p_running_sequence, 0),
+        running_since = CASE WHEN p_running_sequence <> 0 THEN clock_timestamp() - p_running_ms * interval '1 millisecond' END
     WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
     RETURN FOUND;
 END
@@ -679,6 +882,17 @@ CREATE FUNCTION core.trilha_rights_differences(leaving text) RETURNS TABLE(stage
     SET quote_all_identifiers TO 'off'
     AS $_$
 WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
+    ('table', 'cursor_anchor', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'fencing_token_next()', '', 'EXECUTE', ''),
+    ('function', 'lease_is_continuous(text, bigint, bigint, uuid, bigint[])', '', 'EXECUTE', ''),
+    ('function', 'lease_renew(text, text, bigint, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'lease_begin(text, text, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'lease_record_attempt(text, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'consumer_fail(uuid, bigint, text, text, text, text, bigint, text, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'cursors_check(text, text[])', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'cursor_set(text, text, bigint, text, text, text, text, text, jsonb)', 'writer', 'EXECUTE', ''),
+    ('function', 'consumers_status(text)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'dead_letter_last_attempt(bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'dead_letter_queue', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'colony_schema', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'consumer_lease', 'reader,writer,operator', 'SELECT', ''),
@@ -867,13 +1081,28 @@ CREATE TABLE core.consumer_lease (
     holder text NOT NULL,
     token bigint NOT NULL,
     expires_at timestamp with time zone NOT NULL,
-    types text[] NOT NULL
+    types text[] NOT NULL,
+    working_token bigint,
+    suspect_sequence bigint,
+    suspect_attempt bigint,
+    running_sequence bigint,
+    running_since timestamp with time zone
+);
+CREATE TABLE core.cursor_anchor (
+    colonia character varying(100) NOT NULL,
+    tipo character varying(255) NOT NULL,
+    last_sequence bigint DEFAULT 0 NOT NULL,
+    event_id uuid,
+    recorded_at timestamp(2) with time zone,
+    token bigint DEFAULT 0 NOT NULL,
+    writes bigint DEFAULT 0 NOT NULL
 );
 CREATE TABLE core.dead_letter_lease (
     dead_letter_id bigint NOT NULL,
     holder text NOT NULL,
     token bigint NOT NULL,
-    expires_at timestamp with time zone NOT NULL
+    expires_at timestamp with time zone NOT NULL,
+    last_attempt boolean DEFAULT false NOT NULL
 );
 CREATE TABLE core.dead_letter_queue (
     id bigint NOT NULL,
@@ -1017,6 +1246,8 @@ ALTER TABLE ONLY core.colony_schema
     ADD CONSTRAINT colony_schema_schema_name_key UNIQUE (schema_name);
 ALTER TABLE ONLY core.consumer_lease
     ADD CONSTRAINT consumer_lease_pkey PRIMARY KEY (colonia, grupo);
+ALTER TABLE ONLY core.cursor_anchor
+    ADD CONSTRAINT cursor_anchor_pkey PRIMARY KEY (colonia, tipo);
 ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_pkey PRIMARY KEY (dead_letter_id);
 ALTER TABLE ONLY core.dead_letter_queue
@@ -1043,6 +1274,7 @@ ALTER TABLE ONLY core.trilha_migration
     ADD CONSTRAINT trilha_migration_pkey PRIMARY KEY (name);
 CREATE INDEX audit_log_action_idx ON core.audit_log USING btree (action, created_at);
 CREATE INDEX audit_log_entity_idx ON core.audit_log USING btree (entity, entity_id);
+CREATE UNIQUE INDEX consumer_lease_token_key ON core.consumer_lease USING btree (colonia, grupo, token);
 CREATE INDEX dead_letter_queue_colonia_idx ON core.dead_letter_queue USING btree (colonia);
 CREATE INDEX dead_letter_queue_colonia_sequence_idx ON core.dead_letter_queue USING btree (colonia, sequence_number);
 CREATE UNIQUE INDEX dead_letter_queue_event_id_colonia_key ON core.dead_letter_queue USING btree (event_id, colonia);
@@ -1080,12 +1312,24 @@ GRANT USAGE ON SCHEMA core TO trilha_reader;
 GRANT USAGE ON SCHEMA core TO trilha_writer;
 REVOKE ALL ON FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.consumers_list(p_colonia text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_reader;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.consumers_status(p_colonia text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.consumers_status(p_colonia text) TO trilha_operator;
+GRANT ALL ON FUNCTION core.consumers_status(p_colonia text) TO trilha_reader;
+GRANT ALL ON FUNCTION core.consumers_status(p_colonia text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.cursors_check(p_colonia text, p_types text[]) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.cursors_check(p_colonia text, p_types text[]) TO trilha_operator;
+GRANT ALL ON FUNCTION core.cursors_check(p_colonia text, p_types text[]) TO trilha_reader;
+GRANT ALL ON FUNCTION core.cursors_check(p_colonia text, p_types text[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_prepare(p_colonia text, p_schema text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursors_prepare(p_colonia text, p_schema text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) FROM PUBLIC;
@@ -1099,6 +1343,8 @@ REVOKE ALL ON FUNCTION core.dead_letter_extend(p_id bigint, p_token bigint, p_le
 GRANT ALL ON FUNCTION core.dead_letter_extend(p_id bigint, p_token bigint, p_lease_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letter_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letter_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.dead_letter_last_attempt(p_id bigint, p_token bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.dead_letter_last_attempt(p_id bigint, p_token bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
@@ -1118,16 +1364,24 @@ REVOKE ALL ON FUNCTION core.event_log_flush() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_log_flush() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.fencing_token_next() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.handlers_list() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_operator;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_reader;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.lease_begin(p_colonia text, p_grupo text, p_token bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.lease_begin(p_colonia text, p_grupo text, p_token bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_declare(p_colonia text, p_grupo text, p_token bigint, p_guarantee text, p_because text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_declare(p_colonia text, p_grupo text, p_token bigint, p_guarantee text, p_because text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.lease_is_continuous(p_colonia text, p_token bigint, p_writes bigint, p_event_id uuid, p_sequences bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_token bigint, p_sequence bigint, p_attempt bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_token bigint, p_sequence bigint, p_attempt bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.refuse_change() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) TO trilha_operator;
@@ -1176,6 +1430,9 @@ GRANT SELECT ON TABLE core.colony_schema TO trilha_writer;
 GRANT SELECT ON TABLE core.consumer_lease TO trilha_operator;
 GRANT SELECT ON TABLE core.consumer_lease TO trilha_reader;
 GRANT SELECT ON TABLE core.consumer_lease TO trilha_writer;
+GRANT SELECT ON TABLE core.cursor_anchor TO trilha_operator;
+GRANT SELECT ON TABLE core.cursor_anchor TO trilha_reader;
+GRANT SELECT ON TABLE core.cursor_anchor TO trilha_writer;
 GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_operator;
 GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_reader;
 GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_writer;

@@ -50,9 +50,20 @@ CREATE TABLE core_consumer_lease (
     token   INTEGER NOT NULL,
     boot_id TEXT NOT NULL,
     boot_us INTEGER NOT NULL, -- ends then; 0: given back
-    types   TEXT NOT NULL CONSTRAINT core_consumer_lease_types_form CHECK (types GLOB '[[]*]'), -- JSON array
+    types   TEXT NOT NULL CONSTRAINT core_consumer_lease_types_form CHECK (types GLOB '[[]*]'), working_token INTEGER, suspect_sequence INTEGER, suspect_attempt INTEGER, running_sequence INTEGER, running_since_us INTEGER, -- JSON array
     PRIMARY KEY (colonia, grupo)
 ) STRICT;
+
+CREATE TABLE core_cursor_anchor (
+    colonia       TEXT NOT NULL,
+    tipo          TEXT NOT NULL,
+    last_sequence INTEGER NOT NULL DEFAULT 0,
+    event_id      TEXT,                       -- of the newest event at or below last_sequence
+    recorded_at   TEXT,
+    token         INTEGER NOT NULL DEFAULT 0, -- of the lease that last confirmed an event of this type
+    writes        INTEGER NOT NULL DEFAULT 0, -- how many writes that lease had made by then
+    PRIMARY KEY (colonia, tipo)
+) STRICT, WITHOUT ROWID;
 
 CREATE TABLE core_dead_letter_lease (
     dead_letter_id INTEGER PRIMARY KEY CONSTRAINT core_dead_letter_lease_fkey REFERENCES core_dead_letter_queue (id),
@@ -60,7 +71,7 @@ CREATE TABLE core_dead_letter_lease (
     token          INTEGER NOT NULL,
     boot_id        TEXT NOT NULL,
     boot_us        INTEGER NOT NULL
-) STRICT;
+, last_attempt INTEGER NOT NULL DEFAULT 0) STRICT;
 
 CREATE TABLE core_dead_letter_queue (
     id               INTEGER PRIMARY KEY AUTOINCREMENT,

@@ -3,6 +3,7 @@
 #define TRILHA_BUS_INTERNAL_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "bus/bus.h"
 #include "deadletter/deadletter.h"
@@ -34,9 +35,12 @@ struct trilha_bus {
   trilha_telemetry *telemetry; /* NULL: nothing is measured */
   trilha_diagnostics diagnostics;
 
-  pthread_mutex_t mutex; /* guards the idle workbenches */
+  pthread_mutex_t mutex; /* guards the idle workbenches and the time limits */
   trilha_workbench *idle;
   size_t idle_count;
+  struct trilha_limit *limits;
+  unsigned default_timeout_ms;
+  atomic_bool has_limits; /* a limit was set at some time */
 };
 
 /* What a result's `memory` points to: everything that the caller reads through the result. */

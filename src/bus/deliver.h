@@ -11,6 +11,7 @@
 #include "bus/bus.h"
 #include "deadletter/deadletter.h"
 #include "trilha/delivery.h"
+#include "trilha/timeout.h"
 
 #define TRILHA_LISTENERS_WARN 30 /* specification 000, section 1: the 31st listener of a type is warned about */
 #define TRILHA_NESTED_PUBLISH_MAX                                                       \
@@ -31,11 +32,12 @@ typedef struct trilha_attempt {
   /* How this delivery's cursor moves inside the handler's own transaction; NULL where there is no cursor. */
   trilha_status (*advance)(void *advance_user, void *connection, trilha_error *err);
   void *advance_user;
+  int (*connection_socket)(void *connection); /* beside `advance`: the store's; may be NULL */
 } trilha_attempt;
 
 /* Why a handler failed, unscrubbed. */
 typedef struct trilha_outcome {
-  bool success;
+  bool success, timed_out;
   trilha_buffer message, stack;
 } trilha_outcome;
 void trilha_outcome_done(trilha_outcome *outcome);
@@ -43,6 +45,19 @@ void trilha_outcome_done(trilha_outcome *outcome);
 /* Calls the handler with its context, measures and says span and outcome (`event.process`, ruling R29), and never lets
  * a failure out. */
 void trilha_protected_call(trilha_bus *bus, const trilha_attempt *attempt, trilha_outcome *ret_outcome);
+
+/* As trilha_set_handler_timeout(). */
+trilha_status trilha_bus_set_timeout(trilha_bus *bus, trilha_text colonia, unsigned timeout_ms,
+                                     trilha_error *err) TRILHA_MUST_USE;
+void trilha_bus_count_timeouts(trilha_bus *bus, trilha_timeout_counts *sum);
+/* UNAVAILABLE (HANDLERS_STUCK) when a call for this colony would fail without reaching its handler. */
+trilha_status trilha_bus_can_call(trilha_bus *bus, trilha_text colonia, trilha_error *err) TRILHA_MUST_USE;
+/* The event that the colony's subscriptions are handling, timed from the first of these calls that saw it, so that
+ * deliveries need not read the clock. */
+trilha_running trilha_bus_sample_running(trilha_bus *bus, trilha_text colonia);
+
+/* INVALID (FIELD_LENGTH) unless the text has 1 to `max` characters of UTF-8. */
+trilha_status trilha_bus_check_name(trilha_text text, const char *name, size_t max, trilha_error *err) TRILHA_MUST_USE;
 
 /* Who subscribes to (tipo, colonia) here. */
 bool trilha_bus_listens(trilha_bus *bus, trilha_text tipo, trilha_text colonia);

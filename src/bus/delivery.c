@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
-#include "bus/live.h"
+#include "bus/timeout.h"
 
 enum {
   STACK_FRAMES = 64,
@@ -66,7 +66,8 @@ trilha_status trilha_delivery_fail(trilha_delivery *delivery, const char *format
   va_start(args, format);
   trilha_buffer_add_arguments(&outcome->message, format, args);
   va_end(args);
-  if (outcome->message.size > FAIL_TEXT_MAX) outcome->message.size = FAIL_TEXT_MAX;
+  if (outcome->message.size > FAIL_TEXT_MAX)
+    outcome->message.size = trilha_utf8_boundary(outcome->message.data, FAIL_TEXT_MAX);
   capture_stack(&outcome->stack, 1);
   return TRILHA_INVALID;
 }
@@ -74,8 +75,8 @@ trilha_status trilha_delivery_fail(trilha_delivery *delivery, const char *format
 trilha_status trilha_delivery_fail_with_stack(trilha_delivery *delivery, trilha_text message, trilha_text stack) {
   trilha_outcome *outcome = delivery->outcome;
   if (outcome->message.size != 0) return TRILHA_INVALID; /* the first cause wins */
-  if (message.size > FAIL_TEXT_MAX) message.size = FAIL_TEXT_MAX;
-  if (stack.size > FAIL_TEXT_MAX) stack.size = FAIL_TEXT_MAX;
+  if (message.size > FAIL_TEXT_MAX) message.size = trilha_utf8_boundary(message.data, FAIL_TEXT_MAX);
+  if (stack.size > FAIL_TEXT_MAX) stack.size = trilha_utf8_boundary(stack.data, FAIL_TEXT_MAX);
   trilha_buffer_add_text(&outcome->message, message);
   trilha_buffer_add_text(&outcome->stack, stack);
   return TRILHA_INVALID;
@@ -91,7 +92,15 @@ trilha_status trilha_delivery_publish(trilha_delivery *delivery, const trilha_pu
     with_context.correlacao_id = trilha_text_of(event->correlacao_id);
   if (event != NULL && with_context.causation_id.data == NULL)
     with_context.causation_id = trilha_text_of(event->event_id);
-  return trilha_bus_publish(delivery->bus, &with_context, 1, ret_result, error);
+  if (delivery->timed == NULL) return trilha_bus_publish(delivery->bus, &with_context, 1, ret_result, error);
+  trilha_error late = {0};
+  if (trilha_timed_call_enter(delivery->timed, &late) != TRILHA_OK) {
+    *ret_result = (trilha_publish_result){.status = late.status, .error = late};
+    return trilha_error_copy(error, &late);
+  }
+  trilha_status status = trilha_bus_publish(delivery->bus, &with_context, 1, ret_result, error);
+  trilha_timed_call_leave(delivery->timed);
+  return status;
 }
 
 trilha_status trilha_delivery_advance_in(trilha_delivery *delivery, void *connection, trilha_error *error) {
@@ -100,6 +109,7 @@ trilha_status trilha_delivery_advance_in(trilha_delivery *delivery, void *connec
   if (attempt->advance == NULL)
     return trilha_error_set(error, TRILHA_UNSUPPORTED, "NO_CURSOR",
                             "this delivery has no cursor: only a durable consumer's does");
+  if (delivery->timed != NULL) return trilha_timed_call_advance(delivery->timed, connection, error);
   return attempt->advance(attempt->advance_user, connection, error);
 }
 
@@ -193,12 +203,6 @@ static void end_span(const struct trilha_delivery *delivery, bool success, int64
 
 /* --- one call ------------------------------------------------------------------------------------------------- */
 
-static trilha_status call_handler(struct trilha_delivery *delivery) {
-  const trilha_attempt *attempt = delivery->attempt;
-  if (attempt->handler != NULL) return attempt->handler(attempt->user, attempt->event, delivery);
-  return attempt->batch_handler(attempt->user, attempt->event, count_of(attempt), delivery);
-}
-
 static int64_t look_at_clock(const struct trilha_delivery *delivery) {
   return delivery->watch == NULL ? trilha_clock_monotonic_ns() : trilha_stopwatch_ns(delivery->watch);
 }
@@ -235,7 +239,9 @@ void trilha_call_in_context(struct trilha_delivery *delivery) {
   if (bus->telemetry != NULL && (delivery->trace == NULL || delivery->span.recorded)) begin_span(delivery);
   int64_t from_ns = delivery->now_ns;
   if (timed && from_ns == 0) from_ns = look_at_clock(delivery);
-  trilha_status status = call_handler(delivery);
+  trilha_status status = atomic_load_explicit(&bus->has_limits, memory_order_relaxed)
+                             ? trilha_call_within_limit(delivery)
+                             : trilha_call_handler(delivery);
   if (timed) {
     int64_t now_ns = look_at_clock(delivery);
     delivery->now_ns = now_ns;
@@ -263,8 +269,14 @@ void trilha_protected_call(trilha_bus *bus, const trilha_attempt *attempt, trilh
   trilha_delivery_begin(&delivery, bus, (trilha_text){colonia, attempt->colonia.size});
   delivery.attempt = attempt;
   delivery.outcome = ret_outcome;
+  const trilha_nesting outer = trilha_live_nesting(bus->live);
+  if (outer.timed != NULL) {
+    delivery.ticket = outer.ticket;
+    delivery.depth = outer.depth - 1;
+  }
   trilha_delivery_enter(bus->live, &delivery);
   trilha_call_in_context(&delivery);
   trilha_delivery_leave(bus->live, &delivery);
+  if (outer.timed != NULL) trilha_timed_call_leave(outer.timed);
   if (colonia != room) free(colonia);
 }

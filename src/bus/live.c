@@ -15,6 +15,7 @@
 
 #include "base/error.h"
 #include "bus/live_internal.h"
+#include "bus/timeout.h"
 
 /* --- waiting: mutex held ---------------------------------------------------------------------------------- */
 
@@ -120,7 +121,7 @@ static void entry_give(trilha_live *live, trilha_live_entry *entry) {
 static void enter(trilha_live *live, struct trilha_delivery *delivery) {
   delivery->thread = pthread_self();
   for (const struct trilha_delivery *d = live->running; d != NULL && delivery->ticket == NULL; d = d->next)
-    if (pthread_equal(d->thread, delivery->thread)) {
+    if (pthread_equal(d->thread, delivery->thread) && d->timed == NULL) {
       delivery->ticket = d->ticket; /* the turn this call is made in */
       delivery->depth = d->depth;
     }
@@ -161,6 +162,7 @@ static void begin_entry(trilha_live *live, const trilha_live_entry *entry, struc
   turn->ticket = entry->ticket;
   turn->depth = entry->depth;
   turn->last_id = entry->last_id;
+  turn->sequence_number = entry->event->sequence_number;
   m->busy = true;
   m->runner = pthread_self();
   entry->audience->walkers++;
@@ -273,7 +275,9 @@ static trilha_nesting nesting_of(const trilha_live *live) {
   pthread_t self = pthread_self();
   for (const struct trilha_delivery *d = live->running; d != NULL; d = d->next) /* the innermost comes first */
     if (pthread_equal(d->thread, self)) {
-      trilha_nesting nesting = {.nested = true, .ticket = d->ticket, .depth = d->depth + 1, .traced = d->trace != NULL};
+      if (d->timed != NULL && trilha_timed_call_enter(d->timed, NULL) != TRILHA_OK) break;
+      trilha_nesting nesting = {
+          .nested = true, .timed = d->timed, .ticket = d->ticket, .depth = d->depth + 1, .traced = d->trace != NULL};
       if (nesting.traced) nesting.trace = *d->trace;
       return nesting;
     }
@@ -476,12 +480,14 @@ trilha_status trilha_bus_deliver_now(trilha_bus *bus, trilha_text colonia, const
   if (bus->telemetry != NULL) origin.known = trilha_trace_parse(trilha_text_of(event->traceparent), &origin.trace);
   trilha_delivery_begin(&turn, bus, colonia);
   trilha_delivery_from(&turn, &origin);
+  turn.sequence_number = event->sequence_number;
   pthread_mutex_lock(&live->mutex);
   trilha_nesting nesting = nesting_of(live);
   turn.depth = nesting.depth;
   turn.ticket = nesting.ticket != NULL ? nesting.ticket : &ticket;
   trilha_status status = begin_turn(live, colonia, trilha_text_of(event->tipo), &nesting, &turn, &mine, &audience, err);
   pthread_mutex_unlock(&live->mutex);
+  if (status != TRILHA_OK && nesting.timed != NULL) trilha_timed_call_leave(nesting.timed);
   if (status != TRILHA_OK) return status;
   trilha_outcome_init(ret_outcome);
   ret_outcome->success = true;
@@ -493,6 +499,7 @@ trilha_status trilha_bus_deliver_now(trilha_bus *bus, trilha_text colonia, const
   }
   bool waits = end_turn(live, colonia, &turn, audience, mine);
   if (turn.ticket == &ticket && waits) trilha_live_drain(live, &ticket);
+  if (nesting.timed != NULL) trilha_timed_call_leave(nesting.timed);
   /* Unsubscribed while the turn was waited for: that nobody failed is no success. */
   return any ? TRILHA_OK : nobody_listens(err);
 }

@@ -7,7 +7,8 @@
 #include "bus/bus_internal.h"
 #include "bus/deliver.h"
 
-struct trilha_live_entry; /* an event in a mailbox */
+struct trilha_live_entry;                           /* an event in a mailbox */
+typedef struct trilha_timed_call trilha_timed_call; /* timeout.h */
 
 /* One publish under way on one thread: how many of its deliveries are still open. On that thread's stack. */
 typedef struct trilha_ticket {
@@ -34,6 +35,9 @@ struct trilha_delivery {
   trilha_stopwatch *watch;     /* the colony's; NULL: the clock itself */
   trilha_meter *meter;         /* the colony's; NULL: the telemetry's own */
   int64_t now_ns;              /* when the last call ended, if nothing came after it; 0: look at the clock */
+  trilha_timed_call *timed;    /* what owns this context of a handler with a time limit; NULL: it has none */
+  int64_t sequence_number;     /* of a turn's event; 0 outside a turn */
+  int64_t sampled_ns;          /* when trilha_bus_sample_running() first saw it; 0: not yet */
   const trilha_origin *origin; /* of a single event; NULL: not read yet */
   trilha_span span;            /* event.process */
   const trilha_trace *trace;   /* of the span, or of an event that is not sampled: publishes inside belong to it */
@@ -48,6 +52,7 @@ typedef struct trilha_nesting {
   unsigned depth;
   bool traced; /* what is published here belongs to `trace` */
   trilha_trace trace;
+  trilha_timed_call *timed; /* entered, so that `ticket` stays valid: leave it afterwards. NULL: none */
 } trilha_nesting;
 
 trilha_status trilha_live_new(trilha_bus *bus, trilha_live **ret_live, trilha_error *err);
@@ -104,7 +109,7 @@ void trilha_live_drain(trilha_live *live, trilha_ticket *ticket);
 /* Field by field: the compiler clears a structure of this size with an instruction that takes as long as a handler. */
 static inline void trilha_outcome_init(trilha_outcome *outcome) {
   trilha_buffer *const buffers[] = {&outcome->message, &outcome->stack};
-  outcome->success = false;
+  outcome->success = outcome->timed_out = false;
   for (size_t i = 0; i < 2; i++) {
     buffers[i]->data = NULL;
     buffers[i]->size = buffers[i]->capacity = buffers[i]->max = 0;
@@ -122,6 +127,8 @@ static inline void trilha_delivery_begin(struct trilha_delivery *delivery, trilh
   delivery->watch = NULL;
   delivery->meter = NULL;
   delivery->now_ns = 0;
+  delivery->timed = NULL;
+  delivery->sequence_number = delivery->sampled_ns = 0;
   delivery->origin = NULL;
   delivery->span.recorded = false;
   delivery->trace = NULL;

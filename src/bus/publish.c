@@ -3,7 +3,7 @@
 
 #include "base/error.h"
 #include "base/uuid.h"
-#include "bus/live.h"
+#include "bus/timeout.h"
 
 /* --- diagnostics: identifiers only ------------------------------------------------------------------ */
 
@@ -284,6 +284,7 @@ static trilha_status publish(trilha_bus *bus, const trilha_publication *publicat
     status = first_failure(ret_results, count, err);
   }
   chunk_room_done(&room);
+  if (nesting.timed != NULL) trilha_timed_call_leave(nesting.timed);
   return status;
 }
 
@@ -356,6 +357,7 @@ trilha_status trilha_bus_new(trilha_eventlog *log, trilha_registry *registry, co
 
 void trilha_bus_free(trilha_bus *bus) {
   if (bus == NULL) return;
+  trilha_limits_free(bus);
   trilha_live_free(bus->live);
   trilha_workbenches_free(bus);
   pthread_mutex_destroy(&bus->mutex);

@@ -4,7 +4,7 @@
 #include "base/error.h"
 #include "bus/live_internal.h"
 
-static trilha_status check_name(trilha_text text, const char *name, size_t max, trilha_error *err) {
+trilha_status trilha_bus_check_name(trilha_text text, const char *name, size_t max, trilha_error *err) {
   if (text.data == NULL || text.size == 0 || !trilha_utf8_valid(text.data, text.size) ||
       trilha_text_find(text, '\0') != NULL || trilha_utf8_length(text.data, text.size) > max)
     return trilha_error_set(err, TRILHA_INVALID, "FIELD_LENGTH", "%s must have 1 to %zu characters of UTF-8", name,
@@ -168,10 +168,10 @@ static void warn_of_many(const trilha_bus *bus, trilha_text tipo, size_t count) 
 }
 
 trilha_status trilha_bus_subscribe(trilha_bus *bus, const trilha_subscription *s, int64_t *ret_id, trilha_error *err) {
-  trilha_status status = check_name(s->tipo, "tipo", TRILHA_TIPO_CHARS_MAX, err);
-  if (status == TRILHA_OK) status = check_name(s->colonia, "colonia", TRILHA_COLONIA_CHARS_MAX, err);
+  trilha_status status = trilha_bus_check_name(s->tipo, "tipo", TRILHA_TIPO_CHARS_MAX, err);
+  if (status == TRILHA_OK) status = trilha_bus_check_name(s->colonia, "colonia", TRILHA_COLONIA_CHARS_MAX, err);
   if (status == TRILHA_OK && s->handler_nome.data != NULL)
-    status = check_name(s->handler_nome, "handler_nome", TRILHA_HANDLER_NOME_CHARS_MAX, err);
+    status = trilha_bus_check_name(s->handler_nome, "handler_nome", TRILHA_HANDLER_NOME_CHARS_MAX, err);
   if (status == TRILHA_OK && s->handler == NULL)
     status = trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "the handler must not be NULL");
   if (status != TRILHA_OK) return status;
@@ -265,4 +265,17 @@ trilha_status trilha_bus_listened_types(trilha_bus *bus, trilha_text colonia, tr
   *ret_types = types;
   *ret_count = count;
   return TRILHA_OK;
+}
+
+trilha_running trilha_bus_sample_running(trilha_bus *bus, trilha_text colonia) {
+  trilha_running running = {0};
+  const int64_t now_ns = trilha_clock_monotonic_ns();
+  pthread_mutex_lock(&bus->live->mutex);
+  for (struct trilha_delivery *d = bus->live->running; d != NULL; d = d->next) { /* the outermost comes last */
+    if (d->sequence_number == 0 || !trilha_text_equal(d->colonia, colonia)) continue;
+    if (d->sampled_ns == 0) d->sampled_ns = now_ns;
+    running = (trilha_running){d->sequence_number, (now_ns - d->sampled_ns) / 1000000};
+  }
+  pthread_mutex_unlock(&bus->live->mutex);
+  return running;
 }

@@ -129,14 +129,37 @@ bool trilha_consumer_pause(trilha_consumer *c, int64_t ms) {
 /* --- what operators see ------------------------------------------------------------------------------------ */
 
 enum { BEHIND_EVENTS = 1000, BEHIND_SECONDS = 60 };
+static const char live_group[] = "live "; /* and the holder: consumer/service */
 
 typedef struct gathered {
   trilha_arena arena;
   trilha_consumer_state *items;
+  trilha_consumer_details *details; /* one for each item */
   size_t count;
 } gathered;
 
+static bool is_subscription(trilha_text grupo) {
+  return grupo.size >= sizeof live_group - 1 && memcmp(grupo.data, live_group, sizeof live_group - 1) == 0;
+}
+
+static trilha_consumer_details details_of(const trilha_consumer_row *row) {
+  trilha_consumer_details details = {.size = sizeof details,
+                                     .is_subscription = is_subscription(row->grupo),
+                                     .needs_repair = row->problem != TRILHA_CURSOR_FITS};
+  details.resume_after = details.needs_repair ? row->resume_after : row->last_sequence;
+  if (row->live && row->running.sequence_number != 0 && row->running.sequence_number != row->last_sequence) {
+    details.running_sequence = row->running.sequence_number;
+    details.running_seconds = row->running.ms / 1000;
+  }
+  return details;
+}
+
 static const char *state_of(const trilha_consumer_row *row, int64_t lag_seconds) {
+  static const char *const problems[] = {[TRILHA_CURSOR_LOST] = "cursor-lost",
+                                         [TRILHA_CURSOR_AHEAD] = "cursor-ahead",
+                                         [TRILHA_CURSOR_DIVERGED] = "cursor-diverged"};
+  if (row->problem != TRILHA_CURSOR_FITS) return problems[row->problem];
+  if (is_subscription(row->grupo)) return "subscription";
   if (!row->live) return "stopped";
   if (row->lag_events == 0) return "live";
   return row->lag_events >= BEHIND_EVENTS || lag_seconds >= BEHIND_SECONDS ? "behind" : "catching-up";
@@ -154,6 +177,11 @@ static trilha_status gather(void *user, const trilha_consumer_row *row, trilha_e
   trilha_consumer_state *items = realloc(g->items, (g->count + 1) * sizeof *items);
   if (items == NULL) return trilha_error_no_memory(err);
   g->items = items;
+  trilha_consumer_details *details = realloc(g->details, (g->count + 1) * sizeof *details);
+  if (details == NULL) return trilha_error_no_memory(err);
+  g->details = details;
+  details[g->count] = details_of(row);
+  const bool has_lag = !details[g->count].needs_repair && !details[g->count].is_subscription;
   int64_t lag = row->oldest_lag_us == INT64_MIN ? 0 : (trilha_clock_wall_us() - row->oldest_lag_us) / 1000000;
   char updated[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(row->updated_at_us, updated);
@@ -164,8 +192,10 @@ static trilha_status gather(void *user, const trilha_consumer_row *row, trilha_e
                                               .holder = row->live ? copy(g, row->holder, &ok) : NULL,
                                               .state = state_of(row, lag),
                                               .last_sequence = row->last_sequence,
-                                              .lag_events = row->lag_events,
-                                              .lag_seconds = lag < 0 ? 0 : lag,
+                                              .lag_events = has_lag ? row->lag_events : -1,
+                                              .lag_seconds = !has_lag  ? -1
+                                                             : lag < 0 ? 0
+                                                                       : lag,
                                               .updated_at = copy(g, trilha_text_of(updated), &ok)};
   return ok ? TRILHA_OK : trilha_error_no_memory(err);
 }
@@ -193,18 +223,21 @@ trilha_status trilha_consumer_states_list(trilha_store *store, trilha_text colon
   return TRILHA_OK;
 }
 
+const trilha_consumer_details *trilha_consumer_states_details(const trilha_consumer_states *states, size_t index) {
+  return states == NULL || index >= states->count ? NULL : &((const gathered *)states->memory)->details[index];
+}
+
 void trilha_consumer_states_release(trilha_consumer_states *states) {
   if (states == NULL) return;
   gathered *g = states->memory;
   trilha_arena_done(&g->arena);
   free(g->items);
+  free(g->details);
   free(g);
   free(states);
 }
 
 /* --- what handlers promise ----------------------------------------------------------------------------------- */
-
-static const char live_group[] = "live "; /* and the holder: consumer/service */
 
 typedef struct guarantee_listener {
   trilha_handler_guarantee_visit visit;
@@ -214,7 +247,7 @@ typedef struct guarantee_listener {
 static trilha_status tell_guarantee(void *user, const trilha_handler_row *row, trilha_error *err) {
   const guarantee_listener *l = user;
   const size_t mark = sizeof live_group - 1;
-  bool plain = row->grupo.size >= mark && memcmp(row->grupo.data, live_group, mark) == 0;
+  bool plain = is_subscription(row->grupo);
   char declared[TRILHA_TIMESTAMP_SIZE];
   (void)err;
   trilha_handler_guarantee h = {.handler = TRILHA_TEXT("consumer"),

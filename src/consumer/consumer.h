@@ -30,6 +30,15 @@ void trilha_consumer_states_release(trilha_consumer_states *states);
 trilha_status trilha_consumer_handlers_list(trilha_store *store, trilha_handler_guarantee_visit visit, void *user,
                                             trilha_error *err) TRILHA_MUST_USE;
 
+/* As trilha_consumer_details_at(). */
+const trilha_consumer_details *trilha_consumer_states_details(const trilha_consumer_states *states, size_t index);
+
+/* The handler call under way, written by the delivering thread and read by the one that renews the lease. */
+typedef struct trilha_current_call {
+  _Atomic int64_t sequence_number; /* 0: none */
+  _Atomic int64_t since_ns;
+} trilha_current_call;
+
 /* What reprocessing works with. */
 typedef struct trilha_reprocessor {
   trilha_bus *bus;
@@ -57,6 +66,7 @@ typedef struct trilha_reprocess_how {
   int64_t lease_ms;         /* of the row that is being run, renewed every third of it; 0: the default */
   bool atomic;              /* a success without its own settlement is a failure: see trilha_delivery_advance_in() */
   const _Atomic bool *stop; /* may be NULL */
+  trilha_current_call *current;  /* may be NULL */
   const trilha_audit_row *audit; /* written with the first rows that are taken; NULL: their request was */
 } trilha_reprocess_how;
 trilha_status trilha_reprocess_rows(const trilha_reprocessor *r, const trilha_reprocess_how *how,
@@ -66,5 +76,11 @@ trilha_status trilha_reprocess_rows(const trilha_reprocessor *r, const trilha_re
  */
 trilha_status trilha_redeliver_event(const trilha_reprocessor *r, trilha_text colonia, const trilha_event *event,
                                      trilha_error *err) TRILHA_MUST_USE;
+
+/* As trilha_dead_letter_watch_start() and trilha_dead_letter_watch_stop(). */
+trilha_status trilha_watch_start(const trilha_reprocessor *r, trilha_text colonia, unsigned interval_ms,
+                                 trilha_dead_letters_callback callback, void *user,
+                                 trilha_dead_letter_watch **ret_watch, trilha_error *err) TRILHA_MUST_USE;
+void trilha_watch_stop(trilha_dead_letter_watch *take_watch);
 
 #endif

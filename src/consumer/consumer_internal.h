@@ -9,6 +9,7 @@
 #include "consumer/consumer.h"
 
 enum { TRILHA_CONSUMER_STORE_MS = 30000, TRILHA_CONSUMER_PAGE_ROWS = 500, TRILHA_CONSUMER_WAIT_MS = 250 };
+enum { TRILHA_LONG_RUNNING_MS = 1000 }; /* from which a running handler is shown to operators */
 
 /* heartbeat.c: calls renew every so often on a thread of its own, until it says false or the heartbeat is stopped,
  * which waits for a call that is under way. */
@@ -27,6 +28,13 @@ trilha_status trilha_heartbeat_start(trilha_heartbeat *h, int64_t every_ms, bool
 /* Nothing when it is not running. */
 void trilha_heartbeat_stop(trilha_heartbeat *h);
 
+/* The events that may have ended the previous holder's process (crash.c). */
+typedef struct trilha_suspects {
+  size_t unnamed;          /* so many of the next events without a dead letter */
+  int64_t sequence_number; /* and the event of its last recorded attempt; 0: none */
+  int64_t attempt;         /* that attempt; 0 once it is counted */
+} trilha_suspects;
+
 /* One owner: the thread in trilha_consumer_run(). `stopping` and `lost` are set by others. */
 struct trilha_consumer {
   trilha_bus *bus;
@@ -43,6 +51,11 @@ struct trilha_consumer {
   _Atomic bool lost; /* the lease is somebody else's */
   trilha_lease lease;
   trilha_heartbeat heartbeat;
+  trilha_current_call current;
+  bool has_begun;        /* its cursors have existed at some time since it was made */
+  int64_t working_token; /* of its last turn */
+  trilha_suspects suspects;
+  trilha_log_mark mark; /* the log's end at the last read */
 
   trilha_cursor *positions; /* per type: up to where the log has been looked at in this run */
   bool *everything;     /* per type: seeded by --from in this run, so closed dead letters do not count (ruling R15) */
@@ -70,6 +83,29 @@ trilha_status trilha_consumer_deliver(trilha_consumer *c, const trilha_event *ev
 /* Stores the cursor moves that are noted. */
 trilha_status trilha_consumer_store_moves(trilha_consumer *c, trilha_error *err);
 bool trilha_consumer_must_end(const trilha_consumer *c);
+
+trilha_status trilha_consumer_record_failure(trilha_consumer *c, const trilha_event *event, trilha_text message,
+                                             trilha_text stack, trilha_error *err);
+/* trilha_protected_call(), visible in `current` (may be NULL) while it runs. */
+void trilha_consumer_call(trilha_bus *bus, const trilha_attempt *attempt, trilha_current_call *current,
+                          trilha_outcome *ret_outcome);
+
+/* cursors.c: begins a turn at the stored cursors, seeding those of new types. Both return CORRUPT (CURSOR_LOST,
+ * CURSOR_AHEAD, CURSOR_DIVERGED) when the consumer must stop. */
+trilha_status trilha_consumer_read_positions(trilha_consumer *c, trilha_error *err);
+trilha_status trilha_consumer_check_cursors(trilha_consumer *c, trilha_error *err);
+
+/* crash.c: records that this holder delivers now, and learns whether the previous one died. */
+trilha_status trilha_consumer_begin_turn(trilha_consumer *c, trilha_error *err);
+/* Stores the attempts that earlier holders died in, if their event is in this page and needs a dead letter.
+ * *ret_recorded: read it again. */
+trilha_status trilha_consumer_record_crashes(trilha_consumer *c, const trilha_event *events,
+                                             const trilha_due_event *due, size_t count, bool *ret_recorded,
+                                             trilha_error *err);
+/* Whether the event must be delivered alone, after trilha_consumer_record_attempt(). */
+bool trilha_consumer_suspects(const trilha_consumer *c, const trilha_event *event);
+trilha_status trilha_consumer_record_attempt(trilha_consumer *c, const trilha_event *event, const trilha_due_event *due,
+                                             int64_t *ret_attempt, trilha_error *err);
 
 /* Waits up to ms for `stopping`; true when it is set. */
 bool trilha_consumer_pause(trilha_consumer *c, int64_t ms);

@@ -46,6 +46,7 @@ trilha_status trilha_consumer_store_moves(trilha_consumer *c, trilha_error *err)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
   trilha_status status = c->store->delivery->cursors_advance(
       c->store, &c->lease, moves, n, (const unsigned char(*)[16])c->resolved, c->move_count, soon(), err);
+  if (status == TRILHA_OK) c->lease.writes++;
   if (status == TRILHA_OK && TRILHA_FAULT("consumer.cursor.after_store"))
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
   if (status == TRILHA_OK) forget_moves(c);
@@ -69,6 +70,7 @@ typedef struct call {
   const trilha_event *events;
   const trilha_due_event *due;
   size_t count;
+  int64_t suspect_attempt; /* of an event that may have ended the previous holder's process; else 0 */
 } call;
 
 /* Inside the handler's own transaction, on its connection: the moves noted before, which wait for their batch, and
@@ -100,6 +102,16 @@ static void refuse_promise(trilha_outcome *outcome) {
       "the consumer declares atomic, and the handler succeeded without trilha_delivery_advance_in()");
 }
 
+void trilha_consumer_call(trilha_bus *bus, const trilha_attempt *attempt, trilha_current_call *current,
+                          trilha_outcome *ret_outcome) {
+  if (current != NULL) {
+    atomic_store(&current->since_ns, trilha_clock_monotonic_ns());
+    atomic_store(&current->sequence_number, attempt->event->sequence_number);
+  }
+  trilha_protected_call(bus, attempt, ret_outcome);
+  if (current != NULL) atomic_store(&current->sequence_number, 0);
+}
+
 static void run_handler(call *now, trilha_outcome *outcome) {
   trilha_consumer *c = now->c;
   int64_t attempts = 0;
@@ -112,11 +124,12 @@ static void run_handler(call *now, trilha_outcome *outcome) {
                             .handler = c->options.handler,
                             .batch_handler = c->options.batch_handler,
                             .user = c->options.user,
-                            .attempt = attempts + 1,
+                            .attempt = now->suspect_attempt != 0 ? now->suspect_attempt : attempts + 1,
                             .advance = advance,
-                            .advance_user = now};
+                            .advance_user = now,
+                            .connection_socket = c->store->delivery->connection_socket};
   c->advanced = false;
-  trilha_protected_call(c->bus, &attempt, outcome);
+  trilha_consumer_call(c->bus, &attempt, &c->current, outcome);
   if (outcome->success && c->options.guarantee == TRILHA_GUARANTEE_ATOMIC && !c->advanced) refuse_promise(outcome);
 }
 
@@ -125,38 +138,58 @@ static trilha_status succeed(const call *now, trilha_error *err) {
   trilha_consumer *c = now->c;
   for (size_t i = 0; i < now->count; i++) c->closes_letters |= now->due[i].attempts > 0;
   if (c->advanced) {
+    c->lease.writes++;
     forget_moves(c);
     say_closed_letters(c);
     return TRILHA_OK;
   }
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; i < now->count && status == TRILHA_OK; i++) status = note_move(c, &now->events[i], err);
-  bool store = c->options.batch_handler != NULL || c->move_count >= c->options.batch_max;
+  bool store = c->options.batch_handler != NULL || now->suspect_attempt != 0 || c->move_count >= c->options.batch_max;
   return status == TRILHA_OK && store ? trilha_consumer_store_moves(c, err) : status;
 }
 
-static trilha_status record_failure(const call *now, const trilha_outcome *outcome, trilha_error *err) {
-  trilha_consumer *c = now->c;
-  trilha_failed_delivery failed = {.event = now->events,
+trilha_status trilha_consumer_record_failure(trilha_consumer *c, const trilha_event *event, trilha_text message,
+                                             trilha_text stack, trilha_error *err) {
+  trilha_failed_delivery failed = {.event = event,
                                    .lease = &c->lease,
                                    .max_attempts = c->options.max_attempts,
                                    .colonia = c->options.colonia,
                                    .handler_nome = c->options.handler_nome,
-                                   .message = trilha_buffer_text(&outcome->message),
-                                   .stack = trilha_buffer_text(&outcome->stack)};
-  return trilha_deadletter_record(c->deadletter, &failed, err);
+                                   .message = message,
+                                   .stack = stack};
+  trilha_status status = trilha_deadletter_record(c->deadletter, &failed, err);
+  if (status == TRILHA_OK) c->lease.writes++;
+  return status;
+}
+
+/* A handler that passed its limit after trilha_delivery_advance_in() may have committed. A dead letter would then
+ * repeat its effect, so this waits for that transaction to end and lets the cursor decide. */
+static trilha_status find_out_whether_committed(const call *now, trilha_outcome *outcome, trilha_error *err) {
+  trilha_consumer *c = now->c;
+  const trilha_event *last = &now->events[now->count - 1];
+  trilha_cursor cursor = {.tipo = trilha_text_of(last->tipo)};
+  trilha_status status = trilha_consumer_begin_turn(c, err);
+  if (status == TRILHA_OK)
+    status = c->store->delivery->cursors_read(c->store, c->options.colonia, &cursor, 1, soon(), err);
+  outcome->success = status == TRILHA_OK && cursor.last_sequence >= last->sequence_number;
+  return status;
 }
 
 /* *ret_apart: nothing happened yet, and each event is to be tried alone. */
 static trilha_status hand_over(call *now, bool *ret_apart, trilha_error *err) {
   trilha_outcome outcome;
-  trilha_status status = TRILHA_OK;
+  *ret_apart = false;
+  trilha_status status = trilha_bus_can_call(now->c->bus, now->c->options.colonia, err);
+  if (status != TRILHA_OK) return status;
   run_handler(now, &outcome);
+  if (outcome.timed_out && now->c->advanced) status = find_out_whether_committed(now, &outcome, err);
   *ret_apart = !outcome.success && now->count > 1;
   if (outcome.success)
     status = succeed(now, err);
-  else if (!*ret_apart)
-    status = record_failure(now, &outcome, err);
+  else if (status == TRILHA_OK && !*ret_apart)
+    status = trilha_consumer_record_failure(now->c, now->events, trilha_buffer_text(&outcome.message),
+                                            trilha_buffer_text(&outcome.stack), err);
   trilha_outcome_done(&outcome);
   if (status != TRILHA_OK || *ret_apart) return status;
   for (size_t i = 0; i < now->count; i++)
@@ -175,7 +208,7 @@ static bool is_closed(const trilha_consumer *c, const trilha_event *event, const
 static size_t call_size(const trilha_consumer *c, const trilha_event *events, const trilha_due_event *due,
                         size_t count) {
   size_t most = c->options.batch_handler == NULL ? 1 : c->options.batch_max, n = 1;
-  while (n < count && n < most && !is_closed(c, &events[n], &due[n])) n++;
+  while (n < count && n < most && !is_closed(c, &events[n], &due[n]) && !trilha_consumer_suspects(c, &events[n])) n++;
   return n;
 }
 
@@ -183,7 +216,7 @@ static trilha_status hand_over_all(call *whole, trilha_error *err) {
   bool apart;
   trilha_status status = hand_over(whole, &apart, err);
   for (size_t i = 0; status == TRILHA_OK && apart && i < whole->count; i++) {
-    call alone = {whole->c, &whole->events[i], &whole->due[i], 1};
+    call alone = {whole->c, &whole->events[i], &whole->due[i], 1, 0};
     bool never;
     if (trilha_consumer_must_end(whole->c)) return TRILHA_OK;
     status = hand_over(&alone, &never, err);
@@ -200,9 +233,13 @@ trilha_status trilha_consumer_deliver(trilha_consumer *c, const trilha_event *ev
       c->positions[trilha_consumer_type(c, events[i].tipo)].last_sequence = events[i].sequence_number;
       continue;
     }
-    call now = {c, &events[i], &due[i], call_size(c, &events[i], &due[i], count - i)};
-    n = now.count;
-    trilha_status status = hand_over_all(&now, err);
+    call now = {c, &events[i], &due[i], 1, 0};
+    trilha_status status = TRILHA_OK;
+    if (trilha_consumer_suspects(c, &events[i]))
+      status = trilha_consumer_record_attempt(c, &events[i], &due[i], &now.suspect_attempt, err);
+    else
+      n = now.count = call_size(c, &events[i], &due[i], count - i);
+    if (status == TRILHA_OK) status = hand_over_all(&now, err);
     if (status != TRILHA_OK) return status;
   }
   return trilha_consumer_store_moves(c, err);

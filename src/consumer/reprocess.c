@@ -141,8 +141,9 @@ static trilha_status call(const trilha_reprocessor *r, const trilha_reprocess_ho
                             .user = how->user,
                             .attempt = t->attempts,
                             .advance = settle_in,
-                            .advance_user = own};
-  trilha_protected_call(r->bus, &attempt, outcome);
+                            .advance_user = own,
+                            .connection_socket = r->store->delivery->connection_socket};
+  trilha_consumer_call(r->bus, &attempt, how->current, outcome);
   trilha_buffer_add_text(handler_nome, how->handler_nome);
   return TRILHA_OK;
 }
@@ -179,6 +180,8 @@ static trilha_status run_row(const trilha_reprocessor *r, const trilha_reprocess
   trilha_buffer_init(&handler_nome, 0);
   trilha_error why = {0};
   trilha_status status = r->store->op->event_by_id(r->store, t->event_id, soon(), load, &l, err);
+  if (status == TRILHA_OK && t->attempts >= trilha_deadletter_max_attempts(r->deadletter, how->max_attempts))
+    status = r->store->delivery->dead_letter_last_attempt(r->store, t->id, b->token, soon(), err);
   if (status == TRILHA_OK) {
     status = call(r, how, t, &l.event, &own, &outcome, &handler_nome, &why);
     if (not_called(status, &why, &outcome)) status = TRILHA_OK;
@@ -246,9 +249,11 @@ static trilha_status run_ids(const trilha_reprocessor *r, const trilha_reprocess
                              trilha_error *err) {
   static const char self[] = "reprocess";
   batch b = {0};
-  trilha_status status = r->store->delivery->dead_letters_take(r->store, how->colonia, how->types, how->type_count, ids,
-                                                               count, TAKE_ROWS, TRILHA_TEXT(self), held->lease_ms,
-                                                               *audit, soon(), take_row, &b, &b.token, err);
+  trilha_status status = trilha_bus_can_call(r->bus, how->colonia, err);
+  if (status != TRILHA_OK) return status;
+  status = r->store->delivery->dead_letters_take(r->store, how->colonia, how->types, how->type_count, ids, count,
+                                                 TAKE_ROWS, TRILHA_TEXT(self), held->lease_ms, *audit, soon(), take_row,
+                                                 &b, &b.token, err);
   if (status == TRILHA_OK && b.count > 0) *audit = NULL;
   for (size_t i = 0; status == TRILHA_OK && i < b.count; i++) {
     if (how->stop != NULL && atomic_load(how->stop)) return TRILHA_OK; /* what is left returns after its lease */

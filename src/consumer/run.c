@@ -48,67 +48,10 @@ static trilha_status read_page(trilha_consumer *c, page *p, trilha_error *err) {
   p->due = trilha_arena_array(&p->arena, TRILHA_CONSUMER_PAGE_ROWS, sizeof *p->due);
   if (p->events == NULL || p->due == NULL) return trilha_error_no_memory(err);
   trilha_status status =
-      c->store->delivery->events_due(c->store, c->options.colonia, c->positions, c->options.type_count,
+      c->store->delivery->events_due(c->store, c->options.colonia, c->positions, c->options.type_count, &c->mark,
                                      TRILHA_CONSUMER_PAGE_ROWS, soon(), take, p, p->scanned_to, &own);
   if (p->full) return TRILHA_OK;
   return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &own);
-}
-
-/* --- the cursors' beginning -------------------------------------------------------------------------------------- */
-
-static trilha_status seed_value(trilha_consumer *c, int64_t *ret_sequence, trilha_error *err) {
-  unsigned char id[16];
-  bool any;
-  *ret_sequence = c->options.from == TRILHA_FROM_SEQUENCE ? c->options.from_sequence - 1 : 0;
-  if (c->options.from != TRILHA_FROM_NOW) return TRILHA_OK;
-  return c->store->op->last_event(c->store, soon(), ret_sequence, id, &any, err);
-}
-
-/* --from is an operator's choice and audited (ruling R9); the ordinary seed is not. */
-static trilha_status seed(trilha_consumer *c, trilha_error *err) {
-  int64_t sequence;
-  size_t absent = 0;
-  trilha_cursor cursors[TRILHA_CONSUMER_TYPES_MAX];
-  for (size_t i = 0; i < c->options.type_count; i++)
-    if (!c->positions[i].present) absent++;
-  if (absent == 0) return TRILHA_OK;
-  trilha_status status = seed_value(c, &sequence, err);
-  if (status != TRILHA_OK) return status;
-  absent = 0;
-  for (size_t i = 0; i < c->options.type_count; i++) {
-    c->everything[i] = !c->positions[i].present && c->options.from != TRILHA_FROM_NOW;
-    if (!c->positions[i].present) cursors[absent++] = (trilha_cursor){.tipo = c->types[i], .last_sequence = sequence};
-  }
-  TRILHA_BUFFER_SCOPED metadata;
-  trilha_buffer_init(&metadata, 0);
-  trilha_buffer_add_format(&metadata, "{\"last_sequence\":\"%lld\",\"cursors\":%zu}", (long long)sequence, absent);
-  trilha_audit_row audit = {.entity = TRILHA_TEXT("Consumer"),
-                            .entity_id = c->options.colonia,
-                            .change_type = TRILHA_TEXT("Created"),
-                            .action = TRILHA_TEXT("trilha.consumer.positioned"),
-                            .user = trilha_text_of(c->holder),
-                            .metadata = trilha_buffer_text(&metadata)};
-  status = trilha_buffer_check(&metadata, err);
-  if (status == TRILHA_OK)
-    status = c->store->delivery->cursors_seed(c->store, &c->lease, cursors, absent,
-                                              c->options.from == TRILHA_FROM_NOW ? NULL : &audit, soon(), err);
-  return status;
-}
-
-static trilha_status read_positions(trilha_consumer *c, trilha_error *err) {
-  for (size_t i = 0; i < c->options.type_count; i++) {
-    c->positions[i] = (trilha_cursor){.tipo = c->types[i]};
-    c->moves[i] = (trilha_cursor){0};
-    c->everything[i] = false;
-  }
-  c->move_count = 0;
-  const trilha_delivery_operations *op = c->store->delivery;
-  trilha_status status =
-      op->cursors_read(c->store, c->options.colonia, c->positions, c->options.type_count, soon(), err);
-  if (status == TRILHA_OK) status = seed(c, err);
-  if (status == TRILHA_OK)
-    status = op->cursors_read(c->store, c->options.colonia, c->positions, c->options.type_count, soon(), err);
-  return status;
 }
 
 /* --- reprocess requests (ruling R17) ------------------------------------------------------------------------------ */
@@ -129,7 +72,8 @@ static trilha_status serve_requests(trilha_consumer *c, trilha_error *err) {
                               .user = c->options.user,
                               .max_attempts = c->options.max_attempts,
                               .atomic = c->options.guarantee == TRILHA_GUARANTEE_ATOMIC,
-                              .stop = &c->stopping};
+                              .stop = &c->stopping,
+                              .current = &c->current};
   trilha_reprocessed done = {0};
   status = trilha_reprocess_rows(&r, &how, &done, err);
   /* Stopped on the way: whoever holds the lease next does the rest and answers. */
@@ -151,7 +95,8 @@ static trilha_status between_pages(trilha_consumer *c, trilha_deadline *requests
   if (status != TRILHA_OK || !trilha_deadline_passed(*recover_at)) return status;
   int64_t recovered;
   *recover_at = trilha_deadline_in_ms(RECOVER_EVERY_MS);
-  return c->store->delivery->dead_letters_recover(c->store, soon(), &recovered, err);
+  status = c->store->delivery->dead_letters_recover(c->store, soon(), &recovered, err);
+  return status == TRILHA_OK ? trilha_consumer_check_cursors(c, err) : status;
 }
 
 static int64_t lowest(const trilha_consumer *c) {
@@ -174,16 +119,20 @@ static void note_scanned(trilha_consumer *c, const page *p) {
 
 static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
   trilha_deadline requests_at = trilha_deadline_in_ms(0), recover_at = requests_at;
-  trilha_status status = read_positions(c, err);
+  trilha_status status = trilha_consumer_read_positions(c, err);
+  if (status == TRILHA_OK) status = trilha_consumer_begin_turn(c, err);
   while (status == TRILHA_OK && !trilha_consumer_must_end(c)) {
     status = between_pages(c, &requests_at, &recover_at, err);
     if (status == TRILHA_OK) status = read_page(c, p, err);
     if (status != TRILHA_OK) break;
     if (p->count != 0) {
-      status = trilha_consumer_deliver(c, p->events, p->due, p->count, err);
+      bool stale = false;
+      status = trilha_consumer_record_crashes(c, p->events, p->due, p->count, &stale, err);
+      if (status == TRILHA_OK && !stale) status = trilha_consumer_deliver(c, p->events, p->due, p->count, err);
       continue;
     }
     note_scanned(c, p);
+    c->suspects = (trilha_suspects){0};
     if (c->options.once) break;
     status = wait_for_events(c, err);
   }
@@ -226,7 +175,7 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
 
 static void let_go(trilha_consumer *c) {
   trilha_error ignored = {0}; /* an unreleased lease only expires later */
-  if (!atomic_load(&c->lost) && c->lease.token != 0)
+  if (c->lease.token != 0)    /* also after a refused write: the lease may still be this holder's */
     (void)!c->store->delivery->lease_release(c->store, &c->lease, soon(), &ignored);
   c->lease.token = 0;
 }
@@ -240,18 +189,33 @@ static void say_lost(const trilha_consumer *c, const trilha_error *error) {
               &fields);
 }
 
+static trilha_running long_running(const trilha_current_call *current) {
+  const int64_t sequence_number = atomic_load(&current->sequence_number);
+  const int64_t ms = (trilha_clock_monotonic_ns() - atomic_load(&current->since_ns)) / 1000000;
+  return (trilha_running){ms >= TRILHA_LONG_RUNNING_MS ? sequence_number : 0, ms};
+}
+
 static bool renew(void *user) {
   trilha_consumer *c = user;
   trilha_error error = {0};
   int64_t lease_ms = c->options.lease_ms;
-  trilha_status status =
-      c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, trilha_deadline_in_ms(lease_ms / 3), &error);
+  trilha_status status = c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, long_running(&c->current),
+                                                         trilha_deadline_in_ms(lease_ms / 3), &error);
   /* A store that does not answer is not a lost lease: the next cursor move tells. */
   if (status == TRILHA_CONFLICT) {
     atomic_store(&c->lost, true);
     say_lost(c, &error);
   }
   return !atomic_load(&c->lost);
+}
+
+/* A cursor table that is dropped under a running consumer first shows as some error of the store. */
+static void prefer_cursor_problem(trilha_consumer *c, trilha_error *error) {
+  trilha_error problem = {0};
+  if (error->status == TRILHA_OK || error->status == TRILHA_CONFLICT || error->retriable ||
+      strncmp(error->code, "CURSOR_", 7) == 0)
+    return;
+  if (trilha_consumer_check_cursors(c, &problem) == TRILHA_CORRUPT) *error = problem;
 }
 
 /* One turn as the holder. */
@@ -263,7 +227,7 @@ static trilha_status hold(trilha_consumer *c, page *p, trilha_error *err) {
   /* Successes before whatever ended the turn are kept: what is not stored is delivered again. */
   if (!atomic_load(&c->lost) && own.status != TRILHA_CONFLICT) (void)!trilha_consumer_store_moves(c, &ignored);
   trilha_heartbeat_stop(&c->heartbeat);
-  if (own.status == TRILHA_CONFLICT) atomic_store(&c->lost, true);
+  prefer_cursor_problem(c, &own);
   let_go(c);
   return trilha_error_copy(err, &own);
 }
@@ -277,6 +241,7 @@ static void say_retry(const trilha_consumer *c, const trilha_error *error) {
 }
 
 static bool passes_by_itself(const trilha_error *error) {
+  if (strcmp(error->code, "HANDLERS_STUCK") == 0) return false; /* only a new process gets its threads back */
   return error->retriable || error->status == TRILHA_CONFLICT || error->status == TRILHA_UNAVAILABLE;
 }
 

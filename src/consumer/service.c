@@ -15,6 +15,7 @@ typedef struct watched {
   char *colonia;
   trilha_lease lease; /* token 0: none */
   trilha_deadline renew_at;
+  int64_t shown_sequence; /* the long-running event that the lease names; 0: none */
 } watched;
 
 struct trilha_service {
@@ -51,7 +52,17 @@ static trilha_status keep_lease(trilha_service *s, watched *w, const trilha_text
   trilha_status status =
       s->r.store->delivery->lease_acquire(s->r.store, &w->lease, types, type_count, LEASE_MS, holder, soon(), err);
   w->renew_at = trilha_deadline_in_ms(RENEW_MS);
+  w->shown_sequence = 0;
   return status;
+}
+
+/* Writes only when a handler becomes long-running or such a one ends. */
+static trilha_status show_running(trilha_service *s, watched *w, trilha_error *err) {
+  trilha_running running = trilha_bus_sample_running(s->r.bus, trilha_text_of(w->colonia));
+  if (running.ms < TRILHA_LONG_RUNNING_MS) running.sequence_number = 0;
+  if (running.sequence_number == w->shown_sequence) return TRILHA_OK;
+  w->shown_sequence = running.sequence_number;
+  return s->r.store->delivery->lease_renew(s->r.store, &w->lease, LEASE_MS, running, soon(), err);
 }
 
 static void give_lease_back(trilha_service *s, watched *w) {
@@ -65,6 +76,7 @@ static trilha_status serve(trilha_service *s, watched *w, const trilha_text *typ
   const trilha_delivery_operations *op = s->r.store->delivery;
   int64_t request;
   trilha_status status = keep_lease(s, w, types, type_count, err);
+  if (status == TRILHA_OK) status = show_running(s, w, err);
   if (status == TRILHA_OK) status = op->request_take(s->r.store, &w->lease, soon(), &request, err);
   if (status != TRILHA_OK) return status == TRILHA_NOT_FOUND ? TRILHA_OK : status;
   trilha_reprocess_how how = {

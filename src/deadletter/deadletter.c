@@ -103,8 +103,12 @@ static void say_not_recorded(const trilha_deadletter *d, const trilha_failed_del
   trilha_emit(&d->diagnostics, TRILHA_ERROR, "dlq.write_failed", "Falha ao registrar na DLQ", &fields);
 }
 
+int64_t trilha_deadletter_max_attempts(const trilha_deadletter *d, int64_t own) {
+  return own > 0 ? own : d->max_attempts;
+}
+
 static int64_t attempts_of(const trilha_deadletter *d, const trilha_failed_delivery *failed) {
-  return failed != NULL && failed->max_attempts > 0 ? failed->max_attempts : d->max_attempts;
+  return trilha_deadletter_max_attempts(d, failed == NULL ? 0 : failed->max_attempts);
 }
 
 trilha_status trilha_deadletter_record(trilha_deadletter *d, const trilha_failed_delivery *failed, trilha_error *err) {

@@ -11,6 +11,7 @@
 #include "eventlog/eventlog_internal.h"
 #include "eventlog/outage.h"
 #include "eventlog/read_ahead.h"
+#include "store/delivery.h"
 
 enum { STREAM_PAGE_ROWS = 500, AHEAD_PAGE_ROWS = 1000, STREAM_WAIT_MS = 250 };
 
@@ -116,13 +117,26 @@ static trilha_status wait_for_more(trilha_eventlog *log, const trilha_stream_opt
   return status == TRILHA_TIMEOUT ? TRILHA_OK : status;
 }
 
+/* A follower would wait in silence for the log to reach its cursor, and skip whatever comes until then. Called after a
+ * page is read and before it is delivered. */
+static trilha_status check_log(trilha_eventlog *log, trilha_log_mark *mark, int64_t cursor, trilha_error *err) {
+  trilha_status status =
+      log->store->delivery->log_verify(log->store, mark, trilha_deadline_in_ms(TRILHA_READ_TIMEOUT_MS), err);
+  if (status != TRILHA_OK || cursor <= mark->sequence_number) return status;
+  return trilha_error_set(err, TRILHA_CORRUPT, "CURSOR_AHEAD",
+                          "the log ends at event %lld, before the position to follow from: was it restored?",
+                          (long long)mark->sequence_number);
+}
+
 static trilha_status stream(trilha_eventlog *log, const trilha_stream_options *options, trilha_event_handler handler,
                             void *user, page *p, int64_t *cursor, trilha_error *err) {
+  trilha_log_mark mark = {0};
   bool in_outage = false;
   while (!asked_to_stop(options)) {
     if (options->until != 0 && *cursor >= options->until) return TRILHA_OK;
     int64_t scanned_to = *cursor;
     trilha_status status = read_page(log, options, *cursor, p, &scanned_to, err);
+    if (status == TRILHA_OK && options->follow) status = check_log(log, &mark, *cursor, err);
     if (trilha_eventlog_waits_out(log, options, status, &in_outage, err)) continue;
     if (status == TRILHA_OK) status = deliver(p, options, handler, user, cursor, err);
     if (status != TRILHA_OK) return status;

@@ -5,6 +5,7 @@
 
 #include "audit/audit.h"
 #include "base/error.h"
+#include "base/sized.h"
 #include "lib/handle.h"
 
 static trilha_status missing(trilha_error *error, const char *what) {
@@ -170,6 +171,35 @@ trilha_status trilha_dead_letter_retry(trilha *handle, int64_t id, trilha_text u
   return status == TRILHA_OK ? trilha_deadletter_reopen(handle->deadletter, id, user, reason, error) : status;
 }
 
+trilha_status trilha_dead_letter_watch_start(trilha *handle, trilha_text colonia, unsigned interval_ms,
+                                             trilha_dead_letters_callback callback, void *user,
+                                             trilha_dead_letter_watch **ret_watch, trilha_error *error) {
+  trilha_status status = check(handle, callback != NULL && ret_watch != NULL, "callback and ret_watch", error);
+  if (status != TRILHA_OK) return status;
+  trilha_reprocessor r = reprocessor(handle);
+  return trilha_watch_start(&r, colonia, interval_ms, callback, user, ret_watch, error);
+}
+
+void trilha_dead_letter_watch_stop(trilha_dead_letter_watch *take_watch) {
+  trilha_watch_stop(take_watch);
+}
+
+/* --- time limits -------------------------------------------------------------------------------------- */
+
+trilha_status trilha_set_handler_timeout(trilha *handle, trilha_text colonia, unsigned timeout_ms,
+                                         trilha_error *error) {
+  trilha_status status = trilha_handle_check(handle, error);
+  return status == TRILHA_OK ? trilha_bus_set_timeout(handle->bus, colonia, timeout_ms, error) : status;
+}
+
+trilha_status trilha_handler_timeouts(trilha *handle, trilha_timeout_counts *ret_counts, trilha_error *error) {
+  trilha_timeout_counts counts = {0};
+  trilha_status status = check(handle, ret_counts != NULL, "ret_counts", error);
+  if (status != TRILHA_OK) return status;
+  trilha_bus_count_timeouts(handle->bus, &counts);
+  return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_timeout_counts", error);
+}
+
 /* --- durable consumers -------------------------------------------------------------------------------- */
 
 trilha_status trilha_consumer_new(trilha *handle, const trilha_consumer_options *options,
@@ -207,4 +237,60 @@ trilha_status trilha_handlers_list(trilha *handle, trilha_handler_guarantee_visi
 
 void trilha_consumer_states_free(trilha_consumer_states *states) {
   trilha_consumer_states_release(states);
+}
+
+const trilha_consumer_details *trilha_consumer_details_at(const trilha_consumer_states *states, size_t index) {
+  return trilha_consumer_states_details(states, index);
+}
+
+/* The audit row names the position that the cursor had. */
+static trilha_status reposition(trilha *handle, trilha_text colonia, const trilha_consumer_state *state, int64_t after,
+                                trilha_text user, trilha_text reason, bool *ret_found, trilha_error *error) {
+  enum { STORE_MS = 30000 };
+  char from[24], to[24];
+  snprintf(from, sizeof from, "%lld", (long long)state->last_sequence);
+  snprintf(to, sizeof to, "%lld", (long long)after);
+  const trilha_cursor cursor = {.tipo = trilha_text_of(state->tipo), .last_sequence = after};
+  const trilha_audit_pair pairs[] = {{"tipo", cursor.tipo},
+                                     {"state", trilha_text_of(state->state)},
+                                     {"previous_sequence", trilha_text_of(from)},
+                                     {"last_sequence", trilha_text_of(to)},
+                                     {"reason", reason}};
+  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("Consumer"),
+                                    .entity_id = colonia,
+                                    .change_type = TRILHA_TEXT("Updated"),
+                                    .action = TRILHA_TEXT("trilha.consumer.repositioned"),
+                                    .user = user_or(handle, user),
+                                    .pairs = pairs,
+                                    .pair_count = sizeof pairs / sizeof pairs[0]};
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_audit_row audit;
+  trilha_status status = trilha_audit_row_build(&entry, &arena, &audit, error);
+  if (status != TRILHA_OK) return status;
+  return handle->store->delivery->cursor_set(handle->store, colonia, &cursor, &audit, trilha_deadline_in_ms(STORE_MS),
+                                             ret_found, error);
+}
+
+trilha_status trilha_consumer_set_cursor(trilha *handle, trilha_text colonia, trilha_text tipo, int64_t after,
+                                         trilha_text user, trilha_text reason, trilha_error *error) {
+  trilha_consumer_states *states = NULL;
+  int64_t log_end = 0;
+  bool found = false;
+  trilha_status status = check(handle, colonia.data != NULL && tipo.data != NULL, "colonia and tipo", error);
+  if (status == TRILHA_OK && reason.size == 0)
+    status =
+        trilha_error_set(error, TRILHA_USAGE, "REASON_MISSING", "a reason is required; it goes to the audit trail");
+  if (status == TRILHA_OK) status = trilha_last_sequence(handle, &log_end, error);
+  if (status == TRILHA_OK && (after < 0 || after > log_end))
+    status = trilha_error_set(error, TRILHA_INVALID, "CURSOR_AHEAD",
+                              "cannot resume after event %lld: choose a number from 0 to %lld, the end of the log",
+                              (long long)after, (long long)log_end);
+  if (status == TRILHA_OK) status = trilha_consumer_states_list(handle->store, colonia, &states, error);
+  for (size_t i = 0; status == TRILHA_OK && !found && i < states->count; i++)
+    if (trilha_text_is(tipo, states->items[i].tipo))
+      status = reposition(handle, colonia, &states->items[i], after, user, reason, &found, error);
+  trilha_consumer_states_release(states);
+  if (status != TRILHA_OK || found) return status;
+  return trilha_error_set(error, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND",
+                          "the colony never consumed this type; 'trilha consumers list' shows its cursors");
 }

@@ -19,7 +19,7 @@
 #include "serve/serve_internal.h"
 
 enum { TICK_MS = 1000, RUN_MS = 30000, AGAIN_MS = 60000, LOOKS_AWAY = 3, ENVIRONMENT_EXTRA = 4, VARIABLE_SIZE = 96 };
-enum { DEAD_LETTERS, STORE, OUTBOX, OUTBOX_DEAD, OUTBOX_QUOTA, OUTBOX_OUTAGE, ALERTS };
+enum { DEAD_LETTERS, CURSOR, STORE, OUTBOX, OUTBOX_DEAD, OUTBOX_QUOTA, OUTBOX_OUTAGE, ALERTS };
 /* Lanes come and go between two looks: a tenant that is at its quota is seen so again and again, at least so often. */
 enum { SEEN_AGAIN_MIN_MS = 10000, SEEN_AGAIN_PART = 8 };
 
@@ -47,7 +47,7 @@ struct trilha_alerts {
   bool ended;
 };
 
-static const char *const NAMES[ALERTS] = {"dead_letters", "store",        "outbox",
+static const char *const NAMES[ALERTS] = {"dead_letters", "cursor",       "store",        "outbox",
                                           "outbox_dead",  "outbox_quota", "outbox_outage"};
 
 /* What is not known ends nothing: an outbox that is away may still have dead letters. */
@@ -82,7 +82,9 @@ static void look(trilha_alerts *a) {
   trilha_sample *sample = a->sample;
   pthread_mutex_lock(&sample->mutex);
   bool looked = sample->looked_ns != 0, ready = trilha_sample_is_up(sample);
-  int64_t pending = sample->pending_total;
+  int64_t pending = sample->pending_total, broken_cursors = 0;
+  for (size_t i = 0; sample->consumers != NULL && i < sample->consumers->count; i++)
+    broken_cursors += trilha_consumer_details_at(sample->consumers, i)->needs_repair;
   pthread_mutex_unlock(&sample->mutex);
   a->looks_away = ready || !looked ? 0 : a->looks_away + 1;
   a->alerts[STORE].firing = a->looks_away >= LOOKS_AWAY;
@@ -91,6 +93,7 @@ static void look(trilha_alerts *a) {
   if (!ready) return; /* what is not known begins and ends nothing */
   a->alerts[DEAD_LETTERS].firing = pending >= a->alert_at;
   a->alerts[DEAD_LETTERS].value = pending;
+  hear(&a->alerts[CURSOR], true, broken_cursors);
 }
 
 static void name_alert(const trilha_alerts *a, trilha_fields *fields) {

@@ -153,15 +153,23 @@ static void write_refusals(trilha_serve *serve, trilha_buffer *out) {
 /* --- the store
  * --------------------------------------------------------------------------------------------------------- */
 
-typedef int64_t (*of_consumer)(const trilha_consumer_state *state);
-static int64_t lag_events(const trilha_consumer_state *state) {
-  return state->lag_events;
+/* Negative: this consumer has no sample. */
+typedef int64_t (*of_consumer)(const trilha_consumer_states *states, size_t i);
+static int64_t lag_events(const trilha_consumer_states *states, size_t i) {
+  return states->items[i].lag_events;
 }
-static int64_t lag_seconds(const trilha_consumer_state *state) {
-  return state->lag_seconds;
+static int64_t lag_seconds(const trilha_consumer_states *states, size_t i) {
+  return states->items[i].lag_seconds;
 }
-static int64_t cursor(const trilha_consumer_state *state) {
-  return state->last_sequence;
+static int64_t cursor(const trilha_consumer_states *states, size_t i) {
+  return trilha_consumer_details_at(states, i)->is_subscription ? -1 : states->items[i].last_sequence;
+}
+static int64_t cursor_valid(const trilha_consumer_states *states, size_t i) {
+  const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
+  return details->is_subscription ? -1 : !details->needs_repair;
+}
+static int64_t running_seconds(const trilha_consumer_states *states, size_t i) {
+  return trilha_consumer_details_at(states, i)->running_seconds;
 }
 
 static void write_consumers(const trilha_consumer_states *states, const char *name, const char *help, of_consumer value,
@@ -169,13 +177,14 @@ static void write_consumers(const trilha_consumer_states *states, const char *na
   trilha_metrics_head(out, name, "gauge", help);
   for (size_t i = 0; states != NULL && i < states->count; i++) {
     const trilha_consumer_state *state = &states->items[i];
+    if (value(states, i) < 0) continue;
     trilha_buffer_add_format(out, "%s{", name);
     trilha_metrics_label(out, "colonia", state->colonia);
     trilha_buffer_add_char(out, ',');
     trilha_metrics_label(out, "grupo", state->grupo);
     trilha_buffer_add_char(out, ',');
     trilha_metrics_label(out, "tipo", state->tipo);
-    trilha_buffer_add_format(out, "} %lld\n", (long long)value(state));
+    trilha_buffer_add_format(out, "} %lld\n", (long long)value(states, i));
   }
 }
 
@@ -204,6 +213,10 @@ static void write_store(trilha_serve *serve, trilha_buffer *out) {
                     lag_events, out);
     write_consumers(sample->consumers, "trilha_consumer_lag_seconds", "Age of the oldest event due to a consumer.",
                     lag_seconds, out);
+    write_consumers(sample->consumers, "trilha_consumer_cursor_valid", "Whether the cursor exists and fits the log.",
+                    cursor_valid, out);
+    write_consumers(sample->consumers, "trilha_consumer_handler_running_seconds",
+                    "How long the current handler call has been running.", running_seconds, out);
   }
   pthread_mutex_unlock(&sample->mutex);
 }

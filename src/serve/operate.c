@@ -169,7 +169,8 @@ void trilha_api_consumers(trilha_call *call) {
   }
   trilha_buffer *out = &call->answer->body;
   trilha_buffer_add_string(out, "{\"linhas\":[");
-  for (size_t i = 0; i < states->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_consumer, &states->items[i]);
+  for (size_t i = 0; i < states->count; i++)
+    TRILHA_VIEW_OBJECT(out, trilha_view_consumer, &states->items[i], trilha_consumer_details_at(states, i));
   trilha_buffer_add_string(out, "]}");
   trilha_answer_json(call);
   trilha_consumer_states_free(states);

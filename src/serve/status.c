@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "json/json.h"
 #include "serve/serve_internal.h"
+#include "view/log.h"
 
 static void plain(trilha_http_answer *answer, unsigned status, const char *text) {
   answer->status = status;
@@ -20,9 +21,10 @@ static void write_consumers(const trilha_consumer_states *states, trilha_buffer 
     trilha_add_member(out, false, "grupo", state->grupo);
     trilha_add_member(out, false, "tipo", state->tipo);
     trilha_add_member(out, false, "state", state->state);
-    trilha_buffer_add_format(out, ",\"last_sequence\":\"%lld\",\"lag_events\":%lld,\"lag_seconds\":%lld}",
-                             (long long)state->last_sequence, (long long)state->lag_events,
-                             (long long)state->lag_seconds);
+    trilha_view_sequence(out, "last_sequence", state->last_sequence);
+    trilha_view_lag(out, "lag_events", state->lag_events);
+    trilha_view_lag(out, "lag_seconds", state->lag_seconds);
+    trilha_view_close(out);
   }
   trilha_buffer_add_char(out, ']');
 }

@@ -9,6 +9,7 @@
 #ifndef TRILHA_STORE_DELIVERY_H
 #define TRILHA_STORE_DELIVERY_H
 
+#include "base/error.h"
 #include "store/store.h"
 
 /* One row of core.dead_letter_queue (specification 000, section 2), with the type of its event. */
@@ -32,8 +33,42 @@ typedef struct trilha_dead_letter_filter { /* combined with AND; absent: any */
 typedef struct trilha_lease {
   trilha_text colonia, grupo; /* the resource; borrowed */
   trilha_text holder;         /* who: host:pid:random; borrowed */
-  int64_t token;              /* fencing token, strictly rising over the whole store; 0: none */
+  int64_t token;              /* fencing token: rises, and is never below the clock in microseconds; 0: none */
+  int64_t writes; /* cursor moves and failures that the holder has stored under this token. A database that has fewer
+                     went back in time, and refuses the next one */
 } trilha_lease;
+
+/* A handler that has been running for long. */
+typedef struct trilha_running {
+  int64_t sequence_number; /* 0: none */
+  int64_t ms;
+} trilha_running;
+
+/* What the previous holder of a lease left behind. */
+typedef struct trilha_lease_history {
+  int64_t working_token;                     /* its token if it did not release the lease, else 0 */
+  int64_t suspect_sequence, suspect_attempt; /* its last lease_record_attempt; 0: none */
+} trilha_lease_history;
+
+/* One event of the log. While it is there, nothing up to it has been replaced. Sequence 0: the empty log. */
+typedef struct trilha_log_mark {
+  int64_t sequence_number;
+  unsigned char event_id[16];
+} trilha_log_mark;
+
+typedef enum trilha_cursor_problem {
+  TRILHA_CURSOR_FITS,
+  TRILHA_CURSOR_LOST,    /* the colony had this cursor, and its row or table is gone */
+  TRILHA_CURSOR_AHEAD,   /* it is beyond the end of the log */
+  TRILHA_CURSOR_DIVERGED /* the log has other events up to it than the consumer saw */
+} trilha_cursor_problem;
+
+/* From the word that both stores' SQL uses. */
+static inline trilha_cursor_problem trilha_cursor_problem_of(trilha_text word) {
+  if (word.size == 0) return TRILHA_CURSOR_FITS;
+  if (trilha_text_is(word, "lost")) return TRILHA_CURSOR_LOST;
+  return trilha_text_is(word, "ahead") ? TRILHA_CURSOR_AHEAD : TRILHA_CURSOR_DIVERGED;
+}
 
 /* What failed: scrubbed and cut by the deadletter room before it comes here. */
 typedef struct trilha_failure {
@@ -46,7 +81,9 @@ typedef struct trilha_failure {
 typedef struct trilha_cursor { /* <colony>.consumer_offset */
   trilha_text tipo;
   int64_t last_sequence;
-  bool present; /* out of cursors_read: the row exists */
+  bool present;                  /* out of cursors_read: the row exists */
+  trilha_cursor_problem problem; /* out of cursors_read */
+  int64_t resume_after;          /* with a problem: the newest event that the consumer can have seen */
 } trilha_cursor;
 
 typedef struct trilha_due_row { /* an event that a consumer has still to see, and what its colony's dead letter says */
@@ -72,6 +109,9 @@ typedef struct trilha_consumer_row {  /* for `trilha consumers list` */
   int64_t last_sequence, updated_at_us;
   int64_t lag_events;    /* events of this type beyond the cursor, counted up to 10,000 */
   int64_t oldest_lag_us; /* criado_em of the first of them; INT64_MIN when none */
+  trilha_cursor_problem problem;
+  int64_t resume_after;
+  trilha_running running; /* as of the lease's last renewal. A row of plain subscriptions exists only while one runs */
 } trilha_consumer_row;
 typedef trilha_status (*trilha_consumer_visit)(void *user, const trilha_consumer_row *row, trilha_error *err);
 
@@ -108,7 +148,14 @@ typedef struct trilha_delivery_operations {
    * token; an expired lease that nobody recovered is renewed. */
   trilha_status (*dead_letter_extend)(trilha_store *store, int64_t id, int64_t token, int64_t lease_ms,
                                       trilha_deadline deadline, trilha_error *err);
-  /* `retrying` rows whose lease has expired return to `pendente` (ruling R16). *ret_count of them. */
+  /* If this retry's lease expires, the row becomes `failed_permanent`. CONFLICT LEASE_LOST. */
+  trilha_status (*dead_letter_last_attempt)(trilha_store *store, int64_t id, int64_t token, trilha_deadline deadline,
+                                            trilha_error *err);
+  /* The colony's `pendente` rows: their number, and the sum of their ids, which changes with the set. */
+  trilha_status (*dead_letters_count)(trilha_store *store, trilha_text colonia, trilha_deadline deadline,
+                                      int64_t *ret_count, int64_t *ret_id_sum, trilha_error *err);
+  /* `retrying` rows whose lease has expired return to `pendente`, unless it was their last attempt. *ret_count of
+   * them. */
   trilha_status (*dead_letters_recover)(trilha_store *store, trilha_deadline deadline, int64_t *ret_count,
                                         trilha_error *err);
   /* Operator: `failed_permanent` → `pendente`, resolvido_em cleared, tentativas kept; writes the audit row in the same
@@ -133,10 +180,18 @@ typedef struct trilha_delivery_operations {
   trilha_status (*lease_acquire)(trilha_store *store, trilha_lease *lease, const trilha_text *types, size_t type_count,
                                  int64_t lease_ms, char *ret_holder, trilha_deadline deadline, trilha_error *err);
   /* CONFLICT LEASE_LOST when the token is not the current one. An expired but not taken-over lease is renewed. */
-  trilha_status (*lease_renew)(trilha_store *store, const trilha_lease *lease, int64_t lease_ms,
+  trilha_status (*lease_renew)(trilha_store *store, const trilha_lease *lease, int64_t lease_ms, trilha_running running,
                                trilha_deadline deadline, trilha_error *err);
   trilha_status (*lease_release)(trilha_store *store, const trilha_lease *lease, trilha_deadline deadline,
                                  trilha_error *err);
+
+  /* Records that the holder begins to deliver, and anchors its cursors, which must exist and fit. Waits for open
+   * transactions that moved one of them. CONFLICT LEASE_LOST. */
+  trilha_status (*lease_begin)(trilha_store *store, const trilha_lease *lease, trilha_deadline deadline,
+                               trilha_lease_history *ret_history, trilha_error *err);
+  /* Records the attempt that is about to begin, for the next holder. CONFLICT LEASE_LOST. */
+  trilha_status (*lease_record_attempt)(trilha_store *store, const trilha_lease *lease, int64_t sequence_number,
+                                        int64_t attempt, trilha_deadline deadline, trilha_error *err);
 
   /* What the holder's handler promises; writes nothing where it was said before. CONFLICT LEASE_LOST. */
   trilha_status (*lease_declare)(trilha_store *store, const trilha_lease *lease, trilha_text guarantee,
@@ -151,7 +206,7 @@ typedef struct trilha_delivery_operations {
   /* Creates the colony's schema and consumer_offset table when absent (exactly the specified DDL, section 5.3). */
   trilha_status (*cursors_prepare)(trilha_store *store, trilha_text colonia, trilha_deadline deadline,
                                    trilha_error *err);
-  /* Fills last_sequence and present. */
+  /* Fills last_sequence (of a lost cursor: where it was last seen), present, problem and resume_after. */
   trilha_status (*cursors_read)(trilha_store *store, trilha_text colonia, trilha_cursor *cursors, size_t count,
                                 trilha_deadline deadline, trilha_error *err);
   /* Inserts the absent ones with last_sequence as given, never overwrites; under the lease's token; the audit row (may
@@ -159,16 +214,23 @@ typedef struct trilha_delivery_operations {
   trilha_status (*cursors_seed)(trilha_store *store, const trilha_lease *lease, const trilha_cursor *cursors,
                                 size_t count, const trilha_audit_row *audit, trilha_deadline deadline,
                                 trilha_error *err);
-  /* In one transaction: the cursors move forward (never back) and the dead letters of these events (count may be 0) of
-   * the lease's colony become `resolved`. */
+  /* In one transaction: the cursors move forward (never back) and the dead letters of these events (at least one, by
+   * sequence) of the lease's colony become `resolved`. */
   trilha_status (*cursors_advance)(trilha_store *store, const trilha_lease *lease, const trilha_cursor *cursors,
                                    size_t count, const unsigned char (*resolved_event_ids)[16], size_t resolved_count,
                                    trilha_deadline deadline, trilha_error *err);
   /* Up to `limit` rows, merged by sequence, of each cursor's type beyond its own last_sequence. ret_scanned_to: one per
-   * cursor: no further row of that type up to there. */
+   * cursor: no further row of that type up to there. Begins with log_verify, in the same snapshot. */
   trilha_status (*events_due)(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors, size_t count,
-                              int64_t limit, trilha_deadline deadline, trilha_due_visit visit, void *user,
-                              int64_t *ret_scanned_to, trilha_error *err);
+                              trilha_log_mark *mark, int64_t limit, trilha_deadline deadline, trilha_due_visit visit,
+                              void *user, int64_t *ret_scanned_to, trilha_error *err);
+  /* CONFLICT LOG_REWOUND when the log no longer has the marked event; otherwise moves the mark to the log's end. */
+  trilha_status (*log_verify)(trilha_store *store, trilha_log_mark *mark, trilha_deadline deadline, trilha_error *err);
+  /* Moves one cursor to any position, recreates it where it was lost, voids the token of its consumer and writes the
+   * audit row, in one transaction. *ret_found false: the colony never consumed this type. */
+  trilha_status (*cursor_set)(trilha_store *store, trilha_text colonia, const trilha_cursor *cursor,
+                              const trilha_audit_row *audit, trilha_deadline deadline, bool *ret_found,
+                              trilha_error *err);
   trilha_status (*consumers_list)(trilha_store *store, trilha_text colonia, trilha_deadline deadline,
                                   trilha_consumer_visit visit, void *user, trilha_error *err);
 
@@ -204,6 +266,14 @@ typedef struct trilha_delivery_operations {
   /* The same of dead_letter_settle, after a success. */
   trilha_status (*dead_letter_resolve_in)(trilha_store *store, void *connection, int64_t id, int64_t token,
                                           trilha_error *err);
+  /* The socket of such a connection; shutting it down aborts the transaction. NULL where there is no server. */
+  int (*connection_socket)(void *connection);
 } trilha_delivery_operations;
+
+static inline trilha_status trilha_log_rewound(const trilha_log_mark *mark, trilha_error *err) {
+  return trilha_error_set(err, TRILHA_CONFLICT, "LOG_REWOUND",
+                          "the log went back in time: it no longer has the event that was number %lld",
+                          (long long)mark->sequence_number);
+}
 
 #endif

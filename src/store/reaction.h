@@ -29,6 +29,9 @@ typedef struct trilha_reaction_operations {
    * OUTCOME_UNKNOWN: it may be stored. Any other failure: nothing is. */
   trilha_status (*commit)(trilha_reaction_store *store, trilha_error *err);
   void (*abort)(trilha_reaction_store *store);
+  /* Rolls back and releases all locks while another thread may be using the connection, whose statements fail from then
+   * on. Needs `abandonable`. Only abort and close may follow, after that thread is done. */
+  void (*abandon)(trilha_reaction_store *store);
 } trilha_reaction_operations;
 
 struct trilha_reaction_store { /* first member of an adapter's own struct */
@@ -36,6 +39,7 @@ struct trilha_reaction_store { /* first member of an adapter's own struct */
   struct pg_conn *postgres; /* one of the two, while a transaction is open */
   struct sqlite3 *sqlite;
   const char *settings; /* borrowed: the beginning of the names of the scope's session settings, where there are any */
+  bool abandonable;     /* set before the first begin */
   int64_t closed;       /* connections that could not be cleared after a message */
 };
 

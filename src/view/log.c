@@ -10,16 +10,28 @@ void trilha_view_type(trilha_buffer *out, const trilha_registered_type *type) {
   trilha_view_json(out, "schema", trilha_text_of(type->schema));
 }
 
-void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state) {
+void trilha_view_lag(trilha_buffer *out, const char *name, int64_t lag) {
+  if (lag < 0)
+    trilha_view_string(out, name, NULL);
+  else
+    trilha_view_number(out, name, lag);
+}
+
+void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state,
+                          const trilha_consumer_details *details) {
   trilha_view_string(out, "colonia", state->colonia);
   trilha_view_string(out, "grupo", state->grupo);
   trilha_view_string(out, "tipo", state->tipo);
   trilha_view_sequence(out, "last_sequence", state->last_sequence);
-  trilha_view_number(out, "lag_events", state->lag_events);
-  trilha_view_number(out, "lag_seconds", state->lag_seconds);
+  trilha_view_lag(out, "lag_events", state->lag_events);
+  trilha_view_lag(out, "lag_seconds", state->lag_seconds);
   trilha_view_string(out, "state", state->state);
   trilha_view_string(out, "holder", state->holder);
   trilha_view_string(out, "updated_at", state->updated_at);
+  if (details->needs_repair) trilha_view_sequence(out, "resume_after", details->resume_after);
+  if (details->running_sequence == 0) return;
+  trilha_view_sequence(out, "running_sequence", details->running_sequence);
+  trilha_view_number(out, "running_seconds", details->running_seconds);
 }
 
 void trilha_view_dead_letter(trilha_buffer *out, const trilha_dead_letter *letter) {

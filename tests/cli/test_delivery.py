@@ -126,6 +126,13 @@ def process_dies(scene):
     assert scene.run("consume", "--colony", "D-5", "--type", "x", "--once", "--exec", "cat").status == 0
 
 
+def process_dies_in_the_last_attempt(scene):
+    scene.give_up()
+    scene.die_in_a_retry()
+    scene.sql("UPDATE core_dead_letter_lease SET boot_us = 0")
+    assert scene.run("consume", "--colony", "D-5", "--type", "x", "--once", "--exec", "cat").status == 0
+
+
 def resolved_fails_again(scene):
     scene.deliver("bad")
     scene.retry("good")
@@ -161,6 +168,7 @@ DRIVERS = {
     ("retrying", "the retry fails, attempts left"): retry_fails,
     ("retrying", "the retry fails, the last attempt"): retry_fails_the_last_time,
     ("retrying", "the process dies and the lease passes"): process_dies,
+    ("retrying", "the process dies in the last attempt"): process_dies_in_the_last_attempt,
     ("resolved", "a delivery fails again"): resolved_fails_again,
     ("failed_permanent", "a delivery fails again"): given_up_fails_again,
     ("failed_permanent", "a delivery succeeds"): given_up_succeeds,

@@ -2,6 +2,7 @@
 from outboxes import Outbox, at_its_quota
 from server import KIND, Server, tap
 from stores import order
+from test_cursors import change
 
 SAY = """{command: [/bin/sh, -c, 'echo "$TRILHA_ALERT $TRILHA_ALERT_STATE $TRILHA_ALERT_VALUE $TRILHA_ALERT_AT" >> told']}"""
 
@@ -25,6 +26,22 @@ def test_a_threshold_is_told_when_it_is_reached_and_when_it_is_left():
         server.until(lambda: told(server)[1:] in (["dead_letters resolved 0 2"], ["dead_letters resolved 1 2"]))
         server.until(lambda: [(line["alert"], line["state"]) for line in server.log("serve.alert_told")]
                      == [("dead_letters", "firing"), ("dead_letters", "resolved")])
+
+
+def test_a_cursor_that_does_not_fit_the_log_alerts_until_it_is_repaired():
+    def value(name):
+        found = [line for line in server.status("/metrics").body.splitlines() if line.startswith(name + "{")]
+        return found[0].rsplit(" ", 1)[1] if found else None
+
+    with Server(alerts=SAY) as server:
+        fail_some(server, 1)
+        server.until(lambda: value("trilha_consumer_cursor_valid") == "1")
+        change(server.store, "UPDATE d4{.}consumer_offset SET last_sequence = 150")
+        server.until(lambda: told(server) == ["cursor firing 1 1"])
+        assert value("trilha_consumer_cursor_valid") == "0" and value("trilha_consumer_lag_events") is None
+        assert value("trilha_consumer_handler_running_seconds") == "0"
+        assert server.store.run("consumers", "repair", "--colony", "D-4", "--reason", "test").status == 0
+        server.until(lambda: told(server)[1:] == ["cursor resolved 0 1"])
 
 
 def test_a_command_that_fails_is_told_and_one_that_hangs_holds_nothing_up():

@@ -4,6 +4,18 @@
 -- Share-locks the lease's row when delivered under one, locks the letter's row. Index: dead_letter_queue_event_id_colonia_key.
 SELECT core.dead_letter_fail($1::uuid, $2::int8, $3::text, $4::text, $5::text, $6::text, $7::int8, $8::text, $9::int8);
 
+-- name: consumer_fail
+-- Key-share-locks the lease's row, locks the anchor's and the letter's. Index: cursor_anchor_pkey, dead_letter_queue_event_id_colonia_key.
+SELECT core.consumer_fail($1::uuid, $2::int8, $3::text, $4::text, $5::text, $6::text, $7::int8, $8::text, $9::int8, $10::int8);
+
+-- name: dead_letter_last_attempt
+-- Locks the lease's row. Index: dead_letter_lease_pkey.
+SELECT core.dead_letter_last_attempt($1::int8, $2::int8);
+
+-- name: dead_letters_count
+-- No locks. Index: dead_letter_queue_status_colonia_idx.
+SELECT count(*), coalesce(sum(d.id), 0)::int8 FROM core.dead_letter_queue d WHERE d.status = 'pendente' AND d.colonia = $1::text;
+
 -- name: dead_letter_resolve
 -- Locks the letter's row. Index: dead_letter_queue_event_id_colonia_key.
 SELECT core.dead_letter_resolve($1::uuid, $2::text);
@@ -60,9 +72,17 @@ ORDER BY d.colonia COLLATE "C";
 -- Locks the lease's row. Index: consumer_lease_pkey.
 SELECT a.token, a.held_by FROM core.lease_acquire($1::text, $2::text, $3::text, $4::text[], $5::int8) a;
 
--- name: lease_extend
+-- name: lease_renew
 -- Locks the lease's row. Index: consumer_lease_pkey.
-SELECT core.lease_extend($1::text, $2::text, $3::int8, $4::int8);
+SELECT core.lease_renew($1::text, $2::text, $3::int8, $4::int8, $5::int8, $6::int8);
+
+-- name: lease_begin
+-- Locks the lease's row and its anchors. Index: consumer_lease_pkey, cursor_anchor_pkey.
+SELECT b.working_token, b.suspect_sequence, b.suspect_attempt FROM core.lease_begin($1::text, $2::text, $3::int8) b;
+
+-- name: lease_record_attempt
+-- Locks the lease's row. Index: consumer_lease_pkey.
+SELECT core.lease_record_attempt($1::text, $2::text, $3::int8, $4::int8, $5::int8);
 
 -- name: lease_declare
 -- Share-locks the lease's row. Index: consumer_lease_pkey, handler_guarantee_pkey.
@@ -76,9 +96,20 @@ SELECT h.colonia, h.grupo, h.tipo, h.holder, h.live, h.guarantee, h.because, h.d
 -- Makes schema and table once. Index: colony_schema_pkey.
 SELECT core.cursors_prepare($1::text, $2::text);
 
--- name: cursors_read
--- No locks. Index: consumer_offset_pkey.
-SELECT c.last_sequence FROM core.cursors_read($1::text, $2::text[]) c;
+-- name: cursors_check
+-- No locks. Index: cursor_anchor_pkey, event_log_pkey.
+SELECT c.tipo, c.last_sequence, c.problem, c.resume_after FROM core.cursors_check($1::text, $2::text[]) c;
+
+-- name: cursor_set
+-- Locks the lease's, the anchor's and the cursor's row. Index: their primary keys.
+SELECT core.cursor_set($1::text, $2::text, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::text, $9::text::jsonb);
+
+-- name: log_has_mark
+-- No locks. Index: event_log_pkey. A mark below the oldest event cannot be checked, and hides no event.
+SELECT $1::int8 = 0 OR coalesce(
+    (SELECT e.event_id = $2::uuid AND e.sequence_number = $1::int8 FROM core.event_log e WHERE e.sequence_number <= $1::int8
+        ORDER BY e.sequence_number DESC LIMIT 1),
+    (SELECT true FROM core.event_log e ORDER BY e.sequence_number LIMIT 1), false);
 
 -- name: cursors_seed
 -- Share-locks the lease's row. Index: consumer_lease_pkey.
@@ -86,7 +117,7 @@ SELECT core.cursors_seed($1::text, $2::text, $3::int8, $4::text[], $5::int8[], $
     $11::text::jsonb);
 
 -- name: cursors_advance
--- Share-locks the lease's row, locks the cursors' and the letters'. Index: consumer_lease_pkey, consumer_offset_pkey.
+-- Key-share-locks the lease's row, locks the anchors', the cursors' and the letters'. Index: consumer_lease_pkey, consumer_offset_pkey.
 SELECT core.cursors_advance($1::text, $2::text, $3::int8, $4::text[], $5::int8[], $6::uuid[]);
 
 -- name: events_due
@@ -107,8 +138,9 @@ ORDER BY page.sequence_number;
 
 -- name: consumers_list
 -- $1 colonia, NULL: all. No locks. Index: event_log_tipo_sequence_idx, at most 10,000 entries a cursor.
-SELECT c.colonia, c.grupo, c.holder, c.live, c.token, c.tipo, c.last_sequence, c.updated_at, c.lag, c.oldest
-FROM core.consumers_list($1::text) c;
+SELECT c.colonia, c.grupo, c.holder, c.live, c.token, c.tipo, c.last_sequence, c.updated_at, c.lag, c.oldest, c.problem, c.resume_after,
+    c.running_sequence, c.running_ms
+FROM core.consumers_status($1::text) c;
 
 -- name: request_create
 -- Index: consumer_lease_pkey. $3 to $8: the audit row; a NULL action: none.

@@ -1,8 +1,8 @@
 -- Dead letters, leases, requests. Times of leases: ?boot_id and microseconds since the machine's start.
 
 -- name: fencing_raise
--- Needs the write transaction. One row.
-UPDATE core_fencing SET token = token + 1 WHERE id = 1 RETURNING token;
+-- Needs the write transaction. One row. ?1: the clock in microseconds, because a restored counter gives out its numbers again.
+UPDATE core_fencing SET token = max(token + 1, ?1) WHERE id = 1 RETURNING token;
 
 -- name: dead_letter_find
 -- Index: core_dead_letter_queue_event_id_colonia_key, core_dead_letter_lease's own.
@@ -65,7 +65,18 @@ WHERE d.status = 'retrying' AND (l.dead_letter_id IS NULL OR l.boot_id <> ?1 OR 
 
 -- name: dead_letter_pending_again
 -- Needs the write transaction. Index: the table's own.
-UPDATE core_dead_letter_queue SET status = 'pendente' WHERE id = ?1 AND status = 'retrying';
+UPDATE core_dead_letter_queue SET (status, resolvido_em) = (
+    SELECT iif(count(*) > 0, 'failed_permanent', 'pendente'), iif(count(*) > 0, ?2, NULL)
+    FROM core_dead_letter_lease l WHERE l.dead_letter_id = ?1 AND l.last_attempt)
+WHERE id = ?1 AND status = 'retrying';
+
+-- name: dead_letter_last_attempt
+-- Needs the write transaction. Index: the table's own.
+UPDATE core_dead_letter_lease SET last_attempt = 1 WHERE dead_letter_id = ?1 AND token = ?2;
+
+-- name: dead_letters_count
+-- Index: core_dead_letter_queue_status_colonia_idx, covering.
+SELECT count(*), coalesce(sum(id), 0) FROM core_dead_letter_queue WHERE status = 'pendente' AND colonia = ?1;
 
 -- name: dead_letter_reopen
 -- Needs the write transaction. Index: the table's own.
@@ -117,11 +128,62 @@ SELECT holder, token, boot_id IS ?3 AND boot_us > ?4 FROM core_consumer_lease WH
 -- Needs the write transaction.
 INSERT INTO core_consumer_lease (colonia, grupo, holder, token, boot_id, boot_us, types) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
 ON CONFLICT (colonia, grupo) DO UPDATE
-SET holder = excluded.holder, token = excluded.token, boot_id = excluded.boot_id, boot_us = excluded.boot_us, types = excluded.types;
+SET holder = excluded.holder, token = excluded.token, boot_id = excluded.boot_id, boot_us = excluded.boot_us, types = excluded.types,
+    running_sequence = NULL, running_since_us = NULL;
 
 -- name: lease_extend
 -- Needs the write transaction. Index: core_consumer_lease's own. Only under the token; boot_us 0 gives it back.
-UPDATE core_consumer_lease SET boot_id = ?4, boot_us = ?5 WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
+UPDATE core_consumer_lease SET boot_id = ?4, boot_us = ?5, running_sequence = nullif(?6, 0), running_since_us = ?7,
+    working_token = iif(?5 = 0, nullif(working_token, token), working_token)
+WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
+
+-- name: lease_history
+-- Index: core_consumer_lease's own.
+SELECT working_token, suspect_sequence, suspect_attempt FROM core_consumer_lease WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
+
+-- name: lease_begin
+-- Needs the write transaction. Index: core_consumer_lease's own.
+UPDATE core_consumer_lease SET working_token = token, suspect_sequence = iif(working_token IS NULL, NULL, suspect_sequence)
+WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
+
+-- name: lease_record_attempt
+-- Needs the write transaction. Index: core_consumer_lease's own.
+UPDATE core_consumer_lease SET suspect_sequence = ?4, suspect_attempt = ?5 WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
+
+-- name: lease_void
+-- Needs the write transaction. Index: core_consumer_lease's own. The holder keeps the row: only a new token makes it read the cursors again.
+UPDATE core_consumer_lease SET token = ?3
+WHERE colonia = ?1 AND substr(grupo, 1, 5) <> 'live ' AND EXISTS (SELECT 1 FROM json_each(types) t WHERE t.value = ?2);
+
+-- name: lease_is_continuous
+-- Index: core_cursor_anchor's own, the log's own. A backup may contain the very lease that a running consumer holds. 0: the database lacks one of
+-- the holder's ?3 earlier writes, or the event ?5 at ?4.
+SELECT (?3 = 0 OR EXISTS (SELECT 1 FROM core_cursor_anchor WHERE colonia = ?1 AND token = ?2 AND writes >= ?3))
+    AND EXISTS (SELECT 1 FROM core_event_log WHERE sequence_number = ?4 AND event_id = ?5);
+
+-- name: leases_running
+-- Reads the leases, one a colony and group: plain subscriptions whose handler has been running for long.
+SELECT l.colonia, l.grupo, substr(l.holder, 6), e.tipo, l.token, l.running_sequence, l.running_since_us
+FROM core_consumer_lease l CROSS JOIN core_event_log e ON e.sequence_number = l.running_sequence
+WHERE (?1 IS NULL OR l.colonia = ?1) AND substr(l.grupo, 1, 5) = 'live ' AND l.boot_id IS ?2 AND l.boot_us > ?3 ORDER BY l.colonia, l.grupo;
+
+-- name: anchor_put
+-- Needs the write transaction. Index: core_cursor_anchor's own, the log's own.
+INSERT INTO core_cursor_anchor (colonia, tipo, last_sequence, event_id, recorded_at, token, writes)
+VALUES (?1, ?2, ?3, (SELECT event_id FROM core_event_log WHERE sequence_number <= ?3 ORDER BY sequence_number DESC LIMIT 1), ?4, ?5, ?6)
+ON CONFLICT (colonia, tipo) DO UPDATE
+SET last_sequence = excluded.last_sequence, event_id = excluded.event_id, recorded_at = excluded.recorded_at, token = excluded.token,
+    writes = excluded.writes;
+
+-- name: anchor_count_failure
+-- Needs the write transaction. Index: core_cursor_anchor's own, the log's own.
+UPDATE core_cursor_anchor SET token = ?2, writes = ?3 WHERE colonia = ?1 AND tipo = (SELECT tipo FROM core_event_log WHERE sequence_number = ?4);
+
+-- name: log_has_mark
+-- Index: the log's own. A mark below the oldest event cannot be checked, and hides no event.
+SELECT ?1 = 0 OR coalesce(
+    (SELECT event_id = ?2 AND sequence_number = ?1 FROM core_event_log WHERE sequence_number <= ?1 ORDER BY sequence_number DESC LIMIT 1),
+    (SELECT max(sequence_number) FROM core_event_log) IS NOT NULL);
 
 -- name: lease_declare
 -- Needs the write transaction, under the lease's token. Index: core_handler_guarantee's own. Writes nothing where it was said before.
@@ -149,7 +211,9 @@ WHERE l.colonia = ?1 AND l.grupo <> ?2 AND substr(l.grupo, 1, 5) <> 'live ' AND 
 
 -- name: lease_of_type
 -- Index: core_consumer_lease's own. Who has the cursor of a type, or had it last.
-SELECT l.grupo, l.holder, l.token, l.boot_id IS ?2 AND l.boot_us > ?3 AS live FROM core_consumer_lease l
+SELECT l.grupo, l.holder, l.token, l.boot_id IS ?2 AND l.boot_us > ?3 AS live,
+    (SELECT e.sequence_number FROM core_event_log e WHERE e.sequence_number = l.running_sequence AND +e.tipo = ?4), l.running_since_us
+FROM core_consumer_lease l
 WHERE l.colonia = ?1 AND substr(l.grupo, 1, 5) <> 'live ' AND EXISTS (SELECT 1 FROM json_each(l.types) t WHERE t.value = ?4)
 ORDER BY live DESC, l.token DESC LIMIT 1;
 

@@ -114,38 +114,54 @@ static trilha_cli_words state_words(const char *state) {
   } known[] = {{"live", {SAY_STATE_LIVE}},
                {"catching-up", {SAY_STATE_CATCHING_UP}},
                {"behind", {SAY_STATE_BEHIND}},
-               {"stopped", {SAY_STATE_STOPPED}}};
+               {"stopped", {SAY_STATE_STOPPED}},
+               {"cursor-lost", {SAY_STATE_LOST}},
+               {"cursor-ahead", {SAY_STATE_AHEAD}},
+               {"cursor-diverged", {SAY_STATE_DIVERGED}},
+               {"subscription", {SAY_STATE_SUBSCRIPTION}}};
   for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
     if (strcmp(known[i].state, state) == 0) return known[i].words;
   return (trilha_cli_words){state, state};
 }
 
+/* A negative number is unknown. */
 static void add_number(trilha_cli_table *table, int64_t number) {
   char text[24];
   snprintf(text, sizeof text, "%lld", (long long)number);
-  trilha_cli_table_add(table, trilha_text_of(text));
+  trilha_cli_table_add(table, trilha_text_of(number < 0 ? NULL : text));
 }
 
 static void states_table(trilha_cli *cli, const trilha_consumer_states *states) {
-  static const char *const headings[] = {"COLONIA", "GRUPO", "TIPO", "CURSOR", "LAG", "LAG_S", "STATE", "HOLDER"};
+  static const char *const headings[] = {"COLONIA", "GRUPO", "TIPO",   "CURSOR",   "LAG",
+                                         "LAG_S",   "STATE", "HOLDER", "RUNNING_S"};
   enum { COLUMNS = sizeof headings / sizeof headings[0] };
   trilha_cli_table table;
   trilha_cli_table_init(&table, COLUMNS);
-  table.right[3] = table.right[4] = table.right[5] = true;
+  table.right[3] = table.right[4] = table.right[5] = table.right[8] = true;
   for (size_t i = 0; i < COLUMNS; i++) trilha_cli_table_add(&table, trilha_text_of(headings[i]));
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *state = &states->items[i];
+    const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
     trilha_cli_table_add(&table, trilha_text_of(state->colonia));
-    trilha_cli_table_add(&table, state->grupo[0] == '\0' ? (trilha_text){0} : trilha_text_of(state->grupo));
+    trilha_cli_table_add(
+        &table, state->grupo[0] == '\0' || details->is_subscription ? (trilha_text){0} : trilha_text_of(state->grupo));
     trilha_cli_table_add(&table, trilha_text_of(state->tipo));
-    add_number(&table, state->last_sequence);
+    add_number(&table, details->is_subscription ? -1 : state->last_sequence);
     add_number(&table, state->lag_events);
     add_number(&table, state->lag_seconds);
     trilha_cli_table_add(&table, trilha_text_of(trilha_cli_choose(cli, state_words(state->state))));
     trilha_cli_table_add(&table, trilha_text_of(state->holder));
+    add_number(&table, details->running_sequence == 0 ? -1 : details->running_seconds);
   }
   trilha_cli_table_print(cli, &table);
   trilha_cli_table_done(&table);
+  trilha_cli_flush(&cli->out);
+  const char *hinted = "";
+  for (size_t i = 0; i < states->count; i++) {
+    if (!trilha_consumer_details_at(states, i)->needs_repair || strcmp(hinted, states->items[i].colonia) == 0) continue;
+    hinted = states->items[i].colonia;
+    trilha_cli_hint(cli, SAY_CURSORS_NEED_REPAIR, hinted);
+  }
 }
 
 static int trilha_cli_run_consumers_list(trilha_cli *cli, const trilha_cli_args *args) {
@@ -157,7 +173,8 @@ static int trilha_cli_run_consumers_list(trilha_cli *cli, const trilha_cli_args 
   if (trilha_consumers_list(handle, trilha_cli_text(args, "colony"), &states, &error) != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else if (cli->json) {
-    for (size_t i = 0; i < states->count; i++) TRILHA_CLI_PUT_RECORD(cli, trilha_view_consumer, &states->items[i]);
+    for (size_t i = 0; i < states->count; i++)
+      TRILHA_CLI_PUT_RECORD(cli, trilha_view_consumer, &states->items[i], trilha_consumer_details_at(states, i));
   } else if (states->count == 0) {
     trilha_cli_tell(cli, SAY_NO_CONSUMERS);
     trilha_cli_puts(&cli->out, "\n");
@@ -272,9 +289,11 @@ const trilha_cli_verb trilha_cli_verb_consumers_list =
    .name = "list",
    .summary = {"cursors, how far behind, and who holds them", "cursores, o atraso e quem os detém"},
    .explains = {"Lists every cursor of every durable consumer: the last sequence it passed, how many events (counted "
-                "up to 10,000) and seconds it lags, its state and the process that holds it.",
+                "up to 10,000) and seconds it lags, its state, the process that holds it, and for how many "
+                "seconds its handler has been running. A plain subscription is listed while its handler runs for long.",
                 "Lista cada cursor de cada consumidor durável: a última sequência que passou, quantos eventos "
-                "(contados até 10.000) e segundos está atrasado, o seu estado e o processo que o detém."},
+                "(contados até 10.000) e segundos está atrasado, o seu estado, o processo que o detém e há quantos "
+                "segundos o seu manipulador está rodando. Uma assinatura simples aparece enquanto o seu demora."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = consumers_options,

@@ -11,10 +11,30 @@
 #define SAY_FROM_INVALID                                                  \
   "option --from wants start, end or a sequence number from 1, not '%s'", \
       "a opção --from pede start, end ou um número de sequência a partir de 1, não '%s'"
-#define SAY_STATE_LIVE        "live", "em dia"
-#define SAY_STATE_CATCHING_UP "catching-up", "alcançando"
-#define SAY_STATE_BEHIND      "behind", "atrasado"
-#define SAY_STATE_STOPPED     "stopped", "parado"
+#define SAY_STATE_LIVE         "live", "em dia"
+#define SAY_STATE_CATCHING_UP  "catching-up", "alcançando"
+#define SAY_STATE_BEHIND       "behind", "atrasado"
+#define SAY_STATE_STOPPED      "stopped", "parado"
+#define SAY_STATE_LOST         "cursor-lost", "cursor-perdido"
+#define SAY_STATE_AHEAD        "cursor-ahead", "cursor-adiantado"
+#define SAY_STATE_DIVERGED     "cursor-diverged", "cursor-divergente"
+#define SAY_STATE_SUBSCRIPTION "subscription", "assinatura"
+#define SAY_CURSORS_NEED_REPAIR                                                                   \
+  "a cursor was lost or does not fit the log: trilha consumers repair --colony %s --reason TEXT", \
+      "um cursor foi perdido ou não bate com o registro: trilha consumers repair --colony %s --reason TEXTO"
+#define SAY_CURSORS_FIT                                                      \
+  "nothing to repair; --type with --after moves a cursor that fits the log", \
+      "nada a reparar; --type com --after move um cursor que bate com o registro"
+#define SAY_CURSOR_MOVED      ": the cursor moved from %lld to %lld", ": o cursor foi de %lld para %lld"
+#define SAY_CURSOR_WOULD_MOVE ": the cursor would move from %lld to %lld", ": o cursor iria de %lld para %lld"
+#define SAY_AFTER_INVALID                                           \
+  "option --after wants start, end or a sequence number, not '%s'", \
+      "a opção --after pede start, end ou um número de sequência, não '%s'"
+#define SAY_TAIL_AGAIN                                                                                                  \
+  "sequence numbers may have been reused: continue with --from-start, or with --after the last event that the backup "  \
+  "has",                                                                                                                \
+      "números de sequência podem ter sido reutilizados: continue com --from-start, ou com --after o último evento " \
+      "que o backup tem"
 #define SAY_CONSUMED_UNKNOWN                                    \
   "%.*s is not registered (yet): no event of it can have come", \
       "%.*s não está registrado (ainda): nenhum evento dele pode ter chegado"

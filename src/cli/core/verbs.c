@@ -72,6 +72,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(events_tail) \
   X(consume) \
   X(consumers_list) \
+  X(consumers_repair) \
   X(dlq_stats) \
   X(dlq_list) \
   X(dlq_show) \

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "cli/consumer/delivery_messages.h"
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
 
@@ -30,7 +31,10 @@ static int settle(trilha_cli *cli, const flow *f, trilha_status status, int64_t 
   if (cli->out.os_errno != 0) return TRILHA_EXIT_OK; /* told when the program ends */
   if (status != TRILHA_OK && status != TRILHA_CANCELLED) {
     int code = trilha_cli_fail(cli, error);
-    trilha_cli_hint(cli, SAY_CONTINUE_AFTER, (long long)cursor);
+    if (strcmp(error->code, "CURSOR_AHEAD") == 0 || strcmp(error->code, "LOG_REWOUND") == 0)
+      trilha_cli_hint(cli, SAY_TAIL_AGAIN);
+    else
+      trilha_cli_hint(cli, SAY_CONTINUE_AFTER, (long long)cursor);
     return code;
   }
   if (!*trilha_cli_interrupted() || f->live) return TRILHA_EXIT_OK;

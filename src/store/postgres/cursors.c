@@ -21,7 +21,7 @@ static void add_sequences(trilha_pg_parameters *p, const trilha_cursor *cursors,
   trilha_pg_array_end(p);
 }
 
-static void add_lease(trilha_pg_parameters *p, const trilha_lease *lease) {
+void trilha_pg_add_lease(trilha_pg_parameters *p, const trilha_lease *lease) {
   trilha_pg_add_text(p, lease->colonia);
   trilha_pg_add_text(p, lease->grupo);
   trilha_pg_add_i64(p, lease->token);
@@ -51,12 +51,19 @@ trilha_status trilha_pg_cursors_read(trilha_store *store, trilha_text colonia, t
   trilha_pg_parameters_init(&p);
   trilha_pg_add_text(&p, colonia);
   add_types(&p, cursors, count);
-  const trilha_pg_step query = {.sql = trilha_sql_postgres_cursors_read, .parameters = &p};
+  const trilha_pg_step query = {.sql = trilha_sql_postgres_cursors_check, .parameters = &p};
   trilha_status status = trilha_pg_read(trilha_pg_of(store), &query, 1, deadline, &result, err);
   if (status != TRILHA_OK) return status;
-  for (int i = 0; i < (int)count && i < PQntuples(result); i++) {
-    cursors[i].present = !PQgetisnull(result, i, 0);
-    cursors[i].last_sequence = trilha_pg_get_i64(result, i, 0);
+  for (size_t i = 0; i < count; i++) {
+    trilha_cursor *cursor = &cursors[i];
+    *cursor = (trilha_cursor){.tipo = cursor->tipo};
+    for (int row = 0; row < PQntuples(result); row++) {
+      if (!trilha_text_equal(trilha_pg_get_text(result, row, 0), cursor->tipo)) continue;
+      cursor->last_sequence = trilha_pg_get_i64(result, row, 1);
+      cursor->problem = trilha_cursor_problem_of(trilha_pg_get_text(result, row, 2));
+      cursor->resume_after = trilha_pg_get_i64(result, row, 3);
+      cursor->present = cursor->problem != TRILHA_CURSOR_LOST;
+    }
   }
   return TRILHA_OK;
 }
@@ -67,7 +74,7 @@ trilha_status trilha_pg_cursors_seed(trilha_store *store, const trilha_lease *le
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *result = NULL;
   trilha_pg_parameters_init(&p);
-  add_lease(&p, lease);
+  trilha_pg_add_lease(&p, lease);
   add_types(&p, cursors, count);
   add_sequences(&p, cursors, count);
   trilha_pg_add_audit_row(&p, audit);
@@ -79,9 +86,12 @@ trilha_status trilha_pg_cursors_seed(trilha_store *store, const trilha_lease *le
 
 static void add_advance(trilha_pg_parameters *p, const trilha_lease *lease, const trilha_cursor *cursors, size_t count,
                         const unsigned char (*resolved_event_ids)[16], size_t resolved_count) {
-  add_lease(p, lease);
+  trilha_pg_add_lease(p, lease);
   add_types(p, cursors, count);
-  add_sequences(p, cursors, count);
+  trilha_pg_array_begin(p, TRILHA_PG_INT8, count + 1);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_i64(p, cursors[i].last_sequence);
+  trilha_pg_element_i64(p, lease->writes);
+  trilha_pg_array_end(p);
   trilha_pg_array_begin(p, TRILHA_PG_UUID, resolved_count);
   for (size_t i = 0; i < resolved_count; i++) trilha_pg_element_uuid(p, resolved_event_ids[i]);
   trilha_pg_array_end(p);
@@ -127,20 +137,24 @@ trilha_status trilha_pg_cursors_advance_in(trilha_store *store, void *connection
 /* --- what is due ------------------------------------------------------------------------------------------------- */
 
 trilha_status trilha_pg_events_due(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors, size_t count,
-                                   int64_t limit, trilha_deadline deadline, trilha_due_visit visit, void *user,
-                                   int64_t *ret_scanned_to, trilha_error *err) {
+                                   trilha_log_mark *mark, int64_t limit, trilha_deadline deadline,
+                                   trilha_due_visit visit, void *user, int64_t *ret_scanned_to, trilha_error *err) {
   enum { CLOSED_COLUMN = 18, ATTEMPTS_COLUMN };
   TRILHA_PG_PARAMETERS_SCOPED p;
-  PGresult *results[2] = {NULL};
+  TRILHA_PG_PARAMETERS_SCOPED marked;
+  PGresult *results[3] = {NULL};
   trilha_pg_parameters_init(&p);
+  trilha_pg_parameters_init(&marked);
   trilha_pg_add_text(&p, colonia);
   add_types(&p, cursors, count);
   add_sequences(&p, cursors, count);
   trilha_pg_add_i64(&p, trilha_pg_ask_rows(trilha_pg_of(store), limit));
   const trilha_pg_step queries[] = {{.sql = trilha_sql_postgres_events_last},
-                                    {.sql = trilha_sql_postgres_events_due, .parameters = &p}};
-  trilha_status status = trilha_pg_read(trilha_pg_of(store), queries, 2, deadline, results, err);
+                                    {.sql = trilha_sql_postgres_events_due, .parameters = &p},
+                                    trilha_pg_mark_query(&marked, mark)};
+  trilha_status status = trilha_pg_read(trilha_pg_of(store), queries, 3, deadline, results, err);
   if (status != TRILHA_OK) return status;
+  status = trilha_pg_mark_answer(trilha_pg_of(store), results[2], results[0], mark, err);
   int rows = PQntuples(results[1]);
   trilha_pg_learn_row_size(trilha_pg_of(store), results[1]);
   int64_t last = PQntuples(results[0]) > 0 ? trilha_pg_get_i64(results[0], 0, 0) : 0;
@@ -153,8 +167,7 @@ trilha_status trilha_pg_events_due(trilha_store *store, trilha_text colonia, con
                                 trilha_pg_get_i64(results[1], i, ATTEMPTS_COLUMN)};
     status = visit(user, &due, err);
   }
-  trilha_pg_clear(&results[0]);
-  trilha_pg_clear(&results[1]);
+  for (size_t i = 0; i < 3; i++) trilha_pg_clear(&results[i]);
   return status;
 }
 
@@ -178,7 +191,10 @@ trilha_status trilha_pg_consumers_list(trilha_store *store, trilha_text colonia,
                                      .last_sequence = trilha_pg_get_i64(r, i, 6),
                                      .updated_at_us = trilha_pg_get_time(r, i, 7),
                                      .lag_events = trilha_pg_get_i64(r, i, 8),
-                                     .oldest_lag_us = PQgetisnull(r, i, 9) ? INT64_MIN : trilha_pg_get_time(r, i, 9)};
+                                     .oldest_lag_us = PQgetisnull(r, i, 9) ? INT64_MIN : trilha_pg_get_time(r, i, 9),
+                                     .problem = trilha_cursor_problem_of(trilha_pg_get_text(r, i, 10)),
+                                     .resume_after = trilha_pg_get_i64(r, i, 11),
+                                     .running = {trilha_pg_get_i64(r, i, 12), trilha_pg_get_i64(r, i, 13)}};
     status = visit(user, &row, err);
   }
   return status;

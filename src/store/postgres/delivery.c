@@ -80,8 +80,9 @@ static trilha_status dead_letter_fail(trilha_store *store, const trilha_failure 
     trilha_pg_add_null(&p, TRILHA_PG_INT8);
   else
     trilha_pg_add_i64(&p, f->lease->token);
-  trilha_status status =
-      trilha_pg_write_one(trilha_pg_of(store), trilha_sql_postgres_dead_letter_fail, &p, deadline, &result, err);
+  if (f->lease != NULL) trilha_pg_add_i64(&p, f->lease->writes);
+  const char *sql = f->lease == NULL ? trilha_sql_postgres_dead_letter_fail : trilha_sql_postgres_consumer_fail;
+  trilha_status status = trilha_pg_write_one(trilha_pg_of(store), sql, &p, deadline, &result, err);
   if (status == TRILHA_OK && PQgetisnull(result, 0, 0)) status = trilha_pg_lease_lost(err);
   if (status == TRILHA_OK) *ret_attempts = trilha_pg_get_i64(result, 0, 0);
   return status;
@@ -201,6 +202,29 @@ static trilha_status dead_letter_extend(trilha_store *store, int64_t id, int64_t
   return trilha_pg_write_under_token(store, trilha_sql_postgres_dead_letter_extend, &p, deadline, err);
 }
 
+static trilha_status dead_letter_last_attempt(trilha_store *store, int64_t id, int64_t token, trilha_deadline deadline,
+                                              trilha_error *err) {
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  trilha_pg_parameters_init(&p);
+  trilha_pg_add_i64(&p, id);
+  trilha_pg_add_i64(&p, token);
+  return trilha_pg_write_under_token(store, trilha_sql_postgres_dead_letter_last_attempt, &p, deadline, err);
+}
+
+static trilha_status dead_letters_count(trilha_store *store, trilha_text colonia, trilha_deadline deadline,
+                                        int64_t *ret_count, int64_t *ret_id_sum, trilha_error *err) {
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  TRILHA_PG_RESULT_SCOPED *result = NULL;
+  trilha_pg_parameters_init(&p);
+  trilha_pg_add_text(&p, colonia);
+  const trilha_pg_step query = {.sql = trilha_sql_postgres_dead_letters_count, .parameters = &p};
+  trilha_status status = trilha_pg_read(trilha_pg_of(store), &query, 1, deadline, &result, err);
+  if (status != TRILHA_OK) return status;
+  *ret_count = trilha_pg_get_i64(result, 0, 0);
+  *ret_id_sum = trilha_pg_get_i64(result, 0, 1);
+  return TRILHA_OK;
+}
+
 static trilha_status dead_letters_recover(trilha_store *store, trilha_deadline deadline, int64_t *ret_count,
                                           trilha_error *err) {
   const trilha_pg_step look = {.sql = trilha_sql_postgres_dead_letters_abandoned};
@@ -291,20 +315,22 @@ static trilha_status lease_acquire(trilha_store *store, trilha_lease *lease, con
   return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_HELD", "%s consumes for this colony now", ret_holder);
 }
 
-static trilha_status extend(trilha_store *store, const trilha_lease *lease, int64_t lease_ms, trilha_deadline deadline,
-                            trilha_error *err) {
+static trilha_status extend(trilha_store *store, const trilha_lease *lease, int64_t lease_ms, trilha_running running,
+                            trilha_deadline deadline, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   trilha_pg_parameters_init(&p);
   trilha_pg_add_text(&p, lease->colonia);
   trilha_pg_add_text(&p, lease->grupo);
   trilha_pg_add_i64(&p, lease->token);
   trilha_pg_add_i64(&p, lease_ms);
-  return trilha_pg_write_under_token(store, trilha_sql_postgres_lease_extend, &p, deadline, err);
+  trilha_pg_add_i64(&p, running.sequence_number);
+  trilha_pg_add_i64(&p, running.ms);
+  return trilha_pg_write_under_token(store, trilha_sql_postgres_lease_renew, &p, deadline, err);
 }
 
 static trilha_status lease_release(trilha_store *store, const trilha_lease *lease, trilha_deadline deadline,
                                    trilha_error *err) {
-  return extend(store, lease, 0, deadline, err);
+  return extend(store, lease, 0, (trilha_running){0}, deadline, err);
 }
 
 static trilha_status lease_declare(trilha_store *store, const trilha_lease *lease, trilha_text guarantee,
@@ -427,6 +453,10 @@ static trilha_status request_withdraw(trilha_store *store, int64_t request, tril
   return status;
 }
 
+static int connection_socket(void *connection) {
+  return PQsocket(connection);
+}
+
 const trilha_delivery_operations trilha_postgres_delivery = {
     .dead_letter_fail = dead_letter_fail,
     .dead_letter_resolve = dead_letter_resolve,
@@ -455,4 +485,11 @@ const trilha_delivery_operations trilha_postgres_delivery = {
     .request_withdraw = request_withdraw,
     .cursors_advance_in = trilha_pg_cursors_advance_in,
     .dead_letter_resolve_in = dead_letter_resolve_in,
+    .dead_letter_last_attempt = dead_letter_last_attempt,
+    .dead_letters_count = dead_letters_count,
+    .lease_begin = trilha_pg_lease_begin,
+    .lease_record_attempt = trilha_pg_lease_record_attempt,
+    .log_verify = trilha_pg_log_verify,
+    .cursor_set = trilha_pg_cursor_set,
+    .connection_socket = connection_socket,
 };

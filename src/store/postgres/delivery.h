@@ -16,7 +16,24 @@ trilha_status trilha_pg_write_step(trilha_pg_store *s, const trilha_pg_step *ste
 void trilha_pg_add_audit_row(trilha_pg_parameters *p, const trilha_audit_row *audit);
 trilha_status trilha_pg_lease_lost(trilha_error *err);
 
+/* anchors.c */
+/* Asks whether the log has the marked event; the answer is read with that of the query events_last. */
+trilha_pg_step trilha_pg_mark_query(trilha_pg_parameters *p, const trilha_log_mark *mark);
+trilha_status trilha_pg_mark_answer(trilha_pg_store *s, const PGresult *has_mark, const PGresult *last,
+                                    trilha_log_mark *mark, trilha_error *err);
+trilha_status trilha_pg_log_verify(trilha_store *store, trilha_log_mark *mark, trilha_deadline deadline,
+                                   trilha_error *err);
+trilha_status trilha_pg_cursor_set(trilha_store *store, trilha_text colonia, const trilha_cursor *cursor,
+                                   const trilha_audit_row *audit, trilha_deadline deadline, bool *ret_found,
+                                   trilha_error *err);
+trilha_status trilha_pg_lease_begin(trilha_store *store, const trilha_lease *lease, trilha_deadline deadline,
+                                    trilha_lease_history *ret_history, trilha_error *err);
+trilha_status trilha_pg_lease_record_attempt(trilha_store *store, const trilha_lease *lease, int64_t sequence_number,
+                                             int64_t attempt, trilha_deadline deadline, trilha_error *err);
+
 /* cursors.c */
+/* Colony, group and token. */
+void trilha_pg_add_lease(trilha_pg_parameters *p, const trilha_lease *lease);
 trilha_status trilha_pg_cursors_prepare(trilha_store *store, trilha_text colonia, trilha_deadline deadline,
                                         trilha_error *err);
 trilha_status trilha_pg_cursors_read(trilha_store *store, trilha_text colonia, trilha_cursor *cursors, size_t count,
@@ -38,8 +55,8 @@ trilha_status trilha_pg_cursors_advance_in(trilha_store *store, void *connection
                                            const unsigned char (*resolved_event_ids)[16], size_t resolved_count,
                                            trilha_error *err);
 trilha_status trilha_pg_events_due(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors, size_t count,
-                                   int64_t limit, trilha_deadline deadline, trilha_due_visit visit, void *user,
-                                   int64_t *ret_scanned_to, trilha_error *err);
+                                   trilha_log_mark *mark, int64_t limit, trilha_deadline deadline,
+                                   trilha_due_visit visit, void *user, int64_t *ret_scanned_to, trilha_error *err);
 trilha_status trilha_pg_consumers_list(trilha_store *store, trilha_text colonia, trilha_deadline deadline,
                                        trilha_consumer_visit visit, void *user, trilha_error *err);
 

@@ -25,6 +25,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261225010000_duties.sql',
     '../../../sql/postgres/migrations/20261225030000_sequence_guards.sql',
     '../../../sql/postgres/migrations/20261225030100_restore.sql',
+    '../../../sql/postgres/migrations/20261225040000_cursor_anchors.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -89,6 +90,7 @@ postgres_rights = custom_target('postgres_rights', output : ['postgres_rights.c'
 
 lib_store_postgres = static_library('trilha_store_postgres',
   files(
+    'anchors.c',
     'append.c',
     'audit.c',
     'caller.c',

@@ -303,6 +303,8 @@ trilha_status trilha_pg_signals_new(trilha_pg_store *s, trilha_pg_signals **ret_
                                     trilha_error *err) TRILHA_MUST_USE;
 void trilha_pg_signals_free(trilha_pg_signals *signals); /* sends the last hint, ends the thread */
 void trilha_pg_signals_stored(trilha_pg_signals *signals, int64_t sequence);
+/* The log went back: forgets the largest announced sequence, which would end every wait at once. */
+void trilha_pg_signals_rewind(trilha_pg_store *s);
 trilha_status trilha_pg_wait(trilha_store *store, int64_t after, trilha_deadline deadline, trilha_error *err);
 
 /* --- caller.c: a connection of the caller's ------------------------------------------------------------ */

@@ -312,6 +312,12 @@ void trilha_pg_signals_stored(trilha_pg_signals *g, int64_t sequence) {
   if (first) wake_thread(g);
 }
 
+void trilha_pg_signals_rewind(trilha_pg_store *s) {
+  pthread_mutex_lock(&s->signals->lock);
+  s->signals->newest = 0;
+  pthread_mutex_unlock(&s->signals->lock);
+}
+
 trilha_status trilha_pg_wait(trilha_store *store, int64_t after, trilha_deadline deadline, trilha_error *err) {
   (void)err;
   trilha_pg_signals *g = trilha_pg_of(store)->signals;

@@ -109,7 +109,8 @@ trilha_status trilha_sqlite_connect(const char *path, trilha_sqlite_use use, tri
   trilha_sqlite_connection *c = calloc(1, sizeof *c);
   if (c == NULL) return trilha_error_no_memory(err);
   trilha_status status = TRILHA_OK;
-  int rc = sqlite3_open_v2(path, &c->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE,
+  const int mutex = use == TRILHA_SQLITE_WRITE_SHARED ? SQLITE_OPEN_FULLMUTEX : SQLITE_OPEN_NOMUTEX;
+  int rc = sqlite3_open_v2(path, &c->db, SQLITE_OPEN_READWRITE | mutex | SQLITE_OPEN_EXRESCODE,
                            trilha_sqlite_register_vfs());
   if (rc != SQLITE_OK) {
     status = trilha_sqlite_fail(c, rc, err, "opening the database");

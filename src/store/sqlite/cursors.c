@@ -29,8 +29,8 @@ static trilha_status prepare_on(sqlite3 *db, const char *text, const char *schem
   return status;
 }
 
-static trilha_status prepare(trilha_sqlite_connection *c, const char *text, const char *schema, sqlite3_stmt **ret,
-                             trilha_error *err) {
+trilha_status trilha_sqlite_prepare_colony(trilha_sqlite_connection *c, const char *text, const char *schema,
+                                           sqlite3_stmt **ret, trilha_error *err) {
   int rc = SQLITE_OK;
   trilha_status status = prepare_on(c->db, text, schema, ret, &rc, err);
   if (status == TRILHA_OK && rc != SQLITE_OK)
@@ -84,26 +84,14 @@ trilha_status trilha_sqlite_cursors_prepare(trilha_store *store, trilha_text col
   sqlite3_stmt *table = NULL;
   status = schema_of(c, colonia, schema, &recorded, err);
   if (status == TRILHA_OK && !recorded) status = record_schema(c, colonia, schema, err);
-  if (status == TRILHA_OK) status = prepare(c, trilha_sql_sqlite_colony_offset_table, schema, &table, err);
+  if (status == TRILHA_OK)
+    status = trilha_sqlite_prepare_colony(c, trilha_sql_sqlite_colony_offset_table, schema, &table, err);
   if (status == TRILHA_OK) status = trilha_sqlite_execute(c, table, err);
   sqlite3_finalize(table);
   return trilha_sqlite_write_end(s, status, err);
 }
 
 /* --- reading and moving ------------------------------------------------------------------------------------------ */
-
-static trilha_status read_cursors(trilha_sqlite_connection *c, const char *schema, trilha_cursor *cursors, size_t count,
-                                  trilha_error *err) {
-  sqlite3_stmt *s = NULL;
-  trilha_status status = prepare(c, trilha_sql_sqlite_colony_offset_read, schema, &s, err);
-  for (size_t i = 0; i < count && status == TRILHA_OK; i++) {
-    sqlite3_reset(s);
-    trilha_sqlite_bind(s, 1, cursors[i].tipo);
-    status = trilha_sqlite_value(c, s, &cursors[i].last_sequence, &cursors[i].present, err);
-  }
-  sqlite3_finalize(s);
-  return status;
-}
 
 trilha_status trilha_sqlite_cursors_read(trilha_store *store, trilha_text colonia, trilha_cursor *cursors, size_t count,
                                          trilha_deadline deadline, trilha_error *err) {
@@ -113,7 +101,7 @@ trilha_status trilha_sqlite_cursors_read(trilha_store *store, trilha_text coloni
   trilha_status status = trilha_colony_schema_name(colonia, schema, err);
   if (status == TRILHA_OK) status = trilha_sqlite_read_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
-  status = read_cursors(c, schema, cursors, count, err);
+  status = trilha_sqlite_cursors_fill(c, colonia, schema, cursors, count, err);
   trilha_sqlite_read_end(s, c);
   return status;
 }
@@ -123,7 +111,7 @@ static trilha_status write_cursors(trilha_sqlite_connection *c, const char *text
                                    const trilha_cursor *cursors, size_t count, const char *now, int *ret_changed,
                                    trilha_error *err) {
   sqlite3_stmt *s = NULL;
-  trilha_status status = prepare(c, text, schema, &s, err);
+  trilha_status status = trilha_sqlite_prepare_colony(c, text, schema, &s, err);
   for (size_t i = 0; i < count && status == TRILHA_OK; i++) {
     int changes = 0;
     sqlite3_reset(s);
@@ -163,7 +151,12 @@ static trilha_status advance(trilha_sqlite_connection *c, const trilha_lease *le
   int changed = 0;
   bool resolved = false;
   trilha_sqlite_moment_now(&m);
-  trilha_status status = trilha_sqlite_lease_check(c, lease, err);
+  int64_t newest = 0;
+  for (size_t i = 0; i < count; i++)
+    if (cursors[i].last_sequence > newest) newest = cursors[i].last_sequence;
+  trilha_status status = trilha_sqlite_lease_continues(c, lease, newest, ids[id_count - 1], err);
+  for (size_t i = 0; i < count && status == TRILHA_OK; i++)
+    status = trilha_sqlite_anchor_put(c, lease, &cursors[i], m.now, err);
   if (status == TRILHA_OK)
     status = write_cursors(c, trilha_sql_sqlite_colony_offset_advance, schema, cursors, count, m.now, &changed, err);
   for (size_t i = 0; i < id_count && status == TRILHA_OK; i++)
@@ -294,6 +287,7 @@ static trilha_status holder_of(listing *l, trilha_consumer_row *row, trilha_erro
     if (status == TRILHA_OK) status = trilha_sqlite_column(s, 1, &l->arena, &row->holder, err);
     row->token = sqlite3_column_int64(s, 2);
     row->live = sqlite3_column_int(s, 3) == 1;
+    row->running = (trilha_running){sqlite3_column_int64(s, 4), (l->m.boot_us - sqlite3_column_int64(s, 5)) / 1000};
   }
   sqlite3_reset(s);
   return status;
@@ -301,7 +295,7 @@ static trilha_status holder_of(listing *l, trilha_consumer_row *row, trilha_erro
 
 static trilha_status list_colony(listing *l, trilha_text colonia, const char *schema, trilha_error *err) {
   sqlite3_stmt *s = NULL;
-  trilha_status status = prepare(l->c, trilha_sql_sqlite_colony_offsets_all, schema, &s, err);
+  trilha_status status = trilha_sqlite_cursors_check(l->c, colonia, schema, &s, err);
   while (status == TRILHA_OK) {
     bool any = false;
     trilha_text updated = {0};
@@ -309,6 +303,8 @@ static trilha_status list_colony(listing *l, trilha_text colonia, const char *sc
     status = trilha_sqlite_step(l->c, s, &any, err);
     if (status != TRILHA_OK || !any) break;
     row.last_sequence = sqlite3_column_int64(s, 1);
+    row.problem = trilha_cursor_problem_of(trilha_text_of((const char *)sqlite3_column_text(s, 3)));
+    row.resume_after = sqlite3_column_int64(s, 4);
     status = trilha_sqlite_column(s, 0, &l->arena, &row.tipo, err);
     if (status == TRILHA_OK) status = trilha_sqlite_column(s, 2, &l->arena, &updated, err);
     if (status == TRILHA_OK) status = trilha_sqlite_timestamp_read(updated, &row.updated_at_us, err);
@@ -338,6 +334,31 @@ static trilha_status list_all(listing *l, trilha_text wanted, trilha_error *err)
   return status;
 }
 
+static trilha_status list_running_subscriptions(listing *l, trilha_text wanted, trilha_error *err) {
+  sqlite3_stmt *s = NULL;
+  trilha_status status = trilha_sqlite_prepare(l->c, TRILHA_SQLITE_LEASES_RUNNING, &s, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(s, 1, wanted);
+  trilha_sqlite_bind(s, 2, trilha_text_of(l->m.boot_id));
+  sqlite3_bind_int64(s, 3, l->m.boot_us);
+  while (status == TRILHA_OK) {
+    bool any = false;
+    status = trilha_sqlite_step(l->c, s, &any, err);
+    if (status != TRILHA_OK || !any) break;
+    int64_t running_us = l->m.boot_us - sqlite3_column_int64(s, 6);
+    trilha_consumer_row row = {.live = true,
+                               .token = sqlite3_column_int64(s, 4),
+                               .updated_at_us = trilha_clock_wall_us() - running_us,
+                               .oldest_lag_us = INT64_MIN,
+                               .running = {sqlite3_column_int64(s, 5), running_us / 1000}};
+    trilha_text *const texts[] = {&row.colonia, &row.grupo, &row.holder, &row.tipo};
+    for (int i = 0; i < 4 && status == TRILHA_OK; i++) status = trilha_sqlite_column(s, i, &l->arena, texts[i], err);
+    if (status == TRILHA_OK) status = add_row(l, &row, err);
+  }
+  sqlite3_reset(s);
+  return status;
+}
+
 trilha_status trilha_sqlite_consumers_list(trilha_store *store, trilha_text colonia, trilha_deadline deadline,
                                            trilha_consumer_visit visit, void *user, trilha_error *err) {
   trilha_sqlite_store *s = trilha_sqlite_of(store);
@@ -346,6 +367,7 @@ trilha_status trilha_sqlite_consumers_list(trilha_store *store, trilha_text colo
   trilha_status status = trilha_sqlite_read_begin(s, deadline, &l.c, err);
   if (status != TRILHA_OK) return status;
   status = list_all(&l, colonia, err);
+  if (status == TRILHA_OK) status = list_running_subscriptions(&l, colonia, err);
   trilha_sqlite_read_end(s, l.c);
   for (size_t i = 0; i < l.count && status == TRILHA_OK; i++) status = visit(user, &l.rows[i], err);
   trilha_arena_done(&l.arena);

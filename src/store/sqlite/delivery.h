@@ -49,7 +49,11 @@ trilha_status trilha_sqlite_dead_letters_recover(trilha_store *store, trilha_dea
                                                  trilha_error *err);
 trilha_status trilha_sqlite_dead_letter_reopen(trilha_store *store, int64_t id, const trilha_audit_row *audit,
                                                trilha_deadline deadline, trilha_error *err);
+trilha_status trilha_sqlite_dead_letter_last_attempt(trilha_store *store, int64_t id, int64_t token,
+                                                     trilha_deadline deadline, trilha_error *err);
 /* letters_read.c */
+trilha_status trilha_sqlite_dead_letters_count(trilha_store *store, trilha_text colonia, trilha_deadline deadline,
+                                               int64_t *ret_count, int64_t *ret_id_sum, trilha_error *err);
 trilha_status trilha_sqlite_letter_read(sqlite3_stmt *statement, trilha_arena *arena, trilha_dead_letter_row *row,
                                         trilha_error *err);
 trilha_status trilha_sqlite_dead_letters_list(trilha_store *store, const trilha_dead_letter_filter *filter,
@@ -64,7 +68,7 @@ trilha_status trilha_sqlite_lease_acquire(trilha_store *store, trilha_lease *lea
                                           size_t type_count, int64_t lease_ms, char *ret_holder,
                                           trilha_deadline deadline, trilha_error *err);
 trilha_status trilha_sqlite_lease_renew(trilha_store *store, const trilha_lease *lease, int64_t lease_ms,
-                                        trilha_deadline deadline, trilha_error *err);
+                                        trilha_running running, trilha_deadline deadline, trilha_error *err);
 trilha_status trilha_sqlite_lease_declare(trilha_store *store, const trilha_lease *lease, trilha_text guarantee,
                                           trilha_text because, trilha_deadline deadline, trilha_error *err);
 trilha_status trilha_sqlite_handlers_list(trilha_store *store, trilha_deadline deadline, trilha_handler_visit visit,
@@ -83,7 +87,37 @@ trilha_status trilha_sqlite_request_read(trilha_store *store, int64_t request, t
                                          int64_t *ret_reprocessados, int64_t *ret_failed, trilha_error *err);
 trilha_status trilha_sqlite_request_withdraw(trilha_store *store, int64_t request, trilha_deadline deadline,
                                              bool *ret_withdrawn, trilha_error *err);
+/* anchors.c */
+/* trilha_sqlite_lease_check(), and the same error when the database lacks the event or an earlier write of the holder.
+ */
+trilha_status trilha_sqlite_lease_continues(trilha_sqlite_connection *c, const trilha_lease *lease,
+                                            int64_t sequence_number, const unsigned char event_id[16],
+                                            trilha_error *err);
+/* Both count one more write of the holder. */
+trilha_status trilha_sqlite_anchor_put(trilha_sqlite_connection *c, const trilha_lease *lease,
+                                       const trilha_cursor *cursor, const char *now, trilha_error *err);
+trilha_status trilha_sqlite_anchor_count_failure(trilha_sqlite_connection *c, const trilha_lease *lease,
+                                                 int64_t sequence_number, trilha_error *err);
+/* The query offsets_check for one colony, bound; the caller finalizes it. */
+trilha_status trilha_sqlite_cursors_check(trilha_sqlite_connection *c, trilha_text colonia, const char *schema,
+                                          sqlite3_stmt **ret_statement, trilha_error *err);
+trilha_status trilha_sqlite_cursors_fill(trilha_sqlite_connection *c, trilha_text colonia, const char *schema,
+                                         trilha_cursor *cursors, size_t count, trilha_error *err);
+trilha_status trilha_sqlite_mark_verify(trilha_sqlite_connection *c, trilha_log_mark *mark, trilha_error *err);
+trilha_status trilha_sqlite_log_verify(trilha_store *store, trilha_log_mark *mark, trilha_deadline deadline,
+                                       trilha_error *err);
+trilha_status trilha_sqlite_cursor_set(trilha_store *store, trilha_text colonia, const trilha_cursor *cursor,
+                                       const trilha_audit_row *audit, trilha_deadline deadline, bool *ret_found,
+                                       trilha_error *err);
+trilha_status trilha_sqlite_lease_begin(trilha_store *store, const trilha_lease *lease, trilha_deadline deadline,
+                                        trilha_lease_history *ret_history, trilha_error *err);
+trilha_status trilha_sqlite_lease_record_attempt(trilha_store *store, const trilha_lease *lease,
+                                                 int64_t sequence_number, int64_t attempt, trilha_deadline deadline,
+                                                 trilha_error *err);
 /* cursors.c */
+/* A statement of colony.sql on the colony's table; the caller finalizes it. */
+trilha_status trilha_sqlite_prepare_colony(trilha_sqlite_connection *c, const char *text, const char *schema,
+                                           sqlite3_stmt **ret, trilha_error *err);
 trilha_status trilha_sqlite_cursors_prepare(trilha_store *store, trilha_text colonia, trilha_deadline deadline,
                                             trilha_error *err);
 trilha_status trilha_sqlite_cursors_read(trilha_store *store, trilha_text colonia, trilha_cursor *cursors, size_t count,
@@ -109,7 +143,7 @@ trilha_status trilha_sqlite_consumers_list(trilha_store *store, trilha_text colo
                                            trilha_consumer_visit visit, void *user, trilha_error *err);
 /* due.c */
 trilha_status trilha_sqlite_events_due(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors,
-                                       size_t count, int64_t limit, trilha_deadline deadline, trilha_due_visit visit,
-                                       void *user, int64_t *ret_scanned_to, trilha_error *err);
+                                       size_t count, trilha_log_mark *mark, int64_t limit, trilha_deadline deadline,
+                                       trilha_due_visit visit, void *user, int64_t *ret_scanned_to, trilha_error *err);
 
 #endif

@@ -64,12 +64,9 @@ static trilha_status collect_letters(trilha_sqlite_connection *c, trilha_text co
 
 /* One snapshot: the numbers, the dead letters among them, and how far the log went. */
 static trilha_status collect(trilha_sqlite_connection *c, trilha_text colonia, const trilha_cursor *cursors,
-                             size_t count, int64_t limit, due *d, trilha_arena *arena, int64_t *ret_last,
+                             size_t count, int64_t limit, due *d, trilha_arena *arena, trilha_log_mark *mark,
                              trilha_error *err) {
-  sqlite3_stmt *s = NULL;
-  bool any = false;
-  trilha_status status = trilha_sqlite_prepare(c, TRILHA_SQLITE_EVENT_LAST_SEQUENCE, &s, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_value(c, s, ret_last, &any, err);
+  trilha_status status = trilha_sqlite_mark_verify(c, mark, err);
   for (size_t i = 0; i < count && status == TRILHA_OK; i++) status = collect_type(c, &cursors[i], limit, d, err);
   if (status != TRILHA_OK) return status;
   qsort(d->sequences, d->count, sizeof *d->sequences, ascending);
@@ -89,20 +86,20 @@ static trilha_status hand_out(void *user, const trilha_event_row *row, trilha_er
 }
 
 trilha_status trilha_sqlite_events_due(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors,
-                                       size_t count, int64_t limit, trilha_deadline deadline, trilha_due_visit visit,
-                                       void *user, int64_t *ret_scanned_to, trilha_error *err) {
+                                       size_t count, trilha_log_mark *mark, int64_t limit, trilha_deadline deadline,
+                                       trilha_due_visit visit, void *user, int64_t *ret_scanned_to, trilha_error *err) {
   trilha_sqlite_store *s = trilha_sqlite_of(store);
   trilha_sqlite_connection *c = NULL;
   TRILHA_ARENA_SCOPED arena = {0};
-  int64_t last = 0;
   due d = {.visit = visit, .user = user};
   d.sequences = trilha_arena_array(&arena, count * (size_t)limit, sizeof *d.sequences);
   if (d.sequences == NULL) return trilha_error_no_memory(err);
   trilha_status status = trilha_sqlite_read_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
-  status = collect(c, colonia, cursors, count, limit, &d, &arena, &last, err);
+  status = collect(c, colonia, cursors, count, limit, &d, &arena, mark, err);
   trilha_sqlite_read_end(s, c);
   if (status != TRILHA_OK) return status;
+  const int64_t last = mark->sequence_number;
   for (size_t i = 0; i < count; i++) /* only an empty answer says more than the cursor */
     ret_scanned_to[i] = d.count == 0 && last > cursors[i].last_sequence ? last : cursors[i].last_sequence;
   return trilha_sqlite_deliver(s, d.sequences, d.count, deadline, hand_out, &d, err);
@@ -138,4 +135,10 @@ const trilha_delivery_operations trilha_sqlite_delivery = {
     .request_withdraw = trilha_sqlite_request_withdraw,
     .cursors_advance_in = trilha_sqlite_cursors_advance_in,
     .dead_letter_resolve_in = trilha_sqlite_dead_letter_resolve_in,
+    .dead_letter_last_attempt = trilha_sqlite_dead_letter_last_attempt,
+    .dead_letters_count = trilha_sqlite_dead_letters_count,
+    .lease_begin = trilha_sqlite_lease_begin,
+    .lease_record_attempt = trilha_sqlite_lease_record_attempt,
+    .log_verify = trilha_sqlite_log_verify,
+    .cursor_set = trilha_sqlite_cursor_set,
 };

@@ -161,7 +161,7 @@ trilha_status trilha_sqlite_lease_acquire(trilha_store *store, trilha_lease *lea
 
 /* boot_us 0 gives it back. */
 static trilha_status extend(trilha_sqlite_store *store, const trilha_lease *lease, int64_t lease_ms,
-                            trilha_deadline deadline, trilha_error *err) {
+                            trilha_running running, trilha_deadline deadline, trilha_error *err) {
   trilha_sqlite_connection *c = NULL;
   sqlite3_stmt *s = NULL;
   trilha_sqlite_moment m;
@@ -176,6 +176,8 @@ static trilha_status extend(trilha_sqlite_store *store, const trilha_lease *leas
     sqlite3_bind_int64(s, 3, lease->token);
     trilha_sqlite_bind(s, 4, trilha_text_of(m.boot_id));
     sqlite3_bind_int64(s, 5, lease_ms == 0 ? 0 : m.boot_us + lease_ms * 1000);
+    sqlite3_bind_int64(s, 6, running.sequence_number);
+    sqlite3_bind_int64(s, 7, m.boot_us - running.ms * 1000);
     status = trilha_sqlite_change(c, s, &changes, err);
   }
   if (status == TRILHA_OK && changes == 0) status = lease_lost(err);
@@ -183,13 +185,13 @@ static trilha_status extend(trilha_sqlite_store *store, const trilha_lease *leas
 }
 
 trilha_status trilha_sqlite_lease_renew(trilha_store *store, const trilha_lease *lease, int64_t lease_ms,
-                                        trilha_deadline deadline, trilha_error *err) {
-  return extend(trilha_sqlite_of(store), lease, lease_ms, deadline, err);
+                                        trilha_running running, trilha_deadline deadline, trilha_error *err) {
+  return extend(trilha_sqlite_of(store), lease, lease_ms, running, deadline, err);
 }
 
 trilha_status trilha_sqlite_lease_release(trilha_store *store, const trilha_lease *lease, trilha_deadline deadline,
                                           trilha_error *err) {
-  return extend(trilha_sqlite_of(store), lease, 0, deadline, err);
+  return extend(trilha_sqlite_of(store), lease, 0, (trilha_running){0}, deadline, err);
 }
 
 /* --- what handlers promise -------------------------------------------------------------------------------------- */

@@ -84,7 +84,10 @@ static trilha_status fail(trilha_sqlite_connection *c, const trilha_failure *f, 
   letter l;
   trilha_uuid_format(f->event_id, event_id);
   trilha_sqlite_moment_now(&m);
-  trilha_status status = f->lease == NULL ? TRILHA_OK : trilha_sqlite_lease_check(c, f->lease, err);
+  trilha_status status =
+      f->lease == NULL ? TRILHA_OK : trilha_sqlite_lease_continues(c, f->lease, f->sequence_number, f->event_id, err);
+  if (status == TRILHA_OK && f->lease != NULL)
+    status = trilha_sqlite_anchor_count_failure(c, f->lease, f->sequence_number, err);
   if (status == TRILHA_OK) status = find(c, event_id, f->colonia, &m, &l, err);
   if (status != TRILHA_OK) return status;
   *ret_attempts = 1;
@@ -347,6 +350,23 @@ trilha_status trilha_sqlite_dead_letter_extend(trilha_store *store, int64_t id, 
   return trilha_sqlite_write_end(s, extend(c, id, token, lease_ms, err), err);
 }
 
+trilha_status trilha_sqlite_dead_letter_last_attempt(trilha_store *store, int64_t id, int64_t token,
+                                                     trilha_deadline deadline, trilha_error *err) {
+  trilha_sqlite_store *s = trilha_sqlite_of(store);
+  trilha_sqlite_connection *c = NULL;
+  sqlite3_stmt *update = NULL;
+  int changes = 0;
+  trilha_status status = trilha_sqlite_write_begin(s, deadline, &c, err);
+  if (status != TRILHA_OK) return status;
+  status = trilha_sqlite_prepare(c, TRILHA_SQLITE_DEAD_LETTER_LAST_ATTEMPT, &update, err);
+  if (status == TRILHA_OK) {
+    sqlite3_bind_int64(update, 1, id);
+    sqlite3_bind_int64(update, 2, token);
+    status = trilha_sqlite_change(c, update, &changes, err);
+  }
+  return trilha_sqlite_write_end(s, status == TRILHA_OK && changes == 0 ? lease_lost(err) : status, err);
+}
+
 /* --- what a crash left, and what an operator reopens -------------------------------------------------------------- */
 
 static trilha_status next_abandoned(trilha_sqlite_connection *c, const trilha_sqlite_moment *m, int64_t *ret_id,
@@ -370,6 +390,7 @@ static trilha_status recover(trilha_sqlite_connection *c, const trilha_sqlite_mo
     status = trilha_sqlite_prepare(c, TRILHA_SQLITE_DEAD_LETTER_PENDING_AGAIN, &s, err);
     if (status != TRILHA_OK) return status;
     sqlite3_bind_int64(s, 1, id);
+    trilha_sqlite_bind(s, 2, trilha_text_of(m->now));
     status = trilha_sqlite_execute(c, s, err);
     if (status == TRILHA_OK) status = drop_lease(c, id, err);
     if (status != TRILHA_OK) return status;

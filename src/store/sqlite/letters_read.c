@@ -24,7 +24,9 @@ trilha_status trilha_sqlite_fence(trilha_sqlite_connection *c, int64_t *ret_toke
   sqlite3_stmt *s = NULL;
   bool any = false;
   trilha_status status = trilha_sqlite_prepare(c, TRILHA_SQLITE_FENCING_RAISE, &s, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_value(c, s, ret_token, &any, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(s, 1, trilha_clock_wall_us());
+  status = trilha_sqlite_value(c, s, ret_token, &any, err);
   if (status == TRILHA_OK && !any)
     status = trilha_error_set(err, TRILHA_CORRUPT, "STORE_SCHEMA_DIFFERS", "core_fencing has lost its row");
   return status;
@@ -138,6 +140,28 @@ trilha_status trilha_sqlite_dead_letter_stats(trilha_store *store, trilha_deadli
     status = visit(user, colonia, sqlite3_column_int64(stats, 1), err);
   }
   if (stats != NULL) sqlite3_reset(stats);
+  trilha_sqlite_read_end(s, c);
+  return status;
+}
+
+trilha_status trilha_sqlite_dead_letters_count(trilha_store *store, trilha_text colonia, trilha_deadline deadline,
+                                               int64_t *ret_count, int64_t *ret_id_sum, trilha_error *err) {
+  trilha_sqlite_store *s = trilha_sqlite_of(store);
+  trilha_sqlite_connection *c = NULL;
+  sqlite3_stmt *count = NULL;
+  bool row = false;
+  trilha_status status = trilha_sqlite_read_begin(s, deadline, &c, err);
+  if (status != TRILHA_OK) return status;
+  status = trilha_sqlite_prepare(c, TRILHA_SQLITE_DEAD_LETTERS_COUNT, &count, err);
+  if (status == TRILHA_OK) {
+    trilha_sqlite_bind(count, 1, colonia);
+    status = trilha_sqlite_step(c, count, &row, err);
+  }
+  if (status == TRILHA_OK) {
+    *ret_count = sqlite3_column_int64(count, 0);
+    *ret_id_sum = sqlite3_column_int64(count, 1);
+    sqlite3_reset(count);
+  }
   trilha_sqlite_read_end(s, c);
   return status;
 }

@@ -33,6 +33,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261225010000_duties.sql',
     '../../../sql/sqlite/migrations/20261225030000_sequence_guards.sql',
     '../../../sql/sqlite/migrations/20261225030100_restore.sql',
+    '../../../sql/sqlite/migrations/20261225040000_cursor_anchors.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -84,6 +85,7 @@ sqlite_unit_queries = custom_target('sqlite_unit_queries', output : ['sqlite_uni
 include_store_sqlite = include_directories('.')
 lib_store_sqlite = static_library('trilha_store_sqlite',
   files(
+    'anchors.c',
     'append.c',
     'audit.c',
     'backup.c',

@@ -99,6 +99,17 @@ typedef enum trilha_sqlite_query {
   TRILHA_SQLITE_LEASE_FORGET,
   TRILHA_SQLITE_LEASE_RIVAL,
   TRILHA_SQLITE_LEASE_OF_TYPE,
+  TRILHA_SQLITE_DEAD_LETTER_LAST_ATTEMPT,
+  TRILHA_SQLITE_DEAD_LETTERS_COUNT,
+  TRILHA_SQLITE_LEASE_HISTORY,
+  TRILHA_SQLITE_LEASE_BEGIN,
+  TRILHA_SQLITE_LEASE_RECORD_ATTEMPT,
+  TRILHA_SQLITE_LEASE_VOID,
+  TRILHA_SQLITE_LEASE_IS_CONTINUOUS,
+  TRILHA_SQLITE_LEASES_RUNNING,
+  TRILHA_SQLITE_ANCHOR_PUT,
+  TRILHA_SQLITE_ANCHOR_COUNT_FAILURE,
+  TRILHA_SQLITE_LOG_HAS_MARK,
   TRILHA_SQLITE_COLONY_SCHEMA_FIND,
   TRILHA_SQLITE_COLONY_SCHEMA_INSERT,
   TRILHA_SQLITE_COLONIES_ALL,
@@ -135,6 +146,7 @@ typedef struct trilha_sqlite_connection {
 typedef enum trilha_sqlite_use {
   TRILHA_SQLITE_READ,
   TRILHA_SQLITE_WRITE,
+  TRILHA_SQLITE_WRITE_SHARED, /* with SQLite's own mutex, for two threads */
   TRILHA_SQLITE_WRITE_UNSAFE
 } trilha_sqlite_use;
 
@@ -210,7 +222,8 @@ typedef struct trilha_sqlite_store {
   pid_t pid;         /* a child after fork() is refused */
   int64_t lock_timeout_ms, scan_interval_ms;
   bool unsafe_no_fsync, allow_unmigrated;
-  bool of_outbox; /* the file of a producer or a consumer, which `trilha init` does not make */
+  bool shares_writer; /* the write connection is TRILHA_SQLITE_WRITE_SHARED */
+  bool of_outbox;     /* the file of a producer or a consumer, which `trilha init` does not make */
   trilha_diagnostics diagnostics;
 
   pthread_mutex_t mutex; /* guards what follows up to the next blank line; never held across I/O */

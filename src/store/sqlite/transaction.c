@@ -24,6 +24,7 @@ static trilha_status open_writer(trilha_sqlite_store *s, trilha_deadline deadlin
     return TRILHA_OK;
   }
   trilha_sqlite_use use = s->unsafe_no_fsync ? TRILHA_SQLITE_WRITE_UNSAFE : TRILHA_SQLITE_WRITE;
+  if (s->shares_writer) use = TRILHA_SQLITE_WRITE_SHARED;
   return trilha_sqlite_connect(s->path, use, deadline, &s->writer, err);
 }
 

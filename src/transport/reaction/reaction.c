@@ -10,7 +10,9 @@
 
 #include "base/error.h"
 #include "base/fault.h"
+#include "base/sized.h"
 #include "base/text.h"
+#include "transport/reaction/call.h"
 
 enum { IDLE_MAX = 64 /* connections that are kept */, CONSUMER_CHARACTERS_MAX = 255, SETTINGS_BYTES_MAX = 40 };
 static const char SETTINGS_DEFAULT[] = "trilha";
@@ -20,21 +22,14 @@ struct trilha_reaction {
   char *url, *schema, *consumer, *settings;
   trilha_reaction_opener open;
   unsigned at_once;
+  unsigned timeout_ms;     /* 0: no limit */
+  trilha_timed_pool *pool; /* NULL until a limit is set */
 
   pthread_mutex_t lock; /* guards idle; never held across I/O */
   trilha_reaction_store *idle[IDLE_MAX];
   size_t idle_count;
 
   _Atomic int64_t effects, duplicates, conflicts, held, failed, closed;
-};
-
-struct trilha_reaction_call {
-  trilha_reaction_store *store;
-  const trilha_envelope *envelopes;
-  trilha_inbox_message *messages; /* one for each */
-  size_t count;
-  bool of_batches; /* the handler is react_batch */
-  trilha_scope scope;
 };
 
 struct pg_conn *trilha_reaction_postgres(const trilha_reaction_call *call) {
@@ -77,8 +72,10 @@ static trilha_status take_connection(trilha_reaction *r, trilha_reaction_store *
     return TRILHA_OK;
   }
   trilha_status status = r->open(&r->options.inbox, ret_store, err);
-  if (status == TRILHA_OK) (*ret_store)->settings = r->settings == NULL ? SETTINGS_DEFAULT : r->settings;
-  return status;
+  if (status != TRILHA_OK) return status;
+  (*ret_store)->settings = r->settings == NULL ? SETTINGS_DEFAULT : r->settings;
+  (*ret_store)->abandonable = r->timeout_ms != 0;
+  return TRILHA_OK;
 }
 
 static void give_back(trilha_reaction *r, trilha_reaction_store *store) {
@@ -107,8 +104,9 @@ static trilha_status fail(trilha_reaction *r, const trilha_reaction_call *call, 
 static trilha_status handle_new(trilha_reaction *r, trilha_reaction_call *call, trilha_error *err) {
   const trilha_reaction_options *o = &r->options;
   trilha_reaction_store *store = call->store;
-  trilha_status status = call->of_batches ? o->react_batch(o->user, call->envelopes, call->count, call, err)
-                                          : o->react(o->user, call->envelopes, call, err);
+  trilha_status status = r->timeout_ms == 0 ? trilha_reaction_call_handler(call, o, err)
+                                            : trilha_reaction_call_timed(call, o, r->pool, r->timeout_ms, err);
+  if (call->store == NULL) return fail(r, call, status);
   if (status == TRILHA_OK && TRILHA_FAULT("reaction.commit.before"))
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point reaction.commit.before");
   if (status != TRILHA_OK) {
@@ -149,37 +147,20 @@ static trilha_status obey(trilha_reaction *r, trilha_inbox_outcome outcome, tril
                           "a message before this one of its aggregate has not been handled yet");
 }
 
-static trilha_inbox_message message_of(const trilha_reaction *r, const trilha_envelope *e) {
-  trilha_inbox_message message = {.tenant_id = e->tenant_id,
-                                  .consumer = r->consumer == NULL ? e->destination : trilha_text_of(r->consumer),
-                                  .message_id = e->message_id,
-                                  .payload = e->payload};
-  if (r->options.ordered) {
-    message.aggregate_type = e->aggregate_type;
-    message.aggregate_key = e->aggregate_key;
-    message.aggregate_sequence = e->aggregate_sequence;
-    message.previous_sequence = e->previous_sequence;
-  }
-  return message;
-}
-
 /* `messages`: room for `count`. */
 static trilha_status react_to(trilha_reaction *r, const trilha_envelope *envelopes, trilha_inbox_message *messages,
                               size_t count, trilha_error *err) {
-  trilha_reaction_call call = {.envelopes = envelopes,
-                               .messages = messages,
-                               .count = count,
-                               .of_batches = r->options.react == NULL,
-                               .scope = trilha_envelope_scope(envelopes)};
-  if (call.of_batches) call.scope.correlation_id = call.scope.causation_id = call.scope.traceparent = (trilha_text){0};
-  for (size_t i = 0; i < count; i++) messages[i] = message_of(r, &envelopes[i]);
+  trilha_reaction_call call = {
+      .envelopes = envelopes, .messages = messages, .count = count, .of_batches = r->options.react == NULL};
+  trilha_reaction_call_fill(&call, &r->options);
   trilha_status status = not_for_good(take_connection(r, &call.store, err));
   if (status != TRILHA_OK) return fail(r, &call, status);
   trilha_inbox_outcome outcome = TRILHA_INBOX_HELD;
   trilha_deadline deadline = trilha_deadline_in_ms(envelopes->timeout_ms);
+  if (r->timeout_ms != 0) deadline = trilha_deadline_earlier(deadline, trilha_deadline_in_ms(r->timeout_ms));
   status = not_for_good(call.store->op->begin(call.store, messages, count, &call.scope, deadline, &outcome, err));
   status = status == TRILHA_OK ? obey(r, outcome, &call, err) : fail(r, &call, status);
-  give_back(r, call.store);
+  if (call.store != NULL) give_back(r, call.store);
   call = (trilha_reaction_call){0}; /* whoever kept it finds nothing of this message */
   return status;
 }
@@ -232,6 +213,25 @@ void trilha_reaction_counted(const trilha_reaction *reaction, trilha_reaction_co
                                          .closed = atomic_load(&reaction->closed)};
 }
 
+trilha_status trilha_reaction_set_timeout(trilha_reaction *reaction, unsigned timeout_ms, trilha_error *error) {
+  if (reaction == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "reaction must not be NULL");
+  if (reaction->idle_count != 0)
+    return trilha_error_set(error, TRILHA_USAGE, "REACTION_OPTIONS", "set the time limit before the first message");
+  if (reaction->pool == NULL) reaction->pool = trilha_timed_pool_new();
+  if (reaction->pool == NULL) return trilha_error_no_memory(error);
+  reaction->timeout_ms = timeout_ms;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_reaction_timeouts(const trilha_reaction *reaction, trilha_timeout_counts *ret_counts,
+                                       trilha_error *error) {
+  trilha_timeout_counts counts = {0};
+  if (reaction == NULL || ret_counts == NULL)
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "reaction and ret_counts must not be NULL");
+  if (reaction->pool != NULL) trilha_timed_pool_count(reaction->pool, &counts);
+  return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_timeout_counts", error);
+}
+
 /* set_config takes no other names; the text is a parameter all the same. */
 static bool is_setting(const char *name) {
   size_t size = strlen(name);
@@ -280,6 +280,7 @@ trilha_status trilha_reaction_make(const trilha_reaction_options *options, trilh
     trilha_reaction_free(r);
     return trilha_error_no_memory(err);
   }
+  r->options.consumer = r->consumer;
   r->options.inbox.url = r->url;
   r->options.inbox.schema = r->schema;
   *ret_reaction = r;
@@ -290,6 +291,7 @@ void trilha_reaction_free(trilha_reaction *reaction) {
   trilha_reaction *r = reaction;
   if (r == NULL) return;
   for (size_t i = 0; i < r->idle_count; i++) r->idle[i]->op->close(r->idle[i]);
+  trilha_timed_pool_free(r->pool);
   pthread_mutex_destroy(&r->lock);
   if (r->url != NULL) explicit_bzero(r->url, strlen(r->url)); /* it may hold a password */
   free(r->url);

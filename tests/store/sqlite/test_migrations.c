@@ -120,6 +120,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "DROP TABLE core_dead_letter_lease; DROP TABLE core_reprocess_request; DROP TABLE core_handler_guarantee;"
               "DROP INDEX core_dead_letter_queue_colonia_sequence_idx;"
               "DROP TABLE core_restore_step; DROP INDEX core_event_log_aggregate_sequence_idx;"
+              "DROP TABLE core_cursor_anchor;"
               "DELETE FROM core_trilha_migration WHERE name > '20261130010200'",
               said);
   fixture_run(f->path,

@@ -18,6 +18,10 @@ static const struct {
     {"schema_has_table", "SQLite's own list of objects has no index"},
     {"lease_rival", "the types of a lease, at most 64, are an array in its row"},
     {"lease_of_type", "the types of a lease, at most 64, are an array in its row"},
+    {"lease_void", "the types of a lease, at most 64, are an array in its row"},
+    {"leases_running", "operators are shown all leases, of which there are few"},
+    {"lease_is_continuous", "SQLite reports a SELECT without FROM as a scan of one constant row"},
+    {"log_has_mark", "SQLite reports a SELECT without FROM as a scan of one constant row"},
     {"handlers_list", "operators are told of all leases, of which there are few, and of the types in each"},
     {"schema_objects", "SQLite's own list of objects has no index"},
 };

@@ -1,5 +1,6 @@
 # On both stores; tests/relay gives the relay's options, tests/outbox the producer.
-foreach name, program : {'reaction' : 'test_reaction', 'reaction-scope' : 'test_scope', 'reaction-batches' : 'test_batches'}
+foreach name, program : {'reaction' : 'test_reaction', 'reaction-scope' : 'test_scope', 'reaction-batches' : 'test_batches',
+    'reaction-timeout' : 'test_timeout'}
   built = executable(program, program + '.c', dependencies : dep_relay_destination)
   foreach store : stores_of_tests
     test(name + '-' + store, built, protocol : 'tap', suite : ['reaction', 'threads'], timeout : 300,

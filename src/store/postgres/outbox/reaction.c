@@ -1,7 +1,9 @@
 /* store/postgres/outbox/reaction: a consumer's connection, in blocking mode while a handler has it. */
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -12,6 +14,7 @@ typedef struct reaction {
   trilha_reaction_store port; /* first */
   trilha_pg_store *s;         /* of which the writer is used */
   PGresult *found;            /* behind a pooler: the last answer to reaction_found; NULL: none yet */
+  int socket;                 /* duplicate of the connection's while an abandonable transaction is open; else -1 */
   pid_t pid;
   char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1];
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE];
@@ -130,6 +133,7 @@ static trilha_status begin(trilha_reaction_store *store, const trilha_inbox_mess
   free(answer.result);
   if (trilha_pg_outbox_explain(status, r->schema, &own) != TRILHA_OK) return trilha_error_copy(err, &own);
   store->postgres = connection(r);
+  if (store->abandonable) r->socket = fcntl(PQsocket(store->postgres), F_DUPFD_CLOEXEC, 0);
   *ret_outcome = answer.outcome;
   return TRILHA_OK;
 }
@@ -186,6 +190,8 @@ static bool clear_own(reaction *r) {
 static void clear_session(reaction *r, bool ended) {
   trilha_pg_connection *c = &r->s->writer;
   r->port.postgres = NULL;
+  if (r->socket >= 0) close(r->socket);
+  r->socket = -1;
   if (c->pg == NULL) return;
   if (PQstatus(c->pg) == CONNECTION_OK && (c->pooled ? ended && clear_pooled(r) : clear_own(r))) return;
   trilha_pg_disconnect(c);
@@ -209,6 +215,11 @@ static void abort_reaction(trilha_reaction_store *store) {
   reaction *r = of(store);
   TRILHA_PG_RESULT_SCOPED *result = may_be_ended(r) ? end_transaction(r, false) : NULL;
   clear_session(r, PQresultStatus(result) == PGRES_COMMAND_OK);
+}
+
+/* The server rolls back when its client is gone; statement_timeout ends a running statement. */
+static void abandon(trilha_reaction_store *store) {
+  if (of(store)->socket >= 0) shutdown(of(store)->socket, SHUT_RDWR);
 }
 
 /* PostgreSQL answers the COMMIT of a failed transaction with success and the word ROLLBACK. */
@@ -240,8 +251,12 @@ static trilha_status commit(trilha_reaction_store *store, trilha_error *err) {
 /* --- opening -------------------------------------------------------------------------------------------------------
  */
 
-static const trilha_reaction_operations operations = {
-    .close = close_reaction, .begin = begin, .finish = finish, .commit = commit, .abort = abort_reaction};
+static const trilha_reaction_operations operations = {.close = close_reaction,
+                                                      .begin = begin,
+                                                      .finish = finish,
+                                                      .commit = commit,
+                                                      .abort = abort_reaction,
+                                                      .abandon = abandon};
 
 trilha_status trilha_postgres_reaction_open(const trilha_store_options *options, const char *schema,
                                             trilha_reaction_store **ret_store, trilha_error *err) {
@@ -252,6 +267,7 @@ trilha_status trilha_postgres_reaction_open(const trilha_store_options *options,
   if (r == NULL) return trilha_error_no_memory(err);
   r->port.op = &operations;
   r->pid = getpid();
+  r->socket = -1;
   snprintf(r->schema, sizeof r->schema, "%s", schema);
   trilha_pg_outbox_prefix(schema, r->prefix);
   trilha_status status = trilha_pg_open_bare(options, &r->s, err);

@@ -10,7 +10,8 @@
 typedef struct reaction {
   trilha_reaction_store port; /* first */
   trilha_sqlite_store *s;
-  bool undone; /* the transaction was rolled back under the handler */
+  bool undone;    /* the transaction was rolled back under the handler */
+  bool abandoned; /* by abandon(), which has released the write lock */
   bool prefixed;
   char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1];
 } reaction;
@@ -54,6 +55,7 @@ static trilha_status begin(trilha_reaction_store *store, const trilha_inbox_mess
   reaction *r = of(store);
   trilha_sqlite_connection *c = NULL;
   (void)scope; /* SQLite has no session that could carry the scope */
+  r->s->shares_writer = store->abandonable;
   trilha_status status = trilha_sqlite_write_begin(r->s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   *ret_outcome = TRILHA_INBOX_NEW;
@@ -126,11 +128,36 @@ static void clear_handle(reaction *r, bool spoiled) {
 
 static void undo(reaction *r, bool spoiled) {
   take_back(r);
-  trilha_sqlite_write_abort(r->s);
+  if (!r->abandoned) trilha_sqlite_write_abort(r->s);
   clear_handle(r, spoiled);
 }
 
+static int deny(void *user, int action, const char *a, const char *b, const char *database, const char *trigger) {
+  (void)user, (void)action, (void)a, (void)b, (void)database, (void)trigger;
+  return SQLITE_DENY;
+}
+
+/* The deadline interrupts a running statement. A handler that hangs inside SQLite, in a function of its own, keeps the
+ * connection's mutex and with it the write lock. */
+static void abandon(trilha_reaction_store *store) {
+  enum { MUTEX_WAIT_MS = 2000 };
+  reaction *r = of(store);
+  sqlite3_mutex *mutex = sqlite3_db_mutex(store->sqlite);
+  for (trilha_deadline end = trilha_deadline_in_ms(MUTEX_WAIT_MS); sqlite3_mutex_try(mutex) != SQLITE_OK;
+       trilha_clock_sleep_ms(1))
+    if (trilha_deadline_passed(end)) return;
+  trilha_sqlite_set_deadline(r->s->writer, TRILHA_NO_DEADLINE);
+  r->abandoned = sqlite3_get_autocommit(store->sqlite) ||
+                 trilha_sqlite_run(r->s->writer, TRILHA_SQLITE_ROLLBACK, NULL) == TRILHA_OK;
+  sqlite3_set_authorizer(store->sqlite, deny, NULL);
+  sqlite3_mutex_leave(mutex);
+  if (!r->abandoned) return;
+  trilha_writers_lock_release(r->s->lock);
+  trilha_sqlite_turn_give(r->s);
+}
+
 static void abort_reaction(trilha_reaction_store *store) {
+  if (store->abandonable) sqlite3_set_authorizer(store->sqlite, NULL, NULL);
   undo(of(store), sqlite3_get_autocommit(store->sqlite)); /* the handler may have committed by itself */
 }
 
@@ -149,8 +176,12 @@ static trilha_status commit(trilha_reaction_store *store, trilha_error *err) {
   return status;
 }
 
-static const trilha_reaction_operations operations = {
-    .close = close_reaction, .begin = begin, .finish = finish, .commit = commit, .abort = abort_reaction};
+static const trilha_reaction_operations operations = {.close = close_reaction,
+                                                      .begin = begin,
+                                                      .finish = finish,
+                                                      .commit = commit,
+                                                      .abort = abort_reaction,
+                                                      .abandon = abandon};
 
 trilha_status trilha_sqlite_reaction_open(const trilha_store_options *options, const char *schema,
                                           trilha_reaction_store **ret_store, trilha_error *err) {

@@ -1,0 +1,61 @@
+/* consumer/crash: counts the attempts of a handler that kills or hangs its process.
+ *
+ * Normally nothing is written before a handler runs. A holder that takes over from one that never released its lease
+ * suspects the events that may have been in flight: it delivers each alone and records the attempt first. If it dies
+ * too, the next holder knows which event it died on and counts on from there. The last attempt makes a dead letter. */
+#include "consumer/consumer_internal.h"
+
+trilha_status trilha_consumer_begin_turn(trilha_consumer *c, trilha_error *err) {
+  trilha_lease_history history = {0};
+  trilha_status status = c->store->delivery->lease_begin(
+      c->store, &c->lease, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), &history, err);
+  if (status != TRILHA_OK) return status;
+  /* Its own token is left over when this consumer lost its connection and could not release the lease. */
+  if (history.working_token != 0 && history.working_token != c->working_token)
+    c->suspects = (trilha_suspects){.unnamed = c->options.batch_max,
+                                    .sequence_number = history.suspect_sequence,
+                                    .attempt = history.suspect_attempt};
+  c->working_token = c->lease.token;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_consumer_record_crashes(trilha_consumer *c, const trilha_event *events,
+                                             const trilha_due_event *due, size_t count, bool *ret_recorded,
+                                             trilha_error *err) {
+  trilha_suspects *suspects = &c->suspects;
+  trilha_status status = TRILHA_OK;
+  *ret_recorded = false;
+  if (suspects->attempt == 0) return TRILHA_OK;
+  size_t at = 0;
+  bool is_next = true;
+  for (; at < count && events[at].sequence_number != suspects->sequence_number; at++) is_next &= due[at].closed;
+  if (at == count || due[at].closed || due[at].attempts >= suspects->attempt) return TRILHA_OK;
+  suspects->unnamed = 0;
+  /* The lease can carry the count on, unless an earlier event's attempt may replace it there. */
+  if (is_next && suspects->attempt < trilha_deadletter_max_attempts(c->deadletter, c->options.max_attempts))
+    return TRILHA_OK;
+  const trilha_text why = TRILHA_TEXT("the process ended or stopped responding inside the handler [HANDLER_CRASHED]");
+  for (int64_t stored = due[at].attempts; stored < suspects->attempt && status == TRILHA_OK; stored++)
+    status = trilha_consumer_record_failure(c, &events[at], why, (trilha_text){0}, err);
+  if (status == TRILHA_OK) suspects->attempt = 0;
+  *ret_recorded = true;
+  return status;
+}
+
+bool trilha_consumer_suspects(const trilha_consumer *c, const trilha_event *event) {
+  return c->suspects.unnamed > 0 || event->sequence_number == c->suspects.sequence_number;
+}
+
+trilha_status trilha_consumer_record_attempt(trilha_consumer *c, const trilha_event *event, const trilha_due_event *due,
+                                             int64_t *ret_attempt, trilha_error *err) {
+  /* An event with a dead letter was passed before the crash, so it is not one of those that were in flight. */
+  const bool maybe_in_flight = c->suspects.unnamed > 0 && due->attempts == 0;
+  *ret_attempt = maybe_in_flight ? 2 : due->attempts + 1;
+  const bool named = event->sequence_number == c->suspects.sequence_number;
+  if (named && c->suspects.attempt >= *ret_attempt) *ret_attempt = c->suspects.attempt + 1;
+  trilha_status status = c->store->delivery->lease_record_attempt(
+      c->store, &c->lease, event->sequence_number, *ret_attempt, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), err);
+  if (status == TRILHA_OK && maybe_in_flight) c->suspects.unnamed--;
+  if (status == TRILHA_OK && named) c->suspects.attempt = 0;
+  return status;
+}
