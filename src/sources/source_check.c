@@ -116,7 +116,7 @@ static void check_grants(const trilha_source_check *c, trilha_outbox *outbox) {
                              "this role may neither deliver nor operate: `trilha outbox grant ROLE --duty relay`, "
                              "or --duty operator, as the owner of the schema");
   else if (duties.writers[0] != '\0')
-    trilha_buffer_add_format(&text, "may write the tables past their functions: %s: REVOKE ALL ON ALL TABLES IN SCHEMA",
+    trilha_buffer_add_format(&text, "may write the tables past their functions: %s: run `trilha outbox install`",
                              duties.writers);
   else if (duties.superuser)
     trilha_buffer_add_string(&text, "this role is a superuser, which no grant binds: name another in the store's URL");

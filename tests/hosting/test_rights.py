@@ -90,6 +90,7 @@ def test_a_cluster_wide_role_with_dangerous_attributes_is_refused():
 
 def test_an_owner_with_only_schemas_installs_directly_and_by_script():
     with Cluster("tenant", "app") as c:
+        assert "CREATE SCHEMA core AUTHORIZATION tenant" in c.trilha("tenant", "init", status=1).err
         c.create_database("scripted", "owner")
         for database in ("app", "scripted"):
             c.sql(None, "CREATE SCHEMA core AUTHORIZATION tenant; CREATE SCHEMA shop AUTHORIZATION tenant; GRANT USAGE ON SCHEMA core TO owner", database)
@@ -99,6 +100,10 @@ def test_an_owner_with_only_schemas_installs_directly_and_by_script():
         assert c.privileges("scripted") == c.privileges() and ("core", "tenant", "owner", "USAGE") in c.privileges()
         c.trilha("tenant", "grant", "app", "--duty", "writer", database="scripted")
         c.publish("app", "scripted")
+        c.sql(None, "CREATE SCHEMA stock AUTHORIZATION tenant", "scripted")
+        c.trilha("app", "consume", "--colony", "stock", "--type", "pedido.criado", "--from", "start", "--once", "--each", "--exec", "true", database="scripted")
+        assert c.sql("tenant", "SELECT last_sequence FROM stock.consumer_offset", "scripted") == [("1",)]
+        assert 'no role "Nobody"' in c.trilha("tenant", "outbox", "grant", "Nobody", *SHOP, "--duty", "relay", status=1).err
 
 
 def test_a_schema_of_another_owner_is_enough_and_a_missing_usage_is_named():

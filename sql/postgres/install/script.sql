@@ -11,6 +11,10 @@ DO $prepare$
 DECLARE
     schema_existed boolean := EXISTS (SELECT FROM pg_namespace n WHERE n.nspname = '{{schema}}');
 BEGIN
+    IF NOT schema_existed AND NOT has_database_privilege(current_database(), 'CREATE') THEN
+        RAISE EXCEPTION 'role % may not create the schema {{schema}}: have the database''s owner run "CREATE SCHEMA {{schema}} AUTHORIZATION %"',
+            current_user, quote_ident(current_user) USING ERRCODE = 'insufficient_privilege';
+    END IF;
     IF NOT schema_existed THEN CREATE SCHEMA "{{schema}}"; END IF;
     IF to_regclass('{{p}}{{n}}migration') IS NOT NULL THEN RETURN; END IF;
     CREATE TABLE {{p}}{{n}}migration (

@@ -182,7 +182,8 @@ static void the_databases_own_settings_weaken_nothing(void **state) {
   /* The inspected log ends where the flushed one does: the commit itself must be in it, whatever others flush. */
   assert_int_equal(fixture_number(f->sql,
                                   "SELECT count(*) FROM before, core.event_log e, LATERAL "
-                                  "pg_get_wal_records_info_till_end_of_wal(lsn) w WHERE e.sequence_number = 2 AND "
+                                  "pg_get_wal_records_info(lsn, pg_current_wal_flush_lsn()) w "
+                                  "WHERE e.sequence_number = 2 AND "
                                   "w.resource_manager = 'Transaction' AND w.record_type LIKE 'COMMIT%' AND "
                                   "w.xid = e.xmin"),
                    1);
