@@ -103,6 +103,31 @@ static void an_enqueue_names_the_sequence_that_is_behind(void **state) {
   trilha_producer_close(&p);
 }
 
+static trilha_status publish_one(trilha *handle, int64_t *ret_sequence, trilha_error *error) {
+  const trilha_publication publication = {
+      .tipo = trilha_text_of("nota.emitida"), .origem = trilha_text_of("billing"), .payload = trilha_text_of("{}")};
+  trilha_publish_result result = {0};
+  trilha_status status = trilha_publish(handle, &publication, &result, error);
+  if (status == TRILHA_OK) *ret_sequence = result.event->sequence_number;
+  trilha_publish_result_done(&result);
+  return status;
+}
+
+static void a_running_publisher_recovers_from_a_sequence_that_was_restarted(void **state) {
+  const trilha_fixture *f = *state;
+  trilha_error error = {0};
+  int64_t sequence = 0;
+  trilha_fixture_register(f->handle, "nota.emitida", "1.0.0", "{\"type\":\"object\",\"x-redacao\":\"manter\"}");
+  assert_int_equal(publish_one(f->handle, &sequence, NULL), TRILHA_OK);
+  trilha_fixture_change(f, "ALTER SEQUENCE core.event_log_sequence_number_seq RESTART 100", NULL);
+  assert_int_equal(publish_one(f->handle, &sequence, NULL), TRILHA_OK);
+  trilha_fixture_change(f, "ALTER SEQUENCE core.event_log_sequence_number_seq RESTART", NULL);
+  assert_int_equal(publish_one(f->handle, &sequence, &error), TRILHA_UNAVAILABLE);
+  assert_string_equal(error.code, "SEQUENCE_BEHIND");
+  assert_int_equal(publish_one(f->handle, &sequence, NULL), TRILHA_OK);
+  assert_int_equal(sequence, 101);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, trilha_fixture_setup, trilha_fixture_teardown)
 
 int main(void) {
@@ -110,6 +135,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(an_unseen_id_below_the_last_sequence_is_a_conflict_unless_purged),
       TEST(steps_check_their_options_and_every_unsettled_message_is_listed),
+      ON_POSTGRES(TEST(a_running_publisher_recovers_from_a_sequence_that_was_restarted)),
       ON_POSTGRES(TEST(an_enqueue_names_the_sequence_that_is_behind)),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

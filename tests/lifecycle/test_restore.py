@@ -103,6 +103,8 @@ def test_a_restored_producer_is_refused_loudly_and_the_procedure_delivers_everyt
         assert "restore finish" in careful.run(*PURGE, "--messages", "0s", status=1).err
         assert careful.number("SELECT count(*) FROM {p}outbox_message") == 4
 
+        mistyped = careful.run("restore", "reconcile", *receiver.inbox, "--consumer", "epr", status=1)
+        assert "--consumer" in mistyped.err and mistyped.out == ""
         ids = {name: message for name, message, _ in before}
         *lines, summary = careful.run("restore", "reconcile", *receiver.inbox).out.splitlines()
         said = dict(line.split() for line in lines)
@@ -121,7 +123,8 @@ def test_a_restored_producer_is_refused_loudly_and_the_procedure_delivers_everyt
         assert lanes(careful) == []
         careful.run(*PURGE, "--messages", "0s")
         careful.restore("finish", status=1)
-        assert careful.sql("SELECT action FROM {p}outbox_restore_step WHERE action <> 'installed' ORDER BY id") == [("started",), ("reconciled",), ("finished",)]
+        steps = careful.sql("SELECT action FROM {p}outbox_restore_step WHERE action <> 'installed' ORDER BY id")
+        assert steps == [("started",), ("reconciled",), ("finished",)]
 
 
 def test_messages_from_before_begin_are_delivered_after_the_documented_repair():
@@ -188,6 +191,7 @@ def test_the_log_takes_no_second_event_with_an_aggregate_sequence():
         [(lost,)] = log.sql("SELECT event_id FROM {core}event_log WHERE aggregate_sequence = 2")
         report = restored.run("restore", "reconcile", *BILLING, "--destination", "log", "--log", log.url, "--origin", "billing").out
         assert report == f"{lane['message_id']} Unknown\n{lost} Missing\n1 unsettled, 1 missing from the outbox\n"
+        assert "--origin" in restored.run("restore", "reconcile", *BILLING, "--destination", "log", "--log", log.url, "--origin", "typo", status=1).err
 
 
 def test_a_restored_log_numbers_above_every_cursor_and_holds_its_consumers():

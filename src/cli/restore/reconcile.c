@@ -103,19 +103,30 @@ static trilha_inbox_filter filter_of(const reconciler *r) {
                                .limit = TRILHA_INBOX_ROWS_MAX};
 }
 
-static trilha_status open_inbox(reconciler *r, trilha_error *error) {
-  trilha_outbox_options where = trilha_cli_outbox_options(r->cli, r->args);
-  where.url = trilha_cli_value(r->args, "inbox");
-  where.schema = trilha_cli_value(r->args, "inbox-schema");
-  return trilha_outbox_open(&where, &r->inbox, error);
-}
-
 static trilha_status keep_acceptance(void *user, const trilha_inbox_entry *entry) {
   inbox_visit *v = user;
   v->rows++;
   v->same = trilha_text_is(entry->payload_sha256, v->digest);
   (void)snprintf(v->accepted_at, sizeof v->accepted_at, "%.*s", (int)entry->accepted_at.size, entry->accepted_at.data);
   return TRILHA_OK;
+}
+
+/* A mistyped consumer would look like a destination that has received nothing. */
+static trilha_status open_inbox(reconciler *r, trilha_error *error) {
+  trilha_outbox_options where = trilha_cli_outbox_options(r->cli, r->args);
+  where.url = trilha_cli_value(r->args, "inbox");
+  where.schema = trilha_cli_value(r->args, "inbox-schema");
+  const trilha_inbox_filter anybody = {.limit = 1}, named = {.consumer = filter_of(r).consumer, .limit = 1};
+  inbox_visit v = {.r = r};
+  trilha_status status = trilha_outbox_open(&where, &r->inbox, error);
+  if (status == TRILHA_OK) status = trilha_inbox_list(r->inbox, &named, keep_acceptance, &v, error);
+  if (status != TRILHA_OK || v.rows > 0) return status;
+  status = trilha_inbox_list(r->inbox, &anybody, keep_acceptance, &v, error);
+  if (status != TRILHA_OK || v.rows == 0) return status;
+  return trilha_error_set(error, TRILHA_NOT_FOUND, "RECONCILE_NO_MATCH",
+                          "the inbox holds nothing for the consumer %s: pass a name from `trilha inbox list` as "
+                          "--consumer, or skip this destination if it never received a message",
+                          named.consumer.data);
 }
 
 static trilha_status ask_inbox(reconciler *r, trilha_text id, trilha_error *error) {
@@ -159,7 +170,17 @@ static trilha_status open_log(reconciler *r, trilha_error *error) {
   trilha_options options = trilha_cli_options(r->cli);
   options.store_url = trilha_cli_value(r->args, "log");
   options.keyring = NULL;
-  return trilha_open(&options, &r->log, error);
+  const trilha_events_filter any = {.origem = trilha_cli_text(r->args, "origin"), .limite = 1, .without_total = true};
+  trilha_events_page *page = NULL;
+  trilha_status status = trilha_open(&options, &r->log, error);
+  if (status != TRILHA_OK || any.origem.data == NULL) return status;
+  status = trilha_events_query(r->log, &any, &page, error);
+  if (status == TRILHA_OK && page->count == 0)
+    status =
+        trilha_error_set(error, TRILHA_NOT_FOUND, "RECONCILE_NO_MATCH",
+                         "the log holds no event of the origin %s: correct --origin, or leave it out", any.origem.data);
+  trilha_events_page_free(page);
+  return status;
 }
 
 static trilha_status ask_log(reconciler *r, trilha_text id, trilha_error *error) {

@@ -378,6 +378,8 @@ static trilha_status exchange_batch(trilha_pg_store *s, trilha_pg_connection *c,
   const trilha_pg_step step = {.sql = one ? trilha_sql_postgres_event_append_one : trilha_sql_postgres_event_append,
                                .parameters = &p};
   status = trilha_pg_run(c, &step, 1, deadline, &answer, &reach, err);
+  if (status != TRILHA_OK && strcmp(err->code, "SEQUENCE_BEHIND") == 0)
+    trilha_pg_disconnect(c); /* a new session moves it */
   if (status != TRILHA_OK) return judge_outcome(status, reach, err);
   if (m.stay) c->settled = true;
   size_t missing = 0;
