@@ -733,10 +733,10 @@ DECLARE
 BEGIN
     IF p_action = 'started' THEN
         LOCK TABLE core.consumer_lease IN SHARE ROW EXCLUSIVE MODE;
-        PERFORM setval('core.fencing_token', greatest(nextval('core.fencing_token'), (extract(epoch FROM clock_timestamp()) * 1000000)::bigint));
-        UPDATE core.consumer_lease l SET holder = 'trilha restore', token = nextval('core.fencing_token'),
-            expires_at = CASE WHEN l.grupo LIKE 'live %' THEN '-infinity' ELSE '9999-12-31 00:00:00+00' END::timestamptz;
-        UPDATE core.dead_letter_lease SET token = nextval('core.fencing_token'), expires_at = '-infinity';
+        -- A consumer that was working when the backup was taken did not crash, so it uses no attempt.
+        UPDATE core.consumer_lease l SET holder = 'trilha restore', token = core.fencing_token_next(), working_token = NULL, running_sequence = NULL,
+            running_since = NULL, expires_at = CASE WHEN l.grupo LIKE 'live %' THEN '-infinity' ELSE '9999-12-31 00:00:00+00' END::timestamptz;
+        UPDATE core.dead_letter_lease SET token = core.fencing_token_next(), expires_at = '-infinity', last_attempt = false;
         SELECT e.criado_em INTO newest FROM core.event_log e ORDER BY e.sequence_number DESC LIMIT 1;
         newest := coalesce((SELECT s.newest_at FROM core.restore_state() s), newest);
     ELSIF p_action = 'finished' THEN

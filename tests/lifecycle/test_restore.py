@@ -204,7 +204,9 @@ def test_a_restored_log_numbers_above_every_cursor_and_holds_its_consumers():
         first, second = scene.backup("first"), scene.backup("second")
         cursor = app.publish(3)[-1]
 
+        first.sql("UPDATE {core}consumer_lease SET working_token = token")  # as a consumer that runs during the backup leaves it
         first.restore("begin")
+        assert first.number("SELECT count(working_token) FROM {core}consumer_lease") == 0
         consumer = first.start(*consume, "--lease", "1", stderr="consumer.log")
         scene.callback(consumer.communicate)
         scene.callback(consumer.kill)
@@ -218,8 +220,16 @@ def test_a_restored_log_numbers_above_every_cursor_and_holds_its_consumers():
         trail = parsed(first.run("audit", "list", "--entity", "restore", "--json").out)
         assert [(row["action"], row["metadata"]["reason"]) for row in trail] == [("trilha.restore.started", "test"), ("trilha.restore.finished", "test")]
 
-        second.restore("begin")  # the same backup once more
-        assert second.publish(1)[0] > number
+        [(colony,)] = second.sql("SELECT schema_name FROM {core}colony_schema")
+        second.sql(f"UPDATE {colony}{'_' if second.is_sqlite else '.'}consumer_offset SET last_sequence = {cursor}")  # a cursor that was not restored
+        assert [row["state"] for row in second.restore("begin")["log"]["invalid_cursors"]] == ["cursor-ahead"]
+        assert "D-4 pedido.criado: cursor-ahead" in second.run("restore", "status").out
+        [again] = second.publish(1)
+        assert again > number, "a second restore of one backup must not reuse the numbers of the first"
+        second.run("consumers", "repair", "--colony", "D-4", "--reason", "test")
+        assert second.restore("finish")["log"]["invalid_cursors"] == []
+        second.run(*consume, "--once")
+        assert str(again) in (scene.folder.path / "seen").read_text()
 
 
 def test_grants_leases_and_reported_sequences_are_settled_by_finish():
@@ -250,6 +260,9 @@ def test_grants_leases_and_reported_sequences_are_settled_by_finish():
         assert app.run(*reconcile, "--exec", "sh", "-c", """cat >/dev/null; echo '{"says":"Unknown"}'""").out.startswith(f"{one} Unknown\n{two} Unknown\n2 ")
         report = app.run(*reconcile, "--received", "-", stdin=f"{lost},5000\r\n\n{one}").out
         assert report == f"{one} Received\n{two} Unknown\n{lost} Missing\n2 unsettled, 1 missing from the outbox\n"
+
+        app.run("outbox", "discard", one, *BILLING, "--destination", "erp", "--reason", "it has no inbox")
+        assert [lane["message_id"] for lane in lanes(app)] == [two]
 
         assert "--grants" in app.run("restore", "finish", "--reason", "test", status=1).err
         service("revoke", "left")

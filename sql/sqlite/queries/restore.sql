@@ -16,8 +16,9 @@ FROM (SELECT 1) LEFT JOIN core_restore_step o ON o.action = 'started'
 -- Consumers are held by taking their leases; they wait for them as for another process. Reads the lease tables whole.
 UPDATE core_fencing SET token = max(token + 1, :now_us) WHERE :action = 'started';
 UPDATE core_consumer_lease SET holder = 'trilha restore', token = (SELECT token FROM core_fencing), boot_id = :boot_id,
+    working_token = NULL, running_sequence = NULL, running_since_us = NULL,
     boot_us = CASE WHEN grupo LIKE 'live %' THEN 0 ELSE 1 << 62 END WHERE :action = 'started';
-UPDATE core_dead_letter_lease SET token = (SELECT token FROM core_fencing), boot_us = 0 WHERE :action = 'started';
+UPDATE core_dead_letter_lease SET token = (SELECT token FROM core_fencing), boot_us = 0, last_attempt = 0 WHERE :action = 'started';
 UPDATE core_consumer_lease SET boot_us = 0 WHERE holder = 'trilha restore' AND :action = 'finished';
 INSERT INTO sqlite_sequence (name, seq) SELECT 'core_event_log', 0 WHERE NOT EXISTS (SELECT 1 FROM sqlite_sequence WHERE name = 'core_event_log');
 UPDATE sqlite_sequence SET seq = max(seq, :next_sequence - 1, (SELECT coalesce(max(sequence_number), 0) FROM core_event_log)) WHERE name = 'core_event_log';
