@@ -110,7 +110,7 @@ requests: ## a million requests of the API on each store: the server's memory st
 	@bench/record bench/results/serve_memory.json bench/serve build-bench/trilha build-bench/bench/serve_direct --memory 1000000
 
 # The pages show what was measured last; $(1): what is summed up at the end.
-SHOWN = status=$$?; bench/figures docs/performance.md && bench/plots && bench/summary $(1) && exit $$status
+SHOWN = status=$$?; bench/figures docs/performance.md && bench/figures README.md && bench/figures LEIA-ME.md && bench/plots && bench/summary $(1) && exit $$status
 
 bench: ## run the benchmarks (at most 15 minutes; T=NAME: one)
 	@test -f build-bench/build.ninja || meson setup build-bench -Dtests=false --buildtype=release >/dev/null

@@ -38,8 +38,9 @@ def test_readme_program_compiles_without_a_warning():
 
 
 def test_the_page_on_performance_shows_the_stored_results():
-    done = subprocess.run([ROOT / "bench/figures", "--check", ROOT / "docs/performance.md"], stderr=subprocess.PIPE, text=True, check=False)
-    assert done.returncode == 0, done.stderr
+    for page in ("docs/performance.md", "README.md", "LEIA-ME.md"):
+        done = subprocess.run([ROOT / "bench/figures", "--check", ROOT / page], stderr=subprocess.PIPE, text=True, check=False)
+        assert done.returncode == 0, done.stderr
 
 
 def test_the_plots_of_the_benchmarks_show_the_stored_results():
