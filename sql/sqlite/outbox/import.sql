@@ -10,8 +10,10 @@ SELECT count(*) FROM pragma_table_info(?1) WHERE name = ?2 COLLATE NOCASE;
 FROM {{table}} AS f WHERE 1{{conditions}}
 
 -- name: condition
--- A value is compared as text, and NULL is equal to NULL.
- AND CAST(f.{{column}} AS TEXT) IS ?{{number}}
+-- A value is compared as text, and NULL is equal to NULL. SQLite has no booleans: applications store 1 and 0, or 't' and 'f'.
+ AND (CAST(f.{{column}} AS TEXT) IS ?{{number}} OR ?{{number}} IS CASE lower(CAST(f.{{column}} AS TEXT))
+    WHEN '1' THEN 'true' WHEN 't' THEN 'true' WHEN 'true' THEN 'true' WHEN '0' THEN 'false' WHEN 'f' THEN 'false' WHEN 'false' THEN 'false'
+    ELSE CAST(f.{{column}} AS TEXT) END)
 
 -- name: field_column
 CAST(f.{{column}} AS TEXT)

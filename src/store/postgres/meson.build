@@ -72,6 +72,7 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261225030000_inbox_purge_marks.sql',
     '../../../sql/postgres/outbox/20261225030050_outbox_sequence_guards.sql',
     '../../../sql/postgres/outbox/20261225030100_outbox_restore.sql',
+    '../../../sql/postgres/outbox/20261225080000_outbox_import_booleans.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
