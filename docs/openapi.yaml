@@ -20,8 +20,8 @@ paths:
         - {name: tipo, in: query, schema: {type: string}}
         - {name: origem, in: query, schema: {type: string}}
         - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
-        - {name: timestamp_inicio, in: query, schema: {$ref: '#/components/schemas/Time'}, description: inclusive}
-        - {name: timestamp_fim, in: query, schema: {$ref: '#/components/schemas/Time'}, description: inclusive}
+        - {name: timestamp_inicio, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: inclusive}
+        - {name: timestamp_fim, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: inclusive}
         - {name: sequence_inicio, in: query, schema: {type: integer, minimum: 0}, description: inclusive}
         - {name: sequence_fim, in: query, schema: {type: integer, minimum: 1}, description: inclusive}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: above 500 it is lowered to 500}
@@ -187,8 +187,8 @@ paths:
         - {name: action, in: query, schema: {type: string}}
         - {name: entity, in: query, schema: {type: string}}
         - {name: entity_id, in: query, schema: {type: string}}
-        - {name: from, in: query, schema: {type: string}, description: a date (its midnight in UTC) or a time; inclusive}
-        - {name: to, in: query, schema: {type: string}, description: a date (its midnight in UTC) or a time; inclusive}
+        - {name: from, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: inclusive}
+        - {name: to, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: inclusive}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}}
         - {name: apos, in: query, schema: {type: integer, minimum: 0}}
       responses:
@@ -692,6 +692,7 @@ components:
   schemas:
     Id: {type: string, pattern: '^[0-9A-Fa-f]{8}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{12}$'}
     Time: {type: string, pattern: '^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(Z|[+-][0-9]{2}:[0-9]{2})$'}
+    Moment: {type: string, examples: ['2026-06-15T10:30:00Z'], description: 'a time with Z or an offset, a date (its midnight in UTC), now, or a duration before now such as 1h'}
     Sequence: {type: string, pattern: '^[0-9]+$'}
     Place: {type: string, minLength: 1, maxLength: 2200, description: where a list goes on; its form is Trilha's own}
     Next: {type: [string, 'null'], pattern: '^[0-9]+$'}
@@ -998,7 +999,7 @@ components:
         reason: {type: string, minLength: 1, maxLength: 2000}
         tenant: {type: string, minLength: 1, maxLength: 255}
         code: {type: string, minLength: 1, maxLength: 255}
-        before: {$ref: '#/components/schemas/Time'}
+        before: {$ref: '#/components/schemas/Moment'}
         limit: {type: integer, minimum: 1}
         dry_run: {type: boolean, default: true}
     OutboxDiscardMany:
@@ -1012,7 +1013,7 @@ components:
         reason: {type: string, minLength: 1, maxLength: 2000}
         tenant: {type: string, minLength: 1, maxLength: 255}
         code: {type: string, minLength: 1, maxLength: 255}
-        before: {$ref: '#/components/schemas/Time'}
+        before: {$ref: '#/components/schemas/Moment'}
         limit: {type: integer, minimum: 1}
         dry_run: {type: boolean, default: true}
         reconciliation: {type: string, minLength: 1, maxLength: 2000}

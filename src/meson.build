@@ -1,6 +1,7 @@
 # Each room is a static library whose dependencies are the ones that src/ROOMS allows it.
 subdir('base')
 subdir('late')
+subdir('input')
 subdir('json')
 subdir('schema')
 subdir('store')

@@ -13,6 +13,7 @@
 #include "access/token_internal.h"
 #include "base/error.h"
 #include "base/hash.h"
+#include "input/input.h"
 #include "json/json.h"
 
 enum { RSA_BITS_LEAST = 2048, RSA_BITS_MOST = 8192, EC_BYTES = 32, SECRET_LEAST = 32, NUMBER_MOST = 1024 + 8 };
@@ -297,7 +298,7 @@ trilha_status trilha_key_file_read(const char *path, trilha_buffer *ret_text, bo
     if (fd >= 0) close(fd);
     return status;
   }
-  *ret_private = (about.st_mode & (S_IRWXG | S_IRWXO)) == 0;
+  *ret_private = trilha_input_is_private(&about);
   ssize_t n = 1;
   while (n > 0 && ret_text->size <= TRILHA_KEY_FILE_MAX && trilha_buffer_reserve(ret_text, 4096)) {
     n = read(fd, ret_text->data + ret_text->size, 4096);
@@ -306,7 +307,10 @@ trilha_status trilha_key_file_read(const char *path, trilha_buffer *ret_text, bo
   int failed = errno;
   close(fd);
   if (n < 0) return trilha_error_set_errno(err, TRILHA_IO, "KEY_FILE", failed, "cannot read %s", path);
-  return trilha_buffer_check(ret_text, err);
+  trilha_status status = trilha_buffer_check(ret_text, err);
+  /* An oversized file was read only in part; it stays oversized, so that the caller refuses it. */
+  return status == TRILHA_OK && ret_text->size <= TRILHA_KEY_FILE_MAX ? trilha_input_decode(ret_text, path, err)
+                                                                      : status;
 }
 
 trilha_status trilha_keys_add_file(trilha_keys *keys, const char *path, trilha_error *err) {
@@ -320,6 +324,6 @@ trilha_status trilha_keys_add_file(trilha_keys *keys, const char *path, trilha_e
   for (size_t i = before; status == TRILHA_OK && i < keys->count; i++)
     if (keys->items[i].secret != NULL && !is_private)
       status = trilha_error_set(err, TRILHA_DENIED, "KEY_FILE_OPEN_TO_OTHERS",
-                                "%s holds a shared secret and others may read it: chmod 600 %s", path, path);
+                                "%s holds a shared secret and others may read it: " TRILHA_INPUT_PRIVATE_FIX, path);
   return status;
 }

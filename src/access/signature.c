@@ -5,6 +5,7 @@
 
 #include "access/token.h"
 #include "base/error.h"
+#include "input/input.h"
 
 static const char prefix[] = "whsec_";
 
@@ -139,6 +140,6 @@ trilha_status trilha_signer_read(const char *path, trilha_buffer *ret_text, tril
   if (status == TRILHA_OK) status = trilha_buffer_check(ret_text, err);
   if (status == TRILHA_OK && !is_private)
     status = trilha_error_set(err, TRILHA_DENIED, "KEY_FILE_OPEN_TO_OTHERS",
-                              "%s may be read by others: chmod 600, and use other secrets", path);
+                              "%s may be read by others: " TRILHA_INPUT_PRIVATE_FIX ", and use other secrets", path);
   return status;
 }

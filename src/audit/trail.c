@@ -4,8 +4,9 @@
 #include "audit/audit.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/moment.h"
 
-enum { LIST_DEFAULT = 100, LIST_MAX = 500, READ_MS = 30000, DATE_SIZE = 10 };
+enum { LIST_DEFAULT = 100, LIST_MAX = 500, READ_MS = 30000 };
 
 typedef struct gathered {
   trilha_arena arena;
@@ -13,13 +14,9 @@ typedef struct gathered {
   size_t count;
 } gathered;
 
-/* "2026-06-15" is its midnight in UTC; else a date and time as everywhere (ruling R28). */
-static bool parse_moment(trilha_text text, int64_t *ret_us) {
-  char whole[DATE_SIZE + 11];
-  if (text.size != DATE_SIZE) return trilha_timestamp_parse(text, ret_us);
-  memcpy(whole, text.data, DATE_SIZE);
-  memcpy(whole + DATE_SIZE, "T00:00:00Z", 11);
-  return trilha_timestamp_parse(trilha_text_of(whole), ret_us);
+static trilha_status read_bound(trilha_text text, const char *name, int64_t *ret_us, trilha_error *err) {
+  if (text.data == NULL || trilha_moment_parse(text, trilha_clock_wall_us(), ret_us)) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "%s must be %s", name, trilha_moment_expected(text));
 }
 
 static trilha_status compile(const trilha_audit_filter *f, trilha_audit_query *query, trilha_error *err) {
@@ -29,10 +26,9 @@ static trilha_status compile(const trilha_audit_filter *f, trilha_audit_query *q
                                 .from_us = INT64_MIN,
                                 .to_us = INT64_MAX,
                                 .after_id = f->after_id};
-  if ((f->from.data != NULL && !parse_moment(f->from, &query->from_us)) ||
-      (f->to.data != NULL && !parse_moment(f->to, &query->to_us)))
-    return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID",
-                            "from and to are dates (2026-06-15) or times with Z or an offset");
+  trilha_status status = read_bound(f->from, "from", &query->from_us, err);
+  if (status == TRILHA_OK) status = read_bound(f->to, "to", &query->to_us, err);
+  if (status != TRILHA_OK) return status;
   if (f->after_id < 0 || f->limite < 0)
     return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "ids and limits must not be negative");
   return TRILHA_OK;

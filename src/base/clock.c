@@ -249,7 +249,7 @@ bool trilha_timestamp_parse(trilha_text text, int64_t *ret_us) {
   int64_t days, fraction_us = 0, offset;
   unsigned hour, minute, second = 0;
   int rest = -2;
-  if (c.at == NULL || !read_date(&c, &days) || !read_char(&c, 't', 'T')) return false;
+  if (c.at == NULL || !read_date(&c, &days) || !(read_char(&c, 't', 'T') || read_char(&c, ' ', ' '))) return false;
   if (!read_number(&c, 2, &hour) || !read_char(&c, ':', ':') || !read_number(&c, 2, &minute)) return false;
   if (read_char(&c, ':', ':') && (!read_number(&c, 2, &second) || !read_fraction(&c, &fraction_us, &rest)))
     return false;

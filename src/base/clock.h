@@ -55,9 +55,9 @@ trilha_deadline trilha_deadline_earlier(trilha_deadline a, trilha_deadline b);
 
 /* --- timestamps (ruling R3) --------------------------------------------------------------------------- */
 
-/* ISO-8601 date and time with 'Z' or an offset; seconds and fraction optional; 't' and 'z' in lower case accepted, a
- * space instead of T is not. Full precision down to microseconds (further digits are rounded half away from
- * 2000-01-01). Leap second 60 only at 23:59:60Z. False for anything else and for years outside 0001–9999. */
+/* ISO-8601 date and time with 'Z' or an offset; seconds and fraction optional; 't' and 'z' in lower case accepted, and
+ * a space instead of T. Full precision down to microseconds (further digits are rounded half away from 2000-01-01).
+ * Leap second 60 only at 23:59:60Z. False for anything else and for years outside 0001–9999. */
 bool trilha_timestamp_parse(trilha_text text, int64_t *ret_us);
 /* To 1/100 s as PostgreSQL's timestamptz(2) rounds: half away from its epoch 2000-01-01T00:00Z. False when the year
  * leaves 0001–9999. */

@@ -1,5 +1,6 @@
 /* bus/columns: steps 2 and 3, defaults and formats (rulings R2, R3, R4). */
 #include "base/error.h"
+#include "base/moment.h"
 #include "base/semver.h"
 #include "base/uuid.h"
 #include "bus/bus_internal.h"
@@ -52,7 +53,9 @@ static trilha_status timestamp(trilha_text text, trilha_event_row *row, trilha_e
   int64_t us = trilha_clock_wall_us();
   if (text.data != NULL && !trilha_timestamp_parse(text, &us))
     return bad(err, "TIMESTAMP_INVALID", "timestamp",
-               "an ISO-8601 date and time with Z or an offset, such as 2026-06-15T10:30:00Z");
+               trilha_timestamp_lacks_offset(text)
+                   ? TRILHA_MOMENT_WITH_OFFSET
+                   : "an ISO-8601 date and time with Z or an offset, such as 2026-06-15T10:30:00Z");
   if (!trilha_timestamp_round_centis(us, &row->timestamp_us))
     return bad(err, "TIMESTAMP_INVALID", "timestamp", "in the years 0001 to 9999");
   return TRILHA_OK;

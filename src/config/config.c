@@ -48,15 +48,21 @@ typedef struct origin_text {
   const trilha_yaml_map *map; /* NULL: no lines */
 } origin_text;
 
-/* A name that the schema does not list is told in words: "false schema" helps nobody. */
-static trilha_text text_of(const trilha_violation *v) {
+/* An unknown name and a failed pattern are explained in words: "false schema" helps nobody. */
+static trilha_text text_of(const trilha_json_document *rules, const trilha_violation *v) {
+  if (trilha_text_is(v->keyword, "pattern")) {
+    trilha_text parent = {v->schema_pointer.data, v->schema_pointer.size - strlen("/pattern")};
+    trilha_text allowed =
+        trilha_json_member_string(trilha_json_pointer_find(rules->values, parent), "patternErrorMessage");
+    if (allowed.data != NULL) return allowed;
+  }
   return trilha_text_is(v->keyword, "additionalProperties") || trilha_text_is(v->keyword, "false schema")
              ? TRILHA_TEXT("is no setting")
              : v->text;
 }
 
-static void tell_violation(loading *l, const trilha_json_document *document, const origin_text *o,
-                           const trilha_violation *v) {
+static void tell_violation(loading *l, const trilha_json_document *rules, const trilha_json_document *document,
+                           const origin_text *o, const trilha_violation *v) {
   trilha_yaml_place place = {0};
   const trilha_json_value *value = trilha_json_pointer_find(document->values, v->instance_pointer);
   /* A collection lies where its first scalar does. */
@@ -67,7 +73,8 @@ static void tell_violation(loading *l, const trilha_json_document *document, con
   trilha_buffer_init(&pointer, 0);
   trilha_buffer_add_text(&pointer, o->pointer_before);
   trilha_buffer_add_text(&pointer, v->instance_pointer);
-  trilha_config_problem problem = {o->source, place.line, place.column, trilha_buffer_text(&pointer), text_of(v)};
+  trilha_config_problem problem = {o->source, place.line, place.column, trilha_buffer_text(&pointer),
+                                   text_of(rules, v)};
   tell(l, &problem);
 }
 
@@ -81,7 +88,7 @@ static trilha_status validate(loading *l, const trilha_json_document *rules, con
     trilha_violations found = {0};
     status = trilha_schema_report(schema, document, NULL, false, l->scratch, &found, l->err);
     for (size_t i = 0; status == TRILHA_OK && i < found.count; i++)
-      if (!found.items[i].in_branch) tell_violation(l, document, o, &found.items[i]);
+      if (!found.items[i].in_branch) tell_violation(l, rules, document, o, &found.items[i]);
     if (status == TRILHA_OK) status = TRILHA_INVALID;
   }
   trilha_schema_free(schema);
@@ -107,6 +114,13 @@ static trilha_status keep(loading *l, trilha_setting setting, const trilha_json_
     trilha_config_problem problem = {
         trilha_setting_name(setting), 0, 0, {NULL, 0}, TRILHA_TEXT("must be written with digits alone")};
     tell(l, &problem);
+    return TRILHA_INVALID;
+  }
+  if (setting == TRILHA_SETTING_STORE && origin == TRILHA_ORIGIN_FILE &&
+      trilha_store_url_kind(trilha_json_text(value)) == TRILHA_STORE_KIND_UNKNOWN) {
+    tell(l,
+         &(trilha_config_problem){l->sources->path, 0, 0, TRILHA_TEXT("/store"),
+                                  TRILHA_TEXT("must be sqlite:PATH or postgresql://…; a variable is written ${NAME}")});
     return TRILHA_INVALID;
   }
   trilha_config_value *kept = &l->config->values[setting];
@@ -176,6 +190,25 @@ static trilha_status take_document(loading *l, trilha_text json, const trilha_ya
   return status;
 }
 
+static void report_unexpanded(void *user, const trilha_config_problem *problem) {
+  tell(user, problem);
+}
+
+static trilha_status take_expanded(loading *l, trilha_text json, const trilha_yaml_map *map) {
+  trilha_json_document *document = NULL;
+  trilha_status status = trilha_json_parse(json, &TRILHA_JSON_LIMITS, &document, NULL, l->err);
+  if (status != TRILHA_OK) return status;
+  TRILHA_BUFFER_SCOPED expanded = {.max = TRILHA_YAML_JSON_BYTES_MAX};
+  trilha_yaml_map places = {0};
+  trilha_config_expansion job = {l->sources, l->schema->values, document,          map,
+                                 &expanded,  &places,           report_unexpanded, l};
+  status = trilha_config_expand(&job, l->err);
+  trilha_json_document_free(document);
+  if (status == TRILHA_OK) status = take_document(l, trilha_buffer_text(&expanded), &places);
+  trilha_yaml_map_done(&places);
+  return status;
+}
+
 static trilha_status take_file(loading *l) {
   if (l->sources->yaml.data == NULL || says_nothing(l->sources->yaml)) return TRILHA_OK;
   TRILHA_BUFFER_SCOPED json;
@@ -184,7 +217,7 @@ static trilha_status take_file(loading *l) {
   trilha_error own = {0};
   trilha_status status = trilha_yaml_to_json(l->sources->yaml, &json, &map, &own);
   if (status == TRILHA_OK) {
-    status = take_document(l, trilha_buffer_text(&json), &map);
+    status = take_expanded(l, trilha_buffer_text(&json), &map);
   } else {
     trilha_config_problem problem = {l->sources->path, 0, 0, {NULL, 0}, trilha_text_of(own.text)};
     trilha_error_copy(l->err, &own);
@@ -203,7 +236,7 @@ static bool is_whole(const char *text) {
 }
 
 /* A list is written with commas. What is no number where one is wanted becomes a string, which the schema refuses. */
-static void write_value(trilha_buffer *out, const char *text, trilha_text type) {
+void trilha_config_write_value(trilha_buffer *out, const char *text, trilha_text type) {
   bool is_boolean = strcmp(text, "true") == 0 || strcmp(text, "false") == 0;
   if ((trilha_text_is(type, "integer") && is_whole(text)) || (trilha_text_is(type, "boolean") && is_boolean)) {
     trilha_buffer_add_string(out, text);
@@ -238,7 +271,7 @@ static trilha_status take_text(loading *l, trilha_setting setting, const char *t
     tell(l, &problem);
     return TRILHA_INVALID;
   }
-  write_value(&json, text, trilha_json_member_string(rules, "type"));
+  trilha_config_write_value(&json, text, trilha_json_member_string(rules, "type"));
   trilha_json_write(&rules_json, rules);
   trilha_json_limits limits = TRILHA_JSON_LIMITS;
   trilha_status status = trilha_buffer_check(&json, l->err);
@@ -252,12 +285,14 @@ static trilha_status take_text(loading *l, trilha_setting setting, const char *t
   return status;
 }
 
+bool trilha_config_uses(const trilha_config_sources *sources, trilha_text section) {
+  return sources->part == NULL || trilha_text_is(section, sources->part);
+}
+
 /* The setting's own variable, else the shared one; an empty one is as good as none. */
 static const char *variable_of(const trilha_config_sources *sources, trilha_setting s, const char **ret_source) {
-  const char *names[] = {trilha_settings[s].variable, trilha_settings[s].shared}, *part = sources->part;
-  size_t size = part == NULL ? 0 : strlen(part);
-  if (sources->environment == NULL) return NULL;
-  if (part != NULL && (strncmp(trilha_settings[s].name, part, size) != 0 || trilha_settings[s].name[size] != '.'))
+  const char *names[] = {trilha_settings[s].variable, trilha_settings[s].shared}, *name = trilha_settings[s].name;
+  if (sources->environment == NULL || !trilha_config_uses(sources, (trilha_text){name, strcspn(name, ".")}))
     return NULL;
   for (size_t i = 0; i < 2 && names[i] != NULL; i++) {
     const char *text = sources->environment(names[i]);
@@ -265,6 +300,11 @@ static const char *variable_of(const trilha_config_sources *sources, trilha_sett
     if (text != NULL && text[0] != '\0') return text;
   }
   return NULL;
+}
+
+bool trilha_config_is_overridden(const trilha_config_sources *sources, trilha_setting setting) {
+  const char *variable = NULL;
+  return sources->flags[setting] != NULL || variable_of(sources, setting, &variable) != NULL;
 }
 
 /* Every setting is looked at, so that all problems are told at once. */

@@ -53,6 +53,7 @@ typedef enum trilha_setting {
   TRILHA_SETTING_OTLP_TIMEOUT_MS,
   TRILHA_SETTING_OTLP_QUEUE_MAX,
   TRILHA_SETTING_OTLP_FLUSH_MS,
+  TRILHA_SETTING_KEYRING,
   TRILHA_SETTING_COUNT
 } trilha_setting;
 
@@ -79,7 +80,10 @@ typedef struct trilha_config_sources {
   const char *path;                        /* its name, for messages */
   char *(*environment)(const char *name);  /* getenv, or a test's; NULL: none */
   const char *flags[TRILHA_SETTING_COUNT]; /* as on the command line; NULL: not given */
-  const char *part; /* "telemetry": of the environment only settings below this name are looked at; NULL: all */
+  const char *part; /* a top-level name such as "telemetry": other sections are not read or validated; NULL: all */
+  /* The sources that the command works on; a variable that only others use may be unset. None: all of them. */
+  const trilha_text *source_names;
+  size_t source_name_count;
   trilha_config_report report; /* called for every problem; may be NULL */
   void *user;
 } trilha_config_sources;

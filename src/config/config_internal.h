@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "config/config.h"
+#include "config/yaml.h"
 #include "json/json.h"
 
 typedef struct trilha_setting_row {
@@ -33,6 +34,26 @@ struct trilha_config {
 /* sources.c. From a valid document's `sources` (NULL: none), with the schema's defaults. INVALID (SOURCE_TWICE). */
 trilha_status trilha_config_take_sources(trilha_config *config, const trilha_json_value *schema,
                                          const trilha_json_value *sources, trilha_error *err) TRILHA_MUST_USE;
+/* Whether the top-level section of this name is read. */
+bool trilha_config_uses(const trilha_config_sources *sources, trilha_text section);
+/* Whether a flag or an environment variable gives the setting. */
+bool trilha_config_is_overridden(const trilha_config_sources *sources, trilha_setting setting);
+/* Writes the text of a variable or flag as a JSON value of the schema's `type`. */
+void trilha_config_write_value(trilha_buffer *out, const char *text, trilha_text type);
+
+typedef struct trilha_config_expansion {
+  const trilha_config_sources *sources;
+  const trilha_json_value *schema;
+  const trilha_json_document *document; /* the file */
+  const trilha_yaml_map *map;
+  trilha_buffer *out; /* receives the expanded file as JSON */
+  trilha_yaml_map *out_map;
+  trilha_config_report report; /* called for each variable that cannot be expanded */
+  void *user;
+} trilha_config_expansion;
+/* variables.c. Expands ${NAME} in values and drops unused sections. INVALID: problems were reported. */
+trilha_status trilha_config_expand(const trilha_config_expansion *job, trilha_error *err) TRILHA_MUST_USE;
+
 /* user:password@ and every parameter of a URL hidden. */
 void trilha_config_show_url(trilha_text url, trilha_buffer *out);
 

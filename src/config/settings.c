@@ -3,6 +3,7 @@
 
 const trilha_setting_row trilha_settings[TRILHA_SETTING_COUNT] = {
     [TRILHA_SETTING_STORE] = {"store", "TRILHA_STORE"},
+    [TRILHA_SETTING_KEYRING] = {"keyring", "TRILHA_KEYRING"},
     [TRILHA_SETTING_DEAD_LETTERS_ALERT_AT] = {"dead_letters.alert_at", "TRILHA_DEAD_LETTERS_ALERT_AT"},
     [TRILHA_SETTING_ALERTS_COMMAND] = {"serve.alerts.command", "TRILHA_SERVE_ALERTS_COMMAND"},
     [TRILHA_SETTING_ALERTS_QUOTA_MS] = {"serve.alerts.quota_ms", "TRILHA_SERVE_ALERTS_QUOTA_MS"},

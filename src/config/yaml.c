@@ -3,6 +3,7 @@
  * on what aliases can grow to. */
 #include "config/yaml.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #include "base/error.h"
@@ -46,17 +47,22 @@ typedef struct conversion {
   key *keys; /* open addressing, capacity a power of two */
   size_t key_count, key_capacity;
   uint64_t seed, serials;
-  uint32_t line, column; /* of the event at hand, from 1 */
-  unsigned documents;
+  uint32_t line, column;       /* of the event at hand, from 1 */
+  unsigned documents, written; /* begun, and those of them that are not empty */
+  uint32_t document_line;
+  bool several; /* documents are allowed */
   bool ended;
 } conversion;
 
 /* --- errors ------------------------------------------------------------------------------------------------ */
 
 static trilha_status refuse(conversion *c, trilha_status status, const char *code, const char *why) {
-  const char *pointer = c->path.size == 0 ? "" : c->path.data;
-  return trilha_error_set(c->err, status, code, "line %u, column %u%s%s%s: %s", c->line, c->column,
-                          c->path.size == 0 ? "" : ", at \"", pointer, c->path.size == 0 ? "" : "\"", why);
+  enum { POINTER_SHOWN = 160 }; /* bytes; a longer pointer would crowd the cause out of the message */
+  if (c->path.size == 0)
+    return trilha_error_set(c->err, status, code, "line %u, column %u: %s", c->line, c->column, why);
+  size_t shown = c->path.size <= POINTER_SHOWN ? c->path.size : trilha_utf8_boundary(c->path.data, POINTER_SHOWN);
+  return trilha_error_set(c->err, status, code, "line %u, column %u, at \"%.*s%s\": %s", c->line, c->column, (int)shown,
+                          c->path.data, shown < c->path.size ? "…" : "", why);
 }
 
 static trilha_status invalid(conversion *c, const char *code, const char *why) {
@@ -73,18 +79,21 @@ static trilha_status check_size(conversion *c) {
 
 /* --- places -------------------------------------------------------------------------------------------------- */
 
-static trilha_status note_place(conversion *c) {
-  trilha_yaml_map *map = c->map;
-  if (map == NULL) return TRILHA_OK;
+bool trilha_yaml_map_add(trilha_yaml_map *map, trilha_yaml_place place) {
   if (map->count == map->capacity) {
     size_t capacity = map->capacity == 0 ? 64 : 2 * map->capacity;
     trilha_yaml_place *places = realloc(map->places, capacity * sizeof *places);
-    if (places == NULL) return trilha_error_no_memory(c->err);
+    if (places == NULL) return false;
     map->places = places;
     map->capacity = capacity;
   }
-  map->places[map->count++] = (trilha_yaml_place){c->out->size - c->out_start, c->line, c->column};
-  return TRILHA_OK;
+  map->places[map->count++] = place;
+  return true;
+}
+
+static trilha_status note_place(conversion *c) {
+  trilha_yaml_place place = {c->out->size - c->out_start, c->line, c->column};
+  return c->map == NULL || trilha_yaml_map_add(c->map, place) ? TRILHA_OK : trilha_error_no_memory(c->err);
 }
 
 void trilha_yaml_map_done(trilha_yaml_map *map) {
@@ -166,6 +175,14 @@ static bool at_key(const conversion *c) {
 
 /* A value begins: its comma and its pointer. */
 static trilha_status begin_value(conversion *c) {
+  if (c->depth == 0 && c->written++ != 0) {
+    if (!c->several) {
+      c->line = c->document_line;
+      c->column = 1;
+      return invalid(c, "YAML_DOCUMENTS", "more than one document in this file; remove the '---' or split the file");
+    }
+    trilha_buffer_add_char(c->out, '\n');
+  }
   if (c->depth != 0) {
     frame *f = &c->frames[c->depth - 1];
     if (f->mapping) {
@@ -237,6 +254,7 @@ static trilha_status take_scalar(conversion *c, struct fy_event *event) {
   trilha_text text = text_of(event->scalar.value), tag = text_of(event->scalar.tag);
   bool plain = fy_token_scalar_style(event->scalar.value) == FYSS_PLAIN;
   if (!trilha_utf8_valid(text.data, text.size)) return invalid(c, "YAML_UTF8", "an escape makes what is not UTF-8");
+  if (c->depth == 0 && plain && text.size == 0 && tag.data == NULL) return TRILHA_OK; /* an empty document */
   size_t number = 0;
   if (at_key(c)) {
     if (event->scalar.anchor != NULL) return invalid(c, "YAML_KEY", "a key has no anchor here");
@@ -321,7 +339,10 @@ static trilha_status take_event(conversion *c, struct fy_event *event) {
       c->ended = true;
       return TRILHA_OK;
     case FYET_DOCUMENT_START:
-      return c->documents++ == 0 ? TRILHA_OK : invalid(c, "YAML_DOCUMENTS", "more than one document in this file");
+      c->documents++;
+      c->document_line = c->line;
+      c->anchor_count = 0;
+      return TRILHA_OK;
     case FYET_SCALAR:
       return take_scalar(c, event);
     case FYET_ALIAS:
@@ -373,11 +394,16 @@ static trilha_status convert(conversion *c, trilha_text yaml, struct fy_diag *di
   }
   trilha_status status = TRILHA_OK;
   struct fy_event *event;
+  errno = 0;
   while (status == TRILHA_OK && (event = fy_parser_parse(parser)) != NULL) {
     status = take_event(c, event);
     fy_parser_event_free(parser, event);
   }
-  if (status == TRILHA_OK && !c->ended) status = syntax_error(c, diag);
+  /* libfyaml reports a failed allocation like a syntax error. */
+  if (status == TRILHA_OK && !c->ended)
+    status = errno == ENOMEM ? trilha_error_no_memory(c->err) : syntax_error(c, diag);
+  if (status == TRILHA_OK && c->documents > 0 && c->written == 0)
+    status = write_scalar(c, TRILHA_TEXT(""), TRILHA_YAML_NULL);
   if (status == TRILHA_OK && c->documents == 0)
     status = trilha_error_set(c->err, TRILHA_INVALID, "YAML_EMPTY", "there is no document in this file");
   fy_parser_destroy(parser);
@@ -411,14 +437,15 @@ static trilha_status read_with_library(conversion *c, trilha_text yaml) {
   return status;
 }
 
-trilha_status trilha_yaml_to_json(trilha_text yaml, trilha_buffer *out, trilha_yaml_map *map, trilha_error *err) {
-  if (yaml.size >= 3 && memcmp(yaml.data, "\xEF\xBB\xBF", 3) == 0) yaml.data += 3, yaml.size -= 3;
+static trilha_status to_json(trilha_text yaml, bool several, trilha_buffer *out, trilha_yaml_map *map,
+                             trilha_error *err) {
   conversion *c = calloc(1, sizeof *c);
   if (c == NULL) return trilha_error_no_memory(err);
   c->out = out;
   c->out_start = out->size;
   c->map = map;
   c->err = err;
+  c->several = several;
   trilha_status status =
       trilha_random_bytes(&c->seed, sizeof c->seed) ? check_bytes(c, yaml) : trilha_error_no_memory(err);
   if (status == TRILHA_OK) status = read_with_library(c, yaml);
@@ -428,4 +455,39 @@ trilha_status trilha_yaml_to_json(trilha_text yaml, trilha_buffer *out, trilha_y
   free(c->keys);
   free(c);
   return status;
+}
+
+/* libfyaml scans a whole flow collection before it returns the first event of it, at some hundred bytes a token, so the
+ * depth limit would come after the memory is spent. Where the brackets look too deep, the text up to there is converted
+ * alone. Only the parser can tell whether they are inside a scalar or a comment; after a false alarm the next trial is
+ * twice as long, which keeps the total linear. */
+static trilha_status check_depth(trilha_text yaml, bool several, trilha_error *err) {
+  size_t depth = 0, next_trial = 0;
+  for (size_t i = 0; i < yaml.size && yaml.size <= TRILHA_YAML_BYTES_MAX; i++) {
+    char b = yaml.data[i];
+    if ((b == ']' || b == '}') && depth > 0) depth--;
+    if ((b != '[' && b != '{') || ++depth <= TRILHA_YAML_DEPTH_MAX || i < next_trial) continue;
+    TRILHA_BUFFER_SCOPED unused = {0};
+    trilha_error own = {0};
+    trilha_status status = to_json((trilha_text){yaml.data, i + 1}, several, &unused, NULL, &own);
+    if (status == TRILHA_LIMIT || status == TRILHA_NO_MEMORY) return trilha_error_copy(err, &own);
+    next_trial = 2 * i;
+  }
+  return TRILHA_OK;
+}
+
+static trilha_status checked_to_json(trilha_text yaml, bool several, trilha_buffer *out, trilha_yaml_map *map,
+                                     trilha_error *err) {
+  if (yaml.size >= 3 && memcmp(yaml.data, "\xEF\xBB\xBF", 3) == 0) yaml.data += 3, yaml.size -= 3;
+  trilha_status status = check_depth(yaml, several, err);
+  return status == TRILHA_OK ? to_json(yaml, several, out, map, err) : status;
+}
+
+trilha_status trilha_yaml_to_json(trilha_text yaml, trilha_buffer *out, trilha_yaml_map *map, trilha_error *err) {
+  return checked_to_json(yaml, false, out, map, err);
+}
+
+trilha_status trilha_yaml_documents_to_json(trilha_text yaml, trilha_buffer *out, trilha_yaml_map *map,
+                                            trilha_error *err) {
+  return checked_to_json(yaml, true, out, map, err);
 }

@@ -4,7 +4,7 @@
  * Plain scalars follow the core schema of YAML 1.2 and keep their digits: `yes`, `on` and `1_000` are strings, 1.10
  * stays 1.10, 0x1F becomes 31. What JSON cannot say (.inf, .nan, other tags), what two readers read differently
  * (duplicate keys, keys that are no scalars, merge keys) and more than one document are refused with line, column and
- * pointer. Thread-safe; nothing recurses.
+ * pointer. Empty documents are skipped. Thread-safe; nothing recurses.
  */
 #ifndef TRILHA_CONFIG_YAML_H
 #define TRILHA_CONFIG_YAML_H
@@ -37,6 +37,11 @@ typedef struct trilha_yaml_map {
  * NO_MEMORY; UNSUPPORTED (LIBRARY_MISSING). Texts name line, column and pointer, never a value. */
 trilha_status trilha_yaml_to_json(trilha_text yaml, trilha_buffer *out, trilha_yaml_map *map,
                                   trilha_error *err) TRILHA_MUST_USE;
+/* The same for a file of several documents: each becomes one line of JSON, with a line feed between two. */
+trilha_status trilha_yaml_documents_to_json(trilha_text yaml, trilha_buffer *out, trilha_yaml_map *map,
+                                            trilha_error *err) TRILHA_MUST_USE;
+/* Appends a place; offsets must not decrease. False without memory. */
+bool trilha_yaml_map_add(trilha_yaml_map *map, trilha_yaml_place place);
 void trilha_yaml_map_done(trilha_yaml_map *map);
 /* For a process that goes on when it has read its configuration: the library that reads YAML leaves its memory, unless
  * a conversion is under way. The next one loads it again. Thread-safe. */

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/moment.h"
 #include "base/uuid.h"
 #include "eventlog/eventlog_internal.h"
 
@@ -56,8 +57,8 @@ static trilha_status filter_uuid(trilha_text text, const char *name, bool *ret_h
 static trilha_status filter_timestamp(trilha_text text, const char *name, bool *ret_has, int64_t *ret_us,
                                       trilha_error *err) {
   if (text.data == NULL) return TRILHA_OK;
-  if (!trilha_timestamp_parse(text, ret_us))
-    return bad_filter(err, name, "an ISO-8601 date and time with Z or an offset, such as 2026-06-15T10:30:00Z");
+  if (!trilha_moment_parse(text, trilha_clock_wall_us(), ret_us))
+    return bad_filter(err, name, trilha_moment_expected(text));
   *ret_has = true;
   return TRILHA_OK;
 }

@@ -2,6 +2,7 @@
 rooms_of_library = [
   lib_base,
   lib_late,
+  lib_input,
   lib_json,
   lib_schema,
   lib_store,

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/moment.h"
 #include "base/uuid.h"
 #include "json/json.h"
 #include "outbox/outbox.h"
@@ -21,6 +22,14 @@ static trilha_status read_time(trilha_text text, int64_t absent, int64_t *ret_us
   if (text.data == NULL || trilha_timestamp_parse(text, ret_us)) return TRILHA_OK;
   return trilha_error_set(error, TRILHA_INVALID, "TIMESTAMP_INVALID",
                           "a time is written as ISO-8601 with Z or an offset");
+}
+
+/* The upper bound of a selection, which may also be a date or a duration. */
+static trilha_status read_bound(trilha_text text, int64_t *ret_us, trilha_error *error) {
+  *ret_us = INT64_MAX;
+  if (text.data == NULL || trilha_moment_parse(text, trilha_clock_wall_us(), ret_us)) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_INVALID, "TIMESTAMP_INVALID", "before must be %s",
+                          trilha_moment_expected(text));
 }
 
 trilha_status trilha_outbox_check_who(trilha_text user, trilha_text reason, trilha_error *error) {
@@ -55,7 +64,7 @@ trilha_status trilha_outbox_lanes(trilha_outbox *outbox, const trilha_outbox_lan
   if (asked.limit <= 0) asked.limit = LANES_DEFAULT;
   if (asked.limit > TRILHA_OUTBOX_LANES_MAX) asked.limit = TRILHA_OUTBOX_LANES_MAX;
   trilha_status status = check_state(asked.status, error);
-  if (status == TRILHA_OK) status = read_time(asked.failed_before, INT64_MAX, &before_us, error);
+  if (status == TRILHA_OK) status = read_bound(asked.failed_before, &before_us, error);
   return status == TRILHA_OK ? outbox->store->op->lanes(outbox->store, &asked, before_us, visit, user, error) : status;
 }
 

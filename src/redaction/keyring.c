@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "input/input.h"
 #include "redaction/redaction_internal.h"
 
 /* Changing either text makes every stored token and digest unrecognisable: add a version, never edit. */
@@ -124,9 +125,9 @@ trilha_status trilha_keyring_check_mode(int fd, const char *shown, trilha_error 
     return trilha_error_set_errno(err, TRILHA_IO, "KEYRING_IO", errno, "cannot examine keyring %s", shown);
   if (!S_ISREG(st.st_mode))
     return trilha_error_set(err, TRILHA_DENIED, "KEYRING_MODE", "keyring %s is not a regular file", shown);
-  if ((st.st_mode & 077) != 0)
+  if (!trilha_input_is_private(&st))
     return trilha_error_set(err, TRILHA_DENIED, "KEYRING_MODE",
-                            "keyring %s may be read or written by others (mode %04o): set it to 0600", shown,
+                            "keyring %s may be read or written by others (mode %04o): " TRILHA_INPUT_PRIVATE_FIX, shown,
                             (unsigned)(st.st_mode & 07777));
   return TRILHA_OK;
 }
@@ -138,7 +139,7 @@ trilha_status trilha_keyring_read_fd(int fd, const char *shown, trilha_buffer *o
     ssize_t n = read(fd, out->data + out->size, TRILHA_KEYRING_BYTES_MAX + 1 - out->size);
     if (n < 0 && errno == EINTR) continue;
     if (n < 0) return trilha_error_set_errno(err, TRILHA_IO, "KEYRING_IO", errno, "cannot read keyring %s", shown);
-    if (n == 0) return TRILHA_OK;
+    if (n == 0) return trilha_input_decode(out, shown, err);
     out->size += (size_t)n;
     if (out->size > TRILHA_KEYRING_BYTES_MAX)
       return trilha_error_set(err, TRILHA_INVALID, "KEYRING_INVALID", "keyring %s is larger than 65,536 bytes", shown);
@@ -186,7 +187,10 @@ static trilha_status read_source(const char *source, trilha_buffer *out, trilha_
                             "a keyring is given as file:PATH, env:NAME or credential:NAME");
   trilha_text scheme = {source, (size_t)(colon - source)};
   if (trilha_text_is(scheme, "file")) return read_path(colon + 1, true, out, err);
-  if (trilha_text_is(scheme, "env")) return read_environment(colon + 1, out, err);
+  if (trilha_text_is(scheme, "env")) {
+    trilha_status status = read_environment(colon + 1, out, err);
+    return status == TRILHA_OK ? trilha_input_decode(out, source, err) : status;
+  }
   if (trilha_text_is(scheme, "credential")) return read_credential(colon + 1, out, err);
   return trilha_error_set(err, TRILHA_USAGE, "KEYRING_SOURCE",
                           "a keyring is given as file:PATH, env:NAME or credential:NAME");

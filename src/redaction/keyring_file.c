@@ -96,14 +96,22 @@ static trilha_status sync_directory(const char *path, trilha_error *err) {
   return status;
 }
 
-static trilha_status replace(const char *path, trilha_text content, trilha_error *err) {
+/* A keyring that root shares with a service's group stays readable for that group. */
+static bool keep_group_access(int old_fd, int fd) {
+  struct stat old;
+  if (fstat(old_fd, &old) != 0) return false;
+  return (old.st_mode & S_IRGRP) == 0 ||
+         (fchown(fd, (uid_t)-1, old.st_gid) == 0 && fchmod(fd, old.st_mode & 0640) == 0);
+}
+
+static trilha_status replace(const char *path, int old_fd, trilha_text content, trilha_error *err) {
   TRILHA_BUFFER_SCOPED temporary = {0};
   trilha_buffer_add_format(&temporary, "%s.XXXXXX", path);
   trilha_status status = trilha_buffer_check(&temporary, err);
   if (status != TRILHA_OK) return status;
   int fd = mkostemp(temporary.data, O_CLOEXEC); /* mode 0600 */
   if (fd < 0) return io_error(err, "write beside", path);
-  bool written = write_all(fd, content) && fsync(fd) == 0;
+  bool written = keep_group_access(old_fd, fd) && write_all(fd, content) && fsync(fd) == 0;
   int why = errno;
   if (close(fd) != 0 && written) written = false, why = errno;
   if (written && rename(temporary.data, path) != 0) written = false, why = errno;
@@ -145,7 +153,7 @@ trilha_status trilha_keyring_add(trilha_text path, trilha_text kid, trilha_error
   if (status != TRILHA_OK) return status;
   trilha_buffer content = {0};
   status = new_content(fd, terminated.data, kid, &content, err);
-  if (status == TRILHA_OK) status = replace(terminated.data, trilha_buffer_text(&content), err);
+  if (status == TRILHA_OK) status = replace(terminated.data, fd, trilha_buffer_text(&content), err);
   trilha_keyring_wipe(&content);
   close(fd);
   return status;

@@ -41,7 +41,7 @@ static void timestamp_refuses_what_is_not_an_iso_date_time_with_offset(void **st
                                     "2026",
                                     "2026-06-15",
                                     "2026-06-15T10:30:00",
-                                    "2026-06-15 10:30:00Z",
+                                    "2026-06-15  10:30:00Z",
                                     "2026-06-15T10Z",
                                     "2026-6-15T10:30:00Z",
                                     "2026-06-15T10:30:00.Z",

@@ -56,7 +56,7 @@ def test_wrong_numbers_are_usage_errors():
 
 def test_wrong_times_and_ids_are_refused():
     with Store() as store:
-        for words in (("events", "list", "--from", "2026-06-15"), ("events", "list", "--to", "2026-06-15T10:00:00"),
+        for words in (("events", "list", "--from", "2026-06-15T10:00"), ("events", "list", "--to", "2026-06-15T10:00:00"),
                       ("events", "show", "x"), ("events", "trace", "x"), ("events", "list", "--correlation-id", "x")):
             outcome = store.run(*words)
             assert outcome.status in (1, 2, 3) and outcome.out == "" and outcome.err.startswith("trilha: "), (words, outcome)

@@ -112,7 +112,7 @@ MISTAKES = [
     (["events", "show", "1"], "", 2, "event_id must be a UUID", "such as " + UUID),
     (["events", "show", UUID], "", 1, "Evento não encontrado", "'trilha events list' shows what there is"),
     (["events", "list", "--limit", "many"], "", 2, "wants a whole number", "see 'trilha events list --help'"),
-    (["audit", "list", "--from", "yesterday"], "", 2, "from and to are dates", "2026-06-15"),
+    (["audit", "list", "--from", "yesterday"], "", 2, "--from 'yesterday' must be", "2026-06-15"),
     # Delivery.
     (["consume", "--colony", "D-4", "--type", "a.b", "--once"], "", 2, "say what handles the events", "--exec PROGRAM"),
     (["consume", "--colony", "D-4", "--once", "--exec", "cat"], "", 2, "option --type is needed", "see 'trilha consume --help'"),

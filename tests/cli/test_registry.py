@@ -169,7 +169,7 @@ def test_yaml_mistakes_are_located():
         assert outcome.status == 3 and "twice.yaml, line 2" in outcome.err and "YAML_DUPLICATE_KEY" in outcome.err, outcome
         store.write("number.yaml", "tipo: a.b\nversao: 1.0\nschema: {}\n")
         outcome = store.run("registry", "apply", "number.yaml")
-        assert outcome.status == 3 and "quote it" in outcome.err, outcome
+        assert outcome.status == 3 and "1.0.0" in outcome.err, outcome
 
 
 def test_schema_without_a_redaction_rule_is_refused():

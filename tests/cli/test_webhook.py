@@ -332,7 +332,7 @@ def test_wrong_options_are_said_and_a_secret_is_never_shown():
     with Producer() as producer:
         write_secret(producer, "bad", "whsec_bm90bG9uZ2Vub3VnaA==")
         write_secret(producer, "empty", "\n")
-        write_secret(producer, "open", SECRETS[0], 0o640)
+        write_secret(producer, "open", SECRETS[0], 0o644)
         for words, said in ((("ftp://x/",), "http"), (("http://x/", "--secret-file", "bad"), "whsec_"), (("http://x/", "--secret-file", "empty"), "--secret-file"),
                             (("http://x/", "--allow-network", "10.0.0.1/8"), "10.0.0.0/8"), (("http://x/", "--secret-file", "none"), "none"), (("http://x/", "--secret-file", "open"), "chmod 600"),
                             (("http://x/", "--stdout"), "--webhook")):

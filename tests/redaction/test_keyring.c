@@ -53,7 +53,7 @@ static void keyring_file_that_others_may_read_is_refused(void **state) {
   scratch *s = *state;
   trilha_keyring *keyring = NULL;
   trilha_error err;
-  static const mode_t bad[] = {0640, 0604, 0620, 0602, 0601, 0610, 0777};
+  static const mode_t bad[] = {0660, 0650, 0604, 0620, 0602, 0601, 0610, 0777};
   for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
     write_file(s->path, "k1:" KEY_A "\n", bad[i]);
     assert_int_equal(load(s->source, &keyring, &err), TRILHA_DENIED);

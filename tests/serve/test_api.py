@@ -48,6 +48,7 @@ def test_filters_combine_and_both_ends_are_included():
             answer = server.get("/api/events?" + query)
             assert answer.status == 200, (query, answer)
             return answer.json()["total"]
+        assert total("timestamp_inicio=2026-06-15&timestamp_fim=now") == total("") and total("timestamp_fim=2026-06-15") == 0
         assert total("timestamp_inicio=2026-06-15T10:00:02Z&timestamp_fim=2026-06-15T07:00:05-03:00") == 4
         assert total("sequence_inicio=3&sequence_fim=5") == 3 and total("sequence_inicio=0") == 12
         assert total("origem=app") == 2 and total("correlacao_id=" + CORRELATION.upper()) == 2
@@ -63,7 +64,7 @@ def test_a_limit_above_500_is_lowered_and_others_are_refused():
         assert [row["sequence_number"] for row in page["linhas"]] == ["4", "5"] and page["deslocamento"] == 3
         for query in ("limite=0", "limite=-1", "limite=x", "limite=", "limite=1.5", "limite=1e2", "limite=+1",
                       "limite=99999999999999999999", "deslocamento=-1", "sequence_fim=0", "sequence_inicio=a",
-                      "timestamp_inicio=2026-06-15", "timestamp_fim=yesterday", "correlacao_id=x", "unknown=1",
+                      "timestamp_inicio=2026-06-15T10:00:00", "timestamp_fim=yesterday", "correlacao_id=x", "unknown=1",
                       "limite=1&limite=2", "tipo=%", "tipo=%zz", "tipo=%00", "tipo=%ff", "apos=1&deslocamento=1"):
             answer = server.get("/api/events?" + query)
             assert answer.status == 400 and answer.headers["content-type"] == PROBLEM, (query, answer)

@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "trilha/trilha.h"
 
@@ -92,7 +93,7 @@ typedef struct trilha_cli_option {
   trilha_cli_kind kind;
   bool repeats;
   int minimum;
-  const char *argument; /* as shown in help, e.g. "UUID" */
+  const char *argument; /* as shown in help, e.g. "UUID"; "TIME" also selects trilha_cli_resolve_times() */
   trilha_cli_words help;
 } trilha_cli_option;
 
@@ -113,7 +114,8 @@ enum { /* trilha_cli_verb.shared: which of the shared options it takes besides -
        TRILHA_CLI_KEYRING = 2,
        TRILHA_CLI_JSON = 4,
        TRILHA_CLI_DRY_RUN = 8,
-       TRILHA_CLI_TOP = 16 /* --version, which stands for a command */
+       TRILHA_CLI_TOP = 16,         /* --version, which stands for a command */
+       TRILHA_CLI_WHOLE_CONFIG = 32 /* no option: the subcommand loads and validates the whole configuration itself */
 };
 
 enum { TRILHA_CLI_EXAMPLES_MAX = 5, TRILHA_CLI_OPERANDS_ANY = 1 << 20 };
@@ -146,6 +148,7 @@ bool trilha_cli_noun_exists(const char *noun);
 typedef struct trilha_cli_given {
   const trilha_cli_option *option;
   const char *value;
+  char time[TRILHA_TIMESTAMP_SIZE]; /* holds the value of a TIME option that was typed as a date or a duration */
 } trilha_cli_given;
 
 struct trilha_cli_args {
@@ -161,6 +164,11 @@ struct trilha_cli_args {
  * for and shown
  * (*ret_status says which). */
 bool trilha_cli_parse(trilha_cli *cli, int argc, char **argv, trilha_cli_args *ret_args, int *ret_status);
+/* Rewrites each TIME option as an ISO 8601 timestamp (times.c). Returns the exit status. */
+int trilha_cli_resolve_times(trilha_cli *cli, trilha_cli_args *args);
+/* Takes the store and the keyring from the configuration file, unless a flag or variable gave them (serve/config.c).
+ * Returns the exit status. */
+int trilha_cli_apply_config(trilha_cli *cli, const trilha_cli_args *args);
 void trilha_cli_args_done(trilha_cli_args *args);
 bool trilha_cli_has(const trilha_cli_args *args, const char *name);
 /* The (first) value, or NULL. */
@@ -195,7 +203,12 @@ struct trilha_cli {
   bool of_outbox;                  /* the verb works on a producer's outbox, whose rights are duties */
   unsigned width;                  /* columns of the terminal */
   char user[64];                   /* the login, for audit rows */
-  const char *store_url, *keyring; /* as given or from the environment; NULL: default */
+  const char *store_url, *keyring; /* from a flag, the environment or the configuration file; NULL: default */
+  const char *config_path;         /* NULL: there is no configuration file */
+  bool config_ignored;             /* its optional sections are not read */
+  bool store_applied;              /* its `store` was read */
+  bool config_named;               /* by --config or TRILHA_CONFIG, and not just found in the current folder */
+  char *configured_store, *configured_keyring; /* owned copies of the file's values */
   const trilha_cli_verb *verb;
   trilha_cli_progress progress;
 };
@@ -244,8 +257,10 @@ int trilha_cli_open(trilha_cli *cli, trilha **ret_handle);
 /* Who runs the program, for the audit trail: the login name, else "uid N". */
 trilha_text trilha_cli_user(char *room, size_t room_size);
 
-/* Reads a whole file ("-": standard input), at most `max` bytes (LIMIT, code FILE_TOO_LARGE). `ret_text` is initialised
- * by the call. */
+/* Reads a whole file ("-": standard input), at most `max` bytes (LIMIT, code FILE_TOO_LARGE). `ret_bytes` is
+ * initialised by the call. */
+trilha_status trilha_cli_read_bytes(const char *path, size_t max, trilha_buffer *ret_bytes, trilha_error *error);
+/* The same for text: returns UTF-8 without a byte order mark, and `max` applies to that form. */
 trilha_status trilha_cli_read_file(const char *path, size_t max, trilha_buffer *ret_text, trilha_error *error);
 
 /* SIGINT and SIGTERM ask to stop (interrupt.c): the first sets this flag, a second one ends the process as usual. */

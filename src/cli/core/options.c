@@ -117,7 +117,7 @@ static int give(parse *p, const trilha_cli_option *o, const char *value) {
   }
   int status = check_value(p, o, value);
   if (status != TRILHA_EXIT_OK) return status;
-  p->args->given[p->args->given_count++] = (trilha_cli_given){o, value};
+  p->args->given[p->args->given_count++] = (trilha_cli_given){.option = o, .value = value};
   if (strcmp(o->name, "help") == 0) p->help = true;
   return TRILHA_EXIT_OK;
 }
@@ -265,6 +265,8 @@ bool trilha_cli_parse(trilha_cli *cli, int argc, char **argv, trilha_cli_args *r
   *ret_status = check_shared(&p);
   if (*ret_status == TRILHA_EXIT_OK) *ret_status = check_operands(&p);
   settle_shared(&p);
+  if (*ret_status == TRILHA_EXIT_OK) *ret_status = trilha_cli_resolve_times(cli, ret_args);
+  if (*ret_status == TRILHA_EXIT_OK) *ret_status = trilha_cli_apply_config(cli, ret_args);
   return *ret_status == TRILHA_EXIT_OK;
 }
 

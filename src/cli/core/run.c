@@ -48,6 +48,8 @@ int trilha_cli_done(trilha_cli *cli, int status) {
   trilha_cli_flush(&cli->err);
   trilha_cli_output_done(&cli->out);
   trilha_cli_output_done(&cli->err);
+  free(cli->configured_store);
+  free(cli->configured_keyring);
   return status;
 }
 

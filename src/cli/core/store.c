@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "cli/core/messages.h"
 #include "cli/serve/serve_internal.h"
+#include "input/input.h"
 
 static void add_styled(trilha_buffer *line, const trilha_cli *cli, const char *code) {
   if (cli->err.colour) trilha_buffer_add_string(line, code);
@@ -65,11 +66,12 @@ trilha_options trilha_cli_options(trilha_cli *cli) {
 }
 
 int trilha_cli_open(trilha_cli *cli, trilha **ret_handle) {
-  trilha_options options = trilha_cli_options(cli);
   trilha_config *config = NULL;
   trilha_error error = {0};
-  int code = trilha_cli_load_telemetry(cli, &config);
+  int code = trilha_cli_apply_store(cli);
+  if (code == TRILHA_EXIT_OK) code = trilha_cli_load_telemetry(cli, &config);
   if (code != TRILHA_EXIT_OK) return code;
+  trilha_options options = trilha_cli_options(cli);
   options.otlp = otlp_options(config);
   trilha_status status = trilha_open(&options, ret_handle, &error);
   trilha_config_free(config); /* opening copied what it keeps */
@@ -88,33 +90,46 @@ trilha_text trilha_cli_user(char *room, size_t room_size) {
   return trilha_text_of(room);
 }
 
-static trilha_status read_all(int fd, const char *path, size_t max, trilha_buffer *text, trilha_error *error) {
-  for (;;) {
-    if (!trilha_buffer_reserve(text, 1 << 14)) break;
-    ssize_t n = read(fd, text->data + text->size, 1 << 14);
-    if (n == 0) break;
+/* Stops reading once `text` is over the limit. Without a decoder the bytes stay as they are. */
+static trilha_status read_all(int fd, const char *path, size_t max, trilha_input_decoder *decoder, trilha_buffer *text,
+                              trilha_error *error) {
+  char chunk[1 << 14];
+  trilha_status status = TRILHA_OK;
+  for (ssize_t n = 1; n != 0 && status == TRILHA_OK && text->size <= max;) {
+    n = read(fd, chunk, sizeof chunk);
     if (n < 0 && errno == EINTR) {
-      if (*trilha_cli_interrupted()) return trilha_error_set(error, TRILHA_CANCELLED, "CANCELLED", "interrupted");
-      continue;
+      if (*trilha_cli_interrupted()) status = trilha_error_set(error, TRILHA_CANCELLED, "CANCELLED", "interrupted");
+    } else if (n < 0) {
+      status = trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", errno, "cannot read %s", path);
+    } else if (decoder != NULL) {
+      status = trilha_input_decoder_feed(decoder, (trilha_text){chunk, (size_t)n}, text, error);
+      if (status == TRILHA_INVALID) trilha_error_while(error, "reading %s", path);
+    } else {
+      trilha_buffer_append(text, chunk, (size_t)n);
+      status = trilha_buffer_check(text, error);
     }
-    if (n < 0) return trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", errno, "cannot read %s", path);
-    text->size += (size_t)n;
-    text->data[text->size] = '\0';
-    if (text->size > max) break;
   }
-  if (text->failed == TRILHA_NO_MEMORY) return trilha_error_no_memory(error);
-  if (text->size > max) {
-    return trilha_error_set(error, TRILHA_LIMIT, "FILE_TOO_LARGE", "%s is larger than %zu bytes", path, max);
-  }
-  return TRILHA_OK;
+  explicit_bzero(chunk, sizeof chunk); /* the file may be a keyring */
+  if (status != TRILHA_OK || text->size <= max) return status;
+  return trilha_error_set(error, TRILHA_LIMIT, "FILE_TOO_LARGE", "%s is larger than %zu bytes", path, max);
 }
 
-trilha_status trilha_cli_read_file(const char *path, size_t max, trilha_buffer *ret_text, trilha_error *error) {
+static trilha_status read_path(const char *path, size_t max, trilha_input_decoder *decoder, trilha_buffer *ret_text,
+                               trilha_error *error) {
   trilha_buffer_init(ret_text, 0);
   bool standard = strcmp(path, "-") == 0;
   int fd = standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
   if (fd < 0) return trilha_error_set_errno(error, TRILHA_IO, "FILE_OPEN", errno, "cannot open %s", path);
-  trilha_status status = read_all(fd, standard ? "standard input" : path, max, ret_text, error);
+  trilha_status status = read_all(fd, standard ? "standard input" : path, max, decoder, ret_text, error);
   if (!standard) close(fd);
   return status;
+}
+
+trilha_status trilha_cli_read_bytes(const char *path, size_t max, trilha_buffer *ret_bytes, trilha_error *error) {
+  return read_path(path, max, NULL, ret_bytes, error);
+}
+
+trilha_status trilha_cli_read_file(const char *path, size_t max, trilha_buffer *ret_text, trilha_error *error) {
+  trilha_input_decoder decoder = {0};
+  return read_path(path, max, &decoder, ret_text, error);
 }

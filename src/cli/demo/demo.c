@@ -496,6 +496,7 @@ static int trilha_cli_run_demo(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_buffer_init(&d.facts, 0);
   cli->store_url = "sqlite:trilha.db";
   cli->keyring = "file:trilha.keyring";
+  cli->config_ignored = true; /* a trilha.yaml in the folder that was left is not the demo's */
   if (!cli->json) trilha_cli_wrap(cli, &cli->out, trilha_cli_choose(cli, (trilha_cli_words){DEMO_WELCOME}), 0);
   bool made = trilha_demo_data_make(&d.data, (size_t)count, (uint64_t)trilha_cli_number(args, "seed", SEED));
   trilha_status outcome = made ? run_steps(&d, &error) : trilha_error_no_memory(&error);

@@ -93,7 +93,7 @@ static void look_at(search *s, trilha_text rest) {
 static trilha_status scan_one(const char *path, search *s, trilha_error *error) {
   TRILHA_BUFFER_SCOPED content;
   trilha_error own = {0};
-  trilha_status status = trilha_cli_read_file(path, FILE_BYTES_MAX, &content, &own);
+  trilha_status status = trilha_cli_read_bytes(path, FILE_BYTES_MAX, &content, &own);
   if (status != TRILHA_OK && own.os_errno == ENOENT) return TRILHA_OK; /* no WAL just now */
   if (status != TRILHA_OK) return trilha_error_copy(error, &own);
   for (size_t at = 0; at + PREFIX <= content.size; at++) {

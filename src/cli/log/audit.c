@@ -86,7 +86,7 @@ static const trilha_cli_option audit_options[] = {
      false,
      0,
      "TIME",
-     {"from this date (UTC) or time on", "desta data (UTC) ou hora em diante"}},
+     {"from this date (UTC), time or duration ago (1h) on", "desta data (UTC), hora ou duração atrás (1h) em diante"}},
     {"to",
      0,
      TRILHA_CLI_TEXT,

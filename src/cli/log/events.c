@@ -1,6 +1,7 @@
 /* cli/log/events: `trilha events list|show|trace`. */
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
+#include "cli/log/type_filter.h"
 
 static trilha_events_filter filter_of(const trilha_cli_args *args) {
   return (trilha_events_filter){
@@ -25,6 +26,7 @@ static int trilha_cli_run_events_list(trilha_cli *cli, const trilha_cli_args *ar
   if (status != TRILHA_EXIT_OK) return status;
   if (trilha_events_query(handle, &filter, &page, &error) == TRILHA_OK) {
     status = trilha_cli_show_page(cli, page);
+    if (page->total == 0) trilha_cli_warn_of_unknown_types(cli, handle, args);
     trilha_events_page_free(page);
   } else {
     status = trilha_cli_fail(cli, &error);
@@ -79,7 +81,8 @@ static const trilha_cli_option list_options[] = {
      false,
      0,
      "TIME",
-     {"happened at or after, ISO 8601 with Z or offset", "aconteceu em ou depois de, ISO 8601 com Z ou deslocamento"}},
+     {"happened at or after: a date (midnight UTC), a time with Z or offset, or a duration ago such as 1h",
+      "aconteceu em ou depois de: data (meia-noite UTC), hora com Z ou deslocamento, ou duração atrás, como 1h"}},
     {"to", 0, TRILHA_CLI_TEXT, false, 0, "TIME", {"happened at or before", "aconteceu em ou antes de"}},
     {"from-sequence",
      0,

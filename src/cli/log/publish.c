@@ -3,8 +3,10 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "cli/core/input_messages.h"
 #include "cli/core/messages.h"
 #include "cli/log/publish_internal.h"
+#include "input/records.h"
 
 /* clang-format off */
 static const trilha_cli_option publish_options[] = {
@@ -49,8 +51,8 @@ static const trilha_cli_option publish_options[] = {
      false,
      0,
      "TIME",
-     {"when it happened, ISO 8601 with Z or offset; default: now",
-      "quando aconteceu, ISO 8601 com Z ou deslocamento; padrão: agora"}},
+     {"when it happened: ISO 8601 with Z or offset, a date, or a duration ago such as 1h; default: now",
+      "quando aconteceu: ISO 8601 com Z ou deslocamento, data, ou duração atrás, como 1h; padrão: agora"}},
     {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"tenant it belongs to", "inquilino (tenant) a que pertence"}},
     {"company", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"company it belongs to", "empresa a que pertence"}},
     {"aggregate-type",
@@ -96,7 +98,8 @@ static const trilha_cli_option publish_options[] = {
      false,
      0,
      NULL,
-     {"read many whole requests, one JSON object a line", "ler muitos pedidos inteiros, um objeto JSON por linha"}},
+     {"read many whole requests: one JSON object a line, indented objects, or an array of them",
+      "ler muitos pedidos inteiros: um objeto JSON por linha, objetos indentados ou um array deles"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
@@ -125,13 +128,21 @@ static trilha_publication publication_of(const trilha_cli_args *args, trilha_tex
   };
 }
 
+static void suggest_ndjson(trilha_cli *cli, const trilha_buffer *payload) {
+  if (trilha_records_are_several(trilha_buffer_text(payload))) trilha_cli_hint(cli, SAY_USE_NDJSON);
+}
+
 static int publish_one(trilha_cli *cli, const trilha_cli_args *args, const char *path) {
   TRILHA_BUFFER_SCOPED payload;
   trilha *handle = NULL;
   trilha_error error = {0};
   trilha_publish_result result = {0};
   if (strcmp(path, "-") == 0 && isatty(STDIN_FILENO) == 1) trilha_cli_hint(cli, SAY_READING_TERMINAL);
-  if (trilha_cli_read_file(path, PAYLOAD_READ_MAX, &payload, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
+  if (trilha_cli_read_file(path, PAYLOAD_READ_MAX, &payload, &error) != TRILHA_OK) {
+    int failed = trilha_cli_fail(cli, &error);
+    suggest_ndjson(cli, &payload);
+    return failed;
+  }
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
   trilha_publication publication = publication_of(args, trilha_buffer_text(&payload));
@@ -141,6 +152,7 @@ static int publish_one(trilha_cli *cli, const trilha_cli_args *args, const char 
     trilha_cli_outcome_ok(cli, 0, &result);
   } else {
     trilha_cli_outcome_failed(cli, 0, &error, &result);
+    suggest_ndjson(cli, &payload);
     status = trilha_cli_exit_of(&error);
   }
   trilha_publish_result_done(&result);

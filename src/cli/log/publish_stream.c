@@ -5,18 +5,17 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "cli/core/lines.h"
 #include "cli/core/messages.h"
 #include "cli/log/publish_internal.h"
 
-enum { READ_SIZE = 64 << 10, LOOK_AT_STOP_MS = 500 };
+enum { LOOK_AT_STOP_MS = 500 };
 
 typedef struct stream {
   trilha_cli *cli;
   trilha *handle;
   int fd;
-  trilha_buffer input; /* bytes read, of lines not yet complete */
-  bool skipping;       /* inside a line that is too long */
-  int64_t line;        /* of the line being gathered, from 1 */
+  trilha_records records;
   trilha_cli_request *requests;
   size_t count, bytes;
   int64_t published, repeated, failed;
@@ -99,54 +98,22 @@ static void finish_batch(stream *s) {
     s->stop_status = TRILHA_EXIT_FAILED; /* nobody sees the results */
 }
 
-static bool is_empty(trilha_text line) {
-  for (size_t i = 0; i < line.size; i++) {
-    if (memchr(" \t\r", line.data[i], 3) == NULL) return false;
-  }
-  return true;
-}
-
-static void add_request(stream *s, trilha_text line) {
-  trilha_cli_request_read(s->line, line, &s->requests[s->count++]);
-  s->bytes += line.size;
-  if (s->count == TRILHA_CLI_BATCH_LINES_MAX || s->bytes >= TRILHA_CLI_BATCH_BYTES_MAX) finish_batch(s);
-}
-
-static void add_too_long(stream *s) {
-  trilha_cli_request *request = &s->requests[s->count++];
-  *request = (trilha_cli_request){.line = s->line};
-  trilha_error_set(&request->error, TRILHA_LIMIT, "LINE_TOO_LONG", "the line is longer than %zu bytes and was skipped",
-                   TRILHA_CLI_LINE_MAX);
-  if (s->count == TRILHA_CLI_BATCH_LINES_MAX) finish_batch(s);
-}
-
-static void end_line(stream *s, trilha_text line) {
-  if (s->skipping || line.size > TRILHA_CLI_LINE_MAX) {
-    if (!s->skipping) add_too_long(s);
-    s->skipping = false;
-  } else if (!is_empty(line)) {
-    add_request(s, line);
-  }
-  s->line++;
-}
-
-/* Takes the complete lines out of the input; what is left is the start of the next one. */
-static void take_lines(stream *s) {
-  size_t at = 0;
+/* Adds every complete record to the batch. */
+static void take_records(stream *s) {
   while (s->stop_status == 0) {
-    const char *start = s->input.data + at;
-    const char *end = at < s->input.size ? memchr(start, '\n', s->input.size - at) : NULL;
-    if (end == NULL) break;
-    end_line(s, (trilha_text){start, (size_t)(end - start)});
-    at = (size_t)(end - s->input.data) + 1;
+    trilha_cli_request *request = &s->requests[s->count];
+    trilha_error error = {0};
+    trilha_text record;
+    if (trilha_records_next(&s->records, &record, &error) != TRILHA_OK)
+      *request = (trilha_cli_request){.line = s->records.line, .error = error};
+    else if (record.data != NULL)
+      trilha_cli_request_read(s->records.line, record, request);
+    else
+      return;
+    s->count++;
+    s->bytes += record.size;
+    if (s->count == TRILHA_CLI_BATCH_LINES_MAX || s->bytes >= TRILHA_CLI_BATCH_BYTES_MAX) finish_batch(s);
   }
-  size_t left = s->input.size - at;
-  if (at > 0 && left > 0) memmove(s->input.data, s->input.data + at, left);
-  s->input.size = left;
-  if (left <= TRILHA_CLI_LINE_MAX && !s->skipping) return;
-  if (!s->skipping) add_too_long(s);
-  s->skipping = true;
-  s->input.size = 0;
 }
 
 /* Waits for input; publishes what is gathered rather than let it wait. False: asked to stop. */
@@ -162,32 +129,30 @@ static bool wait_for_input(stream *s) {
 }
 
 static void read_lines(stream *s) {
-  while (s->stop_status == 0 && wait_for_input(s)) {
-    if (!trilha_buffer_reserve(&s->input, READ_SIZE)) {
-      trilha_cli_say(s->cli, SAY_NO_MEMORY);
-      s->stop_status = TRILHA_EXIT_FAILED;
-      return;
-    }
-    ssize_t n = read(s->fd, s->input.data + s->input.size, READ_SIZE);
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) {
-      trilha_cli_say(s->cli, SAY_READ_FAILED, strerror(errno));
-      s->stop_status = TRILHA_EXIT_FAILED;
-    }
-    if (n <= 0) break;
-    s->input.size += (size_t)n;
-    take_lines(s);
+  while (s->stop_status == 0 && !s->records.ended && wait_for_input(s)) {
+    trilha_error error = {0};
+    trilha_status status = trilha_cli_read_records(s->fd, &s->records, &error);
+    take_records(s);
+    if (status == TRILHA_OK || status == TRILHA_CANCELLED || s->stop_status != 0) continue;
+    finish_batch(s); /* the requests before the unreadable part are complete */
+    if (status == TRILHA_IO)
+      trilha_cli_say(s->cli, SAY_READ_FAILED, strerror(error.os_errno));
+    else
+      (void)trilha_cli_fail(s->cli, &error);
+    s->stop_status = TRILHA_EXIT_FAILED;
   }
-  bool ended = s->stop_status == 0 && !*trilha_cli_interrupted();
-  if (ended && (s->input.size > 0 || s->skipping))
-    end_line(s, trilha_buffer_text(&s->input)); /* no line end at the end */
+}
+
+/* The first line that was not taken. */
+static int64_t next_line(const trilha_records *records) {
+  return records->in_record ? records->line : records->scan_line;
 }
 
 static int summary(stream *s) {
   trilha_cli *cli = s->cli;
   trilha_cli_progress_hide(cli);
   bool stopped = *trilha_cli_interrupted() || s->stop_status != 0;
-  if (stopped) trilha_cli_say(cli, SAY_STOPPED_AT_LINE, (long long)s->line);
+  if (stopped) trilha_cli_say(cli, SAY_STOPPED_AT_LINE, (long long)next_line(&s->records));
   if (stopped || !cli->json) {
     trilha_cli_flush(&cli->out);
     if (cli->dry_run) {
@@ -203,19 +168,19 @@ static int summary(stream *s) {
 }
 
 int trilha_cli_publish_stream(trilha_cli *cli, trilha *handle, int fd) {
-  stream s = {.cli = cli, .handle = handle, .fd = fd, .line = 1};
+  stream s = {.cli = cli, .handle = handle, .fd = fd};
   s.requests = calloc(TRILHA_CLI_BATCH_LINES_MAX, sizeof *s.requests);
   if (s.requests == NULL) {
     trilha_cli_say(cli, SAY_NO_MEMORY);
     return TRILHA_EXIT_FAILED;
   }
-  trilha_buffer_init(&s.input, 0);
+  trilha_records_init(&s.records, TRILHA_CLI_LINE_MAX, true);
   trilha_cli_interrupt_install();
   trilha_cli_progress_begin(cli);
   read_lines(&s);
   if (s.stop_status == 0) finish_batch(&s);
   for (size_t i = 0; i < s.count; i++) trilha_cli_request_done(&s.requests[i]);
-  trilha_buffer_done(&s.input);
+  trilha_records_done(&s.records);
   free(s.requests);
   return summary(&s);
 }

@@ -91,7 +91,7 @@ static int trilha_cli_run_registry_apply(trilha_cli *cli, const trilha_cli_args 
   trilha_cli_type_files files = {0};
   int status = TRILHA_EXIT_OK;
   for (size_t i = 0; i < args->operand_count && status == TRILHA_EXIT_OK; i++) {
-    if (trilha_cli_type_files_read(args->operands[i], &files, &error) != TRILHA_OK)
+    if (trilha_cli_type_files_read(cli, args->operands[i], &files, &error) != TRILHA_OK)
       status = trilha_cli_fail(cli, &error);
   }
   if (status == TRILHA_EXIT_OK) status = trilha_cli_open(cli, &handle);

@@ -7,7 +7,9 @@
 #include <sys/stat.h>
 
 #include "base/error.h"
+#include "cli/core/input_messages.h"
 #include "config/yaml.h"
+#include "input/input.h"
 #include "json/json.h"
 
 static const char *const member_names[] = {"tipo", "versao", "descricao", "status", "schema"};
@@ -16,15 +18,6 @@ enum { MEMBERS = sizeof member_names / sizeof member_names[0], SCHEMA = MEMBERS 
 static const char *nth_member(const void *user, size_t i) {
   (void)user;
   return i < MEMBERS ? member_names[i] : NULL;
-}
-
-static bool ends_with(const char *path, const char *ending) {
-  size_t size = strlen(path), n = strlen(ending);
-  return size > n && strcmp(path + size - n, ending) == 0;
-}
-
-static bool is_yaml(const char *path) {
-  return ends_with(path, ".yaml") || ends_with(path, ".yml");
 }
 
 static trilha_type_version *grow(trilha_cli_type_files *files, const char *path, trilha_error *error) {
@@ -61,9 +54,11 @@ static trilha_status keep(trilha_cli_type_files *files, size_t which, const tril
     text = trilha_buffer_text(&json);
   } else if (value->type == TRILHA_JSON_STRING) {
     text = trilha_json_text(value);
+  } else if (strcmp(member_names[which], "versao") == 0) {
+    return trilha_error_set(error, TRILHA_INVALID, "TYPE_MEMBER",
+                            "\"versao\" must be a string of three numbers, such as 1.0.0");
   } else {
-    return trilha_error_set(error, TRILHA_INVALID, "TYPE_MEMBER", "\"%s\" must be a string%s", member_names[which],
-                            strcmp(member_names[which], "versao") == 0 ? " (in YAML: quote it)" : "");
+    return trilha_error_set(error, TRILHA_INVALID, "TYPE_MEMBER", "\"%s\" must be a string", member_names[which]);
   }
   const char *copy = trilha_arena_copy(&files->arena, text);
   if (copy == NULL) return trilha_error_no_memory(error);
@@ -81,11 +76,25 @@ static trilha_status unknown(const trilha_json_value *key, trilha_error *error) 
   return TRILHA_INVALID;
 }
 
+/* A schema as generators write it, without the type version around it. */
+static bool is_bare_schema(const trilha_json_value *root) {
+  if (trilha_json_member(root, "schema") != NULL) return false;
+  static const char *const keywords[] = {"$schema", "$ref", "$defs", "properties", "allOf", "anyOf", "oneOf"};
+  for (size_t i = 0; i < sizeof keywords / sizeof keywords[0]; i++)
+    if (trilha_json_member(root, keywords[i]) != NULL) return true;
+  return trilha_json_is(trilha_json_member(root, "type"), "object");
+}
+
 static trilha_status take_version(trilha_cli_type_files *files, const char *path, const trilha_json_value *root,
                                   trilha_error *error) {
   trilha_text texts[MEMBERS] = {{NULL, 0}};
   if (root->type != TRILHA_JSON_OBJECT) {
     return trilha_error_set(error, TRILHA_INVALID, "TYPE_FILE", "a type version must be an object");
+  }
+  if (is_bare_schema(root)) {
+    return trilha_error_set(error, TRILHA_INVALID, "TYPE_MEMBER",
+                            "this is a JSON Schema; put it under \"schema\", beside the type's name and version: "
+                            "{\"tipo\": \"order.placed\", \"versao\": \"1.0.0\", \"schema\": {...}}");
   }
   const trilha_json_value *end = root + root->u.extent;
   for (const trilha_json_value *key = root + 1; key < end; key = trilha_json_next(key + 1)) {
@@ -121,9 +130,10 @@ static trilha_status take_document(trilha_cli_type_files *files, const char *pat
   return TRILHA_OK;
 }
 
-/* `map` is NULL unless the JSON text came from YAML: then faults are told by the place in that. */
+/* `map` is NULL unless the JSON text came from YAML: then faults are reported at their place in the YAML, and `start`
+ * is the offset of `json` in the converted text. */
 static trilha_status take_json(trilha_cli_type_files *files, const char *path, trilha_text json,
-                               const trilha_yaml_map *map, trilha_error *error) {
+                               const trilha_yaml_map *map, size_t start, trilha_error *error) {
   trilha_json_document *document = NULL;
   trilha_json_fault fault = {0};
   trilha_json_limits limits = TRILHA_JSON_LIMITS;
@@ -134,7 +144,7 @@ static trilha_status take_json(trilha_cli_type_files *files, const char *path, t
   trilha_json_document_free(document);
   if (status == TRILHA_OK) return TRILHA_OK;
   if (fault.line > 0 && map != NULL) {
-    trilha_yaml_place place = trilha_yaml_map_find(map, fault.offset);
+    trilha_yaml_place place = trilha_yaml_map_find(map, start + fault.offset);
     fault.line = place.line;
     fault.column = place.column;
   }
@@ -142,6 +152,10 @@ static trilha_status take_json(trilha_cli_type_files *files, const char *path, t
     bool placed = fault.pointer[0] != '\0';
     return trilha_error_set(error, status, own.code, "%s, line %u, column %u%s%s%s: %s", path, fault.line, fault.column,
                             placed ? ", at \"" : "", fault.pointer, placed ? "\"" : "", fault.text);
+  }
+  if (start > 0) {
+    return trilha_error_set(error, status, own.code, "%s, the document at line %u: %s", path,
+                            trilha_yaml_map_find(map, start).line, own.text);
   }
   return trilha_error_set(error, status, own.code, "%s: %s", path, own.text);
 }
@@ -151,23 +165,34 @@ static trilha_status take_yaml(trilha_cli_type_files *files, const char *path, t
   trilha_buffer_init(&json, 0);
   trilha_yaml_map map = {0};
   trilha_error own = {0};
-  trilha_status status = trilha_yaml_to_json(yaml, &json, &map, &own);
-  status = status == TRILHA_OK ? take_json(files, path, trilha_buffer_text(&json), &map, error)
-                               : trilha_error_set(error, status, own.code, "%s, %s", path, own.text);
+  trilha_status status = trilha_yaml_documents_to_json(yaml, &json, &map, &own);
+  if (status != TRILHA_OK) (void)trilha_error_set(error, status, own.code, "%s, %s", path, own.text);
+  for (size_t at = 0; status == TRILHA_OK && at < json.size;) {
+    size_t size = strcspn(json.data + at, "\n");
+    status = take_json(files, path, (trilha_text){json.data + at, size}, &map, at, error);
+    at += size + 1;
+  }
   trilha_yaml_map_done(&map);
   return status;
 }
 
 trilha_status trilha_cli_type_files_take(trilha_cli_type_files *files, const char *path, trilha_text json,
                                          trilha_error *error) {
-  return take_json(files, path, json, NULL, error);
+  return take_json(files, path, json, NULL, 0, error);
+}
+
+/* By its extension; standard input and other names by the first character. */
+static bool is_yaml(const char *path, const char *text) {
+  if (trilha_input_is_yaml(path)) return true;
+  char first = text[strspn(text, " \t\r\n")];
+  return !trilha_input_has_extension(path, ".json") && first != '{' && first != '[' && first != '\0';
 }
 
 static trilha_status read_one(const char *path, trilha_cli_type_files *files, trilha_error *error) {
   TRILHA_BUFFER_SCOPED text;
   trilha_status status = trilha_cli_read_file(path, TRILHA_CLI_TYPE_FILE_BYTES_MAX, &text, error);
   if (status != TRILHA_OK) return status;
-  if (is_yaml(path)) return take_yaml(files, path, trilha_buffer_text(&text), error);
+  if (is_yaml(path, trilha_buffer_text(&text).data)) return take_yaml(files, path, trilha_buffer_text(&text), error);
   return trilha_cli_type_files_take(files, path, trilha_buffer_text(&text), error);
 }
 
@@ -176,25 +201,38 @@ static int by_name(const FTSENT **a, const FTSENT **b) {
 }
 
 static bool is_type_file(const FTSENT *entry) {
-  return entry->fts_name[0] != '.' && (ends_with(entry->fts_name, ".json") || is_yaml(entry->fts_name));
+  const char *name = entry->fts_name;
+  return name[0] != '.' && (trilha_input_has_extension(name, ".json") || trilha_input_is_yaml(name));
 }
 
-static trilha_status read_folder(const char *path, trilha_cli_type_files *files, trilha_error *error) {
+/* Kubernetes keeps the files of a mounted volume in "..data" and a dated twin, and links to them from the top. */
+static bool is_volume_internal(const FTSENT *entry) {
+  return entry->fts_level > 0 && entry->fts_info == FTS_D && strncmp(entry->fts_name, "..", 2) == 0;
+}
+
+static trilha_status read_folder(trilha_cli *cli, const char *path, trilha_cli_type_files *files, trilha_error *error) {
+  enum { NAMED = 10 }; /* skipped files that are listed; the rest are counted */
   char *name = strdup(path), *roots[] = {name, NULL};
-  size_t before = files->count, seen = 0;
+  size_t before = files->count, seen = 0, skipped = 0;
   trilha_status status = TRILHA_OK;
   FTS *walk = name == NULL ? NULL : fts_open(roots, FTS_LOGICAL | FTS_NOCHDIR, by_name);
   for (FTSENT *entry; walk != NULL && status == TRILHA_OK && (entry = fts_read(walk)) != NULL;) {
-    if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR) {
-      status =
-          trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", entry->fts_errno, "cannot read %s", entry->fts_path);
-    } else if (entry->fts_info == FTS_F && is_type_file(entry)) {
+    int kind = entry->fts_info;
+    if (is_volume_internal(entry)) (void)fts_set(walk, entry, FTS_SKIP);
+    if (kind == FTS_D || kind == FTS_DP || kind == FTS_DC) continue;
+    if (kind == FTS_DNR || kind == FTS_ERR || (kind != FTS_F && is_type_file(entry))) {
+      int reason = kind == FTS_SLNONE ? ENOENT : kind == FTS_DEFAULT ? EINVAL : entry->fts_errno;
+      status = trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", reason, "cannot read %s", entry->fts_path);
+    } else if (!is_type_file(entry)) {
+      if (++skipped <= NAMED) trilha_cli_hint(cli, SAY_FILE_SKIPPED, entry->fts_path);
+    } else {
       status = ++seen > TRILHA_CLI_TYPE_FILES_MAX
                    ? trilha_error_set(error, TRILHA_LIMIT, "TYPE_FILES", "more than %d files below %s",
                                       TRILHA_CLI_TYPE_FILES_MAX, path)
                    : read_one(entry->fts_accpath, files, error);
     }
   }
+  if (skipped > NAMED) trilha_cli_hint(cli, SAY_MORE_FILES_SKIPPED, skipped - NAMED);
   if (walk == NULL) status = trilha_error_no_memory(error);
   if (walk != NULL) fts_close(walk);
   free(name);
@@ -204,10 +242,11 @@ static trilha_status read_folder(const char *path, trilha_cli_type_files *files,
   return status;
 }
 
-trilha_status trilha_cli_type_files_read(const char *path, trilha_cli_type_files *files, trilha_error *error) {
+trilha_status trilha_cli_type_files_read(trilha_cli *cli, const char *path, trilha_cli_type_files *files,
+                                         trilha_error *error) {
   struct stat about;
   if (strcmp(path, "-") != 0 && stat(path, &about) == 0 && S_ISDIR(about.st_mode))
-    return read_folder(path, files, error);
+    return read_folder(cli, path, files, error);
   return read_one(path, files, error);
 }
 

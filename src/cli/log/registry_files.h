@@ -16,9 +16,11 @@ typedef struct trilha_cli_type_files {
   size_t count, capacity;
 } trilha_cli_type_files;
 
-/* Reads a file (JSON, or YAML by its name: .yaml, .yml) that holds one version or a list of them, or every such file
- * below a folder. The error names the file, and line and column where there are any. */
-trilha_status trilha_cli_type_files_read(const char *path, trilha_cli_type_files *files, trilha_error *error);
+/* Reads a file (JSON, or YAML by its name: .yaml, .yml) that holds one version, a list or several YAML documents, or
+ * every such file below a folder; other files are named on standard error. The error names the file, and line and
+ * column where there are any. */
+trilha_status trilha_cli_type_files_read(trilha_cli *cli, const char *path, trilha_cli_type_files *files,
+                                         trilha_error *error);
 /* One document's versions; `path` is for messages. Used for the embedded types of the demo too. */
 trilha_status trilha_cli_type_files_take(trilha_cli_type_files *files, const char *path, trilha_text json,
                                          trilha_error *error);

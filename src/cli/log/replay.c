@@ -6,6 +6,7 @@
 #include "cli/consumer/delivery_messages.h"
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
+#include "cli/log/type_filter.h"
 
 typedef struct flow {
   trilha_cli *cli;
@@ -81,6 +82,7 @@ static int trilha_cli_run_events_replay(trilha_cli *cli, const trilha_cli_args *
   }
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
+  trilha_cli_warn_of_unknown_types(cli, handle, args);
   trilha_text *types = trilha_cli_values(args, "type", &count);
   trilha_stream_options options = {.after = trilha_cli_number(args, "after", 0),
                                    .until = trilha_cli_number(args, "until", 0),
@@ -108,6 +110,7 @@ static int trilha_cli_run_events_tail(trilha_cli *cli, const trilha_cli_args *ar
     trilha_close(handle);
     return status;
   }
+  trilha_cli_warn_of_unknown_types(cli, handle, args);
   trilha_text *types = trilha_cli_values(args, "type", &count);
   trilha_stream_options options = {
       .after = after, .types = types, .type_count = count, .follow = true, .stop = trilha_cli_interrupted()};

@@ -72,6 +72,14 @@ static uint32_t column_of(trilha_text source, size_t offset) {
 static trilha_status unknown(trilha_text source, size_t offset, trilha_text name, trilha_error *error) {
   char typed[64];
   const char *near = NULL;
+  static const char *const stored[] = {"sequence_number", "criado_em", "payload_estado"};
+  for (size_t i = 0; i < sizeof stored / sizeof stored[0]; i++) {
+    if (!trilha_text_is(name, stored[i])) continue;
+    return trilha_error_set(error, TRILHA_INVALID, "REQUEST_MEMBER_UNKNOWN",
+                            "\"%s\" is set by the log: this is a stored event, as 'events replay' prints it, and its "
+                            "payload is already redacted; to copy a log, use a backup",
+                            stored[i]);
+  }
   if (name.size > 0 && name.size < sizeof typed && trilha_text_find(name, '\0') == NULL) {
     memcpy(typed, name.data, name.size);
     typed[name.size] = '\0';
@@ -140,6 +148,17 @@ static trilha_status take_members(trilha_cli_request *request, trilha_text sourc
   return TRILHA_OK;
 }
 
+/* A fault in a request of several lines is reported at its line of the file. */
+static trilha_status parse(trilha_cli_request *request, trilha_text source) {
+  trilha_json_fault fault = {0};
+  trilha_error error = {0};
+  trilha_status status = trilha_json_parse(source, &TRILHA_JSON_LIMITS, &request->document, &fault, &error);
+  if (status == TRILHA_OK) return TRILHA_OK;
+  if (fault.line <= 1) return trilha_error_copy(&request->error, &error);
+  return trilha_error_set(&request->error, status, error.code, "line %lld, column %u: %s",
+                          (long long)request->line + fault.line - 1, fault.column, fault.text);
+}
+
 void trilha_cli_request_read(int64_t line, trilha_text text, trilha_cli_request *ret_request) {
   *ret_request = (trilha_cli_request){.line = line, .text = malloc(text.size + 1)};
   trilha_error *error = &ret_request->error;
@@ -151,8 +170,7 @@ void trilha_cli_request_read(int64_t line, trilha_text text, trilha_cli_request 
   ret_request->text[text.size] = '\0';
   trilha_text source = {ret_request->text, text.size};
   while (source.size > 0 && is_blank(source.data[source.size - 1])) source.size--;
-  trilha_json_limits limits = TRILHA_JSON_LIMITS;
-  if (trilha_json_parse(source, &limits, &ret_request->document, NULL, error) != TRILHA_OK) return;
+  if (parse(ret_request, source) != TRILHA_OK) return;
   if (ret_request->document->values[0].type != TRILHA_JSON_OBJECT) {
     trilha_error_set(error, TRILHA_INVALID, "REQUEST_NOT_OBJECT", "a request must be a JSON object");
     return;

@@ -8,15 +8,11 @@
 
 #include "base/error.h"
 #include "config/yaml.h"
-
-static bool is_yaml(const char *path) {
-  const char *dot = strrchr(path, '.');
-  return dot != NULL && (strcmp(dot, ".yaml") == 0 || strcmp(dot, ".yml") == 0);
-}
+#include "input/input.h"
 
 trilha_status trilha_cli_read_json_file(const char *path, size_t max, trilha_buffer *ret_text, trilha_error *error) {
   TRILHA_BUFFER_SCOPED yaml;
-  if (!is_yaml(path)) {
+  if (!trilha_input_is_yaml(path)) {
     trilha_buffer_init(&yaml, 0);
     return trilha_cli_read_file(path, max, ret_text, error);
   }

@@ -5,9 +5,11 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "cli/core/input_messages.h"
 #include "cli/core/lines.h"
 #include "cli/core/messages.h"
 #include "cli/log/schema_files.h"
+#include "config/yaml.h"
 #include "schema/schema.h"
 
 #define INSTANCE_BYTES_MAX TRILHA_JSON_BYTES_MAX
@@ -171,54 +173,74 @@ static void validate_text(validation *v, place at, trilha_text text) {
   tell_error(v, at, &error, NULL);
 }
 
-static bool is_blank(trilha_text line) {
-  for (size_t i = 0; i < line.size; i++)
-    if (memchr(" \t\r", line.data[i], 3) == NULL) return false;
-  return true;
-}
-
 static void cannot_read(validation *v, place at, const trilha_error *error) {
   v->failed = true;
   tell_error(v, at, error, NULL);
 }
 
 static void validate_lines(validation *v, const char *path, int fd) {
-  trilha_cli_lines lines;
-  trilha_text line;
-  trilha_status status = TRILHA_OK;
-  trilha_cli_lines_init(&lines, fd, INSTANCE_BYTES_MAX);
-  do {
+  trilha_records records;
+  trilha_records_init(&records, INSTANCE_BYTES_MAX, false);
+  while (v->cli->out.os_errno == 0) {
     trilha_error error = {0};
-    status = trilha_cli_lines_next(&lines, &line, &error);
-    place at = {path, lines.line};
-    if (status == TRILHA_LIMIT)
-      tell_error(v, at, &error, NULL);
-    else if (status != TRILHA_OK)
+    trilha_text record;
+    if (trilha_records_next(&records, &record, &error) != TRILHA_OK) {
+      tell_error(v, (place){path, records.line}, &error, NULL);
+    } else if (record.data != NULL) {
+      validate_text(v, (place){path, records.line}, record);
+    } else if (records.ended) {
+      break;
+    } else if (trilha_cli_read_records(fd, &records, &error) != TRILHA_OK) {
       cannot_read(v, (place){path, 0}, &error);
-    else if (line.data != NULL && !is_blank(line))
-      validate_text(v, at, line);
+      break;
+    }
     trilha_cli_progress_show(v->cli, v->valid + v->invalid, (trilha_cli_words){SAY_LINES});
-  } while (v->cli->out.os_errno == 0 && (status == TRILHA_LIMIT || (status == TRILHA_OK && line.data != NULL)));
-  trilha_cli_lines_done(&lines);
+  }
+  trilha_records_done(&records);
+}
+
+/* Each of several documents is reported with the line at which it starts. */
+static trilha_status validate_yaml(validation *v, const char *path, trilha_text yaml, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED json = {0};
+  trilha_yaml_map map = {0};
+  trilha_status status = trilha_yaml_documents_to_json(yaml, &json, &map, error);
+  for (size_t at = 0; status == TRILHA_OK && at < json.size;) {
+    size_t size = strcspn(json.data + at, "\n");
+    place document = {path, size == json.size ? 0 : trilha_yaml_map_find(&map, at).line};
+    validate_text(v, document, (trilha_text){json.data + at, size});
+    at += size + 1;
+  }
+  trilha_yaml_map_done(&map);
+  return status;
+}
+
+static void validate_json(validation *v, const char *path, trilha_text json) {
+  int64_t invalid = v->invalid;
+  validate_text(v, (place){path, 0}, json);
+  if (v->invalid == invalid || json.size == 0 || json.data[0] != '{' || !trilha_records_are_several(json)) return;
+  trilha_cli_flush(&v->cli->out);
+  trilha_cli_hint(v->cli, SAY_USE_JSONL);
 }
 
 static void validate_document(validation *v, const char *path) {
   TRILHA_BUFFER_SCOPED text;
   trilha_error error = {0};
   place at = {path, 0};
+  bool yaml = trilha_input_is_yaml(path);
   if (strcmp(path, "-") == 0 && isatty(STDIN_FILENO) == 1) trilha_cli_hint(v->cli, SAY_READING_TERMINAL);
-  trilha_status status = trilha_cli_read_json_file(path, INSTANCE_BYTES_MAX, &text, &error);
-  if (status == TRILHA_OK)
-    validate_text(v, at, trilha_buffer_text(&text));
-  else if (status == TRILHA_LIMIT || status == TRILHA_INVALID)
+  trilha_status status = trilha_cli_read_file(path, yaml ? TRILHA_YAML_BYTES_MAX : INSTANCE_BYTES_MAX, &text, &error);
+  if (status == TRILHA_OK && yaml)
+    status = validate_yaml(v, path, trilha_buffer_text(&text), &error);
+  else if (status == TRILHA_OK)
+    validate_json(v, path, trilha_buffer_text(&text));
+  if (status == TRILHA_LIMIT || status == TRILHA_INVALID)
     tell_error(v, at, &error, NULL);
-  else
+  else if (status != TRILHA_OK)
     cannot_read(v, at, &error);
 }
 
 static bool holds_lines(const char *path) {
-  const char *dot = strrchr(path, '.');
-  return dot != NULL && (strcmp(dot, ".jsonl") == 0 || strcmp(dot, ".ndjson") == 0);
+  return trilha_input_has_extension(path, ".jsonl") || trilha_input_has_extension(path, ".ndjson");
 }
 
 static void validate_file(validation *v, const char *path, bool lines) {

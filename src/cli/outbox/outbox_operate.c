@@ -192,7 +192,8 @@ static int trilha_cli_run_outbox_discard(trilha_cli *cli, const trilha_cli_args 
 /* --- correct ----------------------------------------------------------------------------------------------------- */
 
 static trilha_text without_last_line_feed(trilha_text text) {
-  if (text.size > 0 && text.data[text.size - 1] == '\n') text.size--;
+  if (text.size == 0 || text.data[text.size - 1] != '\n') return text;
+  text.size -= text.size > 1 && text.data[text.size - 2] == '\r' ? 2 : 1;
   return text;
 }
 

@@ -1,31 +1,12 @@
 /* cli/outbox/purge: taking settled messages and old rows of the inbox away. */
 #include "base/error.h"
+#include "base/moment.h"
 #include "cli/core/messages.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/outbox/sources.h"
 #include "sources/source_check.h"
-
-static const int64_t AGE_MS_MAX = INT64_C(36500) * 86400000;
-
-/* "30d", "12h", "90m", "45s" in milliseconds; -1: it is none. */
-static int64_t read_age(trilha_text text) {
-  static const struct {
-    char unit;
-    int64_t ms;
-  } units[] = {{'d', 86400000}, {'h', 3600000}, {'m', 60000}, {'s', 1000}};
-  int64_t value = 0;
-  if (text.size < 2) return -1;
-  for (size_t i = 0; i + 1 < text.size; i++) {
-    if (text.data[i] < '0' || text.data[i] > '9') return -1;
-    value = value * 10 + (text.data[i] - '0');
-    if (value > AGE_MS_MAX / 1000) return -1;
-  }
-  for (size_t i = 0; i < sizeof units / sizeof units[0]; i++)
-    if (text.data[text.size - 1] == units[i].unit) return value <= AGE_MS_MAX / units[i].ms ? value * units[i].ms : -1;
-  return -1;
-}
 
 /* The windows of the source (NULL: none), under what the command line says. */
 static int take_windows(trilha_cli *cli, const trilha_cli_args *args, const trilha_config_source *source,
@@ -47,8 +28,8 @@ static int take_windows(trilha_cli *cli, const trilha_cli_args *args, const tril
   }
   for (size_t i = 0; i < sizeof ages / sizeof ages[0]; i++) {
     if (!trilha_cli_has(args, ages[i].name)) continue;
-    *ages[i].ms = read_age(trilha_cli_text(args, ages[i].name));
-    if (*ages[i].ms < 0) return trilha_cli_usage(cli, SAY_AGE_INVALID, ages[i].name);
+    if (!trilha_duration_parse(trilha_cli_text(args, ages[i].name), ages[i].ms))
+      return trilha_cli_usage(cli, SAY_AGE_INVALID, ages[i].name);
   }
   return TRILHA_EXIT_OK;
 }

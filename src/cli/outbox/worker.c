@@ -147,10 +147,8 @@ static char **words_of(const trilha_cli_args *args) {
 }
 
 /* Of registered sources the log is the configuration's own store. */
-static int open_log(trilha_cli *cli, const trilha_cli_args *args, const trilha_cli_sources *sources,
-                    trilha **ret_handle) {
+static int open_log(trilha_cli *cli, const trilha_cli_args *args, trilha **ret_handle) {
   const char *producer = cli->store_url, *log = trilha_cli_value(args, "log");
-  if (log == NULL && sources->config != NULL) log = trilha_config_text(sources->config, TRILHA_SETTING_STORE).data;
   if (log != NULL) cli->store_url = log;
   int status = trilha_cli_open(cli, ret_handle);
   cli->store_url = producer;
@@ -182,7 +180,7 @@ static int open_exec(worker *w, const trilha_cli_args *args, const trilha_cli_so
 }
 
 static int open_bus(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
-  int status = open_log(w->cli, args, sources, &out->handle);
+  int status = open_log(w->cli, args, &out->handle);
   out->transport.send = trilha_send_to_bus;
   out->transport.user = out->handle;
   out->transport.guarantee = TRILHA_GUARANTEE_DURABLE;

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cli/core/input_messages.h"
+#include "cli/core/messages.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
 #include "config/yaml.h"
@@ -59,23 +61,94 @@ static int load(trilha_cli *cli, trilha_config_sources *sources, trilha_config *
   return status == TRILHA_INVALID ? TRILHA_EXIT_REFUSED : trilha_cli_fail(cli, &error);
 }
 
-static const char *named_by_environment(void) {
-  const char *path = getenv("TRILHA_CONFIG");
-  return path == NULL || path[0] == '\0' ? NULL : path;
+int trilha_cli_load_config(trilha_cli *cli, const trilha_cli_args *args, trilha_config **ret_config) {
+  trilha_config_sources sources = {.path = cli->config_path, .report = cli->json ? on_problem_json : on_problem};
+  trilha_text *names = NULL;
+  if ((cli->verb->shared & TRILHA_CLI_WHOLE_CONFIG) != 0) {
+    sources.flags[TRILHA_SETTING_STORE] = trilha_cli_value(args, "store");
+  } else {
+    sources.part = "sources";
+    sources.source_names = names = trilha_cli_values(args, "source", &sources.source_name_count);
+  }
+  int status = load(cli, &sources, ret_config);
+  free(names);
+  return status;
 }
 
-int trilha_cli_load_config(trilha_cli *cli, const trilha_cli_args *args, trilha_config **ret_config) {
-  trilha_config_sources sources = {.path = trilha_cli_value(args, "config"),
-                                   .flags = {[TRILHA_SETTING_STORE] = trilha_cli_value(args, "store")},
-                                   .report = cli->json ? on_problem_json : on_problem};
-  if (sources.path == NULL) sources.path = named_by_environment();
-  if (sources.path == NULL && access(CONFIG_DEFAULT, F_OK) == 0) sources.path = CONFIG_DEFAULT;
-  return load(cli, &sources, ret_config);
+/* Loads a section that a command can do without. A fault in a file that nobody named is a warning, because the command
+ * may have nothing to do with the service that the file configures. */
+static int load_optional(trilha_cli *cli, const char *part, trilha_config **ret_config) {
+  trilha_config_sources sources = {.path = cli->config_path, .part = part, .report = on_problem};
+  if (sources.path == NULL || cli->config_named) return load(cli, &sources, ret_config);
+  trilha_config_sources environment = {.part = part, .report = on_problem};
+  trilha_config *configured = NULL;
+  int status = load(cli, &environment, ret_config);
+  if (status != TRILHA_EXIT_OK || cli->config_ignored) return status;
+  if (load(cli, &sources, &configured) == TRILHA_EXIT_OK) {
+    trilha_config_free(*ret_config);
+    *ret_config = configured;
+  } else {
+    trilha_cli_hint(cli, SAY_CONFIG_PART_IGNORED, part, sources.path);
+    cli->config_ignored = true;
+  }
+  return TRILHA_EXIT_OK;
 }
 
 int trilha_cli_load_telemetry(trilha_cli *cli, trilha_config **ret_config) {
-  trilha_config_sources sources = {.path = named_by_environment(), .part = "telemetry", .report = on_problem};
-  return load(cli, &sources, ret_config);
+  return load_optional(cli, "telemetry", ret_config);
+}
+
+/* Copies a value that the file gave, and frees the configuration. */
+static int take_setting(trilha_cli *cli, trilha_config *take_config, trilha_setting setting, char **ret_value) {
+  bool given = trilha_config_origin(take_config, setting) == TRILHA_ORIGIN_FILE;
+  if (given) *ret_value = strdup(trilha_config_text(take_config, setting).data);
+  trilha_config_free(take_config);
+  if (!given || *ret_value != NULL) return TRILHA_EXIT_OK;
+  trilha_cli_say(cli, SAY_NO_MEMORY);
+  return TRILHA_EXIT_FAILED;
+}
+
+/* A faulty file stops the command: falling back to the default would write to the wrong store. */
+int trilha_cli_apply_store(trilha_cli *cli) {
+  if (cli->store_url != NULL || cli->config_path == NULL || cli->store_applied) return TRILHA_EXIT_OK;
+  cli->store_applied = true;
+  trilha_config_sources sources = {.path = cli->config_path, .part = "store", .report = on_problem};
+  trilha_config *config = NULL;
+  int status = load(cli, &sources, &config);
+  if (status != TRILHA_EXIT_OK) {
+    trilha_cli_hint(cli, SAY_CONFIG_NEEDED_FOR_STORE, sources.path);
+    return status;
+  }
+  status = take_setting(cli, config, TRILHA_SETTING_STORE, &cli->configured_store);
+  cli->store_url = cli->configured_store;
+  if (cli->store_url != NULL && strstr(cli->store_url, "trilha.db") == NULL && access("trilha.db", F_OK) == 0)
+    trilha_cli_hint(cli, SAY_DEFAULT_STORE_UNUSED, sources.path);
+  return status;
+}
+
+static int apply_keyring(trilha_cli *cli) {
+  trilha_config *config = NULL;
+  int status = load_optional(cli, "keyring", &config);
+  if (status == TRILHA_EXIT_OK) status = take_setting(cli, config, TRILHA_SETTING_KEYRING, &cli->configured_keyring);
+  cli->keyring = cli->configured_keyring;
+  return status;
+}
+
+/* Commands on registered sources take their stores from `sources`; trilha_cli_open() reads `store` if they need it. */
+static bool needs_store(const trilha_cli *cli, const trilha_cli_args *args) {
+  return (cli->verb->shared & TRILHA_CLI_STORE) != 0 && !trilha_cli_has(args, "source") &&
+         !trilha_cli_has(args, "all-sources");
+}
+
+int trilha_cli_apply_config(trilha_cli *cli, const trilha_cli_args *args) {
+  const char *path = trilha_cli_value(args, "config"), *variable = getenv("TRILHA_CONFIG");
+  if (path == NULL && variable != NULL && variable[0] != '\0') path = variable;
+  cli->config_named = path != NULL;
+  cli->config_path = path == NULL && access(CONFIG_DEFAULT, F_OK) == 0 ? CONFIG_DEFAULT : path;
+  if (cli->config_path == NULL || (cli->verb->shared & TRILHA_CLI_WHOLE_CONFIG) != 0) return TRILHA_EXIT_OK;
+  int status = needs_store(cli, args) ? trilha_cli_apply_store(cli) : TRILHA_EXIT_OK;
+  bool needs_keyring = (cli->verb->shared & TRILHA_CLI_KEYRING) != 0 && cli->keyring == NULL;
+  return status == TRILHA_EXIT_OK && needs_keyring ? apply_keyring(cli) : status;
 }
 
 void trilha_cli_come_to_rest(void) {
@@ -156,7 +229,7 @@ const trilha_cli_verb trilha_cli_verb_config_check =
                 "valores nunca são citados. Código de saída 3 quando algo está errado. Arquivos, programas e outboxes "
                 "que ela nomeia não são olhados: 'trilha source check' o faz com os outboxes."},
    .operands = "",
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_WHOLE_CONFIG,
    .options = config_options,
    .examples = {{"trilha config check --config /etc/trilha/trilha.yaml", {"before a restart", "antes de reiniciar"}}},
    .run = trilha_cli_run_config_check};
@@ -170,7 +243,7 @@ const trilha_cli_verb trilha_cli_verb_config_show =
                 "Lista cada ajuste com seu valor, de onde ele veio (padrão, arquivo, ambiente, opção) e a variável de "
                 "ambiente que o define. Senhas não são mostradas."},
    .operands = "",
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_WHOLE_CONFIG,
    .options = config_options,
    .examples = {{"trilha config show --json | jq -r 'select(.origin != \"default\")'",
                  {"what was changed", "o que foi mudado"}}},

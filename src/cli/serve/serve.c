@@ -203,7 +203,7 @@ const trilha_cli_verb trilha_cli_verb_serve =
                 "serve.alerts.command é avisado de entradas na DLQ, e das mortas de outboxes em 'sources'; "
                 "'trilha config show' lista as configurações."},
    .operands = "",
-   .shared = TRILHA_CLI_STORE,
+   .shared = TRILHA_CLI_WHOLE_CONFIG | TRILHA_CLI_STORE,
    .options = serve_options,
    .examples = {{"trilha serve --config /etc/trilha/trilha.yaml", {"as a service", "como serviço"}},
                 {"trilha serve --dev", {"while writing a client", "ao escrever um cliente"}}},

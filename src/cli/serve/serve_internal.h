@@ -13,10 +13,12 @@
   }
 
 /* The file that --config names (default: what TRILHA_CONFIG names, else trilha.yaml, if it is there), the environment
- * and --store. On failure every problem was told; the exit status is then 3, or 1 for a file that cannot be read. */
+ * and --store; without TRILHA_CLI_WHOLE_CONFIG only `sources`. On failure every problem was told; the exit status is
+ * then 3, or 1 for a file that cannot be read. */
 int trilha_cli_load_config(trilha_cli *cli, const trilha_cli_args *args, trilha_config **ret_config);
-/* For commands that are no part of the operators' side: the file that TRILHA_CONFIG names, and of the environment the
- * settings below `telemetry`. Fails likewise. */
+/* Sets cli->store_url from the file's `store`, unless a flag or variable gave one. Fails likewise. */
+int trilha_cli_apply_store(trilha_cli *cli);
+/* Only the section `telemetry`, of the same file and of the environment. Fails likewise. */
 int trilha_cli_load_telemetry(trilha_cli *cli, trilha_config **ret_config);
 
 /* A service has read what it is told and waits: the reader of YAML, and what the start left free, go back to the

@@ -1,0 +1,216 @@
+/* input: NDJSON, pretty-printed objects and arrays as one sequence of records. */
+#include "input/records.h"
+
+#include "base/error.h"
+
+#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
+
+void trilha_records_init(trilha_records *records, size_t record_max, bool only_objects) {
+  *records = (trilha_records){.record_max = record_max, .only_objects = only_objects, .scan_line = 1};
+}
+
+void trilha_records_done(trilha_records *records) {
+  trilha_buffer_done(&records->text);
+}
+
+trilha_status trilha_records_feed(trilha_records *records, trilha_text bytes, trilha_error *err) {
+  trilha_buffer *text = &records->text;
+  if (records->start > 0) {
+    text->size -= records->start;
+    memmove(text->data, text->data + records->start, text->size);
+    records->scanned -= records->start;
+    records->start = 0;
+  }
+  trilha_status status = trilha_input_decoder_feed(&records->decoder, bytes, text, err);
+  records->ended = status == TRILHA_OK && bytes.size == 0;
+  return status;
+}
+
+static bool is_blank(char c) {
+  return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
+static trilha_text without_trailing_blanks(trilha_text text) {
+  while (text.size > 0 && is_blank(text.data[text.size - 1])) text.size--;
+  return text;
+}
+
+static trilha_text without_leading_blanks(trilha_text text) {
+  while (text.size > 0 && is_blank(text.data[0])) text = (trilha_text){text.data + 1, text.size - 1};
+  return text;
+}
+
+/* A line feed ends a string, so that one missing quote spoils one record only. */
+static void advance(trilha_records_nesting *n, char c) {
+  if (n->in_string) {
+    n->in_string = c != '\n' && (n->escaped || c != '"');
+    n->escaped = n->in_string && !n->escaped && c == '\\';
+  } else if (c == '"') {
+    n->in_string = true;
+  } else if (c == '{' || c == '[') {
+    n->depth++;
+    n->objects = n->objects << 1 | (c == '{');
+  } else if ((c == '}' || c == ']') && n->depth > 0) {
+    n->depth--;
+    n->objects >>= 1;
+  }
+  if (!is_blank(c)) n->previous = c;
+  n->at_line_start = c == '\n';
+}
+
+/* --- the layout -------------------------------------------------------------------------------------------------- */
+
+/* When in doubt it is NDJSON, in which a malformed first line costs no other line. */
+static trilha_records_layout layout_of(trilha_text first_line) {
+  trilha_text line = without_trailing_blanks(without_leading_blanks(first_line));
+  if (line.size == 0) return TRILHA_RECORDS_UNKNOWN;
+  char first = line.data[0], last = line.data[line.size - 1];
+  if (first == '[' && line.size == 1) return TRILHA_RECORDS_ARRAY;
+  if (last != '{' && last != ',') return TRILHA_RECORDS_LINES;
+  if (first == '[') {
+    trilha_text items = without_leading_blanks((trilha_text){line.data + 1, line.size - 1});
+    return items.data[0] == '{' ? TRILHA_RECORDS_ARRAY : TRILHA_RECORDS_LINES;
+  }
+  trilha_records_nesting nesting = {0};
+  for (size_t i = 0; i < line.size; i++) advance(&nesting, line.data[i]);
+  bool continues = first == '{' && !nesting.in_string && (nesting.objects & 1) != 0;
+  return continues ? TRILHA_RECORDS_OBJECTS : TRILHA_RECORDS_LINES;
+}
+
+/* Moves `scanned` to the next line feed, or to the end of the text when there is none. */
+static bool scan_to_line_end(trilha_records *r) {
+  const char *end = trilha_text_find((trilha_text){r->text.data + r->scanned, r->text.size - r->scanned}, '\n');
+  r->scanned = end == NULL ? r->text.size : (size_t)(end - r->text.data);
+  return end != NULL;
+}
+
+/* Leaves the layout unknown when more bytes are needed. */
+static void choose_layout(trilha_records *r) {
+  while (r->start < r->text.size && is_blank(r->text.data[r->start])) r->scan_line += r->text.data[r->start++] == '\n';
+  if (r->scanned < r->start) r->scanned = r->start;
+  if (r->start == r->text.size) return;
+  if (r->only_objects && r->text.data[r->start] == '[') {
+    r->layout = TRILHA_RECORDS_ARRAY;
+  } else if (scan_to_line_end(r) || r->ended) {
+    r->layout = layout_of((trilha_text){r->text.data + r->start, r->scanned - r->start});
+  } else if (r->scanned - r->start > r->record_max) {
+    r->layout = TRILHA_RECORDS_LINES;
+  }
+  if (r->layout == TRILHA_RECORDS_ARRAY) r->start++;
+  if (r->layout == TRILHA_RECORDS_ARRAY || r->layout == TRILHA_RECORDS_OBJECTS) r->scanned = r->start;
+}
+
+/* --- finding a record's end: each scan returns true with `scanned` behind a complete record --------------------- */
+
+static bool scan_line(trilha_records *r) {
+  if (r->start == r->text.size && !r->in_record) return false;
+  r->in_record = true;
+  r->line = r->scan_line;
+  if (!scan_to_line_end(r)) return false;
+  r->scanned++;
+  r->scan_line++;
+  return true;
+}
+
+/* Skips white space and commas. Returns false at the end of the text or of the array. */
+static bool begin_value(trilha_records *r) {
+  for (; r->scanned < r->text.size; r->scanned++) {
+    char c = r->text.data[r->scanned];
+    r->scan_line += c == '\n';
+    if (is_blank(c) || c == ',') continue;
+    if (c == ']' && r->layout == TRILHA_RECORDS_ARRAY) {
+      r->layout = TRILHA_RECORDS_UNKNOWN;
+      r->scanned++;
+    } else {
+      r->in_record = true;
+      r->line = r->scan_line;
+      r->nesting = (trilha_records_nesting){0};
+    }
+    break;
+  }
+  r->start = r->scanned;
+  return r->in_record;
+}
+
+/* Whether `c` cannot belong to the current record. A brace in the first column, where JSON allows none, begins the
+ * next record after one that was not closed. */
+static bool ends_before(const trilha_records *r, char c) {
+  const trilha_records_nesting *n = &r->nesting;
+  if (n->in_string || n->previous == '\0') return false;
+  if (n->depth == 0) return c == '\n' || c == '{' || (r->layout == TRILHA_RECORDS_ARRAY && (c == ',' || c == ']'));
+  if (c != '{' || !n->at_line_start) return false;
+  return (n->objects & 1) != 0 ? n->previous != ':' : n->previous != '[' && n->previous != ',';
+}
+
+static bool scan_value(trilha_records *r) {
+  if (!r->in_record && !begin_value(r)) return false;
+  while (r->scanned < r->text.size) {
+    char c = r->text.data[r->scanned];
+    if (ends_before(r, c)) return true;
+    bool nested = r->nesting.depth > 0;
+    advance(&r->nesting, c);
+    r->scanned++;
+    r->scan_line += c == '\n';
+    if (nested && r->nesting.depth == 0) return true;
+  }
+  return false;
+}
+
+/* Files that were concatenated keep their byte order marks at the start of a line. */
+static trilha_text current_record(const trilha_records *r) {
+  trilha_text text = {r->text.data + r->start, r->scanned - r->start};
+  size_t mark = sizeof BYTE_ORDER_MARK - 1;
+  if (text.size > 0 && text.data[text.size - 1] == '\n') text.size--;
+  if (text.size >= mark && memcmp(text.data, BYTE_ORDER_MARK, mark) == 0)
+    text = (trilha_text){text.data + mark, text.size - mark};
+  return text;
+}
+
+static trilha_status finish(trilha_records *r, trilha_error *err) {
+  if (!r->ended || r->layout != TRILHA_RECORDS_ARRAY) return TRILHA_OK;
+  r->layout = TRILHA_RECORDS_UNKNOWN;
+  r->line = r->scan_line;
+  return trilha_error_set(err, TRILHA_INVALID, "JSON_SYNTAX",
+                          "the array has no closing bracket; the file may be cut short");
+}
+
+trilha_status trilha_records_next(trilha_records *records, trilha_text *ret_record, trilha_error *err) {
+  trilha_records *r = records;
+  *ret_record = (trilha_text){NULL, 0};
+  while (r->text.data != NULL) {
+    if (r->layout == TRILHA_RECORDS_UNKNOWN) choose_layout(r);
+    if (r->layout == TRILHA_RECORDS_UNKNOWN) break;
+    bool complete = r->layout == TRILHA_RECORDS_LINES ? scan_line(r) : scan_value(r);
+    if (r->layout == TRILHA_RECORDS_UNKNOWN) continue; /* an array has ended */
+    if (!r->in_record) return finish(r, err);
+    complete = complete || r->ended;
+    trilha_text record = current_record(r);
+    bool reported = r->skipping, too_long = reported || record.size > r->record_max;
+    if (complete || too_long) r->start = r->scanned;
+    r->in_record = !complete;
+    r->skipping = too_long && !complete;
+    if (too_long && !reported) {
+      return trilha_error_set(err, TRILHA_LIMIT, "LINE_TOO_LONG", "the %s is longer than %zu bytes and was skipped",
+                              r->layout == TRILHA_RECORDS_LINES ? "line" : "value", r->record_max);
+    }
+    if (!complete) break;
+    if (too_long || without_trailing_blanks(record).size == 0) continue;
+    *ret_record = record;
+    break;
+  }
+  return TRILHA_OK;
+}
+
+bool trilha_records_are_several(trilha_text text) {
+  trilha_records records;
+  trilha_text record = {NULL, 0};
+  size_t objects = 0;
+  trilha_records_init(&records, text.size, true);
+  bool fed = trilha_records_feed(&records, text, NULL) == TRILHA_OK &&
+             trilha_records_feed(&records, TRILHA_TEXT(""), NULL) == TRILHA_OK;
+  while (fed && objects < 2 && trilha_records_next(&records, &record, NULL) == TRILHA_OK && record.data != NULL &&
+         record.data[0] == '{')
+    objects++;
+  trilha_records_done(&records);
+  return objects == 2;
+}
