@@ -73,7 +73,8 @@ BEGIN
             SELECT aggregate, d.destination FROM {{p}}outbox_destination d WHERE (p_targets >> d.destination) & 1 = 1
             ON CONFLICT DO NOTHING RETURNING destination)
         SELECT coalesce(bit_or(1::bigint << k.destination), 0) INTO woken FROM added k;
-    ELSIF p_wants_keys THEN -- `awake` is still exact: it names the lanes that exist and those that the caller is about to insert
+    ELSIF p_wants_keys OR current_setting('transaction_isolation') <> 'read committed' THEN
+        -- `awake` is still exact: it names the lanes that exist and those that the caller is about to insert
         UPDATE {{p}}outbox_aggregate a SET lane_keys = true
         WHERE a.tenant_id = p_tenant COLLATE "C" AND a.aggregate_type = p_type COLLATE "C" AND a.aggregate_key = p_key COLLATE "C" RETURNING a.awake INTO lanes;
         INSERT INTO {{p}}outbox_lane_key (aggregate_id, destination) SELECT aggregate, n FROM generate_series(0, 62) n WHERE (lanes >> n) & 1 = 1;
@@ -94,6 +95,7 @@ DECLARE
     sequence bigint;
     at timestamptz;
     woken bigint;
+    range_start text;
     minimum bigint;
     wants_keys boolean;
     has_keys boolean;
@@ -102,7 +104,8 @@ BEGIN
     BEGIN
         IF (octet_length(outbox_enqueue.tenant_id || outbox_enqueue.aggregate_type || outbox_enqueue.aggregate_key || outbox_enqueue.message_type
                 || outbox_enqueue.origin || outbox_enqueue.origin) <= 200 -- so that origin has at most 100
-            AND '' NOT IN (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, outbox_enqueue.message_type, outbox_enqueue.origin)
+            AND least(outbox_enqueue.tenant_id COLLATE "C", outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, outbox_enqueue.message_type,
+                outbox_enqueue.origin) <> ''
             AND outbox_enqueue.version COLLATE "C" ~ '^[1-9]?[0-9][.][1-9]?[0-9][.][1-9]?[0-9]$' AND outbox_enqueue.correlation_id IS NOT NULL
             AND octet_length(outbox_enqueue.payload) <= 1048576 AND json_typeof(outbox_enqueue.payload::json) = 'object') IS NOT TRUE THEN
             RAISE data_exception;
@@ -119,7 +122,8 @@ BEGIN
             outbox_enqueue.message_type, outbox_enqueue.version, outbox_enqueue.payload, outbox_enqueue.origin, outbox_enqueue.correlation_id,
             outbox_enqueue.company_id, outbox_enqueue.traceparent, outbox_enqueue.occurred_at);
     END;
-    SELECT r.destinations, r.minimum_sequence, r.lane_keys OR current_setting('transaction_isolation') <> 'read committed' INTO targets, minimum, wants_keys
+    -- All columns in the table's order: the scan then needs no projection.
+    SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys INTO range_start, targets, minimum, wants_keys
     FROM {{p}}outbox_routing r WHERE r.lowest <= outbox_enqueue.message_type COLLATE "C" ORDER BY r.lowest DESC LIMIT 1;
     IF targets IS NULL THEN targets := {{p}}outbox_route_search(outbox_enqueue.message_type COLLATE "C"); END IF;
 
@@ -129,7 +133,7 @@ BEGIN
         last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = targets & ~k.awake, awake = k.awake | targets
     WHERE k.deferred IS NULL
     RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys INTO aggregate, sequence, at, woken, has_keys;
-    IF (wants_keys OR has_keys OR sequence & 31 = 0) IS NOT FALSE THEN -- sequence is NULL while the counter is deferred
+    IF (wants_keys OR has_keys OR sequence & 31 = 0 OR current_setting('transaction_isolation') <> 'read committed') IS NOT FALSE THEN -- NULL: deferred
         SELECT x.aggregate, x.sequence, x.at, x.woken INTO aggregate, sequence, at, woken
         FROM {{p}}outbox_enqueue_special(outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, targets, wants_keys,
             aggregate, sequence, at, woken, has_keys) x;

@@ -12,8 +12,20 @@ CREATE TABLE {{p}}outbox_breaker (
     requested     boolean  NOT NULL DEFAULT false, -- an operator asked for the next probe
     error_code    text,
     error_text    text,
+    dispatch_held boolean  NOT NULL DEFAULT false, -- a copy of outbox_state's, so that a claim reads one row
     CONSTRAINT outbox_breaker_pkey PRIMARY KEY (destination)
 ) WITH (fillfactor = 50);
+
+-- For every number that a destination may get.
+CREATE FUNCTION {{p}}outbox_hold_copy() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    INSERT INTO {{p}}outbox_breaker (destination, version, dispatch_held) SELECT n, 0, NEW.dispatch_held FROM generate_series(0, 62) n
+    ON CONFLICT (destination) DO UPDATE SET dispatch_held = NEW.dispatch_held;
+    RETURN NULL;
+END
+$$;
+CREATE TRIGGER outbox_state_copies_hold AFTER UPDATE ON {{p}}outbox_state FOR EACH ROW WHEN (NEW.dispatch_held <> OLD.dispatch_held)
+    EXECUTE FUNCTION {{p}}outbox_hold_copy();
 
 -- A row for every destination, with the database's clock.
 CREATE FUNCTION {{p}}outbox_breakers()
@@ -101,20 +113,17 @@ DECLARE
     share bigint;
     rows_at tid[];            -- where the lanes lie that it gives
     last_due timestamptz;
-    quota bigint := p_quota;
     gate bigint;              -- lanes that this claim may take: 0, or 1 for a probe; NULL: no limit
     failing boolean;
+    held boolean;
     next_probe timestamptz;
 BEGIN
-    SELECT CASE WHEN s.dispatch_held THEN 0 END, b.failing_since IS NOT NULL, b.probe_at INTO gate, failing, next_probe
-    FROM {{p}}outbox_state s LEFT JOIN {{p}}outbox_breaker b ON b.destination = p_destination WHERE s.id = 1;
-    IF gate IS NOT NULL OR next_probe IS NOT NULL THEN
-        IF gate IS NULL THEN
-            PERFORM FROM {{p}}outbox_breaker b WHERE b.destination = p_destination AND b.probe_at <= clock_timestamp() FOR UPDATE SKIP LOCKED;
-            gate := FOUND::int;
-        END IF;
+    SELECT b.dispatch_held, b.failing_since IS NOT NULL, b.probe_at INTO held, failing, next_probe FROM {{p}}outbox_breaker b WHERE b.destination = p_destination;
+    IF held OR next_probe IS NOT NULL THEN
+        PERFORM FROM {{p}}outbox_breaker b WHERE b.destination = p_destination AND NOT b.dispatch_held AND b.probe_at <= clock_timestamp() FOR UPDATE SKIP LOCKED;
+        gate := FOUND::int;
         left_over := 1;
-        quota := quota * gate; -- a worker of version 0.1.0 expects a row for each tenant that it named
+        p_quota := p_quota * gate; -- a worker of version 0.1.0 expects a row for each tenant that it named
     END IF;
     WHILE left_over > 0 AND visits < 2 * p_limit LOOP
         -- The next tenant: one that is not known, between here and the next known one; or that one; or the end of the list, or of the round.
@@ -150,7 +159,7 @@ BEGIN
         lease_end := begun + p_lease_ms * interval '1 ms';
         SELECT count(*), min(l.due_at) INTO in_flight, oldest_lease FROM {{p}}outbox_lane l
         WHERE l.destination = p_destination AND l.tenant_id = t AND l.state = 'L' AND l.due_at > begun AND l.due_at >= lowest_leased;
-        share := least(left_over, greatest(quota - in_flight, 0));
+        share := least(left_over, greatest(p_quota - in_flight, 0));
         -- Up to `begun`: clock_timestamp() is volatile and ends no scan of an index, which would then read every lane in backoff or under lease.
         SELECT array_agg(p.row_at), max(p.was_due) INTO rows_at, last_due
         FROM (SELECT l.ctid AS row_at, l.due_at AS was_due FROM {{p}}outbox_lane l
@@ -173,8 +182,9 @@ BEGIN
         leased_since := greatest(lowest_leased, least(oldest_lease, lease_end));
         RETURN NEXT;
     END LOOP;
-    IF gate = 1 AND left_over = 0 THEN -- no other probe until this one is settled or its lease ends
-        UPDATE {{p}}outbox_breaker b SET probe_at = lease_end, requested = false, version = b.version + 1 WHERE b.destination = p_destination;
+    IF gate IS NOT NULL THEN -- no other probe until this one is settled or its lease ends
+        UPDATE {{p}}outbox_breaker b SET probe_at = lease_end, requested = false, version = b.version + 1
+        WHERE b.destination = p_destination AND left_over = 0;
     END IF;
     tenant_id := t;
     due_at := pg_postmaster_start_time();

@@ -16,10 +16,9 @@ DECLARE
     any_path boolean;
     any_grant boolean; -- dispatching needs a grant from the first grant on, whatever is revoked since
     small bigint := p_bytes / p_run; -- a run of these is never too much
-    aggregates bigint[] := p_aggregates;
 BEGIN
     IF p_server IS DISTINCT FROM pg_postmaster_start_time() THEN
-        aggregates := ARRAY(SELECT (SELECT l.aggregate_id FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = u.tenant_id COLLATE "C"
+        p_aggregates := ARRAY(SELECT (SELECT l.aggregate_id FROM {{p}}outbox_lane l WHERE l.destination = p_destination AND l.tenant_id = u.tenant_id COLLATE "C"
                 AND l.due_at = u.due_at AND l.aggregate_id = u.aggregate_id AND l.state <> 'X')
             FROM unnest(p_aggregates, p_tenants, p_dues) WITH ORDINALITY u (aggregate_id, tenant_id, due_at, lane) ORDER BY u.lane);
     END IF;
@@ -31,15 +30,15 @@ BEGIN
             ELSE {{p}}outbox_content(p_destination, x.aggregate_id, x.head, m.aggregate_sequence, m.revision, m.payload, small, p_bytes) END,
         m.revision, any_grant, CASE WHEN any_path THEN {{p}}outbox_path_holder(m.message_type) END,
         nullif(m.created_at, m.occurred_at)
-    FROM (SELECT u.aggregate_id, u.head, u.tenant_id, u.aggregate_type, u.aggregate_key, u.lane - 1 AS lane, CASE WHEN u.head > 1 THEN coalesce(
+    FROM (SELECT u.aggregate_id, u.head, p_tenants[u.lane] AS tenant_id, p_types[u.lane] AS aggregate_type, p_keys[u.lane] AS aggregate_key,
+            u.lane - 1 AS lane, CASE WHEN u.head > 1 THEN coalesce(
             (SELECT i.aggregate_sequence FROM {{p}}outbox_message i
                 WHERE i.aggregate_id = u.aggregate_id AND i.aggregate_sequence < u.head AND (i.destinations >> p_destination) & 1 = 1
                     AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_operation d WHERE d.aggregate_id = i.aggregate_id
                         AND d.aggregate_sequence = i.aggregate_sequence AND d.destination = p_destination AND d.action = 'trilha.outbox-message.discarded')
                 ORDER BY i.aggregate_sequence DESC LIMIT 1),
             {{p}}outbox_last_purged(p_destination, u.aggregate_id)) END AS previous
-        FROM unnest(aggregates, p_heads, p_tenants, p_types, p_keys) WITH ORDINALITY u (aggregate_id, head, tenant_id, aggregate_type, aggregate_key, lane)
-        OFFSET 0) x -- OFFSET: once a lane, not once a message
+        FROM unnest(p_aggregates, p_heads) WITH ORDINALITY u (aggregate_id, head, lane) OFFSET 0) x -- OFFSET: once a lane, not once a message
     CROSS JOIN LATERAL (SELECT j.aggregate_sequence, j.message_id, j.company_id, j.message_type, j.version, j.origin, j.correlation_id, j.causation_id,
             j.traceparent, j.occurred_at, j.created_at, j.payload,
             CASE WHEN any_revision THEN (SELECT r.revision FROM {{p}}outbox_revision r
@@ -76,15 +75,15 @@ DECLARE
     any_keys boolean;
     keyed bigint[];
 BEGIN
+    IF p_server IS DISTINCT FROM pg_postmaster_start_time() THEN p_places := NULL; END IF;
     -- Whoever settles waits for a lane only while its token is still the one that was given, and so never for another that settles but for itself, when an
     -- answer was lost; then both go in the order of aggregates. A subquery that locks is not turned around, whatever a plan thinks of the table.
     SELECT array_agg(x.place), array_agg(o.row_at), array_agg(o.aggregate_type), array_agg(o.aggregate_key), array_agg(o.head_sequence)
     INTO places, rows_at, types, keys, heads
-    FROM (SELECT u.* FROM unnest(p_places, p_aggregates, p_tokens, p_dues) WITH ORDINALITY u (row_at, aggregate_id, token, due_at, place)
-        WHERE p_server = pg_postmaster_start_time() ORDER BY u.aggregate_id) x
-    CROSS JOIN LATERAL (SELECT l.ctid AS row_at, l.aggregate_type, l.aggregate_key, l.head_sequence, l.state::text AS state, l.due_at, l.aggregate_id
+    FROM (SELECT u.* FROM unnest(p_places, p_aggregates, p_tokens) WITH ORDINALITY u (row_at, aggregate_id, token, place) ORDER BY u.aggregate_id) x
+    CROSS JOIN LATERAL (SELECT l.ctid AS row_at, l.aggregate_type, l.aggregate_key, l.head_sequence, l.state::text AS state, l.due_at
         FROM {{p}}outbox_lane l WHERE l.ctid = x.row_at AND l.lease_token = x.token FOR UPDATE OFFSET 0) o
-    WHERE o.state = 'L' AND o.due_at = x.due_at AND o.aggregate_id = x.aggregate_id;
+    WHERE o.state = 'L' AND o.due_at = p_dues[x.place];
     IF cardinality(places) = n THEN
         done := array_fill(true, ARRAY[n]);
     ELSE -- 'L' is looked at afterwards: in the look-up it would let a plan walk the leases of the tenant
