@@ -102,10 +102,9 @@ DECLARE
     enqueued {{p}}outbox_enqueued;
 BEGIN
     BEGIN
-        IF (octet_length(outbox_enqueue.tenant_id || outbox_enqueue.aggregate_type || outbox_enqueue.aggregate_key || outbox_enqueue.message_type
-                || outbox_enqueue.origin || outbox_enqueue.origin) <= 200 -- so that origin has at most 100
-            AND least(outbox_enqueue.tenant_id COLLATE "C", outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, outbox_enqueue.message_type,
-                outbox_enqueue.origin) <> ''
+        IF (pg_column_size(ARRAY[outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, outbox_enqueue.message_type,
+                outbox_enqueue.origin, outbox_enqueue.origin]) <= 248 -- 48 bytes of headers and at most 200 of text, so origin has at most 100
+            AND '' NOT IN (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, outbox_enqueue.message_type, outbox_enqueue.origin)
             AND outbox_enqueue.version COLLATE "C" ~ '^[1-9]?[0-9][.][1-9]?[0-9][.][1-9]?[0-9]$' AND outbox_enqueue.correlation_id IS NOT NULL
             AND octet_length(outbox_enqueue.payload) <= 1048576 AND json_typeof(outbox_enqueue.payload::json) = 'object') IS NOT TRUE THEN
             RAISE data_exception;
