@@ -45,6 +45,10 @@ def expect_stop(store, code, state, resume_after):
     assert (row["state"], row["lag_events"], row["resume_after"]) == (state, None, str(resume_after)), row
 
 
+def wait_for_deliveries(store, expected):
+    wait_until(lambda: sequences(store) == expected and listed(store)["last_sequence"] == str(expected[-1]), expected)
+
+
 def repair_and_consume(store):
     before = len(sequences(store))
     assert store.run(*REPAIR, "--reason", "restored").status == 0
@@ -100,9 +104,9 @@ def test_a_running_consumer_follows_a_repair_and_stops_like_tail_when_the_log_go
         consumer = store.start(*CONSUME, "--from", "start", "--exec", PYTHON, "handler.py")
         tail = store.start("events", "tail", "--after", "3")
         try:
-            wait_until(lambda: sequences(store) == [1, 2, 3, 4] and listed(store)["last_sequence"] == "4", "all events")
+            wait_for_deliveries(store, [1, 2, 3, 4])
             assert store.run(*REPAIR, "--type", TYPE, "--after", "2", "--reason", "again").status == 0
-            wait_until(lambda: sequences(store)[4:] == [3, 4] and listed(store)["last_sequence"] == "4", "two events again")
+            wait_for_deliveries(store, [1, 2, 3, 4, 3, 4])
             assert tail.stdout.readline()
             rewind(store, 2)
             stopped, followed = finish(consumer), finish(tail)

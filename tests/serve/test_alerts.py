@@ -30,7 +30,7 @@ def test_a_threshold_is_told_when_it_is_reached_and_when_it_is_left():
 
 def test_a_cursor_that_does_not_fit_the_log_alerts_until_it_is_repaired():
     def value(name):
-        found = [line for line in server.status("/metrics").body.splitlines() if line.startswith(name + "{")]
+        found = [line for line in server.status("/metrics").body.decode().splitlines() if line.startswith(name + "{")]
         return found[0].rsplit(" ", 1)[1] if found else None
 
     with Server(alerts=SAY) as server:
