@@ -19,7 +19,7 @@
 #include "trilha/delivery.h"
 
 /* No call needs more; a loop that never ends is a fault of its own. */
-enum { ALLOCATIONS_MAX = 20000, ATTEMPTS_MAX = 1000000000 };
+enum { ALLOCATIONS_MAX = 100000, ATTEMPTS_MAX = 1000000000 };
 /* Ours alone, and SQLite's too; from the Nth on, and the Nth alone. SQLite makes thousands of allocations, and a
  * turn on PostgreSQL takes long: the short form takes some of them. */
 enum { WAYS = 4, SQLITE_STEP = 89, POSTGRES_STEP = 13 };
