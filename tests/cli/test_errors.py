@@ -8,7 +8,7 @@ DOCUMENT = ROOT / "docs/reference/http-statuses.md"
 HEAD = """# Error codes and HTTP statuses
 
 A code's status is its exact mapping, else that of its suffix, else 400. Why a mapping is exact is for readers of this page and of the code; an answer never
-carries it (ruling R27). An embedder adds its own with `trilha_error_map_add()` ([trilha/errors.h](../include/trilha/errors.h)), under the same rule.
+carries it (ruling R27). An embedder adds its own with `trilha_error_map_add()` ([trilha/errors.h](../../include/trilha/errors.h)), under the same rule.
 Made from `trilha errors list`; a test compares (`TRILHA_UPDATE_DOCS=1` writes it anew).
 
 | code | status | because |
