@@ -16,7 +16,7 @@ import time
 
 from scene import Database, Receiver, parsed, postgres, program, wait_until
 
-AGGREGATES = 8
+AGGREGATES = 4  # with five, the control's refusals would open the circuit breaker, and its lanes would wait for ever
 
 
 class Sqlite:
