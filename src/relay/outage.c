@@ -129,8 +129,13 @@ static replay replay_batch(trilha_relay_round *round, trilha_stored_breaker *b) 
   return r;
 }
 
+/* A send can fail while the breaker is open and be settled after a success has closed it. */
+static bool outlived_the_outage(const trilha_sending *lane, bool before_success, bool stored_open) {
+  return stored_open ? before_success : lane->probe;
+}
+
 /* Writes round->outcomes: the lanes' own outcomes, less the attempts that the breaker spares. */
-static void spare(trilha_relay_round *round, const replay *r) {
+static void spare(trilha_relay_round *round, const replay *r, bool stored_open) {
   const trilha_relay_options *options = &round->worker->relay->options;
   size_t position = 0;
   for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next, position++) {
@@ -139,7 +144,10 @@ static void spare(trilha_relay_round *round, const replay *r) {
     *o = lane->outcome;
     failure.fatal = o->dead;
     if (!o->failed || failure.kind == TRILHA_FAILURE_NONE) continue;
-    if (position < r->first || !trilha_stored_breaker_spares(r->b, r->was_open, &failure)) continue;
+    bool before_success = position < r->first;
+    if (!outlived_the_outage(lane, before_success, stored_open) &&
+        (before_success || !trilha_stored_breaker_spares(r->b, r->was_open, &failure)))
+      continue;
     o->spared = true;
     o->dead = false;
     /* Without a gate, the lane's own pause spaces the probes. */
@@ -156,7 +164,7 @@ static bool may_have_killed(const trilha_relay_round *round, trilha_failure_kind
 static bool apply_batch(trilha_relay_round *round, trilha_breaker_change *change) {
   const trilha_stored_breaker before = change->state;
   const replay r = replay_batch(round, &change->state);
-  spare(round, &r);
+  spare(round, &r, before.opened_us != 0);
   change->wake = r.passed && before.opened_us != 0;
   if (trilha_stored_breaker_explains(r.b, r.last) && !trilha_stored_breaker_explains(&before, r.last) &&
       may_have_killed(round, r.last))

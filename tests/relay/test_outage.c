@@ -204,6 +204,29 @@ static void messages_refused_before_the_breaker_opened_are_revived(void **state)
   close_scene(s);
 }
 
+/* Another worker's probe closes the breaker while this one is under way. */
+static void fail_after_the_breaker_closed(void *user, const trilha_envelope *e, trilha_sending *sending) {
+  scene *s = user;
+  trilha_producer_run(&s->p, "DELETE FROM {p}outbox_breaker");
+  answer(&s->r, e, sending);
+}
+
+static void a_probe_that_is_settled_after_the_outage_uses_no_attempt(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_UNAVAILABLE);
+  s->options.attempts_max = 1;
+  s->r.retry_after_ms = 3600000;
+  fill(s, "", 1, 1);
+  drain_with(s->options, 1);
+  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), NULL, error));
+  s->r.retry_after_ms = 0;
+  s->transport.begin = fail_after_the_breaker_closed;
+  s->transport.user = s;
+  drain_with(s->options, 1);
+  assert_int_equal(s->r.requests, 2);
+  assert_int_equal(dead(s), 0);
+  close_scene(s);
+}
+
 static void a_retried_message_counts_as_one_lane(void **state) {
   scene *s = open_scene(*state, "", TRILHA_INVALID);
   const trilha_outbox_lanes_filter all = {.destination = TRILHA_TEXT("everything")};
@@ -373,6 +396,7 @@ int main(void) {
       TEST(refusals_on_every_lane_kill_nothing),
       TEST(runs_that_end_share_the_breaker),
       TEST(messages_refused_before_the_breaker_opened_are_revived),
+      TEST(a_probe_that_is_settled_after_the_outage_uses_no_attempt),
       TEST(a_retried_message_counts_as_one_lane),
       TEST(a_message_that_times_out_while_others_pass_ends_dead),
       TEST(messages_that_fail_while_others_pass_end_dead),
