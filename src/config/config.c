@@ -195,6 +195,7 @@ static void report_unexpanded(void *user, const trilha_config_problem *problem) 
 }
 
 static trilha_status take_expanded(loading *l, trilha_text json, const trilha_yaml_map *map) {
+  if (trilha_text_is(json, "null")) return TRILHA_OK; /* an empty document, such as "---" and comments */
   trilha_json_document *document = NULL;
   trilha_status status = trilha_json_parse(json, &TRILHA_JSON_LIMITS, &document, NULL, l->err);
   if (status != TRILHA_OK) return status;

@@ -46,7 +46,8 @@ static bool read_reference(trilha_text text, reference *ret) {
 /* Returns NULL, or what is wrong with the variable in `ret_last`. An empty variable counts as unset. */
 static const char *expand(const trilha_config_sources *sources, trilha_text text, trilha_buffer *out,
                           reference *ret_last) {
-  const char *last_brace = text.size == 0 ? NULL : memrchr(text.data, '}', text.size);
+  if (text.data == NULL) return NULL;
+  const char *last_brace = memrchr(text.data, '}', text.size);
   for (size_t at = 0; at < text.size;) {
     trilha_text rest = {text.data + at, text.size - at};
     if (rest.size >= 3 && memcmp(rest.data, "$${", 3) == 0) {

@@ -372,14 +372,30 @@ static struct fy_diag *silent_diag(void) {
   return diag;
 }
 
+/* What text copied from a web page or a chat brings along, if the faulty line has it; else NULL. */
+static const char *pasted_cause(trilha_text yaml, uint32_t line) {
+  const char *end = trilha_text_find(yaml, '\n');
+  for (; line > 1 && end != NULL; line--) {
+    yaml = (trilha_text){end + 1, yaml.size - (size_t)(end + 1 - yaml.data)};
+    end = trilha_text_find(yaml, '\n');
+  }
+  if (end != NULL) yaml.size = (size_t)(end - yaml.data);
+  if (yaml.size >= 3 && memcmp(yaml.data, "```", 3) == 0) return "this is a Markdown code fence; remove the line";
+  if (yaml.size >= 2 && memmem(yaml.data, yaml.size, "\xC2\xA0", 2) != NULL)
+    return "the line has a no-break space (U+00A0), which YAML does not count as a space; retype its spaces";
+  return NULL;
+}
+
 /* libfyaml's messages may quote the input; only those that are plain words of its own are passed on. */
-static trilha_status syntax_error(conversion *c, struct fy_diag *diag) {
+static trilha_status syntax_error(conversion *c, trilha_text yaml, struct fy_diag *diag) {
   void *iterator = NULL;
   const struct fy_diag_error *e = fy_diag_errors_iterate(diag, &iterator);
   c->path.size = 0;
   if (e == NULL) return invalid(c, "YAML_SYNTAX", "this is not YAML");
   c->line = (uint32_t)e->line;
   c->column = (uint32_t)e->column;
+  const char *cause = pasted_cause(yaml, c->line);
+  if (cause != NULL) return invalid(c, "YAML_SYNTAX", cause);
   bool quotes = e->msg == NULL || strpbrk(e->msg, "'\"`") != NULL;
   return invalid(c, "YAML_SYNTAX", quotes ? "this is not YAML" : e->msg);
 }
@@ -401,7 +417,7 @@ static trilha_status convert(conversion *c, trilha_text yaml, struct fy_diag *di
   }
   /* libfyaml reports a failed allocation like a syntax error. */
   if (status == TRILHA_OK && !c->ended)
-    status = errno == ENOMEM ? trilha_error_no_memory(c->err) : syntax_error(c, diag);
+    status = errno == ENOMEM ? trilha_error_no_memory(c->err) : syntax_error(c, yaml, diag);
   if (status == TRILHA_OK && c->documents > 0 && c->written == 0)
     status = write_scalar(c, TRILHA_TEXT(""), TRILHA_YAML_NULL);
   if (status == TRILHA_OK && c->documents == 0)

@@ -91,10 +91,12 @@ static void choose_layout(trilha_records *r) {
   if (r->start == r->text.size) return;
   if (r->only_objects && r->text.data[r->start] == '[') {
     r->layout = TRILHA_RECORDS_ARRAY;
-  } else if (scan_to_line_end(r) || r->ended) {
-    r->layout = layout_of((trilha_text){r->text.data + r->start, r->scanned - r->start});
-  } else if (r->scanned - r->start > r->record_max) {
-    r->layout = TRILHA_RECORDS_LINES;
+  } else {
+    bool whole = scan_to_line_end(r) || r->ended;
+    if (r->scanned - r->start > r->record_max)
+      r->layout = TRILHA_RECORDS_LINES;
+    else if (whole)
+      r->layout = layout_of((trilha_text){r->text.data + r->start, r->scanned - r->start});
   }
   if (r->layout == TRILHA_RECORDS_ARRAY) r->start++;
   if (r->layout == TRILHA_RECORDS_ARRAY || r->layout == TRILHA_RECORDS_OBJECTS) r->scanned = r->start;

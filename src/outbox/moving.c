@@ -66,7 +66,11 @@ static trilha_status refuse(trilha_error *error, const trilha_violations *found)
     if (text.size > 0) trilha_buffer_add_string(&text, "; ");
     trilha_buffer_add_text(&text, v->instance_pointer.size == 0 ? TRILHA_TEXT("the mapping") : v->instance_pointer);
     trilha_buffer_add_char(&text, ' ');
-    trilha_buffer_add_text(&text, unknown ? TRILHA_TEXT("is not known here") : v->text);
+    if (trilha_text_is(v->schema_pointer, "/properties/name/pattern"))
+      trilha_buffer_add_string(&text,
+                               "must be 1 to 63 lower-case letters (a-z), digits and hyphens, starting with a letter");
+    else
+      trilha_buffer_add_text(&text, unknown ? TRILHA_TEXT("is not known here") : v->text);
   }
   trilha_status status = trilha_buffer_check(&text, error);
   if (status != TRILHA_OK) return status;

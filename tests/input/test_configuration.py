@@ -21,7 +21,7 @@ def test_store_comes_from_flag_then_environment_then_file_then_default():
             ok(folder.run(*words))
         ok(folder.run("init", TRILHA_CONFIG=folder.write("other.yaml", "store: sqlite:other.db\n")))
         assert databases(folder) == ["file.db", "flag.db", "other.db", "variable.db"]
-        ok(folder.run("init", TRILHA_CONFIG=folder.write("other.yaml", "serve: {}\n")))
+        ok(folder.run("init", TRILHA_CONFIG=folder.write("other.yaml", "---\n# store: sqlite:other.db\n")))
         assert "trilha.db" in databases(folder)
         assert "not the trilha.db in this folder" in ok(folder.run("events", "list")).err
 

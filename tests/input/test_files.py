@@ -9,6 +9,7 @@ import subprocess
 from samples import FOREIGN_MAPPING, PROGRAM, PUBLISH, TIMEOUT_S, Folder, Store, environment, ok, parsed, request, tap, type_yaml, windows
 
 import postgres
+from stores import Producer
 from test_postgres import Database
 
 ENCODINGS = ("utf-8", "utf-16-le", "utf-16-be")
@@ -115,6 +116,13 @@ def test_short_version_and_bare_schema_are_shown_the_right_form():
         assert outcome.status == 3 and 'under "schema"' in outcome.err, outcome
 
 
+def test_yaml_copied_from_a_web_page_is_refused_with_the_cause():
+    with Folder() as folder:
+        for text, cause in ((f"```yaml\n{type_yaml('a.b')}```\n", "Markdown code fence"), (type_yaml("a.b").replace(" ", "\u00a0", 1), "no-break space")):
+            outcome = folder.run("registry", "apply", folder.write("t.yaml", text))
+            assert outcome.status == 3 and "line 1" in outcome.err and cause in outcome.err, outcome
+
+
 def test_schema_validate_reads_every_form():
     with Folder() as folder:
         schema = folder.write("S.YAML", windows("required: [id]\n"))
@@ -169,6 +177,22 @@ def test_secret_that_root_mounts_for_the_group_is_read_by_an_unprivileged_proces
         assert keys(0, 0o440).stdout.startswith("k1")
         ok(folder.run("keyring", "add", real, "--kid", "k2"))
         assert (os.stat(real).st_gid, os.stat(real).st_mode & 0o777) == (group, 0o440)
+
+
+def test_correction_saved_on_windows_is_what_the_destination_gets():
+    with Producer() as producer:
+        worker = ("worker", "run", "--store", "sqlite:billing.db", "--schema", "billing", "--destination", "log", "--once")
+        producer.say("billing")
+        ok(producer.run(*worker, "--exec", "sh", "-c", "exit 65"))
+        message = parsed(producer.outbox("billing", "lanes", "--json").out)[0]["message_id"]
+        ok(producer.outbox("billing", "correct", message, producer.write("new.json", windows('{"city": "Belém"}\n')), "--reason", "x"))
+        assert [sent["payload"] for sent in parsed(producer.run(*worker, "--stdout").out)] == [{"city": "Belém"}]
+
+
+def test_name_in_a_mapping_that_does_not_fit_is_shown_what_is_allowed():
+    with Producer() as producer:
+        outcome = producer.outbox("billing", "import", producer.write("old.yaml", FOREIGN_MAPPING.replace("old-outbox", "Old Outbox")))
+        assert outcome.status == 3 and "/name" in outcome.err and "lower-case letters" in outcome.err, outcome
 
 
 def imported(folder, store, execute, column, values, condition):
