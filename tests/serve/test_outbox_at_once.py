@@ -23,8 +23,11 @@ def patiently(ask):
 def test_each_dead_head_is_retried_once_however_many_ask_for_it():
     with Server() as server:
         outbox = Outbox(server)
-        ids = [outbox.say("acme", f"refused-{n}", '{"state": "refused"}') for n in range(AT_ONCE)]
-        outbox.work("--exec", "sh", "-c", "exit 65")
+        ids = []
+        for n in range(AT_ONCE):
+            ids.append(outbox.say("acme", f"refused-{n}", '{"state": "refused"}'))
+            outbox.work()
+            outbox.ask("DELETE FROM {p}outbox_breaker")  # else five refusals in a row would hold the destination
         body = {"destination": "erp", "reason": "again"}
 
         def retry(number):
