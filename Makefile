@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format lint tidy sanitize threads model valgrind bench bench-large bench-peers fault fuzz memory volume requests handover restore-drill install clean fresh
+.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fuzz memory volume requests handover restore-drill install clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -55,6 +55,9 @@ lint: ## run the linters and type checkers on files newer than release 0.1.0 (af
 
 tidy: ## check the rules of rooms and style
 	@tools/tidy
+
+reference: ## bring the reference pages of settings, error codes, C API and SQL API up to date
+	@tools/reference
 
 # Both with clang; -O1 keeps the reports readable. Without the tests in which they meet no code that others do not show them.
 # Line tables are all the debug information that reports need, and lld links the many test programs much faster.

@@ -5,11 +5,10 @@ from program import ROOT, run, tap
 from stores import parsed
 
 DOCUMENT = ROOT / "docs/reference/http-statuses.md"
-HEAD = """# Error codes and HTTP statuses
+HEAD = """# HTTP statuses
 
-A code's status is its exact mapping, else that of its suffix, else 400. Why a mapping is exact is for readers of this page and of the code; an answer never
-carries it (ruling R27). An embedder adds its own with `trilha_error_map_add()` ([trilha/errors.h](../../include/trilha/errors.h)), under the same rule.
-Made from `trilha errors list`; a test compares (`TRILHA_UPDATE_DOCS=1` writes it anew).
+An [error code](error-codes.md) gets the HTTP status of its exact mapping, otherwise that of its suffix, otherwise 400. Responses never include the reason given here.
+A C program can add mappings with `trilha_error_map_add()` ([trilha/errors.h](../../include/trilha/errors.h)). `trilha errors list` prints this table.
 
 | code | status | because |
 | --- | --- | --- |

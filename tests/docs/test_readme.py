@@ -20,21 +20,22 @@ def test_both_readmes_lead_through_the_same_steps():
     assert verbs[0] == verbs[1], verbs
 
 
-def test_readme_program_compiles_without_a_warning():
+def test_every_printed_c_sample_compiles_without_a_warning():
+    """A sample that defines no function is compiled as the body of one. Only the installed headers are available."""
     compiler = shutil.which("cc")
     if compiler is None:
         tap.skip("there is no C compiler")
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    blocks = re.findall(r"^```c\n(.*?)^```", readme, re.M | re.S)
-    assert blocks, "README.md shows no C"
-    for block in blocks:
-        includes = [line for line in block.splitlines() if line.startswith("#include")]
-        rest = [line for line in block.splitlines() if not line.startswith("#include")]
-        source = "\n".join([*includes, "int main(void) {", *rest, "return 0;", "}", ""])
-        done = subprocess.run([compiler, "-std=c99", "-Wall", "-Wextra", "-Werror", f"-I{ROOT}/include", "-fsyntax-only",
+    samples = [(page, text) for page in pages.names() for kind, text in pages.blocks_of(page) if kind == "c"]
+    assert len({page for page, _ in samples}) >= 4, samples
+    for page, source in samples:
+        if not re.search(r"^(?:static )?\w+ \*?\w+\(.*\{$", source, re.M):
+            includes = [line for line in source.splitlines() if line.startswith("#include")]
+            rest = [line for line in source.splitlines() if not line.startswith("#include")]
+            source = "\n".join([*includes, "int main(void) {", *rest, "return 0;", "}", ""])
+        done = subprocess.run([compiler, "-std=c99", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Werror", f"-I{ROOT}/include", "-fsyntax-only",
                                "-x", "c", "-"], input=source, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                               check=False)
-        assert done.returncode == 0, done.stdout
+        assert done.returncode == 0, f"{page}: {done.stdout}"
 
 
 def test_the_page_on_performance_shows_the_stored_results():

@@ -1,0 +1,1 @@
+"""One module for each reference page that tools/reference maintains."""

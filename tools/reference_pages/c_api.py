@@ -1,0 +1,21 @@
+"""The functions that the public headers export."""
+import pathlib
+import re
+
+from .page import Page, first_sentence, table
+
+DECLARATION = re.compile(r"(?:/\*\*(?!<)((?:(?!\*/).)*)\*/\s*)?^TRILHA_API\s[^;(]*?(\w+)\(", re.S | re.M)
+
+
+def fill(root: pathlib.Path, page: Page) -> None:
+    sections = []
+    unlisted = set(re.findall(r"^trilha_\w+", (root / "src/lib/exports.txt").read_text(encoding="utf-8"), re.M))
+    for header in sorted((root / "include/trilha").glob("*.h"), key=lambda path: (path.name != "trilha.h", path.name)):
+        rows = []
+        for comment, name in DECLARATION.findall(header.read_text(encoding="utf-8")):
+            unlisted.discard(name)
+            rows.append([f"`{name}`", *page.described(name, [first_sentence(re.sub(r"\n \*", " ", comment))])])
+        if rows:
+            sections.append(f"## [trilha/{header.name}](../../include/trilha/{header.name})\n\n{table(['function', 'purpose'], rows)}")
+    page.undescribed += sorted(unlisted)
+    page.replace("functions", "\n".join(sections))
