@@ -135,6 +135,8 @@ BROKEN = {
          "'log.lost' is not listed"),
         ({"src/log/more.c": '/* log/more: x. */\nvoid trilha_x(int s) {\n  trilha_emit(s, TRILHA_INFO,\n              "log.more", "m", 0);\n}\n'},
          "'log.more' is not listed")],
+    "users_read_no_citation_of_absent_documents": [({"man/trilha.1": "See section 4.3.\n"}, "section 4"),
+                                                   ({"src/base/why.c": 'const char *why = "ruling R7: it is 400";\n'}, "ruling")],
     "links_of_documents_resolve": [({"README.md": "[x](docs/none.md)\n"}, "nowhere"), ({"README.md": "# A\n[x](#b)\n"}, "no heading"),
                                    ({"README.md": "[x](../../outside.md)\n"}, "nowhere"),
                                    ({"README.md": "[x](docs/reference/limits.md#none)\n"}, "no heading")],

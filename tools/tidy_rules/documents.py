@@ -11,6 +11,9 @@ EXEMPT = ("tests/data/", "tests/tools/", "tools/tidy_rules/", "tests/fuzz/corpus
 UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b")
 MACHINE_PATH = re.compile(r"(?<![\w.~:/$}<)-])/(work|farm|root|Users|home/\w+)/")
 POINT = re.compile(r"[a-z0-9]+(\.[a-z0-9_]+){2,}\Z")
+# What users read, and citations of documents that they do not have.
+MANUAL = ("README.md", "LEIA-ME.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs/", "man/", "packaging/")
+CITATION = re.compile(r"\b([Rr]ulings?|field report|(requirement|[Ss]pecification|especificação|[Ss]ection|seção) [A-Z]?\d|the specification|da especificação)|\([RB]\d{1,2}\)|§")
 
 
 def nothing_is_marked_unfinished(tree):
@@ -29,6 +32,15 @@ def no_path_of_one_machine(tree):
         for number, line in enumerate(text.split("\n"), 1):
             if MACHINE_PATH.search(line):
                 yield path, number, f"a path of one machine: {line.strip()[:80]}"
+
+
+def users_read_no_citation_of_absent_documents(tree):
+    lines = [(path, number, line) for path, text in tree.texts() if path.startswith(MANUAL) for number, line in enumerate(text.split("\n"), 1)]
+    lines += [(source.path, number, text) for source in tree.c_files("src/") for number, text in source.strings]
+    for path, number, line in lines:
+        cited = CITATION.search(line)
+        if cited:
+            yield path, number, f"cites a document that readers do not have ('{cited.group(0)}'): give the reason in place"
 
 
 def literal_after(source, line_index, column):
@@ -172,5 +184,5 @@ def programs_can_be_run(tree):
             yield path, 1, "begins with #! but has no run bit"
 
 
-RULES = [nothing_is_marked_unfinished, no_path_of_one_machine, fault_points_are_unique_and_listed, limits_are_listed,
-         diagnostics_are_listed, links_of_documents_resolve, sql_queries_say_their_locks_and_index, programs_can_be_run]
+RULES = [nothing_is_marked_unfinished, no_path_of_one_machine, users_read_no_citation_of_absent_documents, fault_points_are_unique_and_listed,
+         limits_are_listed, diagnostics_are_listed, links_of_documents_resolve, sql_queries_say_their_locks_and_index, programs_can_be_run]

@@ -151,8 +151,8 @@ static const trilha_cli_option replay_options[] = {
      false,
      0,
      NULL,
-     {"the bounded replay of the specification: at most 100 pages of 1,000 events",
-      "o replay limitado da especificação: no máximo 100 páginas de 1.000 eventos"}},
+     {"a bounded replay: at most 100 pages of 1,000 events",
+      "um replay limitado: no máximo 100 páginas de 1.000 eventos"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
@@ -162,10 +162,10 @@ const trilha_cli_verb trilha_cli_verb_events_replay =
    .summary = {"stream events in their order", "transmitir os eventos na sua ordem"},
    .explains = {"Writes the events after a sequence number, in their order, one a line: JSON, except on a terminal "
                 "without --json. It needs no memory for the log's size and has no ceiling, unless --specified asks "
-                "for the bounded replay of the specification.",
+                "for a bounded replay.",
                 "Escreve os eventos após um número de sequência, na sua ordem, um por linha: JSON, exceto em um "
                 "terminal sem --json. Não precisa de memória conforme o tamanho do registro e não tem teto, a não "
-                "ser que --specified peça o replay limitado da especificação."},
+                "ser que --specified peça um replay limitado."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = replay_options,

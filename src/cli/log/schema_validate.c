@@ -380,7 +380,7 @@ const trilha_cli_verb trilha_cli_verb_schema_validate =
         "files "
         "are taken too, schemas likewise. Nothing is ever "
         "fetched: a $ref leads into the schema itself, to the metaschemas or below a --ref-dir. With --json each "
-        "document becomes one line, in the list output format of the specification (core, section 12.4.2). Exit "
+        "document becomes one line, in the list output format of JSON Schema. Exit "
         "status 0: all valid, 3: some are not, 2: wrong usage or no usable schema, 1: a file could not be read.",
         "Confere documentos com um JSON Schema 2020-12, sem nenhum armazenamento. Cada um é válido, ou todo erro é "
         "listado com o lugar no documento, o que está errado, a palavra-chave e o lugar no schema; valores nunca são "
@@ -388,7 +388,7 @@ const trilha_cli_verb trilha_cli_verb_schema_validate =
         ".yml "
         "também servem, inclusive como schema. Nada é buscado na "
         "rede: um $ref leva ao próprio schema, aos metaschemas ou para baixo de um --ref-dir. Com --json cada "
-        "documento vira uma linha, no formato de lista da especificação (core, seção 12.4.2). Código de saída 0: "
+        "documento vira uma linha, no formato de lista do JSON Schema. Código de saída 0: "
         "todos válidos, 3: algum não é, 2: uso errado ou schema inutilizável, 1: um arquivo não pôde ser lido."},
    .operands = "INSTANCE…",
    .operand_kind = TRILHA_CLI_FILE,

@@ -168,7 +168,7 @@ static trilha_status refuse_differences(const PGresult *differences, trilha_erro
   for (int row = 0; row < count && row < SHOWN_MAX; row++) add_difference(&b, differences, row);
   if (count > SHOWN_MAX) trilha_buffer_add_format(&b, "; and %d more", count - SHOWN_MAX);
   return trilha_error_set(err, TRILHA_CONFLICT, "STORE_SCHEMA_DIFFERS",
-                          "core was made by another tool and is not what the specification says: %s",
+                          "the schema core was created by another tool and differs from what Trilha needs: %s",
                           trilha_buffer_text(&b).data);
 }
 
