@@ -4,6 +4,7 @@
 #include <openssl/bio.h>
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <openssl/param_build.h>
 #include <openssl/pem.h>
 #include <stdlib.h>
@@ -16,7 +17,17 @@
 #include "input/input.h"
 #include "json/json.h"
 
-enum { RSA_BITS_LEAST = 2048, RSA_BITS_MOST = 8192, EC_BYTES = 32, SECRET_LEAST = 32, NUMBER_MOST = 1024 + 8 };
+enum { RSA_BITS_LEAST = 2048, RSA_BITS_MOST = 8192, SECRET_LEAST = 32, NUMBER_MOST = 1024 + 8 };
+
+typedef struct curve {
+  const char *jwk_name, *openssl_name;
+  size_t coordinate_bytes;
+  unsigned algorithm;
+} curve;
+static const curve curves[] = {{"P-256", "prime256v1", 32, TRILHA_ALGORITHM_ES256},
+                               {"P-384", "secp384r1", 48, TRILHA_ALGORITHM_ES384},
+                               {"P-521", "secp521r1", 66, TRILHA_ALGORITHM_ES512}};
+enum { CURVES = sizeof curves / sizeof curves[0] };
 
 trilha_status trilha_keys_new(trilha_keys **ret_keys, trilha_error *err) {
   trilha_keys *keys = calloc(1, sizeof *keys);
@@ -49,6 +60,17 @@ size_t trilha_keys_count(const trilha_keys *keys) {
   return keys->count;
 }
 
+unsigned trilha_keys_algorithms(const trilha_keys *keys) {
+  unsigned algorithms = 0;
+  for (size_t i = 0; i < keys->count; i++) algorithms |= keys->items[i].algorithms;
+  return algorithms;
+}
+
+size_t trilha_keys_skipped(const trilha_keys *keys, const trilha_error **ret_first) {
+  *ret_first = &keys->first_skipped;
+  return keys->skipped;
+}
+
 static trilha_status invalid(trilha_error *err, const char *name, const char *why) {
   return trilha_error_set(err, TRILHA_INVALID, "KEY_INVALID", "%s: %s", name, why);
 }
@@ -70,17 +92,24 @@ static trilha_status judge(trilha_key *key, const char *name, trilha_error *err)
     if (bits < RSA_BITS_LEAST || bits > RSA_BITS_MOST)
       return trilha_error_set(err, TRILHA_INVALID, "KEY_WEAK", "%s: an RSA key has %d to %d bits, not %d", name,
                               RSA_BITS_LEAST, RSA_BITS_MOST, bits);
-    key->algorithms &= TRILHA_ALGORITHM_RS256 | TRILHA_ALGORITHM_PS256;
+    key->algorithms &= TRILHA_ALGORITHM_RS256 | TRILHA_ALGORITHM_RS384 | TRILHA_ALGORITHM_RS512 |
+                       TRILHA_ALGORITHM_PS256 | TRILHA_ALGORITHM_PS384 | TRILHA_ALGORITHM_PS512;
+    return TRILHA_OK;
+  }
+  if (EVP_PKEY_is_a(key->public_key, "ED25519")) {
+    key->algorithms &= TRILHA_ALGORITHM_EDDSA;
     return TRILHA_OK;
   }
   char group[64] = "";
   size_t size = 0;
-  if (EVP_PKEY_is_a(key->public_key, "EC") &&
-      EVP_PKEY_get_group_name(key->public_key, group, sizeof group, &size) == 1 && strcmp(group, "prime256v1") == 0) {
-    key->algorithms &= TRILHA_ALGORITHM_ES256;
+  bool named =
+      EVP_PKEY_is_a(key->public_key, "EC") && EVP_PKEY_get_group_name(key->public_key, group, sizeof group, &size) == 1;
+  for (size_t i = 0; named && i < CURVES; i++) {
+    if (strcmp(group, curves[i].openssl_name) != 0) continue;
+    key->algorithms &= curves[i].algorithm;
     return TRILHA_OK;
   }
-  return invalid(err, name, "a key is RSA or on the curve P-256");
+  return invalid(err, name, "a key must be RSA, P-256, P-384, P-521 or Ed25519");
 }
 
 /* --- PEM ------------------------------------------------------------------------------------------------------- */
@@ -169,21 +198,34 @@ static EVP_PKEY *rsa_of(const trilha_json_value *jwk) {
   return made;
 }
 
+static const curve *curve_of(const trilha_json_value *jwk) {
+  for (size_t i = 0; i < CURVES; i++)
+    if (trilha_json_is(trilha_json_member(jwk, "crv"), curves[i].jwk_name)) return &curves[i];
+  return NULL;
+}
+
 static EVP_PKEY *ec_of(const trilha_json_value *jwk) {
-  unsigned char point[1 + 2 * NUMBER_MOST], y[NUMBER_MOST];
+  unsigned char point[1 + 2 * NUMBER_MOST] = {4 /* uncompressed */}, x[NUMBER_MOST], y[NUMBER_MOST];
   size_t x_size, y_size;
-  if (!trilha_json_is(trilha_json_member(jwk, "crv"), "P-256") || !number_of(jwk, "x", point + 1, &x_size) ||
-      !number_of(jwk, "y", y, &y_size) || x_size != EC_BYTES || y_size != EC_BYTES)
-    return NULL;
-  point[0] = 4; /* uncompressed */
-  memcpy(point + 1 + EC_BYTES, y, EC_BYTES);
+  const curve *on = curve_of(jwk);
+  if (on == NULL || !number_of(jwk, "x", x, &x_size) || !number_of(jwk, "y", y, &y_size)) return NULL;
+  const size_t half = on->coordinate_bytes;
+  if (x_size > half || y_size > half) return NULL;
+  memcpy(point + 1 + half - x_size, x, x_size); /* some providers leave out leading zeros */
+  memcpy(point + 1 + 2 * half - y_size, y, y_size);
   OSSL_PARAM_BLD *build = OSSL_PARAM_BLD_new();
   EVP_PKEY *made = NULL;
-  if (build != NULL && OSSL_PARAM_BLD_push_utf8_string(build, OSSL_PKEY_PARAM_GROUP_NAME, "prime256v1", 0) == 1 &&
-      OSSL_PARAM_BLD_push_octet_string(build, OSSL_PKEY_PARAM_PUB_KEY, point, 1 + 2 * EC_BYTES) == 1)
+  if (build != NULL && OSSL_PARAM_BLD_push_utf8_string(build, OSSL_PKEY_PARAM_GROUP_NAME, on->openssl_name, 0) == 1 &&
+      OSSL_PARAM_BLD_push_octet_string(build, OSSL_PKEY_PARAM_PUB_KEY, point, 1 + 2 * half) == 1)
     made = from_parameters("EC", build);
   OSSL_PARAM_BLD_free(build);
   return made;
+}
+
+static EVP_PKEY *ed25519_of(const trilha_json_value *jwk) {
+  unsigned char x[NUMBER_MOST];
+  size_t size;
+  return number_of(jwk, "x", x, &size) ? EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, x, size) : NULL;
 }
 
 static trilha_status secret_of(const trilha_json_value *jwk, trilha_key *key, const char *name, trilha_error *err) {
@@ -228,26 +270,52 @@ static trilha_status fill(const trilha_json_value *jwk, bool in_set, trilha_key 
   }
   if (trilha_json_member(jwk, "d") != NULL)
     return trilha_error_set(err, TRILHA_INVALID, "KEY_PRIVATE", "%s holds a private key (d); take it out", name);
-  key->public_key = trilha_text_is(type, "RSA") ? rsa_of(jwk) : ec_of(jwk);
-  return key->public_key == NULL ? invalid(err, name, "not a sound RSA or P-256 key") : judge(key, name, err);
+  key->public_key = trilha_text_is(type, "RSA")  ? rsa_of(jwk)
+                    : trilha_text_is(type, "EC") ? ec_of(jwk)
+                                                 : ed25519_of(jwk);
+  return key->public_key == NULL ? invalid(err, name, "not a valid RSA, P-256, P-384, P-521 or Ed25519 key")
+                                 : judge(key, name, err);
 }
 
 static trilha_status add_jwk(trilha_keys *keys, const trilha_json_value *jwk, bool in_set, const char *name,
                              trilha_error *err) {
   trilha_text type = trilha_json_member_string(jwk, "kty");
-  bool known = trilha_text_is(type, "RSA") || trilha_text_is(type, "EC") || trilha_text_is(type, "oct");
-  bool other_curve = trilha_text_is(type, "EC") && !trilha_json_is(trilha_json_member(jwk, "crv"), "P-256");
-  if (in_set && jwk->type == TRILHA_JSON_OBJECT && (!known || other_curve || !is_for_signatures(jwk))) return TRILHA_OK;
-  if (!known || !is_for_signatures(jwk)) return invalid(err, name, "not a key that verifies signatures");
+  bool known = trilha_text_is(type, "RSA") || trilha_text_is(type, "oct") ||
+               (trilha_text_is(type, "EC") && curve_of(jwk) != NULL) ||
+               (trilha_text_is(type, "OKP") && trilha_json_is(trilha_json_member(jwk, "crv"), "Ed25519"));
+  if (in_set && jwk->type == TRILHA_JSON_OBJECT && (!known || !is_for_signatures(jwk))) return TRILHA_OK;
+  if (!known || !is_for_signatures(jwk))
+    return invalid(err, name, "not a signature key of type RSA, P-256, P-384, P-521, Ed25519 or oct");
   trilha_key key = {.algorithms = ~0u};
   trilha_status status = fill(jwk, in_set, &key, name, err);
   if (status == TRILHA_OK && key.algorithms == 0) {
     key_done(&key);
-    return in_set ? TRILHA_OK : invalid(err, name, "its alg is none of HS256, RS256, PS256 and ES256");
+    return in_set ? TRILHA_OK
+                  : invalid(err, name, "its alg is not a supported signature algorithm for this type of key");
   }
   if (status == TRILHA_OK) return add(keys, &key, name, err);
   key_done(&key);
   return status;
+}
+
+/* Providers keep retired weak keys in their sets, so one bad public key must not lock everybody out. A secret in a set
+ * is a leak, and refuses all of it. */
+static trilha_status add_set(trilha_keys *keys, const trilha_json_value *set, const char *name, trilha_error *err) {
+  const size_t before = keys->count;
+  trilha_error first = {0};
+  const trilha_json_value *item = set + 1;
+  for (size_t i = 0; i < set->size; i++, item = trilha_json_next(item)) {
+    trilha_error why = {0};
+    trilha_status status = add_jwk(keys, item, true, name, &why);
+    if (status == TRILHA_OK) continue;
+    ERR_clear_error();
+    bool secret = trilha_json_member(item, "d") != NULL || trilha_json_is(trilha_json_member(item, "kty"), "oct");
+    if (status != TRILHA_INVALID || secret) return trilha_error_copy(err, &why);
+    trilha_error_while(&why, "reading key %zu of the set", i + 1);
+    if (first.status == TRILHA_OK) first = why;
+    if (keys->skipped++ == 0) keys->first_skipped = why;
+  }
+  return keys->count == before && first.status != TRILHA_OK ? trilha_error_copy(err, &first) : TRILHA_OK;
 }
 
 static trilha_status add_json(trilha_keys *keys, trilha_text text, bool set_only, const char *name, trilha_error *err) {
@@ -264,9 +332,7 @@ static trilha_status add_json(trilha_keys *keys, trilha_text text, bool set_only
     } else if (set->type != TRILHA_JSON_ARRAY) {
       status = invalid(err, name, "keys is not an array");
     } else {
-      const trilha_json_value *item = set + 1;
-      for (size_t i = 0; status == TRILHA_OK && i < set->size; i++, item = trilha_json_next(item))
-        status = add_jwk(keys, item, true, name, err);
+      status = add_set(keys, set, name, err);
     }
   }
   if (document != NULL) trilha_json_document_free(document);

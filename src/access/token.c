@@ -1,84 +1,19 @@
 /* access: verifying a token, from the outside in: form, algorithm, key, signature, then claims. */
 #include "access/token.h"
 
-#include <openssl/core_names.h>
-#include <openssl/ecdsa.h>
-#include <openssl/err.h>
-#include <openssl/rsa.h>
+#include <stdlib.h>
+#include <strings.h>
 
 #include "access/token_internal.h"
 #include "base/hash.h"
 #include "json/json.h"
 
-enum { SIGNATURE_MOST = 1024 + 8, ES256_SIZE = 64, HEADER_MOST = 2048 };
-
-unsigned trilha_algorithm_of(trilha_text name) {
-  if (trilha_text_is(name, "HS256")) return TRILHA_ALGORITHM_HS256;
-  if (trilha_text_is(name, "RS256")) return TRILHA_ALGORITHM_RS256;
-  if (trilha_text_is(name, "PS256")) return TRILHA_ALGORITHM_PS256;
-  if (trilha_text_is(name, "ES256")) return TRILHA_ALGORITHM_ES256;
-  return 0;
-}
+enum { SIGNATURE_MOST = 1024 + 8, HEADER_MOST = 8192 /* with a certificate chain in x5c */ };
 
 const char *trilha_token_verdict_name(trilha_token_verdict verdict) {
   static const char *const names[] = {"valid",   "malformed", "algorithm", "key",      "signature",
                                       "expired", "early",     "issuer",    "audience", "role"};
   return (size_t)verdict < sizeof names / sizeof names[0] ? names[verdict] : "?";
-}
-
-/* --- signatures --------------------------------------------------------------------------------------------------- */
-
-/* JWS has r and s side by side, OpenSSL wants them in DER. */
-static bool es256_to_der(const unsigned char *signature, unsigned char *out, size_t room, size_t *ret_size) {
-  ECDSA_SIG *pair = ECDSA_SIG_new();
-  BIGNUM *r = BN_bin2bn(signature, ES256_SIZE / 2, NULL),
-         *s = BN_bin2bn(signature + ES256_SIZE / 2, ES256_SIZE / 2, NULL);
-  if (pair == NULL || r == NULL || s == NULL || ECDSA_SIG_set0(pair, r, s) != 1) {
-    BN_free(r);
-    BN_free(s);
-    ECDSA_SIG_free(pair);
-    return false;
-  }
-  int size = i2d_ECDSA_SIG(pair, NULL);
-  bool fits = size > 0 && (size_t)size <= room;
-  if (fits) size = i2d_ECDSA_SIG(pair, &out);
-  ECDSA_SIG_free(pair);
-  *ret_size = (size_t)size;
-  return fits;
-}
-
-static bool public_verifies(const trilha_key *key, unsigned algorithm, trilha_text signed_part,
-                            const unsigned char *signature, size_t size) {
-  EVP_MD_CTX *context = EVP_MD_CTX_new();
-  EVP_PKEY_CTX *inner = NULL;
-  bool ok = context != NULL && EVP_DigestVerifyInit(context, &inner, EVP_sha256(), NULL, key->public_key) == 1;
-  if (ok && algorithm == TRILHA_ALGORITHM_RS256) ok = EVP_PKEY_CTX_set_rsa_padding(inner, RSA_PKCS1_PADDING) == 1;
-  if (ok && algorithm == TRILHA_ALGORITHM_PS256)
-    ok = EVP_PKEY_CTX_set_rsa_padding(inner, RSA_PKCS1_PSS_PADDING) == 1 &&
-         EVP_PKEY_CTX_set_rsa_pss_saltlen(inner, RSA_PSS_SALTLEN_DIGEST) == 1 &&
-         EVP_PKEY_CTX_set_rsa_mgf1_md(inner, EVP_sha256()) == 1;
-  ok = ok && EVP_DigestVerify(context, signature, size, (const unsigned char *)signed_part.data, signed_part.size) == 1;
-  EVP_MD_CTX_free(context);
-  ERR_clear_error(); /* a wrong signature leaves its reasons in this thread's queue */
-  return ok;
-}
-
-bool trilha_key_verifies(const trilha_key *key, unsigned algorithm, trilha_text signed_part,
-                         const unsigned char *signature, size_t size) {
-  if ((key->algorithms & algorithm) == 0) return false;
-  if (algorithm == TRILHA_ALGORITHM_HS256) {
-    unsigned char mac[TRILHA_SHA256_SIZE];
-    trilha_text secret = {(const char *)key->secret, key->secret_size};
-    return key->secret != NULL && trilha_hmac_sha256(secret, signed_part, mac) &&
-           trilha_secret_equal((trilha_text){(const char *)mac, sizeof mac},
-                               (trilha_text){(const char *)signature, size});
-  }
-  if (key->public_key == NULL) return false;
-  if (algorithm != TRILHA_ALGORITHM_ES256) return public_verifies(key, algorithm, signed_part, signature, size);
-  unsigned char der[ES256_SIZE + 16];
-  size_t der_size;
-  return size == ES256_SIZE && es256_to_der(signature, der, sizeof der, &der_size) &&
-         public_verifies(key, algorithm, signed_part, der, der_size);
 }
 
 /* --- the three parts ------------------------------------------------------------------------------------------------
@@ -104,25 +39,28 @@ static bool split(trilha_text token, parts *p) {
 
 /* A part as a JSON object in which no name stands twice: two readers of it must not see two tokens. */
 static trilha_json_document *object_of(trilha_text part) {
-  unsigned char bytes[TRILHA_TOKEN_BYTES_MAX];
-  size_t size;
+  size_t size = 0, room = part.size + 3;
+  unsigned char *bytes = malloc(room);
   trilha_json_document *document = NULL;
   trilha_json_limits limits = {TRILHA_TOKEN_BYTES_MAX, 32, 32};
-  if (!trilha_base64url_strict(part, bytes, sizeof bytes, &size)) return NULL;
+  bool fine = bytes != NULL && trilha_base64url_strict(part, bytes, room, &size);
   trilha_text json = {(const char *)bytes, size};
-  if (trilha_json_parse(json, &limits, &document, NULL, NULL) != TRILHA_OK) return NULL;
-  if (document->values->type == TRILHA_JSON_OBJECT &&
-      trilha_json_check_storable(document, json, NULL, NULL) == TRILHA_OK)
-    return document;
+  fine = fine && trilha_json_parse(json, &limits, &document, NULL, NULL) == TRILHA_OK &&
+         document->values->type == TRILHA_JSON_OBJECT &&
+         trilha_json_check_storable(document, json, NULL, NULL) == TRILHA_OK;
+  free(bytes);
+  if (fine) return document;
   trilha_json_document_free(document);
   return NULL;
 }
 
+/* typ is a media type: case does not matter, and "application/" may be left out (RFC 7515). */
 static bool type_is_fine(const trilha_json_value *type) {
-  static const char *const names[] = {"JWT", "jwt", "at+jwt", "application/at+jwt"};
-  for (size_t i = 0; type != NULL && i < sizeof names / sizeof names[0]; i++)
-    if (trilha_json_is(type, names[i])) return true;
-  return type == NULL;
+  static const char *const names[] = {"jwt", "at+jwt", "application/jwt", "application/at+jwt"};
+  if (type == NULL) return true;
+  for (size_t i = 0; type->type == TRILHA_JSON_STRING && i < sizeof names / sizeof names[0]; i++)
+    if (type->size == strlen(names[i]) && strncasecmp(type->u.text, names[i], type->size) == 0) return true;
+  return false;
 }
 
 static trilha_token_verdict signature_verdict(const trilha_keys *keys, const trilha_json_value *header,
@@ -200,6 +138,28 @@ static const trilha_json_value *claim_of(const trilha_json_value *claims, trilha
                                               : trilha_json_member_text(claims, name);
 }
 
+/* OAuth scopes are one string with spaces between them. In any other claim a space is part of the role's name. */
+static bool has_role(const trilha_json_value *claims, trilha_text claim, trilha_text role) {
+  const trilha_json_value *value = claim_of(claims, claim);
+  if (says(value, role)) return true;
+  bool is_scope = value == trilha_json_member(claims, "scope") || value == trilha_json_member(claims, "scp");
+  if (value == NULL || !is_scope || value->type != TRILHA_JSON_STRING) return false;
+  for (trilha_text rest = trilha_json_text(value); rest.size > 0;) {
+    const char *space = trilha_text_find(rest, ' ');
+    size_t size = space == NULL ? rest.size : (size_t)(space - rest.data);
+    if (trilha_text_equal((trilha_text){rest.data, size}, role)) return true;
+    size += space != NULL;
+    rest = (trilha_text){rest.data + size, rest.size - size};
+  }
+  return false;
+}
+
+/* Access tokens of Amazon Cognito have client_id and no aud. Where aud is present, it alone counts. */
+static const trilha_json_value *audience_of(const trilha_json_value *claims) {
+  const trilha_json_value *audience = trilha_json_member(claims, "aud");
+  return audience != NULL ? audience : trilha_json_member(claims, "client_id");
+}
+
 static trilha_token_verdict claims_verdict(const trilha_json_value *claims, const trilha_token_rules *rules,
                                            int64_t now_us) {
   trilha_token_verdict verdict = time_verdict(claims, now_us / 1000000, rules->skew_s);
@@ -208,8 +168,8 @@ static trilha_token_verdict claims_verdict(const trilha_json_value *claims, cons
   if (rules->issuer.data != NULL && (issuer == NULL || issuer->type != TRILHA_JSON_STRING ||
                                      !trilha_text_equal(trilha_json_text(issuer), rules->issuer)))
     return TRILHA_TOKEN_ISSUER;
-  if (!says(trilha_json_member(claims, "aud"), rules->audience)) return TRILHA_TOKEN_AUDIENCE;
-  return says(claim_of(claims, rules->role_claim), rules->role) ? TRILHA_TOKEN_VALID : TRILHA_TOKEN_ROLE;
+  if (!says(audience_of(claims), rules->audience)) return TRILHA_TOKEN_AUDIENCE;
+  return has_role(claims, rules->role_claim, rules->role) ? TRILHA_TOKEN_VALID : TRILHA_TOKEN_ROLE;
 }
 
 static void identify(const trilha_json_value *claims, const trilha_token_rules *rules,
@@ -220,8 +180,7 @@ static void identify(const trilha_json_value *claims, const trilha_token_rules *
   size = trilha_utf8_boundary(subject.data, size);
   memcpy(identity->subject, subject.data, size);
   identity->subject[size] = '\0';
-  identity->lists_sources =
-      rules->sources_role.size > 0 && says(claim_of(claims, rules->role_claim), rules->sources_role);
+  identity->lists_sources = rules->sources_role.size > 0 && has_role(claims, rules->role_claim, rules->sources_role);
 }
 
 /* False: no string, an empty one, or too many. */

@@ -14,24 +14,38 @@ typedef enum trilha_algorithm {
   TRILHA_ALGORITHM_HS256 = 1,
   TRILHA_ALGORITHM_RS256 = 2,
   TRILHA_ALGORITHM_PS256 = 4,
-  TRILHA_ALGORITHM_ES256 = 8
+  TRILHA_ALGORITHM_ES256 = 8,
+  TRILHA_ALGORITHM_RS384 = 16,
+  TRILHA_ALGORITHM_RS512 = 32,
+  TRILHA_ALGORITHM_PS384 = 64,
+  TRILHA_ALGORITHM_PS512 = 128,
+  TRILHA_ALGORITHM_ES384 = 256,
+  TRILHA_ALGORITHM_ES512 = 512,
+  TRILHA_ALGORITHM_EDDSA = 1024
 } trilha_algorithm;
 /* 0 for a name that is none of them. */
 unsigned trilha_algorithm_of(trilha_text name);
+/* The name of the most common algorithm among `bits`; "none" for 0. */
+const char *trilha_algorithm_name(unsigned bits);
 
 enum {
-  TRILHA_TOKEN_BYTES_MAX = 8192,  /* of a token */
-  TRILHA_KEYS_MAX = 64,           /* keys of all files */
-  TRILHA_KEY_FILE_MAX = 256 << 10 /* bytes of one file */
+  TRILHA_TOKEN_BYTES_MAX = 64 << 10, /* of a token */
+  TRILHA_KEYS_MAX = 64,              /* keys of all files */
+  TRILHA_KEY_FILE_MAX = 256 << 10    /* bytes of one file */
 };
 
 typedef struct trilha_keys trilha_keys;
 trilha_status trilha_keys_new(trilha_keys **ret_keys, trilha_error *err) TRILHA_MUST_USE;
 void trilha_keys_free(trilha_keys *keys);
 size_t trilha_keys_count(const trilha_keys *keys);
+/* The algorithms that at least one key can verify. */
+unsigned trilha_keys_algorithms(const trilha_keys *keys);
+/* How many weak or malformed keys of sets were skipped. *ret_first (owned by `keys`) says why the first one was. */
+size_t trilha_keys_skipped(const trilha_keys *keys, const trilha_error **ret_first);
 /* Adds the keys of a text: PEM public keys (one or more), a JWK, or a JWKS. `name` is for messages. INVALID
- * (KEY_INVALID, KEY_WEAK, KEY_PRIVATE): RSA has at least 2048 bits, EC is P-256, a shared secret has at least 32 bytes
- * and comes alone, never in a set. In a set, keys of other kinds or other use are passed over. LIMIT (KEYS_TOO_MANY).
+ * (KEY_INVALID, KEY_WEAK, KEY_PRIVATE): RSA has at least 2048 bits, EC is P-256, P-384 or P-521, OKP is Ed25519, a
+ * shared secret has at least 32 bytes and comes alone, never in a set. In a set, keys of other kinds or other use are
+ * passed over, and weak or malformed ones are skipped if a usable key remains. LIMIT (KEYS_TOO_MANY).
  */
 trilha_status trilha_keys_add(trilha_keys *keys, trilha_text text, const char *name, trilha_error *err) TRILHA_MUST_USE;
 /* From somebody else: a JWKS and nothing else, without private keys or shared secrets. INVALID (KEY_INVALID…). */

@@ -32,6 +32,8 @@ void trilha_verified_add(trilha_verified *verified, const unsigned char token[TR
 struct trilha_keys {
   trilha_key items[TRILHA_KEYS_MAX];
   size_t count;
+  size_t skipped;
+  trilha_error first_skipped;
   trilha_verified *verified; /* its own: what is remembered is no part of what the keys are */
 };
 

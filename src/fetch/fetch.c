@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "fetch/late_curl.h"
+#include "trilha/version.h"
 
 typedef struct exchange {
   const trilha_fetch_request *request;
@@ -34,6 +35,7 @@ static CURLcode set_up(CURL *curl, exchange *e, struct curl_slist *headers) {
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, r->https_only ? "https" : "http,https");
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, 0L);
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_PROXY, "");
+  if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_USERAGENT, "trilha/" TRILHA_VERSION);
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)r->timeout_ms);
@@ -44,6 +46,11 @@ static CURLcode set_up(CURL *curl, exchange *e, struct curl_slist *headers) {
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_XFERINFODATA, e);
   if (code == CURLE_OK && r->ca_file != NULL) code = curl_easy_setopt(curl, CURLOPT_CAINFO, r->ca_file);
   if (code == CURLE_OK && r->ca_file != NULL) code = curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
+  if (code == CURLE_OK && r->client_certificate != NULL) {
+    code = curl_easy_setopt(curl, CURLOPT_SSLCERT, r->client_certificate);
+    if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_SSLKEY, r->client_key);
+    if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_KEYPASSWD, ""); /* or OpenSSL would prompt */
+  }
   if (code == CURLE_OK && r->body_type != NULL) code = curl_easy_setopt(curl, CURLOPT_POST, 1L);
   if (code == CURLE_OK && r->body_type != NULL) code = curl_easy_setopt(curl, CURLOPT_POSTFIELDS, r->body.data);
   if (code == CURLE_OK && r->body_type != NULL)

@@ -13,8 +13,9 @@
 typedef struct trilha_fetch_request {
   const char *url;
   bool https_only;
-  const char *ca_file;   /* PEM certificates to trust; NULL: the system's */
-  const char *body_type; /* POST with `body` of this type; NULL: GET */
+  const char *ca_file;                         /* PEM certificates to trust; NULL: the system's */
+  const char *client_certificate, *client_key; /* PEM files for mutual TLS; NULL: none */
+  const char *body_type;                       /* POST with `body` of this type; NULL: GET */
   trilha_text body;
   const char *const *headers; /* whole lines, "name: value" */
   size_t header_count;

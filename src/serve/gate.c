@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/diagnostics.h"
 #include "base/error.h"
 #include "serve/serve_internal.h"
 
@@ -54,6 +55,30 @@ static void take_token_rules(const trilha_config *config, trilha_gate_rules *rul
   rules->token.skew_s = trilha_config_number(config, TRILHA_SETTING_ACCESS_CLOCK_SKEW_S);
 }
 
+/* With key files alone, a server whose keys fit no allowed algorithm would refuse everybody. */
+static trilha_status check_keys_fit(const trilha_config *config, const trilha_gate_rules *rules, trilha_error *err) {
+  unsigned offered = trilha_keys_algorithms(rules->keys);
+  if ((offered & rules->token.algorithms) != 0 ||
+      trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_URL).data != NULL)
+    return TRILHA_OK;
+  if (offered == 0)
+    return trilha_error_set(err, TRILHA_INVALID, "ACCESS_KEYS_MISSING",
+                            "the files of serve.access.keys hold no signature key of a supported type");
+  return trilha_error_set(err, TRILHA_INVALID, "ACCESS_ALGORITHM_MISMATCH",
+                          "no key of serve.access.keys fits serve.access.algorithms, so every token would be refused: "
+                          "add %s to serve.access.algorithms",
+                          trilha_algorithm_name(offered));
+}
+
+void trilha_gate_report(const trilha_gate *gate, const trilha_diagnostics *diagnostics) {
+  trilha_keys_report(gate->rules->keys, gate->rules->token.algorithms, diagnostics);
+  if (gate->jwks != NULL && gate->rules->issuer == NULL)
+    trilha_emit(diagnostics, TRILHA_WARNING, "serve.issuer_unchecked",
+                "serve.access.jwks_url is set without serve.access.issuer: providers sign many customers' tokens with "
+                "the same keys, so set the issuer",
+                NULL);
+}
+
 trilha_status trilha_gate_rules_new(const trilha_config *config, trilha_gate_rules **ret_rules, trilha_error *err) {
   trilha_gate_rules *rules = calloc(1, sizeof *rules);
   if (rules == NULL) return trilha_error_no_memory(err);
@@ -63,6 +88,7 @@ trilha_status trilha_gate_rules_new(const trilha_config *config, trilha_gate_rul
   if (status == TRILHA_OK) status = keys_of(config, &rules->keys, err);
   if (status == TRILHA_OK) status = trilha_callbacks_new(config, &rules->callbacks, err);
   if (status == TRILHA_OK) take_token_rules(config, rules);
+  if (status == TRILHA_OK) status = check_keys_fit(config, rules, err);
   bool configured_issuer = trilha_config_text(config, TRILHA_SETTING_ACCESS_ISSUER).data != NULL;
   bool configured_tenants = trilha_config_text(config, TRILHA_SETTING_ACCESS_TENANT_CLAIM).data != NULL;
   if (status == TRILHA_OK &&

@@ -17,6 +17,7 @@ enum { FETCH_MS = 10000, LEAST_S = 60, REFRESH_S = 300 };
 struct trilha_jwks {
   char *url, *ca_file;
   const trilha_diagnostics *diagnostics;
+  atomic_uint algorithms; /* allowed for tokens; only for warnings */
   pthread_t thread;
   atomic_bool ended; /* also ends a fetch under way */
   pthread_mutex_t mutex;
@@ -39,6 +40,25 @@ static void say(const trilha_jwks *j, trilha_status status, size_t count, const 
   }
 }
 
+void trilha_keys_report(const trilha_keys *keys, unsigned algorithms, const trilha_diagnostics *diagnostics) {
+  const trilha_error *first = NULL;
+  size_t skipped = trilha_keys_skipped(keys, &first);
+  if (skipped > 0) {
+    trilha_fields fields = {0};
+    trilha_fields_i64(&fields, "keys", (int64_t)skipped);
+    trilha_fields_error(&fields, first);
+    trilha_emit(diagnostics, TRILHA_WARNING, "serve.keys_skipped",
+                "weak or malformed keys of a key set were skipped; tokens signed with them are refused", &fields);
+  }
+  unsigned offered = trilha_keys_algorithms(keys);
+  if (offered == 0 || (offered & algorithms) != 0) return;
+  trilha_fields fields = {0};
+  trilha_fields_string(&fields, "algorithm", trilha_algorithm_name(offered));
+  trilha_emit(diagnostics, TRILHA_ERROR, "serve.keys_unusable",
+              "no key of a key set fits serve.access.algorithms, so its tokens are refused: add the keys' algorithm",
+              &fields);
+}
+
 static void fetch_once(trilha_jwks *j) {
   TRILHA_BUFFER_SCOPED body;
   trilha_buffer_init(&body, 0);
@@ -58,6 +78,7 @@ static void fetch_once(trilha_jwks *j) {
     trilha_keys_free(keys);
     return;
   }
+  if (status == TRILHA_OK) trilha_keys_report(keys, atomic_load(&j->algorithms), j->diagnostics);
   say(j, status, keys == NULL ? 0 : trilha_keys_count(keys), &error);
   if (status == TRILHA_OK) {
     pthread_rwlock_wrlock(&j->lock);
@@ -98,8 +119,8 @@ static char *copy_of(trilha_text text) {
   return text.data == NULL ? NULL : strndup(text.data, text.size);
 }
 
-trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, const trilha_diagnostics *diagnostics,
-                                trilha_jwks **ret_jwks, trilha_error *err) {
+trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, unsigned algorithms,
+                                const trilha_diagnostics *diagnostics, trilha_jwks **ret_jwks, trilha_error *err) {
   trilha_jwks *j = calloc(1, sizeof *j);
   if (j == NULL) return trilha_error_no_memory(err);
   pthread_condattr_t attributes;
@@ -110,6 +131,7 @@ trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, const tril
   pthread_mutex_init(&j->mutex, NULL);
   pthread_rwlock_init(&j->lock, NULL);
   j->diagnostics = diagnostics;
+  atomic_init(&j->algorithms, algorithms);
   j->url = copy_of(url);
   j->ca_file = copy_of(ca_file);
   trilha_status status =
@@ -134,8 +156,10 @@ static void wake(trilha_jwks *j, bool urgent) {
   pthread_mutex_unlock(&j->mutex);
 }
 
-void trilha_jwks_refresh(trilha_jwks *jwks) {
-  if (jwks != NULL) wake(jwks, true);
+void trilha_jwks_refresh(trilha_jwks *jwks, unsigned algorithms) {
+  if (jwks == NULL) return;
+  atomic_store(&jwks->algorithms, algorithms);
+  wake(jwks, true);
 }
 
 trilha_token_verdict trilha_jwks_verify(trilha_jwks *j, const trilha_token_rules *rules, trilha_text token,

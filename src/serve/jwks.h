@@ -10,10 +10,13 @@
 
 typedef struct trilha_jwks trilha_jwks;
 /* Begins to fetch and returns at once; texts are copied, the sink outlives it. */
-trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, const trilha_diagnostics *diagnostics,
-                                trilha_jwks **ret_jwks, trilha_error *err) TRILHA_MUST_USE;
-/* Looks again at once (an operator asked). NULL: nothing. */
-void trilha_jwks_refresh(trilha_jwks *jwks);
+trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, unsigned algorithms,
+                                const trilha_diagnostics *diagnostics, trilha_jwks **ret_jwks,
+                                trilha_error *err) TRILHA_MUST_USE;
+/* Looks again at once (an operator asked). `algorithms` are those now allowed. NULL: nothing. */
+void trilha_jwks_refresh(trilha_jwks *jwks, unsigned algorithms);
+/* Warns about keys that were skipped, and when none of the others can verify any of `algorithms`. */
+void trilha_keys_report(const trilha_keys *keys, unsigned algorithms, const trilha_diagnostics *diagnostics);
 /* As trilha_token_verify() with the set as it is now. A key that is not in it is looked for, at most once a minute. */
 trilha_token_verdict trilha_jwks_verify(trilha_jwks *jwks, const trilha_token_rules *rules, trilha_text token,
                                         int64_t now_us, trilha_token_identity *ret_identity);

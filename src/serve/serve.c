@@ -18,8 +18,8 @@ static trilha_status gate_start(trilha_serve *serve, const trilha_config *config
   if (status == TRILHA_OK) status = trilha_rate_new(1, 1, &serve->gate.reprocesses, err);
   trilha_text url = trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_URL);
   if (status == TRILHA_OK && url.data != NULL)
-    status = trilha_jwks_start(url, trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_CA), &serve->diagnostics,
-                               &serve->gate.jwks, err);
+    status = trilha_jwks_start(url, trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_CA),
+                               serve->gate.rules->token.algorithms, &serve->diagnostics, &serve->gate.jwks, err);
   return status;
 }
 
@@ -92,6 +92,7 @@ trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_ser
     trilha_serve_stop(serve);
     return status;
   }
+  trilha_gate_report(&serve->gate, &serve->diagnostics);
   say_started(serve);
   *ret_serve = serve;
   return TRILHA_OK;
@@ -148,7 +149,8 @@ trilha_status trilha_serve_reload(trilha_serve *serve, const trilha_config *conf
   if (status == TRILHA_OK) status = trilha_audit_write(serve->handle, &entry, err);
   if (status == TRILHA_OK) {
     renewal_use(serve, &fresh);
-    trilha_jwks_refresh(serve->gate.jwks);
+    trilha_gate_report(&serve->gate, &serve->diagnostics);
+    trilha_jwks_refresh(serve->gate.jwks, serve->gate.rules->token.algorithms);
   } else {
     trilha_fields fields = {0};
     trilha_sample_heard(&serve->sample, err);

@@ -40,6 +40,8 @@ typedef struct trilha_gate {
 trilha_status trilha_gate_rules_new(const trilha_config *config, trilha_gate_rules **ret_rules,
                                     trilha_error *err) TRILHA_MUST_USE;
 void trilha_gate_rules_free(trilha_gate_rules *rules);
+/* Logs what is risky or unusable in the token settings. Call it on the thread that reloads. */
+void trilha_gate_report(const trilha_gate *gate, const trilha_diagnostics *diagnostics);
 
 /* Why a request was turned away; the client learns only the status. */
 typedef enum trilha_refusal {
@@ -374,6 +376,8 @@ void trilha_add_member_text(trilha_buffer *out, bool first, const char *name, tr
 
 /* Whether the Accept headers name application/cloudevents+json. */
 bool trilha_wants_cloudevents(const trilha_http_request *request);
+/* Accept names the batch format and not the single one: one event is then a batch of one. */
+bool trilha_wants_only_batches(const trilha_http_request *request);
 void trilha_write_cloudevent(trilha_buffer *out, const trilha_event *event);
 
 #endif
