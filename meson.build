@@ -16,6 +16,10 @@ if cc.compiles('#include <features.h>\n#if !defined(__GLIBC__) || !__GLIBC_PRERE
     name : 'a loader of packed relocations')
   add_project_link_arguments(cc.get_supported_link_arguments('-Wl,-z,pack-relative-relocs'), language : ['c', 'cpp'])
 endif
+# musl gives a thread 128 KiB of stack unless the program asks for more; glibc gives 8 MiB.
+if cc.get_define('__GLIBC__', prefix : '#include <features.h>') == ''
+  add_project_link_arguments('-Wl,-z,stack-size=8388608', language : ['c', 'cpp'])
+endif
 if get_option('fault_points')
   add_project_arguments('-DTRILHA_FAULT_POINTS=1', language : ['c', 'cpp'])
 endif

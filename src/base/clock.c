@@ -105,6 +105,7 @@ bool trilha_clock_has_counter(void) {
 #endif
 }
 
+#ifdef __x86_64__
 /* Takes the rate from the stretch since the last pair; none when it is not what it was: the counter was set, or a
  * machine slept or moved. */
 static uint64_t rate_of(const trilha_stopwatch *w, uint64_t counts, int64_t ns) {
@@ -114,6 +115,7 @@ static uint64_t rate_of(const trilha_stopwatch *w, uint64_t counts, int64_t ns) 
   uint64_t apart = found > known ? found - known : known - found;
   return known == 0 || apart <= known / RATE_PARTS ? found : 0;
 }
+#endif
 
 int64_t trilha_stopwatch_read(trilha_stopwatch *w, uint64_t count) {
   int64_t ns = trilha_clock_monotonic_ns();

@@ -80,8 +80,12 @@ trilha_status trilha_error_set_errno(trilha_error *err, trilha_status status, co
   va_end(args);
   err->os_errno = os_errno;
   char why[128] = "";
+#ifdef __GLIBC__
   /* strerror_r of GNU returns the text, which may or may not be in the buffer. */
   const char *said = strerror_r(os_errno, why, sizeof why);
+#else
+  const char *said = strerror_r(os_errno, why, sizeof why) == 0 ? why : "unknown error";
+#endif
   size_t used = strlen(err->text);
   int n = snprintf(err->text + used, sizeof err->text - used, ": %s", said);
   cut_at_character(err->text, used + (n < 0 ? 0 : (size_t)n), sizeof err->text);
