@@ -63,6 +63,16 @@ typedef struct trilha_options {
  * password. */
 TRILHA_API trilha_status trilha_open(const trilha_options *options, trilha **ret_handle,
                                      trilha_error *error) TRILHA_MUST_USE;
+/** Returns the value of a variable, or NULL. The value must stay valid until the call that was given the lookup
+ * returns. */
+typedef const char *(*trilha_variable_lookup)(void *user, const char *name);
+/** Opens a store as trilha_open() does, and applies OpenTelemetry's OTEL_* variables over options.otlp.
+ *
+ * `lookup` supplies them, from getenv() or from your own configuration; docs/operating/telemetry.md lists them. An
+ * invalid telemetry option or variable does not fail this call: it is ignored with the warning otlp.setting_ignored.
+ * With a NULL lookup this is trilha_open(). */
+TRILHA_API trilha_status trilha_open_with_otel(const trilha_options *options, trilha_variable_lookup lookup, void *user,
+                                               trilha **ret_handle, trilha_error *error) TRILHA_MUST_USE;
 /** Waits for calls under way on other threads' batches, sends what OTLP still holds within its flush_ms, then frees
  * everything. NULL is allowed. */
 TRILHA_API void trilha_close(trilha *handle);

@@ -1,6 +1,8 @@
 /* bus/delivery: the protected call of a handler (executarProtegido, specification 000, section 4.2) and what a handler
  * may ask of its context. */
+#if __has_include(<execinfo.h>)
 #include <execinfo.h>
+#endif
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -49,6 +51,7 @@ int64_t trilha_delivery_attempt(const trilha_delivery *delivery) {
 
 /* The stack as it stands, `skip` innermost frames left out: one frame a line. */
 static void capture_stack(trilha_buffer *out, int skip) {
+#if __has_include(<execinfo.h>) /* musl has no backtrace(): the stack stays empty there */
   void *frames[STACK_FRAMES];
   int count = backtrace(frames, STACK_FRAMES);
   char **names = backtrace_symbols(frames, count);
@@ -57,6 +60,7 @@ static void capture_stack(trilha_buffer *out, int skip) {
     trilha_buffer_add_string(out, names[i]);
   }
   free(names);
+#endif
 }
 
 trilha_status trilha_delivery_fail(trilha_delivery *delivery, const char *format, ...) {
@@ -165,7 +169,7 @@ static __attribute__((noinline)) void begin_span(struct trilha_delivery *deliver
   delivery->span.recorded = false;
   delivery->traceparent[0] = '\0';
   delivery->trace = NULL;
-  if (sampled) trilha_span_begin(delivery->bus->telemetry, NULL, &delivery->span);
+  if (sampled) trilha_span_begin_linked(delivery->bus->telemetry, links, count, &delivery->span);
   if (delivery->span.recorded) {
     trilha_trace_format(&delivery->span.own, delivery->traceparent);
     delivery->trace = &delivery->span.own;

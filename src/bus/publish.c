@@ -64,7 +64,7 @@ static void begin_span(const trilha_bus *bus, trilha_preparation *p, const trilh
 /* The row carries the span, so that whoever processes the event links to its publish. Without memory for that it
  * carries what was given. */
 static void store_context(trilha_preparation *p) {
-  if (!p->span.recorded) return;
+  if (!p->span.recorded && !p->span.sampled_out) return;
   char *text = trilha_arena_alloc(p->item->arena, TRILHA_TRACEPARENT_SIZE);
   if (text == NULL) return;
   trilha_trace_format(&p->span.own, text);

@@ -315,9 +315,14 @@ static trilha_status take_texts(loading *l, trilha_setting_origin origin) {
     const char *source = trilha_setting_name(s);
     const char *text = origin == TRILHA_ORIGIN_FLAG ? l->sources->flags[s] : variable_of(l->sources, s, &source);
     if (text == NULL) continue;
-    trilha_status status = take_text(l, s, text, source, origin);
-    if (status == TRILHA_NO_MEMORY) return status;
-    if (status != TRILHA_OK) worst = status;
+    /* A shared variable may be meant for another program. If it does not fit it is skipped, and the exporter warns. */
+    bool shared = source == trilha_settings[s].shared;
+    trilha_error unused = {0};
+    const trilha_config_sources silent = {.report = NULL};
+    loading quiet = {&silent, l->config, l->schema, l->scratch, &unused};
+    trilha_status status = take_text(shared ? &quiet : l, s, text, source, origin);
+    if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(l->err);
+    if (status != TRILHA_OK && !shared) worst = status;
   }
   return worst;
 }

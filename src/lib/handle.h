@@ -25,8 +25,8 @@ struct trilha {
 };
 
 /* Nothing without an endpoint. */
-trilha_status trilha_handle_measure(trilha *handle, const trilha_otlp_options *options,
-                                    trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_handle_measure(trilha *handle, const trilha_otlp_options *options, trilha_variable_lookup lookup,
+                                    void *user, trilha_error *err) TRILHA_MUST_USE;
 
 /* USAGE when the handle is NULL or belongs to the parent process. */
 trilha_status trilha_handle_check(const trilha *handle, trilha_error *err) TRILHA_MUST_USE;

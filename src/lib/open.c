@@ -53,7 +53,8 @@ static trilha_status create_if_empty(const trilha_options *options, trilha_error
   return trilha_migrate(options, false, NULL, NULL, err);
 }
 
-static trilha_status assemble(const trilha_options *options, trilha *handle, trilha_error *err) {
+static trilha_status assemble(const trilha_options *options, trilha_variable_lookup lookup, void *user, trilha *handle,
+                              trilha_error *err) {
   unsigned refresh_ms = options->registry_refresh_ms == 0 ? REGISTRY_REFRESH_MS : options->registry_refresh_ms;
   int64_t lock_timeout_ms = options->lock_timeout_ms == 0 ? LOCK_TIMEOUT_MS : options->lock_timeout_ms;
   const trilha_diagnostics *sink = &options->diagnostics;
@@ -65,7 +66,7 @@ static trilha_status assemble(const trilha_options *options, trilha *handle, tri
   if (status == TRILHA_OK)
     status = trilha_eventlog_new(handle->store, options->batch_max, lock_timeout_ms, sink, &handle->log, err);
   handle->diagnostics = *sink;
-  if (status == TRILHA_OK) status = trilha_handle_measure(handle, &options->otlp, err);
+  if (status == TRILHA_OK) status = trilha_handle_measure(handle, &options->otlp, lookup, user, err);
   if (status == TRILHA_OK)
     status = trilha_deadletter_new(handle->store, sink, options->dead_letter_attempts_max,
                                    options->dead_letter_alert_at, &handle->deadletter, err);
@@ -80,6 +81,11 @@ static trilha_status assemble(const trilha_options *options, trilha *handle, tri
 }
 
 trilha_status trilha_open(const trilha_options *options, trilha **ret_handle, trilha_error *error) {
+  return trilha_open_with_otel(options, NULL, NULL, ret_handle, error);
+}
+
+trilha_status trilha_open_with_otel(const trilha_options *options, trilha_variable_lookup lookup, void *user,
+                                    trilha **ret_handle, trilha_error *error) {
   static const trilha_options defaults = {0};
   if (options == NULL) options = &defaults;
   if (ret_handle == NULL)
@@ -91,7 +97,7 @@ trilha_status trilha_open(const trilha_options *options, trilha **ret_handle, tr
   trilha *handle = calloc(1, sizeof *handle);
   if (handle == NULL) return trilha_error_no_memory(error);
   handle->opened_by = getpid();
-  trilha_status status = assemble(options, handle, error);
+  trilha_status status = assemble(options, lookup, user, handle, error);
   if (status == TRILHA_OK)
     *ret_handle = handle;
   else

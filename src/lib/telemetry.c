@@ -2,13 +2,17 @@
 #include "base/error.h"
 #include "lib/handle.h"
 
-trilha_status trilha_handle_measure(trilha *handle, const trilha_otlp_options *options, trilha_error *err) {
-  size_t spans_max;
-  if (options->endpoint == NULL) return TRILHA_OK;
-  trilha_status status = trilha_otlp_queue_size(options, &spans_max, err);
-  if (status == TRILHA_OK) status = trilha_telemetry_new(spans_max, &handle->telemetry, err);
-  if (status == TRILHA_OK)
-    status = trilha_otlp_start(options, handle->telemetry, &handle->diagnostics, &handle->otlp, err);
+trilha_status trilha_handle_measure(trilha *handle, const trilha_otlp_options *options, trilha_variable_lookup lookup,
+                                    void *user, trilha_error *err) {
+  trilha_otlp_settings settings;
+  trilha_status status = trilha_otlp_settings_read(options, lookup, user, &handle->diagnostics, &settings, err);
+  if (status == TRILHA_OK && (settings.traces.url != NULL || settings.metrics.url != NULL)) {
+    status = trilha_telemetry_new(settings.queue_max, &handle->telemetry, err);
+    if (status == TRILHA_OK) trilha_telemetry_set_sampler(handle->telemetry, settings.sampler);
+    if (status == TRILHA_OK)
+      status = trilha_otlp_start(&settings, handle->telemetry, &handle->diagnostics, &handle->otlp, err);
+  }
+  trilha_otlp_settings_done(&settings);
   return status;
 }
 

@@ -25,10 +25,12 @@ void trilha_otlp_write_resource(const trilha_otlp_resource *resource, trilha_buf
   bool first = true;
   trilha_buffer_add_string(out, "\"resource\":{\"attributes\":[");
   trilha_otlp_write_text(out, &first, "service.name", trilha_text_of(resource->service_name));
-  trilha_otlp_write_text(out, &first, "service.instance.id", trilha_text_of(resource->instance_id));
+  if (resource->instance_id[0] != '\0')
+    trilha_otlp_write_text(out, &first, "service.instance.id", trilha_text_of(resource->instance_id));
   trilha_otlp_write_text(out, &first, "telemetry.sdk.name", TRILHA_TEXT("trilha"));
   trilha_otlp_write_text(out, &first, "telemetry.sdk.language", TRILHA_TEXT("c"));
   trilha_otlp_write_text(out, &first, "telemetry.sdk.version", trilha_text_of(TRILHA_VERSION));
+  if (resource->attributes != NULL) trilha_buffer_add_string(out, resource->attributes);
   trilha_buffer_add_string(out, "]}");
 }
 

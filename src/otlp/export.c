@@ -16,24 +16,12 @@
 #include "fetch/fetch.h"
 #include "otlp/otlp_internal.h"
 
-enum {
-  INTERVAL_MS = 5000,
-  TIMEOUT_MS = 10000,
-  QUEUE = 2048,
-  FLUSH_MS = 2000,
-  FIRST_PAUSE_MS = 1000,
-  URL_BYTES_MAX = 2048,
-  DROPS_TOLD_EVERY_MS = 60000
-};
+enum { FIRST_PAUSE_MS = 1000, DROPS_TOLD_EVERY_MS = 60000 };
 
 struct trilha_otlp {
   trilha_telemetry *telemetry;
   const trilha_diagnostics *diagnostics;
-  trilha_otlp_resource resource;
-  char *traces_url, *metrics_url, *ca_file;
-  char *headers[TRILHA_OTLP_HEADERS_MAX];
-  size_t header_count;
-  int64_t interval_ms, timeout_ms, flush_ms;
+  trilha_otlp_settings settings;
   size_t enough; /* spans that are worth a request before the interval ends */
 
   pthread_t thread;
@@ -55,9 +43,9 @@ struct trilha_otlp {
 
 /* --- one request ----------------------------------------------------------------------------------------------- */
 
-static int64_t time_left_ms(trilha_otlp *o) {
+static int64_t time_left_ms(trilha_otlp *o, int64_t timeout_ms) {
   pthread_mutex_lock(&o->mutex);
-  int64_t left = trilha_deadline_left_ms(o->until, o->timeout_ms);
+  int64_t left = trilha_deadline_left_ms(o->until, timeout_ms);
   pthread_mutex_unlock(&o->mutex);
   return left;
 }
@@ -83,17 +71,19 @@ static bool may_be_repeated(unsigned status) {
   return status == 0 || status == 429 || status == 502 || status == 503 || status == 504;
 }
 
-static bool post(trilha_otlp *o, const char *url, bool *ret_again, int64_t *ret_retry_s) {
+static bool post(trilha_otlp *o, const trilha_otlp_signal *to, bool *ret_again, int64_t *ret_retry_s) {
   unsigned answered = 0;
   trilha_error error = {0};
-  trilha_fetch_request request = {.url = url,
-                                  .ca_file = o->ca_file,
-                                  .body_type = "application/json",
+  trilha_fetch_request request = {.url = to->url,
+                                  .ca_file = to->ca_file,
+                                  .client_certificate = to->client_certificate,
+                                  .client_key = to->client_key,
+                                  .body_type = to->protobuf ? "application/x-protobuf" : "application/json",
                                   .body = trilha_buffer_text(&o->body),
-                                  .headers = (const char *const *)o->headers,
-                                  .header_count = o->header_count,
+                                  .headers = (const char *const *)to->headers,
+                                  .header_count = to->header_count,
                                   .answer_bytes_max = TRILHA_OTLP_ANSWER_BYTES_MAX,
-                                  .timeout_ms = time_left_ms(o),
+                                  .timeout_ms = time_left_ms(o, to->timeout_ms),
                                   .stop = &o->cut,
                                   .ret_status = &answered,
                                   .ret_retry_s = ret_retry_s};
@@ -120,12 +110,12 @@ static bool pause_before(trilha_otlp *o, unsigned tries, int64_t retry_s) {
 }
 
 /* The body, again and again where that may help. */
-static bool send_body(trilha_otlp *o, const char *url) {
+static bool send_body(trilha_otlp *o, const trilha_otlp_signal *to) {
   bool again = true;
   int64_t retry_s = 0;
-  if (o->body.failed != TRILHA_OK) return false;
+  if (o->body.failed != TRILHA_OK || (to->protobuf && !trilha_otlp_to_protobuf(&o->body))) return false;
   for (unsigned tries = 1; again; tries++) {
-    if (post(o, url, &again, &retry_s)) return true;
+    if (post(o, to, &again, &retry_s)) return true;
     if (tries == TRILHA_OTLP_TRIES_MAX || (again && !pause_before(o, tries, retry_s))) return false;
   }
   return false;
@@ -135,10 +125,12 @@ static bool send_body(trilha_otlp *o, const char *url) {
 
 static void send_batch(trilha_otlp *o, trilha_ended_span **spans, size_t count) {
   trilha_buffer_clear(&o->body);
-  trilha_otlp_write_spans(&o->resource, spans, count, &o->body);
+  trilha_otlp_write_spans(&o->settings.resource, spans, count, &o->body);
   size_t lost = count;
-  if (send_body(o, o->traces_url)) {
-    int64_t rejected = trilha_otlp_rejected(trilha_buffer_text(&o->answer));
+  if (send_body(o, &o->settings.traces)) {
+    trilha_text answer = trilha_buffer_text(&o->answer);
+    int64_t rejected =
+        o->settings.traces.protobuf ? trilha_otlp_rejected_protobuf(answer) : trilha_otlp_rejected(answer);
     lost = (size_t)rejected < count ? (size_t)rejected : count;
   }
   atomic_fetch_add(&o->sent, (int_fast64_t)(count - lost));
@@ -157,11 +149,13 @@ static void send_spans(trilha_otlp *o) {
 
 /* A process that neither published nor processed has nothing to say, and need not wait at its end to say it. */
 static void send_metrics(trilha_otlp *o) {
+  if (o->settings.metrics.url == NULL) return;
   trilha_telemetry_measurements(o->telemetry, o->measured);
   if (!trilha_measurements_any(o->measured)) return;
   trilha_buffer_clear(&o->body);
-  trilha_otlp_write_metrics(&o->resource, o->measured, atomic_load(&o->sent), trilha_clock_wall_us(), &o->body);
-  (void)send_body(o, o->metrics_url);
+  trilha_otlp_write_metrics(&o->settings.resource, o->measured, atomic_load(&o->sent), trilha_clock_wall_us(),
+                            &o->body);
+  (void)send_body(o, &o->settings.metrics);
 }
 
 static void tell_drops(trilha_otlp *o) {
@@ -178,15 +172,18 @@ static void tell_drops(trilha_otlp *o) {
 
 static void *export_loop(void *user) {
   trilha_otlp *o = user;
-  trilha_deadline next = trilha_deadline_in_ms(o->interval_ms);
+  const int64_t spans_ms = o->settings.traces.interval_ms, metrics_ms = o->settings.metrics.interval_ms;
+  trilha_deadline spans_at = trilha_deadline_in_ms(spans_ms), metrics_at = trilha_deadline_in_ms(metrics_ms);
   for (bool ending = false; !ending;) {
-    ending = trilha_telemetry_wait(o->telemetry, o->enough, next);
-    bool due = ending || trilha_deadline_passed(next);
+    ending = trilha_telemetry_wait(o->telemetry, o->enough,
+                                   spans_at.monotonic_ns < metrics_at.monotonic_ns ? spans_at : metrics_at);
+    bool due = ending || trilha_deadline_passed(metrics_at);
     send_spans(o);
+    spans_at = trilha_deadline_in_ms(spans_ms);
     if (!due) continue;
     send_metrics(o);
     tell_drops(o);
-    next = trilha_deadline_in_ms(o->interval_ms);
+    metrics_at = trilha_deadline_in_ms(metrics_ms);
   }
   pthread_mutex_lock(&o->mutex);
   o->ended = true;
@@ -195,67 +192,9 @@ static void *export_loop(void *user) {
   return NULL;
 }
 
-/* --- options ------------------------------------------------------------------------------------------------------ */
+/* --- the start ---------------------------------------------------------------------------------------------------- */
 
-static bool is_base_url(trilha_text url) {
-  bool web =
-      (url.size > 7 && memcmp(url.data, "http://", 7) == 0) || (url.size > 8 && memcmp(url.data, "https://", 8) == 0);
-  for (size_t i = 0; web && i < url.size; i++)
-    web = url.data[i] > ' ' && url.data[i] <= '~' && url.data[i] != '?' && url.data[i] != '#';
-  return web && url.size <= URL_BYTES_MAX;
-}
-
-static char *url_of(trilha_text base, const char *path) {
-  while (base.size > 0 && base.data[base.size - 1] == '/') base.size--;
-  TRILHA_BUFFER_SCOPED url;
-  trilha_buffer_init(&url, 0);
-  trilha_buffer_add_text(&url, base);
-  trilha_buffer_add_string(&url, path);
-  return trilha_buffer_take(&url, NULL);
-}
-
-trilha_status trilha_otlp_queue_size(const trilha_otlp_options *options, size_t *ret_spans, trilha_error *err) {
-  *ret_spans = options->queue_max == 0 ? QUEUE : options->queue_max;
-  if (*ret_spans <= TRILHA_SPAN_QUEUE_MAX) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_USAGE, "OTLP_QUEUE", "at most %d spans may wait", TRILHA_SPAN_QUEUE_MAX);
-}
-
-static trilha_status take_texts(trilha_otlp *o, const trilha_otlp_options *options, trilha_error *err) {
-  unsigned char id[16];
-  trilha_text base = trilha_text_of(options->endpoint);
-  if (!is_base_url(base)) /* not repeated: it may hold a password */
-    return trilha_error_set(err, TRILHA_USAGE, "OTLP_ENDPOINT",
-                            "the OTLP endpoint is an http:// or https:// URL without query, such as "
-                            "http://127.0.0.1:4318");
-  o->traces_url = url_of(base, "/v1/traces");
-  o->metrics_url = url_of(base, "/v1/metrics");
-  o->resource.service_name = strdup(options->service_name == NULL ? "trilha" : options->service_name);
-  if (options->ca_file != NULL) o->ca_file = strdup(options->ca_file);
-  if (o->traces_url == NULL || o->metrics_url == NULL || o->resource.service_name == NULL ||
-      (o->ca_file == NULL && options->ca_file != NULL))
-    return trilha_error_no_memory(err);
-  if (!trilha_utf8_valid(o->resource.service_name, strlen(o->resource.service_name)))
-    return trilha_error_set(err, TRILHA_USAGE, "OTLP_SERVICE_NAME", "the service name must be UTF-8 text");
-  if (!trilha_uuid_v4(id))
-    return trilha_error_set(err, TRILHA_IO, "RANDOM_UNAVAILABLE", "the system's random source failed");
-  trilha_uuid_format(id, o->resource.instance_id);
-  o->resource.started_us = trilha_clock_wall_us();
-  return options->headers == NULL ? TRILHA_OK
-                                  : trilha_otlp_read_headers(options->headers, o->headers, &o->header_count, err);
-}
-
-static int64_t or_default(unsigned value, int64_t otherwise) {
-  return value > 0 ? value : otherwise;
-}
-
-static trilha_status begin_thread(trilha_otlp *o, trilha_error *err) {
-  int failed = pthread_create(&o->thread, NULL, export_loop, o);
-  o->runs = failed == 0;
-  return failed == 0 ? TRILHA_OK
-                     : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "spans cannot be exported");
-}
-
-trilha_status trilha_otlp_start(const trilha_otlp_options *options, trilha_telemetry *telemetry,
+trilha_status trilha_otlp_start(trilha_otlp_settings *settings, trilha_telemetry *telemetry,
                                 const trilha_diagnostics *diagnostics, trilha_otlp **ret_otlp, trilha_error *err) {
   trilha_otlp *o = calloc(1, sizeof *o);
   if (o == NULL) return trilha_error_no_memory(err);
@@ -267,20 +206,21 @@ trilha_status trilha_otlp_start(const trilha_otlp_options *options, trilha_telem
   pthread_mutex_init(&o->mutex, NULL);
   o->telemetry = telemetry;
   o->diagnostics = diagnostics;
+  o->settings = *settings;
+  *settings = (trilha_otlp_settings){0};
   o->until = TRILHA_NO_DEADLINE;
   o->tell_drops_at = trilha_deadline_in_ms(0);
-  o->interval_ms = or_default(options->interval_ms, INTERVAL_MS);
-  o->timeout_ms = or_default(options->timeout_ms, TIMEOUT_MS);
-  o->flush_ms = or_default(options->flush_ms, FLUSH_MS);
-  o->enough = (size_t)or_default(options->queue_max, QUEUE) / 2;
+  o->enough = o->settings.queue_max / 2;
   if (o->enough > TRILHA_OTLP_BATCH_MAX) o->enough = TRILHA_OTLP_BATCH_MAX;
   if (o->enough == 0) o->enough = 1;
   trilha_buffer_init(&o->body, 0);
   trilha_buffer_init(&o->answer, 0);
   o->measured = calloc(1, sizeof *o->measured);
-  trilha_status status = o->measured == NULL ? trilha_error_no_memory(err) : take_texts(o, options, err);
-  if (status == TRILHA_OK) status = begin_thread(o, err);
-  if (status == TRILHA_OK)
+  trilha_status status = o->measured == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
+  int failed = status == TRILHA_OK ? pthread_create(&o->thread, NULL, export_loop, o) : 0;
+  if (failed != 0) status = trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "spans cannot be exported");
+  o->runs = status == TRILHA_OK;
+  if (o->runs)
     *ret_otlp = o;
   else
     trilha_otlp_stop(o);
@@ -303,7 +243,7 @@ void trilha_otlp_counted(trilha_otlp *o, trilha_otlp_counts *ret_counts) {
 static void end_thread(trilha_otlp *o) {
   int timed_out = 0;
   pthread_mutex_lock(&o->mutex);
-  o->until = trilha_deadline_in_ms(o->flush_ms);
+  o->until = trilha_deadline_in_ms(o->settings.flush_ms);
   struct timespec until = {.tv_sec = (time_t)(o->until.monotonic_ns / 1000000000),
                            .tv_nsec = (long)(o->until.monotonic_ns % 1000000000)};
   pthread_mutex_unlock(&o->mutex);
@@ -318,14 +258,7 @@ static void end_thread(trilha_otlp *o) {
 void trilha_otlp_stop(trilha_otlp *o) {
   if (o == NULL) return;
   if (o->runs) end_thread(o);
-  for (size_t i = 0; i < o->header_count; i++) {
-    explicit_bzero(o->headers[i], strlen(o->headers[i]));
-    free(o->headers[i]);
-  }
-  free(o->traces_url);
-  free(o->metrics_url);
-  free(o->ca_file);
-  free(o->resource.service_name);
+  trilha_otlp_settings_done(&o->settings);
   free(o->measured);
   trilha_buffer_done(&o->body);
   trilha_buffer_done(&o->answer);

@@ -4,13 +4,6 @@
 
 #include "otlp/otlp.h"
 
-/* Who tells it. */
-typedef struct trilha_otlp_resource {
-  char *service_name;
-  char instance_id[37];
-  int64_t started_us;
-} trilha_otlp_resource;
-
 /* One ExportTraceServiceRequest (encode_spans.c) and one ExportMetricsServiceRequest (encode_metrics.c), as JSON. */
 void trilha_otlp_write_spans(const trilha_otlp_resource *resource, trilha_ended_span *const *spans, size_t count,
                              trilha_buffer *out);
@@ -33,5 +26,14 @@ trilha_status trilha_otlp_read_headers(const char *text, char *lines[TRILHA_OTLP
                                        trilha_error *err) TRILHA_MUST_USE;
 /* How many spans the collector's answer says it refused: 0 for an answer without partialSuccess. */
 int64_t trilha_otlp_rejected(trilha_text answer);
+/* Puts OTEL_RESOURCE_ATTRIBUTES into the resource; of a repeated key the last counts. OK, INVALID or NO_MEMORY; after
+ * INVALID the resource is unchanged. */
+trilha_status trilha_otlp_read_attributes(const char *text, trilha_otlp_resource *resource) TRILHA_MUST_USE;
+/* A number without a sign, such as "0.25" or "1e-3", whatever the locale. */
+bool trilha_otlp_read_decimal(trilha_text text, double *ret_value);
+
+/* protobuf.c: replaces a request's JSON by its Protocol Buffers encoding. */
+bool trilha_otlp_to_protobuf(trilha_buffer *body);
+int64_t trilha_otlp_rejected_protobuf(trilha_text answer);
 
 #endif

@@ -48,18 +48,40 @@ void trilha_telemetry_free(trilha_telemetry *t) {
 
 /* --- one span ------------------------------------------------------------------------------------------------ */
 
+void trilha_telemetry_set_sampler(trilha_telemetry *t, trilha_sampler sampler) {
+  t->sampler = sampler;
+}
+
+static bool passes_threshold(const trilha_sampler *sampler, const unsigned char trace_id[16]) {
+  if (sampler->threshold == 0) return true;
+  uint64_t random = 0;
+  for (size_t i = 9; i < 16; i++) random = random << 8 | trace_id[i];
+  return random >= sampler->threshold;
+}
+
 void trilha_span_begin(trilha_telemetry *t, const trilha_trace *parent, trilha_span *ret_span) {
   unsigned char random[24];
   *ret_span = (trilha_span){0};
-  if (t == NULL || (parent != NULL && !parent->sampled) || !trilha_random_bytes(random, sizeof random)) return;
+  if (t == NULL || t->sampler.off) return;
+  bool follows = parent != NULL && !t->sampler.ignores_parent;
+  if ((follows && !parent->sampled) || !trilha_random_bytes(random, sizeof random)) return;
   random[0] |= 1; /* all zeros would be no id */
   random[16] |= 1;
   memcpy(ret_span->own.trace_id, parent == NULL ? random : parent->trace_id, 16);
   memcpy(ret_span->own.span_id, random + 16, 8);
-  ret_span->own.sampled = ret_span->recorded = true;
+  ret_span->own.sampled = ret_span->recorded = follows || passes_threshold(&t->sampler, ret_span->own.trace_id);
+  ret_span->sampled_out = !ret_span->recorded;
   ret_span->has_parent = parent != NULL;
   if (parent != NULL) memcpy(ret_span->parent_id, parent->span_id, 8);
   ret_span->began_us = trilha_clock_wall_us();
+}
+
+void trilha_span_begin_linked(trilha_telemetry *t, const trilha_trace *links, size_t count, trilha_span *ret_span) {
+  trilha_span_begin(t, NULL, ret_span);
+  if (!ret_span->sampled_out || t->sampler.ignores_parent) return;
+  for (size_t i = 0; i < count; i++) ret_span->recorded = ret_span->recorded || links[i].sampled;
+  ret_span->own.sampled = ret_span->recorded;
+  ret_span->sampled_out = !ret_span->recorded;
 }
 
 trilha_text trilha_cut(trilha_text text, size_t max) {

@@ -39,16 +39,30 @@ trilha_status trilha_telemetry_new(size_t spans_max, trilha_telemetry **ret_tele
 /* What still waits is dropped. */
 void trilha_telemetry_free(trilha_telemetry *telemetry);
 
+/* Which spans are recorded. Zeroed, it is OpenTelemetry's default: follow the parent, and record every new trace. */
+#define TRILHA_SAMPLER_NEVER (UINT64_C(1) << 56)
+typedef struct trilha_sampler {
+  uint64_t threshold;  /* a trace is recorded when the last 56 bits of its id are at least this */
+  bool ignores_parent; /* the threshold also decides for a span that has a parent */
+  bool off;            /* no span is made, and contexts pass through unchanged */
+} trilha_sampler;
+/* Call it before the first span begins. */
+void trilha_telemetry_set_sampler(trilha_telemetry *telemetry, trilha_sampler sampler);
+
 /* A span under way; plain data on its maker's stack. Zeroed: one that nobody records. */
 typedef struct trilha_span {
   trilha_trace own;
   unsigned char parent_id[8];
   bool has_parent, recorded;
+  bool sampled_out; /* the sampler dropped it: `own` carries that decision on */
   int64_t began_us; /* wall clock */
 } trilha_span;
-/* A child of `parent`, or the first of a trace of its own (NULL). Not recorded: without telemetry, when the parent is
- * not sampled, or when the system has no random bytes. */
+/* A child of `parent`, or the first of a trace of its own (NULL). Not recorded: without telemetry, when the sampler
+ * drops it, or when the system has no random bytes. */
 void trilha_span_begin(trilha_telemetry *telemetry, const trilha_trace *parent, trilha_span *ret_span);
+/* The first span of a new trace, which links to others. A parent-based sampler records it if a link is sampled. */
+void trilha_span_begin_linked(trilha_telemetry *telemetry, const trilha_trace *links, size_t count,
+                              trilha_span *ret_span);
 
 typedef enum trilha_span_kind { TRILHA_SPAN_PUBLISH, TRILHA_SPAN_PROCESS } trilha_span_kind;
 /* What an ended span tells: identifiers and counts, never a value of a payload. Absent texts and 0 are not told. */

@@ -17,6 +17,7 @@ struct trilha_meter {
 };
 
 struct trilha_telemetry {
+  trilha_sampler sampler; /* constant once spans begin */
   pthread_mutex_t mutex;  /* guards everything below; held for a few instructions at a time */
   pthread_cond_t changed; /* the exporter has something to look at */
   bool ending;

@@ -100,11 +100,11 @@ def test_a_collector_that_is_away_is_told_and_fails_nothing():
         assert endpoint not in outcome.err
 
 
-def test_an_endpoint_that_is_none_is_a_mistake_of_the_caller():
+def test_an_endpoint_that_is_no_url_is_reported_and_stops_nothing():
     with Store() as store:
         outcome = store.publish({"pedido": "P-1"}, OTEL_EXPORTER_OTLP_ENDPOINT="collector:4318/s3cret")
-        assert outcome.status == 3 and "OTEL_EXPORTER_OTLP_ENDPOINT" in outcome.err and "s3cret" not in outcome.err, outcome
-        assert store.events()["total"] == 0
+        assert outcome.status == 0 and "OTEL_EXPORTER_OTLP_ENDPOINT" in outcome.err and "s3cret" not in outcome.err, outcome
+        assert store.events()["total"] == 1
 
 
 def test_the_configuration_that_a_variable_names_says_where_to_and_others_are_not_read():
@@ -120,10 +120,10 @@ def test_the_configuration_that_a_variable_names_says_where_to_and_others_are_no
         sent = len(collector.requests)
         assert store.publish({"pedido": "P-3"}, TRILHA_CONFIG="t.yaml", OTEL_SDK_DISABLED="true").status == 0
         assert len(collector.requests) == sent
-        for name, status in (("trilha.yaml", 3), ("nowhere.yaml", 1)):
+        for name, status in (("trilha.yaml", 0), ("nowhere.yaml", 1)):
             outcome = store.publish({"pedido": "P-4"}, TRILHA_CONFIG=name)
-            assert outcome.status == status and name in outcome.err and outcome.out == "", outcome
-        assert store.events()["total"] == 3
+            assert outcome.status == status and name in outcome.err and bool(outcome.out) == (status == 0), outcome
+        assert store.events()["total"] == 4
         shown = store.run("config", "show", "--json", TRILHA_CONFIG="t.yaml")
         rows = {row["setting"]: row for row in map(json.loads, shown.out.splitlines())}
         assert rows["telemetry.otlp.headers"]["value"] == "****" and rows["telemetry.otlp.endpoint"]["origin"] == "file", shown

@@ -4,11 +4,11 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "cli/core/messages.h"
+#include "cli/core/telemetry.h"
 #include "cli/serve/serve_internal.h"
 #include "input/input.h"
 
@@ -44,20 +44,6 @@ static void on_diagnostic(void *user, const trilha_diagnostic *diagnostic) {
   (void)written; /* nowhere left to say it */
 }
 
-/* Texts live as long as the configuration. OpenTelemetry's own switch works here as in other instrumented programs. */
-static trilha_otlp_options otlp_options(const trilha_config *config) {
-  const char *disabled = getenv("OTEL_SDK_DISABLED");
-  if (disabled != NULL && strcasecmp(disabled, "true") == 0) return (trilha_otlp_options){0};
-  return (trilha_otlp_options){.endpoint = trilha_config_text(config, TRILHA_SETTING_OTLP_ENDPOINT).data,
-                               .headers = trilha_config_text(config, TRILHA_SETTING_OTLP_HEADERS).data,
-                               .ca_file = trilha_config_text(config, TRILHA_SETTING_OTLP_CERTIFICATE).data,
-                               .service_name = trilha_config_text(config, TRILHA_SETTING_TELEMETRY_SERVICE_NAME).data,
-                               .interval_ms = (unsigned)trilha_config_number(config, TRILHA_SETTING_OTLP_INTERVAL_MS),
-                               .timeout_ms = (unsigned)trilha_config_number(config, TRILHA_SETTING_OTLP_TIMEOUT_MS),
-                               .queue_max = (unsigned)trilha_config_number(config, TRILHA_SETTING_OTLP_QUEUE_MAX),
-                               .flush_ms = (unsigned)trilha_config_number(config, TRILHA_SETTING_OTLP_FLUSH_MS)};
-}
-
 trilha_options trilha_cli_options(trilha_cli *cli) {
   return (trilha_options){.store_url = cli->store_url,
                           .keyring = cli->keyring,
@@ -72,8 +58,7 @@ int trilha_cli_open(trilha_cli *cli, trilha **ret_handle) {
   if (code == TRILHA_EXIT_OK) code = trilha_cli_load_telemetry(cli, &config);
   if (code != TRILHA_EXIT_OK) return code;
   trilha_options options = trilha_cli_options(cli);
-  options.otlp = otlp_options(config);
-  trilha_status status = trilha_open(&options, ret_handle, &error);
+  trilha_status status = trilha_cli_open_with_telemetry(&options, config, ret_handle, &error);
   trilha_config_free(config); /* opening copied what it keeps */
   if (status == TRILHA_OK) return TRILHA_EXIT_OK;
   code = trilha_cli_fail(cli, &error);

@@ -95,7 +95,22 @@ static int load_optional(trilha_cli *cli, const char *part, trilha_config **ret_
 }
 
 int trilha_cli_load_telemetry(trilha_cli *cli, trilha_config **ret_config) {
-  return load_optional(cli, "telemetry", ret_config);
+  /* Telemetry never stops a command: without the file's section, or else without any setting. */
+  trilha_config_sources sources = {.part = "telemetry", .report = on_problem};
+  trilha_config *configured = NULL;
+  if (load(cli, &sources, ret_config) != TRILHA_EXIT_OK) {
+    trilha_cli_hint(cli, "continuing without telemetry", "continuando sem telemetria");
+    return TRILHA_EXIT_OK;
+  }
+  if (cli->config_path == NULL || cli->config_ignored) return TRILHA_EXIT_OK;
+  sources.path = cli->config_path;
+  if (load(cli, &sources, &configured) == TRILHA_EXIT_OK) {
+    trilha_config_free(*ret_config);
+    *ret_config = configured;
+  } else {
+    trilha_cli_hint(cli, SAY_CONFIG_PART_IGNORED, sources.part, sources.path);
+  }
+  return TRILHA_EXIT_OK;
 }
 
 /* Copies a value that the file gave, and frees the configuration. */

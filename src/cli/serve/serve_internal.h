@@ -18,7 +18,8 @@
 int trilha_cli_load_config(trilha_cli *cli, const trilha_cli_args *args, trilha_config **ret_config);
 /* Sets cli->store_url from the file's `store`, unless a flag or variable gave one. Fails likewise. */
 int trilha_cli_apply_store(trilha_cli *cli);
-/* Only the section `telemetry`, of the same file and of the environment. Fails likewise. */
+/* Only the section `telemetry`, of the same file and of the environment. Faults are reported and never fail it;
+ * *ret_config may stay NULL. */
 int trilha_cli_load_telemetry(trilha_cli *cli, trilha_config **ret_config);
 
 /* A service has read what it is told and waits: the reader of YAML, and what the start left free, go back to the
