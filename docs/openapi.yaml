@@ -51,6 +51,7 @@ paths:
           content:
             application/json: {schema: {$ref: '#/components/schemas/Event'}}
             application/cloudevents+json: {schema: {$ref: '#/components/schemas/CloudEvent'}}
+            application/cloudevents-batch+json: {schema: {type: array, items: {$ref: '#/components/schemas/CloudEvent'}}}
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
@@ -737,6 +738,7 @@ components:
         id: {$ref: '#/components/schemas/Id'}
         source: {type: string, minLength: 1}
         datacontenttype: {const: application/json}
+        aggregatetype: {type: string, description: the type of the aggregate whose key is subject}
         sequence: {$ref: '#/components/schemas/Sequence'}
         data: {type: object}
     ReprocessRequest:

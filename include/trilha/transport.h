@@ -163,7 +163,7 @@ TRILHA_API trilha_status trilha_event_mapper_apply(const trilha_event_mapper *ma
 
 /** CloudEvents 1.0.2 over HTTP, binary mode: attributes as ce- headers, percent-encoded once, and the payload as it is.
  * Attributes: id, source (the origin), type, time, dataschema, subject and partitionkey (the aggregate), sequence,
- * previoussequence, revision, correlationid, causationid, tenantid, companyid, traceparent. */
+ * aggregatetype, previoussequence, revision, correlationid, causationid, tenantid, companyid, traceparent. */
 TRILHA_API trilha_status trilha_map_cloudevents_binary(void *user, const trilha_envelope *envelope, trilha_wire *wire,
                                                        trilha_error *error);
 /** The same attributes in one JSON object, the payload as its `data`. */

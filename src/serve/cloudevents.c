@@ -4,10 +4,19 @@
 #include "json/json.h"
 #include "serve/serve_internal.h"
 
-/* The media type alone decides; one with q=0 is not wanted. */
-static bool names_cloudevents(trilha_text accept) {
-  static const char wanted[] = "application/cloudevents+json";
-  size_t size = sizeof wanted - 1;
+/* "q=0", "q=0.0" and so on: the client does not accept this media type. */
+static bool has_zero_weight(trilha_text range) {
+  for (size_t i = 1; i + 2 < range.size; i++) {
+    if (strchr("; \t", range.data[i - 1]) == NULL || strncasecmp(range.data + i, "q=0", 3) != 0) continue;
+    size_t at = i + 3;
+    while (at < range.size && (range.data[at] == '0' || range.data[at] == '.')) at++;
+    return at == range.size || range.data[at] < '1' || range.data[at] > '9';
+  }
+  return false;
+}
+
+static bool names_type(trilha_text accept, const char *wanted) {
+  size_t size = strlen(wanted);
   while (accept.size > 0) {
     const char *comma = memchr(accept.data, ',', accept.size);
     size_t part = comma == NULL ? accept.size : (size_t)(comma - accept.data);
@@ -16,20 +25,27 @@ static bool names_cloudevents(trilha_text accept) {
       range = (trilha_text){range.data + 1, range.size - 1};
     bool is_it = range.size >= size && strncasecmp(range.data, wanted, size) == 0 &&
                  (range.size == size || strchr("; \t", range.data[size]) != NULL);
-    if (is_it && memmem(range.data, range.size, "q=0", 3) == NULL) return true;
-    if (is_it && memmem(range.data, range.size, "q=0.", 4) != NULL) return true;
+    if (is_it && !has_zero_weight(range)) return true;
     if (comma == NULL) break;
     accept = (trilha_text){comma + 1, accept.size - part - 1};
   }
   return false;
 }
 
-bool trilha_wants_cloudevents(const trilha_http_request *request) {
+static bool accepts(const trilha_http_request *request, const char *type) {
   trilha_text values[TRILHA_HTTP_HEADERS_MAX];
   size_t count = trilha_http_header_values(request, "Accept", values);
   for (size_t i = 0; i < count; i++)
-    if (names_cloudevents(values[i])) return true;
+    if (names_type(values[i], type)) return true;
   return false;
+}
+
+bool trilha_wants_cloudevents(const trilha_http_request *request) {
+  return accepts(request, "application/cloudevents+json") || accepts(request, "application/cloudevents-batch+json");
+}
+
+bool trilha_wants_only_batches(const trilha_http_request *request) {
+  return accepts(request, "application/cloudevents-batch+json") && !accepts(request, "application/cloudevents+json");
 }
 
 /* `source` is a URI reference: what cannot stand in one is percent-encoded. */
@@ -64,6 +80,7 @@ void trilha_write_cloudevent(trilha_buffer *out, const trilha_event *event) {
   trilha_add_member(out, false, "datacontenttype", "application/json");
   optional(out, "subject", event->aggregate_key);
   optional(out, "partitionkey", event->aggregate_key);
+  optional(out, "aggregatetype", event->aggregate_type);
   optional(out, "correlationid", event->correlacao_id);
   optional(out, "causationid", event->causation_id);
   trilha_buffer_add_format(out, ",\"sequence\":\"%lld\"", (long long)event->sequence_number);

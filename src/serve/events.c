@@ -107,11 +107,14 @@ void trilha_api_event(trilha_call *call) {
     trilha_answer_error(call, &error);
     return;
   }
-  bool cloud = trilha_wants_cloudevents(call->request);
+  bool cloud = trilha_wants_cloudevents(call->request), batch = trilha_wants_only_batches(call->request);
+  if (batch) trilha_buffer_add_char(&call->answer->body, '[');
   if (add_event(call, event, cloud)) {
-    trilha_buffer_add_char(&call->answer->body, '\n');
+    trilha_buffer_add_string(&call->answer->body, batch ? "]\n" : "\n");
     call->answer->status = 200;
-    call->answer->content_type = cloud ? "application/cloudevents+json" : "application/json";
+    call->answer->content_type = batch   ? "application/cloudevents-batch+json"
+                                 : cloud ? "application/cloudevents+json"
+                                         : "application/json";
     trilha_http_answer_header_add(call->answer, "Vary", "Accept");
   }
   trilha_event_free(event);

@@ -85,12 +85,17 @@ function answer(response, status, why) {
 async function handle(request, response, secret) {
   const body = await bodyOf(request);
   if (!signed(request.headers, body, secret)) return answer(response, 401, 'not signed with our secret');
-  const [status, why] = await receive(decodeURIComponent(request.headers['ce-tenantid']), request.headers['webhook-id'], body);
+  if (!request.headers['content-type'].startsWith('application/cloudevents+json')) {
+    return answer(response, 415, 'send with --structured: the signature does not cover ce-* headers');
+  }
+  const event = JSON.parse(body);
+  const payload = body.subarray(body.indexOf(',"data":') + ',"data":'.length, -1); // the last member, byte for byte as it was enqueued
+  const [status, why] = await receive(event.tenantid, event.id, payload);
   if (status === 200 && fs.existsSync('mute')) {
-    console.log('---', JSON.parse(body).order, why + ', and no answer');
+    console.log('---', event.data.order, why + ', and no answer');
     return response.destroy();
   }
-  console.log(status, JSON.parse(body).order, why);
+  console.log(status, event.data.order, why);
   return answer(response, status, why);
 }
 

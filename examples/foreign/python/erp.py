@@ -18,7 +18,6 @@ import re
 import sys
 import threading
 import time
-import urllib.parse
 
 STORE = os.environ.get("TRILHA_STORE", "sqlite:trilha.db")
 SECONDS_MAX = 300  # how old a signature may be
@@ -111,13 +110,18 @@ class Hook(http.server.BaseHTTPRequestHandler):
         if not signed(self.headers, body, self.secret):
             self.answer(401, "not signed with our secret")
             return
-        status, why = receive(urllib.parse.unquote(self.headers["ce-tenantid"]), self.headers["webhook-id"], body)
+        if not self.headers["content-type"].startswith("application/cloudevents+json"):
+            self.answer(415, "send with --structured: the signature does not cover ce-* headers")
+            return
+        event = json.loads(body)
+        payload = body[body.index(b',"data":') + len(b',"data":'):-1]  # the last member, byte for byte as it was enqueued
+        status, why = receive(event["tenantid"], event["id"], payload)
         if os.path.exists("mute") and status == 200:
             with PRINTING:
-                print("---", json.loads(body)["order"], why + ", and no answer", flush=True)
+                print("---", event["data"]["order"], why + ", and no answer", flush=True)
             return
         with PRINTING:
-            print(status, json.loads(body)["order"], why, flush=True)
+            print(status, event["data"]["order"], why, flush=True)
         self.answer(status, why)
 
     def answer(self, status, why):

@@ -13,6 +13,7 @@
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/outbox/relays.h"
+#include "cli/outbox/webhook_settings.h"
 #include "cli/serve/serve_internal.h"
 #include "sources/source_check.h"
 #include "transport/exec/exec.h"
@@ -252,6 +253,7 @@ static const trilha_cli_option worker_options[] = {
       "com --webhook: pode ser alcançada embora seja privada ou semelhante; repetível"}},
     {"ca-file", 0, TRILHA_CLI_TEXT, false, 0, "FILE",
      {"with --webhook: certificates to trust instead of the system's", "com --webhook: certificados confiáveis em vez dos do sistema"}},
+    TRILHA_CLI_WEBHOOK_OPTIONS,
     {"exec", 'x', TRILHA_CLI_COMMAND, false, 0, "CMD ARG…",
      {"run a program for each, with the message as a JSON line on its input: everything up to the end or to --",
       "executar um programa para cada uma, com a mensagem como linha JSON na sua entrada: tudo até o fim ou até --"}},

@@ -7,6 +7,7 @@
 #include "cli/core/messages.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/webhook_settings.h"
 
 typedef struct words { /* of a text that they cut up in place */
   const char *list[TRILHA_WEBHOOK_SECRETS_MAX + 1];
@@ -37,6 +38,8 @@ int trilha_cli_webhook_open(trilha_cli *cli, const trilha_cli_args *args, trilha
   TRILHA_BUFFER_SCOPED text;
   trilha_buffer_init(&text, 0);
   int status = read_secrets(cli, args, &text, &secrets);
+  trilha_cli_webhook_settings more = {0};
+  if (status == TRILHA_EXIT_OK) status = trilha_cli_webhook_settings_read(cli, args, &more);
   trilha_text *list = trilha_cli_values(args, "allow-network", &given);
   size_t count = given > TRILHA_WEBHOOK_NETWORKS_MAX ? TRILHA_WEBHOOK_NETWORKS_MAX + 1 : given;
   for (size_t i = 0; i < count; i++) networks[i] = list[i].data; /* words of the command line: terminated */
@@ -50,8 +53,10 @@ int trilha_cli_webhook_open(trilha_cli *cli, const trilha_cli_args *args, trilha
                                     .diagnostics = trilha_cli_outbox_options(cli, args).diagnostics};
   if (trilha_cli_has(args, "structured")) options.mapper = structured;
   trilha_error error = {0};
-  if (status == TRILHA_EXIT_OK && trilha_webhook_new(&options, ret_webhook, &error) != TRILHA_OK)
+  if (status == TRILHA_EXIT_OK &&
+      trilha_webhook_new_with_settings(&options, &more.settings, ret_webhook, &error) != TRILHA_OK)
     status = trilha_cli_fail(cli, &error);
+  trilha_cli_webhook_settings_done(&more);
   free(list);
   if (text.data != NULL) explicit_bzero(text.data, text.size);
   return status;

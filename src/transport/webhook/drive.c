@@ -100,8 +100,13 @@ static void finish_some(trilha_webhook *w) {
     trilha_webhook_request *r = NULL;
     if (news->msg != CURLMSG_DONE) continue;
     curl_easy_getinfo(news->easy_handle, CURLINFO_PRIVATE, (char **)&r);
-    trilha_webhook_request_judge(r, news->data.result);
+    CURLcode result = news->data.result;
     curl_multi_remove_handle(w->multi, r->handle->easy);
+    if (trilha_webhook_proxy_continue(r)) {
+      if (curl_multi_add_handle(w->multi, r->handle->easy) == CURLM_OK) continue;
+      result = CURLE_OUT_OF_MEMORY;
+    }
+    trilha_webhook_request_judge(r, result);
     forget(r);
     r->next = NULL;
     *last = r;

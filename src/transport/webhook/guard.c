@@ -42,7 +42,7 @@ void trilha_webhook_guard_done(trilha_webhook_guard *guard) {
   trilha_networks_free(guard->allowed);
 }
 
-static bool address_of(const struct sockaddr *from, trilha_address *ret_address) {
+bool trilha_webhook_address_of(const struct sockaddr *from, trilha_address *ret_address) {
   static const unsigned char mapped[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF};
   if (from->sa_family == AF_INET6) {
     struct sockaddr_in6 six;
@@ -60,6 +60,6 @@ static bool address_of(const struct sockaddr *from, trilha_address *ret_address)
 
 bool trilha_webhook_guard_passes(const trilha_webhook_guard *guard, const struct sockaddr *address) {
   trilha_address to;
-  if (!address_of(address, &to)) return false;
+  if (!trilha_webhook_address_of(address, &to)) return false;
   return trilha_networks_hold(guard->allowed, &to) || !trilha_networks_hold(guard->special, &to);
 }

@@ -16,8 +16,14 @@ enum { HANDLE_BUFFER_BYTES = 4096 };
 
 static curl_socket_t open_socket(void *user, curlsocktype purpose, struct curl_sockaddr *address) {
   trilha_webhook_request *r = user;
-  if (purpose != CURLSOCKTYPE_IPCXN || !trilha_webhook_guard_passes(&r->webhook->guard, &address->addr)) {
+  bool to_proxy = r->route == TRILHA_WEBHOOK_PROXIED; /* the operator named it, and it is usually internal */
+  if (purpose != CURLSOCKTYPE_IPCXN ||
+      (!to_proxy && !trilha_webhook_guard_passes(&r->webhook->guard, &address->addr))) {
     r->address_refused = true;
+    return CURL_SOCKET_BAD;
+  }
+  if (r->route == TRILHA_WEBHOOK_LOOKUP) {
+    trilha_webhook_proxy_found(r, &address->addr);
     return CURL_SOCKET_BAD;
   }
   return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
@@ -59,6 +65,11 @@ static void add_line(trilha_webhook_handle *h, trilha_text name, trilha_text val
 static void add_signature(trilha_webhook_request *r, trilha_text body) {
   trilha_webhook_handle *h = r->handle;
   trilha_text id = r->envelope->message_id;
+  char revised[TRILHA_SIGNATURE_ID_BYTES_MAX];
+  if (r->webhook->id_per_revision && r->envelope->revision > 1) {
+    snprintf(revised, sizeof revised, "%.*s_r%lld", (int)id.size, id.data, (long long)r->envelope->revision);
+    id = trilha_text_of(revised);
+  }
   int64_t at_s = trilha_clock_wall_us() / 1000000;
   add_line(h, TRILHA_TEXT("webhook-id"), id);
   begin_line(h);
@@ -73,10 +84,10 @@ static void add_signature(trilha_webhook_request *r, trilha_text body) {
 }
 
 /* The lines lie where they stay: now each can be pointed at. */
-static void link_lines(trilha_webhook_handle *h) {
+static void link_lines(trilha_webhook_handle *h, struct curl_slist *extra) {
   for (size_t i = 0; i < h->line_count; i++)
     h->list[i] = (struct curl_slist){.data = h->lines.data + h->starts[i],
-                                     .next = i + 1 < h->line_count ? &h->list[i + 1] : NULL};
+                                     .next = i + 1 < h->line_count ? &h->list[i + 1] : extra};
 }
 
 static trilha_status add_headers(trilha_webhook_request *r, trilha_text *ret_body, trilha_error *err) {
@@ -97,7 +108,7 @@ static trilha_status add_headers(trilha_webhook_request *r, trilha_text *ret_bod
   begin_line(h);
   trilha_buffer_append(&h->lines, "Expect:", sizeof "Expect:"); /* no pause for a 100 */
   trilha_status status = trilha_buffer_check(&h->lines, err);
-  if (status == TRILHA_OK) link_lines(h);
+  if (status == TRILHA_OK) link_lines(h, r->webhook->headers);
   return status;
 }
 
@@ -110,7 +121,15 @@ static void set_safety(CURL *easy, const trilha_webhook *w) {
   curl_easy_setopt(easy, CURLOPT_DISALLOW_USERNAME_IN_URL, 1L);
   curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 1L);
   curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 2L);
-  if (w->ca_file != NULL) curl_easy_setopt(easy, CURLOPT_CAINFO, w->ca_file);
+  if (w->ca_file != NULL) {
+    curl_easy_setopt(easy, CURLOPT_CAINFO, w->ca_file);
+    curl_easy_setopt(easy, CURLOPT_CAPATH, NULL); /* or the system's folder is searched too */
+  }
+  if (w->client_certificate != NULL) {
+    curl_easy_setopt(easy, CURLOPT_SSLCERT, w->client_certificate);
+    curl_easy_setopt(easy, CURLOPT_SSLKEY, w->client_key);
+    curl_easy_setopt(easy, CURLOPT_KEYPASSWD, ""); /* or OpenSSL would prompt */
+  }
   curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, open_socket);
 }
 
@@ -197,6 +216,7 @@ trilha_status trilha_webhook_request_prepare(trilha_webhook_request *r, trilha_e
   if (status == TRILHA_OK) status = add_headers(r, &body, err);
   if (status != TRILHA_OK) return status;
   set_request(r, body);
+  trilha_webhook_proxy_route(r);
   return TRILHA_OK;
 }
 
@@ -218,7 +238,9 @@ static trilha_status judge_failure(const trilha_webhook_request *r, CURLcode end
                             TRILHA_WEBHOOK_HEADER_BYTES_MAX);
   if (ended == CURLE_OPERATION_TIMEDOUT)
     return trilha_error_set(err, TRILHA_TIMEOUT, "WEBHOOK_LATE", "no whole answer came in time");
-  if (ended == CURLE_PEER_FAILED_VERIFICATION || ended == CURLE_SSL_CONNECT_ERROR || ended == CURLE_SSL_CACERT_BADFILE)
+  if (ended == CURLE_PEER_FAILED_VERIFICATION || ended == CURLE_SSL_CONNECT_ERROR ||
+      ended == CURLE_SSL_CACERT_BADFILE || ended == CURLE_SSL_CERTPROBLEM ||
+      strstr(r->reason, " alert ") != NULL /* TLS 1.3 refuses a client after the handshake */)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_TLS", "TLS: %s",
                             r->reason[0] != '\0' ? r->reason : curl_easy_strerror(ended));
   if (ended == CURLE_UNSUPPORTED_PROTOCOL) /* of the answer: the URL's was looked at when the webhook was made */
@@ -226,13 +248,9 @@ static trilha_status judge_failure(const trilha_webhook_request *r, CURLcode end
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_FAILED", "%s", curl_easy_strerror(ended));
 }
 
-static bool refuses_for_good(long code) {
-  return code == 400 || code == 413 || code == 415 || code == 422;
-}
-
-static trilha_status judge_answer(long code, trilha_error *err) {
+static trilha_status judge_answer(long code, bool permanent, trilha_error *err) {
   if (code >= 200 && code < 300) return TRILHA_OK;
-  if (refuses_for_good(code))
+  if (permanent)
     return trilha_error_set(err, TRILHA_INVALID, "WEBHOOK_REFUSED", "the receiver answered %ld: it refuses the message",
                             code);
   if (code >= 300 && code < 400)
@@ -275,8 +293,13 @@ void trilha_webhook_request_judge(trilha_webhook_request *r, CURLcode ended) {
   r->whole = ended == CURLE_OK;
   curl_easy_getinfo(r->handle->easy, CURLINFO_REQUEST_SIZE, &sent);
   r->unsent = !r->whole && sent == 0 && !r->address_refused; /* that one is for whoever set it up */
-  if (answered && code > 0) {
-    result->status = judge_answer(code, &result->error);
+  if (trilha_webhook_proxy_failed(r, ended, code, &result->error)) {
+    result->status = TRILHA_UNAVAILABLE;
+  } else if (answered && code > 0) {
+    bool permanent = code >= TRILHA_WEBHOOK_FIRST_FAILURE && code <= TRILHA_WEBHOOK_LAST_FAILURE &&
+                     r->webhook->permanent[code - TRILHA_WEBHOOK_FIRST_FAILURE];
+    result->status = judge_answer(code, permanent, &result->error);
+    if (permanent) return; /* it is about this message alone, even if it is a 401 or a 410 */
     result->retry_after_ms = asked_to_wait_ms(r, code);
     result->held = code == TRILHA_WEBHOOK_STATUS_GONE || code == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED;
     r->answer = code;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/sized.h"
 #include "transport/webhook/webhook_internal.h"
 
 /* --- the relay's door
@@ -118,7 +119,8 @@ static unsigned or_default(unsigned value, unsigned otherwise) {
   return value > 0 ? value : otherwise;
 }
 
-static trilha_status fill(trilha_webhook *w, const trilha_webhook_options *o, trilha_error *err) {
+static trilha_status fill(trilha_webhook *w, const trilha_webhook_options *o, const trilha_webhook_settings *settings,
+                          trilha_error *err) {
   w->url = copy(o->url);
   w->authorization = copy(o->authorization);
   w->ca_file = copy(o->ca_file);
@@ -134,15 +136,24 @@ static trilha_status fill(trilha_webhook *w, const trilha_webhook_options *o, tr
       (o->ca_file != NULL && w->ca_file == NULL))
     return trilha_error_no_memory(err);
   curl_multi_setopt(w->multi, CURLMOPT_MAXCONNECTS, (long)TRILHA_WEBHOOK_CONNECTIONS_MAX);
-  return trilha_webhook_drive_begin(w, err);
+  status = trilha_webhook_settings_init(w, settings, err);
+  return status == TRILHA_OK ? trilha_webhook_drive_begin(w, err) : status;
 }
 
 trilha_status trilha_webhook_new(const trilha_webhook_options *options, trilha_webhook **ret_webhook,
                                  trilha_error *error) {
+  return trilha_webhook_new_with_settings(options, NULL, ret_webhook, error);
+}
+
+trilha_status trilha_webhook_new_with_settings(const trilha_webhook_options *options,
+                                               const trilha_webhook_settings *settings, trilha_webhook **ret_webhook,
+                                               trilha_error *error) {
+  trilha_webhook_settings own;
   if (options == NULL || ret_webhook == NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
                             "the options and the place for the webhook are needed");
-  trilha_status status = trilha_curl_load(error);
+  trilha_status status = trilha_sized_read(&own, sizeof own, settings, "trilha_webhook_settings", error);
+  if (status == TRILHA_OK) status = trilha_curl_load(error);
   if (status == TRILHA_OK) status = check(options, error);
   if (status != TRILHA_OK) return status;
   trilha_webhook *w = calloc(1, sizeof *w);
@@ -153,11 +164,14 @@ trilha_status trilha_webhook_new(const trilha_webhook_options *options, trilha_w
   w->wake_fd = w->epoll_fd = -1;
   pthread_mutex_init(&w->lock, NULL);
   trilha_breaker_init(&w->breaker, or_default(options->breaker_failures, 5), or_default(options->breaker_ms, 5000));
-  status = fill(w, options, error);
+  status = fill(w, options, &own, error);
   if (status != TRILHA_OK) {
     trilha_webhook_free(w);
     return status;
   }
+  if (w->signer.count == 0)
+    trilha_emit(&w->diagnostics, TRILHA_WARNING, "webhook.unsigned",
+                "the webhook has no secret, so its messages are not signed: give it one (--secret-file)", NULL);
   *ret_webhook = w;
   return TRILHA_OK;
 }
@@ -166,6 +180,7 @@ void trilha_webhook_free(trilha_webhook *webhook) {
   trilha_webhook *w = webhook;
   if (w == NULL) return;
   trilha_webhook_drive_end(w);
+  trilha_webhook_settings_done(w);
   trilha_breaker_done(&w->breaker);
   trilha_signer_done(&w->signer);
   trilha_webhook_guard_done(&w->guard);

@@ -21,6 +21,7 @@ trilha_status trilha_webhook_guard_init(trilha_webhook_guard *guard, const char 
                                         trilha_error *err) TRILHA_MUST_USE;
 void trilha_webhook_guard_done(trilha_webhook_guard *guard);
 bool trilha_webhook_guard_passes(const trilha_webhook_guard *guard, const struct sockaddr *address);
+bool trilha_webhook_address_of(const struct sockaddr *from, trilha_address *ret_address);
 
 /* --- breaker.c: whether an endpoint is asked at all --------------------------------------------------------------- */
 
@@ -59,6 +60,30 @@ static inline bool trilha_webhook_says_not_now(long answer) {
 /* Lines of a header: the mapper's, content-type, three of the signature, authorization and Expect. */
 enum { TRILHA_WEBHOOK_LINES_MAX = TRILHA_WIRE_HEADERS_MAX + 6 };
 
+enum { TRILHA_WEBHOOK_ADDRESSES_MAX = 8, TRILHA_WEBHOOK_FIRST_FAILURE = 300, TRILHA_WEBHOOK_LAST_FAILURE = 599 };
+
+/* Addresses of the receiver that passed the guard. */
+typedef struct trilha_webhook_addresses {
+  trilha_address list[TRILHA_WEBHOOK_ADDRESSES_MAX];
+  size_t count;
+} trilha_webhook_addresses;
+
+typedef struct trilha_webhook_proxy {
+  char *url; /* NULL: no proxy */
+  char *ca_file;
+  bool pins; /* the proxy gets a checked address instead of the name */
+  /* The thread's own. */
+  trilha_webhook_addresses checked;
+  trilha_deadline checked_until;
+  size_t turn; /* selects the address; moves on when one cannot be reached */
+} trilha_webhook_proxy;
+
+typedef enum trilha_webhook_route {
+  TRILHA_WEBHOOK_DIRECT,
+  TRILHA_WEBHOOK_LOOKUP, /* only resolves the receiver's name, for the proxy */
+  TRILHA_WEBHOOK_PROXIED
+} trilha_webhook_route;
+
 /* What a request is made with. One whose transfer ended well serves the next: nothing of it has to be allocated again.
  */
 typedef struct trilha_webhook_handle {
@@ -67,6 +92,9 @@ typedef struct trilha_webhook_handle {
   trilha_buffer lines; /* of the header, each with its terminator */
   size_t starts[TRILHA_WEBHOOK_LINES_MAX], line_count;
   struct curl_slist list[TRILHA_WEBHOOK_LINES_MAX]; /* what libcurl reads, once all lines are there */
+  trilha_webhook_addresses found;                   /* by its lookup */
+  char connect_to[TRILHA_ADDRESS_SIZE + 8];
+  struct curl_slist connect_to_list;
 } trilha_webhook_handle;
 
 typedef struct trilha_webhook_request {
@@ -75,11 +103,14 @@ typedef struct trilha_webhook_request {
   trilha_sending *sending;
   const trilha_envelope *envelope;
   trilha_webhook_handle *handle;
+  trilha_webhook_route route;
+  trilha_deadline deadline; /* of a request that began with a lookup */
+  size_t turn;              /* the proxy's, when this request chose its address */
   size_t answer_bytes, header_bytes;
   bool address_refused, header_too_long;
   bool unsent; /* nothing of the request ever left: its failure says nothing of the message */
   bool whole;  /* the transfer ended as it should: its handle is as good as new */
-  long answer; /* status of HTTP; 0: none came */
+  long answer; /* status of HTTP; 0: none came, or a permanent one */
   char reason[CURL_ERROR_SIZE];
   trilha_send_result result; /* of a transfer that ended */
 } trilha_webhook_request;
@@ -92,6 +123,11 @@ enum {
 
 struct trilha_webhook {
   char *url, *authorization, *ca_file;
+  char *client_certificate, *client_key;
+  struct curl_slist *headers; /* the extra ones */
+  bool permanent[TRILHA_WEBHOOK_LAST_FAILURE - TRILHA_WEBHOOK_FIRST_FAILURE + 1];
+  bool id_per_revision;
+  trilha_webhook_proxy proxy;
   trilha_event_mapper mapper;
   unsigned connect_timeout_ms, retry_after_max_s;
   trilha_diagnostics diagnostics;
@@ -124,6 +160,29 @@ void trilha_webhook_request_judge(trilha_webhook_request *r, CURLcode ended);
 /* Its handle is kept, or freed. */
 void trilha_webhook_request_release(trilha_webhook_request *r);
 void trilha_webhook_handles_free(trilha_webhook *w);
+
+/* --- settings.c ----------------------------------------------------------------------------------------------------
+ */
+
+/* Needs the webhook's url and authorization. Call _done() afterwards, also on failure. */
+trilha_status trilha_webhook_settings_init(trilha_webhook *w, const trilha_webhook_settings *settings,
+                                           trilha_error *err) TRILHA_MUST_USE;
+void trilha_webhook_settings_done(trilha_webhook *w);
+
+/* --- proxy.c -------------------------------------------------------------------------------------------------------
+ */
+
+trilha_status trilha_webhook_proxy_init(trilha_webhook_proxy *proxy, const char *receiver_url,
+                                        const trilha_webhook_settings *settings, trilha_error *err) TRILHA_MUST_USE;
+void trilha_webhook_proxy_done(trilha_webhook_proxy *proxy);
+/* Sets a prepared request up for its lookup or for the proxy. Does nothing without a proxy. */
+void trilha_webhook_proxy_route(trilha_webhook_request *r);
+/* Records an address of a lookup that passed the guard. */
+void trilha_webhook_proxy_found(trilha_webhook_request *r, const struct sockaddr *address);
+/* True: the transfer that ended was a successful lookup, and the handle is ready to be added again. */
+bool trilha_webhook_proxy_continue(trilha_webhook_request *r);
+/* True: the proxy or the lookup failed, and `err` says how. Corrects r->unsent. */
+bool trilha_webhook_proxy_failed(trilha_webhook_request *r, CURLcode ended, long answer, trilha_error *err);
 
 /* --- drive.c --------------------------------------------------------------------------------------------------------
  */

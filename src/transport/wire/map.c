@@ -8,7 +8,7 @@ typedef struct attribute {
   trilha_text value; /* absent: the message has none */
 } attribute;
 
-enum { ATTRIBUTES = 16, NUMBER_SIZE = 24 };
+enum { ATTRIBUTES = 17, NUMBER_SIZE = 24 };
 
 typedef struct attributes {
   attribute list[ATTRIBUTES];
@@ -48,7 +48,7 @@ static trilha_text number(char out[NUMBER_SIZE], int64_t value) {
   return (trilha_text){at, (size_t)(end - at)};
 }
 
-/* docs/guide/outbox.md lists them. */
+/* docs/guide/webhooks.md lists them. */
 static trilha_status collect(attributes *a, const trilha_envelope *e, trilha_error *err) {
   *a = (attributes){.count = 0};
   trilha_buffer_init(&a->source, 0);
@@ -69,6 +69,7 @@ static trilha_status collect(attributes *a, const trilha_envelope *e, trilha_err
   add(a, "dataschema", trilha_buffer_text(&a->schema));
   add(a, "subject", e->aggregate_key);
   add(a, "partitionkey", e->aggregate_key);
+  add(a, "aggregatetype", e->aggregate_type);
   add(a, "sequence", number(a->sequence, e->aggregate_sequence));
   add(a, "previoussequence", number(a->previous, e->previous_sequence));
   add(a, "revision", number(a->revision, e->revision));

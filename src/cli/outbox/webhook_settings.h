@@ -1,0 +1,48 @@
+/* cli/webhook_settings: the network and protocol options of `worker run --webhook`. Room: cli. */
+#ifndef TRILHA_CLI_OUTBOX_WEBHOOK_SETTINGS_H
+#define TRILHA_CLI_OUTBOX_WEBHOOK_SETTINGS_H
+
+#include "cli/core/cli_internal.h"
+#include "trilha/webhook.h"
+
+enum { TRILHA_CLI_STATUS_FIRST = 300, TRILHA_CLI_STATUS_LAST = 599 };
+
+/* `settings` points into the other members and into the command line. */
+typedef struct trilha_cli_webhook_settings {
+  trilha_webhook_settings settings;
+  const char *headers[TRILHA_WEBHOOK_EXTRA_HEADERS_MAX + 1]; /* one more, so that the library sees too many */
+  unsigned statuses[TRILHA_CLI_STATUS_LAST - TRILHA_CLI_STATUS_FIRST + 1];
+  char *header_lines;
+  size_t header_bytes;
+} trilha_cli_webhook_settings;
+
+/* Returns an exit status. `out` must be zeroed; call _done() afterwards, also on failure. */
+int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_webhook_settings *out);
+void trilha_cli_webhook_settings_done(trilha_cli_webhook_settings *settings);
+
+/* clang-format off */
+#define TRILHA_CLI_WEBHOOK_OPTIONS \
+    {"proxy", 0, TRILHA_CLI_TEXT, false, 0, "URL", \
+     {"with --webhook: send through this HTTP proxy; with a password, use TRILHA_WEBHOOK_PROXY instead", \
+      "com --webhook: enviar por este proxy HTTP; com senha, use TRILHA_WEBHOOK_PROXY"}}, \
+    {"proxy-resolves", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
+     {"give the proxy the receiver's name, not a checked address; the proxy must then block internal addresses", \
+      "passar ao proxy o nome do receptor, não um endereço verificado; o proxy deve então bloquear endereços internos"}}, \
+    {"proxy-ca-file", 0, TRILHA_CLI_TEXT, false, 0, "FILE", \
+     {"certificates to trust for an https:// proxy", "certificados confiáveis para um proxy https://"}}, \
+    {"client-cert", 0, TRILHA_CLI_TEXT, false, 0, "FILE", \
+     {"with --webhook: PEM client certificate for mutual TLS", "com --webhook: certificado PEM de cliente para TLS mútuo"}}, \
+    {"client-key", 0, TRILHA_CLI_TEXT, false, 0, "FILE", \
+     {"its private key; default: in the certificate's file", "sua chave privada; padrão: no arquivo do certificado"}}, \
+    {"header", 0, TRILHA_CLI_TEXT, true, 0, "HEADER", \
+     {"with --webhook: also send 'Name: value'; repeats; secret ones go in TRILHA_WEBHOOK_HEADERS, one a line", \
+      "com --webhook: enviar também 'Nome: valor'; repetível; os secretos vão em TRILHA_WEBHOOK_HEADERS, um por linha"}}, \
+    {"permanent-status", 0, TRILHA_CLI_TEXT, false, 0, "LIST", \
+     {"with --webhook: statuses that dead-letter a message at once, such as 400,404-406, or none; default 400,413,415,422", \
+      "com --webhook: status que matam a mensagem de imediato, como 400,404-406, ou none; padrão 400,413,415,422"}}, \
+    {"id-per-revision", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
+     {"with --webhook: a corrected message gets a new webhook-id, for receivers that drop repeats by it", \
+      "com --webhook: uma mensagem corrigida ganha novo webhook-id, para receptores que descartam repetições por ele"}}
+/* clang-format on */
+
+#endif
