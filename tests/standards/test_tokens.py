@@ -1,0 +1,106 @@
+# standards: tokens in the shapes that identity providers issue, signed by PyJWT, against a running server.
+import functools
+import json
+import time
+import uuid
+
+from rig import Receiver, certificate, library, tap, tls
+from server import Server
+
+
+@functools.cache
+def private_key(kind):
+    rsa, ec, ed25519 = (library("cryptography.hazmat.primitives.asymmetric." + name) for name in ("rsa", "ec", "ed25519"))
+    return {"RSA": lambda: rsa.generate_private_key(65537, 2048), "weak": lambda: rsa.generate_private_key(65537, 1024),
+            "ES256": lambda: ec.generate_private_key(ec.SECP256R1()), "ES384": lambda: ec.generate_private_key(ec.SECP384R1()),
+            "ES512": lambda: ec.generate_private_key(ec.SECP521R1()), "EdDSA": ed25519.Ed25519PrivateKey.generate}[kind]()
+
+
+def jwk(kind):
+    algorithm = library("jwt").get_algorithm_by_name("RS256" if kind in ("RSA", "weak") else kind)
+    return {**algorithm.to_jwk(private_key(kind).public_key(), as_dict=True), "kid": kind}
+
+
+def token(algorithm="RS256", kind=None, typ="JWT", **claims):
+    kind = kind or ("RSA" if algorithm[:2] in ("RS", "PS") else algorithm)
+    claims = {"sub": "ana", "aud": "trilha", "role": "admin", "exp": int(time.time()) + 3600, **claims}
+    return library("jwt").encode({name: value for name, value in claims.items() if value is not None}, private_key(kind), algorithm,
+                                 {"kid": kind, "typ": typ})
+
+
+class Api(Server):
+    def write(self, access, *kinds):
+        self.store.write("keys.json", json.dumps({"keys": [jwk(kind) for kind in kinds or ("RSA",)]}))
+        self.store.write("trilha.yaml", f"serve: {{api: {{port: 0, allow: [127.0.0.1], burst: 1000}}, status: {{port: 0}}, access: {{{access}}}}}\n")
+
+    def use(self, access, *kinds):
+        self.write(access, *kinds)
+        assert self.reload(), self.log("serve.reload_failed")
+
+    def answers(self, *tokens):
+        return [self.get("/api/events", token=each).status for each in tokens]
+
+
+def test_every_public_key_algorithm_works_by_default_and_the_setting_narrows_them():
+    algorithms = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA")
+    kinds = ("RSA", "ES256", "ES384", "ES512", "EdDSA")
+    with Api() as api:
+        api.use("keys: [keys.json]", *kinds)
+        tokens = [token(algorithm) for algorithm in algorithms]
+        assert api.answers(*tokens) == [200] * 10
+        other_claims = token(sub="eve").split(".")[1]
+        assert api.answers(*(each.replace(each.split(".")[1], other_claims) for each in tokens)) == [401] * 10
+        api.use("keys: [keys.json], algorithms: [EdDSA]", *kinds)
+        assert api.answers(*tokens) == [401] * 9 + [200]
+        pem = library("cryptography.hazmat.primitives.serialization")
+        api.store.write("keys.pem", b"".join(private_key(kind).public_key().public_bytes(pem.Encoding.PEM, pem.PublicFormat.SubjectPublicKeyInfo)
+                                             for kind in kinds))
+        api.use("keys: [keys.pem]")
+        assert api.answers(*tokens) == [200] * 10
+
+
+def test_the_claims_of_real_providers_are_understood():
+    groups = [str(uuid.UUID(int=number)) for number in range(200)]
+    with Api() as api:
+        api.use("keys: [keys.json], audience: app, role_claim: 'cognito:groups'")
+        cognito = {"role": None, "cognito:groups": ["admin"], "token_use": "access"}
+        assert api.answers(token(aud=None, client_id="app", **cognito), token(aud=None, client_id="other", **cognito),
+                           token(aud="other", client_id="app", **cognito), token(aud=None, **cognito)) == [200, 401, 401, 401]
+        for claim in ("scope", "scp"):
+            api.use(f"keys: [keys.json], role_claim: {claim}")
+            assert api.answers(*(token(**{claim: value}) for value in ("openid admin", "admin openid", ["admin"], "openid administrator", ""))) == [
+                200, 200, 200, 403, 403]
+        api.use(f"keys: [keys.json], role_claim: groups, role: {groups[-1]}")
+        assert len(token(groups=groups)) > 10000 and api.answers(token(groups=groups), token(groups=groups[:-1])) == [200, 403]
+        api.use("keys: [keys.json]")
+        assert api.answers(token(role="not admin")) == [403], "only scopes are split at spaces"
+        assert api.answers(*(token(typ=typ) for typ in ("at+JWT", "application/AT+jwt", "Jwt", "logout+jwt"))) == [200, 200, 200, 401]
+
+
+def test_keys_that_fit_no_allowed_algorithm_stop_the_start():
+    with Api() as api:
+        api.write("keys: [keys.json], algorithms: [ES256]")
+        assert not api.reload() and api.answers(api.token) == [200]
+        outcome = api.store.run("serve", "--config", "trilha.yaml")
+        assert outcome.status != 0 and "add RS256 to serve.access.algorithms" in outcome.err, outcome
+
+
+def test_a_provider_with_a_weak_key_keeps_its_other_keys():
+    with Api() as api:
+        pair = certificate(api.store, "provider")
+        with Receiver(tls(pair), body=json.dumps({"keys": [jwk("weak"), jwk("RSA")]}).encode()) as provider:
+            access = f"jwks_url: '{provider.url}/keys', jwks_ca: provider.crt"
+            api.stop()
+            api.write(access)
+            api.start()
+            api.until(lambda: api.answers(token()) == [200])
+            assert api.answers(token(kind="weak")) == [401] and provider.requests[0].headers["user-agent"].startswith("trilha/")
+            assert [entry["code"] for entry in api.log("serve.keys_skipped")] == ["KEY_WEAK"]
+            assert len(api.log("serve.issuer_unchecked")) == 1 and not api.log("serve.keys_unusable")
+            api.use(access + ", issuer: idp, algorithms: [ES256]")
+            assert api.until(lambda: api.log("serve.keys_unusable"))[0]["algorithm"] == "RS256"
+            assert len(api.log("serve.issuer_unchecked")) == 1
+
+
+if __name__ == "__main__":
+    tap.run(globals())
