@@ -12,9 +12,10 @@ ROWS = re.findall(r"^\| (?!clause|report|---)(.+?) \| (.+?) \|$", (ROOT / "tests
 
 def existing():
     names = set()
-    for folder in ("outbox", "relay", "unit_of_work", "reaction", "webhook", "transport", "fault"):
+    for folder in ("outbox", "relay", "unit_of_work", "transport/reaction", "transport/webhook", "transport", "fault"):
+        assert (ROOT / "tests" / folder).is_dir(), folder
         for source in (ROOT / "tests" / folder).glob("*.c"):
-            names |= set(re.findall(r"\b(?:TEST|ON_A_FRESH_DATABASE|cmocka_unit_test)\((\w+)\)|^    {\"(\w+)\", \w+},$",
+            names |= set(re.findall(r"\b(?:TEST|ON_A_FRESH_DATABASE|cmocka_unit_test)\((\w+)\)|^    {\"(\w+)\", \w+(?:, [\w |]+)?},$",
                                     source.read_text(encoding="utf-8"), re.M))
     names = {name for pair in names for name in pair if name}
     webhook = (ROOT / "tests/cli/test_webhook.py").read_text(encoding="utf-8")

@@ -17,7 +17,7 @@ POSTGRES = KIND == "postgresql"
 OUTBOX = ("--schema", "billing")
 CORRELATION = "a8767a61-82e6-4978-b826-563ee88b6727"
 ACCEPTED = "01a22b42-62b6-70d6-925b-e4ab243a1dc6"
-TRAILS = ("core.audit_log", "billing.outbox_operation", "billing.outbox_upkeep", "billing.outbox_service_change")
+TRAILS = ("core.audit_log", "billing.outbox_operation", "billing.outbox_upkeep", "billing.outbox_service_change", "billing.outbox_restore_step")
 VIEWED = {"lanes": "trilha.outbox-lane.viewed", "inbox": "trilha.inbox-message.viewed", "inbox/conflicts": "trilha.inbox-conflict.viewed"}
 # That somebody works here, which is no action of an operator's: workers, how far an import is, a consumer's lease, what it promises and the place for its
 # cursors.
@@ -201,6 +201,7 @@ def delivery_actions(scene):
     scene.server.until(lambda: attempt() and parsed(scene.run("dlq", "list", "--json").out)[0]["status"] == "failed_permanent")
     letter = parsed(scene.run("dlq", "list", "--json").out)[0]
     yield "trilha.dead-letter.retried", command(scene, "dlq", "retry", letter["id"], *REASON)
+    yield "trilha.consumer.repositioned", command(scene, "consumers", "repair", "--colony", "D-4", "--type", "pedido.criado", "--after", "start", *REASON)
 
 
 def moving_actions(scene):
@@ -218,6 +219,13 @@ def service_actions(scene):
     terms = (credential, "--destination", "erp", "--tenant", "acme", "--operation", "invoice.issued", *REASON, *OUTBOX)
     yield "trilha.service-grant.granted", command(scene, "service", "grant", *terms)
     yield "trilha.service-grant.revoked", command(scene, "service", "revoke", *terms)
+
+
+def restore_actions(scene):
+    yield "trilha.restore.started", command(scene, "restore", "begin", *REASON)
+    scene.store.write("received", "")
+    scene.verb("restore", "reconcile", "--destination", "erp", "--received", "received")
+    yield "trilha.restore.finished", command(scene, "restore", "finish", *REASON)
 
 
 def drain_action(scene):
@@ -254,6 +262,8 @@ def test_an_action_of_the_program_is_not_done_when_its_row_cannot_be_written():
             for each in actions(scene):
                 done.add(refused_then_done(scene, *each))
         done.add(drain_action(scene))
+        for each in restore_actions(scene):
+            refused_then_done(scene, *each)  # SQL composes these names, so the search below does not find them
         done.add(refused_then_done(scene, "trilha.token.issued", command(scene, "token", "issue", "dev.pem", unseen="ey")))
         for each in service_actions(scene):
             done.add(refused_then_done(scene, *each))

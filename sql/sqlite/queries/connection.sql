@@ -71,11 +71,16 @@ SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'core_event_l
 -- Bytes of one page.
 PRAGMA page_size;
 
--- name: backup_settings
--- The copy is a private temporary file that is fsynced once, at the end. Exclusive mode needs no -shm file, so the
--- destination may be on any file system. CHECK constraints are the application's business and may call its functions.
+-- name: backup_exclusive
+-- The copy is a private temporary file. Exclusive mode needs no -shm file, so the destination may be on any file system.
 PRAGMA locking_mode = EXCLUSIVE;
+
+-- name: backup_no_sync
+-- The copy is fsynced once, at the end.
 PRAGMA synchronous = OFF;
+
+-- name: backup_no_checks
+-- CHECK constraints are the application's business and may call its functions.
 PRAGMA ignore_check_constraints = ON;
 
 -- name: backup_no_journal

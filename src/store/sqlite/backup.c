@@ -134,7 +134,9 @@ static trilha_status publish_copy(backup *b, trilha_error *err) {
 /* The caller closes copy->db, also after an error. */
 static int open_copy(const backup *b, trilha_sqlite_connection *copy) {
   int rc = sqlite3_open_v2(b->temporary, &copy->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_EXRESCODE, NULL);
-  return rc == SQLITE_OK ? sqlite3_exec(copy->db, trilha_sql_sqlite_backup_settings, NULL, NULL, NULL) : rc;
+  if (rc == SQLITE_OK) rc = sqlite3_exec(copy->db, trilha_sql_sqlite_backup_exclusive, NULL, NULL, NULL);
+  if (rc == SQLITE_OK) rc = sqlite3_exec(copy->db, trilha_sql_sqlite_backup_no_sync, NULL, NULL, NULL);
+  return rc == SQLITE_OK ? sqlite3_exec(copy->db, trilha_sql_sqlite_backup_no_checks, NULL, NULL, NULL) : rc;
 }
 
 static trilha_status read_number(trilha_sqlite_connection *c, const char *query, int64_t *ret_number,
