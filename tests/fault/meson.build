@@ -58,3 +58,8 @@ foreach store : stores_of_tests
   test('fault-clock-' + store, fault_clock, protocol : 'tap', suite : ['fault', 'threads'], timeout : 300,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
 endforeach
+# Restores, failovers and outages under load. On PostgreSQL it starts its own primary and standby.
+foreach store : stores_of_tests
+  test('fault-soak-recovery-' + store, python, args : [files('test_soak_recovery.py'), exe_trilha], protocol : 'tap',
+    suite : ['fault', 'processes'], depends : exe_trilha, timeout : 600, priority : 1, env : ['TRILHA_TEST_STORE=' + store])
+endforeach
