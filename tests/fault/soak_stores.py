@@ -21,6 +21,10 @@ replica = types.ModuleType("private_replica")
 replica.__file__ = str(REPLICA_TOOL)
 importlib.machinery.SourceFileLoader(replica.__name__, replica.__file__).exec_module(replica)
 
+# Each restore copies thousands of files, and no fault here is a disk's.
+if os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free > 8 << 30:
+    tempfile.tempdir = "/dev/shm"
+
 
 class Sqlite(Database):
     """All threads share one connection: two plain connections could meet SQLite's WAL-reset bug."""
@@ -78,8 +82,7 @@ class Postgresql(Database):
     """Long-lived processes get both hosts in `service_url`. The test and the operator's commands use the current primary."""
 
     def __init__(self, folder, connect_timeout_s):
-        in_memory = os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free > 8 << 30  # each restore copies thousands of files
-        self.home = pathlib.Path(tempfile.mkdtemp(prefix="trilha-soak-", dir="/dev/shm" if in_memory else None))
+        self.home = pathlib.Path(tempfile.mkdtemp(prefix="trilha-soak-"))
         self.home.chmod(0o755)
         both = subprocess.run([REPLICA_TOOL, "start", self.home, "--owner", str(os.getpid())], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               text=True, check=True).stdout.strip()

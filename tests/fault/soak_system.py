@@ -16,7 +16,7 @@ from scene import Receiver, order, wait_until  # isort: skip
 
 BILLING = ("--schema", "billing")
 ATTEMPTS = 10
-PAUSE_S = 0.05  # between two writes of a thread
+PAUSE_S = 0.1  # between two writes of a thread
 HANDLER = r"""while read -r event; do printf '%s\n' "$event" >>consumed; rest=${event#*'"sequence_number":"'}; echo "ok ${rest%%\"*}"; done"""
 
 
@@ -94,7 +94,7 @@ class Application:
         while not self.stopping.wait(PAUSE_S):
             number = self.history.events.begin()
             line = json.dumps({**order(number), "payload": {"pedido": str(number)}, "event_id": str(uuid.uuid4())}) + "\n"
-            while not (sequence := self.publish(line)) and not self.stopping.wait(4 * PAUSE_S):
+            while not (sequence := self.publish(line)) and not self.stopping.wait(2 * PAUSE_S):
                 pass
             self.history.events.answer(number, sequence > 0, sequence)
         self.end_publisher()
@@ -168,7 +168,7 @@ class System(contextlib.ExitStack):
             for name, process in self.processes.items():
                 assert process.poll() is None, f"{name} ended: {self.log(name)}"
             assert time.monotonic() < end, "\n".join([f"never happened: {what}", str(self.heads()), *map(self.log, self.processes)])
-            time.sleep(0.03)
+            time.sleep(0.05)
 
     def heads(self):
         """(order, message id, whether it is dead) for the first unsettled message of each lane."""

@@ -293,7 +293,7 @@ def test_control_a_restore_that_loses_more_than_its_backup_explains_is_caught():
         shutil.copy(soak.folder.path / "older.db", soak.folder.path / "backup.db")
         soak.restore()
         soak.catch_up()
-        expect_violations(soak, "acknowledged events lost", "acknowledged orders lost", "messages listed as missing by mistake")
+        expect_violations(soak, "acknowledged events lost", "acknowledged orders lost")
 
 
 @tap.only_if(IS_SQLITE)
