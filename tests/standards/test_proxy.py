@@ -77,7 +77,7 @@ def test_the_proxy_gets_the_checked_address_and_the_receiver_its_name():
             port = receiver.server_port
             outbox.deliver(f"https://shop.localhost:{port}/hook", "--proxy", proxy.url, "--ca-file", server[0], "--client-cert", client[0],
                            "--client-key", client[1], no_proxy="*", NO_PROXY="*")
-            assert [each.headers["host"] for each in receiver.requests] == [f"shop.localhost:{port}"] * 12 and not outbox.lanes()
+            assert [each.headers["host"] for each in receiver.requests] == [f"shop.localhost:{port}"] * 12 and not outbox.lanes(), outbox.lanes()
             assert set(proxy.asked()) == {f"CONNECT 127.0.0.1:{port}"} and len(proxy.asked()) < 12, "tunnels are reused"
 
 
