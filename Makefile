@@ -38,13 +38,13 @@ test: ## install what is missing, build with fault points, run all tests (T=NAME
 	@tools/run-tests $(TEST_BUILD) --postgres --times=4 --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) \
 	  $(RUN_FLAGS) $(if $(SHARE),--share=gcc,$(T))
 
-demo: ## install what is missing, build, and show the main job step by step
+demo: ## install what is missing, build, and run a guided demonstration
 	@tools/install-deps build
 	@test -x $(BUILD)/trilha || echo "building; this takes a minute or two"
 	@$(MAKE) --no-print-directory build
 	@$(BUILD)/trilha demo
 
-check: ## what CI checks beside the tests: format, rooms and style, linters, both compilers, exports, headers
+check: ## what CI checks beside the tests: format, module boundaries and style, linters, both compilers, exports, headers
 	@.ci/run --checks
 
 format: ## format all C sources in place
@@ -53,7 +53,7 @@ format: ## format all C sources in place
 lint: ## run the linters and type checkers on files newer than release 0.1.0 (after make test)
 	@tools/lint
 
-tidy: ## check the rules of rooms and style
+tidy: ## check module boundaries and style
 	@tools/tidy
 
 reference: ## bring the reference pages of settings, error codes, C API and SQL API up to date
@@ -76,7 +76,7 @@ sanitize: ## run the tests under the address and undefined behaviour sanitizers
 	  $(call SANITIZED,$(ASAN_BUILD),$(ADDRESS)) --times=8 \
 	  $(or $(T),$(if $(SHARE),--share=address,--no-suite=tools --no-suite=processes --no-suite=plain))
 
-threads: ## run the tests of rooms with threads under the thread sanitizer
+threads: ## run the threaded tests under the thread sanitizer
 	@$(STEADY) env $(call SANITIZED,build-tsan,thread) --times=12 \
 	  $(or $(T),$(if $(SHARE),--share=thread,--no-suite=plain $(foreach suite,$(THREADED),--suite=$(suite))))
 
@@ -124,7 +124,7 @@ bench-large: ## run the benchmarks on up to ten million rows (about two hours)
 	@$(MAKE) --no-print-directory bench T='$(or $(T),replay outbox_large claims growth)'
 
 # Set up anew, since what was installed now may not have been there before.
-bench-peers: ## run the benchmarks beside programs of others, which npm installs into bench/peers
+bench-peers: ## run the benchmarks against other programs, which npm installs into bench/peers
 	@tools/install-deps build test bench
 	@command -v npm >/dev/null || { echo "node and npm are needed" >&2; exit 1; }
 	@cd bench/peers && npm ci --ignore-scripts --no-audit --no-fund
