@@ -94,7 +94,7 @@ bool trilha_inbox_place_number(trilha_text text, int64_t *ret_number) {
 
 trilha_status trilha_inbox_place_refuse(trilha_error *err) {
   return trilha_error_set(err, TRILHA_INVALID, "PLACE_INVALID",
-                          "this is not the place of a row of this list: take it from the last row of the page before");
+                          "invalid pagination cursor: pass the `place` of the previous page's last row");
 }
 
 trilha_status trilha_inbox_place_read(trilha_text text, trilha_inbox_place *ret_place, trilha_error *err) {

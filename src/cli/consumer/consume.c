@@ -194,14 +194,14 @@ static const trilha_cli_option consume_options[] = {
      false,
      0,
      "COLONY",
-     {"the colony that consumes, e.g. D-4 (needed)", "a colônia que consome, p. ex. D-4 (obrigatório)"}},
+     {"the consumer's name, such as billing; it owns the cursors (required)", "a colônia que consome, p. ex. D-4 (obrigatório)"}},
     {"type",
      't',
      TRILHA_CLI_TEXT,
      true,
      0,
      "TYPE",
-     {"a type to consume (needed); may be given several times",
+     {"a type to consume (required); may be repeated",
       "um tipo a consumir (obrigatório); pode ser dada várias vezes"}},
     {"group",
      'g',
@@ -209,7 +209,7 @@ static const trilha_cli_option consume_options[] = {
      false,
      0,
      "NAME",
-     {"a part of the colony's types with a holder of its own", "uma parte dos tipos da colônia com detentor próprio"}},
+     {"run these types as a separate group, with its own lease", "uma parte dos tipos da colônia com detentor próprio"}},
     HANDLER_OPTIONS,
     {"from",
      0,
@@ -225,21 +225,21 @@ static const trilha_cli_option consume_options[] = {
      false,
      1,
      "N",
-     {"successes that share one move of the cursor; default 1", "sucessos que dividem um avanço do cursor; padrão 1"}},
+     {"events for each cursor commit; default 1", "sucessos que dividem um avanço do cursor; padrão 1"}},
     {"once",
      0,
      TRILHA_CLI_FLAG,
      false,
      0,
      NULL,
-     {"end when nothing is left to do", "terminar quando não houver mais nada"}},
+     {"exit at the end of the log", "terminar quando não houver mais nada"}},
     {"lease",
      0,
      TRILHA_CLI_NUMBER,
      false,
      1,
      "SECONDS",
-     {"after how long another process takes over from one that died; default 15",
+     {"lease duration: how soon a standby takes over after a crash; default 15",
       "após quanto outro processo assume o lugar de um que morreu; padrão 15"}},
     TRILHA_CLI_OPTIONS_END,
 };
@@ -247,15 +247,7 @@ static const trilha_cli_option consume_options[] = {
 const trilha_cli_verb trilha_cli_verb_consume =
   {.name = "consume",
    .summary = {"handle events with a program, durably", "tratar eventos com um programa, de forma durável"},
-   .explains = {"Runs a durable consumer: every event of the types goes to CMD, in the order of the log, and the "
-                "colony's cursor moves past what succeeded. What failed becomes a dead letter (trilha dlq). The "
-                "payload is `redigido`: what redaction left of it.\n\nCMD is started once. It reads one event a "
-                "line (JSON) and answers each with a line 'ok SEQUENCE' or 'error SEQUENCE TEXT'. Any other "
-                "answer, none within --timeout or its end fails the event and ends CMD; the next event starts it "
-                "again. With --each it is started for every event instead.\n\nOnly one process of a colony (or of "
-                "its --group) consumes at a time; others stand by and take over. SIGTERM and Ctrl-C finish the "
-                "running event, keep the cursor and end with 0. After a crash the event in flight may come "
-                "again, and nothing else.",
+   .explains = {"Runs a durable consumer. Each event of the given types goes to CMD in log order, with its redacted payload. A success advances the cursor; a failure becomes a dead letter (trilha dlq).\n\nCMD is started once. It reads one JSON event from each line and answers 'ok SEQUENCE' or 'error SEQUENCE TEXT'. Any other answer, an exit, or silence for --timeout fails the event, and CMD is restarted for the next one. With --each, CMD is started for every event instead.\n\nOne process of a colony (or of its --group) consumes at a time; others stand by. SIGTERM and Ctrl-C finish the running event and exit with 0. After a crash, the event or batch in flight may come again.",
                 "Executa um consumidor durável: cada evento dos tipos vai para CMD, na ordem do registro, e o cursor "
                 "da colônia avança sobre o que teve sucesso. O que falhou vai para a DLQ (trilha dlq). O payload é "
                 "`redigido`: o que a redação deixou dele.\n\nCMD é iniciado uma vez. Ele lê um evento por linha "
@@ -287,7 +279,7 @@ static const trilha_cli_option consumers_options[] = {
 const trilha_cli_verb trilha_cli_verb_consumers_list =
   {.noun = "consumers",
    .name = "list",
-   .summary = {"cursors, how far behind, and who holds them", "cursores, o atraso e quem os detém"},
+   .summary = {"list cursors with their lag and lease holder", "cursores, o atraso e quem os detém"},
    .explains = {"Lists every cursor of every durable consumer: the last sequence it passed, how many events (counted "
                 "up to 10,000) and seconds it lags, its state, the process that holds it, and for how many "
                 "seconds its handler has been running. A plain subscription is listed while its handler runs for long.",

@@ -262,7 +262,7 @@ static const trilha_cli_option dlq_list_options[] = {
 const trilha_cli_verb trilha_cli_verb_dlq_list =
   {.noun = "dlq",
    .name = "list",
-   .summary = {"deliveries that failed", "entregas que falharam"},
+   .summary = {"list failed deliveries", "entregas que falharam"},
    .explains =
        {"Lists dead letters of the event log by id, open and closed ones; those of an outbox are in `trilha "
         "outbox lanes`. Filters combine with AND. With --json: one object a line, with the names of the "
@@ -281,7 +281,7 @@ const trilha_cli_verb trilha_cli_verb_dlq_list =
 const trilha_cli_verb trilha_cli_verb_dlq_show =
   {.noun = "dlq",
    .name = "show",
-   .summary = {"one dead letter, all of it", "uma entrada da DLQ, por inteiro"},
+   .summary = {"show one dead letter", "uma entrada da DLQ, por inteiro"},
    .explains = {"Shows one dead letter with the whole message and the stack.",
                 "Mostra uma entrada da DLQ com a mensagem inteira e a pilha."},
    .operands = "ID",
@@ -298,14 +298,14 @@ static const trilha_cli_option dlq_retry_options[] = {
      false,
      0,
      "TEXT",
-     {"why, for the audit trail (needed)", "por quê, para a trilha de auditoria (obrigatório)"}},
+     {"the reason, for the audit trail (required)", "por quê, para a trilha de auditoria (obrigatório)"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
 const trilha_cli_verb trilha_cli_verb_dlq_retry =
   {.noun = "dlq",
    .name = "retry",
-   .summary = {"give a given-up dead letter another chance", "dar outra chance a uma entrada desistida"},
+   .summary = {"reopen a dead letter that has used all its attempts", "dar outra chance a uma entrada desistida"},
    .explains = {"Makes a failed_permanent dead letter pendente again, so that the next reprocess tries it. Who and "
                 "why go to the audit trail.",
                 "Torna pendente de novo uma entrada failed_permanent, para que o próximo reprocess a tente. Quem e "

@@ -205,7 +205,7 @@ static int trilha_cli_run_dlq_reprocess(trilha_cli *cli, const trilha_cli_args *
 
 /* clang-format off */
 static const trilha_cli_option dlq_reprocess_options[] = {
-    {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"of this colony (needed)", "desta colônia (obrigatório)"}},
+    {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"of this colony (required)", "desta colônia (obrigatório)"}},
     HANDLER_OPTIONS,
     {"id",
      0,
@@ -231,10 +231,7 @@ const trilha_cli_verb trilha_cli_verb_dlq_reprocess =
   {.noun = "dlq",
    .name = "reprocess",
    .summary = {"try failed deliveries again", "tentar de novo as entregas que falharam"},
-   .explains = {"Runs the pendente dead letters of a colony again. Without --exec the colony's own running consumer "
-                "does it and the command waits for its answer; with --exec or --shell the program given here does, "
-                "as in 'trilha consume'. The cursor is not touched. Exit status 0 when nothing failed and nothing "
-                "was left for want of a consumer or of time, else 1. Two of these at once never try one twice.",
+   .explains = {"Runs a colony's pending (pendente) dead letters again. By default the colony's running consumer does the work, and the command waits for its answer. With --exec or --shell, the given program does, as in 'trilha consume'. The cursor does not move, and concurrent runs never share a dead letter. The exit status is 1 if a delivery failed again, no consumer was running or the wait timed out.",
                 "Executa de novo as entradas pendente de uma colônia. Sem --exec quem o faz é o consumidor em "
                 "execução da própria colônia e o comando espera a resposta; com --exec ou --shell é o programa dado "
                 "aqui, como em 'trilha consume'. O cursor não é tocado. Código de saída 0 quando nada falhou e nada "

@@ -188,16 +188,14 @@ const trilha_cli_verb trilha_cli_verb_outbox_guarantees =
   {.noun = "outbox",
    .name = "guarantees",
    .summary = {"what each destination's handler guarantees", "o que garante quem atende cada destino"},
-   .explains = {"Lists every destination with what the relay that serves it said of its handler. Atomic: the effect commits with an inbox's acceptance, once. "
-                "Durable: at least once, and a repeat has the id by which the destination knows it. Best effort: a repeat may have its effect again, or "
-                "what was accepted may be lost; with why.",
+   .explains = {"Lists the delivery guarantee of each destination's transport. Atomic: the effect commits with an inbox row, so it happens once. Durable: at least once; the destination can detect a duplicate by its id. Best effort: an effect may be repeated or lost, for the reason shown.",
                 "Lista cada destino com o que o relay que o atende disse de quem recebe. Atomic: o efeito é confirmado junto com a aceitação de um inbox, uma "
                 "vez. Durable: ao menos uma vez, e uma repetição tem o id pelo qual o destino a reconhece. Best effort: uma repetição pode ter efeito de novo, "
                 "ou o aceito pode se perder; com o motivo."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = outbox_schema_options,
-   .examples = {{"trilha outbox guarantees --schema billing", {"before a restore, say", "antes de uma restauração, digamos"}}},
+   .examples = {{"trilha outbox guarantees --schema billing", {"for example before a restore", "antes de uma restauração, digamos"}}},
    .run = trilha_cli_run_outbox_guarantees};
 
 static const trilha_cli_option guarantees_options[] = {
@@ -211,9 +209,7 @@ static const trilha_cli_option guarantees_options[] = {
 const trilha_cli_verb trilha_cli_verb_guarantees =
   {.name = "guarantees",
    .summary = {"what each handler of events or messages guarantees", "o que garante cada um que trata eventos ou mensagens"},
-   .explains = {"Lists every handler with what it promises. Consumers are durable, at least once, and a repeat has the event's id; or they declare atomic: the cursor "
-                "moves in the transaction of the effect, once. Subscriptions of a process that runs now are best effort: what it had not delivered is lost when it "
-                "ends. Relays, with --schema or --all-sources, say it of each destination, as `trilha outbox guarantees` tells.",
+   .explains = {"Lists each handler's delivery guarantee. A consumer is durable (at least once), or atomic if it moves its cursor in the effect's transaction. A subscription is best effort: undelivered events are lost when its process ends. With --schema or --all-sources, outbox destinations are listed too.",
                 "Lista todos que tratam algo, com o que prometem. Consumidores são durable, ao menos uma vez, e uma repetição tem o id do evento; ou declaram atomic: "
                 "o cursor avança na transação do efeito, uma vez. Inscrições de um processo em execução são best effort: o que ele não tinha entregue se perde quando "
                 "termina. Relays, com --schema ou --all-sources, o dizem de cada destino, como mostra `trilha outbox guarantees`."},

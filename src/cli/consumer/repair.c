@@ -91,9 +91,9 @@ static int run_repair(trilha_cli *cli, const trilha_cli_args *args) {
 /* clang-format off */
 static const trilha_cli_option repair_options[] = {
     {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY",
-     {"the colony whose cursors to repair (needed)", "a colônia cujos cursores reparar (obrigatório)"}},
+     {"the colony whose cursors to repair (required)", "a colônia cujos cursores reparar (obrigatório)"}},
     {"reason", 0, TRILHA_CLI_TEXT, false, 0, "TEXT",
-     {"why, for the audit trail (needed)", "o motivo, para a trilha de auditoria (obrigatório)"}},
+     {"the reason, for the audit trail (required)", "o motivo, para a trilha de auditoria (obrigatório)"}},
     {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"only this type's cursor", "só o cursor deste tipo"}},
     {"after", 'a', TRILHA_CLI_TEXT, false, 0, "SEQUENCE|start|end",
      {"resume after this event; default: the newest that the consumer can have seen",

@@ -78,8 +78,8 @@ static int trilha_cli_run_audit_lint(trilha_cli *cli, const trilha_cli_args *arg
 /* clang-format off */
 static const trilha_cli_option audit_options[] = {
     {"action", 0, TRILHA_CLI_TEXT, false, 0, "ACTION", {"only this action", "só esta ação"}},
-    {"entity", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"only of this kind of thing", "só desta espécie de coisa"}},
-    {"entity-id", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"only of this thing", "só desta coisa"}},
+    {"entity", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"only this entity type", "só desta espécie de coisa"}},
+    {"entity-id", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"only this entity id", "só desta coisa"}},
     {"from",
      0,
      TRILHA_CLI_TEXT,
@@ -108,7 +108,7 @@ static const trilha_cli_option audit_options[] = {
 const trilha_cli_verb trilha_cli_verb_audit_list =
   {.noun = "audit",
    .name = "list",
-   .summary = {"who did what, when", "quem fez o quê, quando"},
+   .summary = {"list the audit trail", "quem fez o quê, quando"},
    .explains = {"Lists the audit trail, oldest first: registrations, deprecations, retries, reprocesses, explicit "
                 "starts of consumers. Filters combine with AND; --from and --to include their moment.",
                 "Lista a trilha de auditoria, da entrada mais antiga à mais nova: registros, depreciações, novas "
@@ -124,7 +124,7 @@ const trilha_cli_verb trilha_cli_verb_audit_list =
 const trilha_cli_verb trilha_cli_verb_audit_lint =
   {.noun = "audit",
    .name = "lint",
-   .summary = {"are these actions of the vocabulary?", "estas ações são do vocabulário?"},
+   .summary = {"check the names of audit actions", "estas ações são do vocabulário?"},
    .explains = {"Checks names of actions: {module}.{aggregate}.{past-verb}, three segments of a-z, 0-9 and -, each "
                 "beginning with a letter, at most 80 characters, the verb in the past tense. Exit status 3 when one "
                 "does not fit; for the build of a program that writes them.",

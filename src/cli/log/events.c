@@ -130,7 +130,7 @@ const trilha_cli_verb trilha_cli_verb_events_list =
 const trilha_cli_verb trilha_cli_verb_events_show =
   {.noun = "events",
    .name = "show",
-   .summary = {"one event, all of it", "um evento, por inteiro"},
+   .summary = {"show one event", "um evento, por inteiro"},
    .explains = {"Shows the event with this id as it is stored: the payload is what redaction left of it.",
                 "Mostra o evento com este id como está gravado: o payload é o que a redação deixou dele."},
    .operands = "EVENT_ID",
@@ -151,6 +151,6 @@ const trilha_cli_verb trilha_cli_verb_events_trace =
    .operands_max = 1,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .examples = {{"trilha events trace a1b2c3d4-e5f6-7890-abcd-ef1234567890",
-                 {"what became of a demand", "o que foi feito de uma demanda"}}},
+                 {"follow one request through the system", "o que foi feito de uma demanda"}}},
    .run = trilha_cli_run_events_trace};
 /* clang-format on */

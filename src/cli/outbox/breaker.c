@@ -82,7 +82,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_breakers =
    .run = run_breakers};
 
 static const trilha_cli_option probe_options[] = {
-    SCHEMA, DESTINATION("the destination to probe (needed)", "o destino a sondar (obrigatória)"), TRILHA_CLI_OPTIONS_END};
+    SCHEMA, DESTINATION("the destination to probe (required)", "o destino a sondar (obrigatória)"), TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_probe =
   {.noun = "outbox",

@@ -82,15 +82,14 @@ static const trilha_cli_option inbox_options[] = {
     {"message", 0, TRILHA_CLI_TEXT, false, 0, "MESSAGE-ID", {"only this message", "só esta mensagem"}},
     {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"most rows; default 100, at most 1000", "máximo de linhas; padrão 100, no máximo 1000"}},
     {"after", 0, TRILHA_CLI_TEXT, false, 0, "PLACE",
-     {"only what is behind the row with this place, which --json tells: the next page", "só o que vem depois da linha com este lugar, que --json mostra: a próxima página"}},
+     {"next page: pass the `place` of the last row, shown by --json", "só o que vem depois da linha com este lugar, que --json mostra: a próxima página"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_inbox_list =
   {.noun = "inbox",
    .name = "list",
-   .summary = {"what consumers accepted, and how often it came again", "o que consumidores aceitaram, e quantas vezes voltou"},
-   .explains = {"Lists accepted messages, the last first, with the digest of their content, how often each came again with the same content (duplicates) and "
-                "with other content (conflicts). Of what its effect gave only the size: that is the consumer's own data.",
+   .summary = {"list accepted messages and their duplicates", "o que consumidores aceitaram, e quantas vezes voltou"},
+   .explains = {"Lists accepted messages, newest first, with their payload's digest and their counts of duplicates (same content) and conflicts (different content). Of a stored result, only the size is shown.",
                 "Lista mensagens aceitas, a última primeiro, com o resumo do conteúdo, quantas vezes cada uma voltou com o mesmo conteúdo (duplicates) e com "
                 "outro (conflicts). Do que seu efeito deu, só o tamanho: é dado do próprio consumidor."},
    .operands = "",
@@ -102,9 +101,8 @@ const trilha_cli_verb trilha_cli_verb_inbox_list =
 const trilha_cli_verb trilha_cli_verb_inbox_conflicts =
   {.noun = "inbox",
    .name = "conflicts",
-   .summary = {"messages that came again with other content", "mensagens que voltaram com outro conteúdo"},
-   .explains = {"Lists what came under a known key with other content, the last first: the digests of what was accepted and of what came. It is kept when the "
-                "transaction that met it commits.",
+   .summary = {"list ids that came again with different content", "mensagens que voltaram com outro conteúdo"},
+   .explains = {"Lists messages that came again under a known id with different content, newest first, with both digests. A conflict is recorded only if the receiver commits the transaction that found it.",
                 "Lista o que veio sob uma chave conhecida com outro conteúdo, o último primeiro: os resumos do que foi aceito e do que veio. Fica guardado "
                 "quando a transação que o encontrou é confirmada."},
    .operands = "",

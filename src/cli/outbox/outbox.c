@@ -485,16 +485,14 @@ const trilha_cli_verb trilha_cli_verb_outbox_install =
 static const trilha_cli_option outbox_grant_options[] = {
     SCHEMA,
     {"duty", 0, TRILHA_CLI_TEXT, false, 0, "DUTY",
-     {"producer, relay, consumer or operator (needed)", "producer, relay, consumer ou operator (obrigatória)"}},
+     {"producer, relay, consumer or operator (required)", "producer, relay, consumer ou operator (obrigatória)"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_grant =
   {.noun = "outbox",
    .name = "grant",
-   .summary = {"let a database role do one duty", "deixar um papel do banco cumprir uma função"},
-   .explains = {"PostgreSQL: gives ROLE what one duty needs and nothing else. A producer enqueues; a relay claims and "
-                "settles, and can never enqueue; a consumer accepts into the inbox; an operator looks, retries, "
-                "discards. Nobody gets a right on a table.",
+   .summary = {"grant a database role a duty in the outbox", "deixar um papel do banco cumprir uma função"},
+   .explains = {"PostgreSQL: grants ROLE the privileges of one duty. A producer enqueues. A relay delivers, and cannot enqueue. A consumer accepts messages into the inbox. An operator inspects, retries and discards. No duty gives direct access to a table.",
                 "PostgreSQL: dá a ROLE o que uma função exige e nada mais. Um producer enfileira; um relay retira e "
                 "conclui, e nunca enfileira; um consumer aceita no inbox; um operator olha, repete, descarta. Ninguém "
                 "ganha direito sobre uma tabela."},
@@ -509,14 +507,13 @@ const trilha_cli_verb trilha_cli_verb_outbox_grant =
    .run = trilha_cli_run_outbox_grant};
 
 static const trilha_cli_option outbox_route_options[] = {
-    SCHEMA, {"remove", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"take the route away", "remover a rota"}}, TRILHA_CLI_OPTIONS_END};
+    SCHEMA, {"remove", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"remove the route", "remover a rota"}}, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_route =
   {.noun = "outbox",
    .name = "route",
-   .summary = {"say which types go to which destination", "dizer quais tipos vão para qual destino"},
-   .explains = {"PATTERN is a type, the beginning of one followed by *, or *. A type that no route takes is refused at "
-                "enqueue. Messages that are in the outbox keep the destinations they have.",
+   .summary = {"route message types to a destination", "dizer quais tipos vão para qual destino"},
+   .explains = {"PATTERN is a type, a prefix followed by *, or *. Enqueueing a type without a route fails. Messages that are already in the outbox keep their destinations.",
                 "PATTERN é um tipo, o começo de um seguido de *, ou *. Um tipo que nenhuma rota aceita é recusado ao "
                 "enfileirar. Mensagens que já estão no outbox mantêm seus destinos."},
    .operands = "PATTERN DESTINATION",
@@ -543,16 +540,14 @@ const trilha_cli_verb trilha_cli_verb_outbox_routes =
 
 static const trilha_cli_option outbox_status_options[] = {
     SCHEMA, {"tenants", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"lanes with messages of each tenant instead, the most first, at most 100", "em vez disso, faixas com mensagens de cada inquilino, as maiores primeiro, no máximo 100"}},
+     {"count lanes by tenant instead, for the 100 largest", "em vez disso, faixas com mensagens de cada inquilino, as maiores primeiro, no máximo 100"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_status =
   {.noun = "outbox",
    .name = "status",
-   .summary = {"how each destination stands", "como está cada destino"},
-   .explains = {"For each destination: lanes that are ready, that wait for their next attempt, that are being sent, and "
-                "that are dead, and the age of the oldest head. A lane is one aggregate with messages for it. A tenant "
-                "that holds its whole quota of a destination while more of its is due is named.",
+   .summary = {"count each destination's lanes by state", "como está cada destino"},
+   .explains = {"Counts each destination's lanes that are ready, waiting for a retry, held, being sent and dead, and shows the age of the oldest head. A lane is the queue of one aggregate's messages for one destination. Tenants that are at their quota are named.",
                 "Para cada destino: faixas prontas, à espera da próxima tentativa, em envio e mortas, e a cabeça mais "
                 "antiga. Uma faixa é um agregado com mensagens para ele. É nomeado o inquilino que ocupa toda a sua "
                 "cota de um destino enquanto outras faixas dele esperam."},
@@ -568,20 +563,17 @@ static const trilha_cli_option outbox_lanes_options[] = {
     {"status", 0, TRILHA_CLI_TEXT, false, 0, "STATUS",
      {"only with a head that is Pending, Dispatching, Failed or DeadLettered", "só com a cabeça Pending, Dispatching, Failed ou DeadLettered"}},
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE",
-     {"only with this code, of the head's last failure or of why it is held", "só com este código, da última falha da cabeça ou do motivo da retenção"}},
+     {"only lanes that failed or are held with this error code", "só com este código, da última falha da cabeça ou do motivo da retenção"}},
     {"after", 0, TRILHA_CLI_NUMBER, false, 0, "PLACE",
-     {"in the order of places, which --json tells, those behind this one: the next page; 0 begins", "na ordem dos lugares, que --json mostra, as que vêm depois deste: a próxima página; 0 começa"}},
+     {"paginate: pass 0, then the `place` of the last row, shown by --json", "na ordem dos lugares, que --json mostra, as que vêm depois deste: a próxima página; 0 começa"}},
     {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"most rows; default 100, at most 1000", "máximo de linhas; padrão 100, no máximo 1000"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_lanes =
   {.noun = "outbox",
    .name = "lanes",
-   .summary = {"what waits, and why", "o que espera, e por quê"},
-   .explains = {"Lists lanes with work: dead ones first, then failing ones. The head of a lane blocks what is behind "
-                "it; nothing passes a dead head but a retry that succeeds (`trilha outbox retry`, after `correct` if "
-                "need be), or a discard. HELD says why nobody sends a lane now, as its workers said within the last 5 "
-                "seconds; lines above the list say how each hold ends.",
+   .summary = {"list waiting lanes and their errors", "o que espera, e por quê"},
+   .explains = {"Lists the lanes that have undelivered messages: dead ones first, then failing ones. A lane's first message, its head, blocks the rest. A dead head stays until you use `trilha outbox retry`, `correct` or `discard`. HELD gives the reason why a lane is paused, and the lines above the list say how to end each hold.",
                 "Lista faixas com trabalho: primeiro as mortas, depois as que falham. A cabeça de uma faixa bloqueia o "
                 "que está atrás; nada passa por uma cabeça morta, só uma repetição com sucesso (`trilha outbox retry`, "
                 "depois de `correct` se preciso) ou um descarte. HELD diz por que ninguém envia a faixa agora, como "
@@ -595,19 +587,19 @@ const trilha_cli_verb trilha_cli_verb_outbox_lanes =
 
 static const trilha_cli_option outbox_show_options[] = {
     SCHEMA,
-    {"revisions", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"its revisions, with who, why and diff", "suas revisões, com quem, por quê e diff"}},
+    {"revisions", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its revisions, with user, reason and changed locations", "suas revisões, com quem, por quê e diff"}},
     {"receipts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"what destinations say about it", "o que os destinos dizem sobre ela"}},
     {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"its payload; needs --reason, and the trail keeps it", "seu payload; exige --reason, e a trilha o guarda"}},
+     {"print its payload; needs --reason, and is audited", "seu payload; exige --reason, e a trilha o guarda"}},
     REVISION("which revision to reveal; default the last", "qual revisão revelar; padrão a última"),
-    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal: why, for the trail", "com --reveal: por quê, para a trilha"}},
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal: the reason, for the audit trail", "com --reveal: por quê, para a trilha"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_show =
   {.noun = "outbox",
    .name = "show",
    .summary = {"one message and its status for each destination", "uma mensagem e seu estado em cada destino"},
-   .explains = {"Shows everything but the payload, which is the producer's own data: of that, size and SHA-256.",
+   .explains = {"Shows a message and its status for each destination. Of the payload, only the size and SHA-256 are shown.",
                 "Mostra tudo menos o payload, que é dado do próprio produtor: dele, tamanho e SHA-256."},
    .operands = "MESSAGE-ID",
    .operand_kind = TRILHA_CLI_TEXT,

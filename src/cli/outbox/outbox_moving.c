@@ -158,7 +158,7 @@ static int trilha_cli_run_outbox_import(trilha_cli *cli, const trilha_cli_args *
 /* clang-format off */
 static const trilha_cli_option outbox_hold_options[] = {
     SCHEMA,
-    {"holder", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"what you call the other dispatcher (needed)", "como se chama o outro despachante (obrigatória)"}},
+    {"holder", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"a name for the other dispatcher (required)", "como se chama o outro despachante (obrigatória)"}},
     REASON, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_hold =
@@ -195,16 +195,14 @@ static const trilha_cli_option outbox_import_options[] = {
     SCHEMA, REASON, STEP_TIMEOUT,
     {"batch", 0, TRILHA_CLI_NUMBER, false, 1, "N",
      {"rows of one transaction; default 500, at most 10000", "linhas de uma transação; padrão 500, no máximo 10000"}},
-    {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"do it; otherwise it is only told", "fazê-lo; senão apenas se mostra"}},
+    {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"apply the change; without it, this is a dry run", "fazê-lo; senão apenas se mostra"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_import =
   {.noun = "outbox",
    .name = "import",
    .summary = {"copy another dispatcher's backlog, once", "copiar o acúmulo de outro despachante, uma vez"},
-   .explains = {"Copies the rows that FILE describes (YAML or JSON; docs/guide/migrating.md) from a table of the same database into the outbox, in their order, with "
-                "their ids and payloads, while their dispatcher holds the path of their types. Without --yes it only counts and checks. What is interrupted "
-                "or killed goes on when it is run again, without a repeat or a gap. As the owner of the schema.",
+   .explains = {"Copies another dispatcher's undelivered rows into the outbox, in order. FILE maps the columns, in YAML or JSON (see docs/guide/migrating.md). The table must be in the same database, and its types must be held with 'trilha outbox hold'. Without --yes the rows are only counted and checked. An interrupted import resumes when it is run again. Run it as the schema's owner.",
                 "Copia as linhas que FILE descreve (YAML ou JSON; docs/guide/migrating.md) de uma tabela do mesmo banco para o outbox, na sua ordem, com seus ids e "
                 "payloads, enquanto seu despachante detém o caminho dos seus tipos. Sem --yes apenas conta e confere. O que é interrompido ou morto continua "
                 "quando é rodado de novo, sem repetição nem lacuna. Como dono do schema."},
@@ -221,15 +219,14 @@ const trilha_cli_verb trilha_cli_verb_outbox_import =
 static const trilha_cli_option outbox_take_options[] = {
     SCHEMA, REASON, STEP_TIMEOUT,
     {"override", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"although its backlog is not imported, or changed since", "embora seu acúmulo não esteja importado, ou tenha mudado desde então"}},
+     {"even if the import is unfinished or the old table has changed", "embora seu acúmulo não esteja importado, ou tenha mudado desde então"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_take =
   {.noun = "outbox",
    .name = "take",
    .summary = {"deliver types that another dispatcher held", "entregar tipos que outro despachante detinha"},
-   .explains = {"From now on this outbox accepts and sends the types of PATTERN, and nothing can be imported for them any more. Refused while the backlog of "
-                "who held them is being imported, or when its table changed since. Lanes that were put aside go on. As the owner of the schema.",
+   .explains = {"Ends a hold: this outbox accepts and delivers the types of PATTERN again, and nothing more can be imported for them. Refused while an import is unfinished or the old table has changed. Run it as the schema's owner.",
                 "A partir de agora este outbox aceita e envia os tipos de PATTERN, e nada mais pode ser importado para eles. Recusado enquanto o acúmulo de quem "
                 "os detinha está sendo importado, ou se sua tabela mudou desde então. Faixas que estavam de lado seguem. Como dono do schema."},
    .operands = "PATTERN",

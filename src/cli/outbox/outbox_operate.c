@@ -302,14 +302,13 @@ static int trilha_cli_run_outbox_applied(trilha_cli *cli, const trilha_cli_args 
 
 /* clang-format off */
 static const trilha_cli_option outbox_retry_options[] = {
-    SCHEMA, DESTINATION("where it goes (needed)", "para onde vai (obrigatória)"), REASON, SELECTION, TRILHA_CLI_OPTIONS_END};
+    SCHEMA, DESTINATION("where it goes (required)", "para onde vai (obrigatória)"), REASON, SELECTION, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_retry =
   {.noun = "outbox",
    .name = "retry",
    .summary = {"send a dead message again", "enviar de novo uma mensagem morta"},
-   .explains = {"Gives the dead message at the head of its lane a second chance, under the same identity, its attempts "
-                "counted anew. Who and why are kept in the same transaction.",
+   .explains = {"Sends a lane's dead head again under the same id, with its attempts reset. User and reason are audited.",
                 "Dá outra chance à mensagem morta na cabeça da sua faixa, com a mesma identidade e as tentativas "
                 "contadas de novo. Quem e por quê ficam guardados na mesma transação."},
    .operands = "[MESSAGE-ID]",
@@ -321,11 +320,11 @@ const trilha_cli_verb trilha_cli_verb_outbox_retry =
    .run = trilha_cli_run_outbox_retry};
 
 static const trilha_cli_option outbox_discard_options[] = {
-    SCHEMA, DESTINATION("for which destination (needed)", "para qual destino (obrigatória)"), REASON,
+    SCHEMA, DESTINATION("for which destination (required)", "para qual destino (obrigatória)"), REASON,
     {"reconciliation", 0, TRILHA_CLI_TEXT, false, 0, "TEXT",
-     {"what the destination says about it; default: what was recorded since it failed", "o que o destino diz sobre ela; padrão: o registrado desde a falha"}},
+     {"what the destination knows of the message; default: a receipt recorded since the failure", "o que o destino diz sobre ela; padrão: o registrado desde a falha"}},
     {"override", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"give it up although nothing says what the destination knows", "descartar embora nada diga o que o destino sabe"}},
+     {"discard it without checking what the destination has", "descartar embora nada diga o que o destino sabe"}},
     SELECTION, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_discard =
@@ -351,10 +350,8 @@ static const trilha_cli_option outbox_correct_options[] = {
 const trilha_cli_verb trilha_cli_verb_outbox_correct =
   {.noun = "outbox",
    .name = "correct",
-   .summary = {"give a message other content, under its id and in its place", "dar outro conteúdo a uma mensagem, com seu id e no seu lugar"},
-   .explains = {"Stores the JSON object of FILE (- is standard input) as the next revision of the message; the last revision is what is sent. Earlier "
-                "ones stay, with who, why and a diff that holds no value. Refused while a worker has the message under its lease. Looking at the "
-                "content to compare it is noted in the trail, with --dry-run too.",
+   .summary = {"replace a message's payload, keeping its id and position", "dar outro conteúdo a uma mensagem, com seu id e no seu lugar"},
+   .explains = {"Stores the JSON object in FILE (- is standard input) as the message's next revision, which is then sent. Earlier revisions are kept, with user, reason and changed locations. Refused while a worker is sending the message. Reading the old payload is audited, also with --dry-run.",
                 "Guarda o objeto JSON de FILE (- é a entrada padrão) como próxima revisão da mensagem; a última revisão é a que se envia. As anteriores "
                 "ficam, com quem, por quê e um diff sem valores. Recusado enquanto um worker tem a mensagem sob arrendamento. Olhar o conteúdo para "
                 "comparar fica na trilha, também com --dry-run."},
@@ -367,12 +364,11 @@ const trilha_cli_verb trilha_cli_verb_outbox_correct =
    .run = trilha_cli_run_outbox_correct};
 
 static const trilha_cli_option outbox_reconcile_options[] = {
-    SCHEMA, DESTINATION("which destination was asked (needed)", "qual destino foi consultado (obrigatória)"),
+    SCHEMA, DESTINATION("which destination was asked (required)", "qual destino foi consultado (obrigatória)"),
     {"says", 0, TRILHA_CLI_TEXT, false, 0, "FACT",
      {"Received, Applied, Refused, Unknown or Conflict", "Received, Applied, Refused, Unknown ou Conflict"}},
     {"exec", 'x', TRILHA_CLI_COMMAND, false, 0, "CMD ARG…",
-     {"or run a program that asks it: everything up to the end or to --; a JSON line on its input says which message, "
-      "one on its output what the destination says",
+     {"or ask a program, which reads the message's ids as a JSON line and prints the answer as JSON; takes all arguments up to the end or to --",
       "ou executar um programa que o consulta: tudo até o fim ou até --; uma linha JSON na entrada diz qual mensagem, uma "
       "na saída o que o destino diz"}},
     {"timeout", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS",
@@ -386,9 +382,8 @@ static const trilha_cli_option outbox_reconcile_options[] = {
 const trilha_cli_verb trilha_cli_verb_outbox_reconcile =
   {.noun = "outbox",
    .name = "reconcile",
-   .summary = {"record what a destination, asked, says about a message", "registrar o que um destino, consultado, diz sobre uma mensagem"},
-   .explains = {"Received, Applied, Refused, Unknown (it does not know the message) or Conflict (it holds other content under this id). A discard "
-                "rests on what was recorded after the message failed. --exec asks for one message, or for all dead ones of a selection, and records each answer.",
+   .summary = {"record what a destination says about a message", "registrar o que um destino, consultado, diz sobre uma mensagem"},
+   .explains = {"Records a receipt: Received, Applied, Refused, Unknown (the destination does not have the message) or Conflict (it has different content under this id). A discard needs a receipt from after the failure. With --exec, a program is asked about one message, or about all dead ones that --code and --before select.",
                 "Received, Applied, Refused, Unknown (não conhece a mensagem) ou Conflict (tem outro conteúdo sob este id). Um descarte se apoia no "
                 "que foi registrado depois da falha. --exec pergunta por uma mensagem, ou por todas as mortas de uma seleção, e registra cada resposta."},
    .operands = "[MESSAGE-ID]",
@@ -402,16 +397,15 @@ const trilha_cli_verb trilha_cli_verb_outbox_reconcile =
    .run = trilha_cli_run_outbox_reconcile};
 
 static const trilha_cli_option outbox_applied_options[] = {
-    SCHEMA, DESTINATION("by which destination (needed)", "por qual destino (obrigatória)"),
-    {"received", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"it says it has received it only", "ele diz apenas tê-la recebido"}},
+    SCHEMA, DESTINATION("by which destination (required)", "por qual destino (obrigatória)"),
+    {"received", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"record only that it was received", "ele diz apenas tê-la recebido"}},
     STATED, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_applied =
   {.noun = "outbox",
    .name = "applied",
    .summary = {"record that a destination has applied a message", "registrar que um destino aplicou uma mensagem"},
-   .explains = {"That a destination acknowledged a message says that it has the bytes. That it has received and that it has applied it are facts of its "
-                "own, each kept once for a revision, with the time it states.",
+   .explains = {"A successful send only shows that the destination accepted the bytes. This records that it has applied the message or, with --received, received it. Each is recorded once for a revision.",
                 "Que um destino aceitou uma mensagem diz que ele tem os bytes. Que a recebeu e que a aplicou são fatos dele, cada um guardado uma vez "
                 "por revisão, com o momento que ele declara."},
    .operands = "MESSAGE-ID",

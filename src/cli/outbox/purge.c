@@ -149,9 +149,8 @@ static const trilha_cli_option purge_plan_options[] = {SCHEMA, SOURCES, PURGE_WI
 const trilha_cli_verb trilha_cli_verb_purge_plan =
   {.noun = "purge",
    .name = "plan",
-   .summary = {"what a purge of outbox and inbox would take away", "o que uma limpeza de outbox e inbox removeria"},
-   .explains = {"Counts settled messages and accepted rows of the inbox that are older than --messages and --inbox, as 'trilha purge run' would find them, and "
-                "changes nothing. The windows are checked: the inbox must keep at least --retry plus --restore, settled messages at least --restore.",
+   .summary = {"count what a purge would delete", "o que uma limpeza de outbox e inbox removeria"},
+   .explains = {"Counts the messages and inbox rows that 'trilha purge run' would delete, and changes nothing. --inbox must be at least --retry plus --restore, and --messages at least --restore.",
                 "Conta as mensagens concluídas e as linhas aceitas do inbox mais antigas que --messages e --inbox, como 'trilha purge run' as acharia, e não "
                 "muda nada. As janelas são conferidas: o inbox deve guardar ao menos --retry mais --restore, mensagens concluídas ao menos --restore."},
    .operands = "",
@@ -165,11 +164,8 @@ static const trilha_cli_option purge_run_options[] = {SCHEMA, SOURCES, PURGE_WIN
 const trilha_cli_verb trilha_cli_verb_purge_run =
   {.noun = "purge",
    .name = "run",
-   .summary = {"take settled messages and old rows of the inbox away", "remover mensagens concluídas e linhas antigas do inbox"},
-   .explains = {"Deletes, in short transactions that hold up neither producers nor workers, messages that every destination accepted or an operator gave up "
-                "longer ago than --messages, and rows of the inbox older than --inbox. A message goes only with every earlier one of its aggregate. Trail, "
-                "revisions without their content, receipts and the last sequences stay. Refused when a repeat that may still come would be taken for new. "
-                "An interrupt ends it between two transactions; running it again goes on.",
+   .summary = {"delete old settled messages and inbox rows", "remover mensagens concluídas e linhas antigas do inbox"},
+   .explains = {"Deletes messages that were delivered or discarded longer ago than --messages, and inbox rows older than --inbox. Its short transactions block neither producers nor workers. A message is deleted only with all earlier ones of its aggregate. The audit trail, receipts and sequence numbers stay. Retention periods that would let a duplicate pass as new are refused. An interrupted purge can be run again.",
                 "Remove, em transações curtas que não atrasam produtores nem workers, mensagens que todo destino aceitou ou um operador descartou há mais tempo "
                 "que --messages, e linhas do inbox mais antigas que --inbox. Uma mensagem só sai com todas as anteriores do seu agregado. Trilha, revisões "
                 "sem seu conteúdo, recibos e as últimas sequências ficam. Recusado quando uma repetição ainda possível seria tomada por nova. Uma interrupção "

@@ -91,22 +91,18 @@ static int trilha_cli_run_service_list(trilha_cli *cli, const trilha_cli_args *a
 
 /* clang-format off */
 static const trilha_cli_option service_options[] = {
-    SCHEMA, DESTINATION("to which destination (needed)", "para qual destino (obrigatória)"),
-    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"of which tenant (needed)", "de qual inquilino (obrigatória)"}},
+    SCHEMA, DESTINATION("to which destination (required)", "para qual destino (obrigatória)"),
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"of which tenant (required)", "de qual inquilino (obrigatória)"}},
     {"company", 0, TRILHA_CLI_TEXT, false, 0, "COMPANY",
      {"of which company; default: messages that name none", "de qual empresa; padrão: mensagens que não nomeiam nenhuma"}},
-    {"operation", 0, TRILHA_CLI_TEXT, false, 0, "TYPE", {"the message type that is dispatched (needed)", "o tipo de mensagem despachado (obrigatória)"}},
+    {"operation", 0, TRILHA_CLI_TEXT, false, 0, "TYPE", {"the message type that is dispatched (required)", "o tipo de mensagem despachado (obrigatória)"}},
     REASON, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_service_grant =
   {.noun = "service",
    .name = "grant",
-   .summary = {"let workers dispatch a message type in a service's name", "deixar workers despachar um tipo de mensagem em nome de um serviço"},
-   .explains = {"CREDENTIAL may dispatch one message type of one tenant, and of one company where messages name one, to one destination: nothing else, and "
-                "there are no wildcards. With the first grant the outbox is closed for good: from then on a message without a grant is dead-lettered "
-                "(SERVICE_FORBIDDEN) and never sent. On PostgreSQL a credential is a role of the database that workers log in as or are members of, "
-                "and only the owner of the outbox grants; on SQLite it is the name of 'worker run --service'. Rights in the database are another matter: "
-                "'outbox grant'. Who and why are kept for good.",
+   .summary = {"allow a service credential to dispatch a message type", "deixar workers despachar um tipo de mensagem em nome de um serviço"},
+   .explains = {"Allows CREDENTIAL to dispatch one message type of one tenant and company to one destination. There are no wildcards. The first grant turns enforcement on permanently: a message without a grant then becomes a dead letter (SERVICE_FORBIDDEN). On PostgreSQL a credential is a database role that the worker's login is a member of, and only the outbox's owner may grant. On SQLite it is the name passed to 'worker run --service'. For database privileges, see 'outbox grant'.",
                 "CREDENTIAL pode despachar um tipo de mensagem de um inquilino, e de uma empresa quando as mensagens a nomeiam, para um destino: nada mais, e "
                 "não há curingas. Com a primeira concessão o outbox se fecha de vez: daí em diante uma mensagem sem concessão é morta "
                 "(SERVICE_FORBIDDEN) e nunca enviada. No PostgreSQL uma credencial é um papel do banco com que os workers entram ou de que são membros, "
@@ -125,9 +121,8 @@ const trilha_cli_verb trilha_cli_verb_service_grant =
 const trilha_cli_verb trilha_cli_verb_service_revoke =
   {.noun = "service",
    .name = "revoke",
-   .summary = {"take such a grant back, from the next message on", "retirar essa concessão, a partir da próxima mensagem"},
-   .explains = {"Takes back what 'service grant' gave, named the same way. Running workers obey with their next message. What was dead-lettered for want of a grant "
-                "goes on by 'outbox retry --code SERVICE_FORBIDDEN' once it is granted again.",
+   .summary = {"revoke a service grant", "retirar essa concessão, a partir da próxima mensagem"},
+   .explains = {"Revokes a grant, named as for 'service grant'. It applies to each worker's next message. After granting again, resume the dead letters with 'outbox retry --code SERVICE_FORBIDDEN'.",
                 "Retira o que 'service grant' deu, nomeado do mesmo modo. Workers em execução obedecem na próxima mensagem. O que morreu por falta de concessão "
                 "segue com 'outbox retry --code SERVICE_FORBIDDEN' depois de concedido de novo."},
    .operands = "CREDENTIAL",
@@ -145,8 +140,8 @@ static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPT
 const trilha_cli_verb trilha_cli_verb_service_list =
   {.noun = "service",
    .name = "list",
-   .summary = {"what workers may dispatch in whose name", "o que workers podem despachar em nome de quem"},
-   .explains = {"Lists every grant and how it stands, with who changed it last and why. While there is none, workers dispatch without a credential.",
+   .summary = {"list service grants", "o que workers podem despachar em nome de quem"},
+   .explains = {"Lists every grant with its state and its last change. While there is none, workers need no credential.",
                 "Lista cada concessão e como está, com quem a mudou por último e por quê. Enquanto não há nenhuma, workers despacham sem credencial."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,

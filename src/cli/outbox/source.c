@@ -127,7 +127,7 @@ const trilha_cli_verb trilha_cli_verb_source_list =
   {.noun = "source",
    .name = "list",
    .summary = {"the outboxes that the configuration registers", "os outboxes que a configuração registra"},
-   .explains = {"Lists the entries of 'sources' in the configuration with their windows. Passwords are not shown.",
+   .explains = {"Lists the entries of 'sources' in the configuration, with their timeouts. Passwords are not shown.",
                 "Lista as entradas de 'sources' na configuração com seus prazos. Senhas não são mostradas."},
    .operands = "[SOURCE]",
    .operand_kind = TRILHA_CLI_TEXT,
@@ -140,10 +140,8 @@ const trilha_cli_verb trilha_cli_verb_source_list =
 const trilha_cli_verb trilha_cli_verb_source_check =
   {.noun = "source",
    .name = "check",
-   .summary = {"is each registered outbox as it must be?", "cada outbox registrado está como deve?"},
-   .explains = {"For each entry of 'sources', or one: whether its windows fit together (a lease exceeds time-out and margin, the inbox outlives retries and "
-                "restores), its database is reached, the outbox there is of this version, this role may deliver or operate and nobody can write past the "
-                "functions, and every destination has a route. Each finding says what mends it. Exit status 1 when something is wrong.",
+   .summary = {"check the registered outboxes", "cada outbox registrado está como deve?"},
+   .explains = {"Checks each entry of 'sources', or one: its timeouts and retention periods, the connection, the outbox's version, this role's duties, stray table privileges, and each destination's route. Each finding says how to fix it. The exit status is 1 if something is wrong.",
                 "Para cada entrada de 'sources', ou uma: se os prazos combinam (um arrendamento passa de tempo limite e margem, o inbox dura mais que "
                 "repetições e restaurações), o banco é alcançado, o outbox é desta versão, este papel pode entregar ou operar e ninguém escreve sem as funções, e "
                 "cada destino tem uma rota. Cada achado diz o que o resolve. Código de saída 1 quando algo está errado."},

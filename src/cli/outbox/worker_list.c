@@ -62,10 +62,8 @@ static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPT
 const trilha_cli_verb trilha_cli_verb_worker_list =
   {.noun = "worker",
    .name = "list",
-   .summary = {"who delivers an outbox's messages", "quem entrega as mensagens de um outbox"},
-   .explains = {"Lists the workers that are registered in the outbox: since when they run, when they were heard of last, what they deliver and how many "
-                "lanes they hold. A worker says every 5 seconds that it is there; one that is silent has ended without a word or cannot reach the "
-                "database, and its leases run out by themselves.",
+   .summary = {"list an outbox's workers", "quem entrega as mensagens de um outbox"},
+   .explains = {"Lists the outbox's workers with their start time, last heartbeat, destinations and leases. A worker sends a heartbeat every 5 seconds. A silent one has died or lost the database, and its leases expire by themselves.",
                 "Lista os workers registrados no outbox: desde quando rodam, quando deram notícia pela última vez, o que entregam e quantas faixas têm em "
                 "mãos. Um worker dá notícia a cada 5 segundos; um silencioso terminou sem avisar ou não alcança o banco, e seus arrendamentos "
                 "expiram sozinhos."},
@@ -80,9 +78,8 @@ static const trilha_cli_option worker_drain_options[] = {SCHEMA, REASON, TRILHA_
 const trilha_cli_verb trilha_cli_verb_worker_drain =
   {.noun = "worker",
    .name = "drain",
-   .summary = {"have a worker finish what it holds, and end", "fazer um worker terminar o que tem em mãos e encerrar"},
-   .explains = {"Asks a worker, wherever it runs, to take no more lanes, to finish those it holds and to end. It hears of it within 5 seconds. Who asked and "
-                "why are kept in the trail.",
+   .summary = {"ask a worker to finish its lanes and exit", "fazer um worker terminar o que tem em mãos e encerrar"},
+   .explains = {"Asks a worker on any machine to claim no more lanes, finish its current ones and exit. It notices within 5 seconds. User and reason are audited.",
                 "Pede a um worker, onde quer que rode, que não pegue mais faixas, termine as que tem e encerre. Ele fica sabendo em até 5 segundos. Quem "
                 "pediu e por quê ficam na trilha."},
    .operands = "WORKER",

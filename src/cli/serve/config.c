@@ -236,7 +236,7 @@ static const trilha_cli_option config_options[] = {
 const trilha_cli_verb trilha_cli_verb_config_check =
   {.noun = "config",
    .name = "check",
-   .summary = {"is the configuration right?", "a configuração está certa?"},
+   .summary = {"validate the configuration", "a configuração está certa?"},
    .explains = {"Reads the configuration as 'trilha serve' would and lists everything that is wrong, with line and "
                 "column; values are never quoted. Exit status 3 when something is wrong. Files, programs and outboxes "
                 "that it names are not looked at: 'trilha source check' does so for the outboxes.",

@@ -188,13 +188,7 @@ static const trilha_cli_option serve_options[] = {
 const trilha_cli_verb trilha_cli_verb_serve =
   {.name = "serve",
    .summary = {"the operators' API, health and metrics", "a API dos operadores, saúde e métricas"},
-   .explains = {"Runs the HTTP API for operators (queries of the log, dead letters, types, consumers, reprocessing) and, "
-                "on a second listener, /livez, /readyz, /metrics and /statusz. Both listen on loopback unless told "
-                "otherwise. Nobody is let in without a token (JWT) and an allowed address; without keys the API does "
-                "not start. No route publishes. SIGTERM lets requests under way end; SIGHUP reads allowlists, keys and "
-                "token rules anew. Diagnostics are JSON lines on standard error. The program that serve.alerts.command "
-                "names is told of dead letters, those of outboxes in 'sources' too; 'trilha config show' lists the "
-                "settings.",
+   .explains = {"Runs the HTTP API for operators and, on a second listener, /livez, /readyz, /metrics and /statusz. Both listen on loopback by default. A request needs an allowed address and a bearer token (JWT); the API does not start without keys. No route publishes. SIGTERM waits for running requests, and SIGHUP reloads allowlists, keys, token rules and the certificate. Diagnostics are JSON lines on standard error. serve.alerts.command runs when an alert begins or ends; 'trilha config show' lists the settings.",
                 "Executa a API HTTP dos operadores (consultas ao registro, DLQ, tipos, consumidores, reprocessamento) "
                 "e, num segundo endereço, /livez, /readyz, /metrics e /statusz. Ambos escutam no loopback salvo ordem "
                 "em contrário. Ninguém entra sem um token (JWT) e um endereço permitido; sem chaves a API não inicia. "

@@ -121,7 +121,7 @@ static const trilha_cli_option token_options[] = {
      true,
      0,
      "ROLE",
-     {"one of the claim role; repeats; default admin", "um do claim role; repetível; padrão admin"}},
+     {"a value for the claim role; may be repeated; default admin", "um do claim role; repetível; padrão admin"}},
     {"audience", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"the claim aud; default trilha", "o claim aud; padrão trilha"}},
     {"issuer", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"the claim iss; default: none", "o claim iss; padrão: nenhum"}},
     {"tenant",
@@ -130,7 +130,7 @@ static const trilha_cli_option token_options[] = {
      true,
      0,
      "TENANT",
-     {"one of the claim tenant, * for all; repeats; default: none",
+     {"a value for the claim tenant, or * for all; may be repeated; default: none",
       "um do claim tenant, * para todos; repetível; padrão: nenhum"}},
     TRILHA_CLI_OPTIONS_END,
 };
