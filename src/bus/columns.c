@@ -21,7 +21,7 @@ static trilha_status check_text(trilha_text text, const char *name, size_t max, 
 }
 
 static trilha_status obligatory(trilha_text text, const char *name, size_t max, trilha_text *ret, trilha_error *err) {
-  if (text.data == NULL) return trilha_error_set(err, TRILHA_INVALID, "FIELD_MISSING", "%s is obligatory", name);
+  if (text.data == NULL) return trilha_error_set(err, TRILHA_INVALID, "FIELD_MISSING", "%s is required", name);
   *ret = text;
   return check_text(text, name, max, err);
 }

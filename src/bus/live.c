@@ -439,8 +439,9 @@ static trilha_status begin_turn(trilha_live *live, trilha_text colonia, trilha_t
                             "handlers redelivered inside handlers %d times over: is a handler calling itself?",
                             TRILHA_NESTED_PUBLISH_MAX);
   if (m->busy && nesting->nested && !pthread_equal(m->runner, pthread_self())) /* two would wait for each other */
-    return trilha_error_set(err, TRILHA_CONFLICT, "COLONY_BUSY",
-                            "a handler cannot wait for another colony's turn; redeliver after it has returned");
+    return trilha_error_set(
+        err, TRILHA_CONFLICT, "COLONY_BUSY",
+        "the colony is busy, and a handler cannot wait for it; redeliver after the handler has returned");
   *ret_mine = take_turn(live, m);
   audience = trilha_audience_find(live, tipo, colonia);
   if (audience != NULL) audience->walkers++;

@@ -65,8 +65,9 @@ static trilha_status copy_violations(const trilha_violations *found, trilha_publ
 }
 
 static trilha_status undecided(trilha_error *err) {
-  return trilha_error_set(err, TRILHA_INVALID, "PAYLOAD_UNDECIDED",
-                          "the payload could not be judged within the validation budget of its schema; it is refused");
+  return trilha_error_set(
+      err, TRILHA_INVALID, "PAYLOAD_UNDECIDED",
+      "validating the payload exceeded the work budget of its schema; simplify the schema or send a smaller payload");
 }
 
 static trilha_status list_errors(trilha_workbench *bench, const trilha_preparation *p,

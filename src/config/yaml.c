@@ -142,7 +142,7 @@ static trilha_status remember_key(conversion *c, trilha_text name) {
     const key *k = &c->keys[at];
     if (k->hash == hash && k->serial == serial &&
         trilha_text_equal((trilha_text){c->names.data + k->name, k->name_size}, name))
-      return invalid(c, "YAML_DUPLICATE_KEY", "this key stands twice in its mapping");
+      return invalid(c, "YAML_DUPLICATE_KEY", "this key appears twice in its mapping");
   }
   c->keys[at] = (key){hash, serial, c->names.size, name.size};
   c->key_count++;

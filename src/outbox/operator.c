@@ -35,7 +35,7 @@ static trilha_status read_bound(trilha_text text, int64_t *ret_us, trilha_error 
 trilha_status trilha_outbox_check_who(trilha_text user, trilha_text reason, trilha_error *error) {
   if (user.size > 0 && reason.size > 0) return TRILHA_OK;
   return trilha_error_set(error, TRILHA_USAGE, "REASON_MISSING",
-                          "who does it and why are needed: the trail keeps them");
+                          "user and reason are required; both go to the audit trail");
 }
 
 /* --- looking ----------------------------------------------------------------------------------------------------- */
@@ -268,7 +268,7 @@ static trilha_status correct(trilha_outbox *outbox, const unsigned char id[16], 
   if (correction.revision == 0) correction.revision = last;
   if (correction.revision != last)
     status = trilha_error_set(error, TRILHA_CONFLICT, "REVISION_CHANGED",
-                              "the message has another revision by now: look at it again");
+                              "the message has a newer revision: read it, then correct that one");
   if (status == TRILHA_OK) status = differ(before, correction.payload, &ret->diff, error);
   free(before);
   ret->revision = last + 1;
@@ -315,7 +315,8 @@ static trilha_status check_receipt(const trilha_outbox_receipt *receipt, trilha_
                             "a destination states Received, Applied, Refused, Unknown or Conflict");
   if (!is_one_of(receipt->source, sources, sizeof sources / sizeof sources[0]))
     return trilha_error_set(error, TRILHA_USAGE, "SOURCE_UNKNOWN", "a fact comes by operator, query or callback");
-  if (receipt->user.size == 0) return trilha_error_set(error, TRILHA_USAGE, "USER_MISSING", "who records it is needed");
+  if (receipt->user.size == 0)
+    return trilha_error_set(error, TRILHA_USAGE, "USER_MISSING", "the user who records the receipt is required");
   return trilha_outbox_check_destination(receipt->destination, error);
 }
 

@@ -197,7 +197,7 @@ static void enter(trilha_sending *lane) {
   if (lane->lease->attempts >= o->attempts_max) {
     trilha_error_set(
         &lane->result.error, TRILHA_TIMEOUT, "LEASES_RAN_OUT",
-        "no attempt is left after %lld of %lld: a worker came to no end with the last, or fewer are allowed by now",
+        "no attempt is left after %lld of %lld: the last attempt's lease expired, or the limit was lowered",
         (long long)lane->lease->attempts, (long long)o->attempts_max);
     trilha_relay_fail(lane, TRILHA_TIMEOUT, lane->lease->attempts);
     trilha_relay_finish(lane);

@@ -192,7 +192,7 @@ static void refuse_malformed(trilha_sending *lane) {
   trilha_error *why = &lane->result.error;
   trilha_error_clear(why);
   trilha_error_set(why, TRILHA_INVALID, "MESSAGE_MALFORMED",
-                   "an id of this message is none, or a text is no UTF-8: it can only be discarded");
+                   "this message has an invalid id or text that is not UTF-8: it can only be discarded");
   end_with_failure(lane, TRILHA_INVALID, attempt_of(lane, lane->at));
 }
 

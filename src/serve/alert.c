@@ -252,7 +252,7 @@ trilha_status trilha_alerts_start(trilha_sample *sample, trilha_outboxes *outbox
   int code = a->argv == NULL ? ENOMEM : pthread_create(&a->thread, NULL, alert_loop, a);
   if (code != 0) {
     alerts_free(a);
-    return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", code, "alerts cannot be told");
+    return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", code, "the alert command cannot be run");
   }
   *ret_alerts = a;
   return TRILHA_OK;

@@ -250,7 +250,7 @@ def test_a_message_with_more_attempts_than_are_allowed_by_now_says_so():
         producer.work(receiver.url, "--backoff", "1")
         while producer.lane()["status"] != "DeadLettered":
             producer.work(receiver.url, "--backoff", "1", "--attempts", "1")
-        assert producer.lane()["error_code"] == "LEASES_RAN_OUT" and "fewer are allowed by now" in producer.lane()["error_text"]
+        assert producer.lane()["error_code"] == "LEASES_RAN_OUT" and "the limit was lowered" in producer.lane()["error_text"]
 
 
 def test_an_endless_or_compressed_body_after_a_2xx_is_not_read_and_changes_nothing():

@@ -4,3 +4,4 @@ foreach store : stores_of_tests
     env : ['TRILHA_TEST_STORE=' + store], timeout : 900, priority : 1)
 endforeach
 test('docs-readme', python, args : files('test_readme.py'), protocol : 'tap', suite : 'docs')
+test('docs-reference', python, args : files('test_reference.py'), protocol : 'tap', suite : ['docs', 'plain'])

@@ -49,8 +49,8 @@
       "%lld seriam alteradas; --yes o faz, no máximo 1000 por vez"
 #define SAY_LANES_CHANGED "%lld changed", "%lld alteradas"
 #define SAY_LANES_PASSED  "; %lld somebody else changed meanwhile", "; %lld outra pessoa alterou entretanto"
-#define SAY_LANES_FAILED                                                                                    \
-  "; %lld failed, the first %s, and %lld were not tried: once mended, the same command takes what is left", \
+#define SAY_LANES_FAILED                                                                                \
+  "; %lld failed, the first %s, and %lld were not tried: fix the cause and run the same command again", \
       "; %lld falharam, a primeira %s, e %lld não foram tentadas: resolvida a causa, o mesmo comando leva o que resta"
 #define SAY_ONE_OR_MANY                                                \
   "name one message, or select dead ones by --code, --before or both", \
@@ -75,8 +75,8 @@
 #define SAY_NO_INBOX     "nothing was accepted", "nada foi aceito"
 #define SAY_NO_CONFLICTS "no conflicts", "nenhum conflito"
 #define SAY_NO_SOURCES   "the configuration registers no source", "a configuração não registra nenhuma fonte"
-#define SAY_SOURCE_NOT_WITH                                                   \
-  "--source and --all-sources stand for where and how: without --%s, please", \
+#define SAY_SOURCE_NOT_WITH                                                           \
+  "--source and --all-sources take this setting from the configuration: remove --%s", \
       "--source e --all-sources dizem onde e como: sem --%s, por favor"
 #define SAY_CONFIG_WITHOUT_ALL "--config is for --all-sources", "--config é para --all-sources"
 #define SAY_CONFIG_WITHOUT_SOURCE \

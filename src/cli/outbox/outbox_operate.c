@@ -331,8 +331,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_discard =
   {.noun = "outbox",
    .name = "discard",
    .summary = {"give up the message at the head of a lane", "descartar a mensagem na cabeça de uma faixa"},
-   .explains = {"Gives up a dead or waiting message at the head of its lane for one destination, so that what is behind it goes "
-                "on. Look at the destination first and say what it knows of the message.",
+   .explains = {"Discards a lane's dead or waiting head for one destination, so that the messages behind it are delivered. First check what the destination knows of the message, and record that.",
                 "Descarta para um destino a mensagem morta ou em espera na cabeça da sua faixa, para que o que está atrás siga. "
                 "Olhe antes o destino e diga o que ele sabe da mensagem."},
    .operands = "[MESSAGE-ID]",
@@ -344,7 +343,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_discard =
    .run = trilha_cli_run_outbox_discard};
 
 static const trilha_cli_option outbox_correct_options[] = {
-    SCHEMA, REASON, REVISION("the revision that was looked at: refused when there is another by now", "a revisão que foi vista: recusada se já houver outra"),
+    SCHEMA, REASON, REVISION("the revision that you are correcting; refused if it is no longer the latest", "a revisão que foi vista: recusada se já houver outra"),
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_correct =

@@ -269,7 +269,7 @@ static trilha_status commit(trilha_unit_store *store, trilha_unit_of_work_outcom
   if (!answered && failed)
     return trilha_error_set(err, TRILHA_INVALID, "TRANSACTION_FAILED",
                             "an earlier statement of the transaction had failed, and then the connection was lost: "
-                            "nothing was stored; mend that and repeat the whole on a new connection");
+                            "nothing was stored; fix that and repeat the transaction on a new connection");
   if (!answered) return resolve(u, ret_outcome, ret_resolved, err);
   if (status != TRILHA_OK) return trilha_error_copy(err, &own);
   if (strcmp(PQcmdStatus(r), trilha_sql_postgres_transaction_commit) == 0) { /* the tag is the command's own word */
@@ -278,7 +278,7 @@ static trilha_status commit(trilha_unit_store *store, trilha_unit_of_work_outcom
   }
   return trilha_error_set(err, TRILHA_INVALID, "TRANSACTION_FAILED",
                           "PostgreSQL answered COMMIT with ROLLBACK, since an earlier statement of the transaction had "
-                          "failed: nothing was stored; mend that and repeat the whole");
+                          "failed: nothing was stored; fix that and repeat the transaction");
 }
 
 /* PostgreSQL ends a transaction only when it is told to, or with its session. */

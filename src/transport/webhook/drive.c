@@ -26,8 +26,8 @@ static void tell(const trilha_webhook *w, trilha_level level, const char *name, 
 static void inform_breaker(trilha_webhook *w, long answer, const trilha_send_result *result) {
   if (answer == TRILHA_WEBHOOK_STATUS_GONE) {
     if (trilha_breaker_went(&w->breaker))
-      tell(w, TRILHA_ERROR, "webhook.gone",
-           "the receiver answered 410: its lanes are held until the worker starts anew", NULL);
+      tell(w, TRILHA_ERROR, "webhook.gone", "the receiver answered 410: its lanes are held until the worker restarts",
+           NULL);
   } else if (answer == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED) {
     if (trilha_breaker_refused(&w->breaker))
       tell(w, TRILHA_ERROR, "webhook.credentials",

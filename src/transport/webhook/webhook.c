@@ -19,7 +19,7 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
   trilha_webhook *w = user;
   /* The relay has asked `capacity`. If it begins all the same, an operator asked for a probe. */
   if (!trilha_breaker_enter(&w->breaker) && trilha_breaker_state(&w->breaker) == TRILHA_WEBHOOK_GONE) {
-    refuse(sending, TRILHA_UNAVAILABLE, true, "WEBHOOK_HELD", "the receiver is left alone for a while");
+    refuse(sending, TRILHA_UNAVAILABLE, true, "WEBHOOK_HELD", "calls to the receiver are paused");
     return;
   }
   trilha_webhook_request *r = calloc(1, sizeof *r);

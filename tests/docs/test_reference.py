@@ -1,0 +1,67 @@
+# docs: every setting, error code, C function and SQL function is on a reference page, and a missing one is noticed.
+import contextlib
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+sys.path[:0] = [str(pathlib.Path(__file__).parent), str(pathlib.Path(__file__).parent.parent / "support")]
+import tap
+from pages import ROOT
+
+
+def reference(root, *options):
+    return subprocess.run([ROOT / "tools/reference", "--root", root, *options], capture_output=True, text=True, check=False)
+
+
+@contextlib.contextmanager
+def copy_of_the_sources():
+    with tempfile.TemporaryDirectory(prefix="trilha-reference-") as folder:
+        root = pathlib.Path(folder)
+        for part in ("src", "include", "sql", "docs"):
+            shutil.copytree(ROOT / part, root / part)
+        yield root
+
+
+def append(path, text):
+    with path.open("a", encoding="utf-8") as file:
+        file.write(text)
+
+
+def test_the_reference_pages_list_and_describe_everything_in_the_sources():
+    done = reference(ROOT, "--check")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_a_new_entry_fails_the_check_until_the_pages_are_refreshed():
+    with copy_of_the_sources() as root:
+        append(root / "src/base/error.c", 'x = trilha_error_set(err, TRILHA_LIMIT, "SAMPLE_TOO_LONG", "more than %d samples", n);\n')
+        append(root / "include/trilha/version.h", "/** Takes a sample. More follows. */\nTRILHA_API void trilha_sample(void);\n")
+        append(root / "sql/postgres/outbox/29990101000000_sample.sql", "-- Counts samples.\nCREATE FUNCTION {{p}}outbox_sample() RETURNS bigint LANGUAGE sql\n")
+        append(root / "sql/postgres/rights/outbox/outbox.rights", "function outbox_sample operator\n")
+        schema = root / "docs/trilha.schema.json"
+        setting = '"sample_ms": {"description": "Sampling interval", "type": "integer", "default": 7},'
+        schema.write_text(schema.read_text(encoding="utf-8").replace('"properties": {', '"properties": {' + setting, 1), encoding="utf-8")
+        done = reference(root, "--check")
+        assert done.returncode == 1, done
+        assert set(re.findall(r"(\w+) is missing", done.stdout)) == {"SAMPLE_TOO_LONG", "trilha_sample", "outbox_sample", "sample_ms"}, done
+
+        assert reference(root).returncode == 0
+        assert reference(root, "--check").returncode == 0
+        assert "| `trilha_sample` | Takes a sample. |" in (root / "docs/reference/c-api.md").read_text(encoding="utf-8")
+
+        append(root / "src/base/error.c", 'const char *code = "SAMPLE_UNEXPLAINED";\n')
+        done = reference(root)
+        assert done.returncode == 1 and "SAMPLE_UNEXPLAINED needs a description" in done.stdout, done
+
+
+def test_each_settings_variable_is_named_as_the_configuration_page_says():
+    table = re.findall(r'\{"([a-z_.]+)",\s*"(TRILHA_\w+)"', (ROOT / "src/config/settings.c").read_text(encoding="utf-8"))
+    assert len(table) >= 40, table
+    assert [(name, variable) for name, variable in table if variable != "TRILHA_" + name.upper().replace(".", "_")] == []
+
+
+if __name__ == "__main__":
+    tap.run(globals())
