@@ -149,7 +149,7 @@ static trilha_status declare(trilha_consumer *c, trilha_error *err) {
 /* OK with a lease, or OK without one when asked to stop (lease.token 0). */
 static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
   const trilha_delivery_operations *op = c->store->delivery;
-  bool said = false;
+  bool said = false, restore_logged = false;
   atomic_store(&c->lost, false);
   c->lease =
       (trilha_lease){.colonia = c->options.colonia, .grupo = c->options.grupo, .holder = trilha_text_of(c->holder)};
@@ -160,10 +160,15 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
                                              holder, soon(), &own);
     if (status == TRILHA_OK) return declare(c, err);
     if (status != TRILHA_CONFLICT) return trilha_error_copy(err, &own) == TRILHA_OK ? status : own.status;
+    trilha_fields fields = {0};
+    trilha_fields_text(&fields, "colonia", c->options.colonia);
+    trilha_fields_string(&fields, "holder", holder);
+    if (!restore_logged && strcmp(holder, "trilha restore") == 0) {
+      trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.held_by_restore",
+                  "a restore is in progress; this consumer waits until `trilha restore finish`", &fields);
+      restore_logged = said = true;
+    }
     if (!said) {
-      trilha_fields fields = {0};
-      trilha_fields_text(&fields, "colonia", c->options.colonia);
-      trilha_fields_string(&fields, "holder", holder);
       trilha_emit(&c->diagnostics, TRILHA_INFO, "consumer.standing_by", "another process consumes for this colony",
                   &fields);
       said = true;

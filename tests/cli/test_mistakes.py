@@ -73,9 +73,9 @@ MISTAKES = [
     (["events", "list", "--store", "sqlite:newer.db"], "", 4, "from_the_future", "newer version"),
     (["events", "list", "--store", "sqlite:edited.db"], "", 4, "other content", "'trilha init --print-sql' prints what is expected"),
     # A server that is not there.
-    (["events", "list", "--store", LOCAL], "", 4, "Connection refused", "check the host, port, database and role in --store"),
-    ([*PUBLISH, "--store", LOCAL], '{"n":1}', 4, "Connection refused", "that the server runs: psql takes the same URL"),
-    (["init", "--store", LOCAL], "", 4, "Connection refused", "check the host, port, database and role in --store"),
+    (["events", "list", "--store", LOCAL], "", 4, "Connection refused", "check the host, port, database, role and password in --store"),
+    ([*PUBLISH, "--store", LOCAL], '{"n":1}', 4, "Connection refused", "role and password in --store, and that the server runs"),
+    (["init", "--store", LOCAL], "", 4, "Connection refused", "check the host, port, database, role and password in --store"),
     # What is published.
     (PUBLISH, '{"n":1', 3, "line 1, column 7: the text ends too early", "correct the text at that place"),
     (PUBLISH, "", 3, "the text is empty", "must be one whole JSON value"),
@@ -248,10 +248,10 @@ def test_mistakes_on_postgresql_are_answered_too():
         stranger = database.url.replace(server.split("//")[1].split("@")[0] + "@", "nobody_" + name + ":x@")
         cases = [
             (["events", "list", "--store", database.url], 4, "there is no Trilha schema", "run `trilha init`"),
-            (["events", "list", "--store", absent], 4, "does not exist", "check the host, port, database and role in --store"),
+            (["events", "list", "--store", absent], 4, "does not exist", "check the host, port, database, role and password in --store"),
             (["outbox", "install", "--store", database.url], 2, "an outbox is in a schema", "give --schema NAME")]
         if stranger != database.url:
-            cases.append((["events", "list", "--store", stranger], 4, "nobody_" + name, "check the host, port, database and role in --store"))
+            cases.append((["events", "list", "--store", stranger], 4, "nobody_" + name, "check the host, port, database, role and password in --store"))
         wrong = [answer for answer in (judge(store.run(*words), words, *rest) for words, *rest in cases) if answer]
         assert not wrong, "\n".join(wrong)
         assert "Trilha" in store.run("events", "list", "--store", database.url, LC_ALL="pt_BR.UTF-8").err

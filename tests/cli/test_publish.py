@@ -183,7 +183,7 @@ def test_store_that_cannot_be_used_says_what_to_do():
         outcome = store.run("events", "list", "--store", "sqlite:notes.txt")
         assert outcome.status == 4 and "choose another file with --store" in outcome.err, outcome
         outcome = store.run("events", "list", "--store", "postgresql://u@127.0.0.1:1/x", LC_ALL="pt_BR.UTF-8")
-        assert outcome.status == 4 and "confira servidor, porta, banco e usuário em --store" in outcome.err, outcome
+        assert outcome.status == 4 and "confira servidor, porta, banco, usuário e senha em --store" in outcome.err, outcome
 
 
 def test_keyring_that_others_can_read_is_refused():

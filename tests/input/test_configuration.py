@@ -26,6 +26,15 @@ def test_store_comes_from_flag_then_environment_then_file_then_default():
         assert "not the trilha.db in this folder" in ok(folder.run("events", "list")).err
 
 
+def test_a_file_with_a_similar_name_gets_a_warning_unless_a_configuration_is_read():
+    for name in ("trilha.yml", "TRILHA.YAML"):
+        with Folder() as folder:
+            folder.write(name, "store: sqlite:file.db\n")
+            assert f"{name} is not read" in ok(folder.run("init")).err
+            assert "is not read" not in ok(folder.run("init", TRILHA_CONFIG=name)).err
+            assert databases(folder) == ["file.db", "trilha.db"]
+
+
 def test_keyring_comes_from_the_file_unless_the_environment_names_one():
     with Folder() as folder:
         ok(folder.run("init"))

@@ -94,11 +94,17 @@ def test_a_restored_producer_is_refused_loudly_and_the_procedure_delivers_everyt
         assert (lane["status"], int(lane["head_sequence"]), lane["behind"]) == ("DeadLettered", 3, 4), lane
         [conflict] = parsed(receiver.database.run("inbox", "conflicts", *BILLING, "--json").out)
         assert conflict["message_id"] == lane["message_id"] and receiver.booked() == before
+        assert "trilha restore begin" in receiver.database.run("inbox", "conflicts", *BILLING).err
+        for err in (careless.run("outbox", "status", *BILLING).err, deliver(careless, *receiver.worker).err):
+            assert ("identity changed" in err) == (not app.is_sqlite), err
+        for err in (app.run("outbox", "status", *BILLING).err, deliver(app, *receiver.worker).err):
+            assert "restore" not in err, err
 
         assert "restore begin" in careful.run("restore", "reconcile", *receiver.inbox, status=1).err
         jump = int(careful.restore("begin")["outbox"]["next_sequence"])
         careful.enqueue("y1", "y2")  # safe before finish, too
-        deliver(careful, *receiver.worker)
+        for err in (deliver(careful, *receiver.worker).err, *(careful.run("outbox", name, *BILLING).err for name in ("status", "lanes"))):
+            assert "trilha restore finish" in err and "nothing was due" not in err, err
         assert receiver.booked() == before and [lane["held"] for lane in lanes(careful)] == ["DISPATCH_HELD"]
         assert "restore finish" in careful.run(*PURGE, "--messages", "0s", status=1).err
         assert careful.number("SELECT count(*) FROM {p}outbox_message") == 4
@@ -194,12 +200,30 @@ def test_the_log_takes_no_second_event_with_an_aggregate_sequence():
         assert "--origin" in restored.run("restore", "reconcile", *BILLING, "--destination", "log", "--log", log.url, "--origin", "typo", status=1).err
 
 
+def test_a_breaker_that_4xx_answers_keep_open_is_explained_and_its_closing_is_logged():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        app.install()
+        app.sql(*(app.enqueue_sql("a", key=str(key)) for key in range(5)))
+        for status, explained in ((409, True), (429, False), (422, True), (500, False)):
+            receiver.receive = lambda *_, status=status: status
+            app.run("outbox", "probe", *BILLING, "--destination", "erp")
+            deliver(app, *receiver.worker)
+            for name in ("status", "lanes", "breakers"):
+                listed = app.run("outbox", name, *BILLING)
+                assert "open" in listed.out.lower(), listed
+                assert (f"erp answers {status}" in listed.err) == ("may not clear by itself" in listed.err) == explained, listed
+        del receiver.receive
+        app.run("outbox", "probe", *BILLING, "--destination", "erp")
+        assert "relay.breaker_closed" in deliver(app, *receiver.worker).err
+
+
 def test_a_restored_log_numbers_above_every_cursor_and_holds_its_consumers():
     with Scene() as scene:
         app = scene.app
         app.install_log()
         app.publish(2)
-        consume = ("consume", "--colony", "D-4", "--type", "pedido.criado", "--from", "start", "--each", "--shell", "cat >>seen", "--verbose")
+        consume = ("consume", "--colony", "D-4", "--type", "pedido.criado", "--from", "start", "--each", "--shell", "cat >>seen")
         app.run(*consume, "--once")
         first, second = scene.backup("first"), scene.backup("second")
         cursor = app.publish(3)[-1]
@@ -210,12 +234,15 @@ def test_a_restored_log_numbers_above_every_cursor_and_holds_its_consumers():
         consumer = first.start(*consume, "--lease", "1", stderr="consumer.log")
         scene.callback(consumer.communicate)
         scene.callback(consumer.kill)
-        wait_until(lambda: "trilha restore" in (scene.folder.path / "consumer.log").read_text(), "the consumer waits for the restore")
+        wait_until(lambda: "trilha restore finish" in (scene.folder.path / "consumer.log").read_text(), "the consumer waits for the restore")
+        listed = first.run("consumers", "list")
+        assert " held " in listed.out and "trilha restore finish" in listed.err, listed
         [number] = first.publish(1)
         assert [int(event["sequence_number"]) for event in parsed(first.run("events", "replay", "--after", str(cursor)).out)] == [number]
         assert (scene.folder.path / "seen").read_text().count("\n") == 2
         first.restore("acknowledge", status=1)
         first.restore("finish")
+        assert first.run("consumers", "list").err == ""
         wait_until(lambda: str(number) in (scene.folder.path / "seen").read_text(), "the consumer goes on")
         trail = parsed(first.run("audit", "list", "--entity", "restore", "--json").out)
         assert [(row["action"], row["metadata"]["reason"]) for row in trail] == [("trilha.restore.started", "test"), ("trilha.restore.finished", "test")]

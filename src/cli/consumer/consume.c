@@ -131,10 +131,16 @@ static void add_number(trilha_cli_table *table, int64_t number) {
   trilha_cli_table_add(table, trilha_text_of(number < 0 ? NULL : text));
 }
 
+/* `trilha restore begin` takes every lease under this name. */
+static bool is_held_by_restore(const trilha_consumer_state *state) {
+  return state->holder != NULL && strcmp(state->holder, "trilha restore") == 0 && strcmp(state->state, "stopped") != 0;
+}
+
 static void states_table(trilha_cli *cli, const trilha_consumer_states *states) {
   static const char *const headings[] = {"COLONIA", "GRUPO", "TIPO",   "CURSOR",   "LAG",
                                          "LAG_S",   "STATE", "HOLDER", "RUNNING_S"};
   enum { COLUMNS = sizeof headings / sizeof headings[0] };
+  bool any_held = false;
   trilha_cli_table table;
   trilha_cli_table_init(&table, COLUMNS);
   table.right[3] = table.right[4] = table.right[5] = table.right[8] = true;
@@ -149,13 +155,17 @@ static void states_table(trilha_cli *cli, const trilha_consumer_states *states) 
     add_number(&table, details->is_subscription ? -1 : state->last_sequence);
     add_number(&table, state->lag_events);
     add_number(&table, state->lag_seconds);
-    trilha_cli_table_add(&table, trilha_text_of(trilha_cli_choose(cli, state_words(state->state))));
+    bool held = !details->needs_repair && !details->is_subscription && is_held_by_restore(state);
+    any_held = any_held || held;
+    trilha_cli_words words = held ? (trilha_cli_words){SAY_STATE_HELD} : state_words(state->state);
+    trilha_cli_table_add(&table, trilha_text_of(trilha_cli_choose(cli, words)));
     trilha_cli_table_add(&table, trilha_text_of(state->holder));
     add_number(&table, details->running_sequence == 0 ? -1 : details->running_seconds);
   }
   trilha_cli_table_print(cli, &table);
   trilha_cli_table_done(&table);
   trilha_cli_flush(&cli->out);
+  if (any_held) trilha_cli_hint(cli, SAY_CONSUMERS_HELD);
   const char *hinted = "";
   for (size_t i = 0; i < states->count; i++) {
     if (!trilha_consumer_details_at(states, i)->needs_repair || strcmp(hinted, states->items[i].colonia) == 0) continue;

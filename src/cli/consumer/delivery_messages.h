@@ -19,6 +19,10 @@
 #define SAY_STATE_AHEAD        "cursor-ahead", "cursor-adiantado"
 #define SAY_STATE_DIVERGED     "cursor-diverged", "cursor-divergente"
 #define SAY_STATE_SUBSCRIPTION "subscription", "assinatura"
+#define SAY_STATE_HELD         "held", "retido"
+#define SAY_CONSUMERS_HELD                                                        \
+  "held: a restore is in progress; consumers wait until `trilha restore finish`", \
+      "retido: há uma restauração em andamento; os consumidores esperam até `trilha restore finish`"
 #define SAY_CURSORS_NEED_REPAIR                                                                   \
   "a cursor was lost or does not fit the log: trilha consumers repair --colony %s --reason TEXT", \
       "um cursor foi perdido ou não bate com o registro: trilha consumers repair --colony %s --reason TEXTO"

@@ -83,9 +83,9 @@
 #define REMEDY_KEYRING_SOURCE                                             \
   "write 'file:' before the path, such as --keyring file:trilha.keyring", \
       "escreva 'file:' antes do caminho, como em --keyring file:trilha.keyring"
-#define REMEDY_SERVER                                                                                      \
-  "check the host, port, database and role in --store, and that the server runs: psql takes the same URL", \
-      "confira servidor, porta, banco e usuário em --store e se o servidor está no ar: o psql aceita o mesmo endereço"
+#define REMEDY_SERVER                                                                       \
+  "check the host, port, database, role and password in --store, and that the server runs", \
+      "confira servidor, porta, banco, usuário e senha em --store e se o servidor está no ar"
 #define REMEDY_LATER "nothing was stored; try again", "nada foi gravado; tente de novo"
 #define REMEDY_PATH                                                             \
   "check the name and its permissions; names count from the folder you are in", \

@@ -22,11 +22,21 @@ static bool is_told_by_verb(const trilha_cli *cli, const char *name) {
          (cli->results_told && (strcmp(name, "event.duplicate") == 0 || strcmp(name, "event.handler_failed") == 0));
 }
 
-/* Warnings and errors always, the rest with --verbose. The error that a verb returns is said by the verb. May be called
- * from any thread of the library: it only reads what does not change and writes one whole line. */
+/* These end a condition that a warning reported. Without them, the log's last line would be out of date. */
+static bool is_recovery(const char *name) {
+  static const char *const names[] = {"relay.breaker_closed", "webhook.breaker_closed",     "relay.store_back",
+                                      "stream.resumed",       "postgres.listener_restored", "otlp.export_restored"};
+  for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+    if (strcmp(name, names[i]) == 0) return true;
+  return false;
+}
+
+/* Warnings, errors and recoveries always, the rest with --verbose. The error that a verb returns is said by the verb.
+ * May be called from any thread of the library: it only reads what does not change and writes one whole line. */
 static void on_diagnostic(void *user, const trilha_diagnostic *diagnostic) {
   const trilha_cli *cli = user;
-  if (!cli->verbose && (diagnostic->level < TRILHA_WARNING || is_told_by_verb(cli, diagnostic->name))) return;
+  bool detail = diagnostic->level < TRILHA_WARNING && !is_recovery(diagnostic->name);
+  if (!cli->verbose && (detail || is_told_by_verb(cli, diagnostic->name))) return;
   TRILHA_BUFFER_SCOPED line;
   trilha_buffer_init(&line, 0);
   if (cli->err.terminal) trilha_buffer_add_string(&line, "\r\033[K"); /* over a line of progress */

@@ -11,6 +11,35 @@
   "nothing to probe: no send to %s has failed since it last accepted a message", \
       "nada a sondar: nenhum envio para %s falhou desde a última mensagem aceita"
 
+#define SAY_REFUSING                                                                                                 \
+  "%.*s answers %d, so it is running and this may not clear by itself: check its log, the URL, the credentials and " \
+  "`trilha inbox conflicts` there. If this database was restored, see `trilha restore begin --help`",                \
+      "%.*s responde %d, logo está no ar e isso pode não se resolver sozinho: confira o log dele, a URL, as "      \
+      "credenciais e "                                                                                               \
+      "`trilha inbox conflicts` lá. Se este banco foi restaurado, veja `trilha restore begin --help`"
+
+/* The 4xx status of a webhook's last failure, or 0. Only the text has it: one code covers 409 and 500. */
+static int client_error_of(const trilha_outbox_breaker *b) {
+  static const char prefix[] = "the receiver answered 4";
+  const size_t at = sizeof prefix - 1;
+  const trilha_text text = b->error_text;
+  if (text.size < at + 2 || memcmp(text.data, prefix, at) != 0) return 0;
+  return 400 + (text.data[at] - '0') * 10 + (text.data[at + 1] - '0');
+}
+
+static trilha_status hint_refusal(void *user, const trilha_outbox_breaker *b) {
+  int status = b->open ? client_error_of(b) : 0;
+  bool transient = status == 408 || status == 429;
+  if (status != 0 && !transient)
+    trilha_cli_hint(user, SAY_REFUSING, (int)b->destination.size, b->destination.data, status);
+  return TRILHA_OK;
+}
+
+void trilha_cli_hint_refusals(trilha_cli *cli, trilha_outbox *outbox) {
+  trilha_error ignored = {0};
+  (void)!trilha_outbox_breakers(outbox, hint_refusal, cli, &ignored);
+}
+
 static trilha_status put_breaker(void *user, const trilha_outbox_breaker *b) {
   trilha_cli_rows *r = user;
   r->count++;
@@ -35,6 +64,7 @@ static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   r.table.right[2] = true;
   trilha_status status = trilha_outbox_breakers(outbox, put_breaker, &r, error);
   trilha_cli_rows_end(&r, status, (trilha_cli_words){SAY_NO_DESTINATIONS});
+  if (status == TRILHA_OK && !cli->json) trilha_cli_hint_refusals(cli, outbox);
   return status;
 }
 

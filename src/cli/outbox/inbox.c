@@ -44,8 +44,22 @@ static int trilha_cli_run_inbox_list(trilha_cli *cli, const trilha_cli_args *arg
   return trilha_cli_with_outbox(cli, args, list);
 }
 
+#define SAY_NOTHING_ACCEPTED                                                                                           \
+  "ACCEPTED_SHA256 is '-': a new message reused an aggregate sequence, or the accepted message was purged. Sequences " \
+  "are reused after the producer's database is restored: run `trilha restore begin` there",                            \
+      "ACCEPTED_SHA256 é '-': uma mensagem nova reusou uma sequência do agregado, ou a mensagem aceita foi "         \
+      "expurgada. "                                                                                                    \
+      "Sequências são reusadas depois que o banco do produtor é restaurado: execute `trilha restore begin` lá"
+
+typedef struct conflict_rows {
+  trilha_cli_rows rows;
+  bool any_without_accepted;
+} conflict_rows;
+
 static trilha_status put_conflict(void *user, const trilha_inbox_conflict *c) {
-  trilha_cli_rows *r = user;
+  conflict_rows *all = user;
+  trilha_cli_rows *r = &all->rows;
+  if (c->accepted_sha256.size == 0) all->any_without_accepted = true;
   r->count++;
   if (!r->cli->json) {
     const trilha_text cells[] = {c->received_at, c->tenant_id,       c->consumer,
@@ -62,11 +76,12 @@ static trilha_status conflicts(trilha_cli *cli, const trilha_cli_args *args, tri
   static const char *const headings[] = {"RECEIVED",   "TENANT",          "CONSUMER",
                                          "MESSAGE_ID", "ACCEPTED_SHA256", "RECEIVED_SHA256"};
   const trilha_inbox_filter filter = filter_of(args);
-  trilha_cli_rows r;
-  trilha_cli_rows_begin(&r, cli, headings, sizeof headings / sizeof headings[0]);
-  r.table.firm[3] = true;
-  trilha_status status = trilha_inbox_conflicts(outbox, &filter, put_conflict, &r, error);
-  trilha_cli_rows_end(&r, status, (trilha_cli_words){SAY_NO_CONFLICTS});
+  conflict_rows all = {0};
+  trilha_cli_rows_begin(&all.rows, cli, headings, sizeof headings / sizeof headings[0]);
+  all.rows.table.firm[3] = true;
+  trilha_status status = trilha_inbox_conflicts(outbox, &filter, put_conflict, &all, error);
+  trilha_cli_rows_end(&all.rows, status, (trilha_cli_words){SAY_NO_CONFLICTS});
+  if (status == TRILHA_OK && !cli->json && all.any_without_accepted) trilha_cli_hint(cli, SAY_NOTHING_ACCEPTED);
   return status;
 }
 

@@ -11,6 +11,7 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
+#include "cli/restore/notice.h"
 #include "sources/quota_holders.h"
 #include "trilha/setup.h"
 #include "view/outbox.h"
@@ -191,7 +192,11 @@ static trilha_status standing(trilha_cli *cli, const trilha_cli_args *args, tril
   trilha_status status = trilha_quota_holders_read(outbox, &all.quotas, error);
   if (status == TRILHA_OK) status = trilha_outbox_status(outbox, put_standing, &all, error);
   trilha_cli_rows_end(&all.rows, status, (trilha_cli_words){SAY_NO_DESTINATIONS});
-  if (status == TRILHA_OK && !cli->json) tell_quotas(cli, &all.quotas);
+  if (status == TRILHA_OK && !cli->json) {
+    tell_quotas(cli, &all.quotas);
+    trilha_cli_hint_refusals(cli, outbox);
+    trilha_cli_hint_restore(cli, outbox);
+  }
   trilha_quota_holders_done(&all.quotas);
   return status;
 }
@@ -238,7 +243,7 @@ static int trilha_cli_run_outbox_status(trilha_cli *cli, const trilha_cli_args *
 typedef struct lane_rows {
   trilha_cli_rows rows;
   int64_t last;
-  bool path, gone, open, route, other;
+  bool path, gone, open, route, restore, other;
 } lane_rows;
 
 static void note_hold(lane_rows *l, trilha_text held) {
@@ -247,15 +252,18 @@ static void note_hold(lane_rows *l, trilha_text held) {
                : trilha_text_is(held, "ENDPOINT_GONE") ? &l->gone
                : trilha_text_is(held, "BREAKER_OPEN")  ? &l->open
                : trilha_text_is(held, "ROUTE_REMOVED") ? &l->route
+               : trilha_text_is(held, "DISPATCH_HELD") ? &l->restore
                                                        : &l->other;
   *seen = true;
 }
 
 /* Why held lanes are, and what ends it. */
-static void tell_holds(trilha_cli *cli, const lane_rows *l) {
+static void tell_holds(trilha_cli *cli, trilha_outbox *outbox, const lane_rows *l) {
   if (l->path) trilha_cli_hint(cli, SAY_HELD_PATH);
   if (l->gone) trilha_cli_hint(cli, SAY_HELD_GONE);
   if (l->open) trilha_cli_hint(cli, SAY_HELD_OPEN);
+  if (l->open) trilha_cli_hint_refusals(cli, outbox);
+  if (l->restore) trilha_cli_hint(cli, SAY_HELD_RESTORE);
   if (l->route) trilha_cli_hint(cli, SAY_HELD_ROUTE);
   if (l->other) trilha_cli_hint(cli, SAY_HELD_OTHER);
 }
@@ -301,7 +309,7 @@ static trilha_status lanes(trilha_cli *cli, const trilha_cli_args *args, trilha_
   trilha_status status = trilha_outbox_lanes(outbox, &filter, put_lane, &l, error);
   trilha_cli_rows_end(&l.rows, status, (trilha_cli_words){SAY_NO_LANES});
   if (status != TRILHA_OK || cli->json) return status;
-  tell_holds(cli, &l);
+  tell_holds(cli, outbox, &l);
   int64_t most = filter.limit < TRILHA_OUTBOX_LANES_MAX ? filter.limit : TRILHA_OUTBOX_LANES_MAX;
   if ((int64_t)l.rows.count >= most) trilha_cli_hint(cli, SAY_LANES_NEXT, (long long)(filter.by_place ? l.last : 0));
   return status;

@@ -4,11 +4,12 @@
 #include <pthread.h>
 
 #include "base/error.h"
+#include "cli/restore/notice.h"
 
 trilha_status trilha_cli_relays_add(trilha_cli_relays *relays, const trilha_relay_options *options, const char *source,
                                     trilha_error *error) {
   trilha_cli_one_relay *one = &relays->each[relays->count];
-  *one = (trilha_cli_one_relay){.all = relays, .source = source};
+  *one = (trilha_cli_one_relay){.all = relays, .source = source, .outbox = options->outbox};
   trilha_status status = trilha_relay_new(options, &one->relay, error);
   if (status == TRILHA_OK)
     relays->count++;
@@ -24,6 +25,8 @@ void trilha_cli_relays_stop(void *user) {
 
 static void *run_one(void *user) {
   trilha_cli_one_relay *one = user;
+  /* On the relay's thread, so that an unreachable source does not delay the others. */
+  one->held_by_restore = trilha_cli_log_restore(&one->outbox, one->source);
   if (trilha_relay_run(one->relay, &one->error) == TRILHA_OK) return NULL;
   if (one->source != NULL) trilha_error_while(&one->error, "delivering the source %s", one->source);
   trilha_cli_relays_stop(one->all);
@@ -59,6 +62,12 @@ void trilha_cli_relays_count(const trilha_cli_relays *relays, trilha_relay_count
     ret_counts->dead += one.dead;
     ret_counts->leases_lost += one.leases_lost;
   }
+}
+
+bool trilha_cli_relays_held_by_restore(const trilha_cli_relays *relays) {
+  for (size_t i = 0; i < relays->count; i++)
+    if (relays->each[i].held_by_restore) return true;
+  return false;
 }
 
 void trilha_cli_relays_done(trilha_cli_relays *relays) {

@@ -11,6 +11,8 @@ typedef struct trilha_cli_one_relay {
   trilha_cli_relays *all;
   trilha_relay *relay;
   const char *source; /* NULL: the command line's own outbox */
+  trilha_outbox_options outbox;
+  bool held_by_restore; /* when it started */
   trilha_error error;
 } trilha_cli_one_relay;
 
@@ -19,7 +21,7 @@ struct trilha_cli_relays {
   size_t count;
 };
 
-/* Makes one more, which checks its windows. `source` is borrowed, for messages. */
+/* Makes one more, which checks its windows. `source` and the texts of options->outbox are borrowed. */
 trilha_status trilha_cli_relays_add(trilha_cli_relays *relays, const trilha_relay_options *options, const char *source,
                                     trilha_error *error) TRILHA_MUST_USE;
 /* Until all of them have ended; one that fails ends the others. Of several failures the first source's is told. */
@@ -27,6 +29,8 @@ trilha_status trilha_cli_relays_run(trilha_cli_relays *relays, trilha_error *err
 /* As trilha_relay_stop() for each; user is the relays. From any thread. */
 void trilha_cli_relays_stop(void *user);
 void trilha_cli_relays_count(const trilha_cli_relays *relays, trilha_relay_counts *ret_counts);
+/* After trilha_cli_relays_run(): whether one of them started during a restore. */
+bool trilha_cli_relays_held_by_restore(const trilha_cli_relays *relays);
 void trilha_cli_relays_done(trilha_cli_relays *relays);
 
 #endif

@@ -132,7 +132,7 @@ static int run_relays(worker *w) {
   trilha_cli_say(w->cli, SAY_WORKER_DONE, (long long)counts.sent, (long long)counts.failed, (long long)counts.dead);
   if (counts.failed > 0 || counts.dead > 0)
     trilha_cli_hint(w->cli, SAY_WORKER_WHY);
-  else if (counts.sent == 0)
+  else if (counts.sent == 0 && !trilha_cli_relays_held_by_restore(&w->relays))
     trilha_cli_hint(w->cli, SAY_WORKER_IDLE);
   if (w->cli->out.os_errno != EPIPE) return TRILHA_EXIT_OK; /* other failures of the output are told for every verb */
   /* The reader of a listing may have seen enough; this one is a destination, and a message did not reach it. */

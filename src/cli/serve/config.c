@@ -155,11 +155,21 @@ static bool needs_store(const trilha_cli *cli, const trilha_cli_args *args) {
          !trilha_cli_has(args, "all-sources");
 }
 
+/* Tries a few names instead of listing the folder, which may be large. */
+static void warn_of_misnamed_file(trilha_cli *cli) {
+  static const char *const names[] = {"trilha.yml", "TRILHA.YAML", "TRILHA.YML", "TRILHA.yaml",    "Trilha.yaml",
+                                      "Trilha.yml", "trilha.YAML", "trilha.YML", "trilha.yaml.txt"};
+  if ((cli->verb->shared & (TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_WHOLE_CONFIG)) == 0) return;
+  for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+    if (access(names[i], F_OK) == 0) trilha_cli_say(cli, SAY_CONFIG_MISNAMED, names[i]);
+}
+
 int trilha_cli_apply_config(trilha_cli *cli, const trilha_cli_args *args) {
   const char *path = trilha_cli_value(args, "config"), *variable = getenv("TRILHA_CONFIG");
   if (path == NULL && variable != NULL && variable[0] != '\0') path = variable;
   cli->config_named = path != NULL;
   cli->config_path = path == NULL && access(CONFIG_DEFAULT, F_OK) == 0 ? CONFIG_DEFAULT : path;
+  if (cli->config_path == NULL) warn_of_misnamed_file(cli);
   if (cli->config_path == NULL || (cli->verb->shared & TRILHA_CLI_WHOLE_CONFIG) != 0) return TRILHA_EXIT_OK;
   int status = needs_store(cli, args) ? trilha_cli_apply_store(cli) : TRILHA_EXIT_OK;
   bool needs_keyring = (cli->verb->shared & TRILHA_CLI_KEYRING) != 0 && cli->keyring == NULL;
