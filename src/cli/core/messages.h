@@ -38,9 +38,9 @@
 /* --- the program ------------------------------------------------------------------------------------------ */
 #define SAY_NO_MEMORY     "out of memory", "memória esgotada"
 #define SAY_OUTPUT_FAILED "cannot write the output: %s", "não foi possível escrever a saída: %s"
-#define SAY_PROGRAM_SUMMARY                                                                          \
-  "Trilha keeps a durable, validated, redacted and ordered log of events, on SQLite or PostgreSQL.", \
-      "Trilha mantém um registro de eventos durável, validado, redigido e ordenado, em SQLite ou PostgreSQL."
+#define SAY_PROGRAM_SUMMARY                                                      \
+  "Trilha is an event log and a transactional outbox, on SQLite or PostgreSQL.", \
+      "A Trilha é um log de eventos e um outbox transacional, em SQLite ou PostgreSQL."
 #define SAY_USAGE    "usage", "uso"
 #define SAY_COMMANDS "commands", "comandos"
 #define SAY_OPTIONS  "options", "opções"
