@@ -27,6 +27,16 @@ static trilha_status read_breaker(trilha_relay_round *round, trilha_stored_break
   return store->op->breakers(store, keep_breaker, &lookup, err);
 }
 
+trilha_status trilha_relay_check_version(trilha_relay_worker *worker, trilha_error *err) {
+  if (worker->version_checked) return TRILHA_OK;
+  trilha_stored_breaker unused;
+  trilha_error own = {0};
+  trilha_status status = read_breaker(&worker->rounds[0], &unused, &own);
+  /* The claim reports a missing right, and names the worker's duty. */
+  worker->version_checked = status == TRILHA_OK || status == TRILHA_DENIED;
+  return worker->version_checked ? TRILHA_OK : trilha_error_copy(err, &own);
+}
+
 static void log_state(trilha_relay_round *round, const trilha_stored_breaker *b) {
   const trilha_diagnostics *sink = &round->worker->relay->options.outbox.diagnostics;
   trilha_fields fields = {0};

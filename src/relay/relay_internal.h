@@ -173,6 +173,7 @@ struct trilha_relay_worker {
   trilha_outbox_store *store;
   trilha_relay_outage outage;
   bool claim_failed; /* and ended this turn: settlements may still pass */
+  bool version_checked;
   trilha_relay_round *rounds;
   pthread_t thread;
   int wake_fd; /* an eventfd: something arrived, or somebody rang */
@@ -250,6 +251,9 @@ void trilha_relay_note_failure(trilha_sending *lane, trilha_status status);
 trilha_status trilha_relay_report_to_breaker(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 /* After a settle: revives its dead letters if another worker opened the breaker in between. */
 trilha_status trilha_relay_recheck_deaths(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
+/* Before a worker's first claim. An outbox that is not upgraded yet could grant leases that the worker cannot settle,
+ * and each would cost its message an attempt. Returns NOT_FOUND (OUTBOX_NOT_INSTALLED) for it. */
+trilha_status trilha_relay_check_version(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
 /* After a claim. A run that starts beside an open breaker may probe at once: its settings may have been corrected. */
 trilha_status trilha_relay_resume(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 /* Whether an operator asked for a probe while the transport's own breaker is open. */

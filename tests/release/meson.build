@@ -2,6 +2,8 @@
 release_library = libs_trilha.get_shared_lib()
 release_application = executable('application', 'application.c', include_directories : '0.1.0/include',
   link_with : release_library, dependencies : [dep_sqlite, dep_pq])
+release_own_connection = executable('own_connection', 'own_connection.c', include_directories : '0.1.0/include',
+  link_with : release_library, dependencies : [dep_sqlite, dep_pq])
 
 test('release-api', python, args : [files('test_api.py'), exe_trilha, release_library, cc.cmd_array()[-1]],
   protocol : 'tap', suite : ['release', 'plain'], timeout : 300)
@@ -9,6 +11,8 @@ foreach store : stores_of_tests
   test('release-surface-' + store, python, args : [files('test_surface.py'), store, exe_trilha],
     protocol : 'tap', suite : ['release', 'plain'], timeout : 600)
   test('release-upgrade-' + store, python, args : [files('test_upgrade.py'), store, exe_trilha, release_application],
+    protocol : 'tap', suite : 'release', timeout : 600)
+  test('release-not-upgraded-' + store, python, args : [files('test_not_upgraded.py'), store, exe_trilha, release_own_connection],
     protocol : 'tap', suite : 'release', timeout : 600)
 endforeach
 # The release's own programs are built without a sanitizer and cannot load a library that has one.

@@ -220,8 +220,13 @@ static void bind_position(sqlite3_stmt *statement, int first, const trilha_inbox
 static trilha_status classify_unknown(inbox *i, trilha_inbox_outcome *ret_outcome, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *find = NULL;
   bool purged = false;
-  trilha_status status = prepare(i, trilha_sql_sqlite_outbox_inbox_was_purged, &find, err);
-  if (status != TRILHA_OK) return status;
+  trilha_error own = {0};
+  trilha_status status = prepare(i, trilha_sql_sqlite_outbox_inbox_was_purged, &find, &own);
+  if (status != TRILHA_OK && strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) {
+    *ret_outcome = TRILHA_INBOX_DUPLICATE; /* not upgraded yet, so purges are not recorded */
+    return TRILHA_OK;
+  }
+  if (status != TRILHA_OK) return trilha_error_copy(err, &own);
   trilha_sqlite_bind(find, 3, trilha_text_of(i->id));
   bind_position(find, 4, i->m);
   status = trilha_sqlite_step(&i->c, find, &purged, err);

@@ -1,0 +1,46 @@
+# release: this version on a database of 0.1.0 that has not been upgraded yet.
+"""test_not_upgraded.py STORE PROGRAM OWN_CONNECTION"""
+import sys
+
+import scenario
+from deployment import OUTBOX, Deployment, tap
+from scenario import CONSUME, worker_for
+
+STORE, PROGRAM, OWN_CONNECTION = sys.argv[1:4]
+REASON = ("--reason", "test")
+
+
+def refused(site, words, fix, code):
+    done = site.run(*words, status=None)
+    assert done.returncode != 0 and fix in done.stderr and f"[{code}]" in done.stderr, (words, done.stderr)
+
+
+def test_commands_that_need_the_upgrade_name_it_and_change_no_lane():
+    with Deployment(STORE, PROGRAM) as site:
+        site.load_fixture()
+        lanes = site.query("SELECT * FROM {p}outbox_lane")
+        site.write("trilha.yaml", "serve: {api: {port: 0}, status: {port: 0}}\n")
+        for words in ((*CONSUME, "--once", "--each", "--shell", "true"), ("serve", "--dev"), ("restore", "begin", *REASON)):
+            refused(site, words, "trilha init", "STORE_OUTDATED")
+        for words in ((*worker_for(site, "erp"), "--stdout"), ("outbox", "breakers", *OUTBOX), ("outbox", "probe", "--destination", "erp", *OUTBOX),
+                      ("restore", "begin", *REASON, *OUTBOX)):
+            refused(site, words, "trilha outbox install", "OUTBOX_NOT_INSTALLED")
+        assert site.query("SELECT * FROM {p}outbox_lane") == lanes
+        for name in ("status", "lanes"):
+            if site.postgres:
+                assert "erp" in site.run("outbox", name, *OUTBOX).stdout
+            else:
+                refused(site, ("outbox", name, *OUTBOX), "trilha outbox install", "OUTBOX_NOT_INSTALLED")
+
+
+def test_applications_and_released_operations_keep_working():
+    with Deployment(STORE, PROGRAM) as site:
+        site.load_fixture()
+        assert site.run(program=OWN_CONNECTION).stdout.split() == ["enqueued", "new", "new", "duplicate", "duplicate", "held"]
+        assert site.query("SELECT count(*) AS n FROM {p}inbox_message WHERE consumer = 'own'") == [{"n": 2}]
+        scenario.operate(site, "discard", "dead", "--destination", "erp", *REASON, "--reconciliation", "erp does not know it")
+        site.run("outbox", "route", "old.*", "erp", *OUTBOX)
+        site.run("outbox", "route", "--remove", "old.*", "erp", *OUTBOX)
+
+
+tap.run(globals())
