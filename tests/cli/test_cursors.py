@@ -140,5 +140,16 @@ def test_standard_error_is_cut_between_characters():
         assert [set(letter["mensagem_erro"] + letter["pilha_erro"]) for letter in found] == [{"€"}, {"€"}]
 
 
+def test_a_replay_after_the_end_of_the_log_warns_and_succeeds():
+    for store in stores():
+        for name in ("a", "b"):
+            assert store.publish({"pedido": name}).status == 0
+        at_end = store.run("events", "replay", "--after", "2")
+        assert (at_end.status, at_end.out, at_end.err) == (0, "", ""), at_end
+        for more in ((), ("--specified",)):
+            beyond = store.run("events", "replay", "--after", "3", *more)
+            assert (beyond.status, beyond.out) == (0, "") and "--after 3 is beyond the end of the log, which is at 2" in beyond.err, beyond
+
+
 if __name__ == "__main__":
     tap.run(globals())

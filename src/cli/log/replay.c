@@ -8,6 +8,12 @@
 #include "cli/core/messages.h"
 #include "cli/log/type_filter.h"
 
+#define SAY_AFTER_BEYOND_END                                                                                           \
+  "warning: --after %lld is beyond the end of the log, which is at %lld; check the number and the store, or whether "  \
+  "the log was restored",                                                                                              \
+      "aviso: --after %lld está além do fim do registro, que é %lld; confira o número e o armazenamento, ou se o " \
+      "registro foi restaurado"
+
 typedef struct flow {
   trilha_cli *cli;
   bool live; /* every line is written at once */
@@ -74,6 +80,14 @@ static int gathered(trilha_cli *cli, trilha *handle, const trilha_stream_options
   return status;
 }
 
+/* If the store cannot be read, the replay itself reports that. */
+static void warn_if_beyond_end(trilha_cli *cli, trilha *handle, int64_t after) {
+  int64_t last = 0;
+  trilha_error error = {0};
+  if (after > 0 && trilha_last_sequence(handle, &last, &error) == TRILHA_OK && after > last)
+    trilha_cli_say(cli, SAY_AFTER_BEYOND_END, (long long)after, (long long)last);
+}
+
 static int trilha_cli_run_events_replay(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   size_t count = 0;
@@ -89,6 +103,7 @@ static int trilha_cli_run_events_replay(trilha_cli *cli, const trilha_cli_args *
                                    .types = types,
                                    .type_count = count,
                                    .stop = trilha_cli_interrupted()};
+  warn_if_beyond_end(cli, handle, options.after);
   status = trilha_cli_has(args, "specified") ? gathered(cli, handle, &options) : stream(cli, handle, &options);
   free(types);
   trilha_close(handle);
