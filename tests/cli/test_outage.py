@@ -2,11 +2,13 @@
 import contextlib
 import json
 import socket
+import sqlite3
 import threading
 import time
 
 from program import tap
-from stores import parsed
+from stores import CORRELATION, parsed
+from test_postgres import Database, PostgresStore, query_patiently
 from test_webhook import STORE, Producer, Receiver, reply
 
 
@@ -99,6 +101,34 @@ def test_a_probe_reaches_a_running_worker_that_was_told_to_wait():
             assert "probe it now" in outbox(producer, "probe", "--destination", "shop").out
             until(lambda: lanes(producer) == [])
         assert len(receiver.requests) == 3
+
+
+def test_messages_for_the_log_are_held_while_its_database_is_down_and_then_drain_in_order():
+    def say(name):
+        with contextlib.closing(sqlite3.connect(producer.path / "app.db", isolation_level="IMMEDIATE", timeout=60)) as db, db:
+            db.execute("INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, "
+                       "correlation_id) VALUES ('acme', 'pedido', '1', 'pedido.criado', '1.0.0', ?, 'loja', ?)", (json.dumps({"pedido": name}), CORRELATION))
+
+    def probe_until(condition):
+        until(lambda: outbox(producer, "probe", "--destination", "shop").status == 0 and condition())
+
+    with Database(migrated=True) as database, PostgresStore(database.url) as log, Producer() as producer, contextlib.ExitStack() as stack:
+        worker = producer.start("worker", "run", *STORE, "--destination", "shop", "--bus", "--log", database.url, "--attempts", "6", stderr="worker.log")
+        stack.callback(worker.communicate, timeout=60)
+        stack.callback(worker.terminate)
+        say("before")
+        until(lambda: lanes(producer) == [])
+        query_patiently(f"ALTER DATABASE {database.name} ALLOW_CONNECTIONS false")
+        query_patiently(f"SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = '{database.name}'")
+        say("first")
+        say("second")
+        probe_until(lambda: breaker(producer)["failures"] > 6 or lanes(producer)[0]["status"] == "DeadLettered")
+        lane, = lanes(producer)
+        assert lane["status"] != "DeadLettered" and lane["attempts"] < 6 and breaker(producer)["state"] == "open", lane
+        query_patiently(f"ALTER DATABASE {database.name} ALLOW_CONNECTIONS true")
+        probe_until(lambda: lanes(producer) == [])
+        assert [event["payload"]["pedido"] for event in parsed(log.run("events", "replay").out)] == ["before", "first", "second"]
+        until(lambda: breaker(producer)["state"] == "closed")
 
 
 def test_removing_a_route_warns_and_its_messages_can_be_discarded():
