@@ -375,8 +375,10 @@ trilha_status trilha_key_file_read(const char *path, trilha_buffer *ret_text, bo
   if (n < 0) return trilha_error_set_errno(err, TRILHA_IO, "KEY_FILE", failed, "cannot read %s", path);
   trilha_status status = trilha_buffer_check(ret_text, err);
   /* An oversized file was read only in part; it stays oversized, so that the caller refuses it. */
-  return status == TRILHA_OK && ret_text->size <= TRILHA_KEY_FILE_MAX ? trilha_input_decode(ret_text, path, err)
-                                                                      : status;
+  if (status != TRILHA_OK || ret_text->size > TRILHA_KEY_FILE_MAX) return status;
+  status = trilha_input_decode(ret_text, path, err);
+  if (status == TRILHA_OK) trilha_input_convert_cr_lines(ret_text);
+  return status;
 }
 
 trilha_status trilha_keys_add_file(trilha_keys *keys, const char *path, trilha_error *err) {

@@ -118,3 +118,9 @@ trilha_status trilha_input_decode(trilha_buffer *text, const char *name, trilha_
   trilha_buffer_done(&unused);
   return status;
 }
+
+void trilha_input_convert_cr_lines(trilha_buffer *text) {
+  if (text->size == 0 || memchr(text->data, '\n', text->size) != NULL) return;
+  for (size_t i = 0; i < text->size; i++)
+    if (text->data[i] == '\r') text->data[i] = '\n';
+}

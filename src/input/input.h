@@ -30,6 +30,9 @@ trilha_status trilha_input_decoder_feed(trilha_input_decoder *decoder, trilha_te
  * `name` is the file's name in errors. */
 trilha_status trilha_input_decode(trilha_buffer *text, const char *name, trilha_error *err) TRILHA_MUST_USE;
 
+/* In a text that has no line feed, replaces each carriage return by one. PEM readers know only LF and CRLF. */
+void trilha_input_convert_cr_lines(trilha_buffer *text);
+
 /* Compares without regard to case; `extension` includes its dot. */
 bool trilha_input_has_extension(const char *path, const char *extension);
 bool trilha_input_is_yaml(const char *path);

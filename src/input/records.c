@@ -13,6 +13,30 @@ void trilha_records_done(trilha_records *records) {
   trilha_buffer_done(&records->text);
 }
 
+/* Puts a line feed between two values that only a carriage return separates. Elsewhere a carriage return is white
+ * space; but no JSON text has an opening bracket straight after a closing one. Examines the text after `from`. */
+static trilha_status split_at_carriage_returns(trilha_records *r, size_t from, trilha_error *err) {
+  trilha_buffer *text = &r->text;
+  for (size_t i = from; i < text->size; i++) {
+    char c = text->data[i];
+    if (c == '\r') r->after_cr = r->after_close;
+    if (c == '\r' || c == ' ' || c == '\t') continue;
+    if (r->after_cr && (c == '{' || c == '[')) {
+      if (i == from) { /* the carriage return may have been consumed already */
+        trilha_buffer_add_char(text, '\n');
+        trilha_status status = trilha_buffer_check(text, err);
+        if (status != TRILHA_OK) return status;
+        memmove(text->data + i + 1, text->data + i, text->size - i - 1);
+        i++;
+      }
+      text->data[i - 1] = '\n';
+    }
+    r->after_close = c == '}' || c == ']';
+    r->after_cr = false;
+  }
+  return TRILHA_OK;
+}
+
 trilha_status trilha_records_feed(trilha_records *records, trilha_text bytes, trilha_error *err) {
   trilha_buffer *text = &records->text;
   if (records->start > 0) {
@@ -21,7 +45,9 @@ trilha_status trilha_records_feed(trilha_records *records, trilha_text bytes, tr
     records->scanned -= records->start;
     records->start = 0;
   }
+  size_t old_size = text->size;
   trilha_status status = trilha_input_decoder_feed(&records->decoder, bytes, text, err);
+  if (status == TRILHA_OK) status = split_at_carriage_returns(records, old_size, err);
   records->ended = status == TRILHA_OK && bytes.size == 0;
   return status;
 }

@@ -32,8 +32,9 @@ typedef struct trilha_records {
   trilha_records_layout layout;
   trilha_records_nesting nesting;
   bool in_record, skipping, ended;
-  int64_t line;      /* where the record returned last begins, from 1 */
-  int64_t scan_line; /* the line of `scanned` */
+  bool after_close, after_cr; /* the text so far ends with } or ], and then with blanks among which is a CR */
+  int64_t line;               /* where the record returned last begins, from 1 */
+  int64_t scan_line;          /* the line of `scanned` */
 } trilha_records;
 
 /* `record_max` bounds one record, in bytes. With `only_objects` an array on one line is a list of records; without, it

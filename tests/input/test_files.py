@@ -24,7 +24,8 @@ def stored(store):
 
 
 def test_requests_are_stored_alike_in_every_encoding_and_layout():
-    forms = [windows(NDJSON, e) for e in ENCODINGS] + [json.dumps(TWO), json.dumps(TWO, indent=2), PRETTY, windows(PRETTY)]
+    forms = [windows(NDJSON, e) for e in ENCODINGS] + [json.dumps(TWO), json.dumps(TWO, indent=2), PRETTY, windows(PRETTY),
+                                                       NDJSON.replace("\n", "\r").encode(), PRETTY.replace("\n", "\r").encode()]
     with Store() as store:
         for form in forms:
             ok(store.run("publish", "--ndjson", store.write("requests", form)))
@@ -226,6 +227,22 @@ def test_boolean_condition_of_an_import_matches_on_sqlite():
 def test_boolean_condition_of_an_import_matches_on_postgresql():
     with Folder() as folder, Database() as database:
         check_boolean_conditions(folder, database.url, lambda sql: postgres.query(database.url, sql))
+
+
+def test_keys_with_carriage_returns_as_line_ends_are_read():
+    with Folder() as folder:
+        ok(folder.run("init"))
+        ok(folder.run("token", "issue", "dev.pem"))
+        folder.write("dev.pem", (folder.path / "dev.pem").read_bytes().replace(b"\n", b"\r"))
+        assert ok(folder.run("token", "issue", "dev.pem")).out.count(".") == 2
+
+
+def test_carriage_return_between_records_is_found_at_the_end_of_a_read_and_inside_a_record_is_white_space():
+    first = json.dumps(request("a")).replace(", ", ",\r")
+    padded = first[:-1].ljust(65536 - 2) + "}\r"  # the program reads 64 KiB at a time
+    with Store() as store:
+        ok(store.run("publish", "--ndjson", store.write("requests", (padded + json.dumps(request("b")) + "\r").encode())))
+        assert stored(store) == [{"pedido": "a"}, {"pedido": "b"}]
 
 
 tap.run(globals())

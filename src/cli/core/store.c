@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "cli/core/messages.h"
+#include "cli/core/pem_files.h"
 #include "cli/core/telemetry.h"
 #include "cli/serve/serve_internal.h"
 #include "input/input.h"
@@ -67,6 +68,8 @@ int trilha_cli_open(trilha_cli *cli, trilha **ret_handle) {
   int code = trilha_cli_apply_store(cli);
   if (code == TRILHA_EXIT_OK) code = trilha_cli_load_telemetry(cli, &config);
   if (code != TRILHA_EXIT_OK) return code;
+  if (config != NULL) /* only a warning: telemetry stops no command */
+    trilha_cli_check_pem_file(cli, trilha_config_text(config, TRILHA_SETTING_OTLP_CERTIFICATE).data);
   trilha_options options = trilha_cli_options(cli);
   trilha_status status = trilha_cli_open_with_telemetry(&options, config, ret_handle, &error);
   trilha_config_free(config); /* opening copied what it keeps */

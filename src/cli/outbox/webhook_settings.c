@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "cli/core/messages.h"
+#include "cli/core/pem_files.h"
 
 #define SAY_STATUS_LIST                                                                        \
   "--permanent-status wants statuses from 300 to 599, such as 400,404-406, or none; not '%s'", \
@@ -69,6 +70,9 @@ static bool read_headers(const trilha_cli_args *args, trilha_cli_webhook_setting
 int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_webhook_settings *out) {
   const char *proxy = trilha_cli_value(args, "proxy"), *statuses = trilha_cli_value(args, "permanent-status");
   if (proxy != NULL && strchr(proxy, '@') != NULL) return trilha_cli_usage(cli, SAY_PROXY_PASSWORD);
+  static const char *const pem_options[] = {"ca-file", "proxy-ca-file", "client-cert", "client-key"};
+  for (size_t i = 0; i < sizeof pem_options / sizeof pem_options[0]; i++)
+    if (!trilha_cli_check_pem_file(cli, trilha_cli_value(args, pem_options[i]))) return TRILHA_EXIT_REFUSED;
   out->settings = (trilha_webhook_settings){.size = sizeof out->settings,
                                             .proxy = proxy != NULL ? proxy : variable("TRILHA_WEBHOOK_PROXY"),
                                             .proxy_ca_file = trilha_cli_value(args, "proxy-ca-file"),

@@ -8,6 +8,7 @@
 
 #include "cli/core/input_messages.h"
 #include "cli/core/messages.h"
+#include "cli/core/pem_files.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
 #include "config/yaml.h"
@@ -72,6 +73,10 @@ int trilha_cli_load_config(trilha_cli *cli, const trilha_cli_args *args, trilha_
   }
   int status = load(cli, &sources, ret_config);
   free(names);
+  if (status != TRILHA_EXIT_OK || sources.part != NULL) return status;
+  /* Only warnings: the server works with its other keys and without telemetry. */
+  trilha_cli_check_pem_file(cli, trilha_config_text(*ret_config, TRILHA_SETTING_ACCESS_JWKS_CA).data);
+  trilha_cli_check_pem_file(cli, trilha_config_text(*ret_config, TRILHA_SETTING_OTLP_CERTIFICATE).data);
   return status;
 }
 
