@@ -2,7 +2,8 @@
 
 ALTER TABLE {{p}}outbox_aggregate
     ADD COLUMN lane_keys boolean NOT NULL DEFAULT false, -- outbox_lane_key, not `awake`, records which of its lanes exist
-    ADD COLUMN deferred boolean; -- not NULL only inside a transaction that updates last_sequence at its commit
+    ADD COLUMN deferred boolean NOT NULL DEFAULT false, -- true only inside a transaction that updates last_sequence at its commit
+    SET (fillfactor = 50); -- one settle may update every row of a page, and an update that leaves its page writes both indexes
 
 -- Under REPEATABLE READ or SERIALIZABLE, an enqueue fails with 40001 if anybody updated the aggregate's row after its snapshot. So for an aggregate with
 -- lane_keys a worker only locks that row. A lane's existence is then recorded here: the producer inserts the key with the lane and the worker deletes it with
@@ -26,7 +27,7 @@ CREATE UNLOGGED TABLE {{p}}outbox_deferred_counter (
 CREATE FUNCTION {{p}}outbox_counter_catch_up() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET enable_sort = off AS $$
 BEGIN
-    UPDATE {{p}}outbox_aggregate a SET deferred = NULL, last_sequence = greatest(a.last_sequence, m.aggregate_sequence),
+    UPDATE {{p}}outbox_aggregate a SET deferred = false, last_sequence = greatest(a.last_sequence, m.aggregate_sequence),
         last_created_at = greatest(a.last_created_at, m.created_at)
     FROM (SELECT o.aggregate_sequence, o.created_at FROM {{p}}outbox_message o WHERE o.aggregate_id = NEW.aggregate_id
         ORDER BY o.aggregate_sequence DESC LIMIT 1) m
@@ -44,7 +45,7 @@ ALTER TABLE {{p}}outbox_deferred_counter ENABLE ALWAYS TRIGGER outbox_counter_ca
 -- while the counter is deferred. On return, `woken` has a bit for each lane that the caller must insert.
 CREATE FUNCTION {{p}}outbox_enqueue_special(p_tenant text, p_type text, p_key text, p_targets bigint, p_wants_keys boolean,
     INOUT aggregate bigint, INOUT sequence bigint, INOUT at timestamptz, INOUT woken bigint, p_has_keys boolean)
-    LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off AS $$
+    LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     has_keys boolean := p_has_keys;
     lanes bigint;
@@ -130,7 +131,7 @@ BEGIN
     VALUES (outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, minimum, clock_timestamp(), targets, targets)
     ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE SET last_sequence = greatest(k.last_sequence + 1, minimum),
         last_created_at = greatest(k.last_created_at, clock_timestamp()), woken = targets & ~k.awake, awake = k.awake | targets
-    WHERE k.deferred IS NULL
+    WHERE NOT k.deferred
     RETURNING k.aggregate_id, k.last_sequence, k.last_created_at, k.woken, k.lane_keys INTO aggregate, sequence, at, woken, has_keys;
     IF (wants_keys OR has_keys OR sequence & 31 = 0 OR current_setting('transaction_isolation') <> 'read committed') IS NOT FALSE THEN -- NULL: deferred
         SELECT x.aggregate, x.sequence, x.at, x.woken INTO aggregate, sequence, at, woken
@@ -138,9 +139,14 @@ BEGIN
             aggregate, sequence, at, woken, has_keys) x;
     END IF;
     IF woken <> 0 THEN
-        INSERT INTO {{p}}outbox_lane (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
-        SELECT d.destination, outbox_enqueue.tenant_id, at, aggregate, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, sequence
-        FROM {{p}}outbox_destination d WHERE (woken >> d.destination) & 1 = 1;
+        IF woken = 1 THEN -- only the first destination, as in every outbox that has one: no need to read outbox_destination
+            INSERT INTO {{p}}outbox_lane (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
+            VALUES (0, outbox_enqueue.tenant_id, at, aggregate, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, sequence);
+        ELSE
+            INSERT INTO {{p}}outbox_lane (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
+            SELECT d.destination, outbox_enqueue.tenant_id, at, aggregate, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key, sequence
+            FROM {{p}}outbox_destination d WHERE (woken >> d.destination) & 1 = 1;
+        END IF;
     END IF;
     INSERT INTO {{p}}outbox_message AS m (aggregate_id, aggregate_sequence, destinations, created_at, message_id, tenant_id, company_id, aggregate_type,
         aggregate_key, message_type, version, origin, correlation_id, causation_id, traceparent, occurred_at, payload)

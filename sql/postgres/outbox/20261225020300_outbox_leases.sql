@@ -151,7 +151,7 @@ BEGIN
             RAISE EXCEPTION 'an aggregate moved while it was locked' USING ERRCODE = 'serialization_failure';
         END IF;
         IF asleep_count = cardinality(places) THEN
-            RETURN QUERY SELECT unnest(done);
+            FOREACH settled IN ARRAY done LOOP RETURN NEXT; END LOOP; -- a query would cost more to start than a small batch does to return
             RETURN;
         END IF;
     END IF;
