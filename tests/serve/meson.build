@@ -18,7 +18,7 @@ foreach store : ['sqlite', 'postgresql']
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve field reports ' + store, python, args : [files('test_field_reports.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
-  test('serve unaudited ' + store, python, args : [files('test_unaudited.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
+  test('serve unaudited ' + store, python, args : [files('test_unaudited.py'), exe_trilha], protocol : 'tap', suite : serve_suites + ['gcc'],
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
 endforeach
 test('serve tls', python, args : [files('test_tls.py'), exe_trilha], protocol : 'tap', suite : 'serve', depends : exe_trilha,

@@ -98,16 +98,58 @@ static void url_of_database(const char *base, const char *name, char *out, size_
   snprintf(out, size, "%.*s/%s%s", head, base, name, query == NULL ? "" : query);
 }
 
+/* `template` NULL: an empty one. */
+static void make_database(const char *base, const char *name, const char *template) {
+  char sql[200];
+  PGconn *connection = server(base);
+  snprintf(sql, sizeof sql, "CREATE DATABASE %s TEMPLATE %s", name, template == NULL ? "DEFAULT" : template);
+  run_patiently(connection, sql);
+  PQfinish(connection);
+}
+
+/* A migrated database that this process copies for each case, which takes a third of the time of migrating. */
+static struct {
+  char base[512], name[64];
+  pid_t owner;
+} template;
+
+static void drop_template(void) {
+  char sql[200];
+  if (template.owner != getpid()) return;
+  PGconn *connection = PQconnectdb(template.base); /* a test may have stopped this server */
+  snprintf(sql, sizeof sql, "DROP DATABASE IF EXISTS %s", template.name);
+  PQclear(PQexec(connection, sql));
+  PQfinish(connection);
+}
+
+static void make_template(const char *base) {
+  char url[512];
+  trilha_error err = {0};
+  if (template.owner == 0) atexit(drop_template);
+  drop_template();
+  snprintf(template.name, sizeof template.name, "trilha_template_%ld_%lld", (long)getpid(),
+           (long long)trilha_clock_monotonic_ns());
+  make_database(base, template.name, NULL);
+  url_of_database(base, template.name, url, sizeof url);
+  if (trilha_migrate(&(trilha_options){.store_url = url}, false, NULL, NULL, &err) != TRILHA_OK)
+    fail_msg("migrate: %s: %s", err.code, err.text);
+  snprintf(template.base, sizeof template.base, "%s", base);
+  template.owner = getpid();
+}
+
 static void create_database(trilha_fixture *f) {
   const char *base = getenv("TRILHA_TEST_POSTGRES_URL");
   assert_non_null(base);
-  char name[64], sql[160];
+  if (strcmp(template.base, base) != 0) make_template(base);
+  char name[64];
   snprintf(name, sizeof name, "trilha_t_%ld_%lld", (long)getpid(), (long long)trilha_clock_monotonic_ns());
-  PGconn *connection = server(base);
-  snprintf(sql, sizeof sql, "CREATE DATABASE %s", name);
-  run_patiently(connection, sql);
-  PQfinish(connection);
+  make_database(base, name, template.name);
   url_of_database(base, name, f->url, sizeof f->url);
+  PGconn *connection = server(f->url); /* or Trilha would report the copy as a restored database */
+  run_sql(connection,
+          "INSERT INTO core.restore_step (id, action, identity, user_name) "
+          "VALUES (2, 'installed', core.restore_identity(), 'tests')");
+  PQfinish(connection);
 }
 
 static void drop_database(const trilha_fixture *f) {
@@ -239,7 +281,8 @@ int trilha_fixture_setup(void **state) {
     snprintf(f->url, sizeof f->url, "sqlite:%s/log.db", f->folder);
   trilha_options options = {.store_url = f->url};
   trilha_error err = {0};
-  if (trilha_migrate(&options, false, NULL, NULL, &err) != TRILHA_OK) fail_msg("migrate: %s: %s", err.code, err.text);
+  if (!f->is_postgres && trilha_migrate(&options, false, NULL, NULL, &err) != TRILHA_OK)
+    fail_msg("migrate: %s: %s", err.code, err.text);
   f->handle = open_with(f, f->keyring, true);
   f->failures_before = test_failures();
   *state = f;
