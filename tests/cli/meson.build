@@ -3,6 +3,7 @@
 cli_on_gcc = ['consume', 'demo', 'environment', 'schema']
 foreach name : ['usage', 'environment', 'audit', 'backup', 'errors', 'publish', 'events', 'consume', 'cursors', 'delivery', 'registry', 'schema', 'demo', 'manual', 'mistakes', 'moving', 'outage', 'outbox', 'postgres', 'upkeep', 'webhook']
   test('cli_' + name, python, args : [files('test_' + name + '.py'), exe_trilha], protocol : 'tap',
-    suite : ['cli'] + (name in ['manual', 'mistakes'] ? ['plain'] : name in cli_on_gcc ? ['gcc'] : []), priority : name == 'consume' ? 1 : 0,
+    suite : ['cli'] + (name in ['manual', 'mistakes'] ? ['plain'] : []) + (name in cli_on_gcc ? ['gcc'] : []),
+    priority : name == 'consume' ? 1 : 0,
     depends : exe_trilha, timeout : 600)
 endforeach
