@@ -7,9 +7,10 @@
 #define SAY_BACKUP_LAST     ", events up to sequence number %lld", ", eventos até o número de sequência %lld"
 #define SAY_BACKUP_COPYING  "MiB copied", "MiB copiados"
 #define SAY_BACKUP_CHECKING "MiB copied, verifying", "MiB copiados, verificando"
-#define SAY_BACKUP_NO_PIPE                                                                                          \
-  "a backup cannot go to standard output; name a file", "um backup não pode ir para a saída padrão; indique um " \
-                                                        "arquivo"
+#define SAY_BACKUP_NO_PIPE                                        \
+  "a backup cannot go to standard output; name a file",           \
+      "um backup não pode ir para a saída padrão; indique um " \
+      "arquivo"
 
 static bool show_progress(void *user, int64_t copied_bytes, int64_t total_bytes) {
   const trilha_cli_words copying = {SAY_BACKUP_COPYING}, checking = {SAY_BACKUP_CHECKING};
