@@ -125,7 +125,6 @@ static void drop_template(void) {
 static void make_template(const char *base) {
   char url[512];
   trilha_error err = {0};
-  if (template.owner == 0) atexit(drop_template);
   drop_template();
   snprintf(template.name, sizeof template.name, "trilha_template_%ld_%lld", (long)getpid(),
            (long long)trilha_clock_monotonic_ns());
@@ -134,6 +133,8 @@ static void make_template(const char *base) {
   if (trilha_migrate(&(trilha_options){.store_url = url}, false, NULL, NULL, &err) != TRILHA_OK)
     fail_msg("migrate: %s: %s", err.code, err.text);
   snprintf(template.base, sizeof template.base, "%s", base);
+  /* Registered after the first connection, so that it runs before OpenSSL's own exit handler. */
+  if (template.owner == 0) atexit(drop_template);
   template.owner = getpid();
 }
 
