@@ -122,9 +122,12 @@ def populate_log(site):
 
 
 def populate_outbox(site):
-    enqueue(site, *((key, key) for key in KEYS[:-2]), ("dead", "behind"))
-    site.run(*worker_for(site, "erp"), "--once", "--exec", "sh", site.write("erp.sh", ERP), role="relay")
-    make_lanes_due(site, year=2200)
+    # A success comes between the failures, because five failing lanes in a row would open the circuit breaker.
+    for keys in (("dead", "failed", "discarded"), ("dispatched",), ("corrected", "retried")):
+        enqueue(site, *((key, key) for key in keys))
+        site.run(*worker_for(site, "erp"), "--once", "--exec", "sh", site.write("erp.sh", ERP), role="relay")
+        make_lanes_due(site, year=2200)
+    enqueue(site, ("dead", "behind"))
     # A worker that dies in the middle of a send leaves a lease.
     enqueue(site, ("leased", "leased"))
     worker = site.start("worker", *worker_for(site, "erp"), "--timeout", "600", "--lease", "900", "--exec", "sh", "-c",
