@@ -94,6 +94,7 @@ def test_every_action_that_the_program_writes_is_of_the_vocabulary():
             written |= set(re.findall(r'\.action\s*=\s*TRILHA_TEXT\("([^"]*)"', text))
     for path in (ROOT / "sql").rglob("*.sql"):
         written |= set(re.findall(r"'(trilha\.[a-z-]+\.[a-z-]+)'", path.read_text(encoding="utf-8")))
+    written.discard("trilha.yaml.txt")  # a file name
     assert len(written) >= 15 and "trilha.outbox-message.discarded" in written, written
     outcome = run("audit", "lint", *sorted(written))
     assert outcome.status == 0, outcome
