@@ -174,6 +174,15 @@ static trilha_status take_sources(loading *l, const trilha_json_value *sources) 
   return status;
 }
 
+static trilha_status take_tree(loading *l, const trilha_json_value *document) {
+  trilha_error own = {0};
+  trilha_status status = trilha_config_take_tree(l->config, l->schema->values, document, &own);
+  if (status == TRILHA_OK) status = trilha_config_take_declared(l->config, &own);
+  if (status != TRILHA_INVALID) return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(l->err, &own);
+  tell(l, &(trilha_config_problem){l->sources->path, 0, 0, {NULL, 0}, trilha_text_of(own.text)});
+  return status;
+}
+
 static trilha_status take_document(loading *l, trilha_text json, const trilha_yaml_map *map) {
   trilha_json_document *document = NULL;
   trilha_json_limits limits = TRILHA_JSON_LIMITS;
@@ -186,6 +195,7 @@ static trilha_status take_document(loading *l, trilha_text json, const trilha_ya
     if (value != NULL) status = keep(l, s, value, TRILHA_ORIGIN_FILE);
   }
   if (status == TRILHA_OK) status = take_sources(l, trilha_json_member(document->values, "sources"));
+  if (status == TRILHA_OK) status = take_tree(l, document->values);
   trilha_json_document_free(document);
   return status;
 }

@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "config/config.h"
+#include "config/declared.h"
 #include "config/yaml.h"
 #include "json/json.h"
 
@@ -29,7 +30,18 @@ struct trilha_config {
   trilha_config_value values[TRILHA_SETTING_COUNT];
   trilha_config_source *sources;
   size_t source_count;
+  const trilha_config_node *root;
+  trilha_config_destination *destinations;
+  size_t destination_count;
+  trilha_config_consumer *consumers;
+  size_t consumer_count;
 };
+
+/* node.c. Copies a valid document into config->root. */
+trilha_status trilha_config_take_tree(trilha_config *config, const trilha_json_value *schema,
+                                      const trilha_json_value *document, trilha_error *err) TRILHA_MUST_USE;
+/* declared.c. Reads destinations and consumers from config->root, after the sources. */
+trilha_status trilha_config_take_declared(trilha_config *config, trilha_error *err) TRILHA_MUST_USE;
 
 /* sources.c. From a valid document's `sources` (NULL: none), with the schema's defaults. INVALID (SOURCE_TWICE). */
 trilha_status trilha_config_take_sources(trilha_config *config, const trilha_json_value *schema,

@@ -56,6 +56,20 @@ static heard refused(const char *yaml) {
   return h;
 }
 
+/* Top-level sections without any row in the table are read through config/node.h. */
+static bool is_read_from_the_tree(const trilha_json_document *schema, const trilha_json_value *v) {
+  const trilha_json_value *sections = trilha_json_member(schema->values, "properties"), *key = sections + 1;
+  for (uint32_t i = 0; i < sections->size; i++, key = trilha_json_next(key + 1)) {
+    if (v <= key || v >= trilha_json_next(key + 1)) continue;
+    for (trilha_setting s = 0; s < TRILHA_SETTING_COUNT; s++) {
+      const char *name = trilha_setting_name(s);
+      if (trilha_text_equal((trilha_text){name, strcspn(name, ".")}, trilha_json_text(key))) return false;
+    }
+    return true;
+  }
+  return false;
+}
+
 static void every_setting_is_in_the_schema_and_every_leaf_of_it_in_the_table(void **state) {
   (void)state;
   trilha_json_limits limits = TRILHA_JSON_LIMITS;
@@ -69,10 +83,8 @@ static void every_setting_is_in_the_schema_and_every_leaf_of_it_in_the_table(voi
   }
   size_t leaves = 0;
   const trilha_json_value *end = trilha_json_next(schema->values);
-  const trilha_json_value *sources = trilha_json_member(trilha_json_member(schema->values, "properties"), "sources");
-  assert_non_null(sources);
   for (const trilha_json_value *v = schema->values; v < end; v++) {
-    if (v >= sources && v < trilha_json_next(sources)) continue; /* sources.c */
+    if (is_read_from_the_tree(schema, v)) continue;
     const trilha_json_value *type = trilha_json_member(v, "type");
     bool leaf = type != NULL && trilha_json_member(v, "description") != NULL && !trilha_json_is(type, "object");
     leaves += leaf ? 1 : 0;

@@ -1,0 +1,62 @@
+/* cli/part: one piece of `trilha serve` that runs, fails and restarts by itself. Room: cli.
+ *
+ * To add a kind of part, define a trilha_part_kind in a file of its own and list it in kinds.c. */
+#ifndef TRILHA_CLI_SERVICE_PART_H
+#define TRILHA_CLI_SERVICE_PART_H
+
+#include "cli/core/cli_internal.h"
+#include "config/declared.h"
+#include "trilha/outbox.h"
+
+enum { TRILHA_PART_NAME_SIZE = 256 };
+
+typedef struct trilha_part trilha_part;
+typedef struct trilha_plan trilha_plan;
+
+typedef struct trilha_part_kind {
+  const char *name; /* the first segment of its parts' names, such as "worker" */
+  /* Calls trilha_plan_add() for each part that the configuration declares. An error refuses the whole file. */
+  trilha_status (*plan)(trilha_plan *plan, const trilha_config *config, trilha_error *error);
+  /* Optional. Validates settings, reads files and sets part->state. It must not connect or change anything, because
+   * `config check` and a reload call it to test a file. It is called again before every run. */
+  trilha_status (*open)(trilha_part *part, trilha_error *error);
+  /* Does the work on the part's own thread. After an error the part is restarted with backoff. After TRILHA_OK a
+   * periodic part runs again at its interval, and any other part stays ended until the next reload. */
+  trilha_status (*run)(trilha_part *part, trilha_error *error);
+  /* Optional. Makes `run` return. Called from another thread between `open` and `close`, possibly before `run` has
+   * begun; it must not block. Without it, `run` polls trilha_part_stopping(). */
+  void (*stop)(trilha_part *part);
+  /* Optional. Frees part->state. Called whenever `open` left it set, also after an error. */
+  void (*close)(trilha_part *part);
+} trilha_part_kind;
+
+/* A reload restarts a part when `settings`, the source's entry or a file that `settings` names has changed. */
+typedef struct trilha_part_spec {
+  const char *name, *detail;          /* the part is called KIND/name/detail; `detail` may be NULL */
+  const trilha_config_node *settings; /* may be NULL */
+  const trilha_config_source *source; /* may be NULL; the part starts after this source's setup was tried */
+  const void *item;                   /* for the kind's own use; must live as long as the configuration */
+  int64_t interval_ms;                /* pause between two runs; 0: not periodic */
+} trilha_part_spec;
+
+struct trilha_part {
+  char name[TRILHA_PART_NAME_SIZE];
+  trilha_part_spec spec;
+  const trilha_config *config;    /* outlives the part */
+  trilha_diagnostics diagnostics; /* adds the field "part" */
+  const char *user;               /* the login, for audit rows */
+  const trilha_cli *cli;          /* read-only */
+  void *state;                    /* the kind's own */
+};
+
+/* INVALID (CONFIG_INVALID): another part has this name. */
+trilha_status trilha_plan_add(trilha_plan *plan, const trilha_part_spec *spec, trilha_error *error) TRILHA_MUST_USE;
+
+/* Whether the part was asked to stop. Thread-safe. */
+bool trilha_part_stopping(const trilha_part *part);
+/* Opens the event log with the configured keyring and telemetry. Call it in `run`, and close the handle yourself. */
+trilha_status trilha_part_open_log(const trilha_part *part, trilha **ret_handle, trilha_error *error) TRILHA_MUST_USE;
+/* The options that open the part's source. */
+trilha_outbox_options trilha_part_outbox(const trilha_part *part);
+
+#endif

@@ -1,0 +1,113 @@
+/* config/declared: reads `destinations` and `consumers`, and checks what the schema cannot express. */
+#include "config/declared.h"
+
+#include "base/error.h"
+#include "config/config_internal.h"
+
+static bool is_listed(const char *const *words, trilha_text word) {
+  for (; *words != NULL; words++)
+    if (trilha_text_is(word, *words)) return true;
+  return false;
+}
+
+bool trilha_config_destination_serves(const trilha_config_destination *destination,
+                                      const trilha_config_source *source) {
+  const char *const *named = trilha_node_words(destination->node, "sources", NULL);
+  if (named[0] != NULL) return is_listed(named, source->name);
+  for (size_t i = 0; i < source->destination_count; i++)
+    if (trilha_text_is(source->destinations[i], destination->name)) return true;
+  return source->destination_count == 0;
+}
+
+static trilha_status take_transport(trilha_config_destination *d, trilha_error *err) {
+  for (size_t i = 0; i < d->node->count; i++) {
+    const trilha_config_node *member = &d->node->children[i];
+    if (member->text != NULL || member->words != NULL) continue;
+    if (d->transport != NULL)
+      return trilha_error_set(err, TRILHA_INVALID, "CONFIG_INVALID", "destination %s has both %s and %s: keep one",
+                              d->name, d->transport->name, member->name);
+    d->transport = member;
+  }
+  if (d->transport != NULL) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_INVALID, "CONFIG_INVALID",
+                          "destination %s has no transport: add one, such as webhook, exec or log", d->name);
+}
+
+/* A name may occur twice only for different sources. */
+static trilha_status check_sources(const trilha_config *config, const trilha_config_destination *d, trilha_error *err) {
+  for (const char *const *name = trilha_node_words(d->node, "sources", NULL); *name != NULL; name++)
+    if (trilha_config_outbox(config, trilha_text_of(*name)) == NULL)
+      return trilha_error_set(err, TRILHA_INVALID, "CONFIG_INVALID",
+                              "destination %s names the source %s, which is not in `sources`", d->name, *name);
+  bool served = false;
+  for (size_t i = 0; i < config->source_count; i++) {
+    const trilha_config_source *source = &config->sources[i];
+    if (!trilha_config_destination_serves(d, source)) continue;
+    served = true;
+    for (const trilha_config_destination *other = config->destinations; other < d; other++)
+      if (strcmp(other->name, d->name) == 0 && trilha_config_destination_serves(other, source))
+        return trilha_error_set(err, TRILHA_INVALID, "CONFIG_INVALID",
+                                "destination %s is declared twice for the source %s", d->name, source->name.data);
+  }
+  if (served) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_INVALID, "CONFIG_INVALID",
+                          "no source sends to destination %s: add a source, or add the name to a source's destinations",
+                          d->name);
+}
+
+static trilha_status take_destinations(trilha_config *config, const trilha_config_node *list, trilha_error *err) {
+  config->destinations = trilha_arena_array(&config->arena, list->count + 1, sizeof *config->destinations);
+  if (config->destinations == NULL) return trilha_error_no_memory(err);
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < list->count; i++) {
+    trilha_config_destination *d = &config->destinations[config->destination_count++];
+    d->node = &list->children[i];
+    d->name = trilha_node_text(d->node, "name");
+    d->types = trilha_node_words(d->node, "types", &d->type_count);
+    d->credential = trilha_node_text(d->node, "service");
+    status = take_transport(d, err);
+    if (status == TRILHA_OK) status = check_sources(config, d, err);
+  }
+  return status;
+}
+
+static trilha_status take_consumers(trilha_config *config, const trilha_config_node *list, trilha_error *err) {
+  config->consumers = trilha_arena_array(&config->arena, list->count + 1, sizeof *config->consumers);
+  if (config->consumers == NULL) return trilha_error_no_memory(err);
+  for (size_t i = 0; i < list->count; i++) {
+    const trilha_config_node *node = &list->children[i];
+    trilha_config_consumer *c = &config->consumers[config->consumer_count++];
+    *c = (trilha_config_consumer){.colony = trilha_node_text(node, "colony"),
+                                  .group = trilha_node_text(node, "group"),
+                                  .command = trilha_node_words(node, "command", NULL),
+                                  .each = trilha_node_flag(node, "each"),
+                                  .from_start = trilha_text_is(TRILHA_TEXT("start"), trilha_node_text(node, "from")),
+                                  .timeout_ms = trilha_node_number(node, "timeout_ms"),
+                                  .lease_ms = trilha_node_number(node, "lease_ms"),
+                                  .batch = trilha_node_number(node, "batch"),
+                                  .node = node};
+    c->types = trilha_node_words(node, "types", &c->type_count);
+  }
+  return TRILHA_OK;
+}
+
+trilha_status trilha_config_take_declared(trilha_config *config, trilha_error *err) {
+  const trilha_config_node *destinations = trilha_config_section(config, "destinations");
+  const trilha_config_node *consumers = trilha_config_section(config, "consumers");
+  trilha_status status = destinations == NULL ? TRILHA_OK : take_destinations(config, destinations, err);
+  return status != TRILHA_OK || consumers == NULL ? status : take_consumers(config, consumers, err);
+}
+
+const trilha_config_destination *trilha_config_destinations(const trilha_config *config, size_t *ret_count) {
+  *ret_count = config->destination_count;
+  return config->destinations;
+}
+
+const trilha_config_consumer *trilha_config_consumers(const trilha_config *config, size_t *ret_count) {
+  *ret_count = config->consumer_count;
+  return config->consumers;
+}
+
+const trilha_config_node *trilha_config_source_node(const trilha_config *config, const trilha_config_source *source) {
+  return &trilha_config_section(config, "sources")->children[source - config->sources];
+}

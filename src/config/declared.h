@@ -1,0 +1,35 @@
+/* config/declared: the destinations and consumers that the file declares. Room: config.
+ *
+ * Everything lives as long as the configuration. Both lists are empty when only one section was loaded. */
+#ifndef TRILHA_CONFIG_DECLARED_H
+#define TRILHA_CONFIG_DECLARED_H
+
+#include "config/node.h"
+
+typedef struct trilha_config_destination {
+  const char *name;
+  const char *const *types; /* patterns of its routes; none: the file does not manage its routes */
+  size_t type_count;
+  const char *credential;              /* for service grants; may be NULL */
+  const trilha_config_node *transport; /* the entry's one object; its name is the kind, such as "webhook" */
+  const trilha_config_node *node;      /* the whole entry */
+} trilha_config_destination;
+
+typedef struct trilha_config_consumer {
+  const char *colony, *group; /* the group may be NULL */
+  const char *const *types;
+  size_t type_count;
+  const char *const *command; /* ended by NULL */
+  bool each, from_start;
+  int64_t timeout_ms, lease_ms, batch;
+  const trilha_config_node *node; /* the whole entry */
+} trilha_config_consumer;
+
+const trilha_config_destination *trilha_config_destinations(const trilha_config *config, size_t *ret_count);
+/* Whether the destination receives messages from this source. */
+bool trilha_config_destination_serves(const trilha_config_destination *destination, const trilha_config_source *source);
+const trilha_config_consumer *trilha_config_consumers(const trilha_config *config, size_t *ret_count);
+/* The source's entry in the file. */
+const trilha_config_node *trilha_config_source_node(const trilha_config *config, const trilha_config_source *source);
+
+#endif
