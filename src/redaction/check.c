@@ -124,18 +124,25 @@ static bool describes_container(const trilha_json_value *schema) {
 static trilha_status check_rule(walk *w, const pending *at, const trilha_json_value *value, trilha_error *err) {
   uint8_t rule = trilha_rule_of(value);
   if (rule == TRILHA_RULE_NONE)
-    return refuse(w, value, "REDACTION_RULE_UNKNOWN",
-                  "x-redacao is \"manter\", \"hash\", \"remover\" or {\"arredondar\": 0 to 15}", err);
+    return refuse(
+        w, value, "REDACTION_RULE_UNKNOWN",
+        "x-redacao is \"manter\", \"hash\", \"remover\", {\"arredondar\": 0 to 15}, {\"manter\": \"tudo\"} or "
+        "{\"selar\": {\"titular\": \"/pointer\"}}, which may have \"hash\": true or \"arredondar\" beside it",
+        err);
   if (at->dead != NULL)
     return refuse(w, value, "REDACTION_RULE_PLACE",
                   "a rule below not, if, propertyNames or contentSchema never applies", err);
   w->any_rule = true;
-  if (rule == TRILHA_RULE_HASH) w->needs_key = true;
+  if (rule == TRILHA_RULE_HASH || trilha_rule_subject(value).data != NULL) w->needs_key = true;
   bool root = at->schema == w->document->values;
-  if (rule == TRILHA_RULE_REMOVE || (root && rule == TRILHA_RULE_KEEP)) return TRILHA_OK;
+  if (rule == TRILHA_RULE_REMOVE || rule == TRILHA_RULE_WHOLE || rule == TRILHA_RULE_SEAL ||
+      (root && rule == TRILHA_RULE_KEEP))
+    return TRILHA_OK;
   if (root || describes_container(at->schema))
     return refuse(w, value, "REDACTION_RULE_PLACE",
-                  "an object or array cannot be kept, hashed or rounded as a whole: give each leaf its rule", err);
+                  "an object or array cannot be kept, hashed or rounded as a whole: give each leaf its rule, or keep "
+                  "all of it with {\"manter\": \"tudo\"}",
+                  err);
   return TRILHA_OK;
 }
 
@@ -165,8 +172,8 @@ static const trilha_json_value *partner_in(const trilha_json_value *properties, 
 
 static bool pair_allowed(uint8_t a, uint8_t b) {
   if (trilha_rule_rounds(a)) return a == b;
-  bool a_goes = a == TRILHA_RULE_NONE || a == TRILHA_RULE_REMOVE,
-       b_goes = b == TRILHA_RULE_NONE || b == TRILHA_RULE_REMOVE;
+  bool a_goes = a == TRILHA_RULE_NONE || a == TRILHA_RULE_REMOVE || a == TRILHA_RULE_SEAL,
+       b_goes = b == TRILHA_RULE_NONE || b == TRILHA_RULE_REMOVE || b == TRILHA_RULE_SEAL;
   return a_goes && b_goes;
 }
 

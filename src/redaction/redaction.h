@@ -42,6 +42,7 @@ trilha_status trilha_redaction_check(const trilha_json_document *schema, bool *r
 typedef struct trilha_redaction_counts {
   uint32_t kept, hashed, rounded, removed; /* leaves */
   uint32_t removed_without_rule;           /* of `removed`: no rule said so (deny by default) */
+  uint32_t lost; /* values neither kept nor sealed; 0: the sealed values restore the whole payload */
 } trilha_redaction_counts;
 
 /* Called for each leaf removed without a rule: pointer with names the schema does not list as "*", indexes as "*". */

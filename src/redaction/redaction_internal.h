@@ -72,9 +72,18 @@ typedef struct trilha_token_work {
 void trilha_token_work_init(trilha_token_work *work, trilha_text tipo);
 void trilha_token_work_done(trilha_token_work *work);
 /* Appends the token (without quotes) of one leaf at `pointer`: NFC and trimmed text, canonical decimal, "true",
- * "false", "null". */
+ * "false", "null". `salt` is a data subject's, or absent. */
 trilha_status trilha_token_write(trilha_token_work *work, const trilha_key *key, trilha_text pointer,
-                                 const trilha_json_value *leaf, trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
+                                 const trilha_json_value *leaf, trilha_text salt, trilha_buffer *out,
+                                 trilha_error *err) TRILHA_MUST_USE;
+
+/* --- decimals in strings --------------------------------------------------------------------------------- */
+
+enum { TRILHA_DECIMAL_TEXT_MAX = 128 }; /* characters of a decimal in a string */
+
+/* Returns the decimal that a leaf holds, spelled as a JSON number, or an absent text. A string's is written to `room`.
+ */
+trilha_text trilha_leaf_decimal(const trilha_json_value *leaf, char room[TRILHA_DECIMAL_TEXT_MAX + 2]);
 
 /* --- rules ----------------------------------------------------------------------------------------------- */
 
@@ -83,12 +92,20 @@ enum {
   TRILHA_RULE_KEEP = 1,
   TRILHA_RULE_HASH = 2,
   TRILHA_RULE_REMOVE = 3,
+  TRILHA_RULE_WHOLE = 4,  /* {"manter": "tudo"}: keeps an object or array with everything in it */
+  TRILHA_RULE_SEAL = 5,   /* "selar" alone: the log itself keeps nothing of the value */
   TRILHA_RULE_ROUND = 16, /* + decimal places, 0 to TRILHA_RULE_PLACES_MAX */
   TRILHA_RULE_PLACES_MAX = 15
 };
 
 /* The rule that a value of x-redacao states, or TRILHA_RULE_NONE when it states none. */
 uint8_t trilha_rule_of(const trilha_json_value *value);
+/* The "titular" pointer of a valid rule with "selar"; otherwise absent. */
+trilha_text trilha_rule_subject(const trilha_json_value *value);
+/* Whether the value is a JSON Pointer to something below the root. */
+bool trilha_rule_is_pointer(const trilha_json_value *value);
+/* The rule that results when two subschemas annotate one value: REMOVE unless they agree. */
+uint8_t trilha_rule_merge(uint8_t a, uint8_t b);
 static inline bool trilha_rule_rounds(uint8_t rule) {
   return rule >= TRILHA_RULE_ROUND;
 }

@@ -90,13 +90,18 @@ static trilha_status add_leaf(trilha_token_work *work, const trilha_json_value *
 }
 
 trilha_status trilha_token_write(trilha_token_work *work, const trilha_key *key, trilha_text pointer,
-                                 const trilha_json_value *leaf, trilha_buffer *out, trilha_error *err) {
+                                 const trilha_json_value *leaf, trilha_text salt, trilha_buffer *out,
+                                 trilha_error *err) {
   trilha_buffer *message = &work->message;
   if (message->failed != TRILHA_OK) return trilha_buffer_check(message, err);
   message->size = work->prefix_size;
   trilha_buffer_add_text(message, pointer);
   trilha_buffer_add_char(message, '\0');
   trilha_status status = add_leaf(work, leaf, err);
+  if (salt.data != NULL) { /* a storable text holds no U+0000, so no unsalted message ends like this */
+    trilha_buffer_add_char(message, '\0');
+    trilha_buffer_add_text(message, salt);
+  }
   if (status == TRILHA_OK) status = trilha_buffer_check(message, err);
   if (status != TRILHA_OK) return status;
   unsigned char mac[TRILHA_SHA256_SIZE];

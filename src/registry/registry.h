@@ -6,6 +6,7 @@
 #ifndef TRILHA_REGISTRY_REGISTRY_H
 #define TRILHA_REGISTRY_REGISTRY_H
 
+#include "redaction/sealing.h"
 #include "schema/schema.h"
 #include "store/store.h"
 #include "trilha/trilha.h"
@@ -18,7 +19,8 @@ typedef struct trilha_registry_type {
   bool deprecated;
   int64_t deprecated_at_us;    /* 0: it is active, or never was */
   const trilha_schema *schema; /* NULL: a version without schema */
-  bool needs_key;              /* some rule is "hash" */
+  bool needs_key;              /* some rule hashes or seals */
+  trilha_type_options options;
 } trilha_registry_type;
 
 trilha_status trilha_registry_new(trilha_store *store, unsigned refresh_ms, const trilha_diagnostics *diagnostics,

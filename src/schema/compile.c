@@ -436,6 +436,7 @@ static void finish(schema_compiler *c) {
     resources[i] = (schema_resource_name){c->resources[i].uri, c->resources[i].root};
   }
   schema->resources = resources;
+  schema->root = c->sources[0].values;
   schema->run_steps_max = c->options->run_steps_max != 0 ? c->options->run_steps_max : TRILHA_SCHEMA_RUN_STEPS_MAX;
   c->status = trilha_json_keys_new(c->names, c->name_count, &schema->keys, c->err);
 }

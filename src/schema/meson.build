@@ -16,7 +16,7 @@ schema_pattern_sources = files('format.c', 'format_host.c', 'format_idna.c', 'fo
   'late_pcre2.c', 'pattern.c', 'pattern_dfa.c', 'pattern_engine.c', 'pattern_nfa.c', 'pattern_parse.c', 'pattern_property.c',
   'pattern_set.c', 'pattern_shape.c')
 schema_sources = files('annotate.c', 'check.c', 'compile.c', 'compile_apply.c', 'compile_assert.c', 'compile_object.c',
-  'keywords.c', 'link.c', 'map.c', 'metaschema.c', 'report.c', 'report_text.c', 'resolve.c', 'resources.c', 'scratch.c', 'tag.c',
+  'keywords.c', 'link.c', 'map.c', 'metaschema.c', 'outline.c', 'report.c', 'report_text.c', 'resolve.c', 'resources.c', 'scratch.c', 'tag.c',
   'unevaluated.c', 'uri.c', 'validate.c')
 
 schema_dependencies = [dep_base, dep_json, dep_late, dep_late_pcre2, dep_utf8proc, dep_idn2]

@@ -266,6 +266,13 @@ typedef struct schema_resource_name {
   const trilha_json_value *root;
 } schema_resource_name;
 
+/* What the text of a subschema does not show by itself. Recorded only where there is something to record. */
+typedef struct schema_outline {
+  const trilha_json_value *node;
+  const trilha_json_value *target, *dynamic_target; /* of $ref and $dynamicRef, or NULL */
+  bool draft7;
+} schema_outline;
+
 struct trilha_schema {
   trilha_arena arena; /* everything below */
   trilha_json_keys *keys;
@@ -275,6 +282,9 @@ struct trilha_schema {
   trilha_pattern **patterns; /* to free */
   uint32_t pattern_count;
   uint64_t run_steps_max;
+  const trilha_json_value *root;
+  const schema_outline *outlines; /* sorted by address of the subschema */
+  size_t outline_count;
 };
 
 #endif
