@@ -20,7 +20,7 @@ enum {
 
 static size_t request_bytes(const trilha_append_item *items, size_t count) {
   size_t bytes = 0;
-  for (size_t i = 0; i < count; i++) bytes += items[i].row.payload.size + 256;
+  for (size_t i = 0; i < count; i++) bytes += items[i].row.payload.size + items[i].row.sealed.size + 256;
   return bytes;
 }
 
@@ -47,7 +47,7 @@ static trilha_status copy_text(trilha_arena *arena, trilha_text *text) {
 static trilha_status copy_row(trilha_arena *arena, trilha_event_row *row) {
   trilha_text *texts[] = {&row->tipo,        &row->versao_schema, &row->origem,         &row->payload,
                           &row->tenant_id,   &row->company_id,    &row->aggregate_type, &row->aggregate_key,
-                          &row->traceparent, &row->tracestate,    &row->digest};
+                          &row->traceparent, &row->tracestate,    &row->digest,         &row->sealed};
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
     if (copy_text(arena, texts[i]) != TRILHA_OK) return TRILHA_NO_MEMORY;
   return TRILHA_OK;

@@ -40,6 +40,7 @@ typedef struct trilha_event_row {
   trilha_text traceparent, tracestate;
   /* ruling R21: HMAC over the value as published, "<kid>:<base64url>"; absent for rows that raw SQL wrote */
   trilha_text digest;
+  trilha_text sealed; /* the encrypted values of the sealed fields, opaque ASCII; absent: the event has none */
 } trilha_event_row;
 
 typedef struct trilha_append_result {

@@ -125,7 +125,7 @@ SELECT core.cursors_advance($1::text, $2::text, $3::int8, $4::text[], $5::int8[]
 -- dead_letter_queue_event_id_colonia_key per row of the page. A rare type costs its descent, not the log: ANY as in events_after_of_types.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
-    e.traceparent, e.tracestate, e.digest,
+    e.traceparent, e.tracestate, e.digest, e.sealed,
     coalesce(d.status IN ('resolved', 'failed_permanent'), false), coalesce(d.tentativas, 0)
 FROM (SELECT s.sequence_number
         FROM (SELECT pg_catalog.unnest($2::text[]) AS tipo, pg_catalog.unnest($3::int8[]) AS after) t

@@ -12,6 +12,18 @@ CALL core.event_append_one($1::uuid, $2::text, $3::text, $4::timestamptz, $5::te
     $10::text, $11::text, $12::int8, $13::uuid, $14::text, $15::text, $16::text, $17::int8, $18::bool, $19::bool, $20::bool,
     NULL, NULL, NULL);
 
+-- name: event_append_sealed
+-- As event_append, for a batch in which some event has sealed fields.
+CALL core.event_append_sealed($1::uuid[], $2::text[], $3::text[], $4::timestamptz[], $5::text[], $6::uuid[], $7::jsonb[],
+    $8::text[], $9::text[], $10::text[], $11::text[], $12::int8[], $13::uuid[], $14::text[], $15::text[], $16::text[],
+    $17::text[], $18::int8, $19::bool, $20::bool, $21::bool, NULL, NULL, NULL, NULL);
+
+-- name: event_append_one_sealed
+-- As event_append, for one event with sealed fields.
+CALL core.event_append_one_sealed($1::uuid, $2::text, $3::text, $4::timestamptz, $5::text, $6::uuid, $7::jsonb, $8::text,
+    $9::text, $10::text, $11::text, $12::int8, $13::uuid, $14::text, $15::text, $16::text, $17::text, $18::int8, $19::bool,
+    $20::bool, $21::bool, NULL, NULL, NULL);
+
 -- name: log_position
 -- No locks. In a transaction, after its snapshot was used: 0 when all it can see is on disk, else the position in the WAL up to which
 -- it must be. The commit of what is visible lies before the end of the WAL. What a standby shows, its primary had written to disk before
@@ -31,7 +43,7 @@ SELECT pg_catalog.pg_logical_emit_message(true, 'trilha', '');
 -- No locks. Index: event_log_event_id_key, one descent per id. In no order.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
-    e.traceparent, e.tracestate, e.digest
+    e.traceparent, e.tracestate, e.digest, e.sealed
 FROM core.event_log e WHERE e.event_id = ANY ($1::uuid[]);
 
 -- name: events_last
@@ -42,7 +54,7 @@ SELECT e.sequence_number, e.event_id FROM core.event_log e ORDER BY e.sequence_n
 -- $1 after, $2 limit. No locks. Index: event_log_pkey.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
-    e.traceparent, e.tracestate, e.digest
+    e.traceparent, e.tracestate, e.digest, e.sealed
 FROM core.event_log e WHERE e.sequence_number > $1::int8 ORDER BY e.sequence_number LIMIT $2::int8;
 
 -- name: events_after_of_types
@@ -52,7 +64,7 @@ FROM core.event_log e WHERE e.sequence_number > $1::int8 ORDER BY e.sequence_num
 -- statistics know of few types walks it: to the log's end, for a type that is rare.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
-    e.traceparent, e.tracestate, e.digest
+    e.traceparent, e.tracestate, e.digest, e.sealed
 FROM (SELECT s.sequence_number
         FROM (SELECT DISTINCT pg_catalog.unnest($3::text[]) AS tipo) t
         CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
@@ -79,7 +91,7 @@ SELECT count(*) FROM core.event_log;
 -- No locks. Index: event_log_tipo_sequence_idx or event_log_pkey. Planned anew each time, so that the CASE folds away. ANY as in events_after_of_types.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
-    e.traceparent, e.tracestate, e.digest
+    e.traceparent, e.tracestate, e.digest, e.sealed
 FROM core.event_log e
 WHERE ($1::text IS NULL OR e.tipo = ANY (ARRAY[$1])) AND ($2::text IS NULL OR e.origem = $2)
     AND ($3::uuid IS NULL OR e.correlacao_id = $3)
@@ -93,7 +105,7 @@ ORDER BY CASE WHEN $1 IS NOT NULL THEN e.tipo END, e.sequence_number LIMIT $8::i
 -- found by their own index (as the count finds them) and sorted, numbers only. Planned anew each time.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
-    e.traceparent, e.tracestate, e.digest
+    e.traceparent, e.tracestate, e.digest, e.sealed
 FROM (SELECT h.sequence_number FROM core.event_log h
         WHERE ($1::text IS NULL OR h.tipo = $1) AND ($2::text IS NULL OR h.origem = $2)
             AND ($3::uuid IS NULL OR h.correlacao_id = $3)

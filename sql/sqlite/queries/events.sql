@@ -8,25 +8,25 @@
 -- name: event_insert
 -- Needs the write transaction. Unique index: core_event_log_event_id_key (the ids were looked up before, in the same transaction).
 INSERT INTO core_event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em, tenant_id, company_id,
-                            aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest)
-VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17);
+                            aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest, sealed)
+VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18);
 
 -- name: event_by_id
 -- Index: core_event_log_event_id_key.
 SELECT sequence_number, event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em, tenant_id, company_id,
-       aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest
+       aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest, sealed
 FROM core_event_log WHERE event_id = ?1;
 
 -- name: event_by_sequence
 -- Index: the table itself.
 SELECT sequence_number, event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em, tenant_id, company_id,
-       aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest
+       aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest, sealed
 FROM core_event_log WHERE sequence_number = ?1;
 
 -- name: events_after_all
 -- Index: the table itself, from the cursor on.
 SELECT sequence_number, event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em, tenant_id, company_id,
-       aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest
+       aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest, sealed
 FROM core_event_log WHERE sequence_number > ?1 ORDER BY sequence_number LIMIT ?2;
 
 -- name: events_after_type

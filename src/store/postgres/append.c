@@ -17,6 +17,7 @@ typedef struct batch {
   size_t *first; /* of each row: the position of the first row with its id */
   size_t *sent;  /* positions of the rows sent, in order */
   size_t sent_count;
+  bool sealed; /* a row that is sent has sealed fields */
   trilha_append_result *results;
   trilha_arena *arena;
 } batch;
@@ -45,8 +46,11 @@ static bool find_firsts(batch *b) {
     bool again = i > 0 && memcmp(b->rows[at].event_id, b->rows[before].event_id, 16) == 0;
     b->first[at] = again ? b->first[before] : at;
   }
-  for (size_t i = 0; i < b->count; i++)
-    if (b->first[i] == i) b->sent[b->sent_count++] = i;
+  for (size_t i = 0; i < b->count; i++) {
+    if (b->first[i] != i) continue;
+    b->sent[b->sent_count++] = i;
+    b->sealed |= b->rows[i].sealed.data != NULL;
+  }
   return true;
 }
 
@@ -157,6 +161,7 @@ static void add_batch(const batch *b, const manner *m, trilha_pg_parameters *p) 
   add_texts(b, p, TRILHA_PG_TEXT, TEXT_OF(traceparent));
   add_texts(b, p, TRILHA_PG_TEXT, TEXT_OF(tracestate));
   add_texts(b, p, TRILHA_PG_TEXT, TEXT_OF(digest));
+  if (b->sealed) add_texts(b, p, TRILHA_PG_TEXT, TEXT_OF(sealed));
   add_manner(m, p);
 }
 
@@ -188,6 +193,7 @@ static void add_one(const trilha_event_row *row, const manner *m, trilha_pg_para
   trilha_pg_add_text(p, row->traceparent);
   trilha_pg_add_text(p, row->tracestate);
   trilha_pg_add_text(p, row->digest);
+  if (row->sealed.data != NULL) trilha_pg_add_text(p, row->sealed);
   add_manner(m, p);
 }
 
@@ -205,7 +211,8 @@ static bool copy_texts(trilha_arena *arena, trilha_event_row *row) {
   return copy_text(arena, &row->tipo) && copy_text(arena, &row->versao_schema) && copy_text(arena, &row->origem) &&
          copy_text(arena, &row->payload) && copy_text(arena, &row->tenant_id) && copy_text(arena, &row->company_id) &&
          copy_text(arena, &row->aggregate_type) && copy_text(arena, &row->aggregate_key) &&
-         copy_text(arena, &row->traceparent) && copy_text(arena, &row->tracestate) && copy_text(arena, &row->digest);
+         copy_text(arena, &row->traceparent) && copy_text(arena, &row->tracestate) && copy_text(arena, &row->digest) &&
+         copy_text(arena, &row->sealed);
 }
 
 /* A stored row is as it was given: the payload equals it as a JSON value, the timestamp was rounded before. Nothing is
@@ -361,6 +368,11 @@ typedef struct appended {
   int64_t registry_revision;
 } appended;
 
+static const char *append_query(bool one, bool sealed) {
+  if (sealed) return one ? trilha_sql_postgres_event_append_one_sealed : trilha_sql_postgres_event_append_sealed;
+  return one ? trilha_sql_postgres_event_append_one : trilha_sql_postgres_event_append;
+}
+
 static trilha_status exchange_batch(trilha_pg_store *s, trilha_pg_connection *c, const batch *b,
                                     trilha_deadline deadline, appended *ret, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
@@ -375,8 +387,7 @@ static trilha_status exchange_batch(trilha_pg_store *s, trilha_pg_connection *c,
     add_batch(b, &m, &p);
   TRILHA_PG_RESULT_SCOPED *answer = NULL;
   trilha_pg_reach reach;
-  const trilha_pg_step step = {.sql = one ? trilha_sql_postgres_event_append_one : trilha_sql_postgres_event_append,
-                               .parameters = &p};
+  const trilha_pg_step step = {.sql = append_query(one, b->sealed), .parameters = &p};
   status = trilha_pg_run(c, &step, 1, deadline, &answer, &reach, err);
   if (status != TRILHA_OK && strcmp(err->code, "SEQUENCE_BEHIND") == 0)
     trilha_pg_disconnect(c); /* a new session moves it */

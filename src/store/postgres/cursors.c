@@ -139,7 +139,7 @@ trilha_status trilha_pg_cursors_advance_in(trilha_store *store, void *connection
 trilha_status trilha_pg_events_due(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors, size_t count,
                                    trilha_log_mark *mark, int64_t limit, trilha_deadline deadline,
                                    trilha_due_visit visit, void *user, int64_t *ret_scanned_to, trilha_error *err) {
-  enum { CLOSED_COLUMN = 18, ATTEMPTS_COLUMN };
+  enum { CLOSED_COLUMN = 19, ATTEMPTS_COLUMN };
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_PARAMETERS_SCOPED marked;
   PGresult *results[3] = {NULL};

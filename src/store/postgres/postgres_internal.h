@@ -14,7 +14,7 @@
 #include "target.h"
 
 enum {
-  TRILHA_PG_PARAMETERS_MAX = 20,         /* of one statement */
+  TRILHA_PG_PARAMETERS_MAX = 21,         /* of one statement */
   TRILHA_PG_STEPS_MAX = 8,               /* statements of one pipeline */
   TRILHA_PG_READERS_MAX = 64,            /* read connections of one store, whatever the option says */
   TRILHA_PG_BATCH_BYTES_MAX = 512 << 20, /* of one statement's parameters: a message of PostgreSQL holds at most 1 GB */

@@ -175,7 +175,7 @@ void trilha_pg_learn_row_size(trilha_pg_store *s, const PGresult *result) {
   int rows = PQntuples(result);
   if (rows == 0) return;
   int64_t bytes = 0;
-  for (int i = 0; i < rows; i++) bytes += PQgetlength(result, i, 7);
+  for (int i = 0; i < rows; i++) bytes += PQgetlength(result, i, 7) + PQgetlength(result, i, 18);
   int64_t fitting = (int64_t)TRILHA_PG_PAGE_BYTES_AIM * rows / (bytes + 1);
   fitting = fitting < 1 ? 1 : fitting;
   pthread_mutex_lock(&s->lock);

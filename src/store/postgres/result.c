@@ -101,4 +101,5 @@ void trilha_pg_get_event(const PGresult *result, int row, trilha_event_row *out)
   out->traceparent = trilha_pg_get_text(result, row, 15);
   out->tracestate = trilha_pg_get_text(result, row, 16);
   out->digest = trilha_pg_get_text(result, row, 17);
+  out->sealed = trilha_pg_get_text(result, row, 18);
 }

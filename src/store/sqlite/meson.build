@@ -34,6 +34,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261225030000_sequence_guards.sql',
     '../../../sql/sqlite/migrations/20261225030100_restore.sql',
     '../../../sql/sqlite/migrations/20261225040000_cursor_anchors.sql',
+    '../../../sql/sqlite/migrations/20261225120000_event_log_sealed.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

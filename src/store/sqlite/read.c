@@ -25,7 +25,7 @@ static trilha_status slice_add(slice *l, sqlite3_stmt *statement, trilha_error *
   trilha_status status = trilha_sqlite_row_read(statement, &l->arena, row, err);
   if (status != TRILHA_OK) return status;
   l->count++;
-  l->bytes += row->payload.size + sizeof *row;
+  l->bytes += row->payload.size + row->sealed.size + sizeof *row;
   return TRILHA_OK;
 }
 

@@ -25,6 +25,7 @@ enum column {
   TRACEPARENT,
   TRACESTATE,
   DIGEST,
+  SEALED,
 };
 
 /* --- timestamps ----------------------------------------------------------------------------------------- */
@@ -81,6 +82,7 @@ trilha_status trilha_sqlite_row_check(const trilha_event_row *row, trilha_error 
       {row->traceparent, "traceparent"},
       {row->tracestate, "tracestate"},
       {row->digest, "digest"},
+      {row->sealed, "sealed"},
   };
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
     trilha_status status = trilha_sqlite_text_check(texts[i].text, texts[i].column, err);
@@ -119,6 +121,7 @@ void trilha_sqlite_row_bind(sqlite3_stmt *s, const trilha_event_row *row, int64_
   trilha_sqlite_bind(s, TRACEPARENT, row->traceparent);
   trilha_sqlite_bind(s, TRACESTATE, row->tracestate);
   trilha_sqlite_bind(s, DIGEST, row->digest);
+  if (row->sealed.data != NULL) trilha_sqlite_bind(s, SEALED, row->sealed);
 }
 
 static bool copy_text(trilha_text from, trilha_arena *arena, trilha_text *to) {
@@ -132,14 +135,14 @@ static bool copy_text(trilha_text from, trilha_arena *arena, trilha_text *to) {
 trilha_status trilha_sqlite_row_copy(const trilha_event_row *row, trilha_arena *arena, trilha_event_row *ret_row,
                                      trilha_error *err) {
   trilha_event_row out = *row;
-  bool copied = copy_text(row->tipo, arena, &out.tipo) && copy_text(row->versao_schema, arena, &out.versao_schema) &&
-                copy_text(row->origem, arena, &out.origem) && copy_text(row->payload, arena, &out.payload) &&
-                copy_text(row->tenant_id, arena, &out.tenant_id) &&
-                copy_text(row->company_id, arena, &out.company_id) &&
-                copy_text(row->aggregate_type, arena, &out.aggregate_type) &&
-                copy_text(row->aggregate_key, arena, &out.aggregate_key) &&
-                copy_text(row->traceparent, arena, &out.traceparent) &&
-                copy_text(row->tracestate, arena, &out.tracestate) && copy_text(row->digest, arena, &out.digest);
+  bool copied =
+      copy_text(row->tipo, arena, &out.tipo) && copy_text(row->versao_schema, arena, &out.versao_schema) &&
+      copy_text(row->origem, arena, &out.origem) && copy_text(row->payload, arena, &out.payload) &&
+      copy_text(row->tenant_id, arena, &out.tenant_id) && copy_text(row->company_id, arena, &out.company_id) &&
+      copy_text(row->aggregate_type, arena, &out.aggregate_type) &&
+      copy_text(row->aggregate_key, arena, &out.aggregate_key) &&
+      copy_text(row->traceparent, arena, &out.traceparent) && copy_text(row->tracestate, arena, &out.tracestate) &&
+      copy_text(row->digest, arena, &out.digest) && copy_text(row->sealed, arena, &out.sealed);
   if (!copied) return trilha_error_no_memory(err);
   *ret_row = out;
   return TRILHA_OK;
@@ -175,6 +178,7 @@ static trilha_status read_texts(sqlite3_stmt *s, trilha_arena *arena, trilha_eve
       {TRACEPARENT, &row->traceparent},
       {TRACESTATE, &row->tracestate},
       {DIGEST, &row->digest},
+      {SEALED, &row->sealed},
   };
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
     trilha_status status = trilha_sqlite_column_utf8(s, texts[i].column, arena, texts[i].text, err);
