@@ -365,8 +365,13 @@ trilha_status trilha_config_load(const trilha_config_sources *sources, trilha_co
   return status;
 }
 
+trilha_config *trilha_config_retain(trilha_config *config) {
+  config->more_owners++;
+  return config;
+}
+
 void trilha_config_free(trilha_config *config) {
-  if (config == NULL) return;
+  if (config == NULL || config->more_owners-- > 0) return;
   trilha_arena_done(&config->arena);
   free(config);
 }

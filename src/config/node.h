@@ -17,6 +17,9 @@ struct trilha_config_node {
   const char *opens;        /* the schema's "opens": "file", "secret" or "program"; NULL: names no file */
 };
 
+/* Adds an owner, who must call trilha_config_free() too. All owners must be on one thread. */
+trilha_config *trilha_config_retain(trilha_config *config);
+
 /* The whole file; NULL: there is none. */
 const trilha_config_node *trilha_config_root(const trilha_config *config);
 /* The value of a top-level key; NULL: the file does not have it. */

@@ -232,6 +232,8 @@ void trilha_metrics_write(trilha_serve *serve, trilha_buffer *out) {
   trilha_buffer_add_char(out, '\n');
   write_store(serve, out);
   trilha_outboxes_write_metrics(serve->outboxes, out);
+  if (serve->extra.write_metrics != NULL) serve->extra.write_metrics(serve->extra.user, out);
+  if (serve->without_api) return;
   write_answers(serve, out);
   write_durations(serve, out);
   write_refusals(serve, out);

@@ -123,7 +123,7 @@ static void *watch(void *user) {
 /* --- beginning and ending ---------------------------------------------------------------------------------------- */
 
 static bool copy_sources(trilha_outboxes *all, const trilha_config_source *sources, size_t count) {
-  all->sources = calloc(count, sizeof *all->sources);
+  all->sources = calloc(count + 1, sizeof *all->sources);
   if (all->sources == NULL) return false;
   all->count = count;
   for (size_t i = 0; i < count; i++) {
@@ -137,7 +137,6 @@ static bool copy_sources(trilha_outboxes *all, const trilha_config_source *sourc
 trilha_status trilha_outboxes_start(const trilha_config *config, trilha_outboxes **ret_outboxes, trilha_error *err) {
   size_t count = 0;
   const trilha_config_source *sources = trilha_config_outboxes(config, &count);
-  if (count == 0) return TRILHA_OK;
   trilha_outboxes *all = calloc(1, sizeof *all);
   if (all == NULL) return trilha_error_no_memory(err);
   pthread_condattr_t attributes;
@@ -157,13 +156,15 @@ trilha_status trilha_outboxes_start(const trilha_config *config, trilha_outboxes
   return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the outboxes cannot be watched");
 }
 
-void trilha_outboxes_stop(trilha_outboxes *all) {
-  if (all == NULL) return;
+static void end_thread(trilha_outboxes *all) {
   pthread_mutex_lock(&all->mutex);
   all->ended = true;
   pthread_cond_broadcast(&all->changed);
   pthread_mutex_unlock(&all->mutex);
   if (all->runs) pthread_join(all->thread, NULL);
+}
+
+static void free_sources(trilha_outboxes *all) {
   for (size_t i = 0; i < all->count; i++) {
     watched *w = &all->sources[i];
     trilha_outbox_close(w->outbox);
@@ -173,6 +174,40 @@ void trilha_outboxes_stop(trilha_outboxes *all) {
     free(w->schema);
   }
   free(all->sources);
+}
+
+trilha_status trilha_outboxes_replace(trilha_outboxes *all, const trilha_config *config, trilha_error *err) {
+  size_t count = 0;
+  const trilha_config_source *sources = trilha_config_outboxes(config, &count);
+  bool same = count == all->count && all->runs;
+  for (size_t i = 0; same && i < count; i++)
+    same = trilha_text_is(sources[i].name, all->sources[i].name) &&
+           trilha_text_is(sources[i].store, all->sources[i].url) &&
+           trilha_text_equal(sources[i].schema, trilha_text_of(all->sources[i].schema));
+  if (same) return TRILHA_OK;
+  trilha_outboxes fresh = {0};
+  if (!copy_sources(&fresh, sources, count)) {
+    free_sources(&fresh);
+    return trilha_error_no_memory(err);
+  }
+  end_thread(all);
+  pthread_mutex_lock(&all->mutex);
+  trilha_outboxes old = {.sources = all->sources, .count = all->count};
+  all->sources = fresh.sources;
+  all->count = count;
+  all->ended = false;
+  pthread_mutex_unlock(&all->mutex);
+  free_sources(&old);
+  int failed = pthread_create(&all->thread, NULL, watch, all);
+  all->runs = failed == 0;
+  if (failed == 0) return TRILHA_OK;
+  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the outboxes cannot be watched");
+}
+
+void trilha_outboxes_stop(trilha_outboxes *all) {
+  if (all == NULL) return;
+  end_thread(all);
+  free_sources(all);
   pthread_cond_destroy(&all->changed);
   pthread_mutex_destroy(&all->mutex);
   free(all);

@@ -9,15 +9,25 @@
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
 
+static trilha_status rules_new(const trilha_serve *serve, const trilha_config *config, trilha_gate_rules **ret_rules,
+                               trilha_error *err) {
+  if (!serve->without_api) return trilha_gate_rules_new(config, ret_rules, err);
+  *ret_rules = calloc(1, sizeof **ret_rules);
+  if (*ret_rules == NULL) return trilha_error_no_memory(err);
+  size_t count = 0;
+  const trilha_text *networks = trilha_config_list(config, TRILHA_SETTING_STATUS_ALLOW, &count);
+  return trilha_networks_new(networks, count, &(*ret_rules)->status_allow, err);
+}
+
 static trilha_status gate_start(trilha_serve *serve, const trilha_config *config, trilha_error *err) {
   pthread_rwlock_init(&serve->gate.lock, NULL);
-  trilha_status status = trilha_gate_rules_new(config, &serve->gate.rules, err);
+  trilha_status status = rules_new(serve, config, &serve->gate.rules, err);
   if (status == TRILHA_OK)
     status = trilha_rate_new(trilha_config_number(config, TRILHA_SETTING_API_REQUESTS_PER_MINUTE),
                              trilha_config_number(config, TRILHA_SETTING_API_BURST), &serve->gate.requests, err);
   if (status == TRILHA_OK) status = trilha_rate_new(1, 1, &serve->gate.reprocesses, err);
   trilha_text url = trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_URL);
-  if (status == TRILHA_OK && url.data != NULL)
+  if (status == TRILHA_OK && url.data != NULL && !serve->without_api)
     status = trilha_jwks_start(url, trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_CA),
                                serve->gate.rules->token.algorithms, &serve->diagnostics, &serve->gate.jwks, err);
   return status;
@@ -56,15 +66,15 @@ static trilha_status listen_on(trilha_serve *serve, const trilha_config *config,
   second.port = (unsigned)trilha_config_number(config, TRILHA_SETTING_STATUS_PORT);
   second.handler = trilha_serve_status_handle;
   second.workers = 2; /* nothing there waits for the store */
-  trilha_status status = start_api(serve, config, &api, err);
+  trilha_status status = serve->without_api ? TRILHA_OK : start_api(serve, config, &api, err);
   return status == TRILHA_OK ? trilha_http_start(&second, &serve->status, err) : status;
 }
 
 static void say_started(trilha_serve *serve) {
   trilha_fields fields = {0};
-  trilha_fields_i64(&fields, "api_port", trilha_http_port(serve->api));
+  if (!serve->without_api) trilha_fields_i64(&fields, "api_port", trilha_http_port(serve->api));
   trilha_fields_i64(&fields, "status_port", trilha_http_port(serve->status));
-  trilha_fields_i64(&fields, "keys", (int64_t)trilha_keys_count(serve->gate.rules->keys));
+  if (!serve->without_api) trilha_fields_i64(&fields, "keys", (int64_t)trilha_keys_count(serve->gate.rules->keys));
   trilha_emit(&serve->diagnostics, TRILHA_INFO, "serve.started", "the server listens", &fields);
 }
 
@@ -75,6 +85,8 @@ trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_ser
   unsigned workers = (unsigned)trilha_config_number(config, TRILHA_SETTING_LIMITS_WORKERS);
   serve->handle = options->handle;
   serve->diagnostics = options->diagnostics;
+  serve->without_api = options->without_api;
+  serve->extra = options->extra;
   serve->started_us = trilha_clock_wall_us();
   serve->stop_ms = trilha_config_number(config, TRILHA_SETTING_LIMITS_STOP_MS);
   serve->alert_at = trilha_config_number(config, TRILHA_SETTING_DEAD_LETTERS_ALERT_AT);
@@ -86,13 +98,15 @@ trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_ser
   if (status == TRILHA_OK) status = trilha_outboxes_start(config, &serve->outboxes, err);
   if (status == TRILHA_OK)
     status = trilha_alerts_start(&serve->sample, serve->outboxes, config, &serve->diagnostics, &serve->alerts, err);
-  if (status == TRILHA_OK) status = trilha_sources_new(config, workers, &serve->sources, err);
+  trilha_sources *sources = NULL;
+  if (status == TRILHA_OK) status = trilha_sources_new(config, workers, &sources, err);
+  serve->sources = sources;
   if (status == TRILHA_OK) status = listen_on(serve, config, err);
   if (status != TRILHA_OK) {
     trilha_serve_stop(serve);
     return status;
   }
-  trilha_gate_report(&serve->gate, &serve->diagnostics);
+  if (!serve->without_api) trilha_gate_report(&serve->gate, &serve->diagnostics);
   say_started(serve);
   *ret_serve = serve;
   return TRILHA_OK;
@@ -104,13 +118,16 @@ trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_ser
 /* What a reload brings in: all of it is ready before anything of it takes effect. */
 typedef struct renewal {
   trilha_gate_rules *rules;
+  trilha_sources *sources;
   trilha_http_engine *engine; /* NULL: the certificate is the same */
 } renewal;
 
 static trilha_status renewal_prepare(trilha_serve *serve, const trilha_config *config, renewal *r, trilha_error *err) {
   trilha_certificate_files files;
-  trilha_status status = trilha_gate_rules_new(config, &r->rules, err);
-  if (status != TRILHA_OK) return status;
+  trilha_status status = rules_new(serve, config, &r->rules, err);
+  unsigned workers = (unsigned)trilha_config_number(config, TRILHA_SETTING_LIMITS_WORKERS);
+  if (status == TRILHA_OK) status = trilha_sources_new(config, workers, &r->sources, err);
+  if (status != TRILHA_OK || serve->without_api) return status;
   status = trilha_certificate_read(config, &files, err);
   bool had = trilha_http_certificate_expires_s(serve->api) != 0;
   if (status == TRILHA_OK && had != (files.pair.chain != NULL))
@@ -127,17 +144,18 @@ static void renewal_use(trilha_serve *serve, renewal *r) {
   serve->gate.rules = r->rules;
   pthread_rwlock_unlock(&serve->gate.lock);
   r->rules = old;
+  serve->sources = trilha_sources_succeed(serve->sources, r->sources);
+  r->sources = NULL;
   trilha_fields fields = {0};
   trilha_fields_string(&fields, "certificate", r->engine == NULL ? "same" : "renewed");
   trilha_http_renewal_use(serve->api, r->engine);
   r->engine = NULL;
-  trilha_emit(&serve->diagnostics, TRILHA_INFO, "serve.reloaded",
-              "allowlists, keys, token rules, callbacks and the certificate were read anew", &fields);
+  trilha_emit(&serve->diagnostics, TRILHA_INFO, "serve.reloaded", "the configuration was reloaded", &fields);
 }
 
 trilha_status trilha_serve_reload(trilha_serve *serve, const trilha_config *config, trilha_text user,
                                   trilha_error *err) {
-  renewal fresh = {NULL, NULL};
+  renewal fresh = {0};
   trilha_error own = {0};
   if (err == NULL) err = &own;
   trilha_audit_entry entry = {.entity = TRILHA_TEXT("configuration"),
@@ -147,18 +165,19 @@ trilha_status trilha_serve_reload(trilha_serve *serve, const trilha_config *conf
                               .user = user};
   trilha_status status = renewal_prepare(serve, config, &fresh, err);
   if (status == TRILHA_OK) status = trilha_audit_write(serve->handle, &entry, err);
+  if (status == TRILHA_OK) status = trilha_outboxes_replace(serve->outboxes, config, err);
   if (status == TRILHA_OK) {
     renewal_use(serve, &fresh);
-    trilha_gate_report(&serve->gate, &serve->diagnostics);
+    if (!serve->without_api) trilha_gate_report(&serve->gate, &serve->diagnostics);
     trilha_jwks_refresh(serve->gate.jwks, serve->gate.rules->token.algorithms);
   } else {
     trilha_fields fields = {0};
     trilha_sample_heard(&serve->sample, err);
     trilha_fields_error(&fields, err);
-    trilha_emit(&serve->diagnostics, TRILHA_ERROR, "serve.reload_failed",
-                "the old allowlists, keys, rules, callbacks and certificate stay", &fields);
+    trilha_emit(&serve->diagnostics, TRILHA_ERROR, "serve.reload_failed", "the old configuration stays", &fields);
   }
   trilha_http_renewal_abandon(fresh.engine);
+  trilha_sources_free(fresh.sources);
   trilha_gate_rules_free(fresh.rules);
   return status;
 }

@@ -19,19 +19,28 @@ enum {
 
 typedef struct trilha_serve trilha_serve;
 
+/* Additions to the second listener's answers. Both may be NULL, and are called on its threads. */
+typedef struct trilha_serve_extra {
+  void (*write_metrics)(void *user, trilha_buffer *out);
+  void (*write_status)(void *user, trilha_buffer *out); /* members of /statusz, each after a comma */
+  void *user;
+} trilha_serve_extra;
+
 typedef struct trilha_serve_options {
   trilha *handle;              /* outlives the server */
   const trilha_config *config; /* borrowed for the call */
   trilha_diagnostics diagnostics;
+  bool without_api; /* only health, metrics and alerts; no keys are needed */
+  trilha_serve_extra extra;
 } trilha_serve_options;
 
 /* Listens on both addresses when it returns. INVALID: a setting cannot be used (ACCESS_KEYS_MISSING: there are no keys,
  * and the API is closed by default; NETWORK_INVALID; KEY_INVALID…); IO (LISTEN_FAILED). */
 trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_serve **ret_serve,
                                  trilha_error *err) TRILHA_MUST_USE;
-/* Takes over allowlists, trusted proxies, keys, token rules, callbacks and the certificate. What is wrong changes
- * nothing: all of it or none. Other settings need a restart. Writes an audit entry (trilha.configuration.reloaded)
- * before it takes effect. */
+/* Takes over allowlists, trusted proxies, keys, token rules, sources, callbacks and the certificate. What is wrong
+ * changes nothing: all of it or none. Other settings need a restart. Writes an audit entry
+ * (trilha.configuration.reloaded) before it takes effect. */
 trilha_status trilha_serve_reload(trilha_serve *serve, const trilha_config *config, trilha_text user,
                                   trilha_error *err) TRILHA_MUST_USE;
 unsigned trilha_serve_api_port(const trilha_serve *serve);

@@ -122,9 +122,11 @@ void trilha_sample_heard_of_source(trilha_sample *sample, const trilha_error *er
  */
 
 typedef struct trilha_outboxes trilha_outboxes;
-/* *ret_outboxes stays NULL when none is registered. */
 trilha_status trilha_outboxes_start(const trilha_config *config, trilha_outboxes **ret_outboxes,
                                     trilha_error *err) TRILHA_MUST_USE;
+/* Watches the configuration's sources from now on, if they differ. */
+trilha_status trilha_outboxes_replace(trilha_outboxes *outboxes, const trilha_config *config,
+                                      trilha_error *err) TRILHA_MUST_USE;
 void trilha_outboxes_stop(trilha_outboxes *outboxes);
 /* All of them together, as they were last looked at. */
 typedef struct trilha_outboxes_standing {
@@ -158,6 +160,8 @@ void trilha_alerts_stop(trilha_alerts *alerts);
 typedef struct trilha_sources trilha_sources;
 trilha_status trilha_sources_new(const trilha_config *config, unsigned workers, trilha_sources **ret_sources,
                                  trilha_error *err) TRILHA_MUST_USE;
+/* Returns the one to use from now on, which owns the other: requests under way may still use `take_old`. */
+trilha_sources *trilha_sources_succeed(trilha_sources *take_old, trilha_sources *take_new);
 void trilha_sources_free(trilha_sources *sources);
 /* In the order of the configuration; NULL behind the last. */
 const trilha_config_source *trilha_sources_at(const trilha_sources *sources, size_t i);
@@ -228,8 +232,10 @@ struct trilha_serve {
   trilha_gate gate;
   trilha_sample sample;
   trilha_alerts *alerts;
-  trilha_outboxes *outboxes; /* NULL: none is registered */
-  trilha_sources *sources;
+  trilha_outboxes *outboxes;
+  _Atomic(trilha_sources *) sources; /* a reload may replace it: read it once for a request */
+  trilha_serve_extra extra;
+  bool without_api; /* `api` is then NULL */
   trilha_counters counters;
   trilha_error_map *errors; /* codes to statuses */
   trilha_http_server *api, *status;

@@ -21,6 +21,8 @@ struct trilha_sources {
   unsigned most;         /* taken at once, of all sources */
   pthread_mutex_t mutex; /* taken, and what is idle */
   unsigned taken;
+  trilha_sources *predecessor; /* replaced by a reload */
+  bool replaced;               /* keeps no idle outboxes */
 };
 
 static bool copy(trilha_arena *arena, trilha_text *text) {
@@ -64,8 +66,37 @@ trilha_status trilha_sources_new(const trilha_config *config, unsigned workers, 
   return TRILHA_OK;
 }
 
+static bool is_same(const trilha_config_source *a, const trilha_config_source *b) {
+  bool same = trilha_text_equal(a->name, b->name) && trilha_text_equal(a->store, b->store) &&
+              trilha_text_equal(a->schema, b->schema) && a->destination_count == b->destination_count;
+  for (size_t i = 0; same && i < a->destination_count; i++)
+    same = trilha_text_equal(a->destinations[i], b->destinations[i]);
+  int64_t ours = 0, theirs = 0;
+  for (size_t i = 0; same && trilha_config_source_number(a, i, &ours) != NULL; i++)
+    same = trilha_config_source_number(b, i, &theirs) != NULL && ours == theirs;
+  return same;
+}
+
+trilha_sources *trilha_sources_succeed(trilha_sources *take_old, trilha_sources *take_new) {
+  bool same = take_old->count == take_new->count;
+  for (size_t i = 0; same && i < take_old->count; i++)
+    same = is_same(&take_old->items[i].source, &take_new->items[i].source);
+  if (same) {
+    trilha_sources_free(take_new);
+    return take_old;
+  }
+  pthread_mutex_lock(&take_old->mutex);
+  take_old->replaced = true;
+  for (served *s = take_old->items; s < take_old->items + take_old->count; s++)
+    while (s->idle_count > 0) trilha_outbox_close(s->idle[--s->idle_count]);
+  pthread_mutex_unlock(&take_old->mutex);
+  take_new->predecessor = take_old;
+  return take_new;
+}
+
 void trilha_sources_free(trilha_sources *all) {
   if (all == NULL) return;
+  trilha_sources_free(all->predecessor);
   for (size_t i = 0; i < all->count; i++)
     for (size_t k = 0; k < all->items[i].idle_count; k++) trilha_outbox_close(all->items[i].idle[k]);
   free(all->items);
@@ -131,7 +162,7 @@ void trilha_sources_give(trilha_sources *all, trilha_text name, trilha_outbox *o
   served *s = find(all, name);
   pthread_mutex_lock(&all->mutex);
   all->taken--;
-  if (outbox != NULL && s->idle_count < TRILHA_SERVE_OUTBOXES_IDLE_MAX) {
+  if (outbox != NULL && !all->replaced && s->idle_count < TRILHA_SERVE_OUTBOXES_IDLE_MAX) {
     s->idle[s->idle_count++] = outbox;
     outbox = NULL;
   }

@@ -59,6 +59,7 @@ void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
   }
   pthread_mutex_unlock(&sample->mutex);
   trilha_outboxes_write_status(serve->outboxes, out);
+  if (serve->extra.write_status != NULL) serve->extra.write_status(serve->extra.user, out);
   trilha_buffer_add_string(out, "}\n");
 }
 

@@ -35,7 +35,7 @@ static trilha_status never_sent(void *user, const trilha_envelope *envelope, tri
   return trilha_error_set(error, TRILHA_INTERNAL, "NEVER_SENT", "a relay that is only checked sends nothing");
 }
 
-static trilha_status check_delivery(const trilha_config_source *source, trilha_error *error) {
+trilha_status trilha_source_check_delivery(const trilha_config_source *source, trilha_error *error) {
   const trilha_transport transport = {TRILHA_TEXT("none"), never_sent, NULL, .guarantee = TRILHA_GUARANTEE_DURABLE};
   trilha_relay_options options = {.transports = &transport, .transport_count = 1};
   trilha_relay *relay = NULL;
@@ -65,7 +65,7 @@ static void tell_window(const trilha_source_check *c, const char *check, trilha_
 
 static void check_windows(const trilha_source_check *c) {
   trilha_error error = {0};
-  trilha_status status = check_delivery(c->source, &error);
+  trilha_status status = trilha_source_check_delivery(c->source, &error);
   tell_window(c, "delivery windows", status, &error);
   error = (trilha_error){0};
   status = trilha_source_check_retention(c->source, &error);
@@ -128,10 +128,10 @@ typedef struct sought {
   uint64_t found; /* a bit for each destination */
 } sought;
 
-static trilha_status note_destination(void *user, const trilha_outbox_standing *standing) {
+static trilha_status note_destination(void *user, trilha_text pattern, trilha_text destination) {
   sought *s = user;
   for (size_t i = 0; i < s->source->destination_count; i++)
-    if (trilha_text_equal(s->source->destinations[i], standing->destination)) s->found |= UINT64_C(1) << i;
+    if (trilha_text_equal(s->source->destinations[i], destination)) s->found |= UINT64_C(1) << i;
   return TRILHA_OK;
 }
 
@@ -141,7 +141,7 @@ static void check_destinations(const trilha_source_check *c, trilha_outbox *outb
   TRILHA_BUFFER_SCOPED text;
   trilha_buffer_init(&text, 0);
   if (c->source->destination_count == 0) return;
-  trilha_status status = trilha_outbox_status(outbox, note_destination, &s, &error);
+  trilha_status status = trilha_outbox_routes(outbox, note_destination, &s, &error);
   if (status != TRILHA_OK) trilha_buffer_add_string(&text, words_of(c, &error));
   for (size_t i = 0; status == TRILHA_OK && i < c->source->destination_count; i++) {
     if ((s.found >> i & 1) != 0) continue;

@@ -14,6 +14,10 @@ foreach store : ['sqlite', 'postgresql']
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   test('serve outbox at once ' + store, python, args : [files('test_outbox_at_once.py'), exe_trilha], protocol : 'tap',
     suite : store == 'sqlite' ? ['serve', 'threads'] : serve_suites, depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+  test('serve service ' + store, python, args : [files('test_service.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
+    depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+  test('serve reload ' + store, python, args : [files('test_reload.py'), exe_trilha], protocol : 'tap',
+    suite : store == 'sqlite' ? ['serve', 'threads'] : serve_suites, depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve callback ' + store, python, args : [files('test_callback.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve field reports ' + store, python, args : [files('test_field_reports.py'), exe_trilha], protocol : 'tap', suite : serve_suites,

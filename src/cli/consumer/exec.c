@@ -77,14 +77,23 @@ static bool is_found(const char *program) {
   return false;
 }
 
+trilha_status trilha_cli_exec_find(const char *program, trilha_error *error) {
+  if (is_found(program)) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_IO, "COMMAND_FAILED", "cannot run %s: there is no such program", program);
+}
+
+char **trilha_cli_exec_argv(const char *const *words) {
+  size_t count = 0;
+  while (words[count] != NULL) count++;
+  char **argv = calloc(count + 1, sizeof *argv);
+  if (argv != NULL) memcpy(argv, words, count * sizeof *argv);
+  return argv;
+}
+
 int trilha_cli_exec_begin(trilha_cli_exec *exec) {
   trilha_error error = {0};
-  trilha_status status = TRILHA_OK;
-  if (!is_found(exec->argv[0]))
-    status =
-        trilha_error_set(&error, TRILHA_IO, "COMMAND_FAILED", "cannot run %s: there is no such program", exec->argv[0]);
-  else if (!exec->each)
-    status = trilha_cli_child_start(&exec->child, exec->argv, true, &error);
+  trilha_status status = trilha_cli_exec_find(exec->argv[0], &error);
+  if (status == TRILHA_OK && !exec->each) status = trilha_cli_child_start(&exec->child, exec->argv, true, &error);
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(exec->cli, &error);
 }
 

@@ -24,6 +24,10 @@ typedef struct trilha_cli_exec {
 int trilha_cli_exec_init(trilha_cli_exec *exec, trilha_cli *cli, const trilha_cli_args *args);
 /* Starts the long-lived child, or looks whether the command can be found, before any event depends on it. */
 int trilha_cli_exec_begin(trilha_cli_exec *exec);
+/* IO (COMMAND_FAILED) unless the program exists, by its path or on PATH. */
+trilha_status trilha_cli_exec_find(const char *program, trilha_error *error) TRILHA_MUST_USE;
+/* A copy of a NULL-ended list that borrows its words; free it with free(). NULL: out of memory. */
+char **trilha_cli_exec_argv(const char *const *words);
 /* Lets the child end. */
 void trilha_cli_exec_done(trilha_cli_exec *exec);
 

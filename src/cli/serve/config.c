@@ -11,6 +11,7 @@
 #include "cli/core/pem_files.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
+#include "cli/service/check.h"
 #include "config/yaml.h"
 
 #define CONFIG_BYTES_MAX ((size_t)1 << 20)
@@ -67,6 +68,8 @@ int trilha_cli_load_config(trilha_cli *cli, const trilha_cli_args *args, trilha_
   trilha_text *names = NULL;
   if ((cli->verb->shared & TRILHA_CLI_WHOLE_CONFIG) != 0) {
     sources.flags[TRILHA_SETTING_STORE] = trilha_cli_value(args, "store");
+    sources.flags[TRILHA_SETTING_SERVE_ONLY] = trilha_cli_value(args, "only");
+    sources.flags[TRILHA_SETTING_SERVE_SKIP] = trilha_cli_value(args, "skip");
   } else {
     sources.part = "sources";
     sources.source_names = names = trilha_cli_values(args, "source", &sources.source_name_count);
@@ -188,9 +191,24 @@ void trilha_cli_come_to_rest(void) {
 #endif
 }
 
+static void on_checked(void *user, const char *subject, const char *path, const trilha_error *problem) {
+  trilha_cli *cli = user;
+  if (problem == NULL) return;
+  TRILHA_BUFFER_SCOPED where = {0};
+  trilha_buffer_add_format(&where, "%s:", subject);
+  const trilha_config_problem p = {cli->config_path == NULL ? "environment" : cli->config_path, 0, 0,
+                                   cli->json ? trilha_text_of(subject) : trilha_buffer_text(&where),
+                                   trilha_text_of(problem->text)};
+  (cli->json ? on_problem_json : on_problem)(cli, &p);
+}
+
 static int trilha_cli_run_config_check(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_config *config = NULL;
   int status = trilha_cli_load_config(cli, args, &config);
+  /* A part would only repeat the problem of a file that it names. */
+  if (status == TRILHA_EXIT_OK && !trilha_cli_has(args, "no-files") &&
+      (trilha_check_files(config, on_checked, cli) > 0 || trilha_check_parts(cli, config, on_checked, cli) > 0))
+    status = TRILHA_EXIT_REFUSED;
   trilha_config_free(config);
   if (status != TRILHA_EXIT_OK || cli->json) return status;
   trilha_cli_tell(cli, SAY_CONFIG_FINE);
@@ -248,19 +266,22 @@ static const trilha_cli_option config_options[] = {
     TRILHA_CLI_OPTIONS_END,
 };
 
+static const trilha_cli_option check_options[] = {
+    CONFIG_OPTION,
+    {"no-files", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"check only the text, for a machine without the secrets and programs", "verificar só o texto, numa máquina sem os segredos e programas"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
 const trilha_cli_verb trilha_cli_verb_config_check =
   {.noun = "config",
    .name = "check",
    .summary = {"validate the configuration", "a configuração está certa?"},
-   .explains = {"Reads the configuration as 'trilha serve' would and lists everything that is wrong, with line and "
-                "column; values are never quoted. Exit status 3 when something is wrong. Files, programs and outboxes "
-                "that it names are not looked at: 'trilha source check' does so for the outboxes.",
-                "Lê a configuração como 'trilha serve' leria e lista tudo o que está errado, com linha e coluna; "
-                "valores nunca são citados. Código de saída 3 quando algo está errado. Arquivos, programas e outboxes "
-                "que ela nomeia não são olhados: 'trilha source check' o faz com os outboxes."},
+   .explains = {"Reads the configuration as 'trilha serve' would and lists everything that is wrong, with line and column. It then opens the files that the configuration names, looks up its programs and validates each part. Secrets are never quoted. Exit status 3 when something is wrong. It connects to nothing: 'trilha source check' tests the outboxes.",
+                "Lê a configuração como 'trilha serve' leria e lista tudo o que está errado, com linha e coluna. Depois abre os arquivos que ela nomeia, procura seus programas e valida cada parte. Segredos nunca são citados. Código de saída 3 quando algo está errado. Não se conecta a nada: 'trilha source check' testa os outboxes."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_WHOLE_CONFIG,
-   .options = config_options,
+   .options = check_options,
    .examples = {{"trilha config check --config /etc/trilha/trilha.yaml", {"before a restart", "antes de reiniciar"}}},
    .run = trilha_cli_run_config_check};
 

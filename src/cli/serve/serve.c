@@ -1,6 +1,4 @@
-/* cli/serve/serve: `trilha serve`: the operators' side as a service. */
-#include "serve/serve.h"
-
+/* cli/serve/serve: `trilha serve`: its log, its signals and its main loop. */
 #include <errno.h>
 #include <limits.h>
 #include <poll.h>
@@ -15,6 +13,7 @@
 #include "cli/serve/notify.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
+#include "cli/service/service.h"
 #include "json/json.h"
 
 /* --- diagnostics: one JSON object a line ------------------------------------------------------------------------ */
@@ -92,81 +91,80 @@ static int signals_open(void) {
   return signalfd(-1, &set, SFD_CLOEXEC);
 }
 
-static void reload(trilha_cli *cli, const trilha_cli_args *args, trilha_serve *serve) {
+static void reload(trilha_cli *cli, const trilha_cli_args *args, trilha_service *service) {
   trilha_config *config = NULL;
-  char login[64];
-  trilha_error error = {0};
   trilha_cli_notify("RELOADING=1");
-  if (trilha_cli_load_config(cli, args, &config) == TRILHA_EXIT_OK)
-    (void)!trilha_serve_reload(serve, config, trilha_cli_user(login, sizeof login), &error); /* it says what is wrong */
+  (void)trilha_cli_load_config(cli, args, &config); /* it reports what is wrong, and leaves NULL */
+  trilha_cli_flush(&cli->err);
+  trilha_service_reload(service, config);
   trilha_config_free(config);
   trilha_cli_come_to_rest();
-  trilha_cli_flush(&cli->err);
   trilha_cli_notify("READY=1");
 }
 
-static void run_until_stopped(trilha_cli *cli, const trilha_cli_args *args, trilha_serve *serve, int signals) {
-  int watchdog_ms = trilha_cli_watchdog_ms();
-  for (;;) {
-    struct pollfd p = {.fd = signals, .events = POLLIN};
-    struct signalfd_siginfo info;
-    int ready = poll(&p, 1, watchdog_ms);
-    if (ready < 0 && errno != EINTR) return;
-    if (watchdog_ms > 0) trilha_cli_notify("WATCHDOG=1");
-    if (ready <= 0 || read(signals, &info, sizeof info) != sizeof info) continue;
-    if (info.ssi_signo != SIGHUP) return;
-    reload(cli, args, serve);
-  }
-}
-
-/* --- the verb
- * --------------------------------------------------------------------------------------------------------- */
-
-static int serve_store(trilha_cli *cli, const trilha_cli_args *args, const trilha_config *config, trilha *handle,
-                       json_log *log, int signals) {
-  trilha_serve *serve = NULL;
+static int listen_and_announce(trilha_cli *cli, const trilha_cli_args *args, trilha_service *service) {
   trilha_error error = {0};
-  trilha_serve_options options = {.handle = handle, .config = config, .diagnostics = {.emit = emit_json, .user = log}};
-  if (trilha_serve_start(&options, &serve, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
-  trilha_cli_tell(cli, SAY_SERVING, trilha_config_text(config, TRILHA_SETTING_API_ADDRESS).data,
-                  trilha_serve_api_port(serve), trilha_config_text(config, TRILHA_SETTING_STATUS_ADDRESS).data,
-                  trilha_serve_status_port(serve));
+  if (trilha_service_listen(service, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
+  if (service->server == NULL) return TRILHA_EXIT_OK;
+  const char *status_address = trilha_config_text(service->config, TRILHA_SETTING_STATUS_ADDRESS).data;
+  if (service->runs_api)
+    trilha_cli_tell(cli, SAY_SERVING, trilha_config_text(service->config, TRILHA_SETTING_API_ADDRESS).data,
+                    trilha_serve_api_port(service->server), status_address, trilha_serve_status_port(service->server));
+  else
+    trilha_cli_tell(cli, SAY_SERVING_WITHOUT_API, status_address, trilha_serve_status_port(service->server));
   trilha_cli_puts(&cli->out, "\n");
   if (trilha_cli_has(args, "dev")) (void)trilha_cli_show_error_codes(cli); /* it told what stopped it */
   trilha_cli_come_to_rest();
   trilha_cli_flush(&cli->out);
-  trilha_cli_notify("READY=1");
-  run_until_stopped(cli, args, serve, signals);
-  trilha_cli_notify("STOPPING=1");
-  trilha_cli_say(cli, SAY_SERVE_STOPPING);
-  trilha_cli_flush(&cli->err);
-  trilha_serve_stop(serve);
   return TRILHA_EXIT_OK;
 }
 
-static int trilha_cli_run_serve(trilha_cli *cli, const trilha_cli_args *args) {
+static int run_until_stopped(trilha_cli *cli, const trilha_cli_args *args, trilha_service *service, int signals) {
+  int watchdog_ms = trilha_cli_watchdog_ms(), status = TRILHA_EXIT_OK;
+  while (status == TRILHA_EXIT_OK) {
+    struct pollfd p = {.fd = signals, .events = POLLIN};
+    struct signalfd_siginfo info;
+    bool retries = service->server == NULL && (watchdog_ms < 0 || watchdog_ms > TRILHA_PART_RESTART_MS_MIN);
+    int ready = poll(&p, 1, retries ? TRILHA_PART_RESTART_MS_MIN : watchdog_ms);
+    if (ready < 0 && errno != EINTR) break;
+    if (watchdog_ms > 0) trilha_cli_notify("WATCHDOG=1");
+    if (ready == 0 && service->server == NULL) status = listen_and_announce(cli, args, service);
+    if (ready <= 0 || read(signals, &info, sizeof info) != sizeof info) continue;
+    if (info.ssi_signo != SIGHUP) break;
+    reload(cli, args, service);
+  }
+  return status;
+}
+
+/* --- the subcommand ---------------------------------------------------------------------------------------------- */
+
+static int run_service(trilha_cli *cli, const trilha_cli_args *args, trilha_service *service, int signals) {
   trilha_config *config = NULL;
-  trilha *handle = NULL;
   trilha_error error = {0};
+  int status = trilha_cli_load_config(cli, args, &config);
+  if (status != TRILHA_EXIT_OK) return status;
+  if (trilha_service_start(service, config, &error) != TRILHA_OK) {
+    status = trilha_cli_fail(cli, &error);
+    return error.status == TRILHA_USAGE || service->supervisor == NULL ? status : TRILHA_EXIT_UNAVAILABLE;
+  }
+  status = listen_and_announce(cli, args, service);
+  if (status != TRILHA_EXIT_OK) return status;
+  trilha_cli_notify("READY=1");
+  status = run_until_stopped(cli, args, service, signals);
+  trilha_cli_notify("STOPPING=1");
+  trilha_cli_say(cli, SAY_SERVE_STOPPING);
+  trilha_cli_flush(&cli->err);
+  return status;
+}
+
+static int trilha_cli_run_serve(trilha_cli *cli, const trilha_cli_args *args) {
   int signals = signals_open();
   json_log log = {.fd = cli->err.fd, .verbose = cli->verbose};
   pthread_mutex_init(&log.mutex, NULL);
-  int status = trilha_cli_load_config(cli, args, &config);
-  if (status != TRILHA_EXIT_OK) {
-    close(signals);
-    return status;
-  }
-  trilha_options options = {.store_url = trilha_config_text(config, TRILHA_SETTING_STORE).data,
-                            .diagnostics = {.emit = emit_json, .user = &log}};
-  trilha_status opened = trilha_open(&options, &handle, &error);
-  if (opened == TRILHA_OK) {
-    status = serve_store(cli, args, config, handle, &log, signals);
-    trilha_close(handle);
-  } else {
-    status = trilha_cli_fail(cli, &error);
-    if (opened != TRILHA_USAGE) status = TRILHA_EXIT_UNAVAILABLE;
-  }
-  trilha_config_free(config);
+  trilha_cli_user(cli->user, sizeof cli->user);
+  trilha_service service = {.cli = cli, .diagnostics = {.emit = emit_json, .user = &log}};
+  int status = run_service(cli, args, &service, signals);
+  trilha_service_done(&service);
   close(signals);
   return status;
 }
@@ -174,6 +172,10 @@ static int trilha_cli_run_serve(trilha_cli *cli, const trilha_cli_args *args) {
 /* clang-format off */
 static const trilha_cli_option serve_options[] = {
     CONFIG_OPTION,
+    {"only", 0, TRILHA_CLI_TEXT, false, 0, "PARTS",
+     {"run only these parts, separated by commas, such as api,worker/billing", "executar só estas partes, separadas por vírgulas, como api,worker/billing"}},
+    {"skip", 0, TRILHA_CLI_TEXT, false, 0, "PARTS",
+     {"do not run these parts, such as purge,consumer", "não executar estas partes, como purge,consumer"}},
     {"dev",
      0,
      TRILHA_CLI_FLAG,
@@ -187,19 +189,14 @@ static const trilha_cli_option serve_options[] = {
 
 const trilha_cli_verb trilha_cli_verb_serve =
   {.name = "serve",
-   .summary = {"the operators' API, health and metrics", "a API dos operadores, saúde e métricas"},
-   .explains = {"Runs the HTTP API for operators and, on a second listener, /livez, /readyz, /metrics and /statusz. Both listen on loopback by default. A request needs an allowed address and a bearer token (JWT); the API does not start without keys. No route publishes. SIGTERM waits for running requests, and SIGHUP reloads allowlists, keys, token rules and the certificate. Diagnostics are JSON lines on standard error. serve.alerts.command runs when an alert begins or ends; 'trilha config show' lists the settings.",
-                "Executa a API HTTP dos operadores (consultas ao registro, DLQ, tipos, consumidores, reprocessamento) "
-                "e, num segundo endereço, /livez, /readyz, /metrics e /statusz. Ambos escutam no loopback salvo ordem "
-                "em contrário. Ninguém entra sem um token (JWT) e um endereço permitido; sem chaves a API não inicia. "
-                "Nenhuma rota publica. SIGTERM deixa terminar os pedidos em andamento; SIGHUP lê de novo listas de "
-                "endereços, chaves e regras de token. Os diagnósticos são linhas JSON na saída de erros. O programa em "
-                "serve.alerts.command é avisado de entradas na DLQ, e das mortas de outboxes em 'sources'; "
-                "'trilha config show' lista as configurações."},
+   .summary = {"run everything that trilha.yaml declares", "executar tudo o que o trilha.yaml declara"},
+   .explains = {"Runs the parts that the configuration declares: setup/SOURCE (outbox and routes), worker/SOURCE/DESTINATION, consumer/COLONY, purge/SOURCE and api. A part that fails is restarted with backoff, and the others go on. Several instances share the work. A second listener answers /livez, /readyz, /metrics and /statusz. Both listen on loopback by default.\n\nAn API request needs an allowed address and a bearer token (JWT); the API does not start without keys. No route publishes.\n\nSIGHUP applies a changed file, or refuses it and keeps the old one. SIGTERM waits for running requests, sends and handlers. Diagnostics are JSON lines on standard error. serve.alerts.command runs when an alert begins or ends; 'trilha config show' lists the settings.",
+                "Executa as partes que a configuração declara: setup/FONTE (outbox e rotas), worker/FONTE/DESTINO, consumer/COLÔNIA, purge/FONTE e api. Uma parte que falha é reiniciada após uma pausa crescente, e as outras continuam. Várias instâncias dividem o trabalho. Um segundo endereço responde /livez, /readyz, /metrics e /statusz. Ambos escutam no loopback por padrão.\n\nUm pedido à API precisa de um endereço permitido e de um token (JWT); sem chaves a API não inicia. Nenhuma rota publica.\n\nSIGHUP aplica um arquivo alterado, ou o recusa e mantém o antigo. SIGTERM espera pedidos, envios e manipuladores em andamento. Os diagnósticos são linhas JSON na saída de erros. serve.alerts.command roda quando um alerta começa ou termina; 'trilha config show' lista as configurações."},
    .operands = "",
    .shared = TRILHA_CLI_WHOLE_CONFIG | TRILHA_CLI_STORE,
    .options = serve_options,
    .examples = {{"trilha serve --config /etc/trilha/trilha.yaml", {"as a service", "como serviço"}},
+                {"trilha serve --only worker", {"an instance that only delivers", "uma instância que só entrega"}},
                 {"trilha serve --dev", {"while writing a client", "ao escrever um cliente"}}},
    .run = trilha_cli_run_serve};
 /* clang-format on */

@@ -1,0 +1,192 @@
+/* cli/service/plan: asks each kind for its parts, and keeps those that this instance runs. */
+#include "cli/service/plan.h"
+
+#include <fnmatch.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "access/token.h"
+#include "base/error.h"
+#include "cli/core/telemetry.h"
+
+enum { FIELDS_MAX = 32 };
+
+static const char API[] = "api";
+
+/* --- what a part may call --------------------------------------------------------------------------------------- */
+
+static void emit_with_name(void *user, const trilha_diagnostic *diagnostic) {
+  const trilha_planned_part *planned = user;
+  if (planned->sink.emit == NULL) return;
+  trilha_field fields[FIELDS_MAX] = {{"part", trilha_text_of(planned->part.name), false}};
+  trilha_diagnostic named = *diagnostic;
+  named.fields = fields;
+  named.field_count = 1;
+  for (size_t i = 0; i < diagnostic->field_count && named.field_count < FIELDS_MAX; i++)
+    fields[named.field_count++] = diagnostic->fields[i];
+  planned->sink.emit(planned->sink.user, &named);
+}
+
+bool trilha_part_stopping(const trilha_part *part) {
+  return atomic_load(&((const trilha_planned_part *)part)->stopping);
+}
+
+trilha_status trilha_part_open_log(const trilha_part *part, trilha **ret_handle, trilha_error *error) {
+  const trilha_options options = {.store_url = trilha_config_text(part->config, TRILHA_SETTING_STORE).data,
+                                  .keyring = trilha_config_text(part->config, TRILHA_SETTING_KEYRING).data,
+                                  .user = part->user,
+                                  .diagnostics = part->diagnostics};
+  return trilha_cli_open_with_telemetry(&options, part->config, ret_handle, error);
+}
+
+trilha_outbox_options trilha_part_outbox(const trilha_part *part) {
+  return (trilha_outbox_options){
+      .url = part->spec.source->store.data, .schema = part->spec.source->schema.data, .diagnostics = part->diagnostics};
+}
+
+trilha_status trilha_planned_open(trilha_planned_part *planned, trilha_error *error) {
+  return planned->kind->open == NULL ? TRILHA_OK : planned->kind->open(&planned->part, error);
+}
+
+void trilha_planned_close(trilha_planned_part *planned) {
+  if (planned->kind->close != NULL && planned->part.state != NULL) planned->kind->close(&planned->part);
+  planned->part.state = NULL;
+}
+
+/* --- digests ---------------------------------------------------------------------------------------------------- */
+
+/* Chains `text` into the digest, so that no buffer has to collect secrets. */
+static void mix(unsigned char digest[TRILHA_SHA256_SIZE], trilha_text text) {
+  unsigned char pair[2 * TRILHA_SHA256_SIZE];
+  memcpy(pair, digest, TRILHA_SHA256_SIZE);
+  trilha_sha256(text.data == NULL ? TRILHA_TEXT("") : text, pair + TRILHA_SHA256_SIZE);
+  trilha_sha256((trilha_text){(const char *)pair, sizeof pair}, digest);
+}
+
+static void mix_file(unsigned char digest[TRILHA_SHA256_SIZE], const char *path) {
+  TRILHA_BUFFER_SCOPED content = {0};
+  bool is_private = false;
+  if (trilha_key_file_read(path, &content, &is_private, NULL) == TRILHA_OK) mix(digest, trilha_buffer_text(&content));
+  if (content.data != NULL) explicit_bzero(content.data, content.size);
+}
+
+static void mix_node(unsigned char digest[TRILHA_SHA256_SIZE], const trilha_config_node *node) {
+  if (node == NULL) return;
+  mix(digest, trilha_text_of(node->name));
+  mix(digest, trilha_text_of(node->text));
+  if (node->text != NULL && node->opens != NULL && strcmp(node->opens, "program") != 0) mix_file(digest, node->text);
+  for (size_t i = 0; i < node->count; i++) mix_node(digest, &node->children[i]);
+  mix(digest, TRILHA_TEXT("end"));
+}
+
+static void take_digest(trilha_planned_part *planned) {
+  const trilha_part *part = &planned->part;
+  mix_node(planned->digest, part->spec.settings);
+  if (part->spec.source != NULL) mix_node(planned->digest, trilha_config_source_node(part->config, part->spec.source));
+  mix_node(planned->digest, trilha_config_section(part->config, "telemetry"));
+  mix(planned->digest, trilha_config_text(part->config, TRILHA_SETTING_KEYRING));
+  mix(planned->digest, trilha_config_text(part->config, TRILHA_SETTING_SERVE_MIGRATE));
+}
+
+/* --- planning --------------------------------------------------------------------------------------------------- */
+
+trilha_status trilha_plan_add(trilha_plan *plan, const trilha_part_spec *spec, trilha_error *error) {
+  trilha_planned_part **parts = reallocarray(plan->parts, plan->count + 1, sizeof(trilha_planned_part *));
+  if (parts == NULL) return trilha_error_no_memory(error);
+  plan->parts = parts;
+  trilha_planned_part *planned = calloc(1, sizeof *planned);
+  if (planned == NULL) return trilha_error_no_memory(error);
+  parts[plan->count++] = planned;
+  planned->kind = plan->kind;
+  planned->sink = plan->sink;
+  trilha_part *part = &planned->part;
+  *part = (trilha_part){.spec = *spec,
+                        .config = plan->config,
+                        .diagnostics = {emit_with_name, planned},
+                        .user = plan->cli->user,
+                        .cli = plan->cli};
+  int size = snprintf(part->name, sizeof part->name, "%s/%s%s%s", plan->kind->name, spec->name,
+                      spec->detail == NULL ? "" : "/", spec->detail == NULL ? "" : spec->detail);
+  if (size < 0 || (size_t)size >= sizeof part->name)
+    return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "the name of a %s is longer than %zu bytes",
+                            plan->kind->name, sizeof part->name - 1);
+  for (size_t i = 0; i + 1 < plan->count; i++)
+    if (strcmp(parts[i]->part.name, part->name) == 0)
+      return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "%s is declared twice", part->name);
+  take_digest(planned);
+  return TRILHA_OK;
+}
+
+static bool matches(const char *pattern, const char *name) {
+  return fnmatch(pattern, name, FNM_LEADING_DIR) == 0;
+}
+
+static bool is_listed(const trilha_config *config, trilha_setting setting, const char *name) {
+  size_t count = 0;
+  const trilha_text *patterns = trilha_config_list(config, setting, &count);
+  for (size_t i = 0; i < count; i++)
+    if (matches(patterns[i].data, name)) return true;
+  return count == 0 && setting == TRILHA_SETTING_SERVE_ONLY;
+}
+
+static bool is_selected(const trilha_config *config, const char *name) {
+  return is_listed(config, TRILHA_SETTING_SERVE_ONLY, name) && !is_listed(config, TRILHA_SETTING_SERVE_SKIP, name);
+}
+
+/* A misspelt pattern would silently run a part that should be off, or the reverse. */
+static trilha_status check_patterns(const trilha_plan *plan, trilha_setting setting, trilha_error *error) {
+  size_t count = 0;
+  const trilha_text *patterns = trilha_config_list(plan->config, setting, &count);
+  for (size_t i = 0; i < count; i++) {
+    bool known = matches(patterns[i].data, API);
+    for (size_t k = 0; !known && trilha_part_kinds[k] != NULL; k++)
+      known = matches(patterns[i].data, trilha_part_kinds[k]->name);
+    for (size_t k = 0; !known && k < plan->count; k++) known = matches(patterns[i].data, plan->parts[k]->part.name);
+    if (known) continue;
+    TRILHA_BUFFER_SCOPED names = {0};
+    for (size_t k = 0; k < plan->count; k++) trilha_buffer_add_format(&names, ", %s", plan->parts[k]->part.name);
+    return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "%s: '%s' matches no part; the parts are %s%s",
+                            trilha_setting_name(setting), patterns[i].data, API, trilha_buffer_text(&names).data);
+  }
+  return TRILHA_OK;
+}
+
+/* A file that declares other parts may do without the API. */
+static bool configures_api(const trilha_config *config) {
+  size_t keys = 0, allowed = 0, count = 0;
+  trilha_config_list(config, TRILHA_SETTING_ACCESS_KEYS, &keys);
+  trilha_config_list(config, TRILHA_SETTING_API_ALLOW, &allowed);
+  const trilha_config_source *sources = trilha_config_outboxes(config, &count);
+  for (size_t i = 0; i < count; i++)
+    if (sources[i].callback_count > 0) return true;
+  return keys > 0 || allowed > 0 || trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_URL).data != NULL;
+}
+
+trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && trilha_part_kinds[i] != NULL; i++) {
+    plan->kind = trilha_part_kinds[i];
+    status = plan->kind->plan(plan, plan->config, error);
+  }
+  if (status == TRILHA_OK) status = check_patterns(plan, TRILHA_SETTING_SERVE_ONLY, error);
+  if (status == TRILHA_OK) status = check_patterns(plan, TRILHA_SETTING_SERVE_SKIP, error);
+  if (status != TRILHA_OK) return status;
+  plan->declares_parts = plan->count > 0;
+  plan->runs_api = is_selected(plan->config, API) && (!plan->declares_parts || configures_api(plan->config));
+  size_t kept = 0;
+  for (size_t i = 0; i < plan->count; i++) {
+    if (is_selected(plan->config, plan->parts[i]->part.name))
+      plan->parts[kept++] = plan->parts[i];
+    else
+      free(plan->parts[i]);
+  }
+  plan->count = kept;
+  return TRILHA_OK;
+}
+
+void trilha_plan_done(trilha_plan *plan) {
+  for (size_t i = 0; i < plan->count; i++) free(plan->parts[i]);
+  free((void *)plan->parts);
+  plan->parts = NULL;
+  plan->count = 0;
+}

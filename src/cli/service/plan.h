@@ -1,0 +1,41 @@
+/* cli/plan: the parts that a configuration declares for this instance. Room: cli. */
+#ifndef TRILHA_CLI_SERVICE_PLAN_H
+#define TRILHA_CLI_SERVICE_PLAN_H
+
+#include <stdatomic.h>
+
+#include "base/hash.h"
+#include "cli/service/part.h"
+
+typedef struct trilha_planned_part {
+  trilha_part part; /* first, so that a trilha_part leads here */
+  const trilha_part_kind *kind;
+  unsigned char digest[TRILHA_SHA256_SIZE]; /* of everything whose change restarts it */
+  trilha_diagnostics sink;
+  atomic_bool stopping;
+} trilha_planned_part;
+
+struct trilha_plan {
+  const trilha_cli *cli;
+  const trilha_config *config;
+  trilha_diagnostics sink;
+  const trilha_part_kind *kind; /* the one that is planning */
+  trilha_planned_part **parts;  /* set an entry to NULL to take it over; free it with free() */
+  size_t count;
+  bool declares_parts; /* including those that are switched off */
+  bool runs_api;
+};
+
+/* kinds.c. Ended by NULL. */
+extern const trilha_part_kind *const trilha_part_kinds[];
+extern const trilha_part_kind trilha_part_kind_setup;
+
+/* Set `cli`, `config` and `sink` first. Call trilha_plan_done() afterwards, also on failure. */
+trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) TRILHA_MUST_USE;
+void trilha_plan_done(trilha_plan *plan);
+
+/* Calls the kind's `open`. Call trilha_planned_close() afterwards, also on failure. */
+trilha_status trilha_planned_open(trilha_planned_part *planned, trilha_error *error) TRILHA_MUST_USE;
+void trilha_planned_close(trilha_planned_part *planned);
+
+#endif

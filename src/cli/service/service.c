@@ -1,0 +1,150 @@
+/* cli/service/service: the order in which the service starts, reloads and stops. */
+#include "cli/service/service.h"
+
+#include "base/diagnostics.h"
+#include "base/error.h"
+
+static void write_metrics(void *user, trilha_buffer *out) {
+  trilha_service *service = user;
+  trilha_supervisor_write_metrics(service->supervisor, out);
+  trilha_buffer_add_format(out,
+                           "# HELP trilha_reload_refused Whether the last reload was refused.\n"
+                           "# TYPE trilha_reload_refused gauge\ntrilha_reload_refused %d\n",
+                           atomic_load(&service->reload_refused) ? 1 : 0);
+}
+
+static void write_status(void *user, trilha_buffer *out) {
+  trilha_service *service = user;
+  trilha_supervisor_write_status(service->supervisor, out);
+  trilha_buffer_add_format(out, ",\"reload_refused\":%s", atomic_load(&service->reload_refused) ? "true" : "false");
+}
+
+/* --- starting --------------------------------------------------------------------------------------------------- */
+
+static trilha_status open_log(trilha_service *service, bool is_first_try, trilha_error *error) {
+  const trilha_options options = {.store_url = trilha_config_text(service->config, TRILHA_SETTING_STORE).data,
+                                  .user = service->cli->user,
+                                  .diagnostics = service->diagnostics};
+  bool migrates = trilha_text_is(trilha_config_text(service->config, TRILHA_SETTING_SERVE_MIGRATE), "true");
+  trilha_error own = {0};
+  trilha_status status = migrates ? trilha_migrate(&options, false, NULL, NULL, &own) : TRILHA_OK;
+  if (status == TRILHA_OK) status = trilha_open(&options, &service->handle, &own);
+  if (status == TRILHA_OK) return TRILHA_OK;
+  if (!service->declares_parts || (status != TRILHA_UNAVAILABLE && status != TRILHA_TIMEOUT))
+    return trilha_error_copy(error, &own);
+  trilha_fields fields = {0};
+  trilha_fields_error(&fields, &own);
+  if (is_first_try)
+    trilha_emit(&service->diagnostics, TRILHA_ERROR, "serve.log_unreachable",
+                "the event log is unreachable: the parts start now, and the listeners when it answers", &fields);
+  return TRILHA_OK;
+}
+
+trilha_status trilha_service_start(trilha_service *service, trilha_config *take_config, trilha_error *error) {
+  trilha_plan plan = {.cli = service->cli, .config = take_config, .sink = service->diagnostics};
+  service->config = take_config;
+  trilha_status status = trilha_plan_make(&plan, error);
+  service->runs_api = plan.runs_api;
+  service->declares_parts = plan.declares_parts;
+  if (status == TRILHA_OK) status = trilha_supervisor_new(&service->supervisor, error);
+  if (status == TRILHA_OK) status = open_log(service, true, error);
+  if (status == TRILHA_OK) {
+    trilha_supervisor_apply(service->supervisor, &plan, service->config);
+    /* Whoever sees the service ready may enqueue at once. */
+    trilha_supervisor_await_setup(service->supervisor);
+  }
+  trilha_plan_done(&plan);
+  return status;
+}
+
+trilha_status trilha_service_listen(trilha_service *service, trilha_error *error) {
+  trilha_status status = service->handle == NULL ? open_log(service, false, error) : TRILHA_OK;
+  if (service->handle == NULL) return status;
+  const trilha_serve_options options = {.handle = service->handle,
+                                        .config = service->config,
+                                        .diagnostics = service->diagnostics,
+                                        .without_api = !service->runs_api,
+                                        .extra = {write_metrics, write_status, service}};
+  return trilha_serve_start(&options, &service->server, error);
+}
+
+/* --- reloading -------------------------------------------------------------------------------------------------- */
+
+static bool has_changed(const trilha_config *a, const trilha_config *b, trilha_setting setting) {
+  size_t count = 0, other_count = 0;
+  const trilha_text *list = trilha_config_list(a, setting, &count),
+                    *other = trilha_config_list(b, setting, &other_count);
+  for (size_t i = 0; count == other_count && i < count; i++)
+    if (!trilha_text_equal(list[i], other[i])) return true;
+  return count != other_count || !trilha_text_equal(trilha_config_text(a, setting), trilha_config_text(b, setting));
+}
+
+static void warn_of_restart(const trilha_service *service, const char *setting) {
+  trilha_fields fields = {0};
+  trilha_fields_string(&fields, "setting", setting);
+  trilha_emit(&service->diagnostics, TRILHA_WARNING, "serve.restart_needed",
+              "a changed setting takes effect only after a restart", &fields);
+}
+
+static void warn_of_fixed_settings(const trilha_service *service, const trilha_plan *plan) {
+  static const char *const fixed[] = {"store",
+                                      "dead_letters.",
+                                      "serve.alerts.",
+                                      "serve.limits.",
+                                      "serve.api.address",
+                                      "serve.api.port",
+                                      "serve.api.requests_per_minute",
+                                      "serve.api.burst",
+                                      "serve.api.reprocess_wait_ms",
+                                      "serve.status.address",
+                                      "serve.status.port",
+                                      "serve.status.tenant_metrics",
+                                      "serve.access.jwks_"};
+  for (trilha_setting s = 0; s < TRILHA_SETTING_COUNT; s++)
+    for (size_t i = 0; i < sizeof fixed / sizeof fixed[0]; i++)
+      if (strncmp(trilha_setting_name(s), fixed[i], strlen(fixed[i])) == 0 &&
+          has_changed(service->config, plan->config, s))
+        warn_of_restart(service, trilha_setting_name(s));
+  if (plan->runs_api != service->runs_api) warn_of_restart(service, "serve.api");
+}
+
+static trilha_status prepare(trilha_service *service, trilha_plan *plan, trilha_error *error) {
+  if (plan->config == NULL)
+    return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "the file cannot be read or is not valid");
+  if (service->server == NULL)
+    return trilha_error_set(error, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE",
+                            "a reload is audited in the event log, which is unreachable");
+  trilha_status status = trilha_plan_make(plan, error);
+  if (status != TRILHA_OK) return status;
+  /* The parts would use another log than the API. */
+  if (plan->count > 0 && has_changed(service->config, plan->config, TRILHA_SETTING_STORE))
+    return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "store has changed, which needs a restart");
+  return trilha_supervisor_validate(service->supervisor, plan, error);
+}
+
+void trilha_service_reload(trilha_service *service, trilha_config *config) {
+  trilha_plan plan = {.cli = service->cli, .config = config, .sink = service->diagnostics};
+  trilha_error error = {0};
+  trilha_status status = prepare(service, &plan, &error);
+  if (status == TRILHA_OK) {
+    status = trilha_serve_reload(service->server, config, trilha_text_of(service->cli->user), &error); /* it logs */
+  } else {
+    trilha_fields fields = {0};
+    trilha_fields_error(&fields, &error);
+    trilha_emit(&service->diagnostics, TRILHA_ERROR, "serve.reload_failed", "the old configuration stays", &fields);
+  }
+  if (status == TRILHA_OK) {
+    warn_of_fixed_settings(service, &plan);
+    trilha_supervisor_apply(service->supervisor, &plan, config);
+  }
+  atomic_store(&service->reload_refused, status != TRILHA_OK);
+  trilha_plan_done(&plan);
+}
+
+void trilha_service_done(trilha_service *service) {
+  if (service->supervisor != NULL) trilha_supervisor_stop(service->supervisor);
+  trilha_serve_stop(service->server);
+  trilha_supervisor_free(service->supervisor);
+  trilha_close(service->handle);
+  trilha_config_free(service->config);
+}

@@ -1,0 +1,31 @@
+/* cli/service: the HTTP server and the declared parts of `trilha serve` as one. Room: cli. One thread. */
+#ifndef TRILHA_CLI_SERVICE_SERVICE_H
+#define TRILHA_CLI_SERVICE_SERVICE_H
+
+#include "cli/service/supervisor.h"
+#include "serve/serve.h"
+
+/* Set `cli` and `diagnostics`, and zero the rest. */
+typedef struct trilha_service {
+  const trilha_cli *cli;
+  trilha_diagnostics diagnostics;
+  trilha_config *config; /* the one that the process started with */
+  trilha_supervisor *supervisor;
+  trilha *handle;
+  trilha_serve *server; /* NULL until trilha_service_listen() has succeeded */
+  bool runs_api, declares_parts;
+  atomic_bool reload_refused; /* the last reload */
+} trilha_service;
+
+/* Plans the parts, opens the event log and starts the parts. If the log is unreachable and parts are declared, it
+ * succeeds with a NULL handle, since the parts may not need the log. Call trilha_service_done() in any case. */
+trilha_status trilha_service_start(trilha_service *service, trilha_config *take_config,
+                                   trilha_error *error) TRILHA_MUST_USE;
+/* Starts the listeners. Succeeds without a server while the event log is unreachable: call it again later. */
+trilha_status trilha_service_listen(trilha_service *service, trilha_error *error) TRILHA_MUST_USE;
+/* Applies all of a configuration or none of it, and logs which. NULL: the file could not be loaded. */
+void trilha_service_reload(trilha_service *service, trilha_config *config);
+/* Waits for the requests, sends and handlers that are under way. */
+void trilha_service_done(trilha_service *service);
+
+#endif

@@ -1,0 +1,342 @@
+/* cli/service/supervisor: the threads and states of the parts. */
+#include "cli/service/supervisor.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+#include "base/diagnostics.h"
+#include "base/error.h"
+#include "json/json.h"
+
+typedef enum part_state { STARTING, RUNNING, WAITING, FAILED, ENDED } part_state;
+
+typedef struct runner {
+  struct runner *next;
+  trilha_supervisor *supervisor;
+  trilha_planned_part *planned;
+  trilha_config *config; /* the one that it started with */
+  pthread_t thread;
+  bool has_thread;
+  /* The supervisor's mutex guards the rest. */
+  part_state state;
+  bool is_open;  /* the kind's `stop` may be called */
+  bool tried;    /* a run has returned */
+  bool finished; /* the thread has nothing left to do */
+  int64_t since_us, failures;
+  char code[TRILHA_ERROR_CODE_MAX]; /* of the last failure */
+} runner;
+
+struct trilha_supervisor {
+  pthread_mutex_t mutex;
+  pthread_cond_t changed;
+  runner *runners;     /* including those that are stopping; only the owner's thread changes the list */
+  uint64_t retry_wave; /* grows when failed parts should try again at once */
+};
+
+static bool is_stopping(const runner *r) {
+  return trilha_part_stopping(&r->planned->part);
+}
+
+static bool is_setup(const runner *r) {
+  return r->planned->kind == &trilha_part_kind_setup;
+}
+
+static void set_state(runner *r, part_state state) {
+  r->state = state;
+  r->since_us = trilha_clock_wall_us();
+  pthread_cond_broadcast(&r->supervisor->changed);
+}
+
+static void wait_until(trilha_supervisor *s, trilha_deadline deadline) {
+  struct timespec until = {.tv_sec = (time_t)(deadline.monotonic_ns / 1000000000),
+                           .tv_nsec = (long)(deadline.monotonic_ns % 1000000000)};
+  pthread_cond_timedwait(&s->changed, &s->mutex, &until);
+}
+
+/* --- a part's thread -------------------------------------------------------------------------------------------- */
+
+static bool must_wait_for(const runner *r, const runner *other) {
+  const trilha_part *part = &r->planned->part, *theirs = &other->planned->part;
+  if (other == r || other->finished) return false;
+  if (is_stopping(other)) return strcmp(part->name, theirs->name) == 0;
+  return is_setup(other) && !other->tried && part->spec.source != NULL &&
+         trilha_text_equal(part->spec.source->name, theirs->spec.source->name);
+}
+
+static void await_start(runner *r) {
+  trilha_supervisor *s = r->supervisor;
+  pthread_mutex_lock(&s->mutex);
+  for (const runner *other = s->runners; other != NULL && !is_stopping(r);) {
+    if (must_wait_for(r, other)) {
+      pthread_cond_wait(&s->changed, &s->mutex);
+      other = s->runners;
+    } else {
+      other = other->next;
+    }
+  }
+  pthread_mutex_unlock(&s->mutex);
+}
+
+static trilha_status run_once(runner *r, bool announce, trilha_error *error) {
+  trilha_supervisor *s = r->supervisor;
+  trilha_part *part = &r->planned->part;
+  trilha_status status = trilha_planned_open(r->planned, error);
+  pthread_mutex_lock(&s->mutex);
+  bool runs = status == TRILHA_OK && !is_stopping(r);
+  r->is_open = runs;
+  if (runs) set_state(r, RUNNING);
+  pthread_mutex_unlock(&s->mutex);
+  if (runs && announce) trilha_emit(&part->diagnostics, TRILHA_INFO, "serve.part_started", "a part started", NULL);
+  if (runs) status = r->planned->kind->run(part, error);
+  pthread_mutex_lock(&s->mutex);
+  r->is_open = false;
+  pthread_mutex_unlock(&s->mutex);
+  trilha_planned_close(r->planned);
+  return status;
+}
+
+static void log_failure(const runner *r, const trilha_error *error, int64_t pause_ms) {
+  trilha_fields fields = {0};
+  trilha_fields_error(&fields, error);
+  trilha_fields_i64(&fields, "restart_in_ms", pause_ms);
+  trilha_emit(&r->planned->part.diagnostics, TRILHA_ERROR, "serve.part_failed",
+              "a part failed and will be restarted; the others go on", &fields);
+}
+
+/* Records a run's result and sleeps until the next one. `error` is NULL after a success. */
+static void rest(runner *r, const trilha_error *error, int64_t pause_ms, uint64_t wave) {
+  trilha_supervisor *s = r->supervisor;
+  trilha_deadline deadline = trilha_deadline_in_ms(pause_ms);
+  pthread_mutex_lock(&s->mutex);
+  r->tried = true;
+  if (error != NULL) {
+    r->failures++;
+    memcpy(r->code, error->code, sizeof r->code);
+  }
+  set_state(r, error == NULL ? WAITING : FAILED);
+  while (!is_stopping(r) && !trilha_deadline_passed(deadline) && (error == NULL || wave == s->retry_wave))
+    wait_until(s, deadline);
+  pthread_mutex_unlock(&s->mutex);
+}
+
+static uint64_t current_wave(trilha_supervisor *s) {
+  pthread_mutex_lock(&s->mutex);
+  uint64_t wave = s->retry_wave;
+  pthread_mutex_unlock(&s->mutex);
+  return wave;
+}
+
+static void *run_part(void *user) {
+  runner *r = user;
+  trilha_supervisor *s = r->supervisor;
+  const trilha_part *part = &r->planned->part;
+  await_start(r);
+  int64_t pause_ms = TRILHA_PART_RESTART_MS_MIN;
+  for (bool announce = true; !is_stopping(r);) {
+    trilha_error error = {0};
+    uint64_t wave = current_wave(s);
+    trilha_deadline stable = trilha_deadline_in_ms(TRILHA_PART_RESTART_MS_MAX);
+    bool failed = run_once(r, announce, &error) != TRILHA_OK;
+    if (is_stopping(r) || (!failed && part->spec.interval_ms == 0)) break;
+    if (!failed || trilha_deadline_passed(stable)) pause_ms = TRILHA_PART_RESTART_MS_MIN;
+    if (failed) log_failure(r, &error, pause_ms);
+    rest(r, failed ? &error : NULL, failed ? pause_ms : part->spec.interval_ms, wave);
+    if (failed) pause_ms = 2 * pause_ms < TRILHA_PART_RESTART_MS_MAX ? 2 * pause_ms : TRILHA_PART_RESTART_MS_MAX;
+    announce = failed;
+  }
+  trilha_emit(&part->diagnostics, TRILHA_INFO, "serve.part_ended", "a part ended", NULL);
+  pthread_mutex_lock(&s->mutex);
+  if (is_setup(r)) s->retry_wave++; /* parts that failed without the outbox or its routes can start now */
+  r->finished = true;
+  set_state(r, ENDED);
+  pthread_mutex_unlock(&s->mutex);
+  return NULL;
+}
+
+/* --- the owner's thread ----------------------------------------------------------------------------------------- */
+
+trilha_status trilha_supervisor_new(trilha_supervisor **ret_supervisor, trilha_error *error) {
+  trilha_supervisor *s = calloc(1, sizeof *s);
+  if (s == NULL) return trilha_error_no_memory(error);
+  pthread_condattr_t attributes;
+  pthread_condattr_init(&attributes);
+  pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+  pthread_mutex_init(&s->mutex, NULL);
+  pthread_cond_init(&s->changed, &attributes);
+  pthread_condattr_destroy(&attributes);
+  *ret_supervisor = s;
+  return TRILHA_OK;
+}
+
+static void runner_free(runner *r) {
+  if (r->has_thread) pthread_join(r->thread, NULL);
+  free(r->planned);
+  trilha_config_free(r->config);
+  free(r);
+}
+
+static bool is_same(const runner *r, const trilha_planned_part *planned) {
+  return planned != NULL && !is_stopping(r) && strcmp(r->planned->part.name, planned->part.name) == 0 &&
+         memcmp(r->planned->digest, planned->digest, sizeof planned->digest) == 0;
+}
+
+static bool has_same(const trilha_supervisor *s, const trilha_planned_part *planned) {
+  for (const runner *r = s->runners; r != NULL; r = r->next)
+    if (is_same(r, planned)) return true;
+  return false;
+}
+
+trilha_status trilha_supervisor_validate(trilha_supervisor *s, const trilha_plan *plan, trilha_error *error) {
+  for (size_t i = 0; i < plan->count; i++) {
+    if (has_same(s, plan->parts[i])) continue;
+    trilha_status status = trilha_planned_open(plan->parts[i], error);
+    trilha_planned_close(plan->parts[i]);
+    if (status == TRILHA_OK) continue;
+    trilha_error_while(error, "checking %s", plan->parts[i]->part.name);
+    return status;
+  }
+  return TRILHA_OK;
+}
+
+static void ask_to_stop(runner *r) {
+  if (atomic_exchange(&r->planned->stopping, true)) return;
+  if (r->is_open && r->planned->kind->stop != NULL) r->planned->kind->stop(&r->planned->part);
+}
+
+/* Ended parts go too, so that a reload starts them again. */
+static void retire_outdated(trilha_supervisor *s, const trilha_plan *plan) {
+  for (runner **link = &s->runners; *link != NULL;) {
+    runner *r = *link;
+    if (r->finished) {
+      *link = r->next;
+      runner_free(r); /* its thread no longer needs the mutex */
+      continue;
+    }
+    bool stays = false;
+    for (size_t i = 0; i < plan->count && !stays; i++) stays = is_same(r, plan->parts[i]);
+    if (!stays) ask_to_stop(r);
+    link = &r->next;
+  }
+}
+
+static void log_not_started(const trilha_part *part) {
+  trilha_emit(&part->diagnostics, TRILHA_ERROR, "serve.part_not_started",
+              "there is no memory or thread for a part; reload to try again", NULL);
+}
+
+/* False: out of memory, and the part is still the caller's. */
+static bool start(trilha_supervisor *s, trilha_planned_part *take_planned, trilha_config *config) {
+  runner *r = calloc(1, sizeof *r), **link = &s->runners;
+  if (r == NULL) return false;
+  *r = (runner){.supervisor = s, .planned = take_planned, .config = trilha_config_retain(config)};
+  while (*link != NULL) link = &(*link)->next;
+  *link = r;
+  r->has_thread = pthread_create(&r->thread, NULL, run_part, r) == 0;
+  r->finished = !r->has_thread;
+  set_state(r, r->has_thread ? STARTING : FAILED);
+  if (!r->has_thread) log_not_started(&take_planned->part);
+  return true;
+}
+
+void trilha_supervisor_apply(trilha_supervisor *s, trilha_plan *plan, trilha_config *config) {
+  pthread_mutex_lock(&s->mutex);
+  retire_outdated(s, plan);
+  for (size_t i = 0; i < plan->count; i++) {
+    if (has_same(s, plan->parts[i])) continue;
+    if (start(s, plan->parts[i], config))
+      plan->parts[i] = NULL;
+    else
+      log_not_started(&plan->parts[i]->part);
+  }
+  s->retry_wave++;
+  pthread_cond_broadcast(&s->changed);
+  pthread_mutex_unlock(&s->mutex);
+}
+
+void trilha_supervisor_await_setup(trilha_supervisor *s) {
+  trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_SERVE_SETUP_WAIT_MS);
+  pthread_mutex_lock(&s->mutex);
+  for (const runner *r = s->runners; r != NULL; r = r->next)
+    while (is_setup(r) && !r->tried && !r->finished && !trilha_deadline_passed(deadline)) wait_until(s, deadline);
+  pthread_mutex_unlock(&s->mutex);
+}
+
+void trilha_supervisor_stop(trilha_supervisor *s) {
+  pthread_mutex_lock(&s->mutex);
+  for (runner *r = s->runners; r != NULL; r = r->next) ask_to_stop(r);
+  pthread_cond_broadcast(&s->changed);
+  pthread_mutex_unlock(&s->mutex);
+}
+
+void trilha_supervisor_free(trilha_supervisor *s) {
+  if (s == NULL) return;
+  trilha_supervisor_stop(s);
+  pthread_mutex_lock(&s->mutex);
+  for (const runner *r = s->runners; r != NULL; r = r->next)
+    while (!r->finished) pthread_cond_wait(&s->changed, &s->mutex);
+  pthread_mutex_unlock(&s->mutex);
+  for (runner *r = s->runners, *next = NULL; r != NULL; r = next) {
+    next = r->next;
+    runner_free(r);
+  }
+  pthread_cond_destroy(&s->changed);
+  pthread_mutex_destroy(&s->mutex);
+  free(s);
+}
+
+/* --- state for operators ---------------------------------------------------------------------------------------- */
+
+static void add_label(trilha_buffer *out, const char *value) {
+  for (; *value != '\0'; value++) {
+    if (*value == '"' || *value == '\\') trilha_buffer_add_char(out, '\\');
+    trilha_buffer_append(out, (unsigned char)*value < ' ' ? "?" : value, 1);
+  }
+}
+
+void trilha_supervisor_write_metrics(trilha_supervisor *s, trilha_buffer *out) {
+  static const struct {
+    const char *name, *type, *help;
+  } metrics[] = {{"trilha_part_up", "gauge", "0 while a part of the service waits to be restarted after a failure."},
+                 {"trilha_part_failures_total", "counter", "Failures of a part since it was started or changed."}};
+  pthread_mutex_lock(&s->mutex);
+  for (size_t i = 0; i < sizeof metrics / sizeof metrics[0]; i++) {
+    const char *name = metrics[i].name;
+    trilha_buffer_add_format(out, "# HELP %s %s\n# TYPE %s %s\n", name, metrics[i].help, name, metrics[i].type);
+    for (const runner *r = s->runners; r != NULL; r = r->next) {
+      if (is_stopping(r)) continue;
+      trilha_buffer_add_format(out, "%s{part=\"", name);
+      add_label(out, r->planned->part.name);
+      trilha_buffer_add_format(out, "\"} %lld\n", (long long)(i == 0 ? r->state != FAILED : r->failures));
+    }
+  }
+  pthread_mutex_unlock(&s->mutex);
+}
+
+/* An error's text may name a host or a path, so only the log has it. */
+static void write_part(const runner *r, trilha_buffer *out) {
+  static const char *const states[] = {"starting", "running", "waiting", "failed", "ended"};
+  char since[TRILHA_TIMESTAMP_SIZE];
+  trilha_timestamp_format(r->since_us, since);
+  trilha_buffer_add_string(out, "{\"name\":");
+  trilha_json_write_string(out, trilha_text_of(r->planned->part.name));
+  trilha_buffer_add_format(out, ",\"state\":\"%s\",\"since\":\"%s\",\"failures\":%lld,\"last_error\":",
+                           is_stopping(r) ? "stopping" : states[r->state], since, (long long)r->failures);
+  if (r->failures == 0)
+    trilha_buffer_add_string(out, "null");
+  else
+    trilha_json_write_string(out, trilha_text_of(r->code));
+  trilha_buffer_add_char(out, '}');
+}
+
+void trilha_supervisor_write_status(trilha_supervisor *s, trilha_buffer *out) {
+  size_t written = 0;
+  trilha_buffer_add_string(out, ",\"parts\":[");
+  pthread_mutex_lock(&s->mutex);
+  for (const runner *r = s->runners; r != NULL; r = r->next) {
+    if (is_stopping(r) && r->finished) continue;
+    if (written++ > 0) trilha_buffer_add_char(out, ',');
+    write_part(r, out);
+  }
+  pthread_mutex_unlock(&s->mutex);
+  trilha_buffer_add_char(out, ']');
+}

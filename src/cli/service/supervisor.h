@@ -1,0 +1,35 @@
+/* cli/supervisor: runs each part on a thread, restarts it after a failure, and applies a changed plan. Room: cli.
+ *
+ * One thread owns the supervisor. Only the two functions that write its state may be called from others. */
+#ifndef TRILHA_CLI_SERVICE_SUPERVISOR_H
+#define TRILHA_CLI_SERVICE_SUPERVISOR_H
+
+#include "cli/service/plan.h"
+
+enum {
+  TRILHA_PART_RESTART_MS_MIN = 1000,  /* pause after a first failure; it doubles with each further one */
+  TRILHA_PART_RESTART_MS_MAX = 30000, /* longest pause; a run that lasts longer resets it */
+  TRILHA_SERVE_SETUP_WAIT_MS = 10000  /* how long the listeners wait for the sources' setup at the start */
+};
+
+typedef struct trilha_supervisor trilha_supervisor;
+
+trilha_status trilha_supervisor_new(trilha_supervisor **ret_supervisor, trilha_error *error) TRILHA_MUST_USE;
+/* Opens and closes each part of the plan that is new or changed. Returns the first error. */
+trilha_status trilha_supervisor_validate(trilha_supervisor *supervisor, const trilha_plan *plan,
+                                         trilha_error *error) TRILHA_MUST_USE;
+/* Stops the parts that the plan changes or lacks, and starts its new ones, each after its predecessor has ended. Does
+ * not wait. Each started part retains `config`, which is the plan's. */
+void trilha_supervisor_apply(trilha_supervisor *supervisor, trilha_plan *plan, trilha_config *config);
+/* Returns when each source's setup has succeeded or failed once, or after TRILHA_SERVE_SETUP_WAIT_MS. */
+void trilha_supervisor_await_setup(trilha_supervisor *supervisor);
+/* Asks every part to stop, without waiting. */
+void trilha_supervisor_stop(trilha_supervisor *supervisor);
+/* Stops every part and waits for it. NULL is allowed. */
+void trilha_supervisor_free(trilha_supervisor *supervisor);
+
+void trilha_supervisor_write_metrics(trilha_supervisor *supervisor, trilha_buffer *out);
+/* The member "parts" of /statusz, with a comma before it. */
+void trilha_supervisor_write_status(trilha_supervisor *supervisor, trilha_buffer *out);
+
+#endif

@@ -1,0 +1,120 @@
+/* cli/service/transports: the transports webhook, exec and log, from a destination's entry. */
+#include <stdlib.h>
+
+#include "access/signature.h"
+#include "base/error.h"
+#include "cli/consumer/exec.h"
+#include "cli/outbox/webhook_settings.h"
+#include "cli/service/transport.h"
+#include "transport/exec/exec.h"
+
+enum { STATUSES_MAX = TRILHA_CLI_STATUS_LAST - TRILHA_CLI_STATUS_FIRST + 1 };
+
+/* --- webhook ---------------------------------------------------------------------------------------------------- */
+
+static trilha_status read_secrets(const trilha_config_node *node, trilha_buffer *text, const char **words,
+                                  size_t *ret_count, trilha_error *error) {
+  const char *path = trilha_node_text(node, "secret_file"), *given = trilha_node_text(node, "secrets");
+  if (path == NULL && given == NULL) return TRILHA_OK;
+  if (path != NULL && given != NULL)
+    return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID",
+                            "a webhook takes secret_file or secrets, not both");
+  trilha_status status = path == NULL ? TRILHA_OK : trilha_signer_read(path, text, error);
+  if (given != NULL) trilha_buffer_add_string(text, given);
+  if (status == TRILHA_OK) status = trilha_buffer_check(text, error);
+  if (status != TRILHA_OK) return status;
+  *ret_count = trilha_signer_words(text->data, words);
+  if (*ret_count > 0) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "%s holds no secret: add one, or remove the setting",
+                          path == NULL ? "secrets" : path);
+}
+
+static trilha_webhook_settings settings_of(const trilha_config_node *node, unsigned statuses[STATUSES_MAX]) {
+  trilha_webhook_settings settings = {.size = sizeof settings,
+                                      .proxy = trilha_node_text(node, "proxy"),
+                                      .proxy_ca_file = trilha_node_text(node, "proxy_ca_file"),
+                                      .proxy_resolves = trilha_node_flag(node, "proxy_resolves"),
+                                      .id_per_revision = trilha_node_flag(node, "id_per_revision"),
+                                      .client_certificate_file = trilha_node_text(node, "client_certificate"),
+                                      .client_key_file = trilha_node_text(node, "client_key"),
+                                      .permanent_statuses = statuses};
+  settings.headers = trilha_node_words(node, "headers", &settings.header_count);
+  const char *const *words = trilha_node_words(node, "permanent_statuses", NULL);
+  for (; *words != NULL && settings.permanent_status_count < STATUSES_MAX; words++)
+    statuses[settings.permanent_status_count++] = (unsigned)strtoul(*words, NULL, 10);
+  return settings;
+}
+
+static trilha_status open_webhook(const trilha_part *part, const trilha_config_node *node, trilha_transport *transport,
+                                  void **ret_state, trilha_error *error) {
+  const char *secrets[TRILHA_WEBHOOK_SECRETS_MAX + 1];
+  unsigned statuses[STATUSES_MAX];
+  const trilha_webhook_settings settings = settings_of(node, statuses);
+  trilha_webhook_options options = {.url = trilha_node_text(node, "url"),
+                                    .secrets = secrets,
+                                    .authorization = trilha_node_text(node, "authorization"),
+                                    .ca_file = trilha_node_text(node, "ca_file"),
+                                    .diagnostics = part->diagnostics};
+  options.allow_networks = trilha_node_words(node, "allow_networks", &options.allow_network_count);
+  if (trilha_node_flag(node, "structured")) options.mapper.map = trilha_map_cloudevents_structured;
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_webhook *webhook = NULL;
+  trilha_status status = read_secrets(node, &text, secrets, &options.secret_count, error);
+  if (status == TRILHA_OK) status = trilha_webhook_new_with_settings(&options, &settings, &webhook, error);
+  if (text.data != NULL) explicit_bzero(text.data, text.size);
+  if (status == TRILHA_OK) *transport = trilha_webhook_transport(webhook, transport->destination);
+  *ret_state = webhook;
+  return status;
+}
+
+static void close_webhook(void *take_state) {
+  trilha_webhook_free(take_state);
+}
+
+const trilha_transport_kind trilha_transport_kind_webhook = {
+    .name = "webhook", .open = open_webhook, .close = close_webhook};
+
+/* --- exec ------------------------------------------------------------------------------------------------------- */
+
+static trilha_status open_exec(const trilha_part *part, const trilha_config_node *node, trilha_transport *transport,
+                               void **ret_state, trilha_error *error) {
+  const char *const *command = trilha_node_words(node, "command", NULL);
+  trilha_exec_transport *exec = calloc(1, sizeof *exec);
+  if (exec == NULL) return trilha_error_no_memory(error);
+  *ret_state = transport->user = exec;
+  *exec = (trilha_exec_transport){trilha_cli_exec_argv(command), part->cli->err.fd, trilha_cli_escape};
+  transport->send = trilha_exec_transport_send;
+  transport->guarantee = TRILHA_GUARANTEE_DURABLE;
+  return exec->argv == NULL ? trilha_error_no_memory(error) : trilha_cli_exec_find(command[0], error);
+}
+
+static void close_exec(void *take_state) {
+  trilha_exec_transport *exec = take_state;
+  free((void *)exec->argv);
+  free(exec);
+}
+
+const trilha_transport_kind trilha_transport_kind_exec = {.name = "exec", .open = open_exec, .close = close_exec};
+
+/* --- the event log ---------------------------------------------------------------------------------------------- */
+
+static trilha_status open_log(const trilha_part *part, const trilha_config_node *node, trilha_transport *transport,
+                              void **ret_state, trilha_error *error) {
+  transport->send = trilha_send_to_bus;
+  transport->guarantee = TRILHA_GUARANTEE_DURABLE;
+  return TRILHA_OK;
+}
+
+static trilha_status connect_log(const trilha_part *part, trilha_transport *transport, void **state,
+                                 trilha_error *error) {
+  trilha *handle = NULL;
+  trilha_status status = trilha_part_open_log(part, &handle, error);
+  *state = transport->user = handle;
+  return status;
+}
+
+static void close_log(void *take_state) {
+  trilha_close(take_state);
+}
+
+const trilha_transport_kind trilha_transport_kind_log = {"log", open_log, connect_log, close_log};
