@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "bus/bus.h"
+#include "bus/deferred.h"
 #include "deadletter/deadletter.h"
 
 enum { TRILHA_WORKBENCHES_KEPT = 64 }; /* idle ones; more are freed when they come back */
@@ -34,6 +34,8 @@ struct trilha_bus {
   const trilha_keyring *keyring;
   trilha_telemetry *telemetry; /* NULL: nothing is measured */
   trilha_diagnostics diagnostics;
+  const trilha_deferred_subscribers *deferred; /* NULL: none */
+  void *deferred_user;
 
   pthread_mutex_t mutex; /* guards the idle workbenches and the time limits */
   trilha_workbench *idle;
@@ -42,6 +44,11 @@ struct trilha_bus {
   unsigned default_timeout_ms;
   atomic_bool has_limits; /* a limit was set at some time */
 };
+
+/* Whether another module keeps the colony's subscriptions. An absent type: to any type. */
+static inline bool trilha_bus_defers(const trilha_bus *bus, trilha_text tipo, trilha_text colonia) {
+  return bus->deferred != NULL && bus->deferred->listens(bus->deferred_user, tipo, colonia);
+}
 
 /* What a result's `memory` points to: everything that the caller reads through the result. */
 typedef struct trilha_result_memory {

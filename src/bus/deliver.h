@@ -33,11 +33,14 @@ typedef struct trilha_attempt {
   trilha_status (*advance)(void *advance_user, void *connection, trilha_error *err);
   void *advance_user;
   int (*connection_socket)(void *connection); /* beside `advance`: the store's; may be NULL */
+  /* Beside `advance`: appends the members of a receipt, for the same move by a foreign driver. */
+  trilha_status (*receipt)(void *advance_user, trilha_buffer *out, trilha_error *err);
 } trilha_attempt;
 
 /* Why a handler failed, unscrubbed. */
 typedef struct trilha_outcome {
   bool success, timed_out;
+  bool cancelled; /* by a shutdown: no fault of the handler */
   trilha_buffer message, stack;
 } trilha_outcome;
 void trilha_outcome_done(trilha_outcome *outcome);

@@ -284,3 +284,28 @@ void trilha_protected_call(trilha_bus *bus, const trilha_attempt *attempt, trilh
   if (outer.timed != NULL) trilha_timed_call_leave(outer.timed);
   if (colonia != room) free(colonia);
 }
+
+/* --- a call that ends later -------------------------------------------------------------------------------------- */
+
+void trilha_bus_call_begin(trilha_bus *bus, const trilha_attempt *attempt, trilha_span *ret_span,
+                           char traceparent[TRILHA_TRACEPARENT_SIZE]) {
+  *ret_span = (trilha_span){0};
+  traceparent[0] = '\0';
+  if (bus->telemetry == NULL) return;
+  struct trilha_delivery delivery = {.bus = bus, .attempt = attempt};
+  begin_span(&delivery);
+  *ret_span = delivery.span;
+  memcpy(traceparent, delivery.traceparent, TRILHA_TRACEPARENT_SIZE);
+}
+
+void trilha_bus_call_end(trilha_bus *bus, const trilha_attempt *attempt, const trilha_span *span, bool success,
+                         unsigned exceeded_ms, int64_t took_ns) {
+  trilha_outcome unused = {0};
+  struct trilha_delivery delivery = {.bus = bus, .attempt = attempt, .outcome = &unused, .span = *span};
+  if (exceeded_ms != 0) trilha_delivery_time_out(&delivery, exceeded_ms);
+  trilha_outcome_done(&unused);
+  if (bus->telemetry != NULL) measure(&delivery, success, took_ns);
+  say_outcome(bus, attempt, success, took_ns);
+  if (span->recorded) delivery.span.began_us = trilha_clock_wall_us() - took_ns / 1000;
+  end_span(&delivery, success, took_ns);
+}

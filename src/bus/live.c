@@ -472,6 +472,8 @@ static bool end_turn(trilha_live *live, trilha_text colonia, struct trilha_deliv
 
 trilha_status trilha_bus_deliver_now(trilha_bus *bus, trilha_text colonia, const trilha_event *event, int64_t attempt,
                                      trilha_outcome *ret_outcome, trilha_buffer *handler_nome, trilha_error *err) {
+  if (trilha_bus_defers(bus, trilha_text_of(event->tipo), colonia))
+    return bus->deferred->deliver_now(bus->deferred_user, colonia, event, attempt, ret_outcome, handler_nome, err);
   trilha_live *live = bus->live;
   trilha_ticket ticket = {0};
   trilha_audience *audience = NULL;

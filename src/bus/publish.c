@@ -210,28 +210,32 @@ static void chunk_room_done(chunk_room *room) {
   if (room->owners != &room->one_owner) free(room->owners);
 }
 
+/* Steps 1 to 6 into place n of the room; false when the publication was refused and the place stays free. */
+static inline bool stage(trilha_bus *bus, trilha_workbench *bench, const trilha_publication *publication,
+                         trilha_publish_result *result, chunk_room *room, size_t n, trilha_ticket *ticket,
+                         const trilha_nesting *nesting) {
+  room->items[n] = (trilha_append_item){0};
+  trilha_live_owner_init(&room->owners[n], ticket, nesting->depth, publication, &room->waiting[n].origin, room->turn);
+  room->waiting[n] = (trilha_preparation){.publication = publication,
+                                          .enqueued_at_us = room->enqueued_at_us,
+                                          .began_ns = trilha_clock_monotonic_ns(),
+                                          .result = result,
+                                          .item = &room->items[n]};
+  begin_span(bus, &room->waiting[n], nesting);
+  if (!prepare(bus, bench, &room->waiting[n])) {
+    end_span(bus, &room->waiting[n], TRILHA_PUBLISH_REFUSED);
+    return false;
+  }
+  store_context(&room->waiting[n]);
+  return true;
+}
+
 /* Refused publications leave no hole: item n belongs to waiting n. */
 static void publish_chunk(trilha_bus *bus, trilha_workbench *bench, const trilha_publication *publications,
                           size_t count, trilha_publish_result *results, chunk_room *room, trilha_ticket *ticket,
                           const trilha_nesting *nesting) {
   size_t n = 0;
-  for (size_t i = 0; i < count; i++) {
-    room->items[n] = (trilha_append_item){0};
-    trilha_live_owner_init(&room->owners[n], ticket, nesting->depth, &publications[i], &room->waiting[n].origin,
-                           room->turn);
-    room->waiting[n] = (trilha_preparation){.publication = &publications[i],
-                                            .enqueued_at_us = room->enqueued_at_us,
-                                            .began_ns = trilha_clock_monotonic_ns(),
-                                            .result = &results[i],
-                                            .item = &room->items[n]};
-    begin_span(bus, &room->waiting[n], nesting);
-    if (!prepare(bus, bench, &room->waiting[n])) {
-      end_span(bus, &room->waiting[n], TRILHA_PUBLISH_REFUSED);
-      continue;
-    }
-    store_context(&room->waiting[n]);
-    n++;
-  }
+  for (size_t i = 0; i < count; i++) n += stage(bus, bench, &publications[i], &results[i], room, n, ticket, nesting);
   if (n != 0) publish_prepared(bus, room->waiting, room->items, n, room->owners);
 }
 
@@ -250,7 +254,7 @@ static trilha_status fail_all(trilha_publish_result *results, size_t count, cons
   return trilha_error_copy(err, error);
 }
 
-static trilha_status check_depth(unsigned depth, trilha_error *err) {
+trilha_status trilha_bus_check_depth(unsigned depth, trilha_error *err) {
   if (depth <= TRILHA_NESTED_PUBLISH_MAX) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_LIMIT, "NESTED_TOO_DEEP",
                           "handlers caused events that caused handlers %d times over: is a handler answering itself?",
@@ -271,7 +275,9 @@ static trilha_status publish(trilha_bus *bus, const trilha_publication *publicat
   trilha_status status = chunk_room_init(&room, chunk, &own);
   room.enqueued_at_us = enqueued_at_us;
   if (count == 1 && drains) room.turn = &turn;
-  if (status == TRILHA_OK) status = check_depth(nesting.depth, &own);
+  if (status == TRILHA_OK) status = trilha_bus_check_depth(nesting.depth, &own);
+  for (size_t i = 0; bus->deferred != NULL && i < count && status == TRILHA_OK; i++)
+    status = bus->deferred->admit(bus->deferred_user, publications[i].tipo, nesting.nested, &own);
   if (status == TRILHA_OK) bench = trilha_workbench_take(bus, &own);
   if (bench == NULL) {
     status = fail_all(ret_results, count, &own, err);
@@ -330,6 +336,52 @@ void trilha_bus_result_done(trilha_publish_result *result) {
     free(memory);
   }
   *result = (trilha_publish_result){0};
+}
+
+/* --- publishing in two steps ------------------------------------------------------------------------ */
+
+struct trilha_publish_batch {
+  trilha_bus *bus;
+  trilha_workbench *bench;
+  trilha_ticket ticket;
+  chunk_room room;
+  size_t count;
+};
+
+trilha_publish_batch *trilha_publish_batch_new(trilha_bus *bus) {
+  trilha_publish_batch *batch = calloc(1, sizeof *batch);
+  if (batch == NULL) return NULL;
+  batch->bus = bus;
+  if (chunk_room_init(&batch->room, TRILHA_EVENTLOG_BATCH_MAX, NULL) == TRILHA_OK)
+    batch->bench = trilha_workbench_take(bus, NULL);
+  if (batch->bench != NULL) return batch;
+  trilha_publish_batch_free(batch);
+  return NULL;
+}
+
+void trilha_publish_batch_free(trilha_publish_batch *take_batch) {
+  if (take_batch == NULL) return;
+  if (take_batch->bench != NULL) trilha_workbench_give(take_batch->bus, take_batch->bench);
+  chunk_room_done(&take_batch->room);
+  free(take_batch);
+}
+
+void trilha_publish_batch_add(trilha_publish_batch *batch, const trilha_publication *publication, unsigned depth,
+                              trilha_publish_result *ret_result) {
+  const trilha_nesting nesting = {.depth = depth};
+  batch->count +=
+      stage(batch->bus, batch->bench, publication, ret_result, &batch->room, batch->count, &batch->ticket, &nesting);
+}
+
+void trilha_publish_batch_commit(trilha_publish_batch *batch) {
+  chunk_room *room = &batch->room;
+  if (batch->count != 0) publish_prepared(batch->bus, room->waiting, room->items, batch->count, room->owners);
+  batch->count = 0;
+}
+
+void trilha_publish_batch_deliver(trilha_publish_batch *batch) {
+  trilha_live_drain(batch->bus->live, &batch->ticket);
+  batch->ticket = (trilha_ticket){0};
 }
 
 /* --- life ------------------------------------------------------------------------------------------- */

@@ -159,7 +159,7 @@ static bool add(trilha_live *live, const trilha_subscription *s, trilha_listener
   return true;
 }
 
-static void warn_of_many(const trilha_bus *bus, trilha_text tipo, size_t count) {
+void trilha_bus_warn_of_many(const trilha_bus *bus, trilha_text tipo, size_t count) {
   trilha_fields fields = {0};
   trilha_fields_text(&fields, "tipo", tipo);
   trilha_fields_i64(&fields, "listeners", (int64_t)count);
@@ -174,6 +174,8 @@ trilha_status trilha_bus_subscribe(trilha_bus *bus, const trilha_subscription *s
     status = trilha_bus_check_name(s->handler_nome, "handler_nome", TRILHA_HANDLER_NOME_CHARS_MAX, err);
   if (status == TRILHA_OK && s->handler == NULL)
     status = trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "the handler must not be NULL");
+  if (status == TRILHA_OK && trilha_bus_defers(bus, (trilha_text){0}, s->colonia))
+    status = trilha_bus_refuse_mixed(err);
   if (status != TRILHA_OK) return status;
   trilha_listener *l = listener_new(s, err);
   if (l == NULL) return TRILHA_NO_MEMORY;
@@ -186,7 +188,7 @@ trilha_status trilha_bus_subscribe(trilha_bus *bus, const trilha_subscription *s
     free(l);
     return trilha_error_no_memory(err);
   }
-  if (count > TRILHA_LISTENERS_WARN) warn_of_many(bus, s->tipo, count);
+  if (count > TRILHA_LISTENERS_WARN) trilha_bus_warn_of_many(bus, s->tipo, count);
   if (ret_id != NULL) *ret_id = id;
   return TRILHA_OK;
 }
@@ -242,11 +244,13 @@ bool trilha_bus_listens(trilha_bus *bus, trilha_text tipo, trilha_text colonia) 
   pthread_mutex_lock(&bus->live->mutex);
   bool listens = trilha_audience_find(bus->live, tipo, colonia) != NULL;
   pthread_mutex_unlock(&bus->live->mutex);
-  return listens;
+  return listens || trilha_bus_defers(bus, tipo, colonia);
 }
 
 trilha_status trilha_bus_listened_types(trilha_bus *bus, trilha_text colonia, trilha_arena *arena,
                                         trilha_text **ret_types, size_t *ret_count, trilha_error *err) {
+  if (trilha_bus_defers(bus, (trilha_text){0}, colonia))
+    return bus->deferred->listened_types(bus->deferred_user, colonia, arena, ret_types, ret_count, err);
   trilha_live *live = bus->live;
   size_t count = 0, most = 0;
   pthread_mutex_lock(&live->mutex);
@@ -268,6 +272,8 @@ trilha_status trilha_bus_listened_types(trilha_bus *bus, trilha_text colonia, tr
 }
 
 trilha_running trilha_bus_sample_running(trilha_bus *bus, trilha_text colonia) {
+  if (trilha_bus_defers(bus, (trilha_text){0}, colonia))
+    return bus->deferred->sample_running(bus->deferred_user, colonia);
   trilha_running running = {0};
   const int64_t now_ns = trilha_clock_monotonic_ns();
   pthread_mutex_lock(&bus->live->mutex);

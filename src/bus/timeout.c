@@ -71,11 +71,22 @@ static trilha_status find_limit(trilha_bus *bus, trilha_text colonia, trilha_tim
   return limit == NULL && *ret_timeout_ms != 0 ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
+unsigned trilha_bus_timeout_ms(trilha_bus *bus, trilha_text colonia) {
+  if (!atomic_load(&bus->has_limits)) return 0;
+  pthread_mutex_lock(&bus->mutex);
+  const trilha_limit *limit = bus->limits;
+  while (limit != NULL && !trilha_text_is(colonia, limit->colonia)) limit = limit->next;
+  const unsigned timeout_ms = limit != NULL && limit->has_own ? limit->timeout_ms : bus->default_timeout_ms;
+  pthread_mutex_unlock(&bus->mutex);
+  return timeout_ms;
+}
+
 trilha_status trilha_bus_can_call(trilha_bus *bus, trilha_text colonia, trilha_error *err) {
   trilha_timed_pool *pool = NULL;
   unsigned timeout_ms = 0;
-  if (!atomic_load(&bus->has_limits)) return TRILHA_OK;
-  trilha_status status = find_limit(bus, colonia, &pool, &timeout_ms, err);
+  trilha_status status = bus->deferred == NULL ? TRILHA_OK : bus->deferred->can_call(bus->deferred_user, err);
+  if (status != TRILHA_OK || !atomic_load(&bus->has_limits)) return status;
+  status = find_limit(bus, colonia, &pool, &timeout_ms, err);
   return pool == NULL ? status : trilha_timed_pool_check(pool, err);
 }
 
@@ -84,6 +95,7 @@ void trilha_bus_count_timeouts(trilha_bus *bus, trilha_timeout_counts *sum) {
   for (const trilha_limit *limit = bus->limits; limit != NULL; limit = limit->next)
     trilha_timed_pool_count(limit->pool, sum);
   pthread_mutex_unlock(&bus->mutex);
+  if (bus->deferred != NULL) bus->deferred->count_timeouts(bus->deferred_user, sum);
 }
 
 void trilha_limits_free(trilha_bus *bus) {
@@ -180,7 +192,7 @@ static void discard(trilha_timed_job *take_job) {
   free(call);
 }
 
-static bool copy_event(trilha_arena *arena, const trilha_event *from, trilha_event *to) {
+bool trilha_bus_copy_event(trilha_arena *arena, const trilha_event *from, trilha_event *to) {
   *to = *from;
   const char **const texts[] = {&to->event_id,    &to->tipo,           &to->versao_schema, &to->timestamp,
                                 &to->origem,      &to->correlacao_id,  &to->criado_em,     &to->tenant_id,
@@ -201,7 +213,7 @@ static bool copy_delivery(trilha_timed_call *call, const struct trilha_delivery 
   const trilha_text colonia = {trilha_arena_copy(&call->arena, from->colonia), from->colonia.size};
   if (events == NULL || colonia.data == NULL) return false;
   for (size_t i = 0; i < count; i++)
-    if (!copy_event(&call->arena, &from->attempt->event[i], &events[i])) return false;
+    if (!trilha_bus_copy_event(&call->arena, &from->attempt->event[i], &events[i])) return false;
   call->attempt = *from->attempt;
   call->attempt.event = events;
   struct trilha_delivery *to = &call->delivery;
@@ -244,7 +256,22 @@ static trilha_status fail(struct trilha_delivery *delivery, const trilha_error *
   return why->status;
 }
 
+trilha_status trilha_delivery_time_out(trilha_delivery *delivery, unsigned timeout_ms) {
+  trilha_error why = {0};
+  trilha_bus_timed_out(timeout_ms, &why);
+  return fail(delivery, &why);
+}
+
+static bool limits_itself(const struct trilha_delivery *delivery) {
+  const trilha_deferred_subscribers *deferred = delivery->bus->deferred;
+  const trilha_attempt *attempt = delivery->attempt;
+  if (deferred == NULL) return false;
+  if (attempt->handler != NULL) return attempt->handler == deferred->handler;
+  return attempt->batch_handler == deferred->batch_handler;
+}
+
 trilha_status trilha_call_within_limit(struct trilha_delivery *delivery) {
+  if (limits_itself(delivery)) return trilha_call_handler(delivery);
   trilha_error why = {0};
   trilha_timed_pool *pool = NULL;
   unsigned timeout_ms = 0;

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/fault.h"
 #include "base/uuid.h"
+#include "bus/deferred.h"
 #include "consumer/consumer_internal.h"
 
 static trilha_deadline soon(void) {
@@ -71,26 +72,39 @@ typedef struct call {
   const trilha_due_event *due;
   size_t count;
   int64_t suspect_attempt; /* of an event that may have ended the previous holder's process; else 0 */
+  bool has_receipt;        /* the handler can move the cursor by itself, until this consumer's next write */
 } call;
 
 /* Inside the handler's own transaction, on its connection: the moves noted before, which wait for their batch, and
  * those of this call. What was noted stays noted: should the handler roll back, it is stored later, and storing it
- * twice does nothing. */
-static trilha_status advance(void *user, void *connection, trilha_error *err) {
-  const call *now = user;
+ * twice does nothing. With a `receipt` the moves are written there, for the handler to make. */
+static trilha_status move_with_effect(call *now, void *connection, trilha_buffer *receipt, trilha_error *err) {
   trilha_consumer *c = now->c;
   trilha_cursor moves[TRILHA_CONSUMER_TYPES_MAX], before[TRILHA_CONSUMER_TYPES_MAX];
   size_t noted = c->move_count;
   trilha_status status = TRILHA_OK;
   memcpy(before, c->moves, c->options.type_count * sizeof *before);
   for (size_t i = 0; i < now->count && status == TRILHA_OK; i++) status = note_move(c, &now->events[i], err);
-  if (status == TRILHA_OK)
-    status = c->store->delivery->cursors_advance_in(c->store, connection, &c->lease, moves, gather_moves(c, moves),
-                                                    (const unsigned char(*)[16])c->resolved, c->move_count, err);
+  const unsigned char(*ids)[16] = (const unsigned char(*)[16])c->resolved;
+  const size_t n = gather_moves(c, moves);
+  if (status == TRILHA_OK && receipt != NULL)
+    trilha_receipt_add_moves(receipt, &c->lease, moves, n, ids, c->move_count);
+  else if (status == TRILHA_OK)
+    status = c->store->delivery->cursors_advance_in(c->store, connection, &c->lease, moves, n, ids, c->move_count, err);
   memcpy(c->moves, before, c->options.type_count * sizeof *before);
   c->move_count = noted;
   c->advanced |= status == TRILHA_OK;
   return status;
+}
+
+static trilha_status advance(void *user, void *connection, trilha_error *err) {
+  return move_with_effect(user, connection, NULL, err);
+}
+
+static trilha_status write_receipt(void *user, trilha_buffer *out, trilha_error *err) {
+  call *now = user;
+  now->has_receipt = true;
+  return move_with_effect(now, NULL, out, err);
 }
 
 /* It declared atomic, and its effect is somewhere without the cursor: what operators were told is not so. */
@@ -126,6 +140,7 @@ static void run_handler(call *now, trilha_outcome *outcome) {
                             .user = c->options.user,
                             .attempt = now->suspect_attempt != 0 ? now->suspect_attempt : attempts + 1,
                             .advance = advance,
+                            .receipt = write_receipt,
                             .advance_user = now,
                             .connection_socket = c->store->delivery->connection_socket};
   c->advanced = false;
@@ -176,6 +191,22 @@ static trilha_status find_out_whether_committed(const call *now, trilha_outcome 
   return status;
 }
 
+/* A handler with a receipt may have committed although it failed or was abandoned. Storing the failure made the receipt
+ * void, so the cursor is final now. If it has passed the event, a retry would repeat the effect. */
+static trilha_status resolve_if_committed(const call *now, trilha_error *err) {
+  trilha_consumer *c = now->c;
+  trilha_cursor cursor = {.tipo = trilha_text_of(now->events->tipo)};
+  unsigned char id[16];
+  bool resolved = false;
+  trilha_status status = c->store->delivery->cursors_read(c->store, c->options.colonia, &cursor, 1, soon(), err);
+  if (status != TRILHA_OK || cursor.last_sequence < now->events->sequence_number ||
+      !trilha_uuid_parse(trilha_text_of(now->events->event_id), id))
+    return status;
+  status = c->store->delivery->dead_letter_resolve(c->store, id, c->options.colonia, soon(), &resolved, err);
+  if (resolved) trilha_deadletter_say_gauge(c->deadletter);
+  return status;
+}
+
 /* *ret_apart: nothing happened yet, and each event is to be tried alone. */
 static trilha_status hand_over(call *now, bool *ret_apart, trilha_error *err) {
   trilha_outcome outcome;
@@ -183,6 +214,8 @@ static trilha_status hand_over(call *now, bool *ret_apart, trilha_error *err) {
   trilha_status status = trilha_bus_can_call(now->c->bus, now->c->options.colonia, err);
   if (status != TRILHA_OK) return status;
   run_handler(now, &outcome);
+  if (outcome.cancelled)
+    status = trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "the delivery was cancelled by a shutdown");
   if (outcome.timed_out && now->c->advanced) status = find_out_whether_committed(now, &outcome, err);
   *ret_apart = !outcome.success && now->count > 1;
   if (outcome.success)
@@ -190,6 +223,8 @@ static trilha_status hand_over(call *now, bool *ret_apart, trilha_error *err) {
   else if (status == TRILHA_OK && !*ret_apart)
     status = trilha_consumer_record_failure(now->c, now->events, trilha_buffer_text(&outcome.message),
                                             trilha_buffer_text(&outcome.stack), err);
+  if (status == TRILHA_OK && now->has_receipt && !outcome.success && !*ret_apart)
+    status = resolve_if_committed(now, err);
   trilha_outcome_done(&outcome);
   if (status != TRILHA_OK || *ret_apart) return status;
   for (size_t i = 0; i < now->count; i++)
@@ -216,7 +251,7 @@ static trilha_status hand_over_all(call *whole, trilha_error *err) {
   bool apart;
   trilha_status status = hand_over(whole, &apart, err);
   for (size_t i = 0; status == TRILHA_OK && apart && i < whole->count; i++) {
-    call alone = {whole->c, &whole->events[i], &whole->due[i], 1, 0};
+    call alone = {whole->c, &whole->events[i], &whole->due[i], 1, 0, false};
     bool never;
     if (trilha_consumer_must_end(whole->c)) return TRILHA_OK;
     status = hand_over(&alone, &never, err);
@@ -233,7 +268,7 @@ trilha_status trilha_consumer_deliver(trilha_consumer *c, const trilha_event *ev
       c->positions[trilha_consumer_type(c, events[i].tipo)].last_sequence = events[i].sequence_number;
       continue;
     }
-    call now = {c, &events[i], &due[i], 1, 0};
+    call now = {c, &events[i], &due[i], 1, 0, false};
     trilha_status status = TRILHA_OK;
     if (trilha_consumer_suspects(c, &events[i]))
       status = trilha_consumer_record_attempt(c, &events[i], &due[i], &now.suspect_attempt, err);

@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "base/fault.h"
 #include "base/uuid.h"
+#include "bus/deferred.h"
 #include "consumer/consumer_internal.h"
 
 enum { TAKE_ROWS = 1, TAKE_LEASE_MS = 30000, POLL_MS = 50, WAIT_DEFAULT_MS = 30000 };
@@ -109,6 +110,14 @@ static trilha_status settle_in(void *user, void *connection, trilha_error *err) 
   return status;
 }
 
+static trilha_status write_receipt(void *user, trilha_buffer *out, trilha_error *err) {
+  (void)err;
+  settlement *s = user;
+  trilha_receipt_add_retry(out, s->id, s->token);
+  s->made = true;
+  return TRILHA_OK;
+}
+
 static void fail_outcome(trilha_outcome *outcome, const char *why) {
   trilha_outcome_done(outcome);
   *outcome = (trilha_outcome){0};
@@ -141,6 +150,7 @@ static trilha_status call(const trilha_reprocessor *r, const trilha_reprocess_ho
                             .user = how->user,
                             .attempt = t->attempts,
                             .advance = settle_in,
+                            .receipt = write_receipt,
                             .advance_user = own,
                             .connection_socket = r->store->delivery->connection_socket};
   trilha_consumer_call(r->bus, &attempt, how->current, outcome);

@@ -28,6 +28,10 @@ struct trilha {
 trilha_status trilha_handle_measure(trilha *handle, const trilha_otlp_options *options, trilha_variable_lookup lookup,
                                     void *user, trilha_error *err) TRILHA_MUST_USE;
 
+/* trilha_open_with_otel(), with the keyring's content in `keys` unless that is absent. */
+trilha_status trilha_handle_open(const trilha_options *options, trilha_text keys, trilha_variable_lookup lookup,
+                                 void *user, trilha **ret_handle, trilha_error *err) TRILHA_MUST_USE;
+
 /* USAGE when the handle is NULL or belongs to the parent process. */
 trilha_status trilha_handle_check(const trilha *handle, trilha_error *err) TRILHA_MUST_USE;
 

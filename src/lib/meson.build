@@ -16,6 +16,7 @@ rooms_of_library = [
   lib_bus,
   lib_consumer,
   lib_relay,
+  lib_async,
   lib_outbox,
   lib_lifecycle,
   lib_transport_wire,
@@ -33,6 +34,7 @@ rooms_of_library = [
 libs_trilha = both_libraries('trilha',
   files(
     'api.c',
+    'async.c',
     'audit.c',
     'backup.c',
     'delivery.c',

@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/store_url.h"
 #include "lib/handle.h"
+#include "redaction/keyring_text.h"
 #include "store/postgres/postgres.h"
 #include "store/sqlite/sqlite.h"
 
@@ -86,6 +87,11 @@ trilha_status trilha_open(const trilha_options *options, trilha **ret_handle, tr
 
 trilha_status trilha_open_with_otel(const trilha_options *options, trilha_variable_lookup lookup, void *user,
                                     trilha **ret_handle, trilha_error *error) {
+  return trilha_handle_open(options, (trilha_text){0}, lookup, user, ret_handle, error);
+}
+
+trilha_status trilha_handle_open(const trilha_options *options, trilha_text keys, trilha_variable_lookup lookup,
+                                 void *user, trilha **ret_handle, trilha_error *error) {
   static const trilha_options defaults = {0};
   if (options == NULL) options = &defaults;
   if (ret_handle == NULL)
@@ -97,7 +103,8 @@ trilha_status trilha_open_with_otel(const trilha_options *options, trilha_variab
   trilha *handle = calloc(1, sizeof *handle);
   if (handle == NULL) return trilha_error_no_memory(error);
   handle->opened_by = getpid();
-  trilha_status status = assemble(options, lookup, user, handle, error);
+  trilha_status status = keys.data == NULL ? TRILHA_OK : trilha_keyring_from_text(keys, &handle->keyring, error);
+  if (status == TRILHA_OK) status = assemble(options, lookup, user, handle, error);
   if (status == TRILHA_OK)
     *ret_handle = handle;
   else

@@ -26,6 +26,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261225030000_sequence_guards.sql',
     '../../../sql/postgres/migrations/20261225030100_restore.sql',
     '../../../sql/postgres/migrations/20261225040000_cursor_anchors.sql',
+    '../../../sql/postgres/migrations/20261225100000_delivery_confirm.sql',
     '../../../sql/postgres/migrations/20261225120000_event_log_sealed.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

@@ -1,0 +1,286 @@
+/* async: the state that this module's files share. Room: async. Private header.
+ *
+ * One mutex guards all of it. The diagnostics sink takes that mutex, so never emit a diagnostic while holding it.
+ * Functions marked "Locked" are called with the mutex held. */
+#ifndef TRILHA_ASYNC_ASYNC_INTERNAL_H
+#define TRILHA_ASYNC_ASYNC_INTERNAL_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/types.h>
+
+#include "async/async.h"
+#include "bus/deferred.h"
+
+enum {
+  TRILHA_ASYNC_WRITERS = 2, /* one prepares a batch while the other commits */
+  TRILHA_ASYNC_BUCKETS = 4096,
+  TRILHA_ASYNC_LATE_IDS = 1024 /* timed-out deliveries that are remembered, to refuse their publishes */
+};
+
+/* An item and how to free it. `release` never touches the trilha_async, which may be gone. */
+typedef struct trilha_async_node {
+  trilha_async_item item; /* first */
+  struct trilha_async_node *next;
+  void (*release)(struct trilha_async_node *take_node);
+  void *owner; /* the publish or delivery that contains this node */
+} trilha_async_node;
+
+/* What is delivered, shared by the deliveries of one event. Immutable once it is shared. */
+typedef struct trilha_async_content {
+  atomic_size_t references;
+  trilha_arena arena;
+  trilha_event *events;
+  size_t count, bytes;
+  trilha_text stored_payload; /* absent: the event's own payload is the stored one */
+  trilha_envelope *envelope;
+  unsigned depth;
+} trilha_async_content;
+
+typedef enum trilha_async_ending {
+  TRILHA_ASYNC_OPEN,
+  TRILHA_ASYNC_SUCCEEDED,
+  TRILHA_ASYNC_FAILED,
+  TRILHA_ASYNC_TIMED_OUT,
+  TRILHA_ASYNC_CANCELLED
+} trilha_async_ending;
+
+typedef struct trilha_async_delivery trilha_async_delivery;
+
+/* On the stack of a thread that waits for a delivery to end. */
+typedef struct trilha_async_waiter {
+  pthread_cond_t wake;
+  bool done;
+  trilha_delivery *context; /* of a consumer's call; NULL for a redelivery */
+  unsigned users;           /* threads that are using `context` */
+  int socket;               /* a duplicate of that of the handler's transaction; -1: none */
+} trilha_async_waiter;
+
+typedef struct trilha_async_subscription {
+  struct trilha_async_subscription *next;
+  int64_t id;
+  uint64_t token;
+  trilha_text tipo, handler_nome;
+  char texts[];
+} trilha_async_subscription;
+
+/* One for each colony that ever subscribed. Its deliveries end strictly in order. */
+typedef struct trilha_async_queue {
+  struct trilha_async_queue *next;
+  uint64_t number;
+  trilha_async_subscription *subscriptions;
+  trilha_async_delivery *first, *last;
+  trilha_async_delivery *failed; /* the last failure so far among the handlers of the first event; a reference */
+  bool paused;                   /* the caller has not yet learned that the previous delivery was abandoned */
+  trilha_text colonia;
+  char name[];
+} trilha_async_queue;
+
+struct trilha_async_delivery {
+  trilha_async_node node, notice; /* DELIVERY and ABANDONED */
+  atomic_size_t references;       /* one until it is finished, one for each posted node */
+  /* Ends what the delivery is for. Called once, without the mutex. */
+  void (*finish)(trilha_async *async, trilha_async_delivery *delivery);
+  trilha_async_content *content;
+  trilha_async_delivery *next;                         /* in its queue, then in a list of ended ones */
+  trilha_async_delivery *next_in_bucket, *next_letter; /* by id; in the recorder's list */
+  trilha_async_delivery *next_head, *previous_head;
+  trilha_async_queue *queue; /* NULL: it runs on its own */
+  trilha_async_waiter *waiter;
+  trilha_sending *sending;
+  bool taken, last_of_event;
+  unsigned timeout_ms;
+  int64_t started_ns, took_ns; /* started_ns 0: not running yet */
+
+  trilha_async_ending ending;
+  trilha_buffer message, stack;
+  bool permanent;
+  char code[TRILHA_ERROR_CODE_MAX];
+  trilha_async_delivery *failed; /* of the last delivery of an event: the queue's `failed` */
+
+  trilha_span span;
+  char traceparent[TRILHA_TRACEPARENT_SIZE];
+  trilha_text colonia, handler_nome;
+  char texts[];
+};
+
+/* A consumer or a relay on its own thread. */
+typedef struct trilha_async_task {
+  trilha_async_node node; /* ENDED; first */
+  struct trilha_async_task *next;
+  trilha_async *async;
+  int64_t id;
+  void *subject;
+  trilha_status (*run)(void *subject, trilha_error *err);
+  void (*stop)(void *subject);    /* must not block */
+  void (*destroy)(void *subject); /* may be NULL */
+  pthread_t thread;
+  bool stopping, ended;
+  trilha_error error;
+} trilha_async_task;
+
+typedef struct trilha_async_publish_queue {
+  struct trilha_async_request *first, *last;
+  size_t queued;       /* in that list */
+  size_t uncompleted;  /* queued or in a writer's batch */
+  size_t count, bytes; /* until their completion is taken */
+  bool preparing, committing;
+  pthread_t committer;
+  size_t expected;                /* how many the next commit waits for */
+  int64_t gather_until_ns;        /* and until when */
+  size_t wake_at;                 /* the preparer sleeps until so many are queued; 0: it is awake */
+  pthread_cond_t arrived, vacant; /* for the preparer; for the other writer */
+  struct trilha_async_writer {
+    trilha_async *async;
+    trilha_publish_batch *batch;
+    pthread_t thread;
+    bool running;
+  } writers[TRILHA_ASYNC_WRITERS];
+} trilha_async_publish_queue;
+
+struct trilha_async {
+  trilha_async_options options;
+  trilha_diagnostics sink;
+  trilha *handle;
+  trilha_reprocessor parts;
+  trilha_service *service;
+  pid_t opened_by;
+  pthread_mutex_t mutex;
+
+  /* Items. */
+  int fd;
+  bool signalled;
+  trilha_async_node *first, *last;
+  size_t items, diagnostics;
+  int64_t diagnostics_dropped, refused;
+
+  trilha_async_publish_queue publishes;
+
+  /* Deliveries. */
+  uint64_t last_delivery;
+  trilha_async_delivery *buckets[TRILHA_ASYNC_BUCKETS]; /* the open ones */
+  trilha_async_delivery *heads;                         /* the open ones that wait for no other */
+  size_t deliveries, delivery_bytes;                    /* until they are finished */
+  size_t backlog, backlog_bytes;                        /* of those, the subscriptions' */
+  pthread_cond_t room;                                  /* the backlog is below its bounds again */
+  uint64_t late_ids[TRILHA_ASYNC_LATE_IDS];
+  bool late_acked[TRILHA_ASYNC_LATE_IDS];
+  int64_t timed_out, late_results;
+
+  int64_t last_id; /* of subscriptions and tasks */
+  trilha_async_queue *queues;
+  trilha_async_task *tasks;
+  struct trilha_async_destination *destinations;
+
+  /* The supervisor enforces deadlines; the recorder writes the subscriptions' dead letters. */
+  pthread_t supervisor, recorder;
+  bool has_supervisor, has_recorder;
+  pthread_cond_t supervise, record;
+  int64_t supervisor_wakes_ns;
+  trilha_async_delivery *first_letter, *last_letter;
+
+  bool closing, cancelled, closed; /* shutdown has begun; its deadline has passed; all work is over */
+  int64_t deadline_ns;
+  trilha_async_node *closed_node; /* NULL once it is posted */
+};
+
+/* --- async.c --- */
+
+/* USAGE unless `async` belongs to this process and the arguments are there. */
+trilha_status trilha_async_check(const trilha_async *async, bool arguments, const char *what,
+                                 trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_async_refuse_closed(trilha_error *err);
+/* Starts a thread with all signals blocked, so that the application's threads receive them. */
+trilha_status trilha_async_spawn(pthread_t *ret_thread, void *(*run)(void *), void *user, trilha_error *err);
+/* Locked. INT64_MAX: no deadline. */
+void trilha_async_wait_until(trilha_async *async, pthread_cond_t *condition, int64_t monotonic_ns);
+/* Copies a text to *at with a terminator, and moves *at past it. An absent text stays absent. */
+trilha_text trilha_async_pack(char **at, trilha_text text);
+
+/* --- items.c: locked, except the sink --- */
+
+void trilha_async_post(trilha_async *async, trilha_async_node *take_node);
+/* Makes the descriptor readable if items wait. Call it after posting. */
+void trilha_async_wake(trilha_async *async);
+void trilha_async_emit(void *async, const trilha_diagnostic *diagnostic);
+
+/* --- publish.c --- */
+
+void *trilha_async_write(void *writer);
+/* Locked. */
+void trilha_async_publish_taken(trilha_async *async, const trilha_async_node *node);
+void trilha_async_cancel_publishes(trilha_async *async);
+
+/* --- deliveries.c --- */
+
+/* Each returns NULL when out of memory. The content has one reference. */
+trilha_async_content *trilha_async_content_new(void);
+trilha_async_content *trilha_async_content_copy(const trilha_event *events, size_t count);
+void trilha_async_content_release(trilha_async_content *take_content);
+trilha_async_delivery *trilha_async_delivery_new(trilha_async_content *content, trilha_text colonia,
+                                                 trilha_text handler_nome, uint64_t token, int64_t attempt);
+void trilha_async_delivery_release(trilha_async_delivery *take_delivery);
+
+/* Deliveries that have ended, in order, for trilha_async_finish(). */
+typedef struct trilha_async_ended {
+  trilha_async_delivery *first, *last;
+} trilha_async_ended;
+
+/* Locked. */
+void trilha_async_offer(trilha_async *async, trilha_async_delivery *take_delivery);
+/* False: the delivery ended before it was taken, and the caller must not see it. */
+bool trilha_async_delivery_taken(trilha_async *async, const trilha_async_node *node);
+void trilha_async_start_clock(trilha_async *async, trilha_async_delivery *delivery);
+/* An open delivery that was taken, or NULL. */
+trilha_async_delivery *trilha_async_find(trilha_async *async, uint64_t id);
+void trilha_async_abandon(trilha_async *async, trilha_async_delivery *head, trilha_async_ending why,
+                          trilha_async_ended *ended);
+bool trilha_async_is_late(const trilha_async *async, uint64_t id);
+/* Whether the subscriptions' backlog has reached `times` its bounds. */
+bool trilha_async_backlog_full(const trilha_async *async, size_t times);
+/* Takes a finished delivery out of the counts and drops its reference. */
+void trilha_async_retire(trilha_async *async, trilha_async_delivery *take_delivery);
+/* Waits until the delivery has ended. The caller then retires it. */
+void trilha_async_await(trilha_async *async, trilha_async_delivery *delivery, trilha_delivery *context,
+                        int *ret_socket);
+
+/* Not locked. */
+void trilha_async_finish(trilha_async *async, trilha_async_ended *ended);
+void trilha_async_wake_waiter(trilha_async *async, trilha_async_delivery *delivery);
+trilha_status trilha_async_no_delivery(trilha_error *err);
+
+/* --- subscribe.c --- */
+
+extern const trilha_deferred_subscribers trilha_async_subscribers;
+void *trilha_async_record(void *async);
+/* Locked. */
+trilha_status trilha_async_admit(trilha_async *async, trilha_text tipo, bool nested, trilha_error *err) TRILHA_MUST_USE;
+bool trilha_async_unsubscribe(trilha_async *async, int64_t id);
+void trilha_async_queues_free(trilha_async *async);
+
+/* --- consume.c: the handlers of an asynchronous consumer; `task` is its trilha_async_task --- */
+
+trilha_status trilha_async_handle_one(void *task, const trilha_event *event, trilha_delivery *context);
+trilha_status trilha_async_handle_batch(void *task, const trilha_event *events, size_t count, trilha_delivery *context);
+
+/* --- tasks.c --- */
+
+/* NULL when out of memory. */
+trilha_async_task *trilha_async_task_new(trilha_async *async, uint64_t token);
+/* Consumes the task and, by `destroy`, its subject, also on failure. */
+trilha_status trilha_async_task_start(trilha_async_task *take_task, int64_t *ret_id, trilha_error *err) TRILHA_MUST_USE;
+/* Locked. */
+void trilha_async_task_stop(trilha_async_task *task);
+/* Locked; releases the mutex meanwhile. Joins one task that has ended and posts its item. False: there is none. */
+bool trilha_async_reap(trilha_async *async);
+
+/* --- transport.c, supervise.c --- */
+
+void trilha_async_destinations_free(trilha_async *async);
+void *trilha_async_supervise(void *async);
+/* Locked. Call it when work has ended, which may complete a shutdown. */
+static inline void trilha_async_progress(trilha_async *async) {
+  if (async->closing) pthread_cond_signal(&async->supervise);
+}
+
+#endif

@@ -1,0 +1,159 @@
+/* async/consume: an ordinary durable consumer whose handler offers each call as a delivery and waits for its end. */
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "async/async_internal.h"
+#include "base/error.h"
+
+/* --- the handler ------------------------------------------------------------------------------------------------- */
+
+static trilha_async_delivery *delivery_new(const trilha_async_task *task, const trilha_event *events, size_t count,
+                                           const trilha_delivery *context) {
+  const trilha_text colonia = trilha_text_of(trilha_delivery_colonia(context));
+  trilha_async_content *content = trilha_async_content_copy(events, count);
+  trilha_async_delivery *d = trilha_async_delivery_new(content, colonia, (trilha_text){0}, task->node.item.token,
+                                                       trilha_delivery_attempt(context));
+  const char *traceparent = trilha_delivery_traceparent(context);
+  if (d != NULL && traceparent != NULL)
+    d->node.item.traceparent = trilha_arena_copy(&content->arena, trilha_text_of(traceparent));
+  trilha_async_content_release(content);
+  if (d == NULL) return NULL;
+  d->finish = trilha_async_wake_waiter;
+  d->timeout_ms = trilha_bus_timeout_ms(task->async->parts.bus, colonia);
+  return d;
+}
+
+static trilha_status report(const trilha_async_delivery *d, trilha_delivery *context) {
+  switch (d->ending) {
+    case TRILHA_ASYNC_SUCCEEDED:
+      return TRILHA_OK;
+    case TRILHA_ASYNC_FAILED:
+      return trilha_delivery_fail_with_stack(context, trilha_buffer_text(&d->message), trilha_buffer_text(&d->stack));
+    case TRILHA_ASYNC_TIMED_OUT:
+      return trilha_delivery_time_out(context, d->timeout_ms);
+    default:
+      return trilha_delivery_cancel(context);
+  }
+}
+
+trilha_status trilha_async_handle_batch(void *user, const trilha_event *events, size_t count,
+                                        trilha_delivery *context) {
+  const trilha_async_task *task = user;
+  trilha_async *async = task->async;
+  int socket = -1;
+  trilha_async_delivery *d = delivery_new(task, events, count, context);
+  if (d == NULL) return trilha_delivery_fail(context, "out of memory before the handler was called");
+  pthread_mutex_lock(&async->mutex);
+  /* The handler may publish, so it waits here until the subscriptions have room, rather than be refused later. */
+  while (trilha_async_backlog_full(async, 1) && !task->stopping) pthread_cond_wait(&async->room, &async->mutex);
+  if (!trilha_async_backlog_full(async, 1)) {
+    atomic_fetch_add(&d->references, 1);
+    trilha_async_offer(async, d);
+    trilha_async_await(async, d, context, &socket);
+    trilha_async_retire(async, d);
+  }
+  pthread_mutex_unlock(&async->mutex);
+  if (socket >= 0 && d->ending >= TRILHA_ASYNC_TIMED_OUT) shutdown(socket, SHUT_RDWR);
+  if (socket >= 0) close(socket);
+  const trilha_status status = report(d, context);
+  trilha_async_delivery_release(d);
+  return status;
+}
+
+trilha_status trilha_async_handle_one(void *task, const trilha_event *event, trilha_delivery *context) {
+  return trilha_async_handle_batch(task, event, 1, context);
+}
+
+/* --- the consumer ------------------------------------------------------------------------------------------------ */
+
+static trilha_status run(void *consumer, trilha_error *err) {
+  return trilha_consumer_run_until_stopped(consumer, err);
+}
+
+static void stop(void *consumer) {
+  trilha_consumer_ask_stop(consumer);
+}
+
+static void destroy(void *consumer) {
+  trilha_consumer_destroy(consumer);
+}
+
+trilha_status trilha_async_consume(trilha_async *async, const trilha_consumer_options *options, bool batches,
+                                   uint64_t token, int64_t *ret_id, trilha_error *error) {
+  trilha_status status = trilha_async_check(async, options != NULL, "the options", error);
+  if (status != TRILHA_OK) return status;
+  trilha_async_task *task = trilha_async_task_new(async, token);
+  if (task == NULL) return trilha_error_no_memory(error);
+  trilha_consumer *consumer = NULL;
+  trilha_consumer_options own = *options;
+  own.handler = batches ? NULL : trilha_async_handle_one;
+  own.batch_handler = batches ? trilha_async_handle_batch : NULL;
+  own.user = task;
+  status = trilha_consumer_create(async->parts.bus, async->parts.store, async->parts.deadletter,
+                                  async->parts.diagnostics, &own, &consumer, error);
+  if (status != TRILHA_OK) {
+    free(task);
+    return status;
+  }
+  task->subject = consumer;
+  task->run = run;
+  task->stop = stop;
+  task->destroy = destroy;
+  return trilha_async_task_start(task, ret_id, error);
+}
+
+/* --- the effect's transaction ------------------------------------------------------------------------------------ */
+
+/* Locked. NULL: see err, whose status is in *ret_status. */
+static trilha_async_delivery *find_with_cursor(trilha_async *async, uint64_t id, trilha_status *ret_status,
+                                               trilha_error *err) {
+  trilha_async_delivery *d = trilha_async_find(async, id);
+  if (d != NULL && d->waiter != NULL && d->waiter->context != NULL && d->waiter->users == 0) return d;
+  if (d == NULL)
+    *ret_status = trilha_async_no_delivery(err);
+  else if (d->waiter != NULL && d->waiter->users > 0)
+    *ret_status = trilha_error_set(err, TRILHA_USAGE, "DELIVERY_BUSY",
+                                   "another thread is moving this delivery's cursor: move it in one transaction only");
+  else
+    *ret_status = trilha_error_set(err, TRILHA_UNSUPPORTED, "NO_CURSOR",
+                                   "this delivery has no cursor: only a durable consumer's does");
+  return NULL;
+}
+
+trilha_status trilha_async_receipt(trilha_async *async, uint64_t delivery, char **ret_receipt, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED receipt = {0};
+  trilha_status status = trilha_async_check(async, ret_receipt != NULL, "ret_receipt", error);
+  if (status != TRILHA_OK) return status;
+  pthread_mutex_lock(&async->mutex);
+  const trilha_async_delivery *d = find_with_cursor(async, delivery, &status, error);
+  if (d != NULL) status = trilha_delivery_receipt(d->waiter->context, d->timeout_ms, &receipt, error);
+  pthread_mutex_unlock(&async->mutex);
+  if (status != TRILHA_OK) return status;
+  *ret_receipt = trilha_buffer_take(&receipt, NULL);
+  return *ret_receipt == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
+}
+
+trilha_status trilha_async_advance_in(trilha_async *async, uint64_t delivery, void *connection, trilha_error *error) {
+  trilha_status status = trilha_async_check(async, connection != NULL, "the connection", error);
+  if (status != TRILHA_OK) return status;
+  pthread_mutex_lock(&async->mutex);
+  const trilha_async_delivery *d = find_with_cursor(async, delivery, &status, error);
+  trilha_async_waiter *waiter = d == NULL ? NULL : d->waiter;
+  if (waiter != NULL) waiter->users++;
+  pthread_mutex_unlock(&async->mutex);
+  if (waiter == NULL) return status;
+  status = trilha_delivery_advance_in(waiter->context, connection, error);
+  const int socket = status == TRILHA_OK ? trilha_delivery_socket(waiter->context, connection) : -1;
+  if (socket >= 0) {
+    /* The handler may close its connection, after which the descriptor's number can mean another socket. */
+    if (waiter->socket >= 0) close(waiter->socket);
+    waiter->socket = fcntl(socket, F_DUPFD_CLOEXEC, 0);
+  }
+  pthread_mutex_lock(&async->mutex);
+  waiter->users--;
+  pthread_cond_signal(&waiter->wake);
+  pthread_mutex_unlock(&async->mutex);
+  return status;
+}

@@ -1,0 +1,60 @@
+/* async/supervise: the thread that enforces time limits and the shutdown's deadline. It never waits for the store. */
+#include "async/async_internal.h"
+
+/* Locked. Abandons the deliveries that have passed their limit, and returns the earliest limit of the others. */
+static int64_t expire(trilha_async *async, int64_t now_ns, trilha_async_ended *ended) {
+  int64_t earliest_ns = INT64_MAX;
+  for (trilha_async_delivery *d = async->heads, *next; d != NULL; d = next) {
+    next = d->next_head;
+    if (d->started_ns == 0 || d->timeout_ms == 0) continue;
+    const int64_t limit_ns = d->started_ns + (int64_t)d->timeout_ms * 1000000;
+    if (limit_ns <= now_ns)
+      trilha_async_abandon(async, d, TRILHA_ASYNC_TIMED_OUT, ended);
+    else if (limit_ns < earliest_ns)
+      earliest_ns = limit_ns;
+  }
+  return earliest_ns;
+}
+
+/* Locked. */
+static void cancel_all(trilha_async *async, trilha_async_ended *ended) {
+  async->cancelled = true;
+  trilha_async_cancel_publishes(async);
+  while (async->heads != NULL) trilha_async_abandon(async, async->heads, TRILHA_ASYNC_CANCELLED, ended);
+}
+
+/* Locked. Completions that wait to be taken do not keep a shutdown open: they come before its item. */
+static bool is_drained(const trilha_async *async) {
+  return async->closing && async->publishes.uncompleted == 0 && async->deliveries == 0 && async->tasks == NULL;
+}
+
+void *trilha_async_supervise(void *user) {
+  trilha_async *async = user;
+  pthread_mutex_lock(&async->mutex);
+  while (!is_drained(async)) {
+    trilha_async_ended ended = {0};
+    const int64_t now_ns = trilha_clock_monotonic_ns();
+    int64_t wake_ns = expire(async, now_ns, &ended);
+    if (now_ns >= async->deadline_ns)
+      cancel_all(async, &ended);
+    else if (async->deadline_ns < wake_ns)
+      wake_ns = async->deadline_ns;
+    if (ended.first != NULL) {
+      pthread_mutex_unlock(&async->mutex);
+      trilha_async_finish(async, &ended);
+      pthread_mutex_lock(&async->mutex);
+    } else if (!trilha_async_reap(async) && !is_drained(async)) {
+      async->supervisor_wakes_ns = wake_ns;
+      trilha_async_wait_until(async, &async->supervise, wake_ns);
+    }
+  }
+  async->closed = true;
+  trilha_async_post(async, async->closed_node);
+  async->closed_node = NULL;
+  trilha_async_wake(async);
+  pthread_cond_broadcast(&async->publishes.arrived);
+  pthread_cond_broadcast(&async->publishes.vacant);
+  pthread_cond_signal(&async->record);
+  pthread_mutex_unlock(&async->mutex);
+  return NULL;
+}

@@ -1,0 +1,104 @@
+/* async/tasks: consumers and relays, each on its own thread. */
+#include <stdlib.h>
+
+#include "async/async_internal.h"
+#include "base/error.h"
+#include "relay/relay.h"
+
+static void task_free(trilha_async_node *take_node) {
+  free(take_node);
+}
+
+trilha_async_task *trilha_async_task_new(trilha_async *async, uint64_t token) {
+  trilha_async_task *task = calloc(1, sizeof *task);
+  if (task == NULL) return NULL;
+  task->node = (trilha_async_node){.item = {.kind = TRILHA_ASYNC_ENDED, .token = token}, .release = task_free};
+  task->async = async;
+  return task;
+}
+
+static void *work(void *user) {
+  trilha_async_task *task = user;
+  const trilha_status status = task->run(task->subject, &task->error);
+  pthread_mutex_lock(&task->async->mutex);
+  if (status != TRILHA_OK && !(status == TRILHA_CANCELLED && task->stopping)) task->node.item.error = &task->error;
+  task->ended = true;
+  pthread_cond_signal(&task->async->supervise);
+  pthread_mutex_unlock(&task->async->mutex);
+  return NULL;
+}
+
+trilha_status trilha_async_task_start(trilha_async_task *take_task, int64_t *ret_id, trilha_error *err) {
+  trilha_async *async = take_task->async;
+  pthread_mutex_lock(&async->mutex);
+  const trilha_status status =
+      async->closing ? trilha_async_refuse_closed(err) : trilha_async_spawn(&take_task->thread, work, take_task, err);
+  if (status == TRILHA_OK) {
+    take_task->id = ++async->last_id;
+    take_task->next = async->tasks;
+    async->tasks = take_task;
+    if (ret_id != NULL) *ret_id = take_task->id;
+  } else {
+    if (take_task->destroy != NULL) take_task->destroy(take_task->subject);
+    free(take_task);
+  }
+  pthread_mutex_unlock(&async->mutex);
+  return status;
+}
+
+void trilha_async_task_stop(trilha_async_task *task) {
+  if (!task->stopping) task->stop(task->subject);
+  task->stopping = true;
+  pthread_cond_broadcast(&task->async->room);
+}
+
+bool trilha_async_reap(trilha_async *async) {
+  trilha_async_task **at = &async->tasks;
+  while (*at != NULL && !(*at)->ended) at = &(*at)->next;
+  trilha_async_task *task = *at;
+  if (task == NULL) return false;
+  *at = task->next;
+  pthread_mutex_unlock(&async->mutex);
+  pthread_join(task->thread, NULL);
+  if (task->destroy != NULL) task->destroy(task->subject);
+  pthread_mutex_lock(&async->mutex);
+  trilha_async_post(async, &task->node);
+  trilha_async_wake(async);
+  return true;
+}
+
+trilha_status trilha_async_stop(trilha_async *async, int64_t id, trilha_error *error) {
+  const trilha_status status = trilha_async_check(async, true, "", error);
+  if (status != TRILHA_OK) return status;
+  pthread_mutex_lock(&async->mutex);
+  trilha_async_task *task = async->tasks;
+  while (task != NULL && task->id != id) task = task->next;
+  if (task != NULL) trilha_async_task_stop(task);
+  const bool found = task != NULL || trilha_async_unsubscribe(async, id);
+  pthread_mutex_unlock(&async->mutex);
+  if (found) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_NOT_FOUND, "SUBSCRIPTION_NOT_FOUND",
+                          "there is no subscription, consumer or relay with this id");
+}
+
+/* --- relays ------------------------------------------------------------------------------------------------------ */
+
+static trilha_status run_relay(void *relay, trilha_error *err) {
+  return trilha_relay_work(relay, err);
+}
+
+static void stop_relay(void *relay) {
+  trilha_relay_ask_to_stop(relay);
+}
+
+trilha_status trilha_async_relay(trilha_async *async, trilha_relay *relay, uint64_t token, int64_t *ret_id,
+                                 trilha_error *error) {
+  const trilha_status status = trilha_async_check(async, relay != NULL, "the relay", error);
+  if (status != TRILHA_OK) return status;
+  trilha_async_task *task = trilha_async_task_new(async, token);
+  if (task == NULL) return trilha_error_no_memory(error);
+  task->subject = relay;
+  task->run = run_relay;
+  task->stop = stop_relay;
+  return trilha_async_task_start(task, ret_id, error);
+}

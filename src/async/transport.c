@@ -1,0 +1,123 @@
+/* async/transport: a relay's transport that offers each message as a delivery. */
+#include <stdlib.h>
+
+#include "async/async_internal.h"
+#include "base/error.h"
+
+enum { ASK_AGAIN_MS = 20 };
+
+typedef struct trilha_async_destination {
+  struct trilha_async_destination *next;
+  trilha_async *async;
+  uint64_t token;
+} destination;
+
+static trilha_async_content *copy_envelope(const trilha_envelope *envelope) {
+  trilha_envelope e = *envelope;
+  trilha_text *const texts[] = {&e.destination,   &e.message_id,   &e.tenant_id,   &e.company_id, &e.aggregate_type,
+                                &e.aggregate_key, &e.message_type, &e.version,     &e.origin,     &e.correlation_id,
+                                &e.causation_id,  &e.traceparent,  &e.occurred_at, &e.payload,    &e.credential};
+  const size_t count = sizeof texts / sizeof texts[0];
+  size_t size = sizeof e + count;
+  for (size_t i = 0; i < count; i++) size += texts[i]->size;
+  trilha_async_content *content = trilha_async_content_new();
+  if (content != NULL) content->envelope = trilha_arena_alloc(&content->arena, size);
+  if (content == NULL || content->envelope == NULL) {
+    trilha_async_content_release(content);
+    return NULL;
+  }
+  char *at = (char *)(content->envelope + 1);
+  for (size_t i = 0; i < count; i++) *texts[i] = trilha_async_pack(&at, *texts[i]);
+  *content->envelope = e;
+  content->bytes = e.payload.size;
+  return content;
+}
+
+static bool is_code(const char *code) {
+  return code[strspn(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_")] == '\0';
+}
+
+/* The lane keeps the text and operators read it, so every word of the payload is masked. */
+static void describe_failure(const trilha_async_delivery *d, trilha_send_result *result) {
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_masked_words *words = NULL;
+  if (trilha_masked_words_new(d->content->envelope->payload, (trilha_text){0}, &words, NULL) == TRILHA_OK)
+    trilha_scrub(&text, trilha_buffer_text(&d->message), words, TRILHA_ERROR_TEXT_MAX - 1);
+  trilha_masked_words_free(words);
+  result->status =
+      trilha_error_set(&result->error, d->permanent ? TRILHA_CONFLICT : TRILHA_IO,
+                       is_code(d->code) ? d->code : "HANDLER_FAILED", "%s", trilha_buffer_text(&text).data);
+}
+
+static void finish(trilha_async *async, trilha_async_delivery *d) {
+  trilha_send_result result = {.held = d->ending == TRILHA_ASYNC_CANCELLED};
+  if (d->ending == TRILHA_ASYNC_FAILED) describe_failure(d, &result);
+  if (d->ending == TRILHA_ASYNC_TIMED_OUT) result.status = trilha_bus_timed_out(d->timeout_ms, &result.error);
+  if (result.held) result.status = trilha_async_refuse_closed(&result.error);
+  trilha_sending_done(d->sending, &result);
+  pthread_mutex_lock(&async->mutex);
+  trilha_async_retire(async, d);
+  pthread_mutex_unlock(&async->mutex);
+}
+
+static void begin(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
+  const destination *to = user;
+  trilha_async *async = to->async;
+  trilha_async_content *content = copy_envelope(envelope);
+  trilha_async_delivery *d =
+      trilha_async_delivery_new(content, (trilha_text){0}, (trilha_text){0}, to->token, envelope->attempt);
+  trilha_async_content_release(content);
+  pthread_mutex_lock(&async->mutex);
+  const bool offered = d != NULL && !async->closing;
+  if (offered) {
+    d->node.item.traceparent = d->content->envelope->traceparent.data;
+    d->finish = finish;
+    d->sending = sending;
+    d->timeout_ms = envelope->timeout_ms;
+    trilha_async_offer(async, d);
+    trilha_async_start_clock(async, d); /* the lease runs, whenever the delivery is taken */
+    trilha_async_wake(async);
+  }
+  pthread_mutex_unlock(&async->mutex);
+  if (offered) return;
+  trilha_send_result result = {.held = true};
+  result.status = d == NULL ? trilha_error_no_memory(&result.error) : trilha_async_refuse_closed(&result.error);
+  trilha_async_delivery_release(d);
+  trilha_sending_done(sending, &result);
+}
+
+/* Handlers may publish, so messages wait in the outbox while the subscriptions have no room. */
+static size_t capacity(void *user, int64_t *ret_again_ms) {
+  trilha_async *async = ((const destination *)user)->async;
+  pthread_mutex_lock(&async->mutex);
+  const bool full = async->closing || trilha_async_backlog_full(async, 1);
+  pthread_mutex_unlock(&async->mutex);
+  *ret_again_ms = full ? ASK_AGAIN_MS : 0;
+  return full ? 0 : TRILHA_RELAY_LANES_MAX;
+}
+
+trilha_status trilha_async_transport(trilha_async *async, uint64_t token, trilha_transport *transport,
+                                     trilha_error *error) {
+  const trilha_status status = trilha_async_check(async, transport != NULL, "the transport", error);
+  if (status != TRILHA_OK) return status;
+  destination *to = malloc(sizeof *to);
+  if (to == NULL) return trilha_error_no_memory(error);
+  pthread_mutex_lock(&async->mutex);
+  *to = (destination){.next = async->destinations, .async = async, .token = token};
+  async->destinations = to;
+  pthread_mutex_unlock(&async->mutex);
+  *transport = (trilha_transport){.destination = transport->destination,
+                                  .guarantee = transport->guarantee,
+                                  .because = transport->because,
+                                  .user = to,
+                                  .begin = begin,
+                                  .capacity = capacity};
+  return TRILHA_OK;
+}
+
+void trilha_async_destinations_free(trilha_async *async) {
+  for (destination *to = async->destinations, *next; to != NULL; to = next) {
+    next = to->next;
+    free(to);
+  }
+}

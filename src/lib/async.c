@@ -1,0 +1,62 @@
+/* lib/async: opens and closes a handle together with its asynchronous queues. */
+#include "async/async.h"
+
+#include "base/error.h"
+#include "base/sized.h"
+#include "lib/handle.h"
+
+trilha_status trilha_async_open(const trilha_options *options, const trilha_async_options *async_options,
+                                trilha_async **ret_async, trilha_error *error) {
+  trilha_options with_sink = options == NULL ? (trilha_options){0} : *options;
+  trilha_async_options own;
+  trilha_async *async = NULL;
+  trilha *handle = NULL;
+  if (ret_async == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "ret_async must not be NULL");
+  trilha_status status = trilha_sized_read(&own, sizeof own, async_options, "trilha_async_options", error);
+  if (status == TRILHA_OK && own.keys.data != NULL && with_sink.keyring != NULL)
+    status =
+        trilha_error_set(error, TRILHA_USAGE, "KEYRING_SOURCE", "give either a keyring's source or keys, not both");
+  if (status == TRILHA_OK) status = trilha_async_new(&own, &with_sink.diagnostics, &async, error);
+  if (status != TRILHA_OK) return status;
+  with_sink.diagnostics = trilha_async_diagnostics(async);
+  status = trilha_handle_open(&with_sink, own.keys, own.lookup, own.lookup_user, &handle, error);
+  if (status == TRILHA_OK) {
+    const trilha_reprocessor parts = {handle->bus, handle->store, handle->deadletter, &handle->diagnostics};
+    status = trilha_async_start_threads(async, handle, &parts, handle->service, error);
+  }
+  if (status == TRILHA_OK)
+    *ret_async = async;
+  else
+    trilha_async_close(async);
+  return status;
+}
+
+void trilha_async_close(trilha_async *take_async) {
+  if (take_async == NULL) return;
+  trilha *handle = trilha_async_handle(take_async);
+  if (handle != NULL && trilha_handle_check(handle, NULL) != TRILHA_OK) return; /* its threads are the parent's */
+  trilha_async_stop_threads(take_async);
+  trilha_close(handle);
+  trilha_async_free(take_async);
+}
+
+trilha_status trilha_events_to_json(const trilha_event *events, size_t count, char **ret_json, size_t *ret_size,
+                                    trilha_error *error) {
+  TRILHA_BUFFER_SCOPED json = {0};
+  size_t size = 0;
+  if ((events == NULL && count != 0) || ret_json == NULL)
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "the events and ret_json must not be NULL");
+  trilha_buffer_add_char(&json, '[');
+  for (size_t i = 0; i < count; i++) {
+    if (i != 0) trilha_buffer_add_char(&json, ',');
+    trilha_event_write_json(&json, &events[i]);
+  }
+  trilha_buffer_add_char(&json, ']');
+  const trilha_status status = trilha_buffer_check(&json, error);
+  if (status != TRILHA_OK) return status;
+  char *text = trilha_buffer_take(&json, &size);
+  if (text == NULL) return trilha_error_no_memory(error);
+  *ret_json = text;
+  if (ret_size != NULL) *ret_size = size;
+  return TRILHA_OK;
+}
