@@ -41,6 +41,11 @@ lib_cli = static_library('trilha_cli',
     'demo/demo_delivery.c',
     'demo/demo_scan.c',
     'demo/dev.c',
+    'doctor/doctor.c',
+    'doctor/installation.c',
+    'doctor/status.c',
+    'doctor/status_log.c',
+    'doctor/status_outboxes.c',
     'log/audit.c',
     'log/backup.c',
     'log/duties.c',
@@ -95,5 +100,5 @@ lib_cli = static_library('trilha_cli',
     'service/transports.c',
     'service/worker_part.c',
   ), demo_types,
-  include_directories : [include_public, include_rooms], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_config, dep_access, dep_sources, dep_view, dep_serve, dep_transport_exec, dep_utf8proc])
+  include_directories : [include_public, include_rooms], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_config, dep_access, dep_sources, dep_view, dep_doctor, dep_serve, dep_transport_exec, dep_utf8proc])
 dep_cli = declare_dependency(link_with : lib_cli, include_directories : [include_public, include_rooms], dependencies : [dep_base])

@@ -67,6 +67,8 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
 /* clang-format off */
 #define SUBCOMMANDS(X) \
   X(init) \
+  X(status) \
+  X(doctor) \
   X(grant) \
   X(revoke) \
   X(backup) \

@@ -78,6 +78,10 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
+postgres_inspect_queries = custom_target('postgres_inspect_queries', output : ['postgres_inspect_queries.c', 'postgres_inspect_queries.h'],
+  input : files('../../../sql/postgres/queries/inspect.sql'),
+  command : [tool_embed_sql, 'queries', 'postgres_inspect', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
 postgres_restore_queries = custom_target('postgres_restore_queries', output : ['postgres_restore_queries.c', 'postgres_restore_queries.h'],
   input : files('../../../sql/postgres/queries/restore.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_restore', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -108,6 +112,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
     'install/script.c',
     'install/template.c',
     'late_pq.c',
+    'inspect.c',
     'migrate.c',
     'monitor.c',
     'open.c',
@@ -142,6 +147,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
   ),
   sql_postgres_queries, sql_postgres_migrations, postgres_outbox_queries, postgres_outbox_migrations, postgres_unit_queries,
   postgres_install_queries, postgres_rights,
+  postgres_inspect_queries,
   postgres_restore_queries,
   include_directories : [include_public, include_rooms, include_directories('.')],
   dependencies : [dep_base, dep_store, dep_late, dep_late_pq, dep_threads])

@@ -75,6 +75,10 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
+sqlite_inspect_queries = custom_target('sqlite_inspect_queries', output : ['sqlite_inspect_queries.c', 'sqlite_inspect_queries.h'],
+  input : files('../../../sql/sqlite/queries/inspect.sql'),
+  command : [tool_embed_sql, 'queries', 'sqlite_inspect', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
 sqlite_restore_queries = custom_target('sqlite_restore_queries', output : ['sqlite_restore_queries.c', 'sqlite_restore_queries.h'],
   input : files('../../../sql/sqlite/queries/restore.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_restore', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -98,6 +102,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
     'leases.c',
     'letters.c',
     'letters_read.c',
+    'inspect.c',
     'migrate.c',
     'open.c',
     'outbox/breaker.c',
@@ -133,6 +138,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
     'writers_lock.c',
   ),
   sqlite_queries, sqlite_colony, sqlite_migrations, sqlite_outbox_queries, sqlite_import_queries, sqlite_outbox_migrations, sqlite_unit_queries,
+  sqlite_inspect_queries,
   sqlite_restore_queries,
   include_directories : include_store_sqlite,
   dependencies : [dep_base, dep_store, dep_sqlite, dep_threads])

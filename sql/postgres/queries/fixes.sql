@@ -1,0 +1,29 @@
+-- Statements that `trilha doctor` prints for an operator to run. It replaces {{argument}}.
+
+-- name: enable_setting
+-- No locks; needs a superuser.
+ALTER SYSTEM SET {{argument}} = on;
+
+-- name: reload
+-- No locks.
+SELECT pg_reload_conf();
+
+-- name: list_connections
+-- No locks; reads a statistics view.
+SELECT usename, application_name, count(*) FROM pg_stat_activity GROUP BY 1, 2;
+
+-- name: freeze
+-- Blocks no reader or writer.
+VACUUM (FREEZE);
+
+-- name: terminate
+-- No locks; rolls the transaction back.
+SELECT pg_terminate_backend({{argument}});
+
+-- name: roll_back_prepared
+-- Releases its locks. The argument is a quoted literal.
+ROLLBACK PREPARED {{argument}};
+
+-- name: drop_slot
+-- No locks. A slot name has only lower-case letters, digits and underscores.
+SELECT pg_drop_replication_slot('{{argument}}');

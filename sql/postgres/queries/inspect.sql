@@ -1,0 +1,21 @@
+-- Facts for `trilha doctor`, as rows of (name, value, detail). {{p}} is an outbox's quoted schema and a dot.
+
+-- name: database
+-- No locks; reads the catalog and the statistics views. Other roles' transactions show only with pg_read_all_stats.
+SELECT 'server_version', pg_catalog.current_setting('server_version_num')::int8, pg_catalog.current_setting('server_version')
+UNION ALL SELECT 'fsync', pg_catalog.current_setting('fsync')::bool::int4, NULL
+UNION ALL SELECT 'full_page_writes', pg_catalog.current_setting('full_page_writes')::bool::int4, NULL
+UNION ALL SELECT 'connections_free', pg_catalog.current_setting('max_connections')::int8 - sum(s.numbackends)::int8, NULL FROM pg_catalog.pg_stat_database s
+UNION ALL SELECT 'xid_age', pg_catalog.age(d.datfrozenxid), NULL FROM pg_catalog.pg_database d WHERE d.datname = pg_catalog.current_database()
+UNION ALL (SELECT 'transaction_seconds', extract(epoch FROM pg_catalog.clock_timestamp() - a.xact_start)::int8, a.pid::text FROM pg_catalog.pg_stat_activity a
+    WHERE a.datname = pg_catalog.current_database() AND a.backend_type = 'client backend' AND a.xact_start IS NOT NULL AND a.pid <> pg_catalog.pg_backend_pid()
+    ORDER BY a.xact_start LIMIT 1)
+UNION ALL (SELECT 'prepared_seconds', extract(epoch FROM pg_catalog.clock_timestamp() - x.prepared)::int8, pg_catalog.quote_literal(x.gid)
+    FROM pg_catalog.pg_prepared_xacts x WHERE x.database = pg_catalog.current_database() ORDER BY x.prepared LIMIT 1)
+UNION ALL (SELECT 'slot_bytes', pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), s.restart_lsn)::int8, s.slot_name::text
+    FROM pg_catalog.pg_replication_slots s WHERE NOT s.active AND s.restart_lsn IS NOT NULL ORDER BY s.restart_lsn LIMIT 1);
+
+-- name: aggregates
+-- No locks. One probe of outbox_message_pkey for each aggregate.
+SELECT 'aggregates_behind', count(*), NULL::text FROM {{p}}outbox_aggregate a, {{p}}outbox_state s
+WHERE (SELECT max(m.aggregate_sequence) FROM {{p}}outbox_message m WHERE m.aggregate_id = a.aggregate_id) > greatest(a.last_sequence, s.minimum_sequence - 1);

@@ -1,0 +1,21 @@
+/* cli/installation: the installation that `trilha doctor` and `trilha status` look at. Room: cli. */
+#ifndef TRILHA_CLI_DOCTOR_INSTALLATION_H
+#define TRILHA_CLI_DOCTOR_INSTALLATION_H
+
+#include "cli/core/cli_internal.h"
+#include "doctor/doctor.h"
+
+typedef struct trilha_cli_installation {
+  trilha_config *config;
+  trilha_doctor_options options; /* all but `visit`, `user` and `quick` */
+  trilha_buffer store_flag, config_variable;
+} trilha_cli_installation;
+
+/* Loads the whole configuration and reports its errors. Returns the exit status. Call _done() in either case. */
+int trilha_cli_installation_init(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_installation *installation);
+void trilha_cli_installation_done(trilha_cli_installation *installation);
+
+/* Prints "level  subject: check" and the wrapped text; with `with_fix` also the command. */
+void trilha_cli_put_finding(trilha_cli *cli, const trilha_finding *finding, bool with_fix);
+
+#endif

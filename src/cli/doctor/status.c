@@ -1,0 +1,132 @@
+/* cli/doctor/status: `trilha status`: its sections, its tables' form and its closing findings. */
+#include "cli/doctor/status.h"
+
+#include <stdio.h>
+
+#include "cli/core/record.h"
+#include "cli/serve/serve_internal.h"
+
+enum { SCREEN_COLUMNS = 100, FINDINGS_SHOWN = 3, MINUTE_S = 60, HOUR_S = 3600, DAY_S = 86400, AGE_SIZE = 24 };
+
+void trilha_cli_overview_table(trilha_cli_table *table, const char *const *headings, size_t columns,
+                               size_t text_columns) {
+  trilha_cli_table_init(table, columns);
+  for (size_t i = 0; i < columns; i++) {
+    table->right[i] = table->firm[i] = i >= text_columns;
+    trilha_cli_table_add(table, trilha_text_of(headings[i]));
+  }
+}
+
+void trilha_cli_overview_age(trilha_cli_table *table, int64_t seconds) {
+  static const struct {
+    int64_t seconds;
+    char unit;
+  } units[] = {{DAY_S, 'd'}, {HOUR_S, 'h'}, {MINUTE_S, 'm'}, {1, 's'}};
+  char age[AGE_SIZE];
+  size_t i = 0;
+  while (units[i].seconds > 1 && seconds < 2 * units[i].seconds) i++;
+  snprintf(age, sizeof age, "%lld%c", (long long)(seconds / units[i].seconds), units[i].unit);
+  trilha_cli_table_add(table, trilha_text_of(seconds < 0 ? NULL : age));
+}
+
+void trilha_cli_overview_print(trilha_cli *cli, trilha_cli_table *table, size_t rows) {
+  bool terminal = cli->out.terminal;
+  cli->out.terminal = true; /* a table is cut to the width only on a terminal */
+  if (rows > 0) {
+    trilha_cli_puts(&cli->out, "\n");
+    trilha_cli_table_print(cli, table);
+  }
+  cli->out.terminal = terminal;
+  if (rows > TRILHA_STATUS_ROWS_MAX)
+    trilha_cli_tell(cli, "and %zu more\n", "e mais %zu\n", rows - TRILHA_STATUS_ROWS_MAX);
+  trilha_cli_table_done(table);
+}
+
+typedef struct tally {
+  const trilha_cli_overview *overview;
+  size_t problems, warnings;
+} tally;
+
+static void on_finding(void *user, const trilha_finding *finding) {
+  tally *t = user;
+  if (finding->level < TRILHA_FINDING_WARNING) return;
+  bool problem = finding->level == TRILHA_FINDING_PROBLEM;
+  *(problem ? &t->problems : &t->warnings) += 1;
+  if (t->overview->json != NULL)
+    TRILHA_VIEW_OBJECT(t->overview->json, trilha_doctor_view_finding, finding);
+  else if (problem && t->problems <= FINDINGS_SHOWN)
+    trilha_cli_put_finding(t->overview->cli, finding, false);
+}
+
+static void overview_findings(const trilha_cli_overview *o) {
+  tally t = {.overview = o};
+  trilha_doctor_options options = *o->options;
+  options.quick = true;
+  options.visit = on_finding;
+  options.user = &t;
+  if (o->json != NULL) {
+    trilha_view_name(o->json, "findings");
+    trilha_buffer_add_char(o->json, '[');
+    trilha_doctor_run(&options);
+    trilha_buffer_add_char(o->json, ']');
+    return;
+  }
+  trilha_cli_puts(&o->cli->out, "\n");
+  trilha_doctor_run(&options);
+  if (t.problems + t.warnings == 0)
+    trilha_cli_tell(o->cli, "Nothing is stuck.\n", "Nada está travado.\n");
+  else
+    trilha_cli_tell(o->cli, "problems: %zu, warnings: %zu. `trilha doctor` says how to fix them.\n",
+                    "problemas: %zu, avisos: %zu. `trilha doctor` diz como corrigi-los.\n", t.problems, t.warnings);
+}
+
+static void (*const sections[])(const trilha_cli_overview *overview) = {
+    trilha_cli_overview_log,
+    trilha_cli_overview_outboxes,
+    overview_findings,
+};
+
+static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
+  trilha_cli_installation in;
+  TRILHA_BUFFER_SCOPED json;
+  trilha_buffer_init(&json, 0);
+  int status = trilha_cli_installation_init(cli, args, &in);
+  trilha_cli_overview overview = {cli, &in.options, NULL, cli->json ? &json : NULL};
+  trilha_error error = {0};
+  if (!cli->out.terminal || cli->width > SCREEN_COLUMNS) cli->width = SCREEN_COLUMNS;
+  if (status == TRILHA_EXIT_OK) {
+    if (trilha_doctor_expects_log(&in.options) &&
+        trilha_open(&(trilha_options){.store_url = in.options.store_url}, &overview.log, &error) != TRILHA_OK)
+      status = TRILHA_EXIT_UNAVAILABLE;
+    trilha_view_open(&json);
+    for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) sections[i](&overview);
+    trilha_view_close(&json);
+    if (cli->json) trilha_cli_put_record(cli, &json);
+  }
+  trilha_close(overview.log);
+  trilha_cli_installation_done(&in);
+  return status;
+}
+
+/* clang-format off */
+static const trilha_cli_option status_options[] = {
+    CONFIG_OPTION,
+    {"source", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"show only this outbox", "mostrar só este outbox"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
+const trilha_cli_verb trilha_cli_verb_status =
+  {.name = "status",
+   .summary = {"the whole installation on one screen", "toda a instalação em uma tela"},
+   .explains = {"Shows the end of the log, each colony's lag and dead letters, each destination's backlog and lanes, "
+                "and what is stuck. The worst rows come first; --json has all of them. The exit status is 4 if the log "
+                "cannot be opened, and otherwise 0: use 'trilha doctor' in scripts.",
+                "Mostra o fim do log, o atraso e as dead letters de cada colônia, o acúmulo e as filas de cada destino, "
+                "e o que está travado. As piores linhas vêm primeiro; --json traz todas. O código de saída é 4 se o log "
+                "não puder ser aberto, e 0 nos demais casos: use 'trilha doctor' em scripts."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_WHOLE_CONFIG,
+   .options = status_options,
+   .examples = {{"trilha status", {"is anything stuck?", "há algo travado?"}}},
+   .run = run_status};
+/* clang-format on */

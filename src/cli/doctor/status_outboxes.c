@@ -1,0 +1,105 @@
+/* cli/doctor/status_outboxes: the section of `trilha status` on destinations. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cli/doctor/status.h"
+#include "view/object.h"
+
+enum { NAME_SIZE = 64, BACKLOG = 0, HEAD_AGE, READY, LEASED, WAITING, HELD, DEAD, GAUGES };
+static const char *const gauge_names[GAUGES] = {"backlog", "head_age_us", "ready", "leased", "waiting", "held", "dead"};
+
+typedef struct destination {
+  char source[NAME_SIZE], name[NAME_SIZE];
+  int64_t gauges[GAUGES];
+} destination;
+
+typedef struct survey {
+  trilha_buffer rows; /* of destination */
+  size_t first;       /* of the outbox that is being read */
+  const char *source;
+} survey;
+
+static destination *rows_of(const survey *s, size_t *ret_count) {
+  *ret_count = s->rows.size / sizeof(destination);
+  return (destination *)(void *)s->rows.data;
+}
+
+static trilha_status on_gauge(void *user, const trilha_outbox_gauge *gauge) {
+  survey *s = user;
+  size_t which = 0, count = 0, i = s->first;
+  while (which < GAUGES && !trilha_text_is(gauge->name, gauge_names[which])) which++;
+  if (which == GAUGES) return TRILHA_OK;
+  destination *rows = rows_of(s, &count);
+  while (i < count && !trilha_text_is(gauge->label, rows[i].name)) i++;
+  if (i < count) {
+    rows[i].gauges[which] = gauge->value;
+    return TRILHA_OK;
+  }
+  destination row = {.gauges = {0}};
+  snprintf(row.source, sizeof row.source, "%s", s->source);
+  snprintf(row.name, sizeof row.name, "%.*s", (int)gauge->label.size, gauge->label.data);
+  row.gauges[which] = gauge->value;
+  trilha_buffer_append(&s->rows, &row, sizeof row);
+  return trilha_buffer_check(&s->rows, NULL);
+}
+
+static void read_outbox(void *user, const trilha_doctor_outbox *where) {
+  survey *s = user;
+  const trilha_outbox_options options = {.url = where->url, .schema = where->schema};
+  trilha_outbox *outbox = NULL;
+  trilha_error error = {0};
+  rows_of(s, &s->first);
+  s->source = where->name;
+  if (trilha_outbox_open(&options, &outbox, &error) != TRILHA_OK) return;
+  if (trilha_outbox_gauges(outbox, on_gauge, s, &error) != TRILHA_OK) s->rows.size = s->first * sizeof(destination);
+  trilha_outbox_close(outbox);
+}
+
+static int worst_first(const void *left, const void *right) {
+  static const int order[] = {DEAD, HELD, BACKLOG};
+  const destination *a = left, *b = right;
+  for (size_t i = 0; i < sizeof order / sizeof order[0]; i++)
+    if (a->gauges[order[i]] != b->gauges[order[i]]) return a->gauges[order[i]] > b->gauges[order[i]] ? -1 : 1;
+  int by_source = strcmp(a->source, b->source);
+  return by_source != 0 ? by_source : strcmp(a->name, b->name);
+}
+
+static void view_destination(trilha_buffer *out, const destination *row) {
+  trilha_view_string(out, "source", row->source);
+  trilha_view_string(out, "destination", row->name);
+  for (size_t i = 0; i < GAUGES; i++) trilha_view_number(out, gauge_names[i], row->gauges[i]);
+}
+
+static void print_destinations(trilha_cli *cli, const destination *rows, size_t count) {
+  static const char *const headings[] = {"SOURCE", "DESTINATION", "BACKLOG", "OLDEST", "READY",
+                                         "LEASED", "WAITING",     "HELD",    "DEAD"};
+  trilha_cli_table table;
+  trilha_cli_overview_table(&table, headings, sizeof headings / sizeof headings[0], 2);
+  for (size_t i = 0; i < count && i < TRILHA_STATUS_ROWS_MAX; i++) {
+    const int64_t *gauges = rows[i].gauges;
+    trilha_cli_table_add(&table, trilha_text_of(rows[i].source));
+    trilha_cli_table_add(&table, trilha_text_of(rows[i].name));
+    trilha_cli_table_add_number(&table, gauges[BACKLOG]);
+    trilha_cli_overview_age(&table, gauges[BACKLOG] == 0 ? -1 : gauges[HEAD_AGE] / 1000000);
+    for (size_t k = READY; k < GAUGES; k++) trilha_cli_table_add_number(&table, gauges[k]);
+  }
+  trilha_cli_overview_print(cli, &table, count);
+}
+
+void trilha_cli_overview_outboxes(const trilha_cli_overview *o) {
+  survey s = {.first = 0};
+  size_t count = 0;
+  trilha_buffer_init(&s.rows, 0);
+  trilha_doctor_each_outbox(o->options, read_outbox, &s);
+  destination *rows = rows_of(&s, &count);
+  if (count > 0) qsort(rows, count, sizeof *rows, worst_first);
+  if (o->json == NULL) {
+    print_destinations(o->cli, rows, count);
+  } else {
+    trilha_view_name(o->json, "destinations");
+    trilha_buffer_add_char(o->json, '[');
+    for (size_t i = 0; i < count; i++) TRILHA_VIEW_OBJECT(o->json, view_destination, &rows[i]);
+    trilha_buffer_add_char(o->json, ']');
+  }
+  trilha_buffer_done(&s.rows);
+}

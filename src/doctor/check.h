@@ -1,0 +1,60 @@
+/* doctor/check: what a check is given, and how it reports. Room: doctor. Checks are listed in doctor.c. */
+#ifndef TRILHA_DOCTOR_CHECK_H
+#define TRILHA_DOCTOR_CHECK_H
+
+#include "doctor/doctor.h"
+
+typedef struct trilha_doctor {
+  const trilha_doctor_options *options;
+  const char *check, *subject; /* of the findings that follow */
+  trilha *log;                 /* open during the log's checks */
+  trilha_outbox *outbox;       /* open during an outbox's checks */
+  const trilha_doctor_outbox *where;
+  trilha_buffer fix; /* of the next finding */
+  size_t reported;   /* findings of the running check; raise it to report nothing at all */
+} trilha_doctor;
+
+/* Reports a finding of the running check, with the fix that was set since the last one. A check that reports nothing
+ * has passed. */
+void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const char *en, const char *pt, ...)
+    TRILHA_PRINTF(3, 5) TRILHA_PRINTF(4, 5);
+/* Reports a failed call: skipped if the role may not make it, otherwise a problem. Sets a fix unless one is set. */
+void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error);
+
+/* Sets the fix to `trilha SUBCOMMAND` on the log or outbox that is being checked. Users' text goes through
+ * trilha_doctor_fix_option(), never into `subcommand`. */
+void trilha_doctor_fix(trilha_doctor *d, const char *subcommand);
+void trilha_doctor_fix_option(trilha_doctor *d, const char *option, trilha_text value);
+/* Sets the fix to a command that takes the configuration and no store, such as `trilha serve`. */
+void trilha_doctor_fix_configured(trilha_doctor *d, const char *subcommand);
+/* Adds a statement of sql/postgres/queries/fixes.sql to the fix, as a psql command. `argument` may be NULL. */
+void trilha_doctor_fix_sql(trilha_doctor *d, const char *statement, const char *argument);
+
+/* Frame one check. The end reports it as passed if it reported nothing. */
+void trilha_doctor_begin(trilha_doctor *d, const char *check);
+void trilha_doctor_end(trilha_doctor *d);
+
+/* Reports the connection and the migrations of the log or outbox whose opening gave `status`. False: no other check
+ * of it can be made. */
+bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_error *error);
+
+/* The log. */
+void trilha_doctor_cursors(trilha_doctor *d);
+void trilha_doctor_dead_letters(trilha_doctor *d);
+void trilha_doctor_keys(trilha_doctor *d);
+
+/* An outbox. */
+void trilha_doctor_outbox_role(trilha_doctor *d);
+void trilha_doctor_workers(trilha_doctor *d);
+void trilha_doctor_lanes(trilha_doctor *d);
+void trilha_doctor_inbox(trilha_doctor *d);
+
+/* Either of the two. */
+void trilha_doctor_rights(trilha_doctor *d);
+void trilha_doctor_restore(trilha_doctor *d);
+void trilha_doctor_counters(trilha_doctor *d);
+
+/* A database, once however many parts it holds: version, durability, transactions, disk. */
+void trilha_doctor_database(trilha_doctor *d, const char *url);
+
+#endif

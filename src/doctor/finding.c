@@ -1,0 +1,110 @@
+/* doctor/finding: builds findings and the commands that fix them. */
+#include <stdarg.h>
+
+#include "doctor/check.h"
+#include "view/object.h"
+
+const char *trilha_finding_level_name(trilha_finding_level level) {
+  static const char *const names[] = {"ok", "skipped", "warning", "problem"};
+  return names[level];
+}
+
+void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *finding) {
+  trilha_view_string(out, "level", trilha_finding_level_name(finding->level));
+  trilha_view_string(out, "subject", finding->subject);
+  trilha_view_string(out, "check", finding->check);
+  trilha_view_string(out, "text", finding->text);
+  trilha_view_string(out, "fix", finding->fix);
+}
+
+void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const char *en, const char *pt, ...) {
+  TRILHA_BUFFER_SCOPED text;
+  va_list arguments;
+  trilha_buffer_init(&text, 0);
+  va_start(arguments, pt);
+  trilha_buffer_add_arguments(&text, d->options->portuguese ? pt : en, arguments);
+  va_end(arguments);
+  const trilha_finding finding = {.level = level,
+                                  .check = d->check,
+                                  .subject = d->subject,
+                                  .text = trilha_buffer_text(&text).data,
+                                  .fix = d->fix.size == 0 ? NULL : trilha_buffer_text(&d->fix).data};
+  d->options->visit(d->options->user, &finding);
+  d->reported++;
+  trilha_buffer_clear(&d->fix);
+}
+
+void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error) {
+  if (error->status == TRILHA_DENIED && strcmp(error->sqlstate, "42501") == 0) {
+    trilha_buffer_clear(&d->fix);
+    trilha_doctor_report(d, TRILHA_FINDING_SKIPPED, "this role may not look; run the doctor as the owner",
+                         "este papel não pode consultar; execute o doctor como o dono");
+    return;
+  }
+  if (d->fix.size == 0) trilha_buffer_add_format(&d->fix, "trilha errors explain %s", error->code);
+  if (d->options->may_name_places)
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%s (%s)", "%s (%s)", error->text, error->code);
+  else
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the check failed with %s", "a verificação falhou com %s",
+                         error->code);
+}
+
+void trilha_doctor_begin(trilha_doctor *d, const char *check) {
+  d->check = check;
+  d->reported = 0;
+  trilha_buffer_clear(&d->fix);
+}
+
+void trilha_doctor_end(trilha_doctor *d) {
+  trilha_buffer_clear(&d->fix);
+  if (d->reported == 0) trilha_doctor_report(d, TRILHA_FINDING_OK, "ok", "ok");
+}
+
+/* --- fixes ---------------------------------------------------------------------------------------------------- */
+
+void trilha_doctor_add_word(trilha_buffer *command, trilha_text word) {
+  static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:@%+,";
+  bool quote = word.size == 0;
+  for (size_t i = 0; i < word.size; i++) quote |= memchr(plain, word.data[i], sizeof plain - 1) == NULL;
+  trilha_buffer_add_string(command, quote ? " '" : " ");
+  for (size_t i = 0; i < word.size; i++) {
+    if (word.data[i] == '\'')
+      trilha_buffer_add_string(command, "'\\''");
+    else
+      trilha_buffer_add_char(command, word.data[i]);
+  }
+  if (quote) trilha_buffer_add_char(command, '\'');
+}
+
+void trilha_doctor_fix_option(trilha_doctor *d, const char *option, trilha_text value) {
+  trilha_buffer_add_format(&d->fix, " --%s", option);
+  trilha_doctor_add_word(&d->fix, value);
+}
+
+void trilha_doctor_fix_configured(trilha_doctor *d, const char *subcommand) {
+  trilha_buffer_clear(&d->fix);
+  if (d->options->config_variable != NULL) trilha_buffer_add_string(&d->fix, d->options->config_variable);
+  trilha_buffer_add_format(&d->fix, "trilha %s", subcommand);
+}
+
+void trilha_doctor_fix(trilha_doctor *d, const char *subcommand) {
+  trilha_doctor_fix_configured(d, subcommand);
+  if (d->where != NULL && d->where->source != NULL) {
+    trilha_doctor_fix_option(d, "source", d->where->source->name);
+    return;
+  }
+  if (d->options->store_flag != NULL) trilha_buffer_add_string(&d->fix, d->options->store_flag);
+  if (d->where != NULL && d->where->schema != NULL)
+    trilha_doctor_fix_option(d, "schema", trilha_text_of(d->where->schema));
+}
+
+void trilha_doctor_fix_sql(trilha_doctor *d, const char *statement, const char *argument) {
+  static const char mark[] = "{{argument}}";
+  TRILHA_BUFFER_SCOPED sql;
+  trilha_buffer_init(&sql, 0);
+  const char *at = strstr(statement, mark);
+  trilha_buffer_append(&sql, statement, at == NULL ? strlen(statement) : (size_t)(at - statement));
+  if (at != NULL) trilha_buffer_add_format(&sql, "%s%s", argument, at + strlen(mark));
+  trilha_buffer_add_string(&d->fix, d->fix.size == 0 ? "psql -c" : " -c");
+  trilha_doctor_add_word(&d->fix, trilha_buffer_text(&sql));
+}

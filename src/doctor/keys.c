@@ -1,0 +1,79 @@
+/* doctor/keys: whether the keyring can be read, and has the keys that the types and the newest events need. */
+#include "doctor/check.h"
+#include "redaction/redaction.h"
+
+enum { NEWEST_EVENTS = 100, KID_MAX = 16 };
+
+static bool needs_key(const trilha_registered_type *type) {
+  trilha_json_document *schema = NULL;
+  trilha_error ignored = {0}; /* a schema that the registry accepted and this check does not is not its concern */
+  bool needs = false;
+  if (type->schema == NULL || strcmp(type->status, "ativo") != 0) return false;
+  trilha_status status = trilha_json_parse(trilha_text_of(type->schema), NULL, &schema, NULL, &ignored);
+  if (status == TRILHA_OK) status = trilha_redaction_check(schema, &needs, &ignored);
+  trilha_json_document_free(schema);
+  return status == TRILHA_OK && needs;
+}
+
+static trilha_status check_types(trilha_doctor *d, trilha_error *error) {
+  trilha_registered_types *types = NULL;
+  trilha_status status = trilha_registry_list(d->log, (trilha_text){0}, &types, error);
+  for (size_t i = 0; status == TRILHA_OK && i < types->count && d->reported == 0; i++) {
+    if (!needs_key(&types->items[i])) continue;
+    trilha_buffer_add_string(&d->fix, "export TRILHA_KEYRING=file:trilha.keyring");
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "no keyring is configured, so %s cannot be published from here. Name the keyring that its "
+                         "publishers use, or create one with `trilha keyring add`",
+                         "nenhum chaveiro está configurado, e %s não pode ser publicado daqui. Indique o chaveiro dos "
+                         "publicadores ou crie um com `trilha keyring add`",
+                         types->items[i].tipo);
+  }
+  trilha_registered_types_free(types);
+  return status;
+}
+
+/* The key id of the first token "h1:KID:…" that the keyring lacks; absent: none. */
+static trilha_text unknown_kid(const trilha_keyring *keyring, const char *payload) {
+  for (const char *at = payload; (at = strstr(at, "\"h1:")) != NULL;) {
+    at += strlen("\"h1:");
+    const trilha_text kid = {at, strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789-")};
+    if (kid.size > 0 && kid.size <= KID_MAX && at[kid.size] == ':' && !trilha_keyring_has(keyring, kid)) return kid;
+  }
+  return (trilha_text){0};
+}
+
+static trilha_status check_tokens(trilha_doctor *d, const trilha_keyring *keyring, trilha_error *error) {
+  trilha_events_filter filter = {.limite = NEWEST_EVENTS, .without_total = true};
+  trilha_events_page *page = NULL;
+  int64_t last = 0;
+  trilha_status status = trilha_last_sequence(d->log, &last, error);
+  filter.sequence_inicio = last > NEWEST_EVENTS ? last - NEWEST_EVENTS + 1 : 1;
+  if (status == TRILHA_OK) status = trilha_events_query(d->log, &filter, &page, error);
+  for (size_t i = 0; status == TRILHA_OK && i < page->count && d->reported == 0; i++) {
+    const trilha_text kid = unknown_kid(keyring, page->linhas[i].payload);
+    if (kid.data == NULL) continue;
+    trilha_buffer_add_string(&d->fix, "trilha keyring list");
+    bool is_file = d->options->may_name_places && strncmp(d->options->keyring, "file:", strlen("file:")) == 0;
+    trilha_doctor_add_word(&d->fix, trilha_text_of(is_file ? d->options->keyring : "FILE"));
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "recent events were hashed with key %.*s, which this keyring lacks. Copy the publishers' "
+                         "keyring here, or equal values get different tokens",
+                         "eventos recentes usam a chave %.*s, que falta neste chaveiro. Copie para cá o chaveiro dos "
+                         "publicadores, ou valores iguais terão tokens diferentes",
+                         (int)kid.size, kid.data);
+  }
+  trilha_events_page_free(page);
+  return status;
+}
+
+void trilha_doctor_keys(trilha_doctor *d) {
+  trilha_keyring *keyring = NULL;
+  trilha_error error = {0};
+  trilha_status status = TRILHA_OK;
+  if (d->options->keyring != NULL) status = trilha_keyring_load(trilha_text_of(d->options->keyring), &keyring, &error);
+  if (status == TRILHA_OK && d->options->quick) d->reported++;
+  if (status == TRILHA_OK && !d->options->quick)
+    status = keyring == NULL ? check_types(d, &error) : check_tokens(d, keyring, &error);
+  if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
+  trilha_keyring_free(keyring);
+}

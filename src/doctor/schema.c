@@ -1,0 +1,154 @@
+/* doctor/schema: the checks that the log and an outbox share: connection, migrations, rights, restore and counters. */
+#include "doctor/check.h"
+#include "trilha/inspect.h"
+#include "trilha/restore.h"
+
+static void fix_by_installing(trilha_doctor *d) {
+  trilha_doctor_fix(d, d->where == NULL ? "init" : "outbox install");
+}
+
+/* --- connection and migrations -------------------------------------------------------------------------------- */
+
+static bool needs_installing(const trilha_error *error) {
+  static const char *const codes[] = {"STORE_NOT_INITIALIZED", "STORE_OUTDATED", "OUTBOX_NOT_INSTALLED",
+                                      "STORE_FILE_MISSING"};
+  for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++)
+    if (strcmp(error->code, codes[i]) == 0) return true;
+  return false;
+}
+
+static void count_pending(void *user, const char *name, const char *what) {
+  *(int *)user += strcmp(what, "pending") == 0;
+}
+
+/* Opening the log has compared its migrations; opening an outbox has not. */
+static bool outbox_is_current(trilha_doctor *d) {
+  trilha_error error = {0};
+  int pending = 0;
+  trilha_status status = trilha_outbox_install(d->outbox, true, count_pending, &pending, &error);
+  if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
+  if (pending > 0) {
+    fix_by_installing(d);
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "migrations that are not applied: %d",
+                         "migrações não aplicadas: %d", pending);
+  }
+  return (status == TRILHA_OK || status == TRILHA_DENIED) && pending == 0;
+}
+
+bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_error *error) {
+  trilha_error failure = *error;
+  trilha_outbox_duties duties = {0};
+  if (status == TRILHA_OK && d->outbox != NULL) status = trilha_outbox_duties_of_caller(d->outbox, &duties, &failure);
+  bool wrong_version = needs_installing(&failure) || status == TRILHA_UNSUPPORTED || status == TRILHA_CORRUPT;
+  trilha_doctor_begin(d, "connection");
+  if (status != TRILHA_OK && !wrong_version) {
+    failure.sqlstate[0] = '\0'; /* a role that may not even open it is a problem, not a reason to skip */
+    trilha_doctor_report_error(d, &failure);
+    return false;
+  }
+  trilha_doctor_end(d);
+  trilha_doctor_begin(d, "migrations");
+  if (status != TRILHA_OK) {
+    if (needs_installing(&failure)) fix_by_installing(d);
+    trilha_doctor_report_error(d, &failure);
+    return false;
+  }
+  if (d->outbox != NULL && d->options->quick) return true;
+  bool current = d->outbox == NULL || outbox_is_current(d);
+  trilha_doctor_end(d);
+  return current;
+}
+
+/* --- rights --------------------------------------------------------------------------------------------------- */
+
+static void on_rights_diagnostic(void *user, const trilha_diagnostic *diagnostic) {
+  trilha_doctor *d = user;
+  const char *name = diagnostic->name, *message = diagnostic->message;
+  if (strcmp(name, "rights.unchecked") == 0) {
+    trilha_doctor_report_error(d, &(trilha_error){.status = TRILHA_DENIED, .sqlstate = "42501"});
+  } else if (strcmp(name, "rights.differ") == 0 || strcmp(name, "rights.role_missing") == 0) {
+    fix_by_installing(d);
+    bool differ = strcmp(name, "rights.differ") == 0;
+    trilha_doctor_report(d, differ ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING, "%s", "%s", message);
+  } else if (strcmp(name, "rights.shared_roles") == 0) {
+    trilha_doctor_fix(d, "grant LOGIN --duty writer");
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "%s", "%s", message);
+  }
+}
+
+/* A dry run of the installation compares every privilege with the manifests, and logs each difference. */
+void trilha_doctor_rights(trilha_doctor *d) {
+  const trilha_diagnostics sink = {on_rights_diagnostic, d};
+  trilha_error error = {0};
+  trilha_status status = TRILHA_OK;
+  if (d->options->quick) {
+    d->reported++;
+  } else if (d->where == NULL) {
+    const trilha_options options = {.store_url = d->options->store_url, .diagnostics = sink};
+    status = trilha_migrate(&options, true, NULL, NULL, &error);
+  } else {
+    const trilha_outbox_options options = {d->where->url, d->where->schema, .diagnostics = sink};
+    trilha_outbox *outbox = NULL;
+    status = trilha_outbox_open(&options, &outbox, &error);
+    if (status == TRILHA_OK) status = trilha_outbox_install(outbox, true, NULL, NULL, &error);
+    trilha_outbox_close(outbox);
+  }
+  if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
+}
+
+/* --- restore and counters ------------------------------------------------------------------------------------- */
+
+static bool read_restore_state(trilha_doctor *d, trilha_restore_state *state) {
+  trilha_restore *restore = NULL;
+  trilha_error error = {0};
+  trilha_status status = d->outbox != NULL ? trilha_restore_of_outbox(d->outbox, &restore, &error)
+                                           : trilha_restore_of_log(d->log, &restore, &error);
+  if (status == TRILHA_OK) status = trilha_restore_status(restore, state, &error);
+  trilha_restore_free(restore);
+  if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
+  return status == TRILHA_OK;
+}
+
+void trilha_doctor_restore(trilha_doctor *d) {
+  trilha_restore_state state = {.size = sizeof state};
+  if (!read_restore_state(d, &state)) return;
+  if (state.in_progress) {
+    trilha_doctor_fix(d, "restore finish --reason 'restore reconciled'");
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "a restore began at %s and holds all delivery. Reconcile each destination (`trilha restore "
+                         "status`), then finish it",
+                         "uma restauração começou em %s e retém toda entrega. Reconcilie cada destino (`trilha restore "
+                         "status`) e conclua-a",
+                         state.started_at);
+  } else if (state.identity_changed) {
+    trilha_doctor_fix(d, "restore begin --reason 'database restored'");
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "the database was restored, promoted or moved, so sequence numbers may be used twice. If no "
+                         "data was lost, run `trilha restore acknowledge` instead",
+                         "o banco foi restaurado, promovido ou movido, e números de sequência podem se repetir. Se "
+                         "nenhum dado foi perdido, execute `trilha restore acknowledge` em vez disto");
+  }
+}
+
+void trilha_doctor_counters(trilha_doctor *d) {
+  trilha_restore_state state = {.size = sizeof state};
+  if (!read_restore_state(d, &state)) return;
+  if (state.sequences_behind > 0) {
+    trilha_doctor_fix(d, "restore acknowledge --reason 'sequences were behind'");
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "sequences behind their tables, as after logical replication or a data-only restore: %lld",
+        "sequências atrás de suas tabelas, como após replicação lógica ou restauração só de dados: %lld",
+        (long long)state.sequences_behind);
+  }
+  if (d->outbox == NULL || d->options->quick) return;
+  trilha_error error = {0};
+  int64_t behind = 0;
+  if (trilha_inspect_aggregates(d->outbox, &behind, &error) != TRILHA_OK) trilha_doctor_report_error(d, &error);
+  if (behind == 0) return;
+  trilha_doctor_fix(d, "restore begin --reason 'counters were behind'");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "aggregates whose counter is behind their messages, so that their next enqueue fails: %lld",
+                       "agregados com o contador atrás de suas mensagens, cujo próximo enqueue falhará: %lld",
+                       (long long)behind);
+}

@@ -1,0 +1,32 @@
+/* lib/inspect: the calls of trilha/inspect.h. */
+#include "store/inspect.h"
+
+#include "outbox/outbox.h"
+#include "store/postgres/restore.h"
+
+static trilha_status inspect(trilha_outbox *outbox, trilha_inspection what, trilha_fact_visit visit, void *user,
+                             trilha_error *error) {
+  bool postgres = outbox->store->op->restore == &trilha_postgres_restore;
+  return (postgres ? trilha_postgres_inspect : trilha_sqlite_inspect)(outbox->store, what, visit, user, error);
+}
+
+/* An outbox handle connects without looking at its schema, so any name will do. */
+trilha_status trilha_inspect_database(const char *url, trilha_fact_visit visit, void *user, trilha_error *error) {
+  if (url == NULL || visit == NULL) return trilha_outbox_missing(error, "url and visit");
+  const trilha_outbox_options options = {.url = url, .schema = "unused"};
+  trilha_outbox *database = NULL;
+  trilha_status status = trilha_outbox_open(&options, &database, error);
+  if (status == TRILHA_OK) status = inspect(database, TRILHA_INSPECT_DATABASE, visit, user, error);
+  trilha_outbox_close(database);
+  return status;
+}
+
+static trilha_status keep_value(void *user, const char *name, int64_t value, trilha_text detail) {
+  *(int64_t *)user = value;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_inspect_aggregates(trilha_outbox *outbox, int64_t *ret_behind, trilha_error *error) {
+  if (outbox == NULL || ret_behind == NULL) return trilha_outbox_missing(error, "the outbox and ret_behind");
+  return inspect(outbox, TRILHA_INSPECT_AGGREGATES, keep_value, ret_behind, error);
+}
