@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fuzz memory volume requests handover restore-drill install clean fresh
+.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fuzz memory volume requests handover restore-drill node-package install clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -135,6 +135,14 @@ bench-peers: ## run the benchmarks against other programs, which npm installs in
 fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 	@tools/fuzz --seconds=$(SECONDS) $(T)
 
+node-package: ## build the npm package with a prebuilt addon (build/trilha-node.tgz)
+	@tools/install-deps build
+	@command -v npm >/dev/null || { echo "Node 20 or later and npm are needed" >&2; exit 1; }
+	@tools/install-tools node
+	@bindings/node/scripts/prepare $(abspath $(BUILD))
+	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz
+	@echo "npm install $(abspath $(BUILD))/trilha-node.tgz"
+
 install: build ## install to PREFIX (/usr/local)
 	@meson configure $(BUILD) --prefix=$(abspath $(PREFIX)) >/dev/null && meson install -C $(BUILD)
 
@@ -143,4 +151,4 @@ fresh: ## prove `make demo` and `make test` on an empty Debian 12 (root, needs d
 
 clean: ## remove every build folder
 	@rm -rf build build-test build-asan build-asan-fuzz build-tsan build-bench build-fuzz build-gcc build-clang build-install build-ci \
-	  build-tools tools/node/node_modules
+	  build-tools tools/node/node_modules bindings/node/node_modules bindings/node/dist bindings/node/prebuilds

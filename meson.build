@@ -67,4 +67,5 @@ exe_trilha = executable('trilha', files('src/cli/main.c'), dependencies : [dep_c
 subdir('man')
 subdir('tests')
 subdir('examples')
+subdir('bindings/node')
 subdir('bench')

@@ -1,0 +1,40 @@
+# The Node-API addon and the package's tests. `tools/install-tools node` installs the headers, and touches this file.
+node_headers = meson.current_source_dir() / 'node_modules/node-api-headers/include'
+node_addon = []
+if import('fs').is_dir(node_headers)
+  node_addon = shared_module('trilha', name_prefix : '', name_suffix : 'node',
+    sources : files(
+      'native/addon.c',
+      'native/bus.c',
+      'native/calls.c',
+      'native/items.c',
+      'native/job.c',
+      'native/open.c',
+      'native/relay.c',
+      'native/session.c',
+      'native/values.c',
+    ),
+    c_args : ['-isystem', node_headers], dependencies : [dep_cli, dep_view, dep_trilha_static],
+    # SQLite keeps a pointer to the library's VFS, so the addon must stay mapped when a worker thread unloads it.
+    link_args : ['-Wl,-z,nodelete', '-Wl,--exclude-libs,ALL', '-Wl,--gc-sections'],
+    build_by_default : get_option('tests'))
+endif
+
+if get_option('tests')
+  node_env = []
+  if get_option('b_sanitize').contains('address')
+    # Node is not built with the sanitizer, so its runtime has to be preloaded.
+    runtime = cc.get_id() == 'clang' ? 'libclang_rt.asan-@0@.so'.format(host_machine.cpu_family()) : 'libasan.so'
+    node_env += 'TRILHA_TEST_ASAN=' + run_command(cc.cmd_array(), '-print-file-name=' + runtime, check : true).stdout().strip()
+  endif
+  # Name, stores and suites. The programs outside the suite `processes` run under AddressSanitizer in CI.
+  foreach program : [
+    ['bus', ['sqlite', 'postgresql'], ['node']],
+    ['contract', ['sqlite', 'postgresql'], ['node', 'processes']],
+  ]
+    foreach store : program[1]
+      test('node-@0@-@1@'.format(program[0], store), find_program('scripts/test'), args : [program[0], node_addon],
+        env : node_env + ['TRILHA_TEST_STORE=' + store], protocol : 'tap', suite : program[2], timeout : 120)
+    endforeach
+  endforeach
+endif

@@ -1,0 +1,26 @@
+/* The functions that the addon exports. */
+#include "addon.h"
+
+NAPI_MODULE_INIT() {
+  static const napi_property_descriptor functions[] = {
+      {.utf8name = "create", .method = node_create},
+      {.utf8name = "watch", .method = node_watch},
+      {.utf8name = "release", .method = node_release},
+      {.utf8name = "start", .method = node_start},
+      {.utf8name = "takeMessages", .method = node_take_messages},
+      {.utf8name = "takeItems", .method = node_take_items},
+      {.utf8name = "publish", .method = node_publish},
+      {.utf8name = "subscribe", .method = node_subscribe},
+      {.utf8name = "consume", .method = node_consume},
+      {.utf8name = "stop", .method = node_stop},
+      {.utf8name = "ack", .method = node_ack},
+      {.utf8name = "receipt", .method = node_receipt},
+      {.utf8name = "setTimeout", .method = node_set_timeout},
+      {.utf8name = "counts", .method = node_counts},
+      {.utf8name = "shutdown", .method = node_shutdown},
+      {.utf8name = "startRelay", .method = node_relay_start},
+      {.utf8name = "wakeRelay", .method = node_relay_wake},
+  };
+  napi_status status = napi_define_properties(env, exports, sizeof functions / sizeof functions[0], functions);
+  return status == napi_ok ? exports : NULL;
+}

@@ -1,0 +1,228 @@
+/* The calls that do not block: publishing, subscribing, consuming and acknowledging. */
+#include <stdlib.h>
+
+#include "addon.h"
+#include "trilha/timeout.h"
+
+/* A large payload does not keep its buffer for the life of the bus. */
+enum { SCRATCH_KEPT_BYTES = 256 * 1024 };
+
+static napi_value outcome(napi_env env, trilha_status status, const trilha_error *error) {
+  return status == TRILHA_OK ? NULL : node_error_value(env, error, NULL);
+}
+
+/* Reads the members that most publishes lack, and the parent, if there is one. */
+static trilha_status publish_with(node_session *session, trilha_publication *publication, node_arguments *more,
+                                  uint64_t token, trilha_error *error) {
+  publication->timestamp = node_text(more, "timestamp");
+  publication->tenant_id = node_text(more, "tenant_id");
+  publication->company_id = node_text(more, "company_id");
+  publication->aggregate_type = node_text(more, "aggregate_type");
+  publication->aggregate_key = node_text(more, "aggregate_key");
+  publication->aggregate_sequence = node_integer(more, "aggregate_sequence");
+  publication->causation_id = node_text(more, "causation_id");
+  publication->traceparent = node_text(more, "traceparent");
+  publication->tracestate = node_text(more, "tracestate");
+  const trilha_async_parent parent = {
+      .size = sizeof parent,
+      .delivery = (uint64_t)node_integer(more, "parentDelivery"),
+      .depth = node_unsigned(more, "parentDepth"),
+      .event_id = node_text(more, "parentEventId"),
+      .correlacao_id = node_text(more, "parentCorrelationId"),
+      .traceparent = node_text(more, "parentTraceparent"),
+  };
+  if (more->error.status != TRILHA_OK) return trilha_error_copy(error, &more->error);
+  bool has_parent = node_text(more, "parentDepth").data != NULL;
+  return trilha_async_publish(session->async, publication, has_parent ? &parent : NULL, token, error);
+}
+
+/* publish(session, token, more | undefined, tipo, origem, payload, event_id, versao_schema, correlacao_id) */
+napi_value node_publish(napi_env env, napi_callback_info info) {
+  enum { TEXTS = 6, FIRST_TEXT = 3 };
+  napi_value argv[FIRST_TEXT + TEXTS];
+  node_session *session = node_session_of(env, info, argv, FIRST_TEXT + TEXTS, true);
+  if (session == NULL) return NULL;
+  trilha_error error = {0};
+  trilha_text texts[TEXTS];
+  trilha_status status = node_copy_texts(env, argv + FIRST_TEXT, TEXTS, &session->scratch, texts, &error);
+  if (status != TRILHA_OK) return outcome(env, status, &error);
+  trilha_publication publication = {.tipo = texts[0],
+                                    .origem = texts[1],
+                                    .payload = texts[2],
+                                    .event_id = texts[3],
+                                    .versao_schema = texts[4],
+                                    .correlacao_id = texts[5]};
+  uint64_t token = node_id(env, argv[1]);
+  bool has_more = false;
+  if (napi_is_array(env, argv[2], &has_more) == napi_ok && has_more) {
+    node_arguments more;
+    (void)node_arguments_init(&more, env, argv[2]);
+    status = publish_with(session, &publication, &more, token, &error);
+    node_arguments_done(&more);
+  } else {
+    status = trilha_async_publish(session->async, &publication, NULL, token, &error);
+  }
+  if (session->scratch.capacity > SCRATCH_KEPT_BYTES) {
+    trilha_buffer_done(&session->scratch);
+    trilha_buffer_init(&session->scratch, 0);
+  }
+  return outcome(env, status, &error);
+}
+
+typedef trilha_status (*registration)(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,
+                                      trilha_error *error);
+
+/* (session, token, arguments): returns the id for stop(). */
+static napi_value register_handler(napi_env env, napi_callback_info info, registration add) {
+  napi_value argv[3];
+  node_session *session = node_session_of(env, info, argv, 3, true);
+  if (session == NULL) return NULL;
+  node_arguments arguments;
+  trilha_error error = {0};
+  int64_t id = 0;
+  trilha_status status = node_arguments_init(&arguments, env, argv[2]) == TRILHA_OK
+                             ? add(session->async, &arguments, node_id(env, argv[1]), &id, &error)
+                             : trilha_error_copy(&error, &arguments.error);
+  node_arguments_done(&arguments);
+  return status == TRILHA_OK ? node_number_value(env, (double)id) : outcome(env, status, &error);
+}
+
+static trilha_status subscribe(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,
+                               trilha_error *error) {
+  const trilha_subscription subscription = {.tipo = node_text(arguments, "tipo"),
+                                            .colonia = node_text(arguments, "colonia"),
+                                            .handler_nome = node_text(arguments, "name")};
+  return trilha_async_subscribe(async, &subscription, token, ret_id, error);
+}
+
+napi_value node_subscribe(napi_env env, napi_callback_info info) {
+  return register_handler(env, info, subscribe);
+}
+
+trilha_guarantee node_guarantee(node_arguments *arguments) {
+  trilha_text name = node_text(arguments, "guarantee");
+  if (trilha_text_is(name, "atomic")) return TRILHA_GUARANTEE_ATOMIC;
+  if (trilha_text_is(name, "best effort")) return TRILHA_GUARANTEE_BEST_EFFORT;
+  if (name.data != NULL && !trilha_text_is(name, "durable"))
+    trilha_error_set(&arguments->error, TRILHA_USAGE, "GUARANTEE_INVALID",
+                     "guarantee must be 'atomic', 'durable' or 'best effort'");
+  return TRILHA_GUARANTEE_DURABLE;
+}
+
+/* A new option of consume() is read here. */
+static trilha_status consume(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,
+                             trilha_error *error) {
+  trilha_consumer_options options = {
+      .colonia = node_text(arguments, "colonia"),
+      .grupo = node_text(arguments, "grupo"),
+      .handler_nome = node_text(arguments, "name"),
+      .lease_ms = node_unsigned(arguments, "leaseMs"),
+      .batch_max = node_unsigned(arguments, "batchSize"),
+      .max_attempts = node_unsigned(arguments, "maxAttempts"),
+      .once = node_flag(arguments, "once"),
+      .guarantee = node_guarantee(arguments),
+      .because = node_text(arguments, "because"),
+  };
+  trilha_text from = node_text(arguments, "from");
+  if (trilha_text_is(from, "start")) {
+    options.from = TRILHA_FROM_START;
+  } else if (from.data != NULL && !trilha_text_is(from, "now")) {
+    options.from = TRILHA_FROM_SEQUENCE;
+    options.from_sequence = node_integer(arguments, "from");
+  }
+  trilha_text *types = node_list(arguments, "tipos", &options.type_count);
+  options.types = types;
+  trilha_status status = trilha_error_copy(error, &arguments->error);
+  if (status == TRILHA_OK)
+    status = trilha_async_consume(async, &options, node_flag(arguments, "batches"), token, ret_id, error);
+  free(types);
+  return status;
+}
+
+napi_value node_consume(napi_env env, napi_callback_info info) {
+  return register_handler(env, info, consume);
+}
+
+/* stop(session, id). A consumer or relay that has ended by itself is no failure. */
+napi_value node_stop(napi_env env, napi_callback_info info) {
+  napi_value argv[2];
+  node_session *session = node_session_of(env, info, argv, 2, true);
+  if (session == NULL) return NULL;
+  trilha_error error = {0};
+  trilha_status status = trilha_async_stop(session->async, (int64_t)node_id(env, argv[1]), &error);
+  return status == TRILHA_NOT_FOUND ? NULL : outcome(env, status, &error);
+}
+
+/* ack(session, delivery, failure | undefined). The acknowledgement of an abandoned delivery changes nothing. */
+napi_value node_ack(napi_env env, napi_callback_info info) {
+  napi_value argv[3];
+  node_session *session = node_session_of(env, info, argv, 3, true);
+  if (session == NULL) return NULL;
+  napi_valuetype type = napi_object;
+  if (napi_typeof(env, argv[2], &type) == napi_ok && type == napi_undefined) {
+    (void)trilha_async_ack(session->async, node_id(env, argv[1]), NULL, NULL);
+    return NULL;
+  }
+  node_arguments arguments;
+  (void)node_arguments_init(&arguments, env, argv[2]); /* without memory it is a failure without a text */
+  const trilha_async_failure failure = {.size = sizeof failure,
+                                        .message = node_text(&arguments, "message"),
+                                        .stack = node_text(&arguments, "stack"),
+                                        .code = node_text(&arguments, "code"),
+                                        .permanent = node_flag(&arguments, "permanent")};
+  (void)trilha_async_ack(session->async, node_id(env, argv[1]), &failure, NULL);
+  node_arguments_done(&arguments);
+  return NULL;
+}
+
+/* receipt(session, delivery): returns [statement, parameter]. */
+napi_value node_receipt(napi_env env, napi_callback_info info) {
+  napi_value argv[2], pair = NULL;
+  node_session *session = node_session_of(env, info, argv, 2, true);
+  if (session == NULL) return NULL;
+  trilha_error error = {0};
+  char *receipt = NULL;
+  trilha_status status = trilha_async_receipt(session->async, node_id(env, argv[1]), &receipt, &error);
+  if (status != TRILHA_OK) return outcome(env, status, &error);
+  napi_create_array(env, &pair);
+  napi_set_element(env, pair, 0, node_text_value(env, TRILHA_TEXT(TRILHA_ASYNC_CONFIRM_SQL)));
+  napi_set_element(env, pair, 1, node_text_value(env, trilha_text_of(receipt)));
+  trilha_free(receipt);
+  return pair;
+}
+
+static trilha_status set_timeout(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,
+                                 trilha_error *error) {
+  unsigned timeout_ms = node_unsigned(arguments, "handlerTimeoutMs");
+  if (arguments->error.status != TRILHA_OK) return trilha_error_copy(error, &arguments->error);
+  return trilha_set_handler_timeout(trilha_async_handle(async), node_text(arguments, "colonia"), timeout_ms, error);
+}
+
+napi_value node_set_timeout(napi_env env, napi_callback_info info) {
+  return register_handler(env, info, set_timeout);
+}
+
+/* counts(session) */
+napi_value node_counts(napi_env env, napi_callback_info info) {
+  napi_value argv[1], object = NULL;
+  node_session *session = node_session_of(env, info, argv, 1, true);
+  if (session == NULL) return NULL;
+  trilha_error error = {0};
+  trilha_async_counts counts = {.size = sizeof counts};
+  trilha_status status = trilha_async_count(session->async, &counts, &error);
+  if (status != TRILHA_OK) return outcome(env, status, &error);
+  napi_create_object(env, &object);
+  napi_set_named_property(env, object, "publishes", node_number_value(env, (double)counts.publishes));
+  napi_set_named_property(env, object, "deliveries", node_number_value(env, (double)counts.deliveries));
+  napi_set_named_property(env, object, "items", node_number_value(env, (double)counts.items));
+  napi_set_named_property(env, object, "refused", node_number_value(env, (double)counts.refused));
+  return object;
+}
+
+/* shutdown(session, timeoutMs) */
+napi_value node_shutdown(napi_env env, napi_callback_info info) {
+  napi_value argv[2];
+  node_session *session = node_session_of(env, info, argv, 2, true);
+  if (session != NULL) trilha_async_shutdown(session->async, (unsigned)node_id(env, argv[1]));
+  return NULL;
+}

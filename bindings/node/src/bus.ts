@@ -1,0 +1,303 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ConsumerOptions, RunningConsumer, handlerName } from './consumer.js';
+import type { ManipuladorEvento } from './delivery.js';
+import {
+  type ConsultarEventosDto, type ConsumerState, type DLQEntrada, type DLQEstatisticas, type DeadLetterFilter,
+  type EventoConsultado, type EventoReentrega, type PayloadOf, type PublicarEventoDto, type Reprocessed,
+  type ResultadoPaginado, type StoredEvent, reviveEvent, reviveRows,
+} from './dto.js';
+import { TrilhaError, invalidArgument } from './errors.js';
+import { type OptionNames, refuseUnknownOptions } from './native.js';
+import type { BusOptions, TypeSource } from './options.js';
+import { serializePayload } from './payload.js';
+import { type InstallOutboxOptions, type Relay, type RelayOptions, RunningRelay, installOutbox } from './relay.js';
+import { Session } from './session.js';
+import { typeArguments } from './type-files.js';
+import type { RunningWorker, Worker } from './worker.js';
+
+/** Who acts and why, for the audit trail. */
+export interface Audited {
+  /** Default: the bus's `user`. */
+  user?: string;
+  reason: string;
+}
+
+export interface Health {
+  status: 'up' | 'down';
+  /** Why it is down. */
+  message?: string;
+  pendingPublishes?: number;
+  pendingDeliveries?: number;
+  pendingDeadLetters?: number;
+}
+
+const REPLAY_EVENTS_MAX = 100_000;
+const IDLE_POLL_MAX_MS = 20;
+
+const EVENT_FILTERS: OptionNames<ConsultarEventosDto> = {
+  tipo: true, origem: true, correlacao_id: true, timestamp_inicio: true, timestamp_fim: true, sequence_inicio: true,
+  sequence_fim: true, limite: true, deslocamento: true,
+};
+const DEAD_LETTER_FILTERS: OptionNames<DeadLetterFilter> = {
+  colonia: true, tipo: true, status: true, event_id: true, afterId: true, limite: true,
+};
+
+function requireText(name: string, value: unknown): void {
+  if (typeof value !== 'string') throw invalidArgument(`${name} must be a string`);
+}
+
+/** An open event bus. It keeps the process alive until close(). Every failure is a TrilhaError. */
+export class EventBus {
+  readonly #session: Session;
+  readonly #workers = new Set<RunningWorker>();
+
+  /** @internal */
+  constructor(session: Session) {
+    if (!(session instanceof Session)) throw invalidArgument('a bus comes from openBus() or EventBusModule.forRoot()');
+    this.#session = session;
+  }
+
+  /**
+   * Validates, redacts and stores an event, and resolves when it is on disk. It does not wait for handlers.
+   *
+   * Concurrent calls share a commit and get their sequence numbers in call order.
+   */
+  publicar<T extends string, V extends string = '1.0.0'>(dto: PublicarEventoDto<T, V>): Promise<EventoConsultado<PayloadOf<T>>> {
+    return this.#session.publish(dto as PublicarEventoDto) as Promise<EventoConsultado<PayloadOf<T>>>;
+  }
+
+  /**
+   * Calls the handler for each event of the type that this bus publishes from now on, with the complete payload.
+   *
+   * A colony's handlers run one at a time, in sequence order. A crash loses what was not delivered; consume() does not.
+   */
+  inscrever<T extends string>(tipo: T, colonia: string, manipulador: ManipuladorEvento<PayloadOf<T>>): void {
+    requireText('tipo', tipo);
+    requireText('colonia', colonia);
+    if (typeof manipulador !== 'function') throw invalidArgument('the handler must be a function');
+    const { publishers, subscribedTypes } = this.#session;
+    this.#session.register('subscribe', { tipo, colonia, name: handlerName(manipulador) }, {
+      read(parsed) {
+        const event = reviveEvent(parsed);
+        return { handler: manipulador, value: event, colonia, eventId: event.event_id, correlationId: event.correlacao_id,
+          tracestate: event.tracestate, publisher: publishers.get(event.event_id) };
+      },
+    });
+    subscribedTypes.add(tipo);
+  }
+
+  /** Returns one page of the log, in sequence order. */
+  async consultarEventos(filtros: ConsultarEventosDto = {}): Promise<ResultadoPaginado<EventoConsultado>> {
+    refuseUnknownOptions('consultarEventos', filtros, EVENT_FILTERS);
+    for (const name of ['limite', 'sequence_fim'] as const) {
+      // To C, 0 means that the filter is absent.
+      if (/^0+$/.test(String(filtros[name]))) throw invalidArgument(`${name} must be at least 1`);
+    }
+    const page = await this.#session.job('queryEvents', filtros) as ResultadoPaginado<EventoConsultado>;
+    page.linhas.forEach(reviveEvent);
+    return page;
+  }
+
+  async obterEventoPorId(eventId: string): Promise<EventoConsultado | null> {
+    const event = await this.#session.job('getEvent', { event_id: eventId });
+    return event === null ? null : reviveEvent(event);
+  }
+
+  /** Returns the events after a sequence number, redacted and in order. It stops at 100,000, with a warning. */
+  async replayDeSequence<T extends string = string>(deSequence: number | bigint, tipos?: readonly T[]): Promise<StoredEvent<T>[]> {
+    if (deSequence === undefined || deSequence === null) throw invalidArgument('deSequence is required; 0 replays from the start');
+    const events: EventoConsultado[] = [];
+    const add = (part: unknown): void => {
+      for (const event of part as unknown[]) events.push(reviveEvent(event));
+    };
+    add(await this.#session.job('replay', { deSequence, tipos, limit: REPLAY_EVENTS_MAX }, add));
+    if (events.length === REPLAY_EVENTS_MAX) {
+      this.#session.log({ level: 'warn', name: 'replay.ceiling', message: 'Teto de iterações do replay atingido',
+        fields: { events: String(events.length), cursor: String(events[events.length - 1].sequence_number) } });
+    }
+    return events as StoredEvent<T>[];
+  }
+
+  /** Returns 0n for an empty log. */
+  async obterMaiorSequence(): Promise<bigint> {
+    return BigInt(await this.#session.job('lastSequence') as string);
+  }
+
+  async obterUltimoEventId(): Promise<string | null> {
+    return await this.#session.job('lastEventId') as string | null;
+  }
+
+  /** Counts the dead letters that are 'pendente' or 'retrying'. */
+  async obterEstatisticasDLQ(): Promise<DLQEstatisticas> {
+    return await this.#session.job('deadLetterStats') as DLQEstatisticas;
+  }
+
+  async obterPendentesDLQ(colonia: string): Promise<DLQEntrada[]> {
+    requireText('colonia', colonia);
+    return reviveRows(await this.#session.job('pendingDeadLetters', { colonia }));
+  }
+
+  /** Delivers a stored event again to a colony's subscribers on this bus, and waits for them. A failure is a dead letter. */
+  async reentregarParaColonia(tipo: string, colonia: string, evento: EventoReentrega): Promise<void> {
+    if (typeof evento?.payload !== 'object' || evento.payload === null) throw invalidArgument('evento must be an event with its payload');
+    const payload = serializePayload(evento.payload, () => `${tipo}@${evento.versao_schema}`);
+    const members = Object.entries(evento).filter(([, value]) => typeof value !== 'object' || 'toJSON' in Object(value));
+    await this.#session.job('redeliver', { ...Object.fromEntries(members), tipo, colonia, payload });
+  }
+
+  /**
+   * Runs a colony's pending dead letters again, with redacted payloads, and waits for the result.
+   *
+   * If the colony has no handler on this bus, the process that has one runs them. `by` goes to the audit trail.
+   */
+  async reprocessarPendentesDLQ(colonia: string, by: { user?: string; address?: string } = {}): Promise<Reprocessed> {
+    requireText('colonia', colonia);
+    const { reprocessados, falhas, motivo } =
+      await this.#session.job('reprocess', { colonia, user: by.user, address: by.address }) as Reprocessed;
+    return { reprocessados, ...(falhas ? { falhas } : {}), ...(motivo && motivo !== 'nothing pending' ? { motivo } : {}) };
+  }
+
+  /**
+   * Starts a durable consumer: it catches up from its stored cursor, then follows what any process publishes.
+   *
+   * One process of a colony has the lease, and the others stand by. Resolves when the cursor exists.
+   */
+  async consume<T extends string>(options: ConsumerOptions<T>): Promise<Worker> {
+    const consumer = this.#track(new RunningConsumer(this.#session, options as unknown as ConsumerOptions));
+    try {
+      await consumer.started();
+    } catch (error) {
+      await consumer.stop();
+      this.#workers.delete(consumer);
+      throw error;
+    }
+    return consumer;
+  }
+
+  /** Returns the cursors of all durable consumers, or of one colony's. */
+  async listConsumers(colonia?: string): Promise<ConsumerState[]> {
+    return reviveRows(await this.#session.job('listConsumers', { colonia }));
+  }
+
+  /** Moves a durable consumer's cursor, so that it continues after the given sequence number. */
+  async setCursor(colonia: string, tipo: string, after: number | bigint, by: Audited): Promise<void> {
+    if (after === undefined || after === null) throw invalidArgument('after is required; 0 goes back to the start');
+    await this.#session.job('setCursor', { colonia, tipo, after, user: by?.user, reason: by?.reason });
+  }
+
+  /** Returns one page of dead letters of any status, by id. */
+  async listDeadLetters(filter: DeadLetterFilter = {}): Promise<DLQEntrada[]> {
+    refuseUnknownOptions('listDeadLetters', filter, DEAD_LETTER_FILTERS);
+    return reviveRows(await this.#session.job('queryDeadLetters', filter));
+  }
+
+  /** Makes a 'failed_permanent' dead letter pending again, for the next reprocessarPendentesDLQ(). */
+  async retryDeadLetter(id: number | bigint, by: Audited): Promise<void> {
+    await this.#session.job('retryDeadLetter', { id, user: by?.user, reason: by?.reason });
+  }
+
+  /** Registers event types, all or none, as the option `types` does. */
+  async registerTypes(types: TypeSource): Promise<void> {
+    await this.#session.job('registerTypes', await typeArguments(types));
+  }
+
+  /** Gives one colony's handlers a time limit of their own; 0: none. */
+  setHandlerTimeout(colonia: string, timeoutMs: number): void {
+    requireText('colonia', colonia);
+    this.#session.setHandlerTimeout(colonia, timeoutMs);
+  }
+
+  /** Creates or upgrades the outbox and inbox tables in a producer's database, and adds routes. */
+  installOutbox(options: InstallOutboxOptions = {}): Promise<void> {
+    return installOutbox(this.#session, options);
+  }
+
+  /** Starts a relay that delivers an outbox's messages to handlers in this process, or to this bus. */
+  startRelay(options: RelayOptions): Relay {
+    return this.#track(new RunningRelay(this.#session, options));
+  }
+
+  /** A worker that failed stays, for health(), until one of the same name replaces it. */
+  #track<T extends RunningWorker>(worker: T): T {
+    for (const other of this.#workers) if (other.failure !== undefined && other.name === worker.name) this.#workers.delete(other);
+    this.#workers.add(worker);
+    worker.done.then(() => this.#workers.delete(worker), () => undefined);
+    return worker;
+  }
+
+  /** Reports 'down' when the store does not answer in time, a consumer or relay has failed, or the bus is closing. */
+  async health(timeoutMs = 2000): Promise<Health> {
+    const timer = new AbortController();
+    try {
+      if (this.#session.closing) return { status: 'down', message: 'the bus is closed' };
+      const statistics = await Promise.race([this.obterEstatisticasDLQ(), sleep(timeoutMs, undefined, timer)]);
+      if (statistics === undefined) return { status: 'down', message: `the store did not answer within ${timeoutMs} ms` };
+      const { publishes, deliveries } = this.#session.counts();
+      const counts = { pendingPublishes: publishes, pendingDeliveries: deliveries, pendingDeadLetters: statistics.total_pendentes };
+      const failed = [...this.#workers].find((worker) => worker.failure !== undefined);
+      if (failed === undefined) return { status: 'up', ...counts };
+      return { status: 'down', message: `${failed.name} has stopped: ${failed.failure?.code}`, ...counts };
+    } catch (error) {
+      // The code alone: health endpoints are often public, and the message can name hosts and paths.
+      return { status: 'down', message: `the store cannot be read: ${(error as TrilhaError).code}` };
+    } finally {
+      timer.abort();
+    }
+  }
+
+  /**
+   * Resolves when every publish is done, every handler has finished, their dead letters are written, and this bus's
+   * durable consumers have caught up. It does not wait for outbox messages that a relay has not claimed yet.
+   */
+  async waitForDeliveries(timeoutMs = 10_000): Promise<void> {
+    const deadline = performance.now() + timeoutMs;
+    for (let pause = 0; !(await this.#isIdle()); pause = Math.min(pause + 1, IDLE_POLL_MAX_MS)) {
+      if (performance.now() >= deadline) {
+        const { publishes, deliveries } = this.#session.counts();
+        const what = publishes + deliveries > 0 ? `${publishes} publishes and ${deliveries} deliveries are unfinished` : 'a durable consumer is behind';
+        throw new TrilhaError({ code: 'DELIVERIES_UNFINISHED', kind: 'timeout', message: `after ${timeoutMs} ms ${what}` });
+      }
+      await sleep(pause);
+    }
+  }
+
+  async #isIdle(): Promise<boolean> {
+    const quiet = (): boolean => {
+      const { publishes, deliveries, items } = this.#session.counts();
+      return publishes + deliveries + items === 0;
+    };
+    const consumers = [...this.#workers].filter((worker) => worker instanceof RunningConsumer && !worker.ended) as RunningConsumer[];
+    if (!quiet()) return false;
+    if (consumers.length === 0) return true;
+    // One consumer can publish to another that was already checked.
+    const last = await this.obterMaiorSequence();
+    for (const consumer of consumers) if (!(await consumer.caughtUp())) return false;
+    return quiet() && last === (await this.obterMaiorSequence()) && quiet();
+  }
+
+  /** @internal Stops consumers and relays and waits for deliveries, but still accepts publishes. */
+  async quiesce(timeoutMs: number): Promise<void> {
+    if (this.#session.closing) return;
+    const deadline = performance.now() + timeoutMs;
+    const timer = new AbortController();
+    await Promise.race([Promise.all([...this.#workers].map((worker) => worker.stop())), sleep(timeoutMs, undefined, timer)]);
+    timer.abort();
+    // What is left at the deadline is cancelled and reported by close().
+    await this.waitForDeliveries(deadline - performance.now()).catch(() => undefined);
+  }
+
+  /**
+   * Stops consumers and relays, finishes queued publishes and deliveries, and closes the store.
+   *
+   * After `timeoutMs` (default: `shutdownTimeoutMs`) queued publishes reject, unfinished deliveries to subscribers
+   * become dead letters, and those to consumers and relays are left to the next process.
+   */
+  async close(timeoutMs?: number): Promise<void> {
+    await this.#session.close(timeoutMs);
+  }
+}
+
+/** Opens the store, migrates it if asked to, and registers the given types. */
+export async function openBus(options: BusOptions = {}): Promise<EventBus> {
+  return new EventBus(await Session.open(options));
+}

@@ -1,0 +1,120 @@
+// Durable consumers. To add an option: declare it here, list it in CONSUMER_OPTIONS, and read it in native/bus.c.
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Delivery } from './delivery.js';
+import type { Handler } from './dispatcher.js';
+import { type ConsumerState, type ResultadoPaginado, type StoredEvent, reviveEvent, reviveRows } from './dto.js';
+import { invalidArgument } from './errors.js';
+import { type OptionNames, refuseUnknownOptions } from './native.js';
+import type { Session } from './session.js';
+import { RunningWorker } from './worker.js';
+
+export interface ConsumerOptions<T extends string = string> {
+  colonia: string;
+  /** 1 to 64 event types. Their events arrive in sequence order, with redacted payloads. */
+  tipos: readonly T[];
+  /** Called with one event at a time. */
+  handler?: (evento: StoredEvent<T>, delivery: Delivery) => unknown;
+  /** In place of `handler`: called with all events that are due. When it fails, each is delivered again alone. */
+  batchHandler?: (eventos: StoredEvent<T>[], delivery: Delivery) => unknown;
+  /**
+   * With `batchHandler`: the most events of one call; default 100, at most 500. With `handler`: the events that share
+   * one cursor move, all of which a crash can repeat; default 1.
+   */
+  batchSize?: number;
+  /** Where a new cursor starts: 'now' (default), 'start', or after a sequence number. Existing cursors stay. */
+  from?: 'now' | 'start' | number | bigint;
+  /** Lets a colony have several consumers, each with its own types and lease. */
+  grupo?: string;
+  /** With 'atomic', a handler that succeeds without `delivery.confirm()` has failed. Default: 'durable'. */
+  guarantee?: 'atomic' | 'durable' | 'best effort';
+  /** Required with 'best effort': the reason, for operators. */
+  because?: string;
+  /** How long another process waits to take over from one that died. Default: 15,000. */
+  leaseMs?: number;
+  /** Default: the bus's `maxAttempts`. */
+  maxAttempts?: number;
+  /** End after catching up with the log. */
+  once?: boolean;
+}
+
+const CONSUMER_OPTIONS: OptionNames<ConsumerOptions> = {
+  colonia: true,
+  tipos: true,
+  handler: true,
+  batchHandler: true,
+  batchSize: true,
+  from: true,
+  grupo: true,
+  guarantee: true,
+  because: true,
+  leaseMs: true,
+  maxAttempts: true,
+  once: true,
+};
+
+const HANDLER_NAME_MAX = 255;
+const POLL_MAX_MS = 250;
+
+/** @internal */
+export function handlerName(handler: Handler): string | undefined {
+  return [...String(handler.name)].slice(0, HANDLER_NAME_MAX).join('') || undefined;
+}
+
+/** @internal */
+export class RunningConsumer extends RunningWorker {
+  readonly #session: Session;
+  readonly #options: ConsumerOptions;
+  readonly #progress: { delivered: bigint };
+
+  constructor(session: Session, options: ConsumerOptions) {
+    refuseUnknownOptions('consume', options, CONSUMER_OPTIONS);
+    const { handler: single, batchHandler, ...rest } = options;
+    const handler = single ?? batchHandler;
+    if (typeof handler !== 'function' || (single !== undefined && batchHandler !== undefined)) {
+      throw invalidArgument('consume needs one function: handler or batchHandler');
+    }
+    if (!Array.isArray(options.tipos)) throw invalidArgument('tipos must be an array of event types');
+    const batches = batchHandler !== undefined;
+    const progress = { delivered: 0n };
+    super(session, 'consume', `the consumer of ${options.colonia}`, { ...rest, batches, name: handlerName(handler) }, (parsed) => {
+      const events = (Array.isArray(parsed) ? parsed : [parsed]).map(reviveEvent);
+      const last = events[events.length - 1];
+      if (last.sequence_number > progress.delivered) progress.delivered = last.sequence_number;
+      const only = events.length === 1 ? last : undefined;
+      return { handler, value: batches ? events : last, colonia: rest.colonia, eventId: only?.event_id ?? null,
+        correlationId: only?.correlacao_id ?? null, tracestate: only?.tracestate };
+    });
+    this.#session = session;
+    this.#options = { ...rest, tipos: [...options.tipos] };
+    this.#progress = progress;
+  }
+
+  /** Undefined while a type has no cursor. */
+  async #cursors(): Promise<ConsumerState[] | undefined> {
+    const { colonia, tipos } = this.#options;
+    const all = reviveRows<ConsumerState>(await this.#session.job('listConsumers', { colonia }));
+    const own = all.filter((row) => row.state !== 'subscription' && tipos.includes(row.tipo));
+    return tipos.every((tipo) => own.some((row) => row.tipo === tipo)) ? own : undefined;
+  }
+
+  /** Resolves when the cursors exist, so that no event published afterwards is missed. */
+  async started(): Promise<void> {
+    for (let pause = 1; !this.ended && !this.#session.closing; pause = Math.min(pause * 2, POLL_MAX_MS)) {
+      if ((await this.#cursors()) !== undefined) break;
+      await sleep(pause);
+    }
+    if (this.failure !== undefined) throw this.failure;
+  }
+
+  /** Whether every event of its types has been delivered. A cursor stays behind an event that failed. */
+  async caughtUp(): Promise<boolean> {
+    const cursors = await this.#cursors();
+    for (const { tipo, last_sequence } of cursors ?? []) {
+      const { delivered } = this.#progress;
+      const sequence_inicio = (delivered > last_sequence ? delivered : last_sequence) + 1n;
+      const due = await this.#session.job('queryEvents', { tipo, sequence_inicio, limite: 1 }) as ResultadoPaginado<unknown>;
+      if (due.total > 0) return false;
+    }
+    return cursors !== undefined;
+  }
+}

@@ -1,0 +1,82 @@
+// Calls that block in C. Each runs on a thread of its own, so their number is limited here.
+import { parseError } from './errors.js';
+import { type Addon, type Handle, MessageKind, check, toArguments } from './native.js';
+
+/** Lets a number of holders in at once, in order of arrival. */
+class Semaphore {
+  #free: number;
+  readonly #waiting = new Set<() => void>();
+
+  constructor(count: number) {
+    this.#free = count;
+  }
+
+  acquire(): Promise<void> | undefined {
+    if (this.#free === 0) return new Promise((resolve) => this.#waiting.add(resolve));
+    this.#free--;
+    return undefined;
+  }
+
+  release(): void {
+    const [next] = this.#waiting;
+    if (this.#waiting.delete(next)) next();
+    else this.#free++;
+  }
+}
+
+const QUERIES_MAX = 8;
+const REDELIVERIES_MAX = 32;
+/** These wait for handlers, which may need a query to finish: they must not use up the queries' threads. */
+const REDELIVERIES = ['reprocess', 'redeliver'];
+
+interface Running {
+  done: (kind: MessageKind, json: string) => void;
+  onPart: ((part: unknown) => void) | undefined;
+}
+
+export class Jobs {
+  readonly #addon: Addon;
+  readonly #handle: Handle;
+  readonly #queries = new Semaphore(QUERIES_MAX);
+  readonly #redeliveries = new Semaphore(REDELIVERIES_MAX);
+  readonly #running = new Map<number, Running>();
+  #lastToken = 0;
+  #unfinished = 0;
+  #onIdle: (() => void) | undefined;
+
+  constructor(addon: Addon, handle: Handle) {
+    this.#addon = addon;
+    this.#handle = handle;
+  }
+
+  async run(job: string, options: object = {}, onPart?: (part: unknown) => void): Promise<unknown> {
+    const flat = ['job', job, ...toArguments(options)];
+    const threads = REDELIVERIES.includes(job) ? this.#redeliveries : this.#queries;
+    this.#unfinished++;
+    try {
+      await threads.acquire();
+      const token = ++this.#lastToken;
+      check(this.#addon.start(this.#handle, token, flat));
+      const [kind, json] = await new Promise<[MessageKind, string]>((resolve) => {
+        this.#running.set(token, { done: (...result) => resolve(result), onPart });
+      });
+      if (kind === MessageKind.Failure) throw parseError(json);
+      return JSON.parse(json);
+    } finally {
+      threads.release();
+      if (--this.#unfinished === 0) this.#onIdle?.();
+    }
+  }
+
+  readonly receive = (kind: MessageKind, token: number, json: string): void => {
+    const running = this.#running.get(token);
+    if (kind === MessageKind.Part) return running?.onPart?.(JSON.parse(json));
+    this.#running.delete(token);
+    running?.done(kind, json);
+  };
+
+  /** Resolves when no job runs or waits. Only the closing bus calls it. */
+  async drain(): Promise<void> {
+    if (this.#unfinished > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+  }
+}

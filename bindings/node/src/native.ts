@@ -1,0 +1,107 @@
+// Loads the addon and declares its functions. A function that can fail returns the JSON of its error as a string.
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { TrilhaError, invalidArgument, parseError } from './errors.js';
+
+export type Handle = { readonly session: unique symbol };
+/** [name, value, name, value...]; a list repeats its name. */
+export type Arguments = string[];
+type Failure = string;
+
+export const enum MessageKind { Result, Failure, Part }
+export const enum ItemKind { Published = 1, Delivery, Abandoned, Diagnostic, Ended, Closed }
+
+export type ItemSink = (kind: ItemKind, token: number, json: string, error: Failure | undefined, delivery: number,
+  queue: number, attempt: number, depth: number, traceparent: string | undefined) => void;
+
+export interface Counts { publishes: number; deliveries: number; items: number; refused: number }
+
+export interface Addon {
+  create(onReadable: (items: boolean) => void): Handle | Failure;
+  watch(handle: Handle): Failure | undefined;
+  release(handle: Handle): void;
+  start(handle: Handle, token: number, job: Arguments): Failure | undefined;
+  takeMessages(handle: Handle, sink: (kind: MessageKind, token: number, json: string) => void): void;
+  takeItems(handle: Handle, sink: ItemSink): void;
+  publish(handle: Handle, token: number, more: Arguments | undefined, tipo?: string, origem?: string, payload?: string,
+    eventId?: string, version?: string, correlationId?: string): Failure | undefined;
+  subscribe(handle: Handle, token: number, options: Arguments): number | Failure;
+  consume(handle: Handle, token: number, options: Arguments): number | Failure;
+  startRelay(handle: Handle, token: number, options: Arguments): number | Failure;
+  setTimeout(handle: Handle, token: number, options: Arguments): number | Failure;
+  wakeRelay(handle: Handle, token: number): void;
+  stop(handle: Handle, id: number): Failure | undefined;
+  ack(handle: Handle, delivery: number, failure?: Arguments): void;
+  receipt(handle: Handle, delivery: number): [sql: string, parameter: string] | Failure;
+  counts(handle: Handle): Counts | Failure;
+  shutdown(handle: Handle, timeoutMs: number): void;
+}
+
+export function check<T>(result: T | Failure): T {
+  if (typeof result === 'string') throw parseError(result);
+  return result;
+}
+
+function toText(name: string, value: unknown): string {
+  if (typeof value === 'string') return value;
+  if (typeof value === 'number' || typeof value === 'bigint' || typeof value === 'boolean') return String(value);
+  const iso: unknown = (value as Partial<Date> | null)?.toJSON?.();
+  if (typeof iso === 'string') return iso;
+  throw invalidArgument(`${name} must be a string, a number, a boolean or a valid Date`);
+}
+
+/** Flattens options for the addon, which reads them by name. Undefined and null are left out. */
+export function toArguments(options: object): Arguments {
+  const flat: Arguments = [];
+  for (const [name, value] of Object.entries(options)) {
+    if (value === undefined || value === null) continue;
+    for (const item of Array.isArray(value) ? value : [value]) flat.push(name, toText(name, item));
+  }
+  return flat;
+}
+
+/** The names of an options type. The compiler demands every one. */
+export type OptionNames<T> = Record<keyof T, true>;
+
+export function refuseUnknownOptions(call: string, options: unknown, known: object): void {
+  if (typeof options !== 'object' || options === null) throw invalidArgument(`${call} takes an object of options`);
+  const unknown = Object.keys(options).find((name) => !Object.hasOwn(known, name));
+  if (unknown !== undefined) {
+    throw invalidArgument(`${call} has no option '${unknown}'; it has ${Object.keys(known).join(', ')}`);
+  }
+}
+
+const DEBIAN_PACKAGES: Record<string, string> = {
+  libcrypto: 'libssl3',
+  libidn2: 'libidn2-0',
+  libsqlite3: 'libsqlite3-0',
+  libunistring: 'libunistring2',
+  libutf8proc: 'libutf8proc2',
+};
+
+function loadError(cause: unknown): TrilhaError {
+  const reason = (cause as Error).message;
+  const [, file, library] = /\b((lib[\w-]+)\.so[\d.]*): cannot open shared object/.exec(reason) ?? [];
+  if (library !== undefined && library in DEBIAN_PACKAGES) {
+    const message = `Trilha needs ${file}: install it (Debian's package ${DEBIAN_PACKAGES[library]})`;
+    return new TrilhaError({ code: 'LIBRARY_MISSING', kind: 'unsupported', message }, { cause });
+  }
+  const message = `Trilha's addon cannot be loaded (${reason}): run 'make node-package' on a system like this one`;
+  return new TrilhaError({ code: 'ADDON_UNUSABLE', kind: 'unsupported', message }, { cause });
+}
+
+let loaded: Addon | undefined;
+
+export function loadAddon(): Addon {
+  if (loaded !== undefined) return loaded;
+  const platform = `${process.platform}-${process.arch}`;
+  const path = resolve(process.env.TRILHA_NODE_ADDON || join(__dirname, '../../prebuilds', platform, 'trilha.node'));
+  const addon = { exports: {} as Addon };
+  try {
+    if (!existsSync(path)) throw new Error(`there is no ${path}`);
+    process.dlopen(addon, path);
+  } catch (cause) {
+    throw loadError(cause);
+  }
+  return (loaded = addon.exports);
+}

@@ -1,0 +1,23 @@
+import { ConfigurableModuleBuilder, Global, Module } from '@nestjs/common';
+import type { BusOptions } from '../options.js';
+import { EventBusHealthIndicator } from './event-bus.health.js';
+import { EventBusService } from './event-bus.service.js';
+
+const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<BusOptions>({ moduleName: 'EventBus' })
+  .setClassMethodName('forRoot')
+  .setFactoryMethodName('createEventBusOptions')
+  .build();
+
+/** The token of the options, for `overrideProvider(EVENT_BUS_OPTIONS).useValue(testBusOptions(…))` in tests. */
+export const EVENT_BUS_OPTIONS = MODULE_OPTIONS_TOKEN;
+
+/** Import it once, with forRoot() or forRootAsync(); every module can then inject EventBusService. */
+@Global()
+@Module({
+  providers: [
+    { provide: EventBusService, inject: [MODULE_OPTIONS_TOKEN], useFactory: (options: BusOptions) => EventBusService.open(options) },
+    EventBusHealthIndicator,
+  ],
+  exports: [EventBusService, EventBusHealthIndicator],
+})
+export class EventBusModule extends ConfigurableModuleClass {}

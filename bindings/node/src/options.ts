@@ -1,0 +1,118 @@
+// The options of openBus(). To add one: declare it here, list it in BUS_OPTIONS, and read it in native/open.c.
+import type { TypeVersion } from './dto.js';
+import { invalidArgument } from './errors.js';
+import { type OptionNames, refuseUnknownOptions } from './native.js';
+
+export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
+
+/** One log record. It never contains a value of a payload. */
+export interface Diagnostic {
+  level: LogLevel;
+  /** A stable name, such as 'event.handler_failed'. */
+  name: string;
+  message: string;
+  fields: Record<string, string | null>;
+}
+
+/** A folder or file of type versions (JSON or YAML), or a list of folders, files and type versions. */
+export type TypeSource = string | URL | readonly (string | URL | TypeVersion)[];
+
+export interface BusOptions {
+  /** 'sqlite:PATH' or 'postgresql://…'. Default: 'sqlite:trilha.db'. */
+  store?: string;
+  /** Where the redaction keys are: 'file:PATH', 'env:NAME' or 'credential:NAME'. A `hash` rule needs keys. */
+  keyring?: string;
+  /** The keyring's text, lines of 'kid:base64', in place of `keyring`. */
+  keys?: string;
+  /** Event types to register. Versions that are registered with the same content are left alone. */
+  types?: TypeSource;
+  /** Create or upgrade the store's tables. Default: false. */
+  migrate?: boolean;
+  /** The time limit of each call of a handler; 0: none. Default: 30,000. */
+  handlerTimeoutMs?: number;
+  /** How long close() waits for handlers and queued publishes. Default: 10,000. */
+  shutdownTimeoutMs?: number;
+  /** Attempts before a dead letter becomes 'failed_permanent'. Default: 5. */
+  maxAttempts?: number;
+  /** Pending dead letters from which each further one logs a warning. Default: 100. */
+  deadLetterAlertAt?: number;
+  /** Unfinished publishes from which publicar() rejects with PUBLISH_QUEUE_FULL. Default: 10,000. */
+  maxPendingPublishes?: number;
+  /** The same for their size. Default: 64 MiB. */
+  maxPendingPublishBytes?: number;
+  /** Unfinished deliveries from which publicar() rejects with DELIVERY_BACKLOG_FULL. Default: 10,000. */
+  maxPendingDeliveries?: number;
+  /** The same for their size. Default: 64 MiB. */
+  maxPendingDeliveryBytes?: number;
+  /** How long a publish waits for the log's append lock. Default: 30,000. */
+  lockTimeoutMs?: number;
+  /** How long another process's change to the registry may go unseen. Default: 1,000. */
+  registryRefreshMs?: number;
+  /** Who acts, for the audit trail. Default: 'unknown'. */
+  user?: string;
+  /** Receives the log records. Default: standard error, and Nest's logger in EventBusModule. */
+  logger?: (diagnostic: Diagnostic) => void;
+  /** The lowest level that is logged; 'info' adds a record for each publish and delivery. Default: 'warn'. */
+  logLevel?: LogLevel;
+  /** Acknowledge a publish before it is on disk. For tests only. */
+  unsafeNoFsync?: boolean;
+}
+
+const BUS_OPTIONS: OptionNames<BusOptions> = {
+  store: true,
+  keyring: true,
+  keys: true,
+  types: true,
+  migrate: true,
+  handlerTimeoutMs: true,
+  shutdownTimeoutMs: true,
+  maxAttempts: true,
+  deadLetterAlertAt: true,
+  maxPendingPublishes: true,
+  maxPendingPublishBytes: true,
+  maxPendingDeliveries: true,
+  maxPendingDeliveryBytes: true,
+  lockTimeoutMs: true,
+  registryRefreshMs: true,
+  user: true,
+  logger: true,
+  logLevel: true,
+  unsafeNoFsync: true,
+};
+
+/** @internal In the order of trilha_level. */
+export const LOG_LEVELS: readonly LogLevel[] = ['debug', 'info', 'warn', 'error'];
+
+/** @internal */
+export function checkMilliseconds(name: string, value: number): number {
+  if (Number.isInteger(value) && value >= 0 && value < 2 ** 31) return value;
+  throw invalidArgument(`${name} must be an integer from 0 to ${2 ** 31 - 1}`);
+}
+
+/** @internal Checks the options and returns those that the addon reads. */
+export function openArguments(options: BusOptions): object {
+  refuseUnknownOptions('openBus', options, BUS_OPTIONS);
+  const level = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
+  if (level < 0) throw invalidArgument(`logLevel must be one of ${LOG_LEVELS.join(', ')}`);
+  if (typeof (options.logger ?? Function) !== 'function') throw invalidArgument('logger must be a function');
+  checkMilliseconds('shutdownTimeoutMs', options.shutdownTimeoutMs ?? 0);
+  checkMilliseconds('handlerTimeoutMs', options.handlerTimeoutMs ?? 0);
+  // C cannot see the process.env of a worker thread or of a test runner's sandbox.
+  const fromVariable = options.keys === undefined && String(options.keyring).startsWith('env:')
+    ? process.env[String(options.keyring).slice('env:'.length)] : undefined;
+  return {
+    ...Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(OTEL|TRILHA)_/.test(name))),
+    ...options,
+    ...(fromVariable ? { keyring: undefined, keys: fromVariable } : {}),
+    types: undefined,
+    logger: undefined,
+    level,
+  };
+}
+
+/** @internal One line: the message, then the name and the fields. */
+export function formatDiagnostic({ name, message, fields }: Diagnostic): string {
+  const pairs = Object.entries(fields).map(([key, value]) =>
+    ` ${key}=${value !== null && /^[\w.:@/-]+$/.test(value) ? value : JSON.stringify(value)}`);
+  return `${message} [${name}${pairs.join('')}]`;
+}

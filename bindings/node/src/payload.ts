@@ -1,0 +1,42 @@
+import { types } from 'node:util';
+import { TrilhaError } from './errors.js';
+
+class NotJson extends Error {}
+
+function whatJsonLoses(value: unknown, inArray: boolean): string | undefined {
+  if (typeof value === 'bigint') return 'a bigint; convert it with String()';
+  if (typeof value === 'number' && !Number.isFinite(value)) return 'NaN or infinite';
+  if (types.isDate(value) && Number.isNaN(value.getTime())) return 'an invalid Date';
+  if (types.isMap(value) || types.isSet(value)) return 'a Map or a Set; convert it to an object or an array';
+  if (types.isPromise(value)) return 'a promise; await it';
+  if (inArray && ['undefined', 'function', 'symbol'].includes(typeof value)) return `of type ${typeof value}`;
+  return undefined;
+}
+
+function refuseLoss(this: Record<string, unknown>, key: string, value: unknown): unknown {
+  const loss = whatJsonLoses(value === null ? this[key] : value, Array.isArray(this));
+  if (loss === undefined) return value;
+  // A key of a map can be personal data.
+  throw new NotJson(`${/^[A-Za-z_]\w{0,63}$/.test(key) ? `'${key}'` : 'a value'} is ${loss}`);
+}
+
+/**
+ * Returns a payload's JSON, and refuses values that JSON.stringify() would change without notice. `what` names the
+ * type and version for the error. Whether the payload is an object that matches its schema is decided in C.
+ */
+export function serializePayload(payload: unknown, what: () => string): string {
+  try {
+    // Every silent loss leaves one of these two texts, so most payloads need no second, slower pass.
+    const json = JSON.stringify(payload) ?? 'null';
+    if (typeof payload !== 'object' || !(json.includes('null') || json.includes('{}'))) return json;
+  } catch {
+    // The second pass finds the reason.
+  }
+  try {
+    return JSON.stringify(payload, refuseLoss);
+  } catch (error) {
+    const reason = error instanceof NotJson ? error.message : 'it is circular, or one of its getters or toJSON() threw';
+    const message = `Payload inválido para ${what()}: ${reason}`;
+    throw new TrilhaError({ code: 'PAYLOAD_NOT_JSON', kind: 'invalid', message });
+  }
+}

@@ -1,0 +1,149 @@
+// The outbox relay. To add an option: declare it here, list it in RELAY_OPTIONS, and read it in native/relay.c.
+import type { Delivery } from './delivery.js';
+import type { Payload } from './dto.js';
+import { invalidArgument } from './errors.js';
+import { type OptionNames, refuseUnknownOptions } from './native.js';
+import type { Session } from './session.js';
+import { RunningWorker, type Worker } from './worker.js';
+
+/** One outbox message on its way to one destination. */
+export interface OutboxEnvelope<P = Payload> {
+  message_id: string;
+  destination: string;
+  tenant_id: string;
+  company_id?: string;
+  aggregate_type: string;
+  aggregate_key: string;
+  aggregate_sequence: bigint;
+  /** Of the message that this destination received before this one; 0n: none. */
+  previous_sequence: bigint;
+  message_type: string;
+  version: string;
+  origin: string;
+  correlation_id: string;
+  causation_id?: string;
+  traceparent?: string;
+  occurred_at: string;
+  revision: number;
+  attempt: number;
+  /** Of the payload's stored bytes, as an inbox needs it. */
+  payload_sha256: string;
+  payload: P;
+}
+
+/** A failure is retried with backoff. An error with `permanent: true` makes the message a dead letter at once. */
+export type OutboxHandler = (envelope: OutboxEnvelope, delivery: Delivery) => unknown;
+
+export interface OutboxLocation {
+  /** The producer's database. Default: the bus's store. */
+  url?: string;
+  /** Required on PostgreSQL; on SQLite an optional prefix of the tables. */
+  schema?: string;
+  lockTimeoutMs?: number;
+}
+
+export interface InstallOutboxOptions extends OutboxLocation {
+  /** The destinations of each type pattern: a type, a prefix followed by '*', or '*'. Routes are only added. */
+  routes?: Record<string, string | readonly string[]>;
+}
+
+export interface RelayOptions extends OutboxLocation {
+  /** The handler of each destination. Messages of one aggregate arrive one at a time, in order. */
+  handlers?: Record<string, OutboxHandler>;
+  /** The destination whose messages are published on this bus, usually 'bus'. */
+  busDestination?: string;
+  /** What the handlers promise, for operators. Default: 'durable'. */
+  guarantee?: 'atomic' | 'durable' | 'best effort';
+  /** Required with 'best effort': the reason. */
+  because?: string;
+  /** Threads, each with a connection. Default: 1. */
+  workers?: number;
+  /** Aggregates in flight for each worker and destination. Default: 16, and up to 256 during a backlog. */
+  maxLanes?: number;
+  /** Default: 8, and up to half of the lanes during a backlog. */
+  maxLanesPerTenant?: number;
+  /** Default: 16. */
+  messagesPerLease?: number;
+  /** The time limit of one call of a handler. Default: 30,000. */
+  timeoutMs?: number;
+  /** Must exceed timeoutMs by more than 5,000. Default: timeoutMs plus 20,000. */
+  leaseMs?: number;
+  /** The longest first pause after a failure; it doubles with each attempt. Default: 1,000. */
+  initialBackoffMs?: number;
+  /** Default: 300,000. */
+  maxBackoffMs?: number;
+  /** Attempts before a message becomes a dead letter and blocks its aggregate. Default: 10. */
+  maxAttempts?: number;
+  /** The longest pause of an idle relay. Default: 1,000, on SQLite 100. */
+  pollIntervalMs?: number;
+  /** End when nothing is due. */
+  once?: boolean;
+  /** The service credential, where the outbox asks for one. Default: the PostgreSQL login. */
+  credential?: string;
+}
+
+export interface Relay extends Worker {
+  /** Makes the relay poll now. Call it after committing an enqueue, to save the wait for its next poll. */
+  wake(): void;
+}
+
+const LOCATION_OPTIONS: OptionNames<OutboxLocation> = { url: true, schema: true, lockTimeoutMs: true };
+const INSTALL_OPTIONS: OptionNames<InstallOutboxOptions> = { ...LOCATION_OPTIONS, routes: true };
+const RELAY_OPTIONS: OptionNames<RelayOptions> = {
+  ...LOCATION_OPTIONS,
+  handlers: true,
+  busDestination: true,
+  guarantee: true,
+  because: true,
+  workers: true,
+  maxLanes: true,
+  maxLanesPerTenant: true,
+  messagesPerLease: true,
+  timeoutMs: true,
+  leaseMs: true,
+  initialBackoffMs: true,
+  maxBackoffMs: true,
+  maxAttempts: true,
+  pollIntervalMs: true,
+  once: true,
+  credential: true,
+};
+
+const TIMEOUT_MS = 30_000;
+const LEASE_BEYOND_TIMEOUT_MS = 20_000;
+
+/** @internal */
+export async function installOutbox(session: Session, options: InstallOutboxOptions): Promise<void> {
+  refuseUnknownOptions('installOutbox', options, INSTALL_OPTIONS);
+  const routes = Object.entries(options.routes ?? {})
+    .flatMap(([pattern, destinations]) => [destinations].flat().flatMap((destination) => [pattern, destination]));
+  await session.job('installOutbox', { ...options, url: options.url ?? session.store, routes });
+}
+
+/** @internal */
+export class RunningRelay extends RunningWorker implements Relay {
+  readonly #session: Session;
+
+  constructor(session: Session, options: RelayOptions) {
+    refuseUnknownOptions('startRelay', options, RELAY_OPTIONS);
+    const handlers = new Map(Object.entries(options.handlers ?? {}));
+    for (const [destination, handler] of handlers) {
+      if (typeof handler !== 'function') throw invalidArgument(`the handler of '${destination}' must be a function`);
+    }
+    const timeoutMs = options.timeoutMs || TIMEOUT_MS;
+    const flat = { ...options, url: options.url ?? session.store, handlers: undefined, destinations: [...handlers.keys()],
+      timeoutMs, leaseMs: options.leaseMs ?? timeoutMs + LEASE_BEYOND_TIMEOUT_MS };
+    super(session, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, flat, (parsed) => {
+      const envelope = parsed as OutboxEnvelope;
+      envelope.aggregate_sequence = BigInt(envelope.aggregate_sequence);
+      envelope.previous_sequence = BigInt(envelope.previous_sequence);
+      return { handler: handlers.get(envelope.destination) as OutboxHandler, value: envelope, colonia: envelope.destination,
+        eventId: envelope.message_id, correlationId: envelope.correlation_id };
+    });
+    this.#session = session;
+  }
+
+  wake(): void {
+    this.#session.wakeRelay(this.token);
+  }
+}

@@ -1,0 +1,245 @@
+// One open store in the addon: routes what C reports to promises, handlers and the logger.
+import { AsyncResource } from 'node:async_hooks';
+import { randomUUID } from 'node:crypto';
+import { deliveries } from './delivery.js';
+import { type Acknowledger, Dispatcher, RunningDelivery, type Subject } from './dispatcher.js';
+import { type EventoConsultado, type PublicarEventoDto, reviveEvent } from './dto.js';
+import { TrilhaError, closedError, invalidArgument, parseError } from './errors.js';
+import { Jobs } from './jobs.js';
+import { type Addon, type Arguments, type Counts, type Handle, ItemKind, type ItemSink, check, loadAddon, toArguments } from './native.js';
+import { type BusOptions, type Diagnostic, LOG_LEVELS, checkMilliseconds, formatDiagnostic, openArguments } from './options.js';
+import { serializePayload } from './payload.js';
+import { activeTrace } from './tracing.js';
+import { typeArguments } from './type-files.js';
+
+const HANDLER_TIMEOUT_MS = 30_000;
+const SHUTDOWN_TIMEOUT_MS = 10_000;
+
+/** A subscription, consumer or relay. */
+export interface Receiver {
+  read(parsed: unknown): Subject;
+  /** A consumer or relay has ended. */
+  ended?(error: TrilhaError | undefined): void;
+}
+
+interface Publishing {
+  resolve(event: EventoConsultado): void;
+  reject(error: TrilhaError): void;
+  eventId: string;
+  /** Its key in `publishers`, if it has one. */
+  contextKey: string | undefined;
+}
+
+function optionalText(name: string, value: unknown): string | undefined {
+  if (typeof value === 'string') return value;
+  if (value === undefined || value === null) return undefined;
+  throw invalidArgument(`${name} must be a string`);
+}
+
+function logToConsole(diagnostic: Diagnostic): void {
+  console.error('%s', `trilha: ${diagnostic.level}: ${formatDiagnostic(diagnostic)}`);
+}
+
+export class Session implements Acknowledger {
+  /** The contexts of unfinished publishes, by event id. */
+  readonly publishers = new Map<string, AsyncResource>();
+  readonly subscribedTypes = new Set<string>();
+  readonly shutdownTimeoutMs: number;
+  readonly #store: string;
+  readonly #addon: Addon = loadAddon();
+  readonly #handle: Handle;
+  readonly #jobs: Jobs;
+  readonly #dispatcher = new Dispatcher(this);
+  readonly #publishing = new Map<number, Publishing>();
+  readonly #receivers = new Map<number, Receiver>();
+  readonly #logger: (diagnostic: Diagnostic) => void;
+  readonly #logLevel: number;
+  #lastToken = 0;
+  #open = false;
+  #closing: Promise<void> | undefined;
+  #onClosed: (() => void) | undefined;
+
+  private constructor(options: BusOptions) {
+    this.shutdownTimeoutMs = options.shutdownTimeoutMs ?? SHUTDOWN_TIMEOUT_MS;
+    this.#store = options.store ?? 'sqlite:trilha.db';
+    this.#logger = options.logger ?? logToConsole;
+    this.#logLevel = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
+    this.#handle = check(this.#addon.create((items) => {
+      if (items) this.#addon.takeItems(this.#handle, this.#receive);
+      else this.#addon.takeMessages(this.#handle, this.#jobs.receive);
+    }));
+    this.#jobs = new Jobs(this.#addon, this.#handle);
+  }
+
+  static async open(options: BusOptions): Promise<Session> {
+    const opening = openArguments(options);
+    const types = options.types === undefined ? undefined : await typeArguments(options.types);
+    const session = new Session(options);
+    try {
+      await session.#jobs.run('open', opening, (diagnostic) => session.log(diagnostic as Diagnostic));
+      check(session.#addon.watch(session.#handle));
+    } catch (error) {
+      session.#addon.release(session.#handle);
+      if (error instanceof TrilhaError && ['STORE_NOT_INITIALIZED', 'STORE_OUTDATED'].includes(error.code)) {
+        throw new TrilhaError({ ...error, message: `${error.message}; or open the bus with { migrate: true }` });
+      }
+      throw error;
+    }
+    session.#open = true;
+    try {
+      session.setHandlerTimeout(undefined, options.handlerTimeoutMs ?? HANDLER_TIMEOUT_MS);
+      if (types !== undefined) await session.job('registerTypes', { ...types, user: options.user });
+    } catch (error) {
+      await session.close();
+      throw error;
+    }
+    return session;
+  }
+
+  /** A getter, so that printing the session shows no password. */
+  get store(): string {
+    return this.#store;
+  }
+
+  get closing(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  #opened(): Handle {
+    if (!this.#open) throw closedError();
+    return this.#handle;
+  }
+
+  async job(name: string, options?: object, onPart?: (part: unknown) => void): Promise<unknown> {
+    this.#opened();
+    return await this.#jobs.run(name, options, onPart);
+  }
+
+  log(diagnostic: Diagnostic): void {
+    if (LOG_LEVELS.indexOf(diagnostic.level) < this.#logLevel) return;
+    try {
+      this.#logger(diagnostic);
+    } catch {
+      logToConsole(diagnostic); // a logger that throws must not lose the items behind this one
+    }
+  }
+
+  publish(dto: PublicarEventoDto): Promise<EventoConsultado> {
+    return new Promise((resolve, reject) => {
+      if (typeof dto !== 'object' || dto === null) throw invalidArgument('publicar takes an object with tipo, origem and payload');
+      const tipo = optionalText('tipo', dto.tipo);
+      const version = optionalText('versao_schema', dto.versao_schema);
+      const payload = serializePayload(dto.payload, () => `${tipo}@${version ?? '1.0.0'}`);
+      // Made here and not in C: a delivery arrives before its publish completes, and finds the publisher by this id.
+      const eventId = optionalText('event_id', dto.event_id) ?? randomUUID();
+      const token = ++this.#lastToken;
+      check(this.#addon.publish(this.#opened(), token, this.#rareMembers(dto), tipo, optionalText('origem', dto.origem),
+        payload, eventId, version, optionalText('correlacao_id', dto.correlacao_id)));
+      this.#publishing.set(token, { resolve, reject, eventId, contextKey: this.#keepContext(dto.tipo, eventId) });
+    });
+  }
+
+  #keepContext(tipo: string, eventId: string): string | undefined {
+    if (!this.subscribedTypes.has(tipo)) return undefined;
+    const key = eventId.toLowerCase();
+    if (this.publishers.has(key)) return undefined;
+    this.publishers.set(key, new AsyncResource('TrilhaPublish'));
+    return key;
+  }
+
+  #rareMembers(dto: PublicarEventoDto): Arguments | undefined {
+    const parent = deliveries.getStore() as RunningDelivery | undefined;
+    const trace = dto.traceparent === undefined ? activeTrace() : undefined;
+    const { timestamp, tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate } = dto;
+    const any = parent ?? trace ?? timestamp ?? tenant_id ?? company_id ?? aggregate_type ?? aggregate_key ?? aggregate_sequence
+      ?? causation_id ?? traceparent ?? tracestate;
+    if (any === undefined) return undefined;
+    return toArguments({
+      timestamp, tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+      ...trace, ...parent?.asParent(this),
+    });
+  }
+
+  /** Returns the receiver's token, and the function that stops it. */
+  register(call: 'subscribe' | 'consume' | 'startRelay', options: object, receiver: Receiver): { token: number; stop(): void } {
+    const token = ++this.#lastToken;
+    const id = check(this.#addon[call](this.#opened(), token, toArguments(options)));
+    this.#receivers.set(token, receiver);
+    return { token, stop: () => void (this.#open && check(this.#addon.stop(this.#handle, id))) };
+  }
+
+  wakeRelay(token: number): void {
+    if (this.#open) this.#addon.wakeRelay(this.#handle, token);
+  }
+
+  setHandlerTimeout(colonia: string | undefined, handlerTimeoutMs: number): void {
+    check(this.#addon.setTimeout(this.#opened(), 0, toArguments({ colonia, handlerTimeoutMs })));
+  }
+
+  counts(): Counts {
+    return check(this.#addon.counts(this.#opened()));
+  }
+
+  ack(delivery: number, failure?: Arguments): void {
+    if (this.#open) this.#addon.ack(this.#handle, delivery, failure);
+  }
+
+  receipt(delivery: number): [sql: string, parameter: string] {
+    return check(this.#addon.receipt(this.#opened(), delivery));
+  }
+
+  readonly #receive: ItemSink = (kind, token, json, error, delivery, queue, attempt, depth, traceparent) => {
+    switch (kind) {
+      case ItemKind.Published:
+        return this.#published(token, json, error);
+      case ItemKind.Delivery: {
+        const subject = this.#subjectOf(token, json, error);
+        return this.#dispatcher.add(delivery, queue, subject, new RunningDelivery(this, delivery, subject, attempt, depth, traceparent));
+      }
+      case ItemKind.Abandoned:
+        return this.#dispatcher.abandon(delivery, error === undefined ? closedError() : parseError(error));
+      case ItemKind.Diagnostic:
+        return error === undefined ? this.log(JSON.parse(json) as Diagnostic) : undefined;
+      case ItemKind.Ended:
+        this.#receivers.get(token)?.ended?.(error === undefined ? undefined : parseError(error));
+        return void this.#receivers.delete(token);
+      case ItemKind.Closed:
+        return this.#onClosed?.();
+    }
+  };
+
+  #published(token: number, json: string, error: string | undefined): void {
+    const publishing = this.#publishing.get(token) as Publishing;
+    this.#publishing.delete(token);
+    if (publishing.contextKey !== undefined) this.publishers.delete(publishing.contextKey);
+    if (error === undefined) publishing.resolve(reviveEvent(JSON.parse(json)));
+    else publishing.reject(Object.assign(parseError(error), { eventId: publishing.eventId }));
+  }
+
+  /** A delivery that cannot be read fails in its turn: an acknowledgement also covers the earlier ones of its queue. */
+  #subjectOf(token: number, json: string, error: string | undefined): Subject {
+    try {
+      if (error !== undefined) throw parseError(error);
+      return (this.#receivers.get(token) as Receiver).read(JSON.parse(json));
+    } catch (thrown) {
+      return { handler: () => Promise.reject(thrown), value: undefined, colonia: '', eventId: null, correlationId: null };
+    }
+  }
+
+  close(timeoutMs = this.shutdownTimeoutMs): Promise<void> {
+    checkMilliseconds('timeoutMs', timeoutMs);
+    if (this.#open) this.#addon.shutdown(this.#handle, timeoutMs);
+    return (this.#closing ??= this.#finishClosing());
+  }
+
+  async #finishClosing(): Promise<void> {
+    await new Promise<void>((resolve) => (this.#onClosed = resolve));
+    this.#open = false;
+    await this.#jobs.drain();
+    try {
+      await this.#jobs.run('close');
+    } finally {
+      this.#addon.release(this.#handle);
+    }
+  }
+}
