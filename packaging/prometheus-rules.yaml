@@ -15,6 +15,13 @@ groups:
         annotations:
           summary: The event store does not answer
           description: Nothing can be published or delivered. /statusz tells the code of the error.
+      - alert: TrilhaPartFailing
+        expr: avg_over_time(trilha_part_up[5m]) < 0.5
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The part {{ $labels.part }} of the service keeps failing
+          description: The service's log gives the cause as serve.part_failed.
       - alert: TrilhaAuditUnwritable
         expr: trilha_audit_writable == 0
         for: 1m

@@ -6,6 +6,7 @@
 #include "cli/consumer/delivery_messages.h"
 #include "cli/consumer/dlq_internal.h"
 #include "cli/core/messages.h"
+#include "cli/core/newest.h"
 #include "cli/core/record.h"
 #include "view/log.h"
 
@@ -96,7 +97,10 @@ static int trilha_cli_run_dlq_list(trilha_cli *cli, const trilha_cli_args *args)
                                        .limite = trilha_cli_number(args, "limit", 0)};
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
-  if (trilha_dead_letters_query(handle, &filter, &letters, &error) != TRILHA_OK) {
+  trilha_status listed = trilha_cli_has(args, "newest-first")
+                             ? trilha_cli_newest_letters(handle, filter, &letters, &error)
+                             : trilha_dead_letters_query(handle, &filter, &letters, &error);
+  if (listed != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else {
     trilha_cli_show_letters(cli, letters);
@@ -242,6 +246,7 @@ static const trilha_cli_option dlq_list_options[] = {
      "STATUS",
      {"pendente, retrying, resolved or failed_permanent", "pendente, retrying, resolved ou failed_permanent"}},
     {"event-id", 0, TRILHA_CLI_TEXT, false, 0, "UUID", {"of this event", "deste evento"}},
+    NEWEST_FIRST,
     {"limit",
      'l',
      TRILHA_CLI_NUMBER,

@@ -143,6 +143,8 @@ extern const trilha_cli_option trilha_cli_shared_options[]; /* ended by a NULL n
 /* Which TRILHA_CLI_* bit a shared option needs; 0: every verb takes it. */
 unsigned trilha_cli_shared_bit(const trilha_cli_option *option);
 const trilha_cli_verb *trilha_cli_verb_find(const char *noun, const char *name);
+/* The subcommand's own option of this name, or NULL. */
+const trilha_cli_option *trilha_cli_own_option(const trilha_cli_verb *verb, const char *name);
 bool trilha_cli_noun_exists(const char *noun);
 
 typedef struct trilha_cli_given {
@@ -158,6 +160,8 @@ struct trilha_cli_args {
   size_t operand_count;
   char *const *command; /* the words of a COMMAND option, in argv */
   size_t command_count;
+  char from_source[64]; /* holds the value of an option that the configuration supplied */
+  char *whole_id;       /* holds the id that was typed as a prefix */
 };
 
 /* Parses argv into cli->verb and args; false: a usage error was reported (the exit status is then 2) or help was asked
@@ -289,6 +293,8 @@ void trilha_cli_table_done(trilha_cli_table *table);
 void trilha_cli_table_add(trilha_cli_table *table, trilha_text text);
 void trilha_cli_table_add_number(trilha_cli_table *table, int64_t number);
 void trilha_cli_table_print(trilha_cli *cli, const trilha_cli_table *table);
+/* Fits the rows into `width`, also off a terminal. A last cell that is not empty is wrapped below its row. */
+void trilha_cli_table_print_with_notes(trilha_cli *cli, const trilha_cli_table *table, size_t width);
 
 /* Rows of a list: lines of JSON at once, or a table at the end. Who adds a row counts it. */
 typedef struct trilha_cli_rows {

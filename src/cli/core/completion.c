@@ -6,7 +6,7 @@
 
 static bool takes(const trilha_cli_verb *verb, const trilha_cli_option *o) {
   unsigned bit = trilha_cli_shared_bit(o);
-  return bit == 0 || (verb->shared & bit) != 0;
+  return (bit == 0 || (verb->shared & bit) != 0) && trilha_cli_own_option(verb, o->name) == NULL;
 }
 
 /* Calls `each` for every option the verb takes, its own first. */

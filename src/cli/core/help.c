@@ -73,6 +73,7 @@ static void list_options(const trilha_cli *cli, const trilha_cli_option *o, unsi
   for (; o != NULL && o->name != NULL; o++) {
     char title[64];
     unsigned bit = trilha_cli_shared_bit(o);
+    if (bit != 0 && shared != ~0U && trilha_cli_own_option(cli->verb, o->name) != NULL) continue;
     if (bit != 0 && (shared & bit) == 0) continue;
     snprintf(title, sizeof title, "%c%c%s--%s%s%s", o->letter == 0 ? ' ' : '-', o->letter == 0 ? ' ' : o->letter,
              o->letter == 0 ? "  " : ", ", o->name, o->kind == TRILHA_CLI_FLAG ? "" : " ",
@@ -120,6 +121,7 @@ static void list_examples(trilha_cli *cli, const trilha_cli_verb *verb) {
 }
 
 void trilha_cli_help_verb(trilha_cli *cli, const trilha_cli_verb *verb) {
+  cli->verb = verb;
   char title[64], rest[200];
   verb_title(verb, title, sizeof title);
   snprintf(rest, sizeof rest, "%s %s%s%s", title, cli->portuguese ? "[opções]" : "[options]",

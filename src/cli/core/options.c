@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
+#include "cli/outbox/source_option.h"
 
 typedef struct parse {
   trilha_cli *cli;
@@ -96,6 +97,10 @@ static const trilha_cli_option *find_in(const trilha_cli_option *o, const char *
     if (letter != '\0' ? o->letter == letter : is_named(o, name, size)) return o;
   }
   return NULL;
+}
+
+const trilha_cli_option *trilha_cli_own_option(const trilha_cli_verb *verb, const char *name) {
+  return find_in(verb->options, name, strlen(name), '\0');
 }
 
 static const trilha_cli_option *find(const parse *p, const char *name, size_t size, char letter) {
@@ -267,12 +272,14 @@ bool trilha_cli_parse(trilha_cli *cli, int argc, char **argv, trilha_cli_args *r
   settle_shared(&p);
   if (*ret_status == TRILHA_EXIT_OK) *ret_status = trilha_cli_resolve_times(cli, ret_args);
   if (*ret_status == TRILHA_EXIT_OK) *ret_status = trilha_cli_apply_config(cli, ret_args);
+  if (*ret_status == TRILHA_EXIT_OK) *ret_status = trilha_cli_apply_source(cli, ret_args);
   return *ret_status == TRILHA_EXIT_OK;
 }
 
 void trilha_cli_args_done(trilha_cli_args *args) {
   free(args->given);
   free(args->operands);
+  free(args->whole_id);
   *args = (trilha_cli_args){0};
 }
 

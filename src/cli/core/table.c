@@ -97,7 +97,19 @@ static size_t last_shown(const trilha_cli_table *table, const size_t *widths) {
   return last;
 }
 
-void trilha_cli_table_print(trilha_cli *cli, const trilha_cli_table *table) {
+static void print_note(trilha_cli_output *o, trilha_text note, size_t width) {
+  while (note.size > 0) {
+    size_t size = trilha_cli_cut(note, width - GAP);
+    const char *space = size == note.size ? NULL : memrchr(note.data, ' ', size);
+    if (space != NULL && space != note.data) size = (size_t)(space - note.data);
+    trilha_cli_putf(o, "%*s%.*s\n", GAP, "", (int)size, note.data);
+    if (size < note.size && note.data[size] == ' ') size++;
+    note = (trilha_text){note.data + size, note.size - size};
+  }
+}
+
+/* A `room` of 0 is unlimited. */
+static void print(trilha_cli *cli, const trilha_cli_table *table, size_t room, bool has_notes) {
   size_t widths[TRILHA_CLI_COLUMNS_MAX] = {0};
   if (table->added == 0) return;
   if (table->cells.failed != TRILHA_OK) {
@@ -105,7 +117,8 @@ void trilha_cli_table_print(trilha_cli *cli, const trilha_cli_table *table) {
     return;
   }
   measure(table, table->added, widths);
-  if (cli->out.terminal) fit(table, widths, cli->width);
+  if (has_notes) widths[table->columns - 1] = 0;
+  if (room > 0) fit(table, widths, room);
   size_t last = last_shown(table, widths);
   const char *cell = table->cells.data;
   for (size_t i = 0; i < table->added; i++, cell = next_cell(cell)) {
@@ -118,7 +131,16 @@ void trilha_cli_table_print(trilha_cli *cli, const trilha_cli_table *table) {
     if (column + 1 < table->columns) continue;
     if (heading) trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
     trilha_cli_puts(&cli->out, "\n");
+    if (has_notes) print_note(&cli->out, trilha_text_of(cell), room);
   }
+}
+
+void trilha_cli_table_print(trilha_cli *cli, const trilha_cli_table *table) {
+  print(cli, table, cli->out.terminal ? cli->width : 0, false);
+}
+
+void trilha_cli_table_print_with_notes(trilha_cli *cli, const trilha_cli_table *table, size_t width) {
+  print(cli, table, width, true);
 }
 
 void trilha_cli_table_add_number(trilha_cli_table *table, int64_t number) {

@@ -12,6 +12,14 @@ const trilha_cli_option trilha_cli_shared_options[] = {
      "URL",
      {"where the events are: sqlite:PATH or postgresql://…; default: $TRILHA_STORE, trilha.yaml, sqlite:trilha.db",
       "onde estão os eventos: sqlite:CAMINHO ou postgresql://…; padrão: $TRILHA_STORE, trilha.yaml, sqlite:trilha.db"}},
+    {"config",
+     0,
+     TRILHA_CLI_FILE,
+     false,
+     0,
+     "FILE",
+     {"the configuration; default: $TRILHA_CONFIG, trilha.yaml",
+      "a configuração; padrão: $TRILHA_CONFIG, trilha.yaml"}},
     {"keyring",
      'k',
      TRILHA_CLI_TEXT,
@@ -50,11 +58,8 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   static const struct {
     const char *name;
     unsigned bit;
-  } bits[] = {{"store", TRILHA_CLI_STORE},
-              {"keyring", TRILHA_CLI_KEYRING},
-              {"json", TRILHA_CLI_JSON},
-              {"dry-run", TRILHA_CLI_DRY_RUN},
-              {"version", TRILHA_CLI_TOP}};
+  } bits[] = {{"store", TRILHA_CLI_STORE}, {"config", TRILHA_CLI_STORE},    {"keyring", TRILHA_CLI_KEYRING},
+              {"json", TRILHA_CLI_JSON},   {"dry-run", TRILHA_CLI_DRY_RUN}, {"version", TRILHA_CLI_TOP}};
   for (size_t i = 0; i < COUNT(bits); i++) {
     bool is_shared =
         option >= trilha_cli_shared_options && option < trilha_cli_shared_options + COUNT(trilha_cli_shared_options);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "cli/core/newest.h"
 #include "cli/core/record.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
@@ -40,7 +41,10 @@ static int trilha_cli_run_audit_list(trilha_cli *cli, const trilha_cli_args *arg
                                 .limite = trilha_cli_number(args, "limit", 0)};
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
-  if (trilha_audit_list(handle, &filter, &records, &error) != TRILHA_OK) {
+  trilha_status listed = trilha_cli_has(args, "newest-first")
+                             ? trilha_cli_newest_audit(handle, filter, &records, &error)
+                             : trilha_audit_list(handle, &filter, &records, &error);
+  if (listed != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else {
     for (size_t i = 0; cli->json && i < records->count; i++)
@@ -94,6 +98,7 @@ static const trilha_cli_option audit_options[] = {
      0,
      "TIME",
      {"up to this date (UTC midnight) or time", "até esta data (meia-noite UTC) ou hora"}},
+    NEWEST_FIRST,
     {"limit",
      'l',
      TRILHA_CLI_NUMBER,

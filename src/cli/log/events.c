@@ -1,6 +1,7 @@
 /* cli/log/events: `trilha events list|show|trace`. */
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
+#include "cli/core/newest.h"
 #include "cli/log/type_filter.h"
 
 static trilha_events_filter filter_of(const trilha_cli_args *args) {
@@ -24,7 +25,9 @@ static int trilha_cli_run_events_list(trilha_cli *cli, const trilha_cli_args *ar
   trilha_events_filter filter = filter_of(args);
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
-  if (trilha_events_query(handle, &filter, &page, &error) == TRILHA_OK) {
+  trilha_status listed = trilha_cli_has(args, "newest-first") ? trilha_cli_newest_events(handle, filter, &page, &error)
+                                                              : trilha_events_query(handle, &filter, &page, &error);
+  if (listed == TRILHA_OK) {
     status = trilha_cli_show_page(cli, page);
     if (page->total == 0) trilha_cli_warn_of_unknown_types(cli, handle, args);
     trilha_events_page_free(page);
@@ -98,6 +101,7 @@ static const trilha_cli_option list_options[] = {
      1,
      "N",
      {"up to this sequence number", "até este número de sequência"}},
+    NEWEST_FIRST,
     {"limit",
      'l',
      TRILHA_CLI_NUMBER,

@@ -8,6 +8,7 @@
 #include "cli/core/record.h"
 #include "cli/core/sqlite_warning.h"
 #include "cli/log/scripts.h"
+#include "cli/outbox/lanes_table.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -244,6 +245,7 @@ static int trilha_cli_run_outbox_status(trilha_cli *cli, const trilha_cli_args *
 /* The rows of a list of lanes, where it ends, and which holds were among them. */
 typedef struct lane_rows {
   trilha_cli_rows rows;
+  trilha_cli_table *narrow; /* NULL: the rows have all columns */
   int64_t last;
   bool path, gone, open, route, restore, other;
 } lane_rows;
@@ -280,6 +282,10 @@ static trilha_status put_lane(void *user, const trilha_outbox_lane *lane) {
     TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_lane, lane);
     return TRILHA_OK;
   }
+  if (l->narrow != NULL) {
+    trilha_cli_lanes_table_add(l->narrow, lane);
+    return TRILHA_OK;
+  }
   trilha_cli_table_add(&r->table, lane->status);
   trilha_cli_table_add(&r->table, lane->destination);
   trilha_cli_table_add(&r->table, lane->tenant_id);
@@ -305,11 +311,19 @@ static trilha_status lanes(trilha_cli *cli, const trilha_cli_args *args, trilha_
                                              .limit = trilha_cli_number(args, "limit", LANES_DEFAULT),
                                              .by_place = trilha_cli_has(args, "after"),
                                              .after_place = trilha_cli_number(args, "after", 0)};
-  lane_rows l = {0};
+  trilha_cli_table narrow;
+  trilha_cli_lanes_table_init(&narrow);
+  lane_rows l = {.narrow = cli->json || trilha_cli_has(args, "wide") ? NULL : &narrow};
   trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
   l.rows.table.right[5] = l.rows.table.right[6] = l.rows.table.right[7] = l.rows.table.firm[8] = true;
   trilha_status status = trilha_outbox_lanes(outbox, &filter, put_lane, &l, error);
-  trilha_cli_rows_end(&l.rows, status, (trilha_cli_words){SAY_NO_LANES});
+  if (status == TRILHA_OK && l.narrow != NULL && l.rows.count > 0) {
+    trilha_cli_lanes_table_print(cli, outbox, &narrow);
+    trilha_cli_table_done(&l.rows.table);
+  } else {
+    trilha_cli_rows_end(&l.rows, status, (trilha_cli_words){SAY_NO_LANES});
+  }
+  trilha_cli_table_done(&narrow);
   if (status != TRILHA_OK || cli->json) return status;
   tell_holds(cli, outbox, &l);
   int64_t most = filter.limit < TRILHA_OUTBOX_LANES_MAX ? filter.limit : TRILHA_OUTBOX_LANES_MAX;
@@ -574,6 +588,7 @@ static const trilha_cli_option outbox_lanes_options[] = {
      {"only with a head that is Pending, Dispatching, Failed or DeadLettered", "só com a cabeça Pending, Dispatching, Failed ou DeadLettered"}},
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE",
      {"only lanes that failed or are held with this error code", "só com este código, da última falha da cabeça ou do motivo da retenção"}},
+    {"wide", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one line for each lane, with all columns and whole ids", "uma linha por faixa, com todas as colunas e ids inteiros"}},
     {"after", 0, TRILHA_CLI_NUMBER, false, 0, "PLACE",
      {"paginate: pass 0, then the `place` of the last row, shown by --json", "na ordem dos lugares, que --json mostra, as que vêm depois deste: a próxima página; 0 começa"}},
     {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"most rows; default 100, at most 1000", "máximo de linhas; padrão 100, no máximo 1000"}},

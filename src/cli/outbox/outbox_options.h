@@ -5,10 +5,15 @@
 #include "cli/core/cli_internal.h"
 
 /* clang-format off */
-#define SCHEMA                                                                                                     \
+#define SCHEMA_ALONE                                                                                               \
   {"schema", 'S', TRILHA_CLI_TEXT, false, 0, "NAME",                                                               \
    {"the producer's schema; on SQLite a prefix of its tables, and may be left out",                                \
     "o schema do produtor; no SQLite um prefixo das suas tabelas, e pode ser omitido"}}
+#define SOURCE                                                                                                     \
+  {"source", 0, TRILHA_CLI_TEXT, false, 0, "NAME",                                                                 \
+   {"a source from the configuration, instead of --store and --schema",                                            \
+    "uma fonte da configuração, em vez de --store e --schema"}}
+#define SCHEMA SCHEMA_ALONE, SOURCE
 #define SOURCES                                                                                                    \
   {"source", 0, TRILHA_CLI_TEXT, true, 0, "NAME",                                                                  \
    {"a source from the configuration, instead of --store and --schema; may be repeated",      \

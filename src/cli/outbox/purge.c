@@ -144,7 +144,7 @@ static int trilha_cli_run_purge_run(trilha_cli *cli, const trilha_cli_args *args
 }
 
 /* clang-format off */
-static const trilha_cli_option purge_plan_options[] = {SCHEMA, SOURCES, PURGE_WINDOWS, TRILHA_CLI_OPTIONS_END};
+static const trilha_cli_option purge_plan_options[] = {SCHEMA_ALONE, SOURCES, PURGE_WINDOWS, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_purge_plan =
   {.noun = "purge",
@@ -159,7 +159,7 @@ const trilha_cli_verb trilha_cli_verb_purge_plan =
    .examples = {{"trilha purge plan --schema billing --messages 30d --inbox 60d --retry 30d --restore 14d", {"before the first time", "antes da primeira vez"}}},
    .run = trilha_cli_run_purge_plan};
 
-static const trilha_cli_option purge_run_options[] = {SCHEMA, SOURCES, PURGE_WINDOWS, REASON, TRILHA_CLI_OPTIONS_END};
+static const trilha_cli_option purge_run_options[] = {SCHEMA_ALONE, SOURCES, PURGE_WINDOWS, REASON, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_purge_run =
   {.noun = "purge",

@@ -233,7 +233,7 @@ static int trilha_cli_run_worker(trilha_cli *cli, const trilha_cli_args *args) {
 
 /* clang-format off */
 static const trilha_cli_option worker_options[] = {
-    SCHEMA,
+    SCHEMA_ALONE,
     SOURCES,
     DESTINATION("whose messages are sent (required)", "de quem são as mensagens enviadas (obrigatória)"),
     {"bus", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"publish them into the event log", "publicá-las no registro de eventos"}},

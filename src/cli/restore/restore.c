@@ -184,7 +184,7 @@ static int run_acknowledge(trilha_cli *cli, const trilha_cli_args *args) {
 
 /* clang-format off */
 #define ONE_OUTBOX {"schema", 'S', TRILHA_CLI_TEXT, false, 0, "NAME", \
-    {"only this outbox; default: the log and every outbox in the database", "só este outbox; padrão: o registro e todos os outboxes do banco"}}
+    {"only this outbox; default: the log and every outbox in the database", "só este outbox; padrão: o registro e todos os outboxes do banco"}}, SOURCE
 
 static const trilha_cli_option status_options[] = {ONE_OUTBOX, TRILHA_CLI_OPTIONS_END};
 

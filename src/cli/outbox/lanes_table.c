@@ -1,0 +1,42 @@
+/* cli/outbox/lanes_table: the narrow table of lanes. */
+#include "cli/outbox/lanes_table.h"
+
+enum { STATUS, DESTINATION, TENANT, AGGREGATE, BEHIND, ATTEMPTS, MESSAGE, CAUSE, COLUMNS };
+enum { WIDTH = 100 };
+
+void trilha_cli_lanes_table_init(trilha_cli_table *table) {
+  static const char *const headings[COLUMNS] = {"STATUS", "DESTINATION", "TENANT",     "AGGREGATE",
+                                                "BEHIND", "ATTEMPTS",    "MESSAGE_ID", ""};
+  trilha_cli_table_init(table, COLUMNS);
+  table->right[BEHIND] = table->right[ATTEMPTS] = table->firm[MESSAGE] = true;
+  table->spare[BEHIND] = table->spare[ATTEMPTS] = true;
+  for (size_t i = 0; i < COLUMNS; i++) trilha_cli_table_add(table, trilha_text_of(headings[i]));
+}
+
+static void add_word(trilha_buffer *out, const char *separator, trilha_text word) {
+  if (word.data == NULL) return;
+  if (out->size > 0) trilha_buffer_add_string(out, separator);
+  trilha_buffer_add_text(out, word);
+}
+
+void trilha_cli_lanes_table_add(trilha_cli_table *table, const trilha_outbox_lane *lane) {
+  TRILHA_BUFFER_SCOPED aggregate = {0}, cause = {0};
+  add_word(&aggregate, "", lane->aggregate_type);
+  add_word(&aggregate, "/", lane->aggregate_key);
+  if (lane->held.data != NULL) trilha_buffer_add_string(&cause, "HELD");
+  add_word(&cause, " ", lane->held);
+  add_word(&cause, "; ", lane->error_code);
+  add_word(&cause, ": ", lane->error_text);
+  trilha_cli_table_add(table, lane->status);
+  trilha_cli_table_add(table, lane->destination);
+  trilha_cli_table_add(table, lane->tenant_id);
+  trilha_cli_table_add(table, trilha_buffer_text(&aggregate));
+  trilha_cli_table_add_number(table, lane->behind);
+  trilha_cli_table_add_number(table, lane->attempts);
+  trilha_cli_table_add(table, lane->message_id);
+  trilha_cli_table_add(table, trilha_buffer_text(&cause));
+}
+
+void trilha_cli_lanes_table_print(trilha_cli *cli, trilha_outbox *outbox, const trilha_cli_table *table) {
+  trilha_cli_table_print_with_notes(cli, table, cli->out.terminal ? cli->width : WIDTH);
+}

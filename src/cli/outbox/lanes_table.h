@@ -1,0 +1,13 @@
+/* cli/lanes_table: `trilha outbox lanes` for people, within 100 columns. Room: cli. */
+#ifndef TRILHA_CLI_OUTBOX_LANES_TABLE_H
+#define TRILHA_CLI_OUTBOX_LANES_TABLE_H
+
+#include "cli/core/cli_internal.h"
+#include "trilha/outbox.h"
+
+void trilha_cli_lanes_table_init(trilha_cli_table *table);
+void trilha_cli_lanes_table_add(trilha_cli_table *table, const trilha_outbox_lane *lane);
+/* Puts a lane's error on a line below it. */
+void trilha_cli_lanes_table_print(trilha_cli *cli, trilha_outbox *outbox, const trilha_cli_table *table);
+
+#endif

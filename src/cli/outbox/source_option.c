@@ -1,0 +1,90 @@
+/* cli/outbox/source_option: from a source's name to its store and schema. */
+#include "cli/outbox/source_option.h"
+
+#include <stdlib.h>
+
+#include "base/store_url.h"
+#include "cli/core/messages.h"
+#include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/sources.h"
+#include "cli/serve/serve_internal.h"
+#include "trilha/outbox.h"
+
+#define SAY_WHICH_SOURCE                                             \
+  "%s registers several sources; choose one with --source NAME: %s", \
+      "%s registra várias fontes; escolha uma com --source NOME: %s"
+
+static void add_option(trilha_cli *cli, trilha_cli_args *args, const char *name, trilha_text value) {
+  memcpy(args->from_source, value.data, value.size + 1);
+  /* The subcommand's own words left room in `given`. */
+  args->given[args->given_count++] =
+      (trilha_cli_given){.option = trilha_cli_own_option(cli->verb, name), .value = args->from_source};
+}
+
+static int use(trilha_cli *cli, trilha_cli_args *args, const trilha_config_source *source) {
+  if (trilha_cli_own_option(cli->verb, "source")->repeats) {
+    add_option(cli, args, "source", source->name);
+    return TRILHA_EXIT_OK;
+  }
+  free(cli->configured_store);
+  cli->store_url = cli->configured_store = strdup(source->store.data);
+  cli->store_applied = true;
+  if (source->schema.data != NULL) add_option(cli, args, "schema", source->schema);
+  if (cli->store_url != NULL) return TRILHA_EXIT_OK;
+  trilha_cli_say(cli, SAY_NO_MEMORY);
+  return TRILHA_EXIT_FAILED;
+}
+
+static trilha_status skip_route(void *user, trilha_text pattern, trilha_text destination) {
+  return TRILHA_OK;
+}
+
+/* On SQLite, a command without --schema may mean an outbox without a prefix in the store itself. */
+static bool means_the_store(const trilha_cli *cli) {
+  const trilha_outbox_options where = {.url = cli->store_url == NULL ? "sqlite:trilha.db" : cli->store_url};
+  if (trilha_store_url_kind(trilha_text_of(where.url)) == TRILHA_STORE_KIND_POSTGRES) return false;
+  bool from_environment = cli->store_url != NULL && cli->store_url != cli->configured_store;
+  if (from_environment && strcmp(cli->verb->name, "install") == 0) return true;
+  trilha_outbox *outbox = NULL;
+  trilha_error error = {0};
+  trilha_status status = trilha_outbox_open(&where, &outbox, &error);
+  if (status == TRILHA_OK) status = trilha_outbox_routes(outbox, skip_route, NULL, &error);
+  trilha_outbox_close(outbox);
+  return status != TRILHA_NOT_FOUND;
+}
+
+static bool wants_default(const trilha_cli *cli, const trilha_cli_args *args) {
+  const trilha_cli_verb *verb = cli->verb;
+  /* Most steps of a restore apply to the whole database unless an outbox is named. */
+  if (verb->noun != NULL && strcmp(verb->noun, "restore") == 0 && strcmp(verb->name, "reconcile") != 0) return false;
+  return cli->config_path != NULL && !trilha_cli_has(args, "store") && !trilha_cli_has(args, "schema") &&
+         !trilha_cli_has(args, "all-sources") && !means_the_store(cli);
+}
+
+static int use_the_only_source(trilha_cli *cli, trilha_cli_args *args, const trilha_config *config) {
+  size_t count = 0;
+  const trilha_config_source *sources = trilha_config_outboxes(config, &count);
+  if (count <= 1) return count == 0 ? TRILHA_EXIT_OK : use(cli, args, sources);
+  TRILHA_BUFFER_SCOPED names = {0};
+  for (size_t i = 0; i < count; i++) trilha_buffer_add_format(&names, "%s%s", i == 0 ? "" : ", ", sources[i].name.data);
+  return trilha_cli_usage(cli, SAY_WHICH_SOURCE, cli->config_path, trilha_buffer_text(&names).data);
+}
+
+int trilha_cli_apply_source(trilha_cli *cli, trilha_cli_args *args) {
+  const trilha_cli_option *option = trilha_cli_own_option(cli->verb, "source");
+  const char *name = trilha_cli_value(args, "source");
+  if (option == NULL || trilha_cli_own_option(cli->verb, "schema") == NULL) return TRILHA_EXIT_OK;
+  if (name == NULL ? !wants_default(cli, args) : option->repeats) return TRILHA_EXIT_OK;
+  if (trilha_cli_has(args, "store")) return trilha_cli_usage(cli, SAY_SOURCE_NOT_WITH, "store");
+  if (trilha_cli_has(args, "schema")) return trilha_cli_usage(cli, SAY_SOURCE_NOT_WITH, "schema");
+  trilha_config *config = NULL;
+  int status = trilha_cli_load_config(cli, args, &config);
+  if (status != TRILHA_EXIT_OK) return status;
+  const trilha_config_source *source = name == NULL ? NULL : trilha_config_outbox(config, trilha_text_of(name));
+  if (name == NULL)
+    status = use_the_only_source(cli, args, config);
+  else
+    status = source == NULL ? trilha_cli_source_unknown(cli, name) : use(cli, args, source);
+  trilha_config_free(config);
+  return status;
+}

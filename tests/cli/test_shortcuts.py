@@ -1,0 +1,117 @@
+# cli: what saves an operator's typing: sources from the file, prefixes of ids, narrow lanes, and the newest rows first.
+import contextlib
+import json
+import os
+import sqlite3
+
+import test_postgres
+from program import tap
+from stores import CORRELATION, Store, order, parsed
+
+KIND = os.environ.get("TRILHA_TEST_STORE", "sqlite")
+IDS = ("abcd1111-0000-7000-8000-000000000001", "abcd1111-0000-7000-8000-000000000002", "abcd2222-0000-7000-8000-000000000001")
+
+
+@contextlib.contextmanager
+def scene():
+    """A log, and a file whose only source is the outbox billing."""
+    with contextlib.ExitStack() as stack:
+        url = stack.enter_context(test_postgres.Database(migrated=True)).url if KIND == "postgresql" else "sqlite:app.db"
+        store = stack.enter_context(test_postgres.PostgresStore(url) if KIND == "postgresql" else Store())
+        store.source = url
+        store.write("trilha.yaml", f"sources: [{{name: billing, store: '{url}', schema: billing, destinations: [erp]}}]\n")
+        yield store
+
+
+def ok(store, *words):
+    outcome = store.run(*words)
+    assert outcome.status == 0, outcome
+    return outcome.out
+
+
+def enqueue(store, message_id, key, tenant="acme"):
+    values = {"tenant_id": tenant, "aggregate_type": "invoice", "aggregate_key": key, "message_type": "invoice.issued", "version": "1.0.0",
+              "payload": "{}", "origin": "billing", "correlation_id": CORRELATION, "message_id": message_id}
+    if KIND == "postgresql":
+        test_postgres.query(store.source, "SELECT billing.outbox_enqueue(" + ", ".join(f"{name} => '{value}'" for name, value in values.items()) + ")")
+        return
+    with contextlib.closing(sqlite3.connect(store.path / "app.db", isolation_level=None)) as db:
+        db.execute(f"INSERT INTO billing_outbox_enqueue ({', '.join(values)}) VALUES ({', '.join('?' * len(values))})", list(values.values()))
+
+
+def test_the_only_source_is_the_default_and_several_must_be_chosen_from():
+    with scene() as store:
+        ok(store, "outbox", "install")
+        ok(store, "outbox", "route", "*", "erp")
+        enqueue(store, IDS[0], "1")
+        assert "erp" in ok(store, "outbox", "status", "--store", store.source, "--schema", "billing")
+        store.write("two.yaml", f"sources: [{{name: shop, store: 'sqlite:none.db'}}, {{name: billing, store: '{store.source}', schema: billing}}]\n")
+        for words in (("outbox", "lanes"), ("outbox", "status"), ("outbox", "show", IDS[0]), ("outbox", "breakers"), ("worker", "list"),
+                      ("inbox", "list"), ("service", "list"), ("purge", "plan")):
+            assert ok(store, *words) == ok(store, *words, "--config", "two.yaml", "--source", "billing")
+        assert "billing" in ok(store, "restore", "status", "--source", "billing")
+        for words, status, text in ((("--config", "two.yaml"), 2, "--source NAME: shop, billing"), (("--source", "x"), 1, "SOURCE_NOT_FOUND"),
+                                    (("--source", "billing", "--schema", "a"), 2, "remove --schema")):
+            outcome = store.run("outbox", "lanes", *words)
+            assert outcome.status == status and text in outcome.err, outcome
+        assert json.loads(ok(store, "worker", "run", "-d", "erp", "--stdout", "--once"))["message_id"] == IDS[0]
+
+
+@tap.only_if(KIND == "sqlite")
+def test_an_outbox_without_a_prefix_in_the_store_keeps_its_commands_and_any_command_takes_config():
+    with scene() as store:
+        for words in (("install",), ("route", "*", "own")):
+            ok(store, "outbox", *words, "--store", "sqlite:trilha.db")
+        assert parsed(ok(store, "outbox", "routes", "--json")) == [{"type_pattern": "*", "destination": "own"}]
+        store.write("other.yaml", "store: sqlite:other.db\n")
+        ok(store, "init", "--config", "other.yaml")
+        assert (store.path / "other.db").exists()
+
+
+@tap.only_if(KIND == "postgresql")
+def test_the_relay_duty_passes_source_check():
+    with scene() as store:
+        role = "relay_" + store.source.rsplit("/", 1)[1].partition("?")[0]
+        ok(store, "outbox", "install")
+        ok(store, "outbox", "route", "*", "erp")
+        test_postgres.query(store.source, f"CREATE ROLE {role} LOGIN PASSWORD 'relay'")
+        try:
+            ok(store, "outbox", "grant", role, "--duty", "relay")
+            url = store.source + ("&" if "?" in store.source else "?") + f"user={role}&password=relay"
+            store.write("relay.yaml", f"sources: [{{name: billing, store: '{url}', schema: billing, destinations: [erp]}}]\n")
+            ok(store, "source", "check", "--config", "relay.yaml")
+        finally:
+            test_postgres.query(store.source, f"DROP OWNED BY {role}; DROP ROLE {role}")
+
+
+def test_lanes_fit_100_columns_and_the_ids_shown_repair_them():
+    with scene() as store:
+        ok(store, "outbox", "install")
+        ok(store, "outbox", "route", "*", "erp")
+        for number, message_id in enumerate(IDS):
+            enqueue(store, message_id, f"{number}" + "k" * 80, tenant="t" * 60)
+        ok(store, "worker", "run", "-d", "erp", "--once", "--exec", "sh", "-c", "echo no such customer " + "really " * 30 + "not >&2; exit 65")
+        lines = ok(store, "outbox", "lanes").splitlines()
+        assert max(map(len, lines)) <= 100 and sum("no such customer" in line for line in lines) == 3, lines
+        assert len(ok(store, "outbox", "lanes", "--wide").splitlines()) == 4
+
+
+def test_events_dead_letters_and_audit_rows_are_listed_newest_first():
+    with scene() as store:
+        assert store.ndjson([order(n) for n in range(7)]).status == 0
+        oldest = [event["event_id"] for event in store.events()["linhas"]]
+        for offset, expected in (("0", oldest[:3:-1]), ("3", oldest[3:0:-1]), ("6", oldest[:1]), ("9", [])):
+            page = store.events("--newest-first", "--limit", "3", "--offset", offset)
+            assert [event["event_id"] for event in page["linhas"]] == expected and (page["total"], page["limite"]) == (7, 3), page
+        ok(store, "consume", "-c", "a", "-t", "pedido.criado", "--from", "start", "--once", "--each", "--exec", "false")
+        for _ in range(3):
+            ok(store, "token", "issue", "dev.pem")
+        for words in (("dlq", "list"), ("audit", "list"), ("audit", "list", "--action", "trilha.token.issued")):
+            rows = parsed(ok(store, *words, "--json"))
+            assert len(rows) > 2, words
+            assert parsed(ok(store, *words, "--json", "--newest-first", "--limit", "2")) == rows[:-3:-1]
+            assert parsed(ok(store, *words, "--json", "--newest-first")) == rows[::-1]
+
+
+if __name__ == "__main__":
+    tap.run(globals())
