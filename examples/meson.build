@@ -1,6 +1,6 @@
 # One complete program per capability, built against the shared library as an embedder would, and run by a test that compares what
 # each prints with expected/NAME.txt.
-example_names = ['publish', 'publish_many', 'query', 'trace', 'replay', 'tail', 'registry', 'errors', 'subscribe', 'consumer']
+example_names = ['publish', 'publish_many', 'query', 'trace', 'replay', 'tail', 'registry', 'errors', 'subscribe', 'consumer', 'event_loop']
 example_programs = []
 foreach name : example_names
   example_programs += executable(name, name + '.c', dependencies : [dep_trilha, dep_threads])

@@ -102,7 +102,9 @@ typedef struct trilha_async_item {
   const char *traceparent;         /**< as trilha_delivery_traceparent(); may be NULL */
 } trilha_async_item;
 
-/** Returns the descriptor that is readable while items wait. Only poll it: never read or close it. */
+/** Returns the descriptor that is readable while items wait. Only poll it: never read or close it.
+ *
+ * Now and then it is readable with no item waiting; the next take clears that. */
 TRILHA_API int trilha_async_fd(const trilha_async *async);
 /** Takes up to `max` items (0: all), oldest first, as a list. Returns NULL when none waits.
  *

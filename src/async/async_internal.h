@@ -6,6 +6,7 @@
 #define TRILHA_ASYNC_ASYNC_INTERNAL_H
 
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <sys/types.h>
 
@@ -49,8 +50,7 @@ typedef struct trilha_async_delivery trilha_async_delivery;
 
 /* On the stack of a thread that waits for a delivery to end. */
 typedef struct trilha_async_waiter {
-  pthread_cond_t wake;
-  bool done;
+  sem_t ended;
   trilha_delivery *context; /* of a consumer's call; NULL for a redelivery */
   unsigned users;           /* threads that are using `context` */
   int socket;               /* a duplicate of that of the handler's transaction; -1: none */
@@ -162,7 +162,7 @@ struct trilha_async {
   trilha_async_delivery *heads;                         /* the open ones that wait for no other */
   size_t deliveries, delivery_bytes;                    /* until they are finished */
   size_t backlog, backlog_bytes;                        /* of those, the subscriptions' */
-  pthread_cond_t room;                                  /* the backlog is below its bounds again */
+  pthread_cond_t room; /* the backlog is below its bounds, or a context is free again */
   uint64_t late_ids[TRILHA_ASYNC_LATE_IDS];
   bool late_acked[TRILHA_ASYNC_LATE_IDS];
   int64_t timed_out, late_results;
@@ -202,6 +202,8 @@ trilha_text trilha_async_pack(char **at, trilha_text text);
 void trilha_async_post(trilha_async *async, trilha_async_node *take_node);
 /* Makes the descriptor readable if items wait. Call it after posting. */
 void trilha_async_wake(trilha_async *async);
+/* The same, and releases the mutex first, so that the woken thread does not block on it. For the hot paths. */
+void trilha_async_unlock_and_wake(trilha_async *async);
 void trilha_async_emit(void *async, const trilha_diagnostic *diagnostic);
 
 /* --- publish.c --- */

@@ -153,7 +153,7 @@ trilha_status trilha_async_advance_in(trilha_async *async, uint64_t delivery, vo
   }
   pthread_mutex_lock(&async->mutex);
   waiter->users--;
-  pthread_cond_signal(&waiter->wake);
+  pthread_cond_broadcast(&async->room);
   pthread_mutex_unlock(&async->mutex);
   return status;
 }

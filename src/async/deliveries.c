@@ -249,22 +249,22 @@ void trilha_async_retire(trilha_async *async, trilha_async_delivery *take_delive
 void trilha_async_await(trilha_async *async, trilha_async_delivery *delivery, trilha_delivery *context,
                         int *ret_socket) {
   trilha_async_waiter waiter = {.context = context, .socket = -1};
-  pthread_cond_init(&waiter.wake, NULL);
+  sem_init(&waiter.ended, 0, 0);
   delivery->waiter = &waiter;
-  trilha_async_wake(async);
-  while (!waiter.done || waiter.users > 0) pthread_cond_wait(&waiter.wake, &async->mutex);
+  trilha_async_unlock_and_wake(async);
+  while (sem_wait(&waiter.ended) != 0) continue; /* a signal handler ran */
+  pthread_mutex_lock(&async->mutex);
+  while (waiter.users > 0) pthread_cond_wait(&async->room, &async->mutex);
   delivery->waiter = NULL;
-  pthread_cond_destroy(&waiter.wake);
+  sem_destroy(&waiter.ended);
   if (ret_socket != NULL) *ret_socket = waiter.socket;
 }
 
 /* --- finishing and acknowledging --------------------------------------------------------------------------------- */
 
 void trilha_async_wake_waiter(trilha_async *async, trilha_async_delivery *delivery) {
-  pthread_mutex_lock(&async->mutex);
-  delivery->waiter->done = true;
-  pthread_cond_signal(&delivery->waiter->wake);
-  pthread_mutex_unlock(&async->mutex);
+  (void)async;
+  sem_post(&delivery->waiter->ended);
 }
 
 void trilha_async_finish(trilha_async *async, trilha_async_ended *ended) {

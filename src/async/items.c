@@ -16,6 +16,13 @@ void trilha_async_wake(trilha_async *async) {
   if (async->first != NULL && !async->signalled) async->signalled = eventfd_write(async->fd, 1) == 0;
 }
 
+void trilha_async_unlock_and_wake(trilha_async *async) {
+  const bool signals = async->first != NULL && !async->signalled;
+  async->signalled |= signals;
+  pthread_mutex_unlock(&async->mutex);
+  if (signals) (void)eventfd_write(async->fd, 1); /* fails only when the counter is full, and so readable */
+}
+
 /* Locked. False: the caller must not see this node. */
 static bool note_taken(trilha_async *async, const trilha_async_node *node) {
   async->items--;
@@ -42,7 +49,8 @@ const trilha_async_item *trilha_async_take(trilha_async *async, size_t max) {
   }
   if (async->first == NULL) {
     async->last = NULL;
-    if (async->signalled) (void)eventfd_read(async->fd, &ignored);
+    /* A signal may arrive after its items were taken, so an empty take clears the descriptor too. */
+    if (async->signalled || first == NULL) (void)eventfd_read(async->fd, &ignored);
     async->signalled = false;
   }
   pthread_mutex_unlock(&async->mutex);

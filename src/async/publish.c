@@ -232,8 +232,7 @@ static void commit(const struct trilha_async_writer *writer, const staged *s) {
   for (request *r = s->first; r != NULL; r = r->next) complete(async, r);
   if (q->uncompleted > 0) pthread_cond_signal(&q->arrived);
   trilha_async_progress(async);
-  trilha_async_wake(async);
-  pthread_mutex_unlock(&async->mutex);
+  trilha_async_unlock_and_wake(async);
   trilha_publish_batch_deliver(writer->batch);
   pthread_mutex_lock(&async->mutex);
 }

@@ -76,9 +76,8 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
     d->timeout_ms = envelope->timeout_ms;
     trilha_async_offer(async, d);
     trilha_async_start_clock(async, d); /* the lease runs, whenever the delivery is taken */
-    trilha_async_wake(async);
   }
-  pthread_mutex_unlock(&async->mutex);
+  trilha_async_unlock_and_wake(async);
   if (offered) return;
   trilha_send_result result = {.held = true};
   result.status = d == NULL ? trilha_error_no_memory(&result.error) : trilha_async_refuse_closed(&result.error);

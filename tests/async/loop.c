@@ -42,7 +42,7 @@ loop *loop_open(void **state, const trilha_async_options *options) {
   loop *l = *state;
   const bool has_keys = options != NULL && options->keys.data != NULL;
   const trilha_options store = {
-      .store_url = l->f->url, .keyring = has_keys ? NULL : l->f->keyring, .unsafe_no_fsync = true};
+      .store_url = l->f->url, .keyring = has_keys ? NULL : l->f->keyring, .unsafe_no_fsync = true, .otlp = l->otlp};
   loop_close(l);
   CHECKED(trilha_async_open(&store, options, &l->async, error));
   return l;
@@ -74,7 +74,7 @@ trilha_async_counts loop_counts(const loop *l) {
 
 trilha_status loop_try(const loop *l, const char *tipo, int n, const trilha_async_item *parent, trilha_error *error) {
   char payload[64];
-  snprintf(payload, sizeof payload, "{\"n\":%d,\"nome\":\"Mariana\"}", n);
+  (void)snprintf(payload, sizeof payload, "{\"n\":%d,\"nome\":\"Mariana\"}", n);
   const trilha_publication p = {
       .tipo = trilha_text_of(tipo), .origem = TRILHA_TEXT("D-1"), .payload = trilha_text_of(payload)};
   if (parent == NULL) return trilha_async_publish(l->async, &p, NULL, (uint64_t)n, error);
@@ -98,7 +98,7 @@ const trilha_event *loop_publish(loop *l, const char *tipo, int n, const trilha_
 int64_t loop_subscribe(const loop *l, const char *tipo, const char *colonia, uint64_t token) {
   char nome[32];
   int64_t id = 0;
-  snprintf(nome, sizeof nome, "handler%d", (int)token);
+  (void)snprintf(nome, sizeof nome, "handler%d", (int)token);
   const trilha_subscription s = {
       .tipo = trilha_text_of(tipo), .colonia = trilha_text_of(colonia), .handler_nome = trilha_text_of(nome)};
   CHECKED(trilha_async_subscribe(l->async, &s, token, &id, error));

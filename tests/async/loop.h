@@ -20,7 +20,8 @@ typedef struct loop {
   trilha_async *async;
   const trilha_async_item *items[LOOP_ITEMS_MAX];
   size_t count, seen[LOOP_KINDS];
-  void *connection; /* a PGconn * or sqlite3 *, opened by loop_sql() */
+  trilha_otlp_options otlp; /* for the next loop_open() */
+  void *connection;         /* a PGconn * or sqlite3 *, opened by loop_sql() */
 } loop;
 
 /* *state is a loop on a fresh store with the types teste.a and teste.b. */

@@ -20,11 +20,11 @@ static void publishes_are_stored_and_completed_in_call_order(void **state) {
     assert_int_equal(done->token, n);
     assert_int_equal(done->result->status == TRILHA_OK, n != REFUSED_ONE);
     if (n == REFUSED_ONE) continue;
-    snprintf(start, sizeof start, "{\"n\":%d,", n);
+    (void)snprintf(start, sizeof start, "{\"n\":%d,", n);
     assert_int_equal(done->result->event->sequence_number, n - (n > REFUSED_ONE));
     assert_memory_equal(done->result->event->payload, start, strlen(start));
   }
-  assert_false(is_readable(l));
+  WAIT_UNTIL(trilha_async_take(l->async, 0) == NULL && !is_readable(l));
   assert_int_equal(loop_counts(l).publishes + loop_counts(l).publish_bytes, 0);
   assert_int_equal(trilha_fixture_count(l->f, "SELECT count(*) FROM {log}"), COUNT - 1);
 }

@@ -1,7 +1,11 @@
 /* async: subscriptions with deferred acknowledgement. */
 #include "async/loop.h"
 
+#include <netinet/in.h>
+#include <poll.h>
 #include <pthread.h>
+#include <stdio.h>
+#include <unistd.h>
 
 #include "trilha/timeout.h"
 
@@ -183,6 +187,83 @@ static void a_shutdown_drains_and_its_deadline_makes_dead_letters(void **state) 
   trilha_dead_letters_free(letters);
 }
 
+static void a_delivery_has_a_span_whose_trace_its_publishes_join(void **state) {
+  enum { TRACE_ID_END = 35 };
+  struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+  socklen_t size = sizeof address;
+  char endpoint[48];
+  trilha_otlp_counts counts;
+  const int collector = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0); /* holds the port, and accepts nothing */
+  if (collector < 0) abort();
+  assert_int_equal(bind(collector, (struct sockaddr *)&address, size), 0);
+  assert_int_equal(getsockname(collector, (struct sockaddr *)&address, &size), 0);
+  (void)snprintf(endpoint, sizeof endpoint, "http://127.0.0.1:%d", ntohs(address.sin_port));
+  loop *l = *state;
+  l->otlp = (trilha_otlp_options){.endpoint = endpoint, .interval_ms = PATIENCE_MS, .flush_ms = 1};
+  loop_open(state, NULL);
+  loop_subscribe(l, "teste.a", "D-4", 1);
+  const trilha_event *cause = loop_publish(l, "teste.a", 1, NULL);
+  const trilha_async_item *d = next_delivery(l);
+  assert_memory_not_equal(d->traceparent, cause->traceparent, TRACE_ID_END);
+  const trilha_event *effect = loop_publish(l, "teste.b", 2, d);
+  assert_memory_equal(effect->traceparent, d->traceparent, TRACE_ID_END);
+  assert_string_not_equal(effect->traceparent, d->traceparent);
+  loop_ack(l, d);
+  CHECKED(trilha_otlp_count(trilha_async_handle(l->async), &counts, error));
+  assert_int_equal(counts.spans_waiting, 3);
+  l->otlp = (trilha_otlp_options){0};
+  loop_open(state, NULL);
+  close(collector);
+}
+
+enum { THREADS = 3, EVENTS_EACH = 300 };
+
+typedef struct crowd {
+  const loop *l;
+  _Atomic int completed, delivered;
+  _Atomic bool closed;
+} crowd;
+
+static void take_and_acknowledge(crowd *c) {
+  struct pollfd readable = {.fd = trilha_async_fd(c->l->async), .events = POLLIN};
+  (void)poll(&readable, 1, 5);
+  const trilha_async_item *items = trilha_async_take(c->l->async, 7);
+  for (const trilha_async_item *item = items; item != NULL; item = item->next) {
+    c->completed += item->kind == TRILHA_ASYNC_PUBLISHED && item->result->status == TRILHA_OK;
+    if (item->kind == TRILHA_ASYNC_CLOSED) c->closed = true;
+    if (item->kind != TRILHA_ASYNC_DELIVERY) continue;
+    c->delivered++;
+    trilha_async_ack(c->l->async, item->delivery, NULL, NULL); /* another thread's run may have covered it */
+  }
+  trilha_async_items_free(items);
+}
+
+static void *publish_and_serve(void *user) {
+  crowd *c = user;
+  for (int n = 0; n < EVENTS_EACH;)
+    if (loop_try(c->l, "teste.a", n, NULL, NULL) == TRILHA_OK)
+      n++;
+    else
+      take_and_acknowledge(c);
+  while (!c->closed) take_and_acknowledge(c);
+  return NULL;
+}
+
+static void threads_share_the_queues_under_backpressure_and_lose_nothing(void **state) {
+  const trilha_async_options options = {.size = sizeof options, .publishes_max = 40, .deliveries_max = 40};
+  crowd c = {.l = loop_open(state, &options)};
+  pthread_t threads[THREADS];
+  loop_subscribe(c.l, "teste.a", "D-4", 1);
+  loop_subscribe(c.l, "teste.a", "D-5", 2);
+  for (int i = 0; i < THREADS; i++) assert_int_equal(pthread_create(&threads[i], NULL, publish_and_serve, &c), 0);
+  WAIT_UNTIL(c.completed == THREADS * EVENTS_EACH);
+  trilha_async_shutdown(c.l->async, 10 * PATIENCE_MS);
+  for (int i = 0; i < THREADS; i++) pthread_join(threads[i], NULL);
+  assert_int_equal(c.delivered, 2 * THREADS * EVENTS_EACH);
+  assert_true(loop_counts(c.l).refused > 0);
+  assert_int_equal(count_letters_with(c.l->f->handle, NULL), 0);
+}
+
 static trilha_status count_call(void *user, const trilha_event *event, trilha_delivery *delivery) {
   ++*(_Atomic int *)user;
   return TRILHA_OK;
@@ -210,6 +291,8 @@ int main(void) {
       LOOP_TEST(a_handler_past_its_limit_is_abandoned_and_the_next_one_runs),
       LOOP_TEST(slow_handlers_bound_the_backlog_and_may_still_publish),
       LOOP_TEST(a_shutdown_drains_and_its_deadline_makes_dead_letters),
+      LOOP_TEST(a_delivery_has_a_span_whose_trace_its_publishes_join),
+      LOOP_TEST(threads_share_the_queues_under_backpressure_and_lose_nothing),
       LOOP_TEST(a_colony_has_one_kind_of_subscription),
   };
   return cmocka_run_group_tests_name("async-subscribe", tests, NULL, NULL);

@@ -121,6 +121,10 @@ def test_example_purchase_order_on_postgresql():
     check_on_postgres("purchase_order")
 
 
+def test_example_event_loop():
+    check("event_loop")
+
+
 def test_example_handler():
     check("handler")
 
