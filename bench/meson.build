@@ -18,6 +18,8 @@ bench_sqlite_append = executable('sqlite_append', 'sqlite_append.c', 'judge.c', 
 bench_idle_consumer = executable('idle_consumer', 'idle_consumer.c', dependencies : [dep_trilha_static, dep_base, dep_threads])
 bench_postgres_publish = executable('postgres_publish', 'postgres_publish.c', 'judge.c',
   dependencies : [dep_trilha_static, dep_base, dep_threads, dependency('libpq'), cc.find_library('m', required : false)])
+bench_consumer_lag = executable('consumer_lag', 'consumer_lag.c', 'judge.c',
+  dependencies : [dep_trilha_static, dep_base, dep_threads, cc.find_library('m', required : false)])
 bench_outbox = executable('outbox', 'outbox.c', 'outbox_claims.c', 'outbox_enqueue.c', 'outbox_relay.c', '../tests/costs/backlog.c', 'judge.c', include_directories : include_tests,
   dependencies : [dep_trilha_static, dep_base, dep_threads, dep_pq, cc.find_library('m', required : false)])
 dep_simdjson = dependency('simdjson', required : false)
@@ -50,6 +52,8 @@ benchmark('idle_consumer', bench_idle_consumer, timeout : 120)
 benchmark('postgres_publish', record, timeout : 900, depends : bench_postgres_publish,
   args : [results / 'postgres_publish.json', files('against-postgres'), bench_postgres_publish, '--seconds', '1',
     'latency', 'bulk', 'lag', 'processes', 'callers'])
+benchmark('consumer_lag', record, timeout : 300, depends : bench_consumer_lag,
+  args : [results / 'consumer_lag.json', files('against-postgres'), bench_consumer_lag])
 benchmark('serve', record, timeout : 600, depends : [exe_trilha, bench_serve_direct],
   args : [results / 'serve.json', files('against-postgres'), files('serve'), exe_trilha, bench_serve_direct, '--seconds', '1'])
 benchmark('outbox', record, timeout : 900, depends : bench_outbox,

@@ -9,6 +9,7 @@
 #include "consumer/consumer.h"
 
 enum { TRILHA_CONSUMER_STORE_MS = 30000, TRILHA_CONSUMER_PAGE_ROWS = 500, TRILHA_CONSUMER_WAIT_MS = 250 };
+enum { TRILHA_CURSOR_FLUSH_MS = 100 };  /* after a flushed cursor move, the next ones skip the flush for so long */
 enum { TRILHA_LONG_RUNNING_MS = 1000 }; /* from which a running handler is shown to operators */
 
 /* heartbeat.c: calls renew every so often on a thread of its own, until it says false or the heartbeat is stopped,
@@ -63,6 +64,7 @@ struct trilha_consumer {
   size_t move_count;    /* events in them */
   unsigned char (*resolved)[16]; /* their ids: dead letters to resolve */
   bool closes_letters;           /* among the successes is one that had failed before: the gauge changes */
+  trilha_deadline flush_at;      /* the first move from then on waits for the disk */
   bool advanced;                 /* the running handler moved the cursor in its own transaction */
 };
 

@@ -39,14 +39,26 @@ static void say_closed_letters(trilha_consumer *c) {
   c->closes_letters = false;
 }
 
+/* A killed consumer needs its moves committed; only a crash of the database needs them flushed. So a consumer that
+ * moves after each event flushes once in TRILHA_CURSOR_FLUSH_MS. A move that resolves a dead letter is always flushed.
+ */
+static trilha_status write_moves(trilha_consumer *c, const trilha_cursor *moves, size_t n, trilha_error *err) {
+  const trilha_delivery_operations *op = c->store->delivery;
+  if (c->options.batch_max == 1 && c->move_count == 1 && !c->closes_letters && !trilha_deadline_passed(c->flush_at))
+    return op->cursor_step(c->store, &c->lease, moves, c->resolved[0], soon(), err);
+  const trilha_status status = op->cursors_advance(c->store, &c->lease, moves, n,
+                                                   (const unsigned char(*)[16])c->resolved, c->move_count, soon(), err);
+  if (status == TRILHA_OK) c->flush_at = trilha_deadline_in_ms(TRILHA_CURSOR_FLUSH_MS);
+  return status;
+}
+
 trilha_status trilha_consumer_store_moves(trilha_consumer *c, trilha_error *err) {
   if (c->move_count == 0) return TRILHA_OK;
   trilha_cursor moves[TRILHA_CONSUMER_TYPES_MAX];
   size_t n = gather_moves(c, moves);
   if (TRILHA_FAULT("consumer.cursor.before_store"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
-  trilha_status status = c->store->delivery->cursors_advance(
-      c->store, &c->lease, moves, n, (const unsigned char(*)[16])c->resolved, c->move_count, soon(), err);
+  trilha_status status = write_moves(c, moves, n, err);
   if (status == TRILHA_OK) c->lease.writes++;
   if (status == TRILHA_OK && TRILHA_FAULT("consumer.cursor.after_store"))
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");

@@ -219,6 +219,10 @@ typedef struct trilha_delivery_operations {
   trilha_status (*cursors_advance)(trilha_store *store, const trilha_lease *lease, const trilha_cursor *cursors,
                                    size_t count, const unsigned char (*resolved_event_ids)[16], size_t resolved_count,
                                    trilha_deadline deadline, trilha_error *err);
+  /* cursors_advance for one event, without waiting for the disk. The move survives the death of this process. A crash
+   * of the database may lose it, until the next ordinary write. */
+  trilha_status (*cursor_step)(trilha_store *store, const trilha_lease *lease, const trilha_cursor *cursor,
+                               const unsigned char event_id[16], trilha_deadline deadline, trilha_error *err);
   /* Up to `limit` rows, merged by sequence, of each cursor's type beyond its own last_sequence. ret_scanned_to: one per
    * cursor: no further row of that type up to there. Begins with log_verify, in the same snapshot. */
   trilha_status (*events_due)(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors, size_t count,

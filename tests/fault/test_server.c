@@ -168,8 +168,10 @@ static void wait_for_progress(const run *r) {
   }
 }
 
-/* The consumer lived through all of it: at most one repeat for each time its own connection broke. */
-static void expect_all_kept(run *r, fault_history *h, int breaks) {
+/* The consumer lived through all of it: at most one repeat for each time its own connection broke. A crash of the
+ * server also takes back the cursor moves of up to 100 ms, each of which cost a round trip. */
+static void expect_all_kept(run *r, fault_history *h, int breaks, int crashes) {
+  enum { UNFLUSHED_MOVES_MAX = 1000 };
   fault_verdict before = fault_check(h, r->f->handle);
   fault_expect_clean(&before);
   size_t open = 0;
@@ -187,8 +189,8 @@ static void expect_all_kept(run *r, fault_history *h, int breaks) {
          d.count);
   assert_int_equal(d.missing, 0);
   assert_int_equal(d.foreign, 0);
-  assert_int_equal(d.backwards, 0);
-  assert_in_range(d.repeats, 0, breaks + 1);
+  assert_in_range(d.backwards, 0, crashes);
+  assert_in_range(d.repeats, 0, breaks + 1 + crashes * UNFLUSHED_MOVES_MAX);
 }
 
 static void crash_and_resume(run *r) {
@@ -207,7 +209,7 @@ static void what_was_acknowledged_survives_a_server_killed_under_load(void **sta
     wait_for_progress(&r);
   }
   fault_history h = end_all(&r);
-  expect_all_kept(&r, &h, fault_times(CRASHES));
+  expect_all_kept(&r, &h, fault_times(CRASHES), fault_times(CRASHES));
   fault_history_done(&h);
 }
 
@@ -426,7 +428,7 @@ static void what_was_acknowledged_survives_a_wire_cut_before_and_after_the_commi
   wait_for_progress(&r);
   fault_history h = end_all(&r);
   assert_true(unknown_in(&h) > PUBLISHERS * FAULT_BATCH_MAX);
-  expect_all_kept(&r, &h, times);
+  expect_all_kept(&r, &h, times, 0);
   fault_history_done(&h);
   relay_stop(wire);
 }

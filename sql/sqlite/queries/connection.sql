@@ -28,6 +28,10 @@ PRAGMA journal_mode;
 -- In WAL mode: the commit is on disk before it is acknowledged (NORMAL would sync at checkpoints only).
 PRAGMA synchronous = FULL;
 
+-- name: synchronous_normal
+-- For a consumer's cursor move. In WAL mode the commit survives its process, and a power loss can only take it back whole.
+PRAGMA synchronous = NORMAL;
+
 -- name: synchronous_off
 -- Only for unsafe_no_fsync.
 PRAGMA synchronous = OFF;

@@ -483,6 +483,7 @@ const trilha_delivery_operations trilha_postgres_delivery = {
     .request_settle = request_settle,
     .request_read = request_read,
     .request_withdraw = request_withdraw,
+    .cursor_step = trilha_pg_cursor_step,
     .cursors_advance_in = trilha_pg_cursors_advance_in,
     .dead_letter_resolve_in = dead_letter_resolve_in,
     .dead_letter_last_attempt = dead_letter_last_attempt,

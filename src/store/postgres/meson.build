@@ -1,6 +1,6 @@
 sql_postgres_queries = custom_target('postgres_queries', output : ['postgres_queries.c', 'postgres_queries.h'],
   input : files('../../../sql/postgres/queries/events.sql', '../../../sql/postgres/queries/migrate.sql',
-    '../../../sql/postgres/queries/delivery.sql',
+    '../../../sql/postgres/queries/cursor_step.sql', '../../../sql/postgres/queries/delivery.sql',
     '../../../sql/postgres/queries/aggregate.sql',
     '../../../sql/postgres/queries/registry.sql', '../../../sql/postgres/queries/session.sql'),
   command : [tool_embed_sql, 'queries', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -27,6 +27,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261225030100_restore.sql',
     '../../../sql/postgres/migrations/20261225040000_cursor_anchors.sql',
     '../../../sql/postgres/migrations/20261225100000_delivery_confirm.sql',
+    '../../../sql/postgres/migrations/20261225100100_cursor_step.sql',
     '../../../sql/postgres/migrations/20261225120000_event_log_sealed.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -103,6 +104,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
     'audit.c',
     'caller.c',
     'connection.c',
+    'cursor_step.c',
     'cursors.c',
     'delivery.c',
     'durable.c',

@@ -139,6 +139,7 @@ typedef struct trilha_sqlite_connection {
   sqlite3_stmt *statements[TRILHA_SQLITE_QUERIES]; /* prepared at first use */
   trilha_deadline deadline;                        /* of the call under way; a statement past it is interrupted */
   int wal_pages;                                   /* in the -wal file after the last commit */
+  bool unsynced;                                   /* synchronous = NORMAL is in force */
   bool lent;                                       /* to a handler, which may have left statements */
   bool shares_statements;                          /* with virtual tables */
 } trilha_sqlite_connection;
@@ -275,6 +276,9 @@ void trilha_sqlite_reader_give(trilha_sqlite_store *s, trilha_sqlite_connection 
 /* transaction.c: BEGIN IMMEDIATE … COMMIT under the turn. Exactly one of commit and abort ends what begin began. */
 trilha_status trilha_sqlite_write_begin(trilha_sqlite_store *s, trilha_deadline deadline,
                                         trilha_sqlite_connection **ret, trilha_error *err);
+/* The same for a commit without fsync, which the next ordinary commit or checkpoint makes durable. */
+trilha_status trilha_sqlite_write_begin_unsynced(trilha_sqlite_store *s, trilha_deadline deadline,
+                                                 trilha_sqlite_connection **ret, trilha_error *err);
 /* OK: on disk. OUTCOME_UNKNOWN: the file system or memory failed while the commit was written. Anything else: nothing
  * was stored.
  */

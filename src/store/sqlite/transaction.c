@@ -1,6 +1,7 @@
 /* store/sqlite: the write transaction, and the read transaction beside it. */
 #include "base/assert.h"
 #include "base/fault.h"
+#include "sqlite_queries.h"
 #include "store/sqlite/sqlite_internal.h"
 
 /* --- writing -------------------------------------------------------------------------------------------- */
@@ -28,9 +29,25 @@ static trilha_status open_writer(trilha_sqlite_store *s, trilha_deadline deadlin
   return trilha_sqlite_connect(s->path, use, deadline, &s->writer, err);
 }
 
+/* SQLite accepts the change only between transactions. */
+static trilha_status choose_sync(trilha_sqlite_store *s, bool unsynced, trilha_error *err) {
+  trilha_sqlite_connection *c = s->writer;
+  if (c->unsynced == unsynced || s->unsafe_no_fsync || s->shares_writer) return TRILHA_OK;
+  const char *sql = unsynced ? trilha_sql_sqlite_synchronous_normal : trilha_sql_sqlite_synchronous_full;
+  const int rc = sqlite3_exec(c->db, sql, NULL, NULL, NULL);
+  if (rc == SQLITE_OK) {
+    c->unsynced = unsynced;
+    return TRILHA_OK;
+  }
+  const trilha_status status = trilha_sqlite_fail(c, rc, err, "choosing whether a commit is synced");
+  drop_writer(s); /* the setting may have changed all the same */
+  return status;
+}
+
 /* Holding the turn and the lock file. */
-static trilha_status begin(trilha_sqlite_store *s, trilha_deadline deadline, trilha_error *err) {
+static trilha_status begin(trilha_sqlite_store *s, bool unsynced, trilha_deadline deadline, trilha_error *err) {
   trilha_status status = open_writer(s, deadline, err);
+  if (status == TRILHA_OK) status = choose_sync(s, unsynced, err);
   if (status != TRILHA_OK) return status;
   sqlite3_stmt *statement = NULL;
   status = trilha_sqlite_prepare(s->writer, TRILHA_SQLITE_BEGIN_WRITE, &statement, err);
@@ -49,8 +66,8 @@ static trilha_status begin(trilha_sqlite_store *s, trilha_deadline deadline, tri
   return status;
 }
 
-trilha_status trilha_sqlite_write_begin(trilha_sqlite_store *s, trilha_deadline deadline,
-                                        trilha_sqlite_connection **ret, trilha_error *err) {
+static trilha_status write_begin(trilha_sqlite_store *s, bool unsynced, trilha_deadline deadline,
+                                 trilha_sqlite_connection **ret, trilha_error *err) {
   trilha_status status = trilha_sqlite_check_process(s, err);
   if (status != TRILHA_OK) return status;
   trilha_deadline until = trilha_deadline_earlier(deadline, trilha_deadline_in_ms(s->lock_timeout_ms));
@@ -60,7 +77,7 @@ trilha_status trilha_sqlite_write_begin(trilha_sqlite_store *s, trilha_deadline 
   status = trilha_sqlite_lock_file(s, &lock, err);
   if (status == TRILHA_OK) status = trilha_writers_lock_acquire(lock, until, err);
   if (status == TRILHA_OK) {
-    status = begin(s, until, err);
+    status = begin(s, unsynced, until, err);
     if (status != TRILHA_OK) trilha_writers_lock_release(lock);
   }
   if (status != TRILHA_OK) {
@@ -71,6 +88,16 @@ trilha_status trilha_sqlite_write_begin(trilha_sqlite_store *s, trilha_deadline 
   trilha_sqlite_set_deadline(s->writer, deadline);
   *ret = s->writer;
   return TRILHA_OK;
+}
+
+trilha_status trilha_sqlite_write_begin(trilha_sqlite_store *s, trilha_deadline deadline,
+                                        trilha_sqlite_connection **ret, trilha_error *err) {
+  return write_begin(s, false, deadline, ret, err);
+}
+
+trilha_status trilha_sqlite_write_begin_unsynced(trilha_sqlite_store *s, trilha_deadline deadline,
+                                                 trilha_sqlite_connection **ret, trilha_error *err) {
+  return write_begin(s, true, deadline, ret, err);
 }
 
 static void roll_back(trilha_sqlite_store *s) {
