@@ -3,9 +3,9 @@ info:
   title: Trilha, the operators' API
   version: 0.1.0
   description: >-
-    Reads the event log, asks a colony to run its dead letters again, and operates registered outboxes; nothing here publishes or makes a message. Kept in
-    the repository and served by nobody; a test sends generated requests to a running server and compares. Where `serve.access.tenant_claim` is set, events, traces,
-    dead letters, consumers and the audit trail are for tokens for all tenants.
+    Reads the event log and operates consumers, dead letters and registered outboxes. No route publishes an event or creates a message. Where
+    `serve.access.tenant_claim` is set, events, traces, dead letters, consumers and the audit trail need a token for all tenants. A token with only
+    the role of `serve.access.viewer_role` gets 403 for every POST.
 servers:
   - url: http://127.0.0.1:8080
 security:
@@ -657,6 +657,511 @@ paths:
         '422': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/me:
+    get:
+      operationId: whoAmI
+      summary: The caller, its rights and the names of the sources
+      responses:
+        '200':
+          description: The caller
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Me'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/gauges:
+    get:
+      operationId: logGauges
+      summary: The server's health, and recent samples of the event log's gauges
+      description: >-
+        Answered from the server's memory, also while the database is unreachable. Series: last_sequence and dead_letters; for each colony, dead_letters, lag_events and lag_seconds.
+      parameters:
+        - {name: points, in: query, schema: {type: integer, minimum: 1, default: 120}, description: 'how many of the newest samples; at most 720 are kept'}
+      responses:
+        '200':
+          description: The samples
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/LogGauges'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/events:
+    get:
+      operationId: searchEvents
+      summary: Events, newest first; filters combine with AND
+      description: >-
+        A request scans a bounded number of rows, so a page can be short or empty while proximo is set. Continue until proximo is null. For a live tail, poll with since set to last_sequence of the previous poll's first page.
+      parameters:
+        - {name: tipo, in: query, schema: {type: string}}
+        - {name: origem, in: query, schema: {type: string}}
+        - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: tenant, in: query, schema: {type: string}}
+        - {name: aggregate_type, in: query, schema: {type: string}}
+        - {name: aggregate_key, in: query, schema: {type: string}}
+        - {name: timestamp_inicio, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: 'inclusive'}
+        - {name: timestamp_fim, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: 'inclusive'}
+        - {name: since, in: query, schema: {type: integer, minimum: 0}, description: 'only events with a larger sequence'}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
+        - {name: apos, in: query, schema: {type: integer, minimum: 1}, description: 'proximo of the previous page'}
+      responses:
+        '200':
+          description: The page
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/EventSearch'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/handlers:
+    get:
+      operationId: listHandlers
+      summary: Who consumes each type, with which guarantee
+      parameters:
+        - {name: tipo, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: The handlers
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Handlers'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/dead-letters/groups:
+    get:
+      operationId: groupDeadLetters
+      summary: Unresolved dead letters by colony and error, largest group first
+      parameters:
+        - {name: colonia, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: At most 500 groups
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/DeadLetterGroups'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/dead-letters/search:
+    get:
+      operationId: searchDeadLetters
+      summary: Dead letters, newest first
+      description: >-
+        A request scans a bounded number of rows, so a page can be short or empty while proximo is set. Continue until proximo is null.
+      parameters:
+        - {name: colonia, in: query, schema: {type: string}}
+        - {name: error, in: query, schema: {type: string}, description: 'the error of a group'}
+        - {name: status, in: query, schema: {enum: [unresolved, pendente, retrying, resolved, failed_permanent]}}
+        - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
+        - {name: apos, in: query, schema: {type: integer, minimum: 1}, description: 'proximo of the previous page'}
+      responses:
+        '200':
+          description: The page
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/DeadLetters'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/dead-letters/retry:
+    post:
+      operationId: retryDeadLetters
+      summary: Counts a colony's or a group's dead letters, and retries them when dry_run is false
+      description: >-
+        Dead letters in failed_permanent become pendente first. The colony's own process runs the handlers.
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/DeadLettersRetry'}}
+      responses:
+        '200':
+          description: The counts
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/DeadLettersRetried'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/dead-letters/{id}/retry:
+    post:
+      operationId: retryDeadLetter
+      summary: Retries one dead letter
+      description: >-
+        Dead letters in failed_permanent become pendente first. The colony's own process runs the handlers.
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: integer, minimum: 1}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OutboxReason'}}
+      responses:
+        '200':
+          description: The counts; selected is 0 if it is resolved or being retried
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/DeadLettersRetried'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/consumers/{colonia}/pause:
+    post:
+      operationId: pauseConsumer
+      summary: Pauses a colony's durable consumers
+      parameters:
+        - {name: colonia, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 100}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OutboxReason'}}
+      responses:
+        '200':
+          description: The new state
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/PauseChanged'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/consumers/{colonia}/resume:
+    post:
+      operationId: resumeConsumer
+      summary: Resumes a colony's durable consumers
+      parameters:
+        - {name: colonia, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 100}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OutboxReason'}}
+      responses:
+        '200':
+          description: The new state
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/PauseChanged'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/consumers/{colonia}/cursor:
+    post:
+      operationId: moveCursor
+      summary: Counts the events that a cursor move skips or repeats, and moves the cursor when dry_run is false
+      parameters:
+        - {name: colonia, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 100}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/CursorMove'}}
+      responses:
+        '200':
+          description: The move
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/CursorMoved'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/audit-logs/search:
+    get:
+      operationId: searchAuditLogs
+      summary: The audit trail, newest first
+      description: >-
+        A request scans a bounded number of rows, so a page can be short or empty while proximo is set. Continue until proximo is null.
+      parameters:
+        - {name: action, in: query, schema: {type: string}}
+        - {name: entity, in: query, schema: {type: string}}
+        - {name: entity_id, in: query, schema: {type: string}}
+        - {name: user, in: query, schema: {type: string}}
+        - {name: changes_only, in: query, schema: {enum: ['true', 'false']}, description: 'true leaves out rows whose change_type is Accessed'}
+        - {name: from, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: 'inclusive'}
+        - {name: to, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: 'inclusive'}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
+        - {name: apos, in: query, schema: {type: integer, minimum: 1}, description: 'proximo of the previous page'}
+      responses:
+        '200':
+          description: The page
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/AuditLogs'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/gauges:
+    get:
+      operationId: outboxGauges
+      summary: Recent samples of the source's gauges; for tokens for all tenants
+      description: >-
+        Answered from the server's memory. Series for each destination: backlog, head_age_us, ready, waiting, held, leased, expired, dead, behind_dead, breaker_open. For the source: workers, workers_silent, inbox_conflicts, and the counters sent, failed and dead_letters.
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: points, in: query, schema: {type: integer, minimum: 1, default: 120}, description: 'how many of the newest samples; at most 720 are kept'}
+      responses:
+        '200':
+          description: The samples
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxGauges'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/routes:
+    get:
+      operationId: listOutboxRoutes
+      summary: Which message types go to which destination; for tokens for all tenants
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+      responses:
+        '200':
+          description: The routes
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxRoutes'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/destinations:
+    get:
+      operationId: listOutboxDestinations
+      summary: The destinations, and who paused them; for tokens for all tenants
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+      responses:
+        '200':
+          description: The destinations
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxDestinations'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/destinations/{destination}/pause:
+    post:
+      operationId: pauseOutboxDestination
+      summary: Stops workers from claiming lanes of a destination; for tokens for all tenants
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: destination, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OutboxReason'}}
+      responses:
+        '200':
+          description: The new state
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/PauseChanged'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/destinations/{destination}/resume:
+    post:
+      operationId: resumeOutboxDestination
+      summary: Resumes a paused destination; for tokens for all tenants
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: destination, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OutboxReason'}}
+      responses:
+        '200':
+          description: The new state
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/PauseChanged'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/blocked:
+    get:
+      operationId: groupBlockedLanes
+      summary: Dead, failing and held lanes by destination and cause
+      description: >-
+        To list a group, pass its destination and code to the lanes route, with status DeadLettered or Failed unless the group is held.
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, or the only tenant of the token'}
+      responses:
+        '200':
+          description: At most 500 groups, dead ones first
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/BlockedGroups'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/lane:
+    get:
+      operationId: showOutboxLane
+      summary: One aggregate's lanes, one for each destination that has work
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: tenant, in: query, required: true, schema: {type: string}}
+        - {name: aggregate_type, in: query, required: true, schema: {type: string}}
+        - {name: aggregate_key, in: query, required: true, schema: {type: string}}
+      responses:
+        '200':
+          description: The lanes; none if nothing waits
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxLanes'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/tenants:
+    get:
+      operationId: listOutboxTenants
+      summary: Backlog and quota by tenant and destination, most lanes first
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, which is audited, or the only tenant of the token'}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
+      responses:
+        '200':
+          description: The tenants that have work
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxTenants'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/operations:
+    get:
+      operationId: listOutboxOperations
+      summary: What operators did to this outbox, newest first; for tokens for all tenants
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
+        - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: 'proximo of the previous page'}
+      responses:
+        '200':
+          description: The page
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxOperations'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/messages:
+    get:
+      operationId: searchOutboxMessages
+      summary: Messages by their envelope; never a payload
+      description: >-
+        With tenant, aggregate_type and aggregate_key the order is by aggregate_sequence, and apos may be any sequence, such as a lane's head_sequence. Otherwise the order is by id, descending, which is newest first for the ids that Trilha generates. A request scans a bounded number of rows, so a page can be short or empty while proximo is set. Continue until proximo is null.
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, which is audited, or the only tenant of the token'}
+        - {name: aggregate_type, in: query, schema: {type: string}}
+        - {name: aggregate_key, in: query, schema: {type: string}}
+        - {name: message_type, in: query, schema: {type: string}}
+        - {name: correlation_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: destination, in: query, schema: {type: string}}
+        - {name: id_prefix, in: query, schema: {type: string}, description: 'the start of the message id'}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
+        - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: 'proximo of the previous page'}
+      responses:
+        '200':
+          description: The page
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxMessages'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/messages/{messageId}/attempts:
+    get:
+      operationId: listOutboxAttempts
+      summary: A message's failed attempts, oldest first
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+      responses:
+        '200':
+          description: For each destination the first attempt and the last 49
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxAttempts'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/messages/{messageId}/operations:
+    get:
+      operationId: listOutboxMessageOperations
+      summary: What operators did to a message, newest first
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
+        - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: 'proximo of the previous page'}
+      responses:
+        '200':
+          description: The page
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxOperations'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
 components:
   securitySchemes:
     token: {type: http, scheme: bearer, bearerFormat: JWT}
@@ -822,7 +1327,7 @@ components:
               colonia: {type: string}
               grupo: {type: [string, 'null']}
               tipo: {type: string}
-              state: {enum: [catching-up, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, subscription]}
+              state: {enum: [catching-up, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, subscription, pausing, paused]}
               holder: {type: [string, 'null']}
               last_sequence: {$ref: '#/components/schemas/Sequence'}
               lag_events: {type: [integer, 'null'], minimum: 0}
@@ -830,6 +1335,9 @@ components:
               resume_after: {$ref: '#/components/schemas/Sequence'}
               running_sequence: {$ref: '#/components/schemas/Sequence'}
               running_seconds: {type: integer, minimum: 0}
+              paused_at: {$ref: '#/components/schemas/Time'}
+              paused_by: {type: string}
+              pause_reason: {type: string}
               updated_at: {$ref: '#/components/schemas/Time'}
     AuditLogs:
       type: object
@@ -1325,3 +1833,262 @@ components:
             first_failed: {$ref: '#/components/schemas/Id'}
             count: {type: integer, minimum: 0, description: the same as done}
             dry_run: {type: boolean}
+    Me:
+      type: object
+      required: [subject, role, all_tenants, tenants, lists_sources, sources, version]
+      additionalProperties: false
+      properties:
+        subject: {type: string}
+        role: {enum: [operator, viewer], description: 'a viewer may only use GET and HEAD'}
+        all_tenants: {type: boolean}
+        tenants: {type: array, items: {type: string}}
+        lists_sources: {type: boolean}
+        sources: {type: array, items: {$ref: '#/components/schemas/Source'}}
+        version: {type: string}
+    GaugeSeries:
+      type: object
+      required: [name, of, values]
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        of: {type: [string, 'null'], description: 'the destination or colony; null for the whole'}
+        values: {type: array, items: {type: [integer, 'null']}, description: 'one for each of times; null where the sample lacks it'}
+    LogGauges:
+      type: object
+      required: [up, error, audit_error, started, requests, server_errors, times, series]
+      additionalProperties: false
+      properties:
+        up: {type: boolean}
+        error: {type: [string, 'null'], description: 'the code of the last failure to read the store'}
+        audit_error: {type: [string, 'null']}
+        started: {$ref: '#/components/schemas/Time'}
+        requests: {type: integer, minimum: 0}
+        server_errors: {type: integer, minimum: 0, description: 'answers with a status of 500 or more'}
+        times: {type: array, items: {$ref: '#/components/schemas/Time'}, description: 'oldest first, at least five seconds apart'}
+        series: {type: array, items: {$ref: '#/components/schemas/GaugeSeries'}}
+    OutboxGauges:
+      type: object
+      required: [up, error, times, series]
+      additionalProperties: false
+      properties:
+        up: {type: boolean}
+        error: {type: [string, 'null'], description: 'the code of the last failure to read the source'}
+        times: {type: array, items: {$ref: '#/components/schemas/Time'}, description: 'oldest first, at least five seconds apart'}
+        series: {type: array, items: {$ref: '#/components/schemas/GaugeSeries'}}
+    EventSearch:
+      type: object
+      required: [linhas, proximo, last_sequence]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, items: {$ref: '#/components/schemas/Event'}}
+        proximo: {$ref: '#/components/schemas/Next'}
+        last_sequence: {$ref: '#/components/schemas/Sequence', description: 'the end of the log when the search began'}
+    Handler:
+      type: object
+      required: [handler, colonia, grupo, tipo, guarantee, because, holder, running, declared_at]
+      additionalProperties: false
+      properties:
+        handler: {enum: [consumer, subscription]}
+        colonia: {type: string}
+        grupo: {type: [string, 'null']}
+        tipo: {type: string}
+        guarantee: {type: string}
+        because: {type: [string, 'null']}
+        holder: {type: [string, 'null']}
+        running: {type: boolean}
+        declared_at: {$ref: '#/components/schemas/MaybeTime'}
+    Handlers:
+      type: object
+      required: [linhas]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, items: {$ref: '#/components/schemas/Handler'}}
+    DeadLetterGroup:
+      type: object
+      required: [colonia, error, count, failed_permanent, first_at, last_at, newest_id]
+      additionalProperties: false
+      properties:
+        colonia: {type: string}
+        error: {type: string, description: 'the first 200 characters of mensagem_erro'}
+        count: {type: integer, minimum: 0}
+        failed_permanent: {type: integer, minimum: 0}
+        first_at: {$ref: '#/components/schemas/Time'}
+        last_at: {$ref: '#/components/schemas/Time'}
+        newest_id: {$ref: '#/components/schemas/Sequence'}
+    DeadLetterGroups:
+      type: object
+      required: [linhas]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, items: {$ref: '#/components/schemas/DeadLetterGroup'}}
+    DeadLettersRetry:
+      type: object
+      required: [colonia, reason]
+      additionalProperties: false
+      properties:
+        colonia: {type: string, minLength: 1, maxLength: 100}
+        reason: {type: string, minLength: 1, maxLength: 2000}
+        error: {type: string, minLength: 1, maxLength: 200, description: 'the error of a group; default: the whole colony'}
+        dry_run: {type: boolean, default: true}
+    DeadLettersRetried:
+      type: object
+      required: [selected, more, succeeded, failed, reason, dry_run]
+      additionalProperties: false
+      properties:
+        selected: {type: integer, minimum: 0, description: 'at most 10000, oldest first'}
+        more: {type: boolean, description: 'the selection has more than these'}
+        succeeded: {type: integer, minimum: 0}
+        failed: {type: integer, minimum: 0}
+        reason: {type: [string, 'null'], description: 'no live listener, nothing pending or not finished in time; otherwise null'}
+        dry_run: {type: boolean}
+    PauseChanged:
+      type: object
+      required: [name, paused, changed]
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        paused: {type: boolean}
+        changed: {type: boolean, description: 'false if it already had this state; then nothing is audited'}
+    CursorMove:
+      type: object
+      required: [tipo, after, reason]
+      additionalProperties: false
+      properties:
+        tipo: {type: string, minLength: 1, maxLength: 255}
+        after: {type: string, pattern: '^([0-9]{1,18}|start|end)$', description: 'the consumer resumes after this sequence'}
+        reason: {type: string, minLength: 1, maxLength: 2000}
+        dry_run: {type: boolean, default: true}
+    CursorMoved:
+      type: object
+      required: [colonia, tipo, previous_sequence, last_sequence, skipped, repeated, dry_run]
+      additionalProperties: false
+      properties:
+        colonia: {type: string}
+        tipo: {type: string}
+        previous_sequence: {$ref: '#/components/schemas/Sequence'}
+        last_sequence: {$ref: '#/components/schemas/Sequence'}
+        skipped: {type: integer, minimum: 0, description: 'events of the type, counted up to 100000'}
+        repeated: {type: integer, minimum: 0, description: 'events of the type, counted up to 100000'}
+        dry_run: {type: boolean}
+    OutboxRoute:
+      type: object
+      required: [type_pattern, destination]
+      additionalProperties: false
+      properties:
+        type_pattern: {type: string}
+        destination: {type: string}
+    OutboxRoutes:
+      type: object
+      required: [linhas]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, items: {$ref: '#/components/schemas/OutboxRoute'}}
+    OutboxDestination:
+      type: object
+      required: [destination, paused, paused_at, paused_by, pause_reason]
+      additionalProperties: false
+      properties:
+        destination: {type: string}
+        paused: {type: boolean}
+        paused_at: {$ref: '#/components/schemas/MaybeTime'}
+        paused_by: {type: [string, 'null']}
+        pause_reason: {type: [string, 'null']}
+    OutboxDestinations:
+      type: object
+      required: [linhas]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, items: {$ref: '#/components/schemas/OutboxDestination'}}
+    BlockedGroup:
+      type: object
+      required: [destination, state, code, lanes, since, error_text]
+      additionalProperties: false
+      properties:
+        destination: {type: string}
+        state: {enum: [dead, failing, held]}
+        code: {type: [string, 'null'], description: 'the error code or the reason for the hold; null after an expired lease'}
+        lanes: {type: integer, minimum: 0}
+        since: {$ref: '#/components/schemas/MaybeTime', description: 'the earliest last failure or due time of these lanes'}
+        error_text: {type: [string, 'null'], description: 'of one of the lanes'}
+    BlockedGroups:
+      type: object
+      required: [linhas]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, items: {$ref: '#/components/schemas/BlockedGroup'}}
+    OutboxTenant:
+      type: object
+      required: [tenant_id, destination, lanes, dead, leased, backlog, quota]
+      additionalProperties: false
+      properties:
+        tenant_id: {type: string}
+        destination: {type: string}
+        lanes: {type: integer, minimum: 0}
+        dead: {type: integer, minimum: 0}
+        leased: {type: integer, minimum: 0}
+        backlog: {type: integer, minimum: 0, description: 'messages from the heads on; an upper bound if an aggregate has several destinations'}
+        quota: {type: [integer, 'null'], description: 'null without a worker'}
+    OutboxTenants:
+      type: object
+      required: [linhas]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, items: {$ref: '#/components/schemas/OutboxTenant'}}
+    OutboxOperation:
+      type: object
+      required: [at, action, user, reason, message_id, destination, reconciliation, subject, rows]
+      additionalProperties: false
+      properties:
+        at: {$ref: '#/components/schemas/Time'}
+        action: {type: string}
+        user: {type: string}
+        reason: {type: string}
+        message_id: {type: [string, 'null']}
+        destination: {type: [string, 'null']}
+        reconciliation: {type: [string, 'null']}
+        subject: {type: [string, 'null'], description: 'the worker, destination, path or table of an action on the whole outbox'}
+        rows: {type: [integer, 'null']}
+    OutboxOperations:
+      type: object
+      required: [linhas, proximo]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, items: {$ref: '#/components/schemas/OutboxOperation'}}
+        proximo: {oneOf: [{$ref: '#/components/schemas/Place'}, {type: 'null'}]}
+    OutboxMessageSummary:
+      type: object
+      required: [message_id, tenant_id, aggregate_type, aggregate_key, aggregate_sequence, message_type, correlation_id, created_at]
+      additionalProperties: false
+      properties:
+        message_id: {$ref: '#/components/schemas/Id'}
+        tenant_id: {type: string}
+        aggregate_type: {type: string}
+        aggregate_key: {type: string}
+        aggregate_sequence: {$ref: '#/components/schemas/Sequence'}
+        message_type: {type: string}
+        correlation_id: {$ref: '#/components/schemas/Id'}
+        created_at: {$ref: '#/components/schemas/Time'}
+    OutboxMessages:
+      type: object
+      required: [linhas, proximo]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, items: {$ref: '#/components/schemas/OutboxMessageSummary'}}
+        proximo: {oneOf: [{$ref: '#/components/schemas/Place'}, {type: 'null'}]}
+    OutboxAttempt:
+      type: object
+      required: [destination, attempt, at, worker, error_code, error_text]
+      additionalProperties: false
+      properties:
+        destination: {type: string}
+        attempt: {type: integer, minimum: 1, description: 'counts on through retries and corrections'}
+        at: {$ref: '#/components/schemas/Time'}
+        worker: {type: [string, 'null']}
+        error_code: {type: [string, 'null'], description: 'LEASE_EXPIRED if the worker reported no result'}
+        error_text: {type: [string, 'null']}
+    OutboxAttempts:
+      type: object
+      required: [linhas]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, items: {$ref: '#/components/schemas/OutboxAttempt'}}

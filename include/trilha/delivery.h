@@ -246,7 +246,7 @@ TRILHA_API trilha_status trilha_handlers_list(trilha *handle, trilha_handler_gua
 typedef struct trilha_consumer_state {
   const char *colonia, *grupo, *tipo, *holder; /**< holder NULL: nobody */
   const char *state; /**< "catching-up", "live", "behind", "stopped", "cursor-lost", "cursor-ahead", "cursor-diverged",
-                        "subscription" */
+                        "subscription", "pausing", "paused" */
   int64_t last_sequence, lag_events, lag_seconds; /**< lag_events counted up to 10,000; both lags -1: unknown */
   const char *updated_at;
 } trilha_consumer_state;
@@ -268,6 +268,7 @@ typedef struct trilha_consumer_details {
   int64_t running_seconds;
   bool needs_repair;    /**< the cursor was lost or does not fit the log */
   bool is_subscription; /**< no cursor: a plain subscription, listed only while its handler runs for long */
+  const char *paused_at, *paused_by, *pause_reason; /**< NULL: the colony is not paused (trilha/pause.h) */
 } trilha_consumer_details;
 /** Returns the details of states->items[index], borrowed from `states`; NULL when there is no such item. */
 TRILHA_API const trilha_consumer_details *trilha_consumer_details_at(const trilha_consumer_states *states,

@@ -169,7 +169,8 @@ static trilha_token_verdict claims_verdict(const trilha_json_value *claims, cons
                                      !trilha_text_equal(trilha_json_text(issuer), rules->issuer)))
     return TRILHA_TOKEN_ISSUER;
   if (!says(audience_of(claims), rules->audience)) return TRILHA_TOKEN_AUDIENCE;
-  return has_role(claims, rules->role_claim, rules->role) ? TRILHA_TOKEN_VALID : TRILHA_TOKEN_ROLE;
+  const bool is_viewer = rules->viewer_role.size > 0 && has_role(claims, rules->role_claim, rules->viewer_role);
+  return is_viewer || has_role(claims, rules->role_claim, rules->role) ? TRILHA_TOKEN_VALID : TRILHA_TOKEN_ROLE;
 }
 
 static void identify(const trilha_json_value *claims, const trilha_token_rules *rules,
@@ -180,6 +181,7 @@ static void identify(const trilha_json_value *claims, const trilha_token_rules *
   size = trilha_utf8_boundary(subject.data, size);
   memcpy(identity->subject, subject.data, size);
   identity->subject[size] = '\0';
+  identity->read_only = !has_role(claims, rules->role_claim, rules->role);
   identity->lists_sources = rules->sources_role.size > 0 && has_role(claims, rules->role_claim, rules->sources_role);
 }
 

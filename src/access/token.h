@@ -68,6 +68,7 @@ typedef struct trilha_token_rules {
   trilha_text sources_role; /* who has it too may list sources; absent: nobody */
   trilha_text tenant_claim; /* as role_claim; absent: every token is for all tenants */
   int64_t skew_s;
+  trilha_text viewer_role; /* is admitted without `role`, to read only; absent: nobody */
 } trilha_token_rules;
 
 typedef enum trilha_token_verdict {
@@ -93,6 +94,7 @@ typedef struct trilha_token_identity {
   char subject[TRILHA_SUBJECT_MAX + 1]; /* claim sub; "unknown" when absent; cut at a character */
   bool all_tenants;                     /* no claim is configured, or it is or holds "*" */
   bool lists_sources;                   /* has the role for it */
+  bool read_only;                       /* has only the viewer role */
   size_t tenant_count;
   char tenants[TRILHA_TOKEN_TENANTS_BYTES]; /* terminated, one behind the other */
 } trilha_token_identity;

@@ -33,6 +33,7 @@ const trilha_setting_row trilha_settings[TRILHA_SETTING_COUNT] = {
     [TRILHA_SETTING_ACCESS_ROLE_CLAIM] = {"serve.access.role_claim", "TRILHA_SERVE_ACCESS_ROLE_CLAIM"},
     [TRILHA_SETTING_ACCESS_ROLE] = {"serve.access.role", "TRILHA_SERVE_ACCESS_ROLE"},
     [TRILHA_SETTING_ACCESS_SOURCES_ROLE] = {"serve.access.sources_role", "TRILHA_SERVE_ACCESS_SOURCES_ROLE"},
+    [TRILHA_SETTING_ACCESS_VIEWER_ROLE] = {"serve.access.viewer_role", "TRILHA_SERVE_ACCESS_VIEWER_ROLE"},
     [TRILHA_SETTING_ACCESS_TENANT_CLAIM] = {"serve.access.tenant_claim", "TRILHA_SERVE_ACCESS_TENANT_CLAIM"},
     [TRILHA_SETTING_ACCESS_CLOCK_SKEW_S] = {"serve.access.clock_skew_s", "TRILHA_SERVE_ACCESS_CLOCK_SKEW_S"},
     [TRILHA_SETTING_LIMITS_CONNECTIONS] = {"serve.limits.connections", "TRILHA_SERVE_LIMITS_CONNECTIONS"},

@@ -49,7 +49,8 @@ struct trilha_consumer {
   pid_t created_by;
 
   _Atomic bool stopping;
-  _Atomic bool lost; /* the lease is somebody else's */
+  _Atomic bool lost;   /* the lease is somebody else's */
+  _Atomic bool paused; /* an operator paused the colony: the turn ends, and what succeeded is stored */
   trilha_lease lease;
   trilha_heartbeat heartbeat;
   trilha_current_call current;

@@ -16,7 +16,7 @@ static trilha_deadline soon(void) {
 }
 
 bool trilha_consumer_must_end(const trilha_consumer *c) {
-  return atomic_load(&c->stopping) || atomic_load(&c->lost);
+  return atomic_load(&c->stopping) || atomic_load(&c->lost) || atomic_load(&c->paused);
 }
 
 /* --- cursor moves --------------------------------------------------------------------------------------------- */

@@ -11,6 +11,7 @@
 #include "base/uuid.h"
 #include "bus/deferred.h"
 #include "consumer/consumer_internal.h"
+#include "consumer/operate.h"
 
 enum { TAKE_ROWS = 1, TAKE_LEASE_MS = 30000, POLL_MS = 50, WAIT_DEFAULT_MS = 30000 };
 
@@ -356,13 +357,19 @@ trilha_status trilha_reprocess_colony(const trilha_reprocessor *r, trilha_text c
   trilha_arena_done(&arena);
   if (status != TRILHA_OK || type_count != 0) return status;
   int64_t request;
-  bool listening, withdrawn;
+  bool listening;
   const trilha_delivery_operations *op = r->store->delivery;
   status = op->request_create(r->store, colonia, user, audit, soon(), &request, &listening, err);
   if (status != TRILHA_OK) return status;
-  if (listening) return wait_for(r, request, wait_ms, ret_reprocessed, err);
-  ret_reprocessed->reason = "no live listener";
-  return op->request_withdraw(r->store, request, soon(), &withdrawn, err);
+  return trilha_reprocess_await(r, request, listening, wait_ms, ret_reprocessed, err);
+}
+
+trilha_status trilha_reprocess_await(const trilha_reprocessor *r, int64_t request, bool listening, unsigned wait_ms,
+                                     trilha_reprocessed *ret_done, trilha_error *err) {
+  bool withdrawn;
+  if (listening) return wait_for(r, request, wait_ms, ret_done, err);
+  ret_done->reason = "no live listener";
+  return r->store->delivery->request_withdraw(r->store, request, soon(), &withdrawn, err);
 }
 
 /* --- one event ---------------------------------------------------------------------------------------------------- */

@@ -8,9 +8,10 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "consumer/consumer_internal.h"
+#include "consumer/operate.h"
 #include "store/guarantee.h"
 
-enum { RETRY_MS = 1000, RECOVER_EVERY_MS = 5000, REQUESTS_EVERY_MS = 25 };
+enum { RETRY_MS = 1000, RECOVER_EVERY_MS = 5000, REQUESTS_EVERY_MS = 25, PAUSE_EVERY_MS = 1000 };
 
 static trilha_deadline soon(void) {
   return trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);
@@ -75,13 +76,21 @@ static trilha_status serve_requests(trilha_consumer *c, trilha_error *err) {
                               .stop = &c->stopping,
                               .current = &c->current};
   trilha_reprocessed done = {0};
-  status = trilha_reprocess_rows(&r, &how, &done, err);
+  status = trilha_reprocess_requested(&r, &c->lease, &how, &done, err);
   /* Stopped on the way: whoever holds the lease next does the rest and answers. */
   if (status != TRILHA_OK || trilha_consumer_must_end(c)) return status;
   return op->request_settle(c->store, &c->lease, request, done.reprocessados, done.failed, soon(), err);
 }
 
 /* --- the loop ----------------------------------------------------------------------------------------------------- */
+
+/* Sets c->paused if an operator has paused the colony. */
+static trilha_status check_pause(trilha_consumer *c, trilha_error *err) {
+  bool paused = false;
+  trilha_status status = trilha_pause_read(c->store, c->options.colonia, &paused, err);
+  if (paused) atomic_store(&c->paused, true);
+  return status;
+}
 
 /* A consumer that keeps up has a page for each event, and the next event would wait for every look for requests. */
 static trilha_status between_pages(trilha_consumer *c, trilha_deadline *requests_at, trilha_deadline *recover_at,
@@ -119,9 +128,15 @@ static void note_scanned(trilha_consumer *c, const page *p) {
 
 static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
   trilha_deadline requests_at = trilha_deadline_in_ms(0), recover_at = requests_at;
+  trilha_deadline pause_at = trilha_deadline_in_ms(PAUSE_EVERY_MS);
   trilha_status status = trilha_consumer_read_positions(c, err);
   if (status == TRILHA_OK) status = trilha_consumer_begin_turn(c, err);
   while (status == TRILHA_OK && !trilha_consumer_must_end(c)) {
+    if (trilha_deadline_passed(pause_at)) {
+      pause_at = trilha_deadline_in_ms(PAUSE_EVERY_MS);
+      status = check_pause(c, err);
+      continue;
+    }
     status = between_pages(c, &requests_at, &recover_at, err);
     if (status == TRILHA_OK) status = read_page(c, p, err);
     if (status != TRILHA_OK) break;
@@ -146,6 +161,21 @@ static trilha_status declare(trilha_consumer *c, trilha_error *err) {
                                            c->options.because, soon(), err);
 }
 
+/* Returns when the colony is not paused, or the consumer is asked to stop. */
+static trilha_status wait_while_paused(trilha_consumer *c, trilha_error *err) {
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", c->options.colonia);
+  for (bool logged = false;; logged = true) {
+    atomic_store(&c->paused, false);
+    trilha_status status = check_pause(c, err);
+    if (status != TRILHA_OK || !atomic_load(&c->paused)) return status;
+    if (!logged)
+      trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.paused",
+                  "the colony is paused; this consumer waits until `trilha consumers resume`", &fields);
+    if (trilha_consumer_pause(c, PAUSE_EVERY_MS)) return TRILHA_OK;
+  }
+}
+
 /* OK with a lease, or OK without one when asked to stop (lease.token 0). */
 static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
   const trilha_delivery_operations *op = c->store->delivery;
@@ -156,8 +186,10 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
   while (!atomic_load(&c->stopping)) {
     char holder[128] = "";
     trilha_error own = {0};
-    trilha_status status = op->lease_acquire(c->store, &c->lease, c->types, c->options.type_count, c->options.lease_ms,
-                                             holder, soon(), &own);
+    trilha_status status = wait_while_paused(c, err);
+    if (status != TRILHA_OK || atomic_load(&c->stopping)) return status;
+    status = op->lease_acquire(c->store, &c->lease, c->types, c->options.type_count, c->options.lease_ms, holder,
+                               soon(), &own);
     if (status == TRILHA_OK) return declare(c, err);
     if (status != TRILHA_CONFLICT) return trilha_error_copy(err, &own) == TRILHA_OK ? status : own.status;
     trilha_fields fields = {0};
@@ -206,8 +238,10 @@ static bool renew(void *user) {
   int64_t lease_ms = c->options.lease_ms;
   trilha_status status = c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, long_running(&c->current),
                                                          trilha_deadline_in_ms(lease_ms / 3), &error);
+  /* A paused colony's lease is not renewed, but its token stays valid. */
+  if (status == TRILHA_CONFLICT && check_pause(c, NULL) != TRILHA_OK) return true;
   /* A store that does not answer is not a lost lease: the next cursor move tells. */
-  if (status == TRILHA_CONFLICT) {
+  if (status == TRILHA_CONFLICT && !atomic_load(&c->paused)) {
     atomic_store(&c->lost, true);
     say_lost(c, &error);
   }
@@ -264,7 +298,7 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
     status = stand_by(c, &own);
     if (status == TRILHA_OK && c->lease.token != 0) status = hold(c, &p, &own);
     if (status == TRILHA_OK) {
-      ended = c->options.once && !atomic_load(&c->lost);
+      ended = c->options.once && !atomic_load(&c->lost) && !atomic_load(&c->paused);
       continue;
     }
     ended = !passes_by_itself(&own);

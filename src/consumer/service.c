@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "consumer/consumer_internal.h"
+#include "consumer/operate.h"
 
 enum { LOOK_MS = 1000, LEASE_MS = 30000, RENEW_MS = 10000, STORE_MS = 10000 };
 
@@ -82,7 +83,7 @@ static trilha_status serve(trilha_service *s, watched *w, const trilha_text *typ
   trilha_reprocess_how how = {
       .colonia = trilha_text_of(w->colonia), .types = types, .type_count = type_count, .stop = &s->end};
   trilha_reprocessed done = {0};
-  status = trilha_reprocess_rows(&s->r, &how, &done, err);
+  status = trilha_reprocess_requested(&s->r, &w->lease, &how, &done, err);
   if (status != TRILHA_OK) return status;
   return op->request_settle(s->r.store, &w->lease, request, done.reprocessados, done.failed, soon(), err);
 }

@@ -6,9 +6,11 @@ outbox_rooms = [dep_base, dep_json, dep_schema, dep_store]
 lib_outbox = static_library('trilha_outbox',
   files(
     'breaker.c',
+    'browse.c',
     'moving.c',
     'operator.c',
     'outbox.c',
+    'pause.c',
     'service.c',
     'upkeep.c',
   ), import_schema,

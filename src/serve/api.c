@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "base/diagnostics.h"
-#include "serve/serve_internal.h"
+#include "serve/console_routes.h"
 
 typedef struct route {
   const char *path; /* '*' is one part, which may be empty */
@@ -23,6 +23,18 @@ static const route ROUTES[] = {
     {"/api/events/trace/*", "GET", TRILHA_ROUTE_TRACE, trilha_api_trace},
     {"/api/events/*", "GET", TRILHA_ROUTE_EVENT, trilha_api_event},
     {"/api/v1/event-types", "GET", TRILHA_ROUTE_TYPES, trilha_api_types},
+    {"/api/v1/me", "GET", TRILHA_ROUTE_ME, trilha_api_me},
+    {"/api/v1/gauges", "GET", TRILHA_ROUTE_GAUGES, trilha_api_gauges},
+    {"/api/v1/events", "GET", TRILHA_ROUTE_EVENTS_SEARCH, trilha_api_events_search},
+    {"/api/v1/handlers", "GET", TRILHA_ROUTE_HANDLERS, trilha_api_handlers},
+    {"/api/v1/audit-logs/search", "GET", TRILHA_ROUTE_AUDIT_SEARCH, trilha_api_audit_search},
+    {"/api/v1/dead-letters/search", "GET", TRILHA_ROUTE_LETTERS_SEARCH, trilha_api_letters_search},
+    {"/api/v1/dead-letters/groups", "GET", TRILHA_ROUTE_LETTER_GROUPS, trilha_api_letter_groups},
+    {"/api/v1/dead-letters/retry", "POST", TRILHA_ROUTE_LETTERS_RETRY, trilha_api_letters_retry},
+    {"/api/v1/dead-letters/*/retry", "POST", TRILHA_ROUTE_LETTER_RETRY, trilha_api_letter_retry},
+    {"/api/v1/consumers/*/pause", "POST", TRILHA_ROUTE_CONSUMER_PAUSE, trilha_api_consumer_pause},
+    {"/api/v1/consumers/*/resume", "POST", TRILHA_ROUTE_CONSUMER_RESUME, trilha_api_consumer_resume},
+    {"/api/v1/consumers/*/cursor", "POST", TRILHA_ROUTE_CONSUMER_CURSOR, trilha_api_consumer_cursor},
     {"/api/v1/dead-letters", "GET", TRILHA_ROUTE_LETTERS, trilha_api_letters},
     {"/api/v1/dead-letters/*", "GET", TRILHA_ROUTE_LETTER, trilha_api_letter},
     {"/api/v1/dead-letter-stats", "GET", TRILHA_ROUTE_LETTER_STATS, trilha_api_letter_stats},
@@ -41,6 +53,18 @@ static const route ROUTES[] = {
     {OUTBOX "/workers/*/drain", "POST", TRILHA_ROUTE_OUTBOX_DRAIN, trilha_api_outbox_drain},
     {OUTBOX "/breakers", "GET", TRILHA_ROUTE_OUTBOX_BREAKERS, trilha_api_outbox_breakers},
     {OUTBOX "/probe", "POST", TRILHA_ROUTE_OUTBOX_PROBE, trilha_api_outbox_probe},
+    {OUTBOX "/gauges", "GET", TRILHA_ROUTE_OUTBOX_GAUGES, trilha_api_outbox_gauges},
+    {OUTBOX "/routes", "GET", TRILHA_ROUTE_OUTBOX_ROUTES, trilha_api_outbox_routes},
+    {OUTBOX "/destinations", "GET", TRILHA_ROUTE_OUTBOX_DESTINATIONS, trilha_api_outbox_destinations},
+    {OUTBOX "/destinations/*/pause", "POST", TRILHA_ROUTE_OUTBOX_PAUSE, trilha_api_outbox_pause},
+    {OUTBOX "/destinations/*/resume", "POST", TRILHA_ROUTE_OUTBOX_RESUME, trilha_api_outbox_resume},
+    {OUTBOX "/blocked", "GET", TRILHA_ROUTE_OUTBOX_BLOCKED, trilha_api_outbox_blocked},
+    {OUTBOX "/lane", "GET", TRILHA_ROUTE_OUTBOX_LANE, trilha_api_outbox_lane},
+    {OUTBOX "/tenants", "GET", TRILHA_ROUTE_OUTBOX_TENANTS, trilha_api_outbox_tenants},
+    {OUTBOX "/operations", "GET", TRILHA_ROUTE_OUTBOX_OPERATIONS, trilha_api_outbox_operations},
+    {OUTBOX "/messages", "GET", TRILHA_ROUTE_OUTBOX_MESSAGES, trilha_api_outbox_messages},
+    {MESSAGE "/attempts", "GET", TRILHA_ROUTE_OUTBOX_ATTEMPTS, trilha_api_outbox_attempts},
+    {MESSAGE "/operations", "GET", TRILHA_ROUTE_OUTBOX_MESSAGE_OPERATIONS, trilha_api_outbox_message_operations},
     {MESSAGE, "GET", TRILHA_ROUTE_OUTBOX_MESSAGE, trilha_api_outbox_message},
     {MESSAGE "/revisions", "GET", TRILHA_ROUTE_OUTBOX_REVISIONS, trilha_api_outbox_revisions},
     {MESSAGE "/receipts", "GET", TRILHA_ROUTE_OUTBOX_RECEIPTS, trilha_api_outbox_receipts},
@@ -108,7 +132,7 @@ bool trilha_operands_decode(trilha_text operands[TRILHA_OPERANDS_MAX], trilha_bu
  * are asked by tenant (ruling R36). The routes of outboxes judge for themselves. */
 static bool concerns_all_tenants(const route *r) {
   static const char outboxes[] = "/api/v1/outbox/";
-  return r->route != TRILHA_ROUTE_TYPES && r->route != TRILHA_ROUTE_ERROR_CODES &&
+  return r->route != TRILHA_ROUTE_TYPES && r->route != TRILHA_ROUTE_ME && r->route != TRILHA_ROUTE_ERROR_CODES &&
          strncmp(r->path, outboxes, sizeof outboxes - 1) != 0;
 }
 
@@ -122,6 +146,8 @@ static trilha_route run(trilha_call *call) {
   }
   if (!takes(r, call->request->method))
     answer_405(call, r);
+  else if (call->caller.identity.read_only && strcmp(r->method, "GET") != 0)
+    trilha_answer_problem(call->answer, 403, NULL, NULL);
   else if (!trilha_operands_decode(call->operands, &memory))
     trilha_answer_problem(call->answer, 400, "PATH_INVALID", "the path is not percent-encoded UTF-8");
   else if (!concerns_all_tenants(r) || trilha_api_all_tenants(call))

@@ -46,6 +46,8 @@ static void take_token_rules(const trilha_config *config, trilha_gate_rules *rul
   rules->role = copy_of(config, TRILHA_SETTING_ACCESS_ROLE);
   rules->sources_role = copy_of(config, TRILHA_SETTING_ACCESS_SOURCES_ROLE);
   rules->tenant_claim = copy_of(config, TRILHA_SETTING_ACCESS_TENANT_CLAIM);
+  rules->viewer_role = copy_of(config, TRILHA_SETTING_ACCESS_VIEWER_ROLE);
+  rules->token.viewer_role = trilha_text_of(rules->viewer_role);
   rules->token.issuer = trilha_text_of(rules->issuer);
   rules->token.audience = trilha_text_of(rules->audience);
   rules->token.role_claim = trilha_text_of(rules->role_claim);
@@ -91,9 +93,11 @@ trilha_status trilha_gate_rules_new(const trilha_config *config, trilha_gate_rul
   if (status == TRILHA_OK) status = check_keys_fit(config, rules, err);
   bool configured_issuer = trilha_config_text(config, TRILHA_SETTING_ACCESS_ISSUER).data != NULL;
   bool configured_tenants = trilha_config_text(config, TRILHA_SETTING_ACCESS_TENANT_CLAIM).data != NULL;
+  bool configured_viewers = trilha_config_text(config, TRILHA_SETTING_ACCESS_VIEWER_ROLE).data != NULL;
   if (status == TRILHA_OK &&
-      (rules->audience == NULL || rules->role_claim == NULL || rules->role == NULL || rules->sources_role == NULL ||
-       (configured_issuer && rules->issuer == NULL) || (configured_tenants && rules->tenant_claim == NULL)))
+      ((configured_viewers && rules->viewer_role == NULL) || rules->audience == NULL || rules->role_claim == NULL ||
+       rules->role == NULL || rules->sources_role == NULL || (configured_issuer && rules->issuer == NULL) ||
+       (configured_tenants && rules->tenant_claim == NULL)))
     status = trilha_error_no_memory(err);
   if (status == TRILHA_OK)
     *ret_rules = rules;
@@ -114,6 +118,7 @@ void trilha_gate_rules_free(trilha_gate_rules *rules) {
   free(rules->role_claim);
   free(rules->sources_role);
   free(rules->tenant_claim);
+  free(rules->viewer_role);
   free(rules->role);
   free(rules);
 }

@@ -42,7 +42,31 @@ const char *trilha_route_name(trilha_route route) {
                                                         "outbox-retry",
                                                         "outbox-discard",
                                                         "outbox-correct",
-                                                        "outbox-callback"};
+                                                        "outbox-callback",
+                                                        "me",
+                                                        "gauges",
+                                                        "events-search",
+                                                        "handlers",
+                                                        "audit-search",
+                                                        "dead-letters-search",
+                                                        "dead-letter-groups",
+                                                        "dead-letters-retry",
+                                                        "dead-letter-retry",
+                                                        "consumer-pause",
+                                                        "consumer-resume",
+                                                        "consumer-cursor",
+                                                        "outbox-gauges",
+                                                        "outbox-routes",
+                                                        "outbox-destinations",
+                                                        "outbox-pause",
+                                                        "outbox-resume",
+                                                        "outbox-blocked",
+                                                        "outbox-lane",
+                                                        "outbox-tenants",
+                                                        "outbox-operations",
+                                                        "outbox-messages",
+                                                        "outbox-attempts",
+                                                        "outbox-message-operations"};
   return names[route];
 }
 
@@ -53,6 +77,14 @@ void trilha_count_answer(trilha_counters *counters, trilha_route route, unsigned
   atomic_fetch_add(&counters->answers[route][at], 1);
   atomic_fetch_add(&counters->buckets[route][bucket], 1);
   atomic_fetch_add(&counters->sum_us[route], (uint64_t)took_us);
+}
+
+int64_t trilha_count_from(trilha_counters *counters, unsigned status) {
+  uint64_t sum = 0;
+  for (size_t route = 0; route < TRILHA_ROUTE_COUNT; route++)
+    for (size_t i = 0; i < TRILHA_SERVE_STATUSES; i++)
+      if (STATUSES[i] >= status) sum += atomic_load(&counters->answers[route][i]);
+  return (int64_t)sum;
 }
 
 void trilha_metrics_head(trilha_buffer *out, const char *name, const char *type, const char *help) {

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "json/json.h"
 #include "serve/serve_internal.h"
+#include "view/object.h"
 
 enum { LOOK_MS = 5000, STALE_MS = 60000, REST = 20, GAUGES_MAX = 2000, LOOKS_AWAY = 3 };
 
@@ -31,6 +32,7 @@ typedef struct watched {
   int64_t looked_ns; /* 0: never yet */
   int failed_looks;  /* one after the other, up to LOOKS_AWAY */
   char code[TRILHA_ERROR_CODE_MAX];
+  trilha_history history;
 } watched;
 
 struct trilha_outboxes {
@@ -82,6 +84,17 @@ static trilha_status look_at(watched *w, look *l, trilha_error *err) {
   return status == TRILHA_OK ? trilha_outbox_gauges(w->outbox, keep, l, err) : status;
 }
 
+static void add_to_history(watched *w) {
+  static const char *const plotted[] = {
+      "backlog",         "head_age_us", "ready",       "waiting",      "held",    "leased",
+      "expired",         "dead",        "behind_dead", "breaker_open", "workers", "workers_silent",
+      "inbox_conflicts", "sent",        "failed",      "dead_letters"};
+  if (!trilha_history_begin(&w->history) || !w->up) return;
+  for (const gauge *g = w->last.gauges; g < w->last.gauges + w->last.count; g++)
+    for (size_t i = 0; i < sizeof plotted / sizeof plotted[0]; i++)
+      if (strcmp(g->name, plotted[i]) == 0) trilha_history_set(&w->history, plotted[i], g->label, g->value);
+}
+
 static void look_once(trilha_outboxes *all, watched *w) {
   look fresh = {0};
   trilha_error error = {0};
@@ -94,6 +107,7 @@ static void look_once(trilha_outboxes *all, watched *w) {
   memcpy(w->code, error.code, sizeof w->code);
   look old = w->last;
   w->last = fresh;
+  add_to_history(w);
   pthread_mutex_unlock(&all->mutex);
   look_free(&old);
 }
@@ -169,6 +183,7 @@ static void free_sources(trilha_outboxes *all) {
     watched *w = &all->sources[i];
     trilha_outbox_close(w->outbox);
     look_free(&w->last);
+    trilha_history_done(&w->history);
     free(w->name);
     free(w->url);
     free(w->schema);
@@ -378,6 +393,22 @@ static void write_source(const watched *w, trilha_buffer *out) {
     trilha_buffer_add_format(out, ",\"value\":%lld}", (long long)g->value);
   }
   trilha_buffer_add_string(out, "]}");
+}
+
+bool trilha_outboxes_write_history(trilha_outboxes *all, trilha_text name, size_t points, trilha_buffer *out) {
+  const watched *w = NULL;
+  pthread_mutex_lock(&all->mutex);
+  for (size_t i = 0; i < all->count; i++)
+    if (trilha_text_is(name, all->sources[i].name)) w = &all->sources[i];
+  if (w != NULL) {
+    trilha_view_open(out);
+    trilha_view_bool(out, "up", is_up(w));
+    trilha_view_string(out, "error", w->up || w->code[0] == '\0' ? NULL : w->code);
+    trilha_history_write(&w->history, points, out);
+    trilha_view_close(out);
+  }
+  pthread_mutex_unlock(&all->mutex);
+  return w != NULL;
 }
 
 void trilha_outboxes_write_status(trilha_outboxes *all, trilha_buffer *out) {

@@ -51,6 +51,22 @@ static void keep(trilha_sample *sample, look *l) {
   l->consumers = old;
 }
 
+/* A colony's lag is that of its slowest cursor. */
+static void add_to_history(trilha_sample *sample) {
+  trilha_history *history = &sample->history;
+  if (!trilha_history_begin(history) || !sample->up) return;
+  trilha_history_set(history, "last_sequence", NULL, sample->last_sequence);
+  trilha_history_set(history, "dead_letters", NULL, sample->pending_total);
+  for (size_t i = 0; i < sample->colony_count; i++)
+    trilha_history_set(history, "dead_letters", sample->colonies[i].name, sample->colonies[i].pending);
+  for (size_t i = 0; i < sample->consumers->count; i++) {
+    const trilha_consumer_state *state = &sample->consumers->items[i];
+    if (state->lag_events < 0) continue;
+    trilha_history_set(history, "lag_events", state->colonia, state->lag_events);
+    trilha_history_set(history, "lag_seconds", state->colonia, state->lag_seconds);
+  }
+}
+
 /* --- the trail (field report G7) ---------------------------------------------------------------------------------- */
 
 /* The last one is what a commit that the disk did not take looks like where nobody can tell how far it came. */
@@ -113,6 +129,7 @@ static void look_once(trilha_sample *sample) {
   sample->looked_ns = trilha_clock_monotonic_ns();
   memcpy(sample->code, error.code, sizeof sample->code);
   if (sample->up) keep(sample, &l);
+  add_to_history(sample);
   pthread_mutex_unlock(&sample->mutex);
   trilha_dead_letter_statistics_free(l.letters);
   trilha_consumer_states_free(l.consumers);
@@ -163,6 +180,7 @@ void trilha_sample_stop(trilha_sample *sample) {
   if (sample->runs) pthread_join(sample->thread, NULL);
   for (size_t i = 0; i < sample->colony_count; i++) free(sample->colonies[i].name);
   free(sample->colonies);
+  trilha_history_done(&sample->history);
   trilha_consumer_states_free(sample->consumers);
   pthread_cond_destroy(&sample->ended_changed);
   pthread_mutex_destroy(&sample->mutex);

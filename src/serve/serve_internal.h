@@ -9,6 +9,7 @@
 #include "access/token.h"
 #include "http/http.h"
 #include "json/json.h"
+#include "serve/history.h"
 #include "serve/jwks.h"
 #include "serve/restore.h"
 #include "serve/serve.h"
@@ -27,7 +28,7 @@ typedef struct trilha_gate_rules {
   trilha_keys *keys;
   trilha_callbacks *callbacks;
   trilha_token_rules token; /* its texts are below */
-  char *issuer, *audience, *role_claim, *role, *sources_role, *tenant_claim;
+  char *issuer, *audience, *role_claim, *role, *sources_role, *viewer_role, *tenant_claim;
 } trilha_gate_rules;
 
 typedef struct trilha_gate {
@@ -102,6 +103,7 @@ typedef struct trilha_sample {
   trilha_sample_colony *colonies; /* every one that was ever seen: 0 once drained */
   size_t colony_count;
   trilha_consumer_states *consumers; /* NULL: none */
+  trilha_history history;
   pthread_t thread;
   bool runs;
   trilha *handle;
@@ -140,6 +142,8 @@ typedef struct trilha_outboxes_standing {
 /* Any thread; NULL: none is registered. */
 trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *outboxes);
 void trilha_outboxes_write_metrics(trilha_outboxes *outboxes, trilha_buffer *out);
+/* Writes an object with the source's newest samples. False: no source has this name. */
+bool trilha_outboxes_write_history(trilha_outboxes *outboxes, trilha_text name, size_t points, trilha_buffer *out);
 /* The member "outboxes" of /statusz, with a comma before it. */
 void trilha_outboxes_write_status(trilha_outboxes *outboxes, trilha_buffer *out);
 
@@ -213,6 +217,30 @@ typedef enum trilha_route {
   TRILHA_ROUTE_OUTBOX_DISCARD,
   TRILHA_ROUTE_OUTBOX_CORRECT,
   TRILHA_ROUTE_OUTBOX_CALLBACK,
+  TRILHA_ROUTE_ME,
+  TRILHA_ROUTE_GAUGES,
+  TRILHA_ROUTE_EVENTS_SEARCH,
+  TRILHA_ROUTE_HANDLERS,
+  TRILHA_ROUTE_AUDIT_SEARCH,
+  TRILHA_ROUTE_LETTERS_SEARCH,
+  TRILHA_ROUTE_LETTER_GROUPS,
+  TRILHA_ROUTE_LETTERS_RETRY,
+  TRILHA_ROUTE_LETTER_RETRY,
+  TRILHA_ROUTE_CONSUMER_PAUSE,
+  TRILHA_ROUTE_CONSUMER_RESUME,
+  TRILHA_ROUTE_CONSUMER_CURSOR,
+  TRILHA_ROUTE_OUTBOX_GAUGES,
+  TRILHA_ROUTE_OUTBOX_ROUTES,
+  TRILHA_ROUTE_OUTBOX_DESTINATIONS,
+  TRILHA_ROUTE_OUTBOX_PAUSE,
+  TRILHA_ROUTE_OUTBOX_RESUME,
+  TRILHA_ROUTE_OUTBOX_BLOCKED,
+  TRILHA_ROUTE_OUTBOX_LANE,
+  TRILHA_ROUTE_OUTBOX_TENANTS,
+  TRILHA_ROUTE_OUTBOX_OPERATIONS,
+  TRILHA_ROUTE_OUTBOX_MESSAGES,
+  TRILHA_ROUTE_OUTBOX_ATTEMPTS,
+  TRILHA_ROUTE_OUTBOX_MESSAGE_OPERATIONS,
   TRILHA_ROUTE_COUNT
 } trilha_route;
 const char *trilha_route_name(trilha_route route);
@@ -225,6 +253,8 @@ typedef struct trilha_counters {
   atomic_uint_fast64_t refusals[TRILHA_REFUSAL_COUNT];
 } trilha_counters;
 void trilha_count_answer(trilha_counters *counters, trilha_route route, unsigned status, int64_t took_us);
+/* Answers so far whose status was at least this one. */
+int64_t trilha_count_from(trilha_counters *counters, unsigned status);
 
 struct trilha_serve {
   trilha *handle;

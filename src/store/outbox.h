@@ -209,7 +209,8 @@ typedef struct trilha_outbox_import_step {
 
 typedef struct trilha_outbox_operations {
   const struct trilha_restore_operations *restore;
-  bool texts_are_utf8; /* the database refuses others, so nobody has to look */
+  const struct trilha_operator_operations *statements; /* store/operator.h */
+  bool texts_are_utf8;                                 /* the database refuses others, so nobody has to look */
   void (*close)(trilha_outbox_store *store);
   trilha_status (*install)(trilha_outbox_store *store, bool dry_run, trilha_migration_report report, void *user,
                            trilha_error *err);

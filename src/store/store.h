@@ -111,6 +111,7 @@ struct trilha_restore_operations; /* store/restore.h */
 
 typedef struct trilha_store_operations {
   const struct trilha_restore_operations *restore;
+  const struct trilha_operator_operations *statements; /* store/operator.h */
   void (*close)(trilha_store *store);
 
   /* Appends rows in their order in one transaction under the log's lock (architecture.md, invariants 2 and 3): lock as

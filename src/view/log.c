@@ -29,6 +29,11 @@ void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state
   trilha_view_string(out, "holder", state->holder);
   trilha_view_string(out, "updated_at", state->updated_at);
   if (details->needs_repair) trilha_view_sequence(out, "resume_after", details->resume_after);
+  if (details->paused_at != NULL) {
+    trilha_view_string(out, "paused_at", details->paused_at);
+    trilha_view_string(out, "paused_by", details->paused_by);
+    trilha_view_string(out, "pause_reason", details->pause_reason);
+  }
   if (details->running_sequence == 0) return;
   trilha_view_sequence(out, "running_sequence", details->running_sequence);
   trilha_view_number(out, "running_seconds", details->running_seconds);

@@ -50,6 +50,8 @@ def good_value(chance, name, schema, event_id):
              "correlacaoId": [CORRELATION], "eventId": [event_id, CORRELATION], "event_id": [event_id],
              "action": ["trilha.event-type.registered", "x"], "entity": ["event-type"], "entity_id": ["a"], "from": ["2026-01-01"],
              "source": ["billing", "nowhere"], "messageId": [event_id, CORRELATION], "message_id": [event_id], "worker": ["host:1:x"],
+             "aggregate_type": ["invoice"], "aggregate_key": ["1"], "message_type": ["invoice.issued"], "correlation_id": [CORRELATION],
+             "id_prefix": ["01"], "error": ["x"], "user": ["x"],
              "destination": ["erp", "shop"], "tenant": ["acme"], "code": ["EXEC_REFUSED"], "consumer": ["stock"], "to": ["2099-01-01T00:00:00Z"],
              "apos": ["7", f"1767225600000000:{CORRELATION}:4:acmestock"], "timestamp_inicio": ["2026-06-15T10:00:02Z"], "timestamp_fim": ["2026-06-15T10:00:05-03:00"]}
     return chance.choice(known[name])
@@ -64,7 +66,7 @@ def generated(chance, api, path, operation, event_id):
         encoded = value if value.startswith("%") else urllib.parse.quote(value, safe="")
         if parameter["in"] == "path":
             path = path.replace("{" + parameter["name"] + "}", encoded)
-        elif chance.random() < 0.4:
+        elif parameter.get("required") or chance.random() < 0.4:
             query.append(parameter["name"] + "=" + encoded)
     if chance.random() < 0.05:
         query.append(chance.choice(["unknown=1", "&&", "=", "limite=1&limite=1"]))
@@ -76,6 +78,7 @@ def bodies(chance, api, operation, event_id):
     schema = resolved(api, operation["requestBody"]["content"]["application/json"]["schema"])
     known = {"colonia": ["D-4", "x" * 100], "destination": ["erp", "shop"], "reason": ["because", "por quê"], "tenant": ["acme"], "code": ["EXEC_REFUSED"],
              "before": ["2099-01-01T00:00:00Z"], "stated_at": ["2026-06-15T10:00:05-03:00"], "note": ["x"], "operation_id": ["op-7"],
+             "tipo": ["pedido.criado"], "after": ["start", "3"], "error": ["x"],
              "reconciliation": ["they know it"], "message_id": [event_id, CORRELATION], "payload": ['{"a":1}', '{"b": "é"}']}
 
     def value(name, rule):

@@ -18,7 +18,8 @@ OUTBOX = ("--schema", "billing")
 CORRELATION = "a8767a61-82e6-4978-b826-563ee88b6727"
 ACCEPTED = "01a22b42-62b6-70d6-925b-e4ab243a1dc6"
 TRAILS = ("core.audit_log", "billing.outbox_operation", "billing.outbox_upkeep", "billing.outbox_service_change", "billing.outbox_restore_step")
-VIEWED = {"lanes": "trilha.outbox-lane.viewed", "inbox": "trilha.inbox-message.viewed", "inbox/conflicts": "trilha.inbox-conflict.viewed"}
+VIEWED = {"lanes": "trilha.outbox-lane.viewed", "inbox": "trilha.inbox-message.viewed", "inbox/conflicts": "trilha.inbox-conflict.viewed",
+          "messages": "trilha.outbox-message.viewed"}
 # That somebody works here, which is no action of an operator's: workers, how far an import is, a consumer's lease, what it promises and the place for its
 # cursors.
 PRESENCE = ("billing.outbox_worker", "billing.outbox_import", "core.consumer_lease", "core.handler_guarantee", "core.colony_schema", "core.fencing")
@@ -152,6 +153,8 @@ def outbox_actions(scene):
     yield "trilha.outbox-message.retried", command(scene, "outbox", "retry", *at)
     scene.verb("worker", "run", "--destination", "erp", "--once", "--exec", "sh", "-c", "exit 65")
     yield "trilha.outbox-message.discarded", command(scene, "outbox", "discard", *at, "--reconciliation", "erp does not know it")
+    yield "trilha.outbox-destination.paused", command(scene, "outbox", "pause", *at[1:])
+    yield "trilha.outbox-destination.resumed", command(scene, "outbox", "resume", *at[1:])
     scene.say("43")
     scene.verb("worker", "run", "--destination", "erp", "--once", "--stdout")
     yield "trilha.outbox-message.purged", command(scene, "purge", "run", "--messages", "0s", "--restore", "0s", *REASON, *OUTBOX)
@@ -201,6 +204,8 @@ def delivery_actions(scene):
     scene.server.until(lambda: attempt() and parsed(scene.run("dlq", "list", "--json").out)[0]["status"] == "failed_permanent")
     letter = parsed(scene.run("dlq", "list", "--json").out)[0]
     yield "trilha.dead-letter.retried", command(scene, "dlq", "retry", letter["id"], *REASON)
+    yield "trilha.consumer.paused", command(scene, "consumers", "pause", "--colony", "D-4", *REASON)
+    yield "trilha.consumer.resumed", command(scene, "consumers", "resume", "--colony", "D-4", *REASON)
     yield "trilha.consumer.repositioned", command(scene, "consumers", "repair", "--colony", "D-4", "--type", "pedido.criado", "--after", "start", *REASON)
 
 

@@ -74,9 +74,21 @@ UPDATE {{p}}outbox_lane SET state = ?4, attempts = CASE WHEN head_sequence = ?5 
     failed_us = CASE WHEN ?10 IS NOT NULL THEN ?10 WHEN ?8 IS NULL AND head_sequence = ?5 THEN failed_us END
 WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';
 
+-- name: attempt_add
+-- ?1 destination, ?2 aggregate, ?3 head, ?4 token, ?5 now_us, ?6 code, ?7 text. Run before the lane changes. Without ?4 to ?7 it records an expired lease, if
+-- the lane has one. Indexes: the primary keys.
+INSERT INTO {{p}}outbox_attempt (aggregate_id, aggregate_sequence, destination, attempt, at_us, worker, error_code, error_text)
+SELECT ?2, m.aggregate_sequence, ?1, (SELECT coalesce(max(a.attempt), 0) + 1 FROM {{p}}outbox_attempt a
+        WHERE a.aggregate_id = ?2 AND a.aggregate_sequence = m.aggregate_sequence AND a.destination = ?1),
+    coalesce(?5, l.due_us), l.lease_owner, CASE WHEN ?4 IS NULL THEN 'LEASE_EXPIRED' ELSE ?6 END, ?7
+FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message m
+WHERE l.destination = ?1 AND l.aggregate_id = ?2 AND l.state = 'L' AND (?4 IS NULL OR l.lease_token = ?4)
+    AND m.aggregate_id = ?2 AND m.aggregate_sequence >= ?3 AND (m.destinations >> ?1) & 1 = 1
+ORDER BY m.aggregate_sequence LIMIT 1;
+
 -- name: gate
--- ?1 destination. Whether dispatch is held, whether the destination is failing, and when its next probe is due.
-SELECT s.dispatch_held, b.failing_since_us IS NOT NULL, b.probe_us
+-- ?1 destination. Whether dispatch is held or the destination paused, whether the destination is failing, and when its next probe is due.
+SELECT s.dispatch_held OR ?1 IN (SELECT p.destination FROM {{p}}outbox_pause p), b.failing_since_us IS NOT NULL, b.probe_us
 FROM {{p}}outbox_state s LEFT JOIN {{p}}outbox_breaker b ON b.destination = ?1 WHERE s.id = 1;
 
 -- name: probe_taken

@@ -115,6 +115,8 @@ static trilha_cli_words state_words(const char *state) {
                {"catching-up", {SAY_STATE_CATCHING_UP}},
                {"behind", {SAY_STATE_BEHIND}},
                {"stopped", {SAY_STATE_STOPPED}},
+               {"pausing", {"pausing", "pausando"}},
+               {"paused", {"paused", "pausado"}},
                {"cursor-lost", {SAY_STATE_LOST}},
                {"cursor-ahead", {SAY_STATE_AHEAD}},
                {"cursor-diverged", {SAY_STATE_DIVERGED}},

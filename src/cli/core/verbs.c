@@ -85,6 +85,9 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(events_tail) \
   X(consume) \
   X(consumers_list) \
+  X(consumers_pause) \
+  X(consumers_resume) \
+  X(consumers_move) \
   X(consumers_repair) \
   X(dlq_stats) \
   X(dlq_list) \
@@ -107,6 +110,8 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(outbox_lanes) \
   X(outbox_breakers) \
   X(outbox_probe) \
+  X(outbox_pause) \
+  X(outbox_resume) \
   X(outbox_guarantees) \
   X(guarantees) \
   X(outbox_show) \

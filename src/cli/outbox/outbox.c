@@ -8,6 +8,7 @@
 #include "cli/core/record.h"
 #include "cli/core/sqlite_warning.h"
 #include "cli/log/scripts.h"
+#include "cli/outbox/attempts.h"
 #include "cli/outbox/lanes_table.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
@@ -247,22 +248,26 @@ typedef struct lane_rows {
   trilha_cli_rows rows;
   trilha_cli_table *narrow; /* NULL: the rows have all columns */
   int64_t last;
-  bool path, gone, open, route, restore, other;
+  bool path, gone, open, route, restore, paused, other;
 } lane_rows;
 
 static void note_hold(lane_rows *l, trilha_text held) {
   if (held.data == NULL) return;
-  bool *seen = trilha_text_is(held, "PATH_HELD")       ? &l->path
-               : trilha_text_is(held, "ENDPOINT_GONE") ? &l->gone
-               : trilha_text_is(held, "BREAKER_OPEN")  ? &l->open
-               : trilha_text_is(held, "ROUTE_REMOVED") ? &l->route
-               : trilha_text_is(held, "DISPATCH_HELD") ? &l->restore
-                                                       : &l->other;
+  bool *seen = trilha_text_is(held, "PATH_HELD")            ? &l->path
+               : trilha_text_is(held, "ENDPOINT_GONE")      ? &l->gone
+               : trilha_text_is(held, "BREAKER_OPEN")       ? &l->open
+               : trilha_text_is(held, "ROUTE_REMOVED")      ? &l->route
+               : trilha_text_is(held, "DISPATCH_HELD")      ? &l->restore
+               : trilha_text_is(held, "DESTINATION_PAUSED") ? &l->paused
+                                                            : &l->other;
   *seen = true;
 }
 
 /* Why held lanes are, and what ends it. */
 static void tell_holds(trilha_cli *cli, trilha_outbox *outbox, const lane_rows *l) {
+  if (l->paused)
+    trilha_cli_hint(cli, "an operator paused the destination: `trilha outbox resume` ends that",
+                    "um operador pausou o destino: `trilha outbox resume` encerra a pausa");
   if (l->path) trilha_cli_hint(cli, SAY_HELD_PATH);
   if (l->gone) trilha_cli_hint(cli, SAY_HELD_GONE);
   if (l->open) trilha_cli_hint(cli, SAY_HELD_OPEN);
@@ -472,7 +477,9 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   if (trilha_cli_has(args, "reveal")) return reveal(cli, args, outbox, error);
   if (trilha_cli_has(args, "revisions")) return trilha_outbox_revisions(outbox, id, put_revision, cli, error);
   if (trilha_cli_has(args, "receipts")) return trilha_outbox_receipts(outbox, id, put_receipt, cli, error);
-  return trilha_outbox_message(outbox, id, put_entry, &s, error);
+  if (trilha_cli_has(args, "attempts")) return trilha_cli_put_attempts(cli, outbox, id, false, error);
+  trilha_status status = trilha_outbox_message(outbox, id, put_entry, &s, error);
+  return status != TRILHA_OK || cli->json ? status : trilha_cli_put_attempts(cli, outbox, id, true, error);
 }
 
 static int trilha_cli_run_outbox_show(trilha_cli *cli, const trilha_cli_args *args) {
@@ -612,6 +619,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_lanes =
 
 static const trilha_cli_option outbox_show_options[] = {
     SCHEMA,
+    {"attempts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list only its failed attempts", "listar só as tentativas que falharam"}},
     {"revisions", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its revisions, with user, reason and changed locations", "suas revisões, com quem, por quê e diff"}},
     {"receipts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"what destinations say about it", "o que os destinos dizem sobre ela"}},
     {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL,
@@ -624,7 +632,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_show =
   {.noun = "outbox",
    .name = "show",
    .summary = {"one message and its status for each destination", "uma mensagem e seu estado em cada destino"},
-   .explains = {"Shows a message and its status for each destination. Of the payload, only the size and SHA-256 are shown.",
+   .explains = {"Shows a message, its status for each destination and its failed attempts. Of the payload, only the size and SHA-256 are shown.",
                 "Mostra tudo menos o payload, que é dado do próprio produtor: dele, tamanho e SHA-256."},
    .operands = "MESSAGE-ID",
    .operand_kind = TRILHA_CLI_TEXT,

@@ -28,6 +28,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261225040000_cursor_anchors.sql',
     '../../../sql/postgres/migrations/20261225100000_delivery_confirm.sql',
     '../../../sql/postgres/migrations/20261225100100_cursor_step.sql',
+    '../../../sql/postgres/migrations/20261225110000_consumer_pause.sql',
     '../../../sql/postgres/migrations/20261225120000_event_log_sealed.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -76,6 +77,9 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261225030050_outbox_sequence_guards.sql',
     '../../../sql/postgres/outbox/20261225030100_outbox_restore.sql',
     '../../../sql/postgres/outbox/20261225080000_outbox_import_booleans.sql',
+    '../../../sql/postgres/outbox/20261225110000_outbox_attempts.sql',
+    '../../../sql/postgres/outbox/20261225110100_outbox_pause.sql',
+    '../../../sql/postgres/outbox/20261225110200_outbox_browse.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -86,6 +90,10 @@ postgres_inspect_queries = custom_target('postgres_inspect_queries', output : ['
 postgres_restore_queries = custom_target('postgres_restore_queries', output : ['postgres_restore_queries.c', 'postgres_restore_queries.h'],
   input : files('../../../sql/postgres/queries/restore.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_restore', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
+postgres_operator_queries = custom_target('postgres_operator_queries', output : ['postgres_operator_queries.c', 'postgres_operator_queries.h'],
+  input : files('../../../sql/postgres/queries/operator.sql'),
+  command : [tool_embed_sql, 'queries', 'postgres_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_unit_queries = custom_target('postgres_unit_queries', output : ['postgres_unit_queries.c', 'postgres_unit_queries.h'],
   input : files('../../../sql/postgres/unit_of_work/queries.sql'),
@@ -139,6 +147,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
     'result.c',
     'search.c',
     'signals.c',
+    'statements.c',
     'target.c',
     'unit_of_work.c',
     'unit_verdict.c',
@@ -151,6 +160,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
   postgres_install_queries, postgres_rights,
   postgres_inspect_queries,
   postgres_restore_queries,
+  postgres_operator_queries,
   include_directories : [include_public, include_rooms, include_directories('.')],
   dependencies : [dep_base, dep_store, dep_late, dep_late_pq, dep_threads])
 dep_store_postgres = declare_dependency(link_with : lib_store_postgres, include_directories : [include_public, include_rooms],

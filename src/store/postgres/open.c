@@ -7,6 +7,7 @@
 #include "delivery.h"
 #include "postgres_internal.h"
 #include "store/postgres/restore.h"
+#include "store/postgres/statements.h"
 
 static void close_store(trilha_store *store) {
   if (store == NULL) return;
@@ -47,6 +48,7 @@ static const trilha_store_operations operations = {
     .audit_insert = trilha_pg_audit_insert,
     .audit_list = trilha_pg_audit_list,
     .restore = &trilha_postgres_restore,
+    .statements = &trilha_postgres_statements,
     .migrate = trilha_pg_migrate,
     .kind = kind,
     .display_url = display_url,

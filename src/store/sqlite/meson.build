@@ -34,6 +34,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261225030000_sequence_guards.sql',
     '../../../sql/sqlite/migrations/20261225030100_restore.sql',
     '../../../sql/sqlite/migrations/20261225040000_cursor_anchors.sql',
+    '../../../sql/sqlite/migrations/20261225110000_consumer_pause.sql',
     '../../../sql/sqlite/migrations/20261225120000_event_log_sealed.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -72,6 +73,8 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261225020200_outbox_breaker.sql',
     '../../../sql/sqlite/outbox/20261225030000_inbox_purge_marks.sql',
     '../../../sql/sqlite/outbox/20261225030100_outbox_restore.sql',
+    '../../../sql/sqlite/outbox/20261225110000_outbox_attempts.sql',
+    '../../../sql/sqlite/outbox/20261225110100_outbox_pause.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -82,6 +85,10 @@ sqlite_inspect_queries = custom_target('sqlite_inspect_queries', output : ['sqli
 sqlite_restore_queries = custom_target('sqlite_restore_queries', output : ['sqlite_restore_queries.c', 'sqlite_restore_queries.h'],
   input : files('../../../sql/sqlite/queries/restore.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_restore', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
+sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
+  input : files('../../../sql/sqlite/queries/operator.sql'),
+  command : [tool_embed_sql, 'queries', 'sqlite_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_unit_queries = custom_target('sqlite_unit_queries', output : ['sqlite_unit_queries.c', 'sqlite_unit_queries.h'],
   input : files('../../../sql/sqlite/unit_of_work/queries.sql'),
@@ -125,6 +132,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
     'restore.c',
     'row.c',
     'statement.c',
+    'statements.c',
     'transaction.c',
     'unit_of_work.c',
     'url.c',
@@ -140,6 +148,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
   sqlite_queries, sqlite_colony, sqlite_migrations, sqlite_outbox_queries, sqlite_import_queries, sqlite_outbox_migrations, sqlite_unit_queries,
   sqlite_inspect_queries,
   sqlite_restore_queries,
+  sqlite_operator_queries,
   include_directories : include_store_sqlite,
   dependencies : [dep_base, dep_store, dep_sqlite, dep_threads])
 dep_store_sqlite = declare_dependency(link_with : lib_store_sqlite,

@@ -12,6 +12,7 @@
 #include "store/sqlite/delivery.h"
 #include "store/sqlite/restore.h"
 #include "store/sqlite/sqlite_internal.h"
+#include "store/sqlite/statements.h"
 #include "store/sqlite/url.h"
 
 enum { FILE_MODE = 0660 /* less the umask: who is not named by owner or group sees no event */ };
@@ -248,6 +249,7 @@ static const trilha_store_operations operations = {
     .audit_insert = trilha_sqlite_audit_insert,
     .audit_list = trilha_sqlite_audit_list,
     .restore = &trilha_sqlite_restore,
+    .statements = &trilha_sqlite_statements,
     .migrate = trilha_sqlite_migrate,
     .kind = kind,
     .display_url = display_url,

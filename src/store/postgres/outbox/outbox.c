@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "store/postgres/restore.h"
+#include "store/postgres/statements.h"
 
 void trilha_pg_outbox_prefix(const char *schema, char out[TRILHA_OUTBOX_PREFIX_SIZE]) {
   snprintf(out, TRILHA_OUTBOX_PREFIX_SIZE, "\"%s\".", schema); /* checked: no quote is in it */
@@ -147,6 +148,7 @@ static const trilha_outbox_operations operations = {.texts_are_utf8 = true, /* a
                                                     .install = trilha_pg_outbox_install,
                                                     .grant = grant,
                                                     .restore = &trilha_postgres_restore,
+                                                    .statements = &trilha_postgres_statements,
                                                     .route_add = route_add,
                                                     .route_remove = route_remove,
                                                     .routes = routes,

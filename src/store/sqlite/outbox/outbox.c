@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "store/sqlite/restore.h"
+#include "store/sqlite/statements.h"
 
 void trilha_sqlite_outbox_prefix(const char *schema, char out[TRILHA_OUTBOX_PREFIX_SIZE]) {
   if (schema == NULL)
@@ -135,6 +136,7 @@ static const trilha_outbox_operations operations = {.close = close_outbox,
                                                     .install = trilha_sqlite_outbox_install,
                                                     .grant = grant,
                                                     .restore = &trilha_sqlite_restore,
+                                                    .statements = &trilha_sqlite_statements,
                                                     .route_add = route_add,
                                                     .route_remove = route_remove,
                                                     .routes = trilha_sqlite_outbox_routes,

@@ -6,6 +6,26 @@
 
 static const int64_t LANE_ASIDE_US = INT64_C(253402214400000000); /* 9999-12-31: until a path is taken over */
 
+/* Records the failure in `outcome`, or without one the expired lease that the lane may have. */
+static trilha_status note_attempt(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
+                                  const trilha_lane_lease *lane, const trilha_lane_outcome *outcome, int64_t now_us,
+                                  trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *add = NULL;
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_attempt_add, &add, err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_clear_bindings(add);
+  sqlite3_bind_int64(add, 1, destination);
+  sqlite3_bind_int64(add, 2, lane->aggregate_id);
+  sqlite3_bind_int64(add, 3, outcome == NULL ? lane->head_sequence : outcome->next_sequence);
+  if (outcome != NULL) {
+    sqlite3_bind_int64(add, 4, lane->token);
+    sqlite3_bind_int64(add, 5, now_us);
+    trilha_sqlite_bind(add, 6, outcome->code);
+    trilha_sqlite_bind(add, 7, outcome->text);
+  }
+  return trilha_sqlite_outbox_run(c, add, NULL, err);
+}
+
 /* --- claim ------------------------------------------------------------------------------------------------------- */
 
 typedef struct claiming {
@@ -65,6 +85,8 @@ static trilha_status lease(claiming *k, trilha_lane_lease *l, trilha_error *err)
   if (status != TRILHA_OK) return status;
   l->token = sqlite3_column_int64(fence, 0);
   status = trilha_sqlite_execute(k->c, fence, err); /* to its end: an UPDATE with RETURNING is done then */
+  if (status == TRILHA_OK && l->attempts > 0)
+    status = note_attempt(k->c, k->prefix, k->destination, l, NULL, k->now_us, err);
   if (status == TRILHA_OK)
     status = trilha_sqlite_outbox_kept(k->c, k->prefix, trilha_sql_sqlite_outbox_lease, &put, err);
   if (status != TRILHA_OK) return status;
@@ -400,6 +422,8 @@ static trilha_status settle_one(trilha_sqlite_connection *c, const char *prefix,
   status = is_held(c, prefix, outcome, &aside, err);
   if (status == TRILHA_OK && outcome->drained && !told)
     status = try_park(c, prefix, destination, outcome, &parked, err);
+  if (status == TRILHA_OK && outcome->failed)
+    status = note_attempt(c, prefix, destination, outcome->lease, outcome, now_us, err);
   if (status != TRILHA_OK || parked) return status;
   status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_settle, &settle, err);
   if (status != TRILHA_OK) return status;

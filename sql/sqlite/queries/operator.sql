@@ -1,0 +1,192 @@
+-- The statements of src/store/operator.h, which lists their parameters and columns.
+-- A section may hold several statements. ?20 is the wall clock in microseconds, ?21 the boot id and ?22 the time since boot.
+
+-- name: events_top
+-- No locks. Index: the primary key, one entry.
+SELECT max(e.sequence_number) FROM core_event_log e WHERE e.sequence_number < ?1;
+
+-- name: events_page
+-- No locks. Index: the primary key; the expressions keep the planner from every other index.
+SELECT e.sequence_number, e.event_id FROM core_event_log e WHERE e.sequence_number > ?1 AND e.sequence_number <= ?2
+    AND (?5 IS NULL OR +e.origem = ?5) AND (?7 IS NULL OR +e.tenant_id = ?7)
+    AND (?8 IS NULL OR +e.aggregate_type = ?8) AND (?9 IS NULL OR +e.aggregate_key = ?9)
+    AND (?10 IS NULL OR +e.timestamp >= ?10) AND (?11 IS NULL OR +e.timestamp <= ?11)
+ORDER BY e.sequence_number DESC LIMIT ?3;
+
+-- name: events_page_of_type
+-- No locks. Index: core_event_log_tipo_idx, which ends with sequence_number.
+SELECT e.sequence_number, e.event_id FROM core_event_log e INDEXED BY core_event_log_tipo_idx WHERE e.tipo = ?4 AND e.sequence_number > ?1 AND e.sequence_number <= ?2
+    AND (?5 IS NULL OR +e.origem = ?5) AND (?7 IS NULL OR +e.tenant_id = ?7)
+    AND (?8 IS NULL OR +e.aggregate_type = ?8) AND (?9 IS NULL OR +e.aggregate_key = ?9)
+    AND (?10 IS NULL OR +e.timestamp >= ?10) AND (?11 IS NULL OR +e.timestamp <= ?11)
+ORDER BY e.sequence_number DESC LIMIT ?3;
+
+-- name: events_page_of_correlation
+-- No locks. Index: the one on correlacao_id.
+SELECT e.sequence_number, e.event_id FROM core_event_log e INDEXED BY core_event_log_correlacao_id_idx
+WHERE e.correlacao_id = ?6 AND +e.sequence_number > ?1 AND +e.sequence_number <= ?2 AND (?4 IS NULL OR +e.tipo = ?4)
+    AND (?5 IS NULL OR +e.origem = ?5) AND (?7 IS NULL OR +e.tenant_id = ?7)
+    AND (?8 IS NULL OR +e.aggregate_type = ?8) AND (?9 IS NULL OR +e.aggregate_key = ?9)
+    AND (?10 IS NULL OR +e.timestamp >= ?10) AND (?11 IS NULL OR +e.timestamp <= ?11)
+ORDER BY +e.sequence_number DESC LIMIT ?3;
+
+-- name: events_count
+-- No locks. Index: the one on tipo and sequence_number.
+SELECT count(*) FROM (SELECT 1 FROM core_event_log e INDEXED BY core_event_log_tipo_idx WHERE e.tipo = ?4 AND e.sequence_number > ?1 AND e.sequence_number <= ?2
+    LIMIT ?3) x;
+
+-- name: audit_top
+-- No locks. Index: the primary key, one entry.
+SELECT max(a.id) FROM core_audit_log a WHERE a.id < ?1;
+
+-- name: audit_page
+-- No locks. Index: the primary key; the expressions keep the planner from every other index.
+SELECT a.id, a.entity, a.entity_id, a.change_type, a.action, a.user_name, a.metadata, a.created_at FROM core_audit_log a
+WHERE a.id > ?1 AND a.id <= ?2 AND (?4 IS NULL OR +a.action = ?4) AND (?5 IS NULL OR +a.entity = ?5)
+    AND (?6 IS NULL OR +a.entity_id = ?6) AND (?7 IS NULL OR a.user_name = ?7) AND (?8 = 0 OR a.change_type <> 'Accessed')
+    AND (?9 IS NULL OR +a.created_at >= ?9) AND (?10 IS NULL OR +a.created_at <= ?10)
+ORDER BY a.id DESC LIMIT ?3;
+
+-- name: letters_top
+-- No locks. Index: the primary key, one entry.
+SELECT max(d.id) FROM core_dead_letter_queue d WHERE d.id < ?1;
+
+-- name: letters_page
+-- No locks. Index: the primary keys.
+SELECT d.id, d.sequence_number, d.event_id, coalesce(e.tipo, ''), d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
+    d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
+FROM core_dead_letter_queue d LEFT JOIN core_event_log e ON e.sequence_number = d.sequence_number WHERE d.id > ?1 AND d.id <= ?2
+    AND (?4 IS NULL OR +d.colonia = ?4) AND (?5 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?5)
+    AND (?6 IS NULL OR +d.status = ?6 OR (?6 = 'unresolved' AND d.status <> 'resolved'))
+ORDER BY d.id DESC LIMIT ?3;
+
+-- name: letters_page_of_correlation
+-- No locks. Index: the log's on correlacao_id, then the one on event_id and colonia.
+SELECT d.id, d.sequence_number, d.event_id, coalesce(e.tipo, ''), d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
+    d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
+FROM core_event_log e CROSS JOIN core_dead_letter_queue d ON d.event_id = e.event_id WHERE e.correlacao_id = ?7 AND +d.id > ?1 AND +d.id <= ?2
+    AND (?4 IS NULL OR +d.colonia = ?4) AND (?5 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?5)
+    AND (?6 IS NULL OR +d.status = ?6 OR (?6 = 'unresolved' AND d.status <> 'resolved'))
+ORDER BY +d.id DESC LIMIT ?3;
+
+-- name: letter_groups
+-- No locks. Index: the one on status and colonia. Reads every unresolved dead letter.
+SELECT d.colonia, substr(d.mensagem_erro, 1, 200), count(*), count(*) FILTER (WHERE d.status = 'failed_permanent'), min(d.criado_em),
+    max(d.ultima_tentativa), max(d.id)
+FROM core_dead_letter_queue d INDEXED BY core_dead_letter_queue_status_colonia_idx WHERE d.status IN ('pendente', 'retrying', 'failed_permanent') AND (?1 IS NULL OR d.colonia = ?1)
+GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT ?2;
+
+-- name: letters_to_retry
+-- No locks. Index: the one on status and colonia.
+SELECT d.id FROM core_dead_letter_queue d INDEXED BY core_dead_letter_queue_status_colonia_idx WHERE d.status IN ('pendente', 'failed_permanent') AND d.colonia = ?1
+    AND (?2 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?2)
+ORDER BY +d.id LIMIT ?3;
+
+-- name: letters_request
+-- Needs the write transaction. Index: the primary keys.
+UPDATE core_dead_letter_queue SET status = 'pendente', resolvido_em = NULL
+WHERE id IN (SELECT j.value FROM json_each(?2) j) AND +colonia = ?1 AND +status = 'failed_permanent';
+INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata) VALUES (?3, ?4, ?5, ?6, ?7, ?8);
+UPDATE core_fencing SET token = max(token + 1, ?20) WHERE id = 1;
+INSERT INTO core_reprocess_request (request, colonia, grupo, user_name, created_at, dead_letter_ids)
+SELECT f.token, l.colonia, l.grupo, ?7, substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z', ?2 FROM core_consumer_lease l, core_fencing f
+WHERE l.colonia = ?1 AND l.boot_id IS ?21 AND l.boot_us > ?22;
+SELECT f.token, changes() > 0 FROM core_fencing f;
+
+-- name: letters_requested
+-- No locks. Index: the one on unfinished requests.
+SELECT DISTINCT j.value FROM core_reprocess_request r LEFT JOIN json_each(r.dead_letter_ids) j
+WHERE r.colonia = ?1 AND r.grupo = ?2 AND r.status IN ('open', 'taken') AND r.status = 'taken' AND r.token = ?3 ORDER BY 1;
+
+-- name: consumer_pauses
+-- No locks. Index: the primary key.
+SELECT p.colonia, p.paused_at, p.user_name, p.reason FROM core_consumer_pause p WHERE ?1 IS NULL OR p.colonia = ?1;
+
+-- name: consumer_set_paused
+-- Needs the write transaction. Index: the primary keys.
+INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata) SELECT ?4, ?5, ?6, ?7, ?8, ?9 FROM core_colony_schema s
+WHERE s.colonia = ?1 AND ?2 <> EXISTS (SELECT 1 FROM core_consumer_pause p WHERE p.colonia = ?1);
+SELECT changes() FROM core_colony_schema s WHERE s.colonia = ?1;
+INSERT OR IGNORE INTO core_consumer_pause (colonia, user_name, reason) SELECT ?1, ?8, ?3 FROM core_colony_schema s WHERE s.colonia = ?1 AND ?2;
+DELETE FROM core_consumer_pause WHERE colonia = ?1 AND NOT ?2;
+
+-- name: attempts
+-- No locks. Index: the unique one on message_id, then the primary key.
+SELECT d.name, a.attempt, a.at_us, a.worker, a.error_code, a.error_text FROM {{p}}outbox_message m
+LEFT JOIN {{p}}outbox_attempt a ON a.aggregate_id = m.aggregate_id AND a.aggregate_sequence = m.aggregate_sequence
+LEFT JOIN {{p}}outbox_destination d ON d.destination = a.destination
+WHERE m.message_id = ?1 ORDER BY a.at_us, d.name, a.attempt;
+
+-- name: destinations
+-- No locks. Reads at most 63 rows.
+SELECT d.name, p.paused_us, p.user_name, p.reason FROM {{p}}outbox_destination d LEFT JOIN {{p}}outbox_pause p ON p.destination = d.destination ORDER BY d.name;
+
+-- name: destination_set_paused
+-- Needs the write transaction. Index: the primary keys.
+INSERT INTO {{p}}outbox_upkeep (at_us, action, subject, user_name, reason)
+SELECT ?20, CASE WHEN ?2 THEN 'trilha.outbox-destination.paused' ELSE 'trilha.outbox-destination.resumed' END, d.name, ?3, ?4 FROM {{p}}outbox_destination d
+WHERE d.name = ?1 AND ?2 <> EXISTS (SELECT 1 FROM {{p}}outbox_pause p WHERE p.destination = d.destination);
+SELECT changes() FROM {{p}}outbox_destination d WHERE d.name = ?1;
+INSERT OR IGNORE INTO {{p}}outbox_pause SELECT d.destination, ?20, ?3, ?4 FROM {{p}}outbox_destination d WHERE d.name = ?1 AND ?2;
+DELETE FROM {{p}}outbox_pause WHERE NOT ?2 AND destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1);
+
+-- name: blocked
+-- No locks. Reads every lane. held: as in status.
+WITH hold (destination, name, code) AS MATERIALIZED (
+    SELECT d.destination, h.name, coalesce(h.dispatch, nullif(w.code, ''), h.breaker, CASE WHEN w.code IS NULL THEN h.route END)
+    FROM {{p}}outbox_hold h JOIN {{p}}outbox_destination d ON d.name = h.name
+    LEFT JOIN (SELECT j.key, min(j.value) AS code FROM {{p}}outbox_worker o, json_each(o.holds) j WHERE o.expected_us >= ?20 GROUP BY j.key) w ON w.key = h.name)
+SELECT x.name, CASE WHEN x.state = 'X' THEN 'dead' WHEN x.held IS NOT NULL THEN 'held' ELSE 'failing' END, coalesce(x.held, x.error_code), count(*),
+    min(coalesce(x.failed_us, CASE WHEN x.due_us <= ?20 THEN x.due_us END)), min(x.error_text)
+FROM (SELECT h.name, l.*, CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END END AS held
+    FROM hold h CROSS JOIN {{p}}outbox_lane l ON l.destination = h.destination WHERE ?1 IS NULL OR l.tenant_id = ?1) x
+WHERE x.state = 'X' OR x.held IS NOT NULL OR (x.attempts > 0 AND (x.state = 'R' OR x.due_us <= ?20))
+GROUP BY 1, 2, 3 ORDER BY 2, 4 DESC, 1, 3 LIMIT ?2;
+
+-- name: tenants
+-- No locks. Reads every lane, and its aggregate by id. A lane may span the jump that a restore makes in the sequences.
+SELECT l.tenant_id, d.name, count(*), sum(l.state = 'X'), sum(l.state = 'L' AND l.due_us > ?20),
+    sum(CASE WHEN l.head_sequence < (SELECT s.minimum_sequence FROM {{p}}outbox_state s)
+        THEN (SELECT count(*) FROM {{p}}outbox_message m WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence)
+        ELSE max(a.last_sequence - l.head_sequence + 1, 0) END)
+FROM {{p}}outbox_destination d CROSS JOIN {{p}}outbox_lane l ON l.destination = d.destination CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = l.aggregate_id
+WHERE ?1 IS NULL OR l.tenant_id = ?1 GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT ?2;
+
+-- name: aggregate_id
+-- No locks. Index: outbox_aggregate_key.
+SELECT a.aggregate_id FROM {{p}}outbox_aggregate a WHERE a.tenant_id = ?1 AND a.aggregate_type = ?2 AND a.aggregate_key = ?3;
+
+-- name: messages_boundary
+-- No locks. Index: the unique one on message_id, covering.
+SELECT m.message_id FROM {{p}}outbox_message m WHERE m.message_id BETWEEN ?1 AND ?2 ORDER BY m.message_id DESC LIMIT 1 OFFSET ?3;
+
+-- name: messages_by_id
+-- No locks. Index: the unique one on message_id.
+SELECT m.message_id, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.correlation_id, m.created_us
+FROM {{p}}outbox_message m WHERE m.message_id BETWEEN ?1 AND ?2 AND (?4 IS NULL OR m.tenant_id = ?4) AND (?5 IS NULL OR m.aggregate_type = ?5)
+    AND (?6 IS NULL OR m.aggregate_key = ?6) AND (?7 IS NULL OR m.message_type = ?7) AND (?8 IS NULL OR m.correlation_id = ?8)
+    AND (?9 IS NULL OR (m.destinations >> (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?9)) & 1 = 1)
+ORDER BY m.message_id DESC LIMIT ?3;
+
+-- name: messages_of_aggregate
+-- No locks. Index: the primary key.
+SELECT m.message_id, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.correlation_id, m.created_us
+FROM {{p}}outbox_message m WHERE m.aggregate_id = ?10 AND m.aggregate_sequence > ?11 AND +m.message_id BETWEEN ?1 AND ?2
+    AND (?7 IS NULL OR m.message_type = ?7) AND (?8 IS NULL OR m.correlation_id = ?8)
+    AND (?9 IS NULL OR (m.destinations >> (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?9)) & 1 = 1)
+ORDER BY m.aggregate_sequence LIMIT ?3;
+
+-- name: trail
+-- No locks. Index: the primary keys. The running minimum keeps each table in the order of its ids, even where their times disagree.
+SELECT x.* FROM (SELECT * FROM (SELECT 0 AS kind, o.id, o.at_us, o.action, o.user_name, o.reason, o.message_id,
+        (SELECT d.name FROM {{p}}outbox_destination d WHERE d.destination = o.destination), o.reconciliation, NULL, NULL
+    FROM {{p}}outbox_operation o WHERE o.id < ?1 ORDER BY o.id DESC LIMIT ?3)
+    UNION ALL SELECT * FROM (SELECT 1, u.id, u.at_us, u.action, u.user_name, u.reason, NULL, NULL, NULL, u.subject, u.row_count
+    FROM {{p}}outbox_upkeep u WHERE u.id < ?2 ORDER BY u.id DESC LIMIT ?3)) x
+ORDER BY min(x.at_us) OVER (PARTITION BY x.kind ORDER BY x.id DESC) DESC, x.kind, x.id DESC LIMIT ?3;
+
+-- name: trail_of_message
+-- No locks. Index: outbox_operation_message.
+SELECT 0 AS kind, o.id, o.at_us, o.action, o.user_name, o.reason, o.message_id,
+        (SELECT d.name FROM {{p}}outbox_destination d WHERE d.destination = o.destination), o.reconciliation, NULL, NULL
+    FROM {{p}}outbox_operation o WHERE o.id < ?1 AND o.message_id = ?4 ORDER BY o.id DESC LIMIT ?3;

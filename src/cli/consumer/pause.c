@@ -1,0 +1,142 @@
+/* cli/consumer/pause: `trilha consumers pause`, `resume` and `move`. */
+#include "cli/consumer/delivery_messages.h"
+#include "cli/core/messages.h"
+#include "cli/core/record.h"
+#include "view/operator.h"
+
+/* clang-format off */
+#define SAY_PAUSED ": paused; a running consumer stops after its current event\n", ": pausada; um consumidor em execução para após o evento atual\n"
+#define SAY_RESUMED ": resumed\n", ": retomada\n"
+#define SAY_ALREADY_PAUSED ": already paused\n", ": já estava pausada\n"
+#define SAY_NOT_PAUSED ": was not paused\n", ": não estava pausada\n"
+#define SAY_MOVE_COUNTS "; events skipped: %lld, delivered again: %lld\n", "; eventos pulados: %lld, entregues de novo: %lld\n"
+/* clang-format on */
+
+static void print_pause(trilha_cli *cli, trilha_text colony, bool paused, bool changed) {
+  if (cli->json) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_pause_change, colony, paused, changed);
+    return;
+  }
+  const trilha_cli_words texts[2][2] = {{{SAY_NOT_PAUSED}, {SAY_RESUMED}}, {{SAY_ALREADY_PAUSED}, {SAY_PAUSED}}};
+  trilha_cli_put_safe(&cli->out, colony);
+  trilha_cli_puts(&cli->out, trilha_cli_choose(cli, texts[paused][changed]));
+}
+
+static int set_paused(trilha_cli *cli, const trilha_cli_args *args, bool paused) {
+  const trilha_text colony = trilha_cli_text(args, "colony"), reason = trilha_cli_text(args, "reason");
+  if (colony.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "colony");
+  if (reason.size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  trilha *handle = NULL;
+  trilha_error error = {0};
+  bool changed = false;
+  int exit_status = trilha_cli_open(cli, &handle);
+  if (exit_status != TRILHA_EXIT_OK) return exit_status;
+  trilha_status status = trilha_consumer_set_paused(handle, colony, paused, (trilha_text){0}, reason, &changed, &error);
+  trilha_close(handle);
+  if (status != TRILHA_OK) return trilha_cli_fail(cli, &error);
+  print_pause(cli, colony, paused, changed);
+  return TRILHA_EXIT_OK;
+}
+
+static int run_pause(trilha_cli *cli, const trilha_cli_args *args) {
+  return set_paused(cli, args, true);
+}
+
+static int run_resume(trilha_cli *cli, const trilha_cli_args *args) {
+  return set_paused(cli, args, false);
+}
+
+static trilha_status move(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, int64_t after,
+                          trilha_error *error) {
+  const trilha_text colony = trilha_cli_text(args, "colony"), type = trilha_cli_text(args, "type");
+  trilha_cursor_preview preview = {.size = sizeof preview};
+  trilha_status status = trilha_consumer_preview_cursor(handle, colony, type, after, &preview, error);
+  if (status == TRILHA_OK && !cli->dry_run)
+    status = trilha_consumer_set_cursor(handle, colony, type, after, (trilha_text){0}, trilha_cli_text(args, "reason"),
+                                        error);
+  if (status != TRILHA_OK) return status;
+  if (cli->json) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_cursor_move, colony, type, after, &preview, cli->dry_run);
+    return TRILHA_OK;
+  }
+  trilha_cli_put_safe(&cli->out, type);
+  if (cli->dry_run)
+    trilha_cli_tell(cli, SAY_CURSOR_WOULD_MOVE, (long long)preview.previous_sequence, (long long)after);
+  else
+    trilha_cli_tell(cli, SAY_CURSOR_MOVED, (long long)preview.previous_sequence, (long long)after);
+  trilha_cli_tell(cli, SAY_MOVE_COUNTS, (long long)preview.skipped, (long long)preview.repeated);
+  return TRILHA_OK;
+}
+
+static int run_move(trilha_cli *cli, const trilha_cli_args *args) {
+  static const char *const required[] = {"colony", "type", "after", "reason"};
+  for (size_t i = 0; i < sizeof required / sizeof required[0] - cli->dry_run; i++)
+    if (trilha_cli_text(args, required[i]).size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, required[i]);
+  const char *position = trilha_cli_value(args, "after");
+  const bool to_end = strcmp(position, "end") == 0;
+  int64_t after = 0;
+  if (!to_end && strcmp(position, "start") != 0 && (!trilha_cli_whole_number(position, &after) || after < 0))
+    return trilha_cli_usage(cli, SAY_AFTER_INVALID, position);
+  trilha *handle = NULL;
+  trilha_error error = {0};
+  int exit_status = trilha_cli_open(cli, &handle);
+  if (exit_status != TRILHA_EXIT_OK) return exit_status;
+  trilha_status status = to_end ? trilha_last_sequence(handle, &after, &error) : TRILHA_OK;
+  if (status == TRILHA_OK) status = move(cli, args, handle, after, &error);
+  trilha_close(handle);
+  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
+}
+
+/* clang-format off */
+#define COLONY_AND_REASON \
+    {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"the colony (required)", "a colônia (obrigatório)"}}, \
+    {"reason", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"the reason, for the audit trail (required)", "o motivo, para a trilha de auditoria (obrigatório)"}}
+
+static const trilha_cli_option pause_options[] = {COLONY_AND_REASON, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_consumers_pause =
+  {.noun = "consumers",
+   .name = "pause",
+   .summary = {"pause a colony's durable consumers", "pausar os consumidores duráveis de uma colônia"},
+   .explains = {"Each running consumer of the colony finishes its current event, stores its cursor and waits. The pause lasts through restarts "
+                "until `trilha consumers resume`, and is audited.",
+                "Cada consumidor em execução da colônia termina o evento atual, grava o cursor e espera. A pausa sobrevive a reinícios até "
+                "`trilha consumers resume`, e é auditada."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = pause_options,
+   .examples = {{"trilha consumers pause --colony D-4 --reason 'database maintenance'", {"before maintenance", "antes de uma manutenção"}}},
+   .run = run_pause};
+
+const trilha_cli_verb trilha_cli_verb_consumers_resume =
+  {.noun = "consumers",
+   .name = "resume",
+   .summary = {"resume a colony's paused consumers", "retomar os consumidores pausados de uma colônia"},
+   .explains = {"The colony's running consumers continue from their cursors within seconds. It is audited.",
+                "Os consumidores em execução da colônia continuam dos seus cursores em segundos. É auditado."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = pause_options,
+   .examples = {{"trilha consumers resume --colony D-4 --reason 'maintenance is over'", {"after maintenance", "depois da manutenção"}}},
+   .run = run_resume};
+
+static const trilha_cli_option move_options[] = {
+    COLONY_AND_REASON,
+    {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"the type whose cursor to move (required)", "o tipo cujo cursor mover (obrigatório)"}},
+    {"after", 'a', TRILHA_CLI_TEXT, false, 0, "SEQUENCE|start|end", {"resume after this event (required)", "retomar após este evento (obrigatório)"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_consumers_move =
+  {.noun = "consumers",
+   .name = "move",
+   .summary = {"move a cursor back or forward", "mover um cursor para trás ou para a frente"},
+   .explains = {"Moves one cursor, and shows how many events that skips or delivers again, counted up to 100,000. A running consumer continues from "
+                "the new position. It is audited.",
+                "Move um cursor e mostra quantos eventos isso pula ou entrega de novo, contados até 100.000. Um consumidor em execução continua da "
+                "nova posição. É auditado."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = move_options,
+   .examples = {{"trilha consumers move --colony D-4 --type demanda.recebida --after end --dry-run", {"count what would be skipped", "contar o que seria pulado"}}},
+   .run = run_move};
+/* clang-format on */

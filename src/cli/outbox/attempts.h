@@ -1,0 +1,13 @@
+/* cli/attempts: prints a message's failed attempts. Room: cli. */
+#ifndef TRILHA_CLI_OUTBOX_ATTEMPTS_H
+#define TRILHA_CLI_OUTBOX_ATTEMPTS_H
+
+#include "cli/core/cli_internal.h"
+#include "trilha/outbox.h"
+
+/* Prints a table, or a line of JSON for each attempt. As an `appendix` to other output it prints nothing where there
+ * are none, or where the outbox is too old to keep them. */
+trilha_status trilha_cli_put_attempts(trilha_cli *cli, trilha_outbox *outbox, trilha_text message_id, bool appendix,
+                                      trilha_error *error) TRILHA_MUST_USE;
+
+#endif

@@ -1,0 +1,68 @@
+/* cli/outbox/pause: `trilha outbox pause` and `trilha outbox resume`. */
+#include "cli/core/messages.h"
+#include "cli/core/record.h"
+#include "cli/outbox/outbox_internal.h"
+#include "cli/outbox/outbox_options.h"
+#include "view/operator.h"
+
+/* clang-format off */
+#define SAY_PAUSED ": paused; workers finish the lanes that they have claimed\n", ": pausado; os workers terminam as faixas que já pegaram\n"
+#define SAY_RESUMED ": resumed\n", ": retomado\n"
+#define SAY_ALREADY_PAUSED ": already paused\n", ": já estava pausado\n"
+#define SAY_NOT_PAUSED ": was not paused\n", ": não estava pausado\n"
+/* clang-format on */
+
+static trilha_status set_paused(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
+                                trilha_error *error) {
+  const trilha_text destination = trilha_cli_text(args, "destination");
+  const bool paused = strcmp(cli->verb->name, "pause") == 0;
+  bool changed = false;
+  char name[256];
+  trilha_status status = trilha_outbox_set_paused(outbox, destination, paused, trilha_cli_user(name, sizeof name),
+                                                  trilha_cli_text(args, "reason"), &changed, error);
+  if (status != TRILHA_OK) return status;
+  if (cli->json) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_pause_change, destination, paused, changed);
+    return TRILHA_OK;
+  }
+  const trilha_cli_words texts[2][2] = {{{SAY_NOT_PAUSED}, {SAY_RESUMED}}, {{SAY_ALREADY_PAUSED}, {SAY_PAUSED}}};
+  trilha_cli_put_safe(&cli->out, destination);
+  trilha_cli_puts(&cli->out, trilha_cli_choose(cli, texts[paused][changed]));
+  return TRILHA_OK;
+}
+
+static int run(trilha_cli *cli, const trilha_cli_args *args) {
+  if (trilha_cli_text(args, "destination").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
+  if (trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  return trilha_cli_with_outbox(cli, args, set_paused);
+}
+
+/* clang-format off */
+static const trilha_cli_option options[] = {SCHEMA, DESTINATION("the destination (required)", "o destino (obrigatória)"), REASON, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_pause =
+  {.noun = "outbox",
+   .name = "pause",
+   .summary = {"stop sending to a destination", "parar de enviar a um destino"},
+   .explains = {"Workers finish the lanes that they have claimed, and claim no more for this destination. Producers keep enqueueing, and no attempt is "
+                "used. The pause lasts through restarts until `trilha outbox resume`, and is audited.",
+                "Os workers terminam as faixas que já pegaram e não pegam outras deste destino. Os produtores continuam enfileirando, e nenhuma "
+                "tentativa é gasta. A pausa sobrevive a reinícios até `trilha outbox resume`, e é auditada."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = options,
+   .examples = {{"trilha outbox pause --schema billing --destination erp --reason 'ERP upgrade'", {"before maintenance", "antes de uma manutenção"}}},
+   .run = run};
+
+const trilha_cli_verb trilha_cli_verb_outbox_resume =
+  {.noun = "outbox",
+   .name = "resume",
+   .summary = {"send to a paused destination again", "voltar a enviar a um destino pausado"},
+   .explains = {"Running workers continue with the destination's lanes, in order. It is audited.",
+                "Os workers em execução continuam com as faixas do destino, em ordem. É auditado."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = options,
+   .examples = {{"trilha outbox resume --schema billing --destination erp --reason 'upgrade done'", {"after maintenance", "depois da manutenção"}}},
+   .run = run};
+/* clang-format on */

@@ -1,0 +1,65 @@
+/* consumer/chosen: requests to retry some of a colony's dead letters, on the asking and on the answering side. */
+#include "consumer/operate.h"
+#include "store/operator.h"
+
+/* A NULL is kept as 0, which no dead letter has. */
+static trilha_status keep_id(void *user, const trilha_cell *row, trilha_error *err) {
+  trilha_buffer_append(user, &row[0].number, sizeof row[0].number);
+  return trilha_buffer_check(user, err);
+}
+
+trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, trilha_text error, int64_t limit,
+                                   trilha_buffer *ids, trilha_error *err) {
+  const trilha_value values[] = {trilha_value_text(colonia), trilha_value_text(error), trilha_value_number(limit)};
+  const trilha_statement_call call = {TRILHA_STATEMENT_letters_to_retry, values, 3, keep_id, ids};
+  return trilha_statement_on_log(store, &call, err);
+}
+
+typedef struct stored_request {
+  int64_t number;
+  bool listening;
+} stored_request;
+
+static trilha_status keep_request(void *user, const trilha_cell *row, trilha_error *err) {
+  *(stored_request *)user = (stored_request){row[0].number, row[1].number != 0};
+  return TRILHA_OK;
+}
+
+trilha_status trilha_chosen_request(const trilha_reprocessor *r, trilha_text colonia, const int64_t *ids, size_t count,
+                                    const trilha_audit_row *audit, unsigned wait_ms, trilha_reprocessed *ret_done,
+                                    trilha_error *err) {
+  enum { AUDIT = 2, VALUES = 8 };
+  TRILHA_BUFFER_SCOPED json;
+  trilha_buffer_init(&json, 0);
+  for (size_t i = 0; i < count; i++) {
+    trilha_buffer_add_char(&json, i == 0 ? '[' : ',');
+    trilha_buffer_add_i64(&json, ids[i]);
+  }
+  trilha_buffer_add_char(&json, ']');
+  trilha_value values[VALUES] = {trilha_value_text(colonia), trilha_value_text(trilha_buffer_text(&json))};
+  trilha_values_of_audit(audit, values + AUDIT);
+  stored_request request = {0};
+  const trilha_statement_call call = {TRILHA_STATEMENT_letters_request, values, VALUES, keep_request, &request};
+  trilha_status status = trilha_buffer_check(&json, err);
+  if (status == TRILHA_OK) status = trilha_statement_on_log(r->store, &call, err);
+  return status == TRILHA_OK ? trilha_reprocess_await(r, request.number, request.listening, wait_ms, ret_done, err)
+                             : status;
+}
+
+trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const trilha_lease *lease,
+                                         const trilha_reprocess_how *how, trilha_reprocessed *ret_done,
+                                         trilha_error *err) {
+  TRILHA_BUFFER_SCOPED ids;
+  trilha_buffer_init(&ids, 0);
+  const trilha_value values[] = {trilha_value_text(lease->colonia), trilha_value_text(lease->grupo),
+                                 trilha_value_number(lease->token)};
+  const trilha_statement_call call = {TRILHA_STATEMENT_letters_requested, values, 3, keep_id, &ids};
+  trilha_status status = trilha_statement_on_log(r->store, &call, err);
+  if (status != TRILHA_OK || ids.size == 0) return status; /* none: a newer holder has taken the requests */
+  trilha_reprocess_how chosen = *how;
+  chosen.ids = (const int64_t *)(const void *)ids.data;
+  chosen.id_count = ids.size / sizeof *chosen.ids;
+  for (size_t i = 0; i < chosen.id_count; i++)
+    if (chosen.ids[i] == 0) return trilha_reprocess_rows(r, how, ret_done, err);
+  return trilha_reprocess_rows(r, &chosen, ret_done, err);
+}

@@ -1,0 +1,36 @@
+/* consumer/operate: what operators do to consumers: pausing them, and retrying chosen dead letters. Room: consumer. */
+#ifndef TRILHA_CONSUMER_OPERATE_H
+#define TRILHA_CONSUMER_OPERATE_H
+
+#include "consumer/consumer.h"
+
+/* pause.c */
+/* NOT_FOUND (CURSOR_NOT_FOUND). */
+trilha_status trilha_pause_set(trilha_store *store, trilha_text colonia, bool paused, trilha_text reason,
+                               const trilha_audit_row *audit, bool *ret_changed, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_pause_read(trilha_store *store, trilha_text colonia, bool *ret_paused,
+                                trilha_error *err) TRILHA_MUST_USE;
+/* Adds the pauses to a list of consumers. Their texts go into `arena`. */
+trilha_status trilha_pause_describe(trilha_store *store, trilha_text colonia, trilha_arena *arena,
+                                    trilha_consumer_state *items, trilha_consumer_details *details, size_t count,
+                                    trilha_error *err) TRILHA_MUST_USE;
+
+/* chosen.c */
+/* Appends the ids, as int64_t, of at most `limit` dead letters that can be retried. `error` absent: any. */
+trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, trilha_text error, int64_t limit,
+                                   trilha_buffer *ids, trilha_error *err) TRILHA_MUST_USE;
+/* Stores a request for these dead letters, with its audit row, and waits for the colony's processes. */
+trilha_status trilha_chosen_request(const trilha_reprocessor *r, trilha_text colonia, const int64_t *ids, size_t count,
+                                    const trilha_audit_row *audit, unsigned wait_ms, trilha_reprocessed *ret_done,
+                                    trilha_error *err) TRILHA_MUST_USE;
+/* trilha_reprocess_rows() for the requests that the lease's holder has just taken: all pending dead letters, or only
+ * the chosen ones. */
+trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const trilha_lease *lease,
+                                         const trilha_reprocess_how *how, trilha_reprocessed *ret_done,
+                                         trilha_error *err) TRILHA_MUST_USE;
+
+/* reprocess.c: waits for a stored request, or withdraws it if no process listens. */
+trilha_status trilha_reprocess_await(const trilha_reprocessor *r, int64_t request, bool listening, unsigned wait_ms,
+                                     trilha_reprocessed *ret_done, trilha_error *err) TRILHA_MUST_USE;
+
+#endif

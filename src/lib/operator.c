@@ -1,0 +1,208 @@
+/* lib/operator: the public entries of trilha/browse.h, and those of trilha/pause.h for consumers. */
+#include "store/operator.h"
+
+#include <stdio.h>
+
+#include "audit/audit.h"
+#include "base/error.h"
+#include "base/sized.h"
+#include "browse/browse.h"
+#include "consumer/operate.h"
+#include "lib/handle.h"
+#include "trilha/pause.h"
+
+static trilha_status check(const trilha *handle, bool given, const char *what, trilha_error *error) {
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK || given) return status;
+  trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "%s must not be NULL", what);
+  return TRILHA_USAGE;
+}
+
+static trilha_status check_reason(trilha_text reason, trilha_error *error) {
+  if (reason.size > 0) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_USAGE, "REASON_MISSING", "a reason is required; it goes to the audit trail");
+}
+
+static trilha_text user_or(const trilha *handle, trilha_text user) {
+  return user.data == NULL ? trilha_text_of(handle->user) : user;
+}
+
+/* --- searching ---------------------------------------------------------------------------------------------------- */
+
+trilha_status trilha_events_browse(trilha *handle, const trilha_events_browse_filter *filter,
+                                   trilha_event_handler visit, void *user, int64_t *ret_next, int64_t *ret_newest,
+                                   trilha_error *error) {
+  trilha_events_browse_filter own;
+  trilha_status status = check(handle, visit != NULL && ret_next != NULL, "visit and ret_next", error);
+  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, filter, "trilha_events_browse_filter", error);
+  return status == TRILHA_OK ? trilha_browse_events(handle->store, &own, visit, user, ret_next, ret_newest, error)
+                             : status;
+}
+
+trilha_status trilha_audit_browse(trilha *handle, const trilha_audit_browse_filter *filter,
+                                  trilha_audit_record_visit visit, void *user, int64_t *ret_next, trilha_error *error) {
+  trilha_audit_browse_filter own;
+  trilha_status status = check(handle, visit != NULL && ret_next != NULL, "visit and ret_next", error);
+  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, filter, "trilha_audit_browse_filter", error);
+  return status == TRILHA_OK ? trilha_browse_audit(handle->store, &own, visit, user, ret_next, error) : status;
+}
+
+trilha_status trilha_dead_letters_browse(trilha *handle, const trilha_dead_letters_browse_filter *filter,
+                                         trilha_dead_letter_record_visit visit, void *user, int64_t *ret_next,
+                                         trilha_error *error) {
+  trilha_dead_letters_browse_filter own;
+  trilha_status status = check(handle, visit != NULL && ret_next != NULL, "visit and ret_next", error);
+  if (status == TRILHA_OK)
+    status = trilha_sized_read(&own, sizeof own, filter, "trilha_dead_letters_browse_filter", error);
+  return status == TRILHA_OK ? trilha_browse_dead_letters(handle->store, &own, visit, user, ret_next, error) : status;
+}
+
+trilha_status trilha_dead_letter_groups(trilha *handle, trilha_text colonia, trilha_dead_letter_group_visit visit,
+                                        void *user, trilha_error *error) {
+  trilha_status status = check(handle, visit != NULL, "visit", error);
+  return status == TRILHA_OK ? trilha_browse_groups(handle->store, colonia, visit, user, error) : status;
+}
+
+/* --- retrying dead letters ---------------------------------------------------------------------------------------- */
+
+/* Sets options->colonia to the dead letter's, in `arena`. */
+static trilha_status select_one(trilha *handle, trilha_dead_letters_retry_options *options, trilha_arena *arena,
+                                trilha_buffer *ids, trilha_error *error) {
+  const trilha_dead_letters_filter filter = {.id = options->id};
+  trilha_dead_letters *letters = NULL;
+  trilha_status status = trilha_deadletter_query(handle->deadletter, &filter, &letters, error);
+  if (status != TRILHA_OK) return status;
+  if (letters->count == 0) {
+    status = trilha_error_set(error, TRILHA_NOT_FOUND, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
+  } else {
+    const trilha_dead_letter *letter = &letters->items[0];
+    options->colonia = trilha_text_of(trilha_arena_copy(arena, trilha_text_of(letter->colonia)));
+    if (strcmp(letter->status, "pendente") == 0 || strcmp(letter->status, "failed_permanent") == 0)
+      trilha_buffer_append(ids, &letter->id, sizeof letter->id);
+    status = options->colonia.data == NULL ? trilha_error_no_memory(error) : trilha_buffer_check(ids, error);
+  }
+  trilha_deadletter_letters_free(letters);
+  return status;
+}
+
+static trilha_status request_retry(trilha *handle, const trilha_dead_letters_retry_options *options, const int64_t *ids,
+                                   trilha_dead_letters_retried *retried, trilha_error *error) {
+  char count[24], id[24];
+  snprintf(count, sizeof count, "%lld", (long long)retried->selected);
+  snprintf(id, sizeof id, "%lld", (long long)options->id);
+  const trilha_audit_pair pairs[] = {{"reason", options->reason},
+                                     {"selected", trilha_text_of(count)},
+                                     {"error", options->error},
+                                     {"dead_letter", trilha_text_of(options->id == 0 ? NULL : id)}};
+  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("dead-letter-queue"),
+                                    .entity_id = options->colonia,
+                                    .change_type = TRILHA_TEXT("Updated"),
+                                    .action = TRILHA_TEXT("trilha.dead-letter-queue.reprocessed"),
+                                    .user = user_or(handle, options->user),
+                                    .pairs = pairs,
+                                    .pair_count = sizeof pairs / sizeof pairs[0]};
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_audit_row audit;
+  trilha_reprocessed done = {0};
+  const trilha_reprocessor r = {handle->bus, handle->store, handle->deadletter, &handle->diagnostics};
+  trilha_status status = trilha_audit_row_build(&entry, &arena, &audit, error);
+  if (status == TRILHA_OK)
+    status = trilha_chosen_request(&r, options->colonia, ids, (size_t)retried->selected, &audit, options->wait_ms,
+                                   &done, error);
+  retried->succeeded = done.reprocessados;
+  retried->failed = done.failed;
+  retried->reason = done.reason;
+  return status;
+}
+
+trilha_status trilha_dead_letters_retry(trilha *handle, const trilha_dead_letters_retry_options *options,
+                                        trilha_dead_letters_retried *ret_retried, trilha_error *error) {
+  trilha_dead_letters_retry_options own;
+  trilha_dead_letters_retried retried = {0};
+  TRILHA_ARENA_SCOPED arena = {0};
+  TRILHA_BUFFER_SCOPED ids;
+  trilha_buffer_init(&ids, 0);
+  trilha_status status = trilha_sized_read(&own, sizeof own, options, "trilha_dead_letters_retry_options", error);
+  if (status == TRILHA_OK)
+    status = check(handle, ret_retried != NULL && (own.id != 0 || own.colonia.data != NULL), "ret_retried and colonia",
+                   error);
+  if (status == TRILHA_OK) /* a wrong size must fail before anything is done */
+    status = trilha_sized_write(ret_retried, &retried, sizeof retried, "trilha_dead_letters_retried", error);
+  if (status == TRILHA_OK && !own.dry_run) status = check_reason(own.reason, error);
+  if (status != TRILHA_OK) return status;
+  status = own.id != 0
+               ? select_one(handle, &own, &arena, &ids, error)
+               : trilha_chosen_select(handle->store, own.colonia, own.error, TRILHA_RETRY_LETTERS_MAX + 1, &ids, error);
+  if (status != TRILHA_OK) return status;
+  retried.selected = (int64_t)(ids.size / sizeof(int64_t));
+  retried.more = retried.selected > TRILHA_RETRY_LETTERS_MAX;
+  if (retried.more) retried.selected = TRILHA_RETRY_LETTERS_MAX;
+  if (retried.selected == 0)
+    retried.reason = "nothing pending";
+  else if (!own.dry_run)
+    status = request_retry(handle, &own, (const int64_t *)(const void *)ids.data, &retried, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_sized_write(ret_retried, &retried, sizeof retried, "trilha_dead_letters_retried", error);
+}
+
+/* --- consumers ---------------------------------------------------------------------------------------------------- */
+
+trilha_status trilha_consumer_set_paused(trilha *handle, trilha_text colonia, bool paused, trilha_text user,
+                                         trilha_text reason, bool *ret_changed, trilha_error *error) {
+  trilha_status status = check(handle, colonia.data != NULL, "colonia", error);
+  if (status == TRILHA_OK) status = check_reason(reason, error);
+  if (status != TRILHA_OK) return status;
+  const trilha_audit_pair pairs[] = {{"reason", reason}};
+  const trilha_audit_entry entry = {
+      .entity = TRILHA_TEXT("Consumer"),
+      .entity_id = colonia,
+      .change_type = TRILHA_TEXT("Updated"),
+      .action = trilha_text_of(paused ? "trilha.consumer.paused" : "trilha.consumer.resumed"),
+      .user = user_or(handle, user),
+      .pairs = pairs,
+      .pair_count = 1};
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_audit_row audit;
+  status = trilha_audit_row_build(&entry, &arena, &audit, error);
+  return status == TRILHA_OK ? trilha_pause_set(handle->store, colonia, paused, reason, &audit, ret_changed, error)
+                             : status;
+}
+
+static trilha_status read_cursor(trilha *handle, trilha_text colonia, trilha_text tipo, int64_t *ret_sequence,
+                                 trilha_error *error) {
+  trilha_consumer_states *states = NULL;
+  bool found = false;
+  trilha_status status = trilha_consumer_states_list(handle->store, colonia, &states, error);
+  for (size_t i = 0; status == TRILHA_OK && !found && i < states->count; i++) {
+    found = trilha_text_is(tipo, states->items[i].tipo) && !trilha_consumer_states_details(states, i)->is_subscription;
+    if (found) *ret_sequence = states->items[i].last_sequence;
+  }
+  trilha_consumer_states_release(states);
+  if (status != TRILHA_OK || found) return status;
+  return trilha_error_set(error, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND",
+                          "the colony never consumed this type; 'trilha consumers list' shows its cursors");
+}
+
+trilha_status trilha_consumer_preview_cursor(trilha *handle, trilha_text colonia, trilha_text tipo, int64_t after,
+                                             trilha_cursor_preview *ret_preview, trilha_error *error) {
+  trilha_cursor_preview preview = {0};
+  int64_t log_end = 0;
+  trilha_status status = check(handle, colonia.data != NULL && tipo.data != NULL && ret_preview != NULL,
+                               "colonia, tipo and ret_preview", error);
+  if (status == TRILHA_OK) status = read_cursor(handle, colonia, tipo, &preview.previous_sequence, error);
+  if (status == TRILHA_OK) status = trilha_last_sequence(handle, &log_end, error);
+  if (status != TRILHA_OK) return status;
+  if (after < 0 || after > log_end)
+    return trilha_error_set(error, TRILHA_INVALID, "CURSOR_AHEAD",
+                            "cannot resume after event %lld: choose a number from 0 to %lld, the end of the log",
+                            (long long)after, (long long)log_end);
+  const bool forward = after > preview.previous_sequence;
+  const trilha_value values[] = {trilha_value_number(forward ? preview.previous_sequence : after),
+                                 trilha_value_number(forward ? after : preview.previous_sequence),
+                                 trilha_value_number(TRILHA_CURSOR_COUNT_MAX), trilha_value_text(tipo)};
+  const trilha_statement_call call = {TRILHA_STATEMENT_events_count, values, sizeof values / sizeof values[0],
+                                      trilha_cells_first_number, forward ? &preview.skipped : &preview.repeated};
+  status = trilha_statement_on_log(handle->store, &call, error);
+  return status == TRILHA_OK ? trilha_sized_write(ret_preview, &preview, sizeof preview, "trilha_cursor_preview", error)
+                             : status;
+}

@@ -1,0 +1,45 @@
+/* outbox/pause: the public API of paused destinations. */
+#include "trilha/pause.h"
+
+#include "base/error.h"
+#include "outbox/outbox.h"
+#include "store/operator.h"
+
+trilha_status trilha_outbox_set_paused(trilha_outbox *outbox, trilha_text destination, bool paused, trilha_text user,
+                                       trilha_text reason, bool *ret_changed, trilha_error *error) {
+  if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
+  const trilha_value values[] = {trilha_value_text(destination), trilha_value_number(paused), trilha_value_text(user),
+                                 trilha_value_text(reason)};
+  int64_t changed = -1;
+  const trilha_statement_call call = {TRILHA_STATEMENT_destination_set_paused, values, sizeof values / sizeof values[0],
+                                      trilha_cells_first_number, &changed};
+  trilha_status status = trilha_outbox_check_destination(destination, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_who(user, reason, error);
+  if (status == TRILHA_OK) status = trilha_statement_on_outbox(outbox->store, &call, error);
+  if (status != TRILHA_OK) return status;
+  if (changed < 0)
+    return trilha_error_set(error, TRILHA_NOT_FOUND, "DESTINATION_UNKNOWN",
+                            "this outbox has no such destination; `trilha outbox routes` lists them");
+  if (ret_changed != NULL) *ret_changed = changed > 0;
+  return TRILHA_OK;
+}
+
+typedef struct destination_visitor {
+  trilha_outbox_destination_visit visit;
+  void *user;
+} destination_visitor;
+
+static trilha_status visit_destination(void *user, const trilha_cell *row, trilha_error *err) {
+  const destination_visitor *v = user;
+  const trilha_outbox_destination destination = {sizeof destination, row[0].text, row[1].text, row[2].text,
+                                                 row[3].text};
+  return v->visit(v->user, &destination);
+}
+
+trilha_status trilha_outbox_destinations(trilha_outbox *outbox, trilha_outbox_destination_visit visit, void *user,
+                                         trilha_error *error) {
+  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
+  destination_visitor visitor = {visit, user};
+  const trilha_statement_call call = {TRILHA_STATEMENT_destinations, NULL, 0, visit_destination, &visitor};
+  return trilha_statement_on_outbox(outbox->store, &call, error);
+}

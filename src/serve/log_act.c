@@ -1,0 +1,152 @@
+/* serve/log_act: retrying chosen dead letters, pausing consumers and moving cursors. The library writes each audit row
+ * in the transaction of its change. */
+#include "base/error.h"
+#include "serve/console_routes.h"
+#include "view/operator.h"
+
+enum { COLONY_CHARS = 100, TYPE_CHARS = 255, GROUP_ERROR_CHARS = 200, NUMBER_DIGITS = 18 };
+
+typedef trilha_status (*log_work)(trilha_call *call, const trilha_member *members, trilha_error *error);
+
+/* Reads the body, does the work, and answers with what it wrote or with its error. */
+static void act(trilha_call *call, trilha_member *members, size_t count, log_work work) {
+  trilha_json_document *document = NULL;
+  trilha_error error = {0};
+  if (trilha_api_no_parameters(call) && trilha_api_body(call, members, count, &document)) {
+    if (work(call, members, &error) == TRILHA_OK) {
+      trilha_answer_json(call);
+    } else {
+      trilha_sample_heard(&call->serve->sample, &error);
+      trilha_answer_error(call, &error);
+    }
+  }
+  trilha_json_document_free(document);
+}
+
+static trilha_text subject_of(const trilha_call *call) {
+  return trilha_text_of(call->caller.identity.subject);
+}
+
+static bool is_dry_run(const trilha_member *dry_run) {
+  return !dry_run->given || dry_run->truth;
+}
+
+static bool read_digits(trilha_text text, int64_t *ret_number) {
+  *ret_number = 0;
+  if (text.size == 0 || text.size > NUMBER_DIGITS) return false;
+  for (size_t i = 0; i < text.size; i++) {
+    if (text.data[i] < '0' || text.data[i] > '9') return false;
+    *ret_number = *ret_number * 10 + (text.data[i] - '0');
+  }
+  return true;
+}
+
+/* --- dead letters ------------------------------------------------------------------------------------------------- */
+
+/* A retry waits for another process, so only some of the server's threads may do it at once. */
+static trilha_status retry(trilha_call *call, trilha_dead_letters_retry_options options, trilha_error *error) {
+  trilha_serve *serve = call->serve;
+  trilha_dead_letters_retried retried = {.size = sizeof retried};
+  options.size = sizeof options;
+  options.user = subject_of(call);
+  options.wait_ms = serve->reprocess_wait_ms;
+  trilha_status status =
+      atomic_fetch_add(&serve->reprocesses, 1) < serve->reprocess_most || options.dry_run
+          ? trilha_dead_letters_retry(serve->handle, &options, &retried, error)
+          : trilha_error_set(error, TRILHA_UNAVAILABLE, "REPROCESS_BUSY", "other retries are waiting");
+  atomic_fetch_sub(&serve->reprocesses, 1);
+  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_retried, &retried, options.dry_run);
+  return status;
+}
+
+enum { RETRY_COLONY, RETRY_ERROR, RETRY_REASON, RETRY_DRY_RUN, RETRY_MEMBERS };
+
+static trilha_status retry_many(trilha_call *call, const trilha_member *m, trilha_error *error) {
+  return retry(call,
+               (trilha_dead_letters_retry_options){.colonia = m[RETRY_COLONY].text,
+                                                   .error = m[RETRY_ERROR].text,
+                                                   .reason = m[RETRY_REASON].text,
+                                                   .dry_run = is_dry_run(&m[RETRY_DRY_RUN])},
+               error);
+}
+
+void trilha_api_letters_retry(trilha_call *call) {
+  trilha_member m[RETRY_MEMBERS] = {[RETRY_COLONY] = {.name = "colonia", .needed = true, .chars_max = COLONY_CHARS},
+                                    [RETRY_ERROR] = {.name = "error", .chars_max = GROUP_ERROR_CHARS},
+                                    [RETRY_REASON] = {.name = "reason", .needed = true},
+                                    [RETRY_DRY_RUN] = {.name = "dry_run", .kind = TRILHA_MEMBER_BOOLEAN}};
+  act(call, m, RETRY_MEMBERS, retry_many);
+}
+
+static trilha_status retry_one(trilha_call *call, const trilha_member *reason, trilha_error *error) {
+  int64_t id = 0;
+  if (!read_digits(call->operands[0], &id) || id == 0)
+    return trilha_error_set(error, TRILHA_INVALID, "ID_INVALID", "a dead letter's id is a number from 1");
+  return retry(call, (trilha_dead_letters_retry_options){.id = id, .reason = reason->text}, error);
+}
+
+void trilha_api_letter_retry(trilha_call *call) {
+  trilha_member reason = {.name = "reason", .needed = true};
+  act(call, &reason, 1, retry_one);
+}
+
+/* --- consumers ---------------------------------------------------------------------------------------------------- */
+
+static trilha_status set_paused(trilha_call *call, bool paused, trilha_text reason, trilha_error *error) {
+  bool changed = false;
+  trilha_status status = trilha_consumer_set_paused(call->serve->handle, call->operands[0], paused, subject_of(call),
+                                                    reason, &changed, error);
+  if (status == TRILHA_OK)
+    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_pause_change, call->operands[0], paused, changed);
+  return status;
+}
+
+static trilha_status pause_colony(trilha_call *call, const trilha_member *reason, trilha_error *error) {
+  return set_paused(call, true, reason->text, error);
+}
+
+static trilha_status resume_colony(trilha_call *call, const trilha_member *reason, trilha_error *error) {
+  return set_paused(call, false, reason->text, error);
+}
+
+void trilha_api_consumer_pause(trilha_call *call) {
+  trilha_member reason = {.name = "reason", .needed = true};
+  act(call, &reason, 1, pause_colony);
+}
+
+void trilha_api_consumer_resume(trilha_call *call) {
+  trilha_member reason = {.name = "reason", .needed = true};
+  act(call, &reason, 1, resume_colony);
+}
+
+enum { MOVE_TYPE, MOVE_AFTER, MOVE_REASON, MOVE_DRY_RUN, MOVE_MEMBERS };
+
+static trilha_status read_position(trilha *handle, trilha_text text, int64_t *ret_after, trilha_error *error) {
+  if (trilha_text_is(text, "end")) return trilha_last_sequence(handle, ret_after, error);
+  if (trilha_text_is(text, "start") || read_digits(text, ret_after)) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_INVALID, "REQUEST_INVALID",
+                          "after must be a sequence in a string, start or end");
+}
+
+static trilha_status move_cursor(trilha_call *call, const trilha_member *m, trilha_error *error) {
+  trilha *handle = call->serve->handle;
+  const trilha_text colony = call->operands[0], type = m[MOVE_TYPE].text;
+  const bool dry_run = is_dry_run(&m[MOVE_DRY_RUN]);
+  trilha_cursor_preview preview = {.size = sizeof preview};
+  int64_t after = 0;
+  trilha_status status = read_position(handle, m[MOVE_AFTER].text, &after, error);
+  if (status == TRILHA_OK) status = trilha_consumer_preview_cursor(handle, colony, type, after, &preview, error);
+  if (status == TRILHA_OK && !dry_run)
+    status = trilha_consumer_set_cursor(handle, colony, type, after, subject_of(call), m[MOVE_REASON].text, error);
+  if (status == TRILHA_OK)
+    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_cursor_move, colony, type, after, &preview, dry_run);
+  return status;
+}
+
+void trilha_api_consumer_cursor(trilha_call *call) {
+  trilha_member m[MOVE_MEMBERS] = {[MOVE_TYPE] = {.name = "tipo", .needed = true, .chars_max = TYPE_CHARS},
+                                   [MOVE_AFTER] = {.name = "after", .needed = true, .chars_max = NUMBER_DIGITS},
+                                   [MOVE_REASON] = {.name = "reason", .needed = true},
+                                   [MOVE_DRY_RUN] = {.name = "dry_run", .kind = TRILHA_MEMBER_BOOLEAN}};
+  act(call, m, MOVE_MEMBERS, move_cursor);
+}

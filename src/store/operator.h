@@ -1,0 +1,115 @@
+/* store/operator: the statements behind the operators' searches, pauses and retries. Room: store (ports).
+ *
+ * They run seldom and differ only in their SQL, so one function per adapter runs them all. Each has a section of the
+ * same name in sql/STORE/queries/operator.sql, with the same parameters and columns on both stores. */
+#ifndef TRILHA_STORE_OPERATOR_H
+#define TRILHA_STORE_OPERATOR_H
+
+#include "store/outbox.h"
+
+/* X(name, writes, columns). Columns: n number, t text, u UUID, w time.
+ *
+ * A `top` statement takes an id and returns the largest one below it. A `page` statement takes a lower bound
+ * (exclusive), an upper bound (inclusive), a limit and its filters, and returns rows by id descending, the id first.
+ * `audit` stands for entity, entity id, change type, action, user and metadata. */
+/* clang-format off */
+#define TRILHA_STATEMENTS(X) \
+  /* On the log. Filters of events: type, origin, correlation, tenant, aggregate type, aggregate key, from, to. */ \
+  X(events_top, false, "n") \
+  X(events_page, false, "nu") \
+  X(events_page_of_type, false, "nu") \
+  X(events_page_of_correlation, false, "nu") \
+  X(events_count, false, "n") /* bounds, limit, type */ \
+  X(audit_top, false, "n") \
+  X(audit_page, false, "nttttttw") /* action, entity, entity id, user, changes only, from, to */ \
+  X(letters_top, false, "n") \
+  X(letters_page, false, "nnutttttnwtww") /* colony, error, status, correlation */ \
+  X(letters_page_of_correlation, false, "nnutttttnwtww") \
+  X(letter_groups, false, "ttnnwwn") /* colony, limit */ \
+  X(letters_to_retry, false, "n") /* colony, error, limit */ \
+  X(letters_request, true, "nn") /* colony, ids as JSON, audit: the request, and whether a process listens */ \
+  X(letters_requested, false, "n") /* colony, group, token: ids; a NULL stands for all */ \
+  X(consumer_pauses, false, "twtt") /* colony or NULL */ \
+  X(consumer_set_paused, true, "n") /* colony, paused, reason, audit: changed; NULL or no row: unknown colony */ \
+  /* On an outbox. */ \
+  X(attempts, false, "tnwttt") /* message: one row of NULLs if it has none */ \
+  X(destinations, false, "twtt") \
+  X(destination_set_paused, true, "n") /* destination, paused, user, reason: changed; no row: unknown destination */ \
+  X(blocked, false, "tttnwt") /* tenant, limit */ \
+  X(tenants, false, "ttnnnn") /* tenant, limit */ \
+  X(aggregate_id, false, "n") /* tenant, type, key */ \
+  X(messages_boundary, false, "u") /* lowest id, highest id, offset */ \
+  X(messages_by_id, false, "utttntuw") /* lowest, highest, limit, tenant, type, key, message type, correlation, destination */ \
+  X(messages_of_aggregate, false, "utttntuw") /* the same, aggregate id, sequence after which */ \
+  X(trail, false, "nnwtttutttn") /* below this operation, below this upkeep row, limit, NULL */ \
+  X(trail_of_message, false, "nnwtttutttn") /* the same with a message */
+/* clang-format on */
+
+#define TRILHA_STATEMENT_NUMBER(name, writes, columns) TRILHA_STATEMENT_##name,
+typedef enum trilha_statement { TRILHA_STATEMENTS(TRILHA_STATEMENT_NUMBER) } trilha_statement;
+
+enum { TRILHA_STATEMENT_COLUMNS = 13, TRILHA_STATEMENT_MS = 30000 };
+
+typedef enum trilha_value_kind { TRILHA_VALUE_TEXT, TRILHA_VALUE_NUMBER, TRILHA_VALUE_TIME } trilha_value_kind;
+/* A parameter. An absent text is NULL of any type. A time is in microseconds, a multiple of 1/100 s. */
+typedef struct trilha_value {
+  trilha_value_kind kind;
+  trilha_text text;
+  int64_t number;
+} trilha_value;
+
+static inline trilha_value trilha_value_text(trilha_text text) {
+  return (trilha_value){.kind = TRILHA_VALUE_TEXT, .text = text};
+}
+static inline trilha_value trilha_value_number(int64_t number) {
+  return (trilha_value){.kind = TRILHA_VALUE_NUMBER, .number = number};
+}
+
+/* One column of a row, valid during the visit. UUIDs and times come as text. Every text is terminated. */
+typedef struct trilha_cell {
+  bool is_null;
+  int64_t number;
+  trilha_text text;
+  char room[40];
+} trilha_cell;
+typedef trilha_status (*trilha_cells_visit)(void *user, const trilha_cell *row, trilha_error *err);
+
+typedef struct trilha_statement_call {
+  trilha_statement statement;
+  const trilha_value *values;
+  size_t value_count;
+  trilha_cells_visit visit; /* of a statement that writes, it may run before a commit that then fails */
+  void *user;
+} trilha_statement_call;
+
+typedef struct trilha_event_key {
+  int64_t sequence_number;
+  unsigned char event_id[16];
+} trilha_event_key;
+
+typedef struct trilha_operator_operations {
+  /* Each call is one transaction. */
+  trilha_status (*on_log)(trilha_store *store, const trilha_statement_call *call, trilha_error *err);
+  trilha_status (*on_outbox)(trilha_outbox_store *store, const trilha_statement_call *call, trilha_error *err);
+  /* Visits these events in the order given. */
+  trilha_status (*events)(trilha_store *store, const trilha_event_key *keys, size_t count, trilha_event_visit visit,
+                          void *user, trilha_error *err);
+} trilha_operator_operations;
+
+/* Both first check that every text is UTF-8 without U+0000: USAGE (FILTER_INVALID). */
+trilha_status trilha_statement_on_log(trilha_store *store, const trilha_statement_call *call,
+                                      trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_statement_on_outbox(trilha_outbox_store *store, const trilha_statement_call *call,
+                                         trilha_error *err) TRILHA_MUST_USE;
+
+/* A visitor that copies the row's first number into the int64_t at `user`, unless it is NULL. */
+trilha_status trilha_cells_first_number(void *user, const trilha_cell *row, trilha_error *err);
+/* Writes the six parameters of an audit row. */
+void trilha_values_of_audit(const trilha_audit_row *audit, trilha_value out[6]);
+/* Rewrites a UUID in lower case; an absent text stays absent. USAGE (FILTER_INVALID). */
+trilha_status trilha_value_uuid(trilha_text text, const char *name, char room[37], trilha_value *ret_value,
+                                trilha_error *err) TRILHA_MUST_USE;
+/* The rows of a page: 100 for 0, and at most TRILHA_BROWSE_ROWS_MAX. */
+int64_t trilha_page_rows(int64_t asked);
+
+#endif

@@ -1,0 +1,9 @@
+/* store/sqlite/statements: the adapter's side of store/operator.h. Room: store/sqlite. */
+#ifndef TRILHA_STORE_SQLITE_STATEMENTS_H
+#define TRILHA_STORE_SQLITE_STATEMENTS_H
+
+#include "store/operator.h"
+
+extern const trilha_operator_operations trilha_sqlite_statements;
+
+#endif
