@@ -60,6 +60,7 @@ foreach library : [['pq', 'LIBPQ', dep_pq], ['curl', 'CURL', dep_curl], ['microh
 endforeach
 
 subdir('include/trilha')
+subdir('console')
 subdir('src')
 # Here and not in its room, so that it is found as build/trilha.
 exe_trilha = executable('trilha', files('src/cli/main.c'), dependencies : [dep_cli, dep_trilha_static],

@@ -215,6 +215,22 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '429': {$ref: '#/components/responses/Refused'}
+  /api/v1/findings:
+    get:
+      operationId: listFindings
+      summary: The quick checks of `trilha doctor`; for tokens for all tenants
+      description: >-
+        Outboxes are checked only for tokens with the role of serve.access.sources_role. Texts are in Portuguese if
+        Accept-Language begins with pt.
+      responses:
+        '200':
+          description: One finding or more for each check
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Findings'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '429': {$ref: '#/components/responses/Refused'}
   /api/v1/outbox/sources:
     get:
       operationId: listOutboxSources
@@ -1361,6 +1377,23 @@ components:
               entity_id: {type: string}
               metadata: {type: object}
         proximo: {$ref: '#/components/schemas/Next'}
+    Findings:
+      type: object
+      additionalProperties: false
+      required: [findings]
+      properties:
+        findings:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [level, subject, check, text, fix]
+            properties:
+              level: {enum: [ok, skipped, warning, problem]}
+              subject: {type: string}
+              check: {type: string}
+              text: {type: string}
+              fix: {type: [string, 'null'], description: A shell command}
     ErrorCodes:
       type: object
       required: [linhas]

@@ -220,6 +220,11 @@ bool trilha_identity_sees(const trilha_token_identity *identity, trilha_text ten
   return false;
 }
 
+trilha_json_document *trilha_token_claims_of(trilha_text token) {
+  parts p;
+  return split(token, &p) ? object_of(p.claims) : NULL;
+}
+
 trilha_token_verdict trilha_token_verify(const trilha_keys *keys, const trilha_token_rules *rules, trilha_text token,
                                          int64_t now_us, trilha_token_identity *ret_identity) {
   parts p;

@@ -104,6 +104,9 @@ bool trilha_identity_sees(const trilha_token_identity *identity, trilha_text ten
 trilha_token_verdict trilha_token_verify(const trilha_keys *keys, const trilha_token_rules *rules, trilha_text token,
                                          int64_t now_us, trilha_token_identity *ret_identity);
 
+/* The claims of a token that was verified; the caller frees them. NULL: malformed, or out of memory. */
+struct trilha_json_document *trilha_token_claims_of(trilha_text token);
+
 /* --- for local development -------------------------------------------------------------------------------------- */
 
 /* Makes an ES256 key: the private one as PEM in `path` (mode 0600, must not exist), the public one beside it in

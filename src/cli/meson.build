@@ -91,6 +91,7 @@ lib_cli = static_library('trilha_cli',
     'restore/reconcile.c',
     'restore/restore.c',
     'serve/config.c',
+    'serve/console.c',
     'serve/errors_verbs.c',
     'serve/notify.c',
     'serve/serve.c',
@@ -106,5 +107,5 @@ lib_cli = static_library('trilha_cli',
     'service/transports.c',
     'service/worker_part.c',
   ), demo_types,
-  include_directories : [include_public, include_rooms], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_config, dep_access, dep_sources, dep_view, dep_doctor, dep_serve, dep_transport_exec, dep_utf8proc])
+  include_directories : [include_public, include_rooms], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_config, dep_access, dep_sources, dep_view, dep_doctor, dep_console, dep_serve, dep_transport_exec, dep_utf8proc])
 dep_cli = declare_dependency(link_with : lib_cli, include_directories : [include_public, include_rooms], dependencies : [dep_base])

@@ -142,7 +142,7 @@ void trilha_doctor_run(const trilha_doctor_options *options) {
   trilha_buffer_init(&w.databases, 0);
   run_checks(&w.d, installation_checks);
   if (trilha_doctor_expects_log(options)) check_log(&w);
-  trilha_doctor_each_outbox(options, check_outbox, &w);
+  if (!options->without_outboxes) trilha_doctor_each_outbox(options, check_outbox, &w);
   trilha_buffer_done(&w.d.fix);
   trilha_buffer_done(&w.databases);
 }

@@ -30,7 +30,8 @@ typedef struct trilha_doctor_options {
   const char *store_flag;      /* " --store URL", after the subcommand */
   const char *config_variable; /* "TRILHA_CONFIG=FILE ", before the command */
   const char *only_source;     /* NULL: the log and every outbox */
-  int64_t old_transaction_s;   /* from this age on a transaction is reported; negative: 300 */
+  bool without_outboxes;
+  int64_t old_transaction_s; /* from this age on a transaction is reported; negative: 300 */
   bool portuguese;
   bool may_name_places; /* otherwise an error of a store is reported by its code, without host or path */
   bool quick;           /* leave out the checks whose cost grows with the data or the catalogue */

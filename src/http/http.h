@@ -12,11 +12,11 @@
 #include "trilha/diagnostics.h"
 
 enum {
-  TRILHA_HTTP_HEADERS_MAX = 64,       /* header lines of a request */
-  TRILHA_HTTP_ANSWER_HEADERS_MAX = 8, /* of an answer, beside the server's own */
-  TRILHA_HTTP_HEADER_VALUE_MAX = 128, /* bytes of one of those, terminator included */
-  TRILHA_HTTP_FAREWELLS_MAX = 256,    /* refused connections that still get to read why */
-  TRILHA_HTTP_RETIRED_MAX = 4         /* renewed certificates that still have connections */
+  TRILHA_HTTP_HEADERS_MAX = 64,        /* header lines of a request */
+  TRILHA_HTTP_ANSWER_HEADERS_MAX = 8,  /* of an answer, beside the server's own */
+  TRILHA_HTTP_HEADER_VALUE_MAX = 1024, /* bytes of one of those, terminator included */
+  TRILHA_HTTP_FAREWELLS_MAX = 256,     /* refused connections that still get to read why */
+  TRILHA_HTTP_RETIRED_MAX = 4          /* renewed certificates that still have connections */
 };
 
 typedef struct trilha_http_header {

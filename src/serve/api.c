@@ -41,6 +41,7 @@ static const route ROUTES[] = {
     {"/api/v1/consumers", "GET", TRILHA_ROUTE_CONSUMERS, trilha_api_consumers},
     {"/api/v1/audit-logs", "GET", TRILHA_ROUTE_AUDIT, trilha_api_audit},
     {"/api/v1/error-codes", "GET", TRILHA_ROUTE_ERROR_CODES, trilha_api_error_codes},
+    {"/api/v1/findings", "GET", TRILHA_ROUTE_FINDINGS, trilha_api_findings},
     {"/api/v1/outbox/sources", "GET", TRILHA_ROUTE_OUTBOX_SOURCES, trilha_api_outbox_sources},
     {OUTBOX "/check", "GET", TRILHA_ROUTE_OUTBOX_CHECK, trilha_api_outbox_check},
     {OUTBOX "/status", "GET", TRILHA_ROUTE_OUTBOX_STATUS, trilha_api_outbox_status},
@@ -162,8 +163,8 @@ static trilha_route run_callback(trilha_call *call) {
 
 static void refuse(trilha_serve *serve, trilha_refusal refusal, const trilha_caller *caller,
                    trilha_http_answer *answer) {
-  static const char *const names[] = {"none", "address", "rate", "token", "role", "signature"};
-  static const unsigned statuses[] = {500, 403, 429, 401, 403, 401};
+  static const char *const names[] = {"none", "address", "rate", "token", "role", "signature", "origin"};
+  static const unsigned statuses[] = {500, 403, 429, 401, 403, 401, 403};
   char address[TRILHA_ADDRESS_SIZE];
   trilha_fields fields = {0};
   atomic_fetch_add(&serve->counters.refusals[refusal], 1);
@@ -202,8 +203,10 @@ void trilha_serve_api_handle(void *user, const trilha_http_request *request, tri
   trilha_refusal refusal = TRILHA_REFUSAL_NONE;
   TRILHA_BUFFER_SCOPED memory;
   trilha_buffer_init(&memory, 0);
-  bool is_callback = trilha_callback_check(&call, &memory, &refusal);
-  if (!is_callback) refusal = trilha_gate_check(&serve->gate, request, &call.caller);
+  bool is_page = trilha_gate_console(&serve->gate, request, answer, &call.caller, &refusal);
+  if (is_page && refusal == TRILHA_REFUSAL_NONE) return;
+  bool is_callback = !is_page && trilha_callback_check(&call, &memory, &refusal);
+  if (!is_page && !is_callback) refusal = trilha_gate_check(&serve->gate, request, &call.caller);
   if (refusal != TRILHA_REFUSAL_NONE)
     refuse(serve, refusal, &call.caller, answer);
   else

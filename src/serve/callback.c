@@ -108,7 +108,7 @@ static bool is_signed(const trilha_http_request *request, const trilha_signer *s
 
 static bool check(trilha_gate *gate, trilha_call *call, trilha_refusal *ret_refusal) {
   trilha_caller *caller = &call->caller;
-  const callback *c = find(gate->rules->callbacks, call->operands);
+  const callback *c = gate->rules->callbacks == NULL ? NULL : find(gate->rules->callbacks, call->operands);
   if (c == NULL || !trilha_gate_client(gate, call->request, &caller->client) ||
       !trilha_networks_hold(c->allow, &caller->client))
     return false;

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "config/node.h"
 #include "serve/serve_internal.h"
 
 static trilha_status networks_of(const trilha_config *config, trilha_setting setting, trilha_networks **ret_networks,
@@ -20,7 +21,7 @@ static trilha_status keys_of(const trilha_config *config, trilha_keys **ret_keys
   size_t count;
   const trilha_text *paths = trilha_config_list(config, TRILHA_SETTING_ACCESS_KEYS, &count);
   bool fetched = trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_URL).data != NULL;
-  if (count == 0 && !fetched)
+  if (count == 0 && !fetched && trilha_config_section(config, "console") == NULL)
     return trilha_error_set(err, TRILHA_INVALID, "ACCESS_KEYS_MISSING",
                             "serve.access.keys names no file and serve.access.jwks_url is not set: without a key "
                             "nobody can be let in, and the API does not "
@@ -45,9 +46,9 @@ static void take_token_rules(const trilha_config *config, trilha_gate_rules *rul
   rules->role_claim = copy_of(config, TRILHA_SETTING_ACCESS_ROLE_CLAIM);
   rules->role = copy_of(config, TRILHA_SETTING_ACCESS_ROLE);
   rules->sources_role = copy_of(config, TRILHA_SETTING_ACCESS_SOURCES_ROLE);
-  rules->tenant_claim = copy_of(config, TRILHA_SETTING_ACCESS_TENANT_CLAIM);
   rules->viewer_role = copy_of(config, TRILHA_SETTING_ACCESS_VIEWER_ROLE);
   rules->token.viewer_role = trilha_text_of(rules->viewer_role);
+  rules->tenant_claim = copy_of(config, TRILHA_SETTING_ACCESS_TENANT_CLAIM);
   rules->token.issuer = trilha_text_of(rules->issuer);
   rules->token.audience = trilha_text_of(rules->audience);
   rules->token.role_claim = trilha_text_of(rules->role_claim);
@@ -60,7 +61,9 @@ static void take_token_rules(const trilha_config *config, trilha_gate_rules *rul
 /* With key files alone, a server whose keys fit no allowed algorithm would refuse everybody. */
 static trilha_status check_keys_fit(const trilha_config *config, const trilha_gate_rules *rules, trilha_error *err) {
   unsigned offered = trilha_keys_algorithms(rules->keys);
-  if ((offered & rules->token.algorithms) != 0 ||
+  size_t files = 0;
+  trilha_config_list(config, TRILHA_SETTING_ACCESS_KEYS, &files);
+  if (files == 0 || (offered & rules->token.algorithms) != 0 ||
       trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_URL).data != NULL)
     return TRILHA_OK;
   if (offered == 0)
@@ -117,8 +120,10 @@ void trilha_gate_rules_free(trilha_gate_rules *rules) {
   trilha_callbacks_free(rules->callbacks);
   free(rules->role_claim);
   free(rules->sources_role);
-  free(rules->tenant_claim);
   free(rules->viewer_role);
+  trilha_console_free(rules->console);
+  trilha_config_free(rules->config);
+  free(rules->tenant_claim);
   free(rules->role);
   free(rules);
 }
@@ -152,13 +157,37 @@ bool trilha_gate_client(const trilha_gate *gate, const trilha_http_request *requ
          trilha_client_address(&peer, forwarded, count, gate->rules->trusted, ret_client);
 }
 
-static trilha_refusal check(trilha_gate *gate, const trilha_http_request *request, trilha_caller *caller) {
+static trilha_refusal check_client(trilha_gate *gate, const trilha_http_request *request, bool counts,
+                                   trilha_caller *caller) {
   const trilha_gate_rules *rules = gate->rules;
   if (!trilha_gate_client(gate, request, &caller->client) || !trilha_networks_hold(rules->allow, &caller->client))
     return TRILHA_REFUSAL_ADDRESS;
   trilha_address counted = trilha_address_client(&caller->client);
-  if (!trilha_rate_take(gate->requests, &counted, trilha_clock_monotonic_ns(), &caller->retry_s))
+  if (counts && !trilha_rate_take(gate->requests, &counted, trilha_clock_monotonic_ns(), &caller->retry_s))
     return TRILHA_REFUSAL_RATE;
+  return TRILHA_REFUSAL_NONE;
+}
+
+/* A browser loads the embedded files all at once, so only logins count against the rate. */
+bool trilha_gate_console(trilha_gate *gate, const trilha_http_request *request, trilha_http_answer *answer,
+                         trilha_caller *ret_caller, trilha_refusal *ret_refusal) {
+  if (!trilha_console_owns(request->path)) return false;
+  pthread_rwlock_rdlock(&gate->lock);
+  trilha_console *console = gate->rules->console;
+  if (console != NULL) *ret_refusal = check_client(gate, request, trilha_console_is_login(request->path), ret_caller);
+  if (console != NULL && *ret_refusal == TRILHA_REFUSAL_NONE) trilha_console_answer(console, request, answer);
+  pthread_rwlock_unlock(&gate->lock);
+  return console != NULL;
+}
+
+static trilha_refusal check(trilha_gate *gate, const trilha_http_request *request, trilha_caller *caller) {
+  trilha_refusal refusal = check_client(gate, request, true, caller);
+  if (refusal != TRILHA_REFUSAL_NONE) return refusal;
+  if (gate->rules->console != NULL && bearer_of(request).data == NULL) {
+    trilha_console_caller who = trilha_console_identify(gate->rules->console, request, &caller->identity);
+    if (who != TRILHA_CONSOLE_NOBODY)
+      return who == TRILHA_CONSOLE_SESSION ? TRILHA_REFUSAL_NONE : TRILHA_REFUSAL_ORIGIN;
+  }
   caller->verdict = verify(gate, bearer_of(request), &caller->identity);
   if (caller->verdict == TRILHA_TOKEN_VALID) return TRILHA_REFUSAL_NONE;
   return caller->verdict == TRILHA_TOKEN_ROLE ? TRILHA_REFUSAL_ROLE : TRILHA_REFUSAL_TOKEN;

@@ -22,6 +22,7 @@ const char *trilha_route_name(trilha_route route) {
                                                         "consumers",
                                                         "audit-logs",
                                                         "error-codes",
+                                                        "findings",
                                                         "outbox-sources",
                                                         "outbox-check",
                                                         "outbox-status",
@@ -158,7 +159,8 @@ static void write_durations(trilha_serve *serve, trilha_buffer *out) {
 }
 
 static void write_refusals(trilha_serve *serve, trilha_buffer *out) {
-  static const char *const names[TRILHA_REFUSAL_COUNT] = {"", "address", "rate", "token", "role", "signature"};
+  static const char *const names[TRILHA_REFUSAL_COUNT] = {"",     "address",   "rate",  "token",
+                                                          "role", "signature", "origin"};
   trilha_metrics_head(out, "trilha_access_refused_total", "counter", "Requests refused before any route, by reason.");
   for (size_t i = 1; i < TRILHA_REFUSAL_COUNT; i++)
     trilha_buffer_add_format(out, "trilha_access_refused_total{reason=\"%s\"} %llu\n", names[i],

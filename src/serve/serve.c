@@ -6,28 +6,47 @@
 #include "base/clock.h"
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "config/node.h"
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
 
-static trilha_status rules_new(const trilha_serve *serve, const trilha_config *config, trilha_gate_rules **ret_rules,
-                               trilha_error *err) {
-  if (!serve->without_api) return trilha_gate_rules_new(config, ret_rules, err);
-  *ret_rules = calloc(1, sizeof **ret_rules);
-  if (*ret_rules == NULL) return trilha_error_no_memory(err);
-  size_t count = 0;
-  const trilha_text *networks = trilha_config_list(config, TRILHA_SETTING_STATUS_ALLOW, &count);
-  return trilha_networks_new(networks, count, &(*ret_rules)->status_allow, err);
+enum { LOCAL_REQUESTS_PER_MINUTE = 60000 };
+
+static trilha_status local_rules(const trilha_serve_local *local, trilha_gate_rules *rules, trilha_error *err) {
+  trilha_status status = trilha_networks_new(&TRILHA_TEXT("127.0.0.1"), 1, &rules->allow, err);
+  if (status == TRILHA_OK) status = trilha_networks_new(NULL, 0, &rules->trusted, err);
+  if (status == TRILHA_OK) status = trilha_keys_new(&rules->keys, err);
+  return status == TRILHA_OK ? trilha_console_new_local(local->user, local->read_only, &rules->console, err) : status;
 }
 
-static trilha_status gate_start(trilha_serve *serve, const trilha_config *config, trilha_error *err) {
+/* *ret_rules is the caller's on failure too. */
+static trilha_status rules_new(const trilha_serve *serve, trilha_config *config, trilha_gate_rules **ret_rules,
+                               trilha_error *err) {
+  bool full = !serve->without_api && serve->local == NULL;
+  trilha_status status = full ? trilha_gate_rules_new(config, ret_rules, err) : TRILHA_OK;
+  if (status != TRILHA_OK) return status;
+  if (!full) *ret_rules = calloc(1, sizeof **ret_rules);
+  trilha_gate_rules *rules = *ret_rules;
+  if (rules == NULL) return trilha_error_no_memory(err);
+  rules->config = trilha_config_retain(config);
+  if (full) return trilha_console_new(config, &rules->token, &serve->diagnostics, &rules->console, err);
+  if (serve->local != NULL) return local_rules(serve->local, rules, err);
+  size_t count = 0;
+  const trilha_text *networks = trilha_config_list(config, TRILHA_SETTING_STATUS_ALLOW, &count);
+  return trilha_networks_new(networks, count, &rules->status_allow, err);
+}
+
+static trilha_status gate_start(trilha_serve *serve, trilha_config *config, trilha_error *err) {
   pthread_rwlock_init(&serve->gate.lock, NULL);
   trilha_status status = rules_new(serve, config, &serve->gate.rules, err);
-  if (status == TRILHA_OK)
+  if (status == TRILHA_OK && serve->local != NULL)
+    status = trilha_rate_new(LOCAL_REQUESTS_PER_MINUTE, LOCAL_REQUESTS_PER_MINUTE, &serve->gate.requests, err);
+  else if (status == TRILHA_OK)
     status = trilha_rate_new(trilha_config_number(config, TRILHA_SETTING_API_REQUESTS_PER_MINUTE),
                              trilha_config_number(config, TRILHA_SETTING_API_BURST), &serve->gate.requests, err);
   if (status == TRILHA_OK) status = trilha_rate_new(1, 1, &serve->gate.reprocesses, err);
   trilha_text url = trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_URL);
-  if (status == TRILHA_OK && url.data != NULL && !serve->without_api)
+  if (status == TRILHA_OK && url.data != NULL && !serve->without_api && serve->local == NULL)
     status = trilha_jwks_start(url, trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_CA),
                                serve->gate.rules->token.algorithms, &serve->diagnostics, &serve->gate.jwks, err);
   return status;
@@ -61,6 +80,11 @@ static trilha_status listen_on(trilha_serve *serve, const trilha_config *config,
   api.address = trilha_config_text(config, TRILHA_SETTING_API_ADDRESS);
   api.port = (unsigned)trilha_config_number(config, TRILHA_SETTING_API_PORT);
   api.handler = trilha_serve_api_handle;
+  if (serve->local != NULL) {
+    api.address = TRILHA_TEXT("127.0.0.1");
+    api.port = serve->local->port;
+    return trilha_http_start(&api, &serve->api, err);
+  }
   second.name = "status";
   second.address = trilha_config_text(config, TRILHA_SETTING_STATUS_ADDRESS);
   second.port = (unsigned)trilha_config_number(config, TRILHA_SETTING_STATUS_PORT);
@@ -81,11 +105,12 @@ static void say_started(trilha_serve *serve) {
 trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_serve **ret_serve, trilha_error *err) {
   trilha_serve *serve = calloc(1, sizeof *serve);
   if (serve == NULL) return trilha_error_no_memory(err);
-  const trilha_config *config = options->config;
+  trilha_config *config = options->config;
   unsigned workers = (unsigned)trilha_config_number(config, TRILHA_SETTING_LIMITS_WORKERS);
   serve->handle = options->handle;
   serve->diagnostics = options->diagnostics;
   serve->without_api = options->without_api;
+  serve->local = options->local;
   serve->extra = options->extra;
   serve->started_us = trilha_clock_wall_us();
   serve->stop_ms = trilha_config_number(config, TRILHA_SETTING_LIMITS_STOP_MS);
@@ -96,7 +121,7 @@ trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_ser
   if (status == TRILHA_OK) status = trilha_error_map_new(&serve->errors, err);
   if (status == TRILHA_OK) status = trilha_sample_start(&serve->sample, serve->handle, err);
   if (status == TRILHA_OK) status = trilha_outboxes_start(config, &serve->outboxes, err);
-  if (status == TRILHA_OK)
+  if (status == TRILHA_OK && serve->local == NULL)
     status = trilha_alerts_start(&serve->sample, serve->outboxes, config, &serve->diagnostics, &serve->alerts, err);
   trilha_sources *sources = NULL;
   if (status == TRILHA_OK) status = trilha_sources_new(config, workers, &sources, err);
@@ -106,9 +131,10 @@ trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_ser
     trilha_serve_stop(serve);
     return status;
   }
+  *ret_serve = serve;
+  if (serve->local != NULL) return TRILHA_OK;
   if (!serve->without_api) trilha_gate_report(&serve->gate, &serve->diagnostics);
   say_started(serve);
-  *ret_serve = serve;
   return TRILHA_OK;
 }
 
@@ -122,7 +148,7 @@ typedef struct renewal {
   trilha_http_engine *engine; /* NULL: the certificate is the same */
 } renewal;
 
-static trilha_status renewal_prepare(trilha_serve *serve, const trilha_config *config, renewal *r, trilha_error *err) {
+static trilha_status renewal_prepare(trilha_serve *serve, trilha_config *config, renewal *r, trilha_error *err) {
   trilha_certificate_files files;
   trilha_status status = rules_new(serve, config, &r->rules, err);
   unsigned workers = (unsigned)trilha_config_number(config, TRILHA_SETTING_LIMITS_WORKERS);
@@ -141,6 +167,7 @@ static trilha_status renewal_prepare(trilha_serve *serve, const trilha_config *c
 static void renewal_use(trilha_serve *serve, renewal *r) {
   pthread_rwlock_wrlock(&serve->gate.lock);
   trilha_gate_rules *old = serve->gate.rules;
+  trilha_console_adopt(r->rules->console, old->console);
   serve->gate.rules = r->rules;
   pthread_rwlock_unlock(&serve->gate.lock);
   r->rules = old;
@@ -153,8 +180,7 @@ static void renewal_use(trilha_serve *serve, renewal *r) {
   trilha_emit(&serve->diagnostics, TRILHA_INFO, "serve.reloaded", "the configuration was reloaded", &fields);
 }
 
-trilha_status trilha_serve_reload(trilha_serve *serve, const trilha_config *config, trilha_text user,
-                                  trilha_error *err) {
+trilha_status trilha_serve_reload(trilha_serve *serve, trilha_config *config, trilha_text user, trilha_error *err) {
   renewal fresh = {0};
   trilha_error own = {0};
   if (err == NULL) err = &own;
@@ -180,6 +206,10 @@ trilha_status trilha_serve_reload(trilha_serve *serve, const trilha_config *conf
   trilha_sources_free(fresh.sources);
   trilha_gate_rules_free(fresh.rules);
   return status;
+}
+
+bool trilha_serve_new_login_code(trilha_serve *serve, char *ret_code) {
+  return trilha_console_new_code(serve->gate.rules->console, ret_code);
 }
 
 unsigned trilha_serve_api_port(const trilha_serve *serve) {

@@ -26,9 +26,18 @@ typedef struct trilha_serve_extra {
   void *user;
 } trilha_serve_extra;
 
+/* `trilha console`: only the API and the console, on 127.0.0.1. The configuration's listeners, keys, callbacks and
+ * alerts are not used. */
+typedef struct trilha_serve_local {
+  const char *user;
+  unsigned port; /* 0: any free one */
+  bool read_only;
+} trilha_serve_local;
+
 typedef struct trilha_serve_options {
-  trilha *handle;              /* outlives the server */
-  const trilha_config *config; /* borrowed for the call */
+  trilha *handle;                  /* outlives the server */
+  trilha_config *config;           /* retained */
+  const trilha_serve_local *local; /* NULL: a service; otherwise it outlives the server */
   trilha_diagnostics diagnostics;
   bool without_api; /* only health, metrics and alerts; no keys are needed */
   trilha_serve_extra extra;
@@ -41,8 +50,10 @@ trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_ser
 /* Takes over allowlists, trusted proxies, keys, token rules, sources, callbacks and the certificate. What is wrong
  * changes nothing: all of it or none. Other settings need a restart. Writes an audit entry
  * (trilha.configuration.reloaded) before it takes effect. */
-trilha_status trilha_serve_reload(trilha_serve *serve, const trilha_config *config, trilha_text user,
+trilha_status trilha_serve_reload(trilha_serve *serve, trilha_config *config, trilha_text user,
                                   trilha_error *err) TRILHA_MUST_USE;
+/* Of a local server: a code for one login, of TRILHA_CONSOLE_SECRET_SIZE bytes. False: no random bytes. */
+bool trilha_serve_new_login_code(trilha_serve *serve, char *ret_code);
 unsigned trilha_serve_api_port(const trilha_serve *serve);
 unsigned trilha_serve_status_port(const trilha_serve *serve);
 /* No new requests; those under way end. */

@@ -7,6 +7,7 @@
 
 #include "access/access.h"
 #include "access/token.h"
+#include "console/console.h"
 #include "http/http.h"
 #include "json/json.h"
 #include "serve/history.h"
@@ -29,6 +30,8 @@ typedef struct trilha_gate_rules {
   trilha_callbacks *callbacks;
   trilha_token_rules token; /* its texts are below */
   char *issuer, *audience, *role_claim, *role, *sources_role, *viewer_role, *tenant_claim;
+  trilha_console *console; /* NULL: none is configured */
+  trilha_config *config;   /* retained */
 } trilha_gate_rules;
 
 typedef struct trilha_gate {
@@ -52,6 +55,7 @@ typedef enum trilha_refusal {
   TRILHA_REFUSAL_TOKEN = 3,
   TRILHA_REFUSAL_ROLE = 4,
   TRILHA_REFUSAL_SIGNATURE = 5, /* of a callback */
+  TRILHA_REFUSAL_ORIGIN = 6,    /* a console session's cookie, from another site or for another host */
   TRILHA_REFUSAL_COUNT
 } trilha_refusal;
 
@@ -64,6 +68,9 @@ typedef struct trilha_caller {
 
 /* In this order: address, rate, token, role. */
 trilha_refusal trilha_gate_check(trilha_gate *gate, const trilha_http_request *request, trilha_caller *ret_caller);
+/* Answers a request for one of the console's own paths, unless it is refused. False: the path is the API's. */
+bool trilha_gate_console(trilha_gate *gate, const trilha_http_request *request, trilha_http_answer *answer,
+                         trilha_caller *ret_caller, trilha_refusal *ret_refusal);
 /* Whose request it is, behind trusted proxies. The caller holds the lock, for reading at least. */
 bool trilha_gate_client(const trilha_gate *gate, const trilha_http_request *request, trilha_address *ret_client);
 /* Whether the peer may read /metrics and /statusz. */
@@ -196,6 +203,7 @@ typedef enum trilha_route {
   TRILHA_ROUTE_CONSUMERS,
   TRILHA_ROUTE_AUDIT,
   TRILHA_ROUTE_ERROR_CODES,
+  TRILHA_ROUTE_FINDINGS,
   TRILHA_ROUTE_OUTBOX_SOURCES,
   TRILHA_ROUTE_OUTBOX_CHECK,
   TRILHA_ROUTE_OUTBOX_STATUS,
@@ -271,6 +279,8 @@ struct trilha_serve {
   trilha_http_server *api, *status;
   int64_t started_us, stop_ms, alert_at;
   unsigned reprocess_wait_ms, reprocess_most;
+  const trilha_serve_local *local; /* NULL: a service */
+  atomic_uint findings_running;
   atomic_uint reprocesses; /* running now */
 };
 
@@ -325,6 +335,7 @@ void trilha_api_letter_stats(trilha_call *call);
 void trilha_api_consumers(trilha_call *call);
 void trilha_api_audit(trilha_call *call);
 void trilha_api_error_codes(trilha_call *call);
+void trilha_api_findings(trilha_call *call);
 /* Of registered outboxes (outbox_look.c, outbox_act.c): the same calls of the library as the command line's. */
 void trilha_api_outbox_sources(trilha_call *call);
 void trilha_api_outbox_check(trilha_call *call);

@@ -74,6 +74,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(init) \
   X(status) \
   X(doctor) \
+  X(console) \
   X(grant) \
   X(revoke) \
   X(backup) \

@@ -159,6 +159,7 @@ static bool configures_api(const trilha_config *config) {
   const trilha_config_source *sources = trilha_config_outboxes(config, &count);
   for (size_t i = 0; i < count; i++)
     if (sources[i].callback_count > 0) return true;
+  if (trilha_config_section(config, "console") != NULL) return true;
   return keys > 0 || allowed > 0 || trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_URL).data != NULL;
 }
 

@@ -1,0 +1,187 @@
+# console: the one-time link, OpenID Connect against a real provider, and the guards of a session.
+import contextlib
+import http.client
+import json
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import time
+import urllib.parse
+
+sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "serve"))
+from server import Answer, Server, program, tap
+from stores import Store
+
+REPROCESS = "/api/events/dlq/reprocessar"
+
+
+class Browser:
+    """Keeps cookies, and follows redirects when asked to."""
+
+    def __init__(self):
+        self.cookies, self.set_cookies = {}, []
+
+    def call(self, url, body=None, **headers):
+        parts = urllib.parse.urlsplit(url)
+        sent = {"Cookie": "; ".join(f"{name}={value}" for name, value in self.cookies.items() if value)}
+        if body is not None:
+            sent["Content-Type"] = "application/json" if isinstance(body, dict) else "application/x-www-form-urlencoded"
+        sent.update({name.replace("_", "-"): value for name, value in headers.items()})
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", parts.port, timeout=program.TIMEOUT_S)) as connection:
+            connection.request("GET" if body is None else "POST", parts._replace(scheme="", netloc="").geturl(),
+                               json.dumps(body) if isinstance(body, dict) else body, sent)
+            response = connection.getresponse()
+            for cookie in response.headers.get_all("Set-Cookie", []):
+                self.set_cookies.append(cookie)
+                name, _, value = cookie.partition(";")[0].partition("=")
+                self.cookies[name] = value
+            return Answer(response.status, {name.lower(): value for name, value in response.getheaders()}, response.read())
+
+    def follow(self, url, body=None, until=None):
+        """The last URL: the one that does not redirect, or the first that contains `until`."""
+        while not (until and until in url) and "location" in (answer := self.call(url, body)).headers:
+            url, body = urllib.parse.urljoin(url, answer.headers["location"]), None
+        return url
+
+    def log_in(self, origin, name, until=None):
+        return self.follow(self.follow(origin + "/console/login"), f"login={name}", until)
+
+
+@contextlib.contextmanager
+def local_console(*words):
+    with Store() as store:
+        assert store.run("outbox", "install", "--schema", "my_billing").status == 0
+        process = store.start("console", *words, stderr="console.log")
+        try:
+            link = program.read_lines(process, 1)[0].decode()
+            yield store, process, link, link.partition("/console/")[0]
+        finally:
+            process.terminate()
+            process.communicate(timeout=program.TIMEOUT_S)
+        assert process.returncode == 0
+
+
+@contextlib.contextmanager
+def with_provider(client="confidential", more=""):
+    if not shutil.which("node") or not (program.ROOT / "tools/node/node_modules/oidc-provider").exists():
+        tap.skip("needs node and oidc-provider (tools/install-tools test)")
+    with Server() as server:
+        origin = f"http://127.0.0.1:{server.api_port}"
+        with subprocess.Popen(["node", pathlib.Path(__file__).with_name("provider.mjs"), origin], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as provider:
+            issuer = program.read_lines(provider, 1)[-1].decode()
+            pathlib.Path(server.store.write("secret", "\ufeffse:cr+et/~?>\r\n")).chmod(0o600)
+
+            def configure(role="operator", issuer=issuer, console=more):
+                secret = ", client_secret_file: secret" if client == "confidential" else ""
+                server.store.write("trilha.yaml", f"""
+serve:
+  api: {{port: 0, allow: [127.0.0.1], requests_per_minute: 100000, burst: 10000}}
+  status: {{port: 0}}
+  access: {{role_claim: roles, role: {role}, viewer_role: viewer, tenant_claim: tenant}}
+console: {{url: "{origin}/", oidc: {{issuer: "{issuer}", client_id: {client}, user_claim: email{secret}}}{console}}}
+""")
+                assert server.reload(), server.log("serve.reload_failed")
+
+            configure()
+            yield server, origin, configure
+
+
+def test_the_link_works_once_and_shows_the_outboxes_of_the_store():
+    with local_console() as (_, process, link, origin):
+        first, second = Browser(), Browser()
+        assert first.call(origin + "/api/events").status == 401
+        assert first.follow(origin + "/console/login?code=wrong").endswith("login_failed=link")
+        assert first.follow(origin + "/console/login?code=").endswith("login_failed=link")
+        assert first.follow(link) == origin + "/console/" == first.follow(link)
+        assert "HttpOnly; SameSite=Strict" in first.set_cookies[0]
+        assert [row["source"] for row in first.call(origin + "/api/v1/outbox/sources").json()["linhas"]] == ["my-billing"]
+        subjects = {finding["subject"] for finding in first.call(origin + "/api/v1/findings").json()["findings"]}
+        assert subjects == {"log", "outbox my-billing"}
+        assert second.follow(link).endswith("login_failed=link") and second.call(origin + "/api/events").status == 401
+        process.send_signal(signal.SIGUSR1)
+        second.follow(program.read_lines(process, 1)[0].decode())
+        assert second.call(origin + "/api/events").status == 200
+        cookies = dict(second.cookies)
+        assert second.call(origin + "/console/logout", "", Origin=origin).status == 204
+        second.cookies = cookies
+        assert second.call(origin + "/api/events").status == 401 and first.call(origin + "/api/events").status == 200
+
+
+def test_another_site_or_host_name_cannot_use_the_session():
+    with local_console() as (_, _, link, origin):
+        browser, body = Browser(), {"colonia": "D-1"}
+        port = origin.rpartition(":")[2]
+        assert browser.call(link, Host=f"rebound.example:{port}").status == 403
+        browser.follow(link)
+        for headers in ({}, {"Origin": "http://127.0.0.1:1"}, {"Origin": "null"}, {"Origin": origin, "Sec_Fetch_Site": "same-site"},
+                        {"Origin": f"http://rebound.example:{port}", "Host": f"rebound.example:{port}"}):
+            assert browser.call(origin + REPROCESS, body, **headers).status == 403, headers
+            assert browser.call(origin + "/console/logout", "", **headers).status == 403, headers
+        assert browser.call(origin + "/api/events", Sec_Fetch_Site="cross-site").status == 403
+        assert browser.call(origin + "/api/events", Host=f"127.0.0.1.example:{port}").status == 403
+        assert browser.call(origin + REPROCESS, body, Origin=origin, Sec_Fetch_Site="same-origin").status == 200
+
+
+def test_pages_have_a_strict_policy_and_a_validator():
+    with local_console("--read-only") as (_, _, link, origin):
+        browser = Browser()
+        page = browser.call(browser.follow(origin + "/"))
+        policy = page.headers["content-security-policy"]
+        assert page.status == 200 and "default-src 'none'" in policy and "unsafe" not in policy and "frame-ancestors 'none'" in policy
+        assert browser.call(origin + "/console/", If_None_Match=page.headers["etag"]).status == 304
+        assert browser.call(origin + "/console/missing.js").status == 404
+        browser.follow(link)
+        assert browser.call(origin + REPROCESS, {"colonia": "D-1"}, Origin=origin).status == 403
+
+
+def test_a_provider_logs_in_operators_viewers_and_tenants():
+    with with_provider() as (server, origin, configure):
+        ana, vera, tito, stranger, body = Browser(), Browser(), Browser(), Browser(), {"colonia": "D-1"}
+        assert ana.log_in(origin, "ana") == vera.log_in(origin, "vera") == tito.log_in(origin, "tito") == origin + "/console/"
+        assert stranger.log_in(origin, "stranger").endswith("login_failed=role")
+        assert [b.call(origin + "/api/events").status for b in (ana, vera, tito, stranger)] == [200, 200, 403, 401]
+        assert [b.call(origin + REPROCESS, body, Origin=origin).status for b in (vera, ana)] == [403, 200]
+        assert "ana@example.com" in server.store.run("audit", "list", "--json").out
+        assert ana.call(origin + "/api/events", Host="rebound.example").status == 403
+        configure()
+        assert ana.call(origin + "/api/events").status == 200
+        configure(role="other")
+        assert ana.call(origin + "/api/events").status == 401
+
+
+def test_a_code_works_once_and_only_in_the_browser_that_began_the_login():
+    with with_provider("public") as (server, origin, configure):
+        ana, other = Browser(), Browser()
+        callback = ana.log_in(origin, "ana", until="/console/callback")
+        other.follow(origin + "/console/login")
+        assert other.follow(callback).endswith("login_failed=state") and Browser().follow(callback).endswith("login_failed=state")
+        cookies = dict(ana.cookies)
+        assert ana.follow(callback) == origin + "/console/"
+        other.cookies = cookies
+        assert other.follow(callback).endswith("login_failed=provider") and other.call(origin + "/api/events").status == 401
+        configure(issuer=origin)
+        assert Browser().follow(origin + "/console/login").endswith("login_failed=provider")
+        assert "metadata" in json.dumps(server.log("console.login_failed")[-1])
+
+
+def test_a_session_ends():
+    with with_provider("public", ", session_s: 1") as (server, origin, _):
+        ana = Browser()
+        began = time.monotonic()
+        assert ana.log_in(origin, "ana") == origin + "/console/"
+        server.until(lambda: ana.call(origin + "/api/events").status == 401)
+        assert time.monotonic() - began >= 0.9
+
+
+def test_a_console_without_tls_is_refused_outside_loopback():
+    with Store() as store:
+        store.write("trilha.yaml", "console: {url: 'http://trilha.example', oidc: {issuer: 'https://id.example', client_id: c}}\n")
+        done = store.run("serve")
+        assert done.status != 0 and "CONSOLE_URL_INVALID" in done.err, done
+
+
+if __name__ == "__main__":
+    tap.run(globals())
