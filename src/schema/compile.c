@@ -165,12 +165,16 @@ static bool is_annotation(const schema_compiler *c, trilha_text name) {
   return c->options->annotation.size > 0 && trilha_text_equal(name, c->options->annotation);
 }
 
+static schema_keyword keyword_of(const schema_compiler *c, const schema_builder *b, const trilha_json_value *key) {
+  schema_keyword keyword = trilha_schema_keyword_at(b->value, key, c->resources[b->resource].vocabularies);
+  return keyword == KW_NONE && is_annotation(c, trilha_json_text(key)) ? KW_ANNOTATION : keyword;
+}
+
 static void gather(schema_compiler *c, schema_builder *b) {
   unsigned vocabularies = c->resources[b->resource].vocabularies;
   const trilha_json_value *key = b->value + 1;
   for (uint32_t i = 0; i < b->value->size; i++, key = trilha_json_next(key + 1)) {
-    schema_keyword keyword = trilha_schema_keyword_find(trilha_json_text(key));
-    if (keyword == KW_NONE && is_annotation(c, trilha_json_text(key))) keyword = KW_ANNOTATION;
+    schema_keyword keyword = keyword_of(c, b, key);
     if ((trilha_schema_keyword_vocabulary(keyword) & vocabularies) != 0) b->kw[keyword] = key + 1;
   }
   bool assert_format = c->options->assert_format || (vocabularies & VOCABULARY_FORMAT_ASSERTION) != 0;
@@ -298,8 +302,7 @@ static void emit_plain(schema_compiler *c, schema_builder *b) {
   bool done[KW_COUNT] = {false};
   const trilha_json_value *key = b->value + 1;
   for (uint32_t i = 0; i < b->value->size && c->status == TRILHA_OK; i++, key = trilha_json_next(key + 1)) {
-    schema_keyword keyword = trilha_schema_keyword_find(trilha_json_text(key));
-    if (keyword == KW_NONE && is_annotation(c, trilha_json_text(key))) keyword = KW_ANNOTATION;
+    schema_keyword keyword = keyword_of(c, b, key);
     if (b->kw[keyword] == NULL) continue;
     keyword = group_of(keyword);
     if (done[keyword]) continue;
@@ -372,6 +375,7 @@ static void compile_block(schema_compiler *c, schema_work work) {
   else
     compile_object(c, &b);
   if (c->status == TRILHA_OK) finish_block(c, work.block, &b);
+  if (c->status == TRILHA_OK && c->plain) trilha_schema_outline_add(c, &b, work.block);
 }
 
 /* --- $dynamicRef: every resource that declares the anchor is a possible target ------------------------------------ */
@@ -437,6 +441,8 @@ static void finish(schema_compiler *c) {
   }
   schema->resources = resources;
   schema->root = c->sources[0].values;
+  trilha_schema_outline_finish(c);
+  if (c->status != TRILHA_OK) return;
   schema->run_steps_max = c->options->run_steps_max != 0 ? c->options->run_steps_max : TRILHA_SCHEMA_RUN_STEPS_MAX;
   c->status = trilha_json_keys_new(c->names, c->name_count, &schema->keys, c->err);
 }

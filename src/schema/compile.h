@@ -79,6 +79,8 @@ typedef struct schema_compiler {
   size_t work_count, work_capacity;
   schema_pending_dynamic *dynamics;
   size_t dynamic_count, dynamic_capacity;
+  schema_outline *outlines;
+  size_t outline_count, outline_capacity;
   size_t instr_count;
   uint16_t *entry_of; /* by name, while one object is compiled */
   trilha_buffer uri;  /* for short use */
@@ -188,6 +190,10 @@ schema_decimal trilha_schema_decimal(trilha_text text);
 /* Whether the names that the subschema evaluates are the same for every valid instance; they are then in b->evaluated.
  */
 bool trilha_schema_evaluated_statically(schema_compiler *c, schema_builder *b);
+
+/* Record the subschemas of the plain program for analyses (outline.c). */
+void trilha_schema_outline_add(schema_compiler *c, const schema_builder *b, const schema_block *block);
+void trilha_schema_outline_finish(schema_compiler *c);
 
 /* Gives blocks their tags; types must be known (tag.c). */
 void trilha_schema_find_tags(schema_compiler *c);

@@ -30,6 +30,7 @@ void trilha_schema_emit_items(schema_compiler *c, schema_builder *b) {
   }
   if (rest != NULL) items->rest = trilha_schema_block(c, rest, 0);
   items->has_rest = rest != NULL;
+  items->older_names = prefix != NULL && trilha_json_is(prefix - 1, "items");
   if (items->rest == NULL && items->prefix_count == 0 && !is_tracked(b)) return;
   trilha_schema_emit(c, b, OP_ITEMS, KW_ITEMS)->u.items = items;
 }

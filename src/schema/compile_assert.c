@@ -35,6 +35,7 @@ void trilha_schema_emit_types(schema_compiler *c, schema_builder *b) {
   } else {
     types = one_type(c, type);
   }
+  if (trilha_schema_is_nullable(b->value, c->resources[b->resource].vocabularies)) types |= TYPE_NULL;
   if ((types & TYPE_NUMBER) != 0) types &= (uint8_t)~TYPE_INTEGER;
   if (c->plain) {
     trilha_schema_emit(c, b, OP_TYPE, KW_TYPE)->types = types;

@@ -2,7 +2,7 @@
 #ifndef TRILHA_SCHEMA_KEYWORDS_H
 #define TRILHA_SCHEMA_KEYWORDS_H
 
-#include "base/text.h"
+#include "json/json.h"
 
 typedef enum schema_keyword {
   KW_NONE, /* not a keyword: data */
@@ -74,8 +74,19 @@ enum { /* vocabularies, bits */
        VOCABULARY_FORMAT = 16, /* annotation or assertion */
        VOCABULARY_FORMAT_ASSERTION = 32,
        VOCABULARY_OTHER = 64, /* meta-data, content: nothing to run */
-       VOCABULARY_ALL = 0x5f
+       VOCABULARY_ALL = 0x5f,
+       DIALECT_DRAFT7 = 128,
+       DIALECT_UNNAMED = 256 /* no $schema: 2020-12, with the tuples, bounds and nullable of TypeBox and OpenAPI 3.0 */
 };
+
+/* The vocabularies and dialect of a built-in $schema URI without its '#', or 0. */
+unsigned trilha_schema_dialect_find(trilha_text uri);
+/* The 2020-12 keyword that a member of the subschema `node` stands for; KW_NONE when the dialect ignores it. */
+schema_keyword trilha_schema_keyword_at(const trilha_json_value *node, const trilha_json_value *key, unsigned dialect);
+/* Whether OpenAPI's `nullable` adds null to the subschema's `type`. */
+bool trilha_schema_is_nullable(const trilha_json_value *node, unsigned dialect);
+/* Respells the older forms that DIALECT_UNNAMED accepts, in a copy of a document, for the metaschema of 2020-12. */
+void trilha_schema_respell(trilha_json_value *values, size_t count);
 
 schema_keyword trilha_schema_keyword_find(trilha_text name);
 const char *trilha_schema_keyword_name(schema_keyword keyword);

@@ -4,9 +4,9 @@ schema_category_program = executable('pattern_category_table', 'pattern_category
 schema_category_table = custom_target('pattern_category_table.inc', output : 'pattern_category_table.inc',
   command : [schema_category_program], capture : true)
 
-# The metaschemas of draft 2020-12, as published, become constants.
+# The metaschemas of drafts 2020-12 and 07, as published, become constants.
 schema_metaschemas = custom_target('metaschemas', output : ['metaschemas.c', 'metaschemas.h'],
-  input : files('metaschema/schema.json', 'metaschema/meta/applicator.json', 'metaschema/meta/content.json',
+  input : files('metaschema/schema.json', 'metaschema/draft-07.json', 'metaschema/meta/applicator.json', 'metaschema/meta/content.json',
     'metaschema/meta/core.json', 'metaschema/meta/format-annotation.json', 'metaschema/meta/format-assertion.json',
     'metaschema/meta/meta-data.json', 'metaschema/meta/unevaluated.json', 'metaschema/meta/validation.json'),
   command : [tool_embed_file, 'trilha_metaschema', '@OUTPUT0@', '@OUTPUT1@', '--root',
@@ -15,7 +15,8 @@ schema_metaschemas = custom_target('metaschemas', output : ['metaschemas.c', 'me
 schema_pattern_sources = files('format.c', 'format_host.c', 'format_idna.c', 'format_time.c', 'format_uri.c',
   'late_pcre2.c', 'pattern.c', 'pattern_dfa.c', 'pattern_engine.c', 'pattern_nfa.c', 'pattern_parse.c', 'pattern_property.c',
   'pattern_set.c', 'pattern_shape.c')
-schema_sources = files('annotate.c', 'check.c', 'compile.c', 'compile_apply.c', 'compile_assert.c', 'compile_object.c',
+schema_sources = files('analysis.c', 'annotate.c', 'dialect.c', 'example.c', 'example_pattern.c', 'inclusion.c', 'sameness.c',
+  'check.c', 'compile.c', 'compile_apply.c', 'compile_assert.c', 'compile_object.c',
   'keywords.c', 'link.c', 'map.c', 'metaschema.c', 'outline.c', 'report.c', 'report_text.c', 'resolve.c', 'resources.c', 'scratch.c', 'tag.c',
   'unevaluated.c', 'uri.c', 'validate.c')
 

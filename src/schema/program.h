@@ -228,6 +228,7 @@ struct schema_items {
   uint32_t prefix_count;
   const schema_block *rest; /* NULL: anything passes */
   bool has_rest;            /* `items` is there, perhaps true: it evaluates all */
+  bool older_names;         /* written as a list under `items`, and `additionalItems` */
 };
 
 struct schema_contains {
@@ -266,11 +267,13 @@ typedef struct schema_resource_name {
   const trilha_json_value *root;
 } schema_resource_name;
 
-/* What the text of a subschema does not show by itself. Recorded only where there is something to record. */
+/* What the text of a subschema does not show by itself. */
 typedef struct schema_outline {
   const trilha_json_value *node;
   const trilha_json_value *target, *dynamic_target; /* of $ref and $dynamicRef, or NULL */
-  bool draft7;
+  const trilha_json_value *annotation;
+  const schema_block *block; /* of the plain program; NULL when it cannot run by itself */
+  unsigned dialect;
 } schema_outline;
 
 struct trilha_schema {
@@ -286,5 +289,9 @@ struct trilha_schema {
   const schema_outline *outlines; /* sorted by address of the subschema */
   size_t outline_count;
 };
+
+/* Validates a document against one untracked block of the plain program. */
+trilha_verdict trilha_schema_run_block(const trilha_schema *schema, const schema_block *block,
+                                       const trilha_json_document *document, trilha_schema_scratch *scratch);
 
 #endif

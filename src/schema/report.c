@@ -77,9 +77,9 @@ static void add_segment(trilha_buffer *out, const schema_frame *frame) {
       break;
     case OP_ITEMS:
       if (frame->index >= instr->u.items->prefix_count) {
-        add_keyword(out, KW_ITEMS);
+        trilha_buffer_add_string(out, instr->u.items->older_names ? "/additionalItems" : "/items");
       } else {
-        add_keyword(out, KW_PREFIX_ITEMS);
+        add_keyword(out, instr->u.items->older_names ? KW_ITEMS : KW_PREFIX_ITEMS);
         add_index(out, frame->index);
       }
       break;
@@ -155,9 +155,22 @@ void trilha_schema_note_name(schema_run *run, const schema_instr *instr, trilha_
   scratch->drafts[scratch->draft_count++] = draft;
 }
 
+/* Whether the value would be of its format with a time zone offset at its end. */
+static bool lacks_offset(const schema_instr *instr, const trilha_json_value *value) {
+  char text[64];
+  if (instr->op != OP_STRING || instr->keyword != KW_FORMAT || value == NULL || value->type != TRILHA_JSON_STRING ||
+      value->size >= sizeof text)
+    return false;
+  const schema_string *string = instr->u.string;
+  if (!trilha_text_is(string->format_name, "date-time") && !trilha_text_is(string->format_name, "time")) return false;
+  memcpy(text, value->u.text, value->size);
+  text[value->size] = 'Z';
+  return string->format((trilha_text){text, value->size + 1});
+}
+
 void trilha_schema_note_violation(schema_run *run, const schema_instr *instr, const trilha_json_value *value) {
-  (void)value;
-  trilha_schema_note_name(run, instr, (trilha_text){0});
+  trilha_text hint = TRILHA_TEXT(": the time zone offset is missing (such as Z or -03:00)");
+  trilha_schema_note_name(run, instr, lacks_offset(instr, value) ? hint : (trilha_text){0});
 }
 
 /* --- the call ----------------------------------------------------------------------------------------------------- */

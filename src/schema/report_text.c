@@ -102,6 +102,7 @@ void trilha_schema_violation_text(trilha_buffer *out, const schema_instr *instr,
       break;
     case OP_STRING:
       add_string(out, instr);
+      trilha_buffer_add_text(out, name); /* a hint, or absent */
       break;
     case OP_NUMBER:
       add_number(out, &instr->u.number->bounds[0]);

@@ -40,16 +40,15 @@ uint32_t trilha_schema_anchor_find(const schema_compiler *c, uint32_t resource, 
 }
 
 static void add_anchor(schema_compiler *c, const trilha_json_value *schema, uint32_t resource,
-                       const trilha_json_value *name, bool dynamic) {
-  if (!trilha_schema_is_type(c, name, TRILHA_JSON_STRING)) return;
-  uint32_t known = trilha_schema_anchor_find(c, resource, trilha_json_text(name));
+                       const trilha_json_value *at, trilha_text name, bool dynamic) {
+  uint32_t known = trilha_schema_anchor_find(c, resource, name);
   if (known != UINT32_MAX && c->anchors[known].value != schema) {
-    trilha_schema_refuse(c, TRILHA_INVALID, "SCHEMA_INVALID", name, "the anchor is declared twice");
+    trilha_schema_refuse(c, TRILHA_INVALID, "SCHEMA_INVALID", at, "the anchor is declared twice");
     return;
   }
   if (!SCHEMA_GROW(c, c->anchors, c->anchor_count, c->anchor_capacity)) return;
-  trilha_text key = anchor_key(c, &c->passing, resource, trilha_json_text(name));
-  c->anchors[c->anchor_count] = (schema_anchor){resource, trilha_json_text(name), schema, dynamic};
+  trilha_text key = anchor_key(c, &c->passing, resource, name);
+  c->anchors[c->anchor_count] = (schema_anchor){resource, name, schema, dynamic};
   if (key.data == NULL || !trilha_schema_map_put(&c->anchor_map, key, (uint32_t)c->anchor_count)) {
     trilha_schema_no_memory(c);
     return;
@@ -73,30 +72,37 @@ static unsigned vocabularies_of(schema_compiler *c, const trilha_json_value *met
   return bits;
 }
 
-/* What $schema at a resource's root means: 2020-12, or a metaschema of one's own that the resolver knows. */
+/* What $schema at a resource's root means: a built-in dialect, or a metaschema of one's own that the resolver knows. */
 static unsigned dialect_of(schema_compiler *c, const trilha_json_value *schema, unsigned inherited) {
   const trilha_json_value *dialect = trilha_json_member(schema, "$schema");
   if (dialect == NULL || !trilha_schema_is_type(c, dialect, TRILHA_JSON_STRING)) return inherited;
   trilha_text uri = trilha_json_text(dialect);
   if (uri.size > 0 && uri.data[uri.size - 1] == '#') uri.size--;
-  if (trilha_text_is(uri, "https://json-schema.org/draft/2020-12/schema")) return VOCABULARY_ALL;
+  if (trilha_schema_dialect_find(uri) != 0) return trilha_schema_dialect_find(uri);
   uint32_t known = trilha_schema_map_get(&c->uri_map, uri);
   if (known != UINT32_MAX) return vocabularies_of(c, c->resources[known].root, dialect);
   const trilha_json_document *document =
       c->options->resolve == NULL ? NULL : c->options->resolve(c->options->resolve_user, uri);
   if (document == NULL) {
     trilha_schema_refuse(c, TRILHA_INVALID, "SCHEMA_DIALECT", dialect,
-                         "only draft 2020-12 and metaschemas the registry knows are supported");
+                         "only draft 2020-12, draft-07 and metaschemas the registry knows are supported");
     return inherited;
   }
   return vocabularies_of(c, document->values, dialect);
+}
+
+/* TypeBox copies a named schema, with its $id, to every place that uses it. */
+static bool is_repeated(const schema_compiler *c, uint32_t first, uint32_t second) {
+  return (c->resources[second].vocabularies & DIALECT_UNNAMED) != 0 &&
+         trilha_json_equal(c->resources[first].root, c->resources[second].root);
 }
 
 static uint32_t add_resource(schema_compiler *c, const trilha_json_value *root, trilha_text uri, unsigned inherited) {
   if (!SCHEMA_GROW(c, c->resources, c->resource_count, c->resource_capacity)) return 0;
   uint32_t index = (uint32_t)c->resource_count, known = trilha_schema_map_get(&c->uri_map, uri);
   c->resources[c->resource_count++] = (schema_resource){uri, root, dialect_of(c, root, inherited)};
-  if (known != UINT32_MAX && trilha_schema_source_of(c, c->resources[known].root) == trilha_schema_source_of(c, root)) {
+  if (known != UINT32_MAX && trilha_schema_source_of(c, c->resources[known].root) == trilha_schema_source_of(c, root) &&
+      !is_repeated(c, known, index)) {
     trilha_schema_refuse(c, TRILHA_INVALID, "SCHEMA_INVALID", root, "another subschema has the same $id");
   }
   if (known == UINT32_MAX && !trilha_schema_map_put(&c->uri_map, uri, index)) trilha_schema_no_memory(c);
@@ -131,6 +137,9 @@ static void visit_children(schema_compiler *c, schema_visits *visits, const sche
                            const trilha_json_value *key) {
   const trilha_json_value *value = key + 1, *child = value + 1;
   schema_shape shape = trilha_schema_keyword_shape(trilha_schema_keyword_find(trilha_json_text(key)));
+  unsigned dialect = c->resources[at->resource].vocabularies;
+  if (trilha_json_is(key, "items") || trilha_json_is(key, "additionalItems"))
+    shape = trilha_schema_keyword_shape(trilha_schema_keyword_at(at->value, key, dialect));
   if (shape == SHAPE_SCHEMA) {
     visit_later(c, visits, value, at->resource, at->depth + 1);
   } else if (shape == SHAPE_LIST && value->type == TRILHA_JSON_ARRAY) {
@@ -144,20 +153,45 @@ static void visit_children(schema_compiler *c, schema_visits *visits, const sche
   }
 }
 
+/* In draft-07 an $id beside $ref is ignored, and the fragment of an $id is an anchor. */
+static const trilha_json_value *id_of(const trilha_json_value *schema, unsigned dialect) {
+  if ((dialect & DIALECT_DRAFT7) != 0 && trilha_json_member(schema, "$ref") != NULL) return NULL;
+  return trilha_json_member(schema, "$id");
+}
+
+static bool is_draft7_anchor(const trilha_json_value *id, unsigned dialect) {
+  return (dialect & DIALECT_DRAFT7) != 0 && id->type == TRILHA_JSON_STRING && id->size > 0 && id->u.text[0] == '#';
+}
+
+static void add_anchors(schema_compiler *c, const trilha_json_value *schema, uint32_t resource) {
+  unsigned dialect = c->resources[resource].vocabularies;
+  if ((dialect & DIALECT_DRAFT7) != 0) {
+    const trilha_json_value *id = id_of(schema, dialect);
+    if (id == NULL || id->type != TRILHA_JSON_STRING) return;
+    trilha_text name = trilha_schema_uri_split(trilha_json_text(id)).fragment;
+    if (name.size > 0 && name.data[0] != '/') add_anchor(c, schema, resource, id, name, false);
+    return;
+  }
+  const trilha_json_value *anchor = trilha_json_member(schema, "$anchor");
+  const trilha_json_value *dynamic = trilha_json_member(schema, "$dynamicAnchor");
+  if (anchor != NULL && trilha_schema_is_type(c, anchor, TRILHA_JSON_STRING))
+    add_anchor(c, schema, resource, anchor, trilha_json_text(anchor), false);
+  if (dynamic != NULL && trilha_schema_is_type(c, dynamic, TRILHA_JSON_STRING))
+    add_anchor(c, schema, resource, dynamic, trilha_json_text(dynamic), true);
+}
+
 static void visit(schema_compiler *c, schema_source *source, schema_visits *visits, schema_visit at) {
   uint32_t *known = &source->resource_of[at.value - source->values];
-  const trilha_json_value *id = trilha_json_member(at.value, "$id");
   if (*known != 0) at.resource = *known - 1; /* the root of its resource, made by the caller */
-  if (id != NULL && *known == 0 && trilha_schema_is_type(c, id, TRILHA_JSON_STRING)) {
+  unsigned dialect = c->resources[at.resource].vocabularies;
+  const trilha_json_value *id = id_of(at.value, dialect);
+  if (id != NULL && *known == 0 && !is_draft7_anchor(id, dialect) && trilha_schema_is_type(c, id, TRILHA_JSON_STRING)) {
     trilha_text uri = resolved(c, c->resources[at.resource].uri, trilha_json_text(id));
     at.resource = add_resource(c, at.value, uri, c->resources[at.resource].vocabularies);
   }
   *known = at.resource + 1;
   if (at.value->type != TRILHA_JSON_OBJECT) return;
-  const trilha_json_value *anchor = trilha_json_member(at.value, "$anchor");
-  const trilha_json_value *dynamic = trilha_json_member(at.value, "$dynamicAnchor");
-  if (anchor != NULL) add_anchor(c, at.value, at.resource, anchor, false);
-  if (dynamic != NULL) add_anchor(c, at.value, at.resource, dynamic, true);
+  if (c->status == TRILHA_OK) add_anchors(c, at.value, at.resource);
   const trilha_json_value *key = at.value + 1;
   for (uint32_t i = 0; i < at.value->size && c->status == TRILHA_OK; i++, key = trilha_json_next(key + 1)) {
     visit_children(c, visits, &at, key);
@@ -210,9 +244,10 @@ uint32_t trilha_schema_source_add(schema_compiler *c, const trilha_json_document
   }
   size_t at = c->source_count++;
   c->sources[at] = (schema_source){values, document->count, resource_of};
+  unsigned unnamed = c->options->default_draft7 ? DIALECT_DRAFT7 : DIALECT_UNNAMED;
   trilha_text id = trilha_json_member_string(values, "$id"), name = resolved(c, uri, id);
   if (c->status != TRILHA_OK) return 0;
-  uint32_t root = add_resource(c, values, name, VOCABULARY_ALL);
+  uint32_t root = add_resource(c, values, name, VOCABULARY_ALL | unnamed);
   if (c->status != TRILHA_OK) return 0;
   trilha_text found_under = resolved(c, uri, TRILHA_TEXT(""));
   if (trilha_schema_map_get(&c->uri_map, found_under) == UINT32_MAX &&

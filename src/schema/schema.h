@@ -18,6 +18,7 @@ typedef const trilha_json_document *(*trilha_schema_resolve)(void *user, trilha_
 typedef struct trilha_schema_options {
   bool assert_format;    /* false: `format` is an annotation, the 2020-12 default */
   bool check_metaschema; /* refuse a schema that its metaschema refuses (always on at registration) */
+  bool default_draft7;   /* a document without $schema is of draft-07 */
   trilha_text base_uri;  /* absolute URI the schema was found under, or absent */
   trilha_schema_resolve resolve;
   void *resolve_user;

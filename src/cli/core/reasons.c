@@ -16,6 +16,8 @@ static const struct {
     {"must be below %", "deve ser menor que %"},
     {"must be a multiple of %", "deve ser múltiplo de %"},
     {"must be of type %", "deve ser do tipo %"},
+    {"must be of format %: the time zone offset is missing (such as Z or -03:00)",
+     "deve ser do formato %: falta o fuso horário (como Z ou -03:00)"},
     {"must be of format %", "deve ser do formato %"},
     {"must be one of the values that the schema lists", "deve ser um dos valores listados no schema"},
     {"must be one of %", "deve ser um destes: %"},
