@@ -1328,6 +1328,14 @@ components:
               status: {enum: [ativo, deprecated]}
               criado_em: {$ref: '#/components/schemas/Time'}
               schema: {type: [object, boolean, 'null']}
+              explanation:
+                type: object
+                description: What is stored of each field and why, as `trilha registry explain --json` prints it.
+                required: [tipo, versao]
+                properties:
+                  fields: {type: array, items: {type: object, required: [pointer, kind, outcomes]}}
+                  warnings: {type: array, items: {type: object, required: [pointer, reason]}}
+                  error: {type: object, required: [code, text]}
     Consumers:
       type: object
       required: [linhas]

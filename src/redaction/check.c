@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "redaction/redaction_internal.h"
+#include "redaction/sealing.h"
 
 enum { REF_HOPS_MAX = 16 }; /* local references followed to find the rule of a coordinate */
 
@@ -43,13 +44,15 @@ static const struct keyword {
 typedef struct pending {
   const trilha_json_value *schema;
   const char *dead; /* the keyword that makes rules below pointless, or NULL */
+  bool unchecked;   /* a place that release 0.1.0 did not check: a registered version may have anything there */
 } pending;
 
 typedef struct walk {
   const trilha_json_document *document;
   pending *stack; /* subschemas still to be looked at */
   size_t size, capacity;
-  bool any_rule, needs_key;
+  bool any_rule, needs_key, seals;
+  bool is_new, unchecked; /* `unchecked` goes to the subschemas that are pushed */
 } walk;
 
 static trilha_status refuse(const walk *w, const trilha_json_value *at, const char *code, const char *why,
@@ -69,7 +72,7 @@ static trilha_status push(walk *w, const trilha_json_value *schema, const char *
     w->stack = stack;
     w->capacity = capacity;
   }
-  w->stack[w->size++] = (pending){schema, dead};
+  w->stack[w->size++] = (pending){schema, dead, w->unchecked};
   return TRILHA_OK;
 }
 
@@ -83,7 +86,7 @@ static trilha_status push_below(walk *w, const struct keyword *keyword, const tr
                                 const char *dead, trilha_error *err) {
   if (keyword->dead) dead = keyword->name;
   if (strcmp(keyword->name, "$defs") == 0 || strcmp(keyword->name, "definitions") == 0) dead = NULL;
-  if (keyword->holds == ONE) return push(w, value, dead, err);
+  if (keyword->holds == ONE && value->type != TRILHA_JSON_ARRAY) return push(w, value, dead, err);
   bool map = keyword->holds == MAP;
   if (value->type != (map ? TRILHA_JSON_OBJECT : TRILHA_JSON_ARRAY)) return TRILHA_OK; /* the metaschema's business */
   const trilha_json_value *at = value + 1;
@@ -123,6 +126,11 @@ static bool describes_container(const trilha_json_value *schema) {
 
 static trilha_status check_rule(walk *w, const pending *at, const trilha_json_value *value, trilha_error *err) {
   uint8_t rule = trilha_rule_of(value);
+  if (trilha_rule_subject(value).data != NULL) w->seals = w->needs_key = true;
+  if (at->unchecked && !w->is_new) {
+    w->any_rule = true;
+    return TRILHA_OK;
+  }
   if (rule == TRILHA_RULE_NONE)
     return refuse(
         w, value, "REDACTION_RULE_UNKNOWN",
@@ -133,7 +141,7 @@ static trilha_status check_rule(walk *w, const pending *at, const trilha_json_va
     return refuse(w, value, "REDACTION_RULE_PLACE",
                   "a rule below not, if, propertyNames or contentSchema never applies", err);
   w->any_rule = true;
-  if (rule == TRILHA_RULE_HASH || trilha_rule_subject(value).data != NULL) w->needs_key = true;
+  if (rule == TRILHA_RULE_HASH) w->needs_key = true;
   bool root = at->schema == w->document->values;
   if (rule == TRILHA_RULE_REMOVE || rule == TRILHA_RULE_WHOLE || rule == TRILHA_RULE_SEAL ||
       (root && rule == TRILHA_RULE_KEEP))
@@ -192,6 +200,48 @@ static trilha_status check_coordinates(const walk *w, const trilha_json_value *p
 
 /* --- the walk ----------------------------------------------------------------------------------------------- */
 
+/* Lower-case letters only; a run of bytes outside ASCII becomes one '?' for each character. */
+static size_t fold(trilha_text name, char *out, size_t room) {
+  size_t size = 0;
+  for (size_t i = 0; i < name.size && size < room; i++) {
+    unsigned char c = (unsigned char)name.data[i];
+    if (c >= 0xC0 && c != 0xCC && c != 0xE2) out[size++] = '?'; /* combining marks and dashes are left out */
+    if ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') out[size++] = (char)(c | 0x20);
+  }
+  return size;
+}
+
+/* Whether the name is within two edits of the keyword, whatever its accents, case and punctuation. */
+static bool resembles_keyword(trilha_text name) {
+  static const char keyword[] = "xredacao";
+  char folded[16];
+  size_t size = fold(name, folded, sizeof folded), row[sizeof keyword];
+  if (size >= 7 && size <= 10 && (memcmp(folded, "xredact", 7) == 0 || memcmp(folded, "xredaca", 7) == 0)) return true;
+  for (size_t k = 0; k < sizeof keyword; k++) row[k] = k;
+  for (size_t i = 0; i < size; i++) {
+    size_t diagonal = row[0]++;
+    for (size_t k = 1; k < sizeof keyword; k++) {
+      size_t best = diagonal + (folded[i] != keyword[k - 1] && folded[i] != '?');
+      diagonal = row[k];
+      if (row[k] + 1 < best) best = row[k] + 1;
+      row[k] = row[k - 1] + 1 < best ? row[k - 1] + 1 : best;
+    }
+  }
+  return row[sizeof keyword - 1] <= 2;
+}
+
+/* Pushes the subschemas of draft-07 tuples and of OpenAPI components, and refuses a misspelt keyword. */
+static trilha_status check_other_keyword(walk *w, const pending *at, const trilha_json_value *name, trilha_error *err) {
+  const trilha_json_value *schemas = trilha_json_member(name + 1, "schemas");
+  w->unchecked = true;
+  if (trilha_json_is(name, "additionalItems")) return push(w, name + 1, at->dead, err);
+  if (trilha_json_is(name, "components") && schemas != NULL)
+    return push_below(w, keyword_of(TRILHA_TEXT("$defs")), schemas, NULL, err);
+  if (!w->is_new || !resembles_keyword(trilha_json_text(name))) return TRILHA_OK;
+  return refuse(w, name + 1, "REDACTION_KEYWORD_MISSPELT",
+                "this keyword would be ignored; write \"x-redacao\", without accents", err);
+}
+
 static trilha_status check_subschema(walk *w, pending at, trilha_error *err) {
   const trilha_json_value *name = at.schema + 1;
   trilha_status status = TRILHA_OK;
@@ -202,18 +252,32 @@ static trilha_status check_subschema(walk *w, pending at, trilha_error *err) {
       continue;
     }
     const struct keyword *keyword = keyword_of(trilha_json_text(name));
-    if (keyword == NULL) continue;
+    if (keyword == NULL) {
+      status = check_other_keyword(w, &at, name, err);
+      continue;
+    }
+    w->unchecked = at.unchecked;
     status = push_below(w, keyword, value, at.dead, err);
-    if (status == TRILHA_OK && trilha_json_is(name, "properties")) status = check_coordinates(w, value, err);
+    if (status == TRILHA_OK && (w->is_new || !at.unchecked) && trilha_json_is(name, "properties"))
+      status = check_coordinates(w, value, err);
   }
   return status;
 }
 
-trilha_status trilha_redaction_check(const trilha_json_document *schema, bool *ret_needs_key, trilha_error *err) {
-  walk w = {.document = schema};
+static trilha_status check_options(const walk *w, trilha_error *err) {
+  trilha_type_options options;
+  trilha_status status = trilha_type_options_read(w->document->values, &options, err);
+  if (status != TRILHA_OK || options.salt_subject.data == NULL || w->seals) return status;
+  return trilha_error_set(err, TRILHA_INVALID, "SCHEMA_OPTION_INVALID",
+                          "schema at \"/x-trilha\": hash_por_titular needs at least one field with the rule selar");
+}
+
+static trilha_status check(const trilha_json_document *schema, bool is_new, bool *ret_needs_key, trilha_error *err) {
+  walk w = {.document = schema, .is_new = is_new};
   trilha_status status = push(&w, schema->values, NULL, err);
   while (status == TRILHA_OK && w.size != 0) status = check_subschema(&w, w.stack[--w.size], err);
   free(w.stack);
+  if (status == TRILHA_OK && is_new) status = check_options(&w, err);
   if (status != TRILHA_OK) return status;
   if (!w.any_rule)
     return trilha_error_set(err, TRILHA_INVALID, "REDACTION_NO_RULES",
@@ -221,4 +285,13 @@ trilha_status trilha_redaction_check(const trilha_json_document *schema, bool *r
                             "rules, or say \"x-redacao\": \"manter\" at its root on purpose");
   *ret_needs_key = w.needs_key;
   return TRILHA_OK;
+}
+
+trilha_status trilha_redaction_check(const trilha_json_document *schema, bool *ret_needs_key, trilha_error *err) {
+  return check(schema, false, ret_needs_key, err);
+}
+
+trilha_status trilha_redaction_check_new(const trilha_json_document *schema, trilha_error *err) {
+  bool needs_key = false;
+  return check(schema, true, &needs_key, err);
 }

@@ -2,13 +2,14 @@
  * over the flat document then writes what stays. Work and memory follow the size of the document, whatever its shape:
  * no recursion, one allocation for marks and frames.
  *
- * A container is written when its first leaf stays and taken back when none did: an empty object under a name that no
- * rule vouches for would still tell the name, and a name may be somebody's CPF. */
+ * A container in which nothing stays is taken back, unless the schema stores something inside it: an empty object under
+ * an unlisted name would still reveal the name, which may be somebody's CPF. explain.c mirrors these decisions. */
 #include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/error.h"
 #include "json/number.h"
+#include "redaction/position.h"
 #include "redaction/redaction_internal.h"
 #include "redaction/sealing.h"
 
@@ -24,6 +25,8 @@ typedef struct frame {
   bool keeps;                       /* leaves without a rule stay: it is inside a container that is kept whole */
   uint32_t index;                   /* members or items before the current one */
   const trilha_json_value *subject; /* of the sealed value that it is or lies in, or NULL */
+  trilha_position *position;
+  bool positioned; /* `position` was looked up */
 } frame;
 
 typedef struct redaction {
@@ -35,7 +38,7 @@ typedef struct redaction {
   size_t depth;
   const trilha_json_value **seals; /* by value: its rule with "selar"; NULL until there is one */
   const trilha_redaction_request *request;
-  bool first_release;
+  trilha_positions positions;
   bool root_keeps; /* the root says "manter" */
   trilha_token_work work;
   trilha_buffer pointer;
@@ -83,9 +86,28 @@ static uint8_t rule_at(const redaction *r, size_t at) {
   return unlisted ? TRILHA_RULE_REMOVE : rule;
 }
 
-static bool can_round(const redaction *r, const trilha_json_value *leaf) {
+/* The schema's place for an open container or, at r->depth, for the current value under `key`. */
+static trilha_position *position_at(redaction *r, size_t depth, size_t key) {
+  trilha_position *at = NULL;
+  for (size_t i = 0; i <= depth; i++) {
+    frame *f = i < r->depth ? &r->frames[i] : NULL;
+    size_t step = f == NULL ? key : f->key;
+    trilha_text name = step == SIZE_MAX ? (trilha_text){NULL, 0} : trilha_json_text(&r->values[step]);
+    if (f != NULL && f->positioned)
+      at = f->position;
+    else
+      at = i == 0 ? trilha_position_root(&r->positions)
+                  : trilha_position_step(&r->positions, at, name, r->frames[i - 1].index);
+    if (f == NULL) break;
+    f->position = at;
+    f->positioned = true;
+  }
+  return at;
+}
+
+static bool can_round(const trilha_json_value *leaf) {
   char room[TRILHA_DECIMAL_TEXT_MAX + 2];
-  return leaf->type == TRILHA_JSON_NUMBER || (!r->first_release && trilha_leaf_decimal(leaf, room).data != NULL);
+  return leaf->type == TRILHA_JSON_NUMBER || trilha_leaf_decimal(leaf, room).data != NULL;
 }
 
 /* A coordinate stays only when its partner in the same object is rounded alike: branches may have given the two
@@ -98,7 +120,7 @@ static bool coordinate_alone(const redaction *r, size_t key, uint8_t rule) {
   const trilha_json_value *at = &r->values[object->at + 1], *end = &r->values[object->end];
   for (; at < end; at = trilha_json_next(at + 1)) {
     if (at[1].type >= TRILHA_JSON_ARRAY) continue;
-    if (at[1].type == TRILHA_JSON_NULL && !r->first_release && trilha_rule_rounds(rule)) continue;
+    if (at[1].type == TRILHA_JSON_NULL && trilha_rule_rounds(rule)) continue;
     for (size_t n = 0;; n++) {
       trilha_text partner = trilha_coordinate_partner(name, n);
       if (partner.data == NULL) break;
@@ -215,7 +237,7 @@ static void end_item(redaction *r, size_t key, bool stored) {
   frame *f = &r->frames[r->depth - 1];
   if (stored) {
     f->any = f->written = true;
-  } else if (key == SIZE_MAX && !r->first_release) {
+  } else if (key == SIZE_MAX) {
     trilha_buffer_add_string(r->out, f->written ? ",null" : "null");
     f->written = true;
   }
@@ -273,11 +295,13 @@ static void count_removed(redaction *r, size_t at, size_t key) {
 static uint8_t leaf_rule(redaction *r, size_t at, size_t key) {
   const trilha_json_value *leaf = &r->values[at];
   uint8_t rule = rule_at(r, at);
-  if (leaf->type == TRILHA_JSON_NULL && !r->first_release) {
-    return rule == TRILHA_RULE_REMOVE || rule == TRILHA_RULE_NONE ? TRILHA_RULE_REMOVE : TRILHA_RULE_KEEP;
+  if (leaf->type == TRILHA_JSON_NULL) {
+    if (rule == TRILHA_RULE_NONE && !trilha_position_stores(&r->positions, position_at(r, r->depth, key), true))
+      return TRILHA_RULE_REMOVE;
+    return rule == TRILHA_RULE_REMOVE ? TRILHA_RULE_REMOVE : TRILHA_RULE_KEEP;
   }
   if (rule == TRILHA_RULE_NONE || rule == TRILHA_RULE_SEAL || rule == TRILHA_RULE_REMOVE) return TRILHA_RULE_REMOVE;
-  if (trilha_rule_rounds(rule) && !can_round(r, leaf)) return TRILHA_RULE_REMOVE;
+  if (trilha_rule_rounds(rule) && !can_round(leaf)) return TRILHA_RULE_REMOVE;
   if (key != SIZE_MAX && coordinate_alone(r, key, rule)) return TRILHA_RULE_REMOVE;
   return rule == TRILHA_RULE_WHOLE ? TRILHA_RULE_KEEP : rule;
 }
@@ -312,7 +336,7 @@ static trilha_status redact_leaf(redaction *r, size_t at, size_t key, trilha_err
 
 static trilha_status open_container(redaction *r, size_t at, size_t key, trilha_error *err) {
   frame f = {.at = at, .end = at + (size_t)r->values[at].u.extent, .key = key, .out_start = r->out->size};
-  f.keeps = r->first_release && r->root_keeps ? true : rule_at(r, at) == TRILHA_RULE_WHOLE;
+  f.keeps = rule_at(r, at) == TRILHA_RULE_WHOLE;
   trilha_status status = seal(r, at, key, &f.subject, err);
   if (r->depth != 0) begin_item(r, key);
   r->frames[r->depth++] = f;
@@ -322,7 +346,8 @@ static trilha_status open_container(redaction *r, size_t at, size_t key, trilha_
 
 static void close_container(redaction *r) {
   const frame *f = &r->frames[--r->depth];
-  bool stored = f->any || f->keeps || r->depth == 0;
+  bool stored = f->any || f->keeps || r->depth == 0 ||
+                trilha_position_stores(&r->positions, position_at(r, r->depth, f->key), false);
   if (stored) {
     trilha_buffer_add_char(r->out, r->values[f->at].type == TRILHA_JSON_OBJECT ? '}' : ']');
   } else if (r->out->failed == TRILHA_OK) {
@@ -390,8 +415,9 @@ static trilha_status run(redaction *r, trilha_error *err) {
   trilha_status status =
       trilha_schema_annotate(request->schema, request->document, request->keys, request->scratch, mark, r, err);
   if (status == TRILHA_NO_MEMORY) status = trilha_error_no_memory(err);
-  r->first_release = r->seals == NULL;
   if (status == TRILHA_OK) status = write_redacted(r, err);
+  if (status == TRILHA_OK && r->positions.analysis.no_memory) status = trilha_error_no_memory(err);
+  trilha_analysis_done(&r->positions.analysis);
   free((void *)r->seals);
   free(memory);
   return status;
@@ -403,8 +429,11 @@ trilha_status trilha_redact_request(const trilha_redaction_request *request, tri
   TRILHA_ASSERT(document->count != 0);
   if (document->values[0].type < TRILHA_JSON_ARRAY)
     return trilha_error_set(err, TRILHA_INVALID, "PAYLOAD_NOT_OBJECT", "only an object or array can be redacted");
-  redaction r = {
-      .values = document->values, .schema_keys = trilha_schema_keys(request->schema), .request = request, .out = out};
+  redaction r = {.values = document->values,
+                 .schema_keys = trilha_schema_keys(request->schema),
+                 .request = request,
+                 .positions = {.analysis = {.schema = request->schema}},
+                 .out = out};
   r.keys_are_schemas = request->keys != NULL && request->keys == r.schema_keys;
   trilha_token_work_init(&r.work, request->tipo);
   size_t before = out->size, bound = out->max, ceiling = before + TRILHA_REDACTED_BYTES_MAX;

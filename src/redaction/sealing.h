@@ -19,6 +19,10 @@ typedef struct trilha_type_options {
 trilha_status trilha_type_options_read(const trilha_json_value *root, trilha_type_options *ret_options,
                                        trilha_error *err);
 
+/* Works like trilha_redaction_check(), with the checks that only a new version must pass: its options, and near misses
+ * of the keyword (REDACTION_KEYWORD_MISSPELT). */
+trilha_status trilha_redaction_check_new(const trilha_json_document *schema, trilha_error *err) TRILHA_MUST_USE;
+
 /* One value to seal. Everything is borrowed for the duration of the callback. */
 typedef struct trilha_sealed_value {
   trilha_text pointer;              /* JSON Pointer with real indexes; "" for the whole payload */

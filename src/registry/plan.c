@@ -132,16 +132,21 @@ static trilha_text look_up(void *user, trilha_text tipo, trilha_text versao) {
   return (trilha_text){NULL, 0};
 }
 
-static trilha_status check_schema(trilha_registry_plan *plan, trilha_text text, trilha_error *err) {
+trilha_status trilha_registry_plan_compile(trilha_registry_plan *plan, trilha_text text, bool is_new,
+                                           trilha_schema **ret_schema, trilha_error *err) {
   trilha_json_document *document = NULL;
   trilha_status status = trilha_registry_parse(text, &document, err);
   if (status != TRILHA_OK) return status;
-  trilha_schema *schema = NULL;
   bool needs_key = false;
-  status = trilha_registry_compile(document, look_up, plan, &schema, &needs_key, err);
-  trilha_schema_free(schema);
+  trilha_error misspelt = {0};
+  if (is_new) status = trilha_redaction_check_new(document, &misspelt);
+  /* A misspelt keyword is the cause of a missing rule; any other failure comes after those of the metaschema. */
+  if (strcmp(misspelt.code, "REDACTION_KEYWORD_MISSPELT") != 0)
+    status = trilha_registry_compile(document, look_up, plan, ret_schema, &needs_key, err);
   trilha_json_document_free(document);
-  return status;
+  return status == TRILHA_OK || strcmp(misspelt.code, "REDACTION_KEYWORD_MISSPELT") == 0
+             ? trilha_error_copy(err, &misspelt)
+             : status;
 }
 
 static trilha_status refuse_change(trilha_text published, trilha_text given, trilha_error *err) {
@@ -173,7 +178,10 @@ static trilha_status same_schema(trilha_text published, trilha_text given, trilh
 static trilha_status plan_new(trilha_registry_plan *plan, const trilha_type_version *v, trilha_registry_result *result,
                               trilha_error *err) {
   if (v->schema.data != NULL) {
-    trilha_status status = check_schema(plan, v->schema, &result->error);
+    trilha_schema *schema = NULL;
+    trilha_status status = trilha_registry_plan_compile(plan, v->schema, true, &schema, &result->error);
+    trilha_schema_free(schema);
+    if (status == TRILHA_OK) status = trilha_registry_plan_enforce(plan, v, &result->error);
     if (status == TRILHA_NO_MEMORY) return trilha_error_copy(err, &result->error);
     if (status != TRILHA_OK) return TRILHA_OK; /* refused: the result says why */
   }

@@ -27,6 +27,13 @@ trilha_status trilha_registry_plan_read(trilha_registry_plan *plan, trilha_store
 const trilha_type_row *trilha_registry_plan_find(const trilha_registry_plan *plan, trilha_text tipo,
                                                  trilha_text versao);
 
+/* Compiles a schema whose references reach the stored and the given versions. Free *ret_schema after a failure too. */
+trilha_status trilha_registry_plan_compile(trilha_registry_plan *plan, trilha_text text, bool is_new,
+                                           trilha_schema **ret_schema, trilha_error *err) TRILHA_MUST_USE;
+/* Returns INVALID, code EVENT_TYPE_INCOMPATIBLE, if the type requires compatibility and the new version lacks it. */
+trilha_status trilha_registry_plan_enforce(trilha_registry_plan *plan, const trilha_type_version *v,
+                                           trilha_error *err) TRILHA_MUST_USE;
+
 /* Judges every version and fills results, writes and audits. OK also when some were refused (their results say so);
  * else a failure of ours. */
 trilha_status trilha_registry_plan_make(trilha_registry_plan *plan, trilha_error *err) TRILHA_MUST_USE;

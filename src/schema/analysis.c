@@ -97,7 +97,8 @@ static bool disjoint(trilha_analysis *a, const trilha_json_value *x_node, const 
   return types == TRILHA_TYPES_OBJECT && (member_differs(a, x, y, depth) || member_differs(a, y, x, depth));
 }
 
-bool trilha_analysis_disjoint(trilha_analysis *a, const trilha_json_value *x, const trilha_json_value *y, unsigned types) {
+bool trilha_analysis_disjoint(trilha_analysis *a, const trilha_json_value *x, const trilha_json_value *y,
+                              unsigned types) {
   return disjoint(a, x, y, types, 0);
 }
 
@@ -248,7 +249,8 @@ bool trilha_analysis_expand(trilha_analysis *a, const trilha_seeds *seeds, unsig
   return !e.incomplete;
 }
 
-/* --- members and items ---------------------------------------------------------------------------------------------- */
+/* --- members and items ----------------------------------------------------------------------------------------------
+ */
 
 static void add_seed(trilha_seeds *seeds, const trilha_json_value *node, bool optional,
                      const trilha_json_value *patterns) {
@@ -347,7 +349,8 @@ size_t trilha_case_most(const trilha_case *c, schema_keyword keyword) {
   size_t most = SIZE_MAX;
   for (size_t i = 0; i < c->count; i++) {
     const trilha_json_value *const *kw = c->parts[i].outline->kw;
-    size_t count = count_of(kw[keyword], SIZE_MAX), prefix = kw[KW_PREFIX_ITEMS] == NULL ? 0 : kw[KW_PREFIX_ITEMS]->size;
+    size_t count = count_of(kw[keyword], SIZE_MAX),
+           prefix = kw[KW_PREFIX_ITEMS] == NULL ? 0 : kw[KW_PREFIX_ITEMS]->size;
     bool closed = keyword == KW_MAX_ITEMS && kw[KW_ITEMS] != NULL && kw[KW_ITEMS]->type == TRILHA_JSON_FALSE;
     if (closed && prefix < count) count = prefix;
     if (count < most) most = count;

@@ -18,12 +18,12 @@ enum {
 };
 
 /* Loop over the items of an array, or the keys of an object (a member's value is key + 1). NULL is empty. */
-#define TRILHA_EACH_ITEM(item, list)                                                                      \
-  for (const trilha_json_value *(item) = (list) == NULL ? NULL : (list) + 1; (item) != NULL && (item) < trilha_json_next(list); \
-       (item) = trilha_json_next(item))
-#define TRILHA_EACH_KEY(key, map)                                                                   \
-  for (const trilha_json_value *(key) = (map) == NULL ? NULL : (map) + 1; (key) != NULL && (key) < trilha_json_next(map); \
-       (key) = trilha_json_next((key) + 1))
+#define TRILHA_EACH_ITEM(item, list)                                         \
+  for (const trilha_json_value *(item) = (list) == NULL ? NULL : (list) + 1; \
+       (item) != NULL && (item) < trilha_json_next(list); (item) = trilha_json_next(item))
+#define TRILHA_EACH_KEY(key, map)                                         \
+  for (const trilha_json_value *(key) = (map) == NULL ? NULL : (map) + 1; \
+       (key) != NULL && (key) < trilha_json_next(map); (key) = trilha_json_next((key) + 1))
 
 /* Initialise it with the schema alone. */
 typedef struct trilha_analysis {
@@ -92,7 +92,8 @@ bool trilha_case_requires(const trilha_case *c, trilha_text name);
 bool trilha_case_lists(const trilha_case *c, trilha_text name);
 
 /* Whether it is certain that no value of these types satisfies both subschemas. */
-bool trilha_analysis_disjoint(trilha_analysis *a, const trilha_json_value *x, const trilha_json_value *y, unsigned types);
+bool trilha_analysis_disjoint(trilha_analysis *a, const trilha_json_value *x, const trilha_json_value *y,
+                              unsigned types);
 /* Validates a JSON text against every seed. */
 trilha_verdict trilha_analysis_validate(trilha_analysis *a, const trilha_seeds *seeds, trilha_text json);
 

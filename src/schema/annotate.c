@@ -105,7 +105,8 @@ trilha_verdict trilha_schema_run_block(const trilha_schema *schema, const schema
                                        const trilha_json_document *document, trilha_schema_scratch *scratch) {
   schema_run run;
   scratch->log_count = 0;
-  if (trilha_schema_run_start(&run, schema, &schema->plain, document, NULL, scratch) == NULL) return TRILHA_VERDICT_UNDECIDED;
+  if (trilha_schema_run_start(&run, schema, &schema->plain, document, NULL, scratch) == NULL)
+    return TRILHA_VERDICT_UNDECIDED;
   schema_result result = run_blocks(&run, block);
   if (run.no_memory || result == RESULT_UNDECIDED || run.steps < 0) return TRILHA_VERDICT_UNDECIDED;
   return result == RESULT_FAIL ? TRILHA_VERDICT_INVALID : TRILHA_VERDICT_VALID;

@@ -62,10 +62,19 @@ static bool offer_made_string(const search *s, size_t length, char filler) {
 }
 
 static bool search_strings(const search *s) {
-  static const char *const formats[][2] = {{"date-time", "2026-01-01T00:00:00Z"}, {"date", "2026-01-01"},
-      {"time", "00:00:00Z"}, {"duration", "P1D"}, {"email", "ana@example.com"}, {"idn-email", "ana@example.com"},
-      {"uuid", "00000000-0000-4000-8000-000000000000"}, {"uri", "https://example.com/"}, {"iri", "https://example.com/"},
-      {"ipv4", "192.0.2.1"}, {"ipv6", "2001:db8::1"}, {"json-pointer", "/a"}, {"relative-json-pointer", "0"}};
+  static const char *const formats[][2] = {{"date-time", "2026-01-01T00:00:00Z"},
+                                           {"date", "2026-01-01"},
+                                           {"time", "00:00:00Z"},
+                                           {"duration", "P1D"},
+                                           {"email", "ana@example.com"},
+                                           {"idn-email", "ana@example.com"},
+                                           {"uuid", "00000000-0000-4000-8000-000000000000"},
+                                           {"uri", "https://example.com/"},
+                                           {"iri", "https://example.com/"},
+                                           {"ipv4", "192.0.2.1"},
+                                           {"ipv6", "2001:db8::1"},
+                                           {"json-pointer", "/a"},
+                                           {"relative-json-pointer", "0"}};
   const trilha_json_value *format = trilha_case_keyword(s->c, KW_FORMAT);
   for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++)
     if (trilha_json_is(format, formats[i][0]) && offer_string(s, trilha_text_of(formats[i][1]))) return true;
@@ -133,8 +142,9 @@ static bool append_if_valid(void *user, trilha_text json) {
 
 /* Appends a valid value for a member or item. */
 static bool append_child(const search *s, trilha_seeds *seeds, unsigned variant, trilha_buffer *out) {
-  static const unsigned order[] = {TRILHA_TYPES_STRING, TRILHA_TYPES_INTEGER, TRILHA_TYPES_FRACTION, TRILHA_TYPES_BOOLEAN,
-                                   TRILHA_TYPES_NULL,   TRILHA_TYPES_ARRAY,   TRILHA_TYPES_OBJECT};
+  static const unsigned order[] = {TRILHA_TYPES_STRING,  TRILHA_TYPES_INTEGER, TRILHA_TYPES_FRACTION,
+                                   TRILHA_TYPES_BOOLEAN, TRILHA_TYPES_NULL,    TRILHA_TYPES_ARRAY,
+                                   TRILHA_TYPES_OBJECT};
   size_t count = 0;
   for (size_t i = 0; i < seeds->count; i++)
     if (!seeds->items[i].optional) seeds->items[count++] = seeds->items[i];
@@ -235,7 +245,8 @@ static bool search_type(const search *s, unsigned type) {
   if (only != NULL) return offer_value(s, only, type);
   if (listed != NULL) return offer_list(s, listed, type);
   if (type == TRILHA_TYPES_NULL) return s->test(s->user, TRILHA_TEXT("null"));
-  if (type == TRILHA_TYPES_BOOLEAN) return s->test(s->user, TRILHA_TEXT("true")) || s->test(s->user, TRILHA_TEXT("false"));
+  if (type == TRILHA_TYPES_BOOLEAN)
+    return s->test(s->user, TRILHA_TEXT("true")) || s->test(s->user, TRILHA_TEXT("false"));
   if (type == TRILHA_TYPES_OBJECT ? search_object(s) : type == TRILHA_TYPES_ARRAY && search_array(s)) return true;
   for (size_t i = 0; i < s->c->count && s->wish->value.data == NULL; i++) {
     const trilha_json_value *node = s->c->parts[i].outline->node;

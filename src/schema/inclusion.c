@@ -156,7 +156,8 @@ static void compare_bound(match *m, const trilha_outline *newer, schema_keyword 
     const trilha_json_value *const *kw = m->older->parts[i].outline->kw;
     int sign = lower ? 1 : -1;
     if (bound_implies(m, kw[lower ? KW_MINIMUM : KW_MAXIMUM], false, newer->kw[keyword], exclusive, sign) ||
-        bound_implies(m, kw[lower ? KW_EXCLUSIVE_MINIMUM : KW_EXCLUSIVE_MAXIMUM], true, newer->kw[keyword], exclusive, sign))
+        bound_implies(m, kw[lower ? KW_EXCLUSIVE_MINIMUM : KW_EXCLUSIVE_MAXIMUM], true, newer->kw[keyword], exclusive,
+                      sign))
       return;
   }
   keyword_differs(m, keyword, 0);
@@ -165,11 +166,13 @@ static void compare_bound(match *m, const trilha_outline *newer, schema_keyword 
 static void compare_multiple(match *m, const trilha_json_value *divisor) {
   enum { DIGIT_STEPS = 100000 };
   if (divisor == NULL) return;
-  if (m->type == TRILHA_TYPES_INTEGER && trilha_number_is_multiple(TRILHA_TEXT("1"), trilha_json_text(divisor), DIGIT_STEPS) == 1)
+  if (m->type == TRILHA_TYPES_INTEGER &&
+      trilha_number_is_multiple(TRILHA_TEXT("1"), trilha_json_text(divisor), DIGIT_STEPS) == 1)
     return;
   for (size_t i = 0; i < m->older->count; i++) {
     const trilha_json_value *own = m->older->parts[i].outline->kw[KW_MULTIPLE_OF];
-    if (own != NULL && trilha_number_is_multiple(trilha_json_text(own), trilha_json_text(divisor), DIGIT_STEPS) == 1) return;
+    if (own != NULL && trilha_number_is_multiple(trilha_json_text(own), trilha_json_text(divisor), DIGIT_STEPS) == 1)
+      return;
   }
   keyword_differs(m, KW_MULTIPLE_OF, 0);
 }
@@ -236,7 +239,8 @@ static trilha_text pattern_of(const trilha_seed *seed) {
 static bool same_names(const trilha_seed *x, const trilha_seed *y) {
   if (x->patterns == NULL || y->patterns == NULL) return false;
   trilha_text left = pattern_of(x), right = pattern_of(y);
-  if (left.data != NULL || right.data != NULL) return left.data != NULL && right.data != NULL && trilha_text_equal(left, right);
+  if (left.data != NULL || right.data != NULL)
+    return left.data != NULL && right.data != NULL && trilha_text_equal(left, right);
   TRILHA_EACH_KEY(key, x->patterns) {
     if (trilha_json_member_text(y->patterns, trilha_json_text(key)) == NULL) return false;
   }
@@ -410,7 +414,8 @@ static bool same_seeds(const trilha_seeds *x, const trilha_seeds *y) {
 static bool is_settled(comparison *c, const place *at) {
   if (at->newer.overflow) return false;
   for (const place *outer = at->parent; outer != NULL; outer = outer->parent)
-    if (outer->parent != NULL && same_seeds(&outer->older, &at->older) && same_seeds(&outer->newer, &at->newer)) return true;
+    if (outer->parent != NULL && same_seeds(&outer->older, &at->older) && same_seeds(&outer->newer, &at->newer))
+      return true;
   for (size_t k = 0; k < at->newer.count; k++) {
     bool same = false;
     for (size_t i = 0; i < at->older.count && !same; i++)
@@ -421,8 +426,16 @@ static bool is_settled(comparison *c, const place *at) {
 }
 
 static bool is_conditional(const trilha_case *c) {
-  static const schema_keyword keywords[] = {KW_NOT, KW_IF, KW_ONE_OF, KW_DEPENDENT_SCHEMAS, KW_DEPENDENCIES,
-                                            KW_DEPENDENT_REQUIRED, KW_PROPERTY_NAMES, KW_CONTAINS, KW_MIN_PROPERTIES, KW_MAX_PROPERTIES};
+  static const schema_keyword keywords[] = {KW_NOT,
+                                            KW_IF,
+                                            KW_ONE_OF,
+                                            KW_DEPENDENT_SCHEMAS,
+                                            KW_DEPENDENCIES,
+                                            KW_DEPENDENT_REQUIRED,
+                                            KW_PROPERTY_NAMES,
+                                            KW_CONTAINS,
+                                            KW_MIN_PROPERTIES,
+                                            KW_MAX_PROPERTIES};
   for (size_t i = 0; i < sizeof keywords / sizeof keywords[0]; i++)
     if (trilha_case_keyword(c, keywords[i]) != NULL) return true;
   return false;

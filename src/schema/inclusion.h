@@ -10,7 +10,11 @@
 
 enum { TRILHA_INCLUSION_FINDINGS_MAX = 20 };
 
-typedef enum trilha_compatibility { TRILHA_COMPATIBLE, TRILHA_COMPATIBILITY_UNDECIDED, TRILHA_BREAKING } trilha_compatibility;
+typedef enum trilha_compatibility {
+  TRILHA_COMPATIBLE,
+  TRILHA_COMPATIBILITY_UNDECIDED,
+  TRILHA_BREAKING
+} trilha_compatibility;
 
 typedef struct trilha_difference {
   const char *pointer; /* of the value, with "*" for any item or unlisted name */

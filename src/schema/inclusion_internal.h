@@ -11,8 +11,8 @@ typedef struct trilha_example_wish {
   const trilha_case *near; /* scalars: also try values around this case's bounds */
   trilha_text name, value; /* objects: this member has this JSON value; arrays: the item at `index` has it */
   size_t index;
-  size_t size;      /* at least so many items or members, where the schema has them */
-  bool repeats;     /* arrays: items are equal */
+  size_t size;  /* at least so many items or members, where the schema has them */
+  bool repeats; /* arrays: items are equal */
 } trilha_example_wish;
 
 /* Returns true to accept the candidate, a JSON text, and end the search. */

@@ -32,8 +32,9 @@ static trilha_status compile_metaschema(trilha_text uri, const trilha_schema_opt
     const trilha_json_document *document =
         options->resolve == NULL ? NULL : options->resolve(options->resolve_user, uri);
     if (document == NULL) {
-      return trilha_error_set(err, TRILHA_INVALID, "SCHEMA_DIALECT",
-                              "at #/$schema: only draft 2020-12, draft-07 and metaschemas the registry knows are supported");
+      return trilha_error_set(
+          err, TRILHA_INVALID, "SCHEMA_DIALECT",
+          "at #/$schema: only draft 2020-12, draft-07 and metaschemas the registry knows are supported");
     }
     return trilha_schema_compile(document, &plain, ret_schema, err);
   }

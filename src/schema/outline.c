@@ -60,9 +60,11 @@ size_t trilha_outline_find(const trilha_schema *schema, const trilha_json_value 
 }
 
 unsigned trilha_types_of(const trilha_json_value *value) {
-  static const unsigned types[] = {TRILHA_TYPES_NULL,   TRILHA_TYPES_BOOLEAN, TRILHA_TYPES_BOOLEAN, TRILHA_TYPES_FRACTION,
-                                   TRILHA_TYPES_STRING, TRILHA_TYPES_ARRAY,   TRILHA_TYPES_OBJECT};
-  if (value->type == TRILHA_JSON_NUMBER && trilha_number_is_integer(trilha_json_text(value))) return TRILHA_TYPES_INTEGER;
+  static const unsigned types[] = {TRILHA_TYPES_NULL,     TRILHA_TYPES_BOOLEAN, TRILHA_TYPES_BOOLEAN,
+                                   TRILHA_TYPES_FRACTION, TRILHA_TYPES_STRING,  TRILHA_TYPES_ARRAY,
+                                   TRILHA_TYPES_OBJECT};
+  if (value->type == TRILHA_JSON_NUMBER && trilha_number_is_integer(trilha_json_text(value)))
+    return TRILHA_TYPES_INTEGER;
   return types[value->type];
 }
 

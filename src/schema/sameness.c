@@ -1,4 +1,5 @@
-/* Structural equality of subschemas of two schemas. Annotations, member order and the names of references do not count. */
+/* Structural equality of subschemas of two schemas. Annotations, member order and the names of references do not count.
+ */
 #include "schema/inclusion_internal.h"
 
 enum { NESTING = 200 }; /* subschemas followed inside each other; deeper ones count as different */
@@ -60,7 +61,8 @@ static bool same(trilha_analysis *a, trilha_analysis *b, const trilha_json_value
   return true;
 }
 
-bool trilha_same_schema(trilha_analysis *a, const trilha_json_value *x, trilha_analysis *b, const trilha_json_value *y) {
+bool trilha_same_schema(trilha_analysis *a, const trilha_json_value *x, trilha_analysis *b,
+                        const trilha_json_value *y) {
   return same(a, b, x, y, NULL);
 }
 

@@ -64,8 +64,7 @@ static void look(walk *w, reach at, bool is_start) {
   schema_evaluated *to = at.always ? &w->always : &w->sometimes;
   uint32_t resource = trilha_schema_resource_of(w->c, v);
   if (resource == UINT32_MAX || (w->c->resources[resource].vocabularies & VOCABULARY_APPLICATOR) == 0 ||
-      (w->c->resources[resource].vocabularies & DIALECT_DRAFT7) != 0 ||
-      trilha_json_member(v, "$dynamicRef") != NULL) {
+      (w->c->resources[resource].vocabularies & DIALECT_DRAFT7) != 0 || trilha_json_member(v, "$dynamicRef") != NULL) {
     w->unknown = true;
     return;
   }

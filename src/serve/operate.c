@@ -3,6 +3,7 @@
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
 #include "view/log.h"
+#include "view/types.h"
 
 enum { LETTERS_MOST = 500, COLONY_CHARS_MOST = 100 };
 
@@ -148,11 +149,10 @@ void trilha_api_types(trilha_call *call) {
     trilha_answer_error(call, &error);
     return;
   }
-  trilha_buffer *out = &call->answer->body;
-  trilha_buffer_add_string(out, "{\"linhas\":[");
-  for (size_t i = 0; i < types->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_type, &types->items[i]);
-  trilha_buffer_add_string(out, "]}");
-  trilha_answer_json(call);
+  if (trilha_view_explained_types(&call->answer->body, call->serve->handle, types, &error) == TRILHA_OK)
+    trilha_answer_json(call);
+  else
+    trilha_answer_error(call, &error);
   trilha_registered_types_free(types);
 }
 

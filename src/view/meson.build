@@ -2,7 +2,7 @@ view_rooms = [dep_base, dep_json, dep_config, dep_sources]
 lib_view = static_library('trilha_view',
   files(
     'breaker.c',
-    'log.c',
+    'log.c', 'types.c',
     'object.c',
     'operator.c',
     'outbox.c',

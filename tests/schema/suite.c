@@ -106,7 +106,8 @@ static void run_file(suite *s, const char *path) {
   s->count.files++;
 }
 
-suite_count suite_run(const char *folder, const suite_judge *by, const suite_exception *exceptions) {
+static suite_count run_draft(const char *root, const char *tests, const char *folder, const suite_judge *by,
+                             const suite_exception *exceptions) {
   if (test_conformance() == NULL) {
     print_message("# skipped: ../shared/conformance is absent\n");
     skip();
@@ -117,9 +118,9 @@ suite_count suite_run(const char *folder, const suite_judge *by, const suite_exc
   s->exceptions = exceptions;
   s->folder = folder;
   char path[1024], file[1200], name[600];
-  test_path(path, sizeof(path), "%s/json-schema-test-suite/remotes", test_conformance());
+  test_path(path, sizeof(path), "%s/%s/remotes", test_conformance(), root);
   load_remotes(&s->remotes, path, "http://localhost:1234");
-  test_path(path, sizeof(path), "%s/json-schema-test-suite/tests/draft2020-12/%s", test_conformance(), folder);
+  test_path(path, sizeof(path), "%s/%s/%s/%s", test_conformance(), root, tests, folder);
   DIR *directory = opendir(path);
   assert_non_null(directory);
   for (struct dirent *entry; (entry = readdir(directory)) != NULL;) {
@@ -136,4 +137,12 @@ suite_count suite_run(const char *folder, const suite_judge *by, const suite_exc
   print_message("# %s: %d files, %d of %d tests pass, %d listed as not passed\n",
                 folder[0] == '\0' ? "required" : folder, count.files, count.passed, count.tests, count.listed);
   return count;
+}
+
+suite_count suite_run(const char *folder, const suite_judge *by, const suite_exception *exceptions) {
+  return run_draft("json-schema-test-suite", "tests/draft2020-12", folder, by, exceptions);
+}
+
+suite_count suite_run_draft7(const suite_judge *by, const suite_exception *exceptions) {
+  return run_draft("json-schema-draft7", "tests", "", by, exceptions);
 }

@@ -34,6 +34,9 @@ typedef struct suite_count {
   bool surprised; /* a test failed that is not listed, or passed though it is */
 } suite_count;
 
+/* Runs the required tests of draft-07. */
+suite_count suite_run_draft7(const suite_judge *by, const suite_exception *exceptions);
+
 /* Runs a folder of the suite ("", "optional", "optional/format"; formats are asserted in the last); skips the test when
  * ../shared is absent. `exceptions` ends with a NULL file. */
 suite_count suite_run(const char *folder, const suite_judge *by, const suite_exception *exceptions);

@@ -13,12 +13,16 @@ static const suite_exception not_passed[] = {
 typedef struct engine {
   judge judge;
   trilha_schema *schema;
+  bool draft7;
 } engine;
 
 static void begin(void *user, const trilha_json_document *schema, suite_remotes *remotes, bool assert_format) {
   engine *e = user;
-  trilha_schema_options options = {
-      .assert_format = assert_format, .check_metaschema = true, .resolve = suite_find_remote, .resolve_user = remotes};
+  trilha_schema_options options = {.assert_format = assert_format,
+                                   .check_metaschema = true,
+                                   .default_draft7 = e->draft7,
+                                   .resolve = suite_find_remote,
+                                   .resolve_user = remotes};
   trilha_error error = {0};
   if (trilha_schema_compile(schema, &options, &e->schema, &error) != TRILHA_OK)
     print_message("# a schema does not compile: %s %s\n", error.code, error.text);
@@ -51,6 +55,17 @@ static void every_required_test_passes(void **state) {
   run_folder("", 1299);
 }
 
+static void every_required_test_of_draft_07_passes(void **state) {
+  (void)state;
+  engine e = {.draft7 = true};
+  judge_init(&e.judge);
+  suite_judge by = {begin, verdict, end, &e};
+  suite_count count = suite_run_draft7(&by, not_passed);
+  judge_done(&e.judge);
+  assert_int_equal(count.tests, 927);
+  assert_int_equal(count.passed, 927);
+}
+
 static void optional_tests_pass_as_the_table_says(void **state) {
   (void)state;
   run_folder("optional", 162);
@@ -64,6 +79,7 @@ static void format_tests_pass_as_the_table_says(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(every_required_test_passes),
+      cmocka_unit_test(every_required_test_of_draft_07_passes),
       cmocka_unit_test(optional_tests_pass_as_the_table_says),
       cmocka_unit_test(format_tests_pass_as_the_table_says),
   };

@@ -96,6 +96,8 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(dlq_reprocess) \
   X(dlq_retry) \
   X(registry_apply) \
+  X(registry_check) \
+  X(registry_explain) \
   X(registry_list) \
   X(registry_show) \
   X(registry_deprecate) \

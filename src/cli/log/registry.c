@@ -4,7 +4,7 @@
 #include "base/error.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
-#include "cli/log/registry_files.h"
+#include "cli/log/registry_review.h"
 #include "view/log.h"
 
 static trilha_cli_words words_of(trilha_registry_change change, bool dry_run) {
@@ -95,6 +95,7 @@ static int trilha_cli_run_registry_apply(trilha_cli *cli, const trilha_cli_args 
       status = trilha_cli_fail(cli, &error);
   }
   if (status == TRILHA_EXIT_OK) status = trilha_cli_open(cli, &handle);
+  if (status == TRILHA_EXIT_OK) status = trilha_cli_warn_of_types(cli, handle, &files, trilha_cli_has(args, "strict"));
   if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_types(cli, handle, &files);
   trilha_close(handle);
   trilha_cli_type_files_done(&files);
@@ -219,24 +220,30 @@ static int trilha_cli_run_registry_deprecate(trilha_cli *cli, const trilha_cli_a
 }
 
 /* clang-format off */
+static const trilha_cli_option apply_options[] = {
+  {.name = "strict",
+   .help = {"register nothing if a new version has a warning", "não registrar nada se uma versão nova tiver um aviso"}},
+  TRILHA_CLI_OPTIONS_END};
+
 const trilha_cli_verb trilha_cli_verb_registry_apply =
   {.noun = "registry",
    .name = "apply",
    .summary = {"register types from files", "registrar tipos a partir de arquivos"},
    .explains =
        {"Registers type versions from JSON or YAML files, or from all such files below a folder: each an object with "
-        "tipo, versao, descricao, status (ativo or deprecated) and schema (JSON Schema 2020-12 with x-redacao "
+        "tipo, versao, descricao, status (ativo or deprecated) and schema (JSON Schema with x-redacao "
         "rules), or a list of them. All are registered or none. A version that is there with the same content is "
         "left alone; with other content it is refused, because a published version never changes.",
         "Registra versões de tipos a partir de arquivos JSON ou YAML, ou de todos esses arquivos abaixo de uma "
         "pasta: cada um com um objeto com tipo, versao, descricao, status (ativo ou deprecated) e schema (JSON "
-        "Schema 2020-12 com regras x-redacao), ou uma lista deles. Vão todos ou nenhum. Uma versão que já existe com "
+        "Schema com regras x-redacao), ou uma lista deles. Vão todos ou nenhum. Uma versão que já existe com "
         "o mesmo conteúdo fica como está; com outro conteúdo é recusada, porque uma versão publicada nunca muda."},
    .operands = "PATH…",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,
    .operands_max = TRILHA_CLI_OPERANDS_ANY,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = apply_options,
    .examples = {{"trilha registry apply types/", {"all types of a folder", "todos os tipos de uma pasta"}},
                 {"trilha registry apply --dry-run types/pedido.criado.yaml",
                  {"what would happen", "o que aconteceria"}}},

@@ -1,0 +1,30 @@
+/* The public functions of trilha/registry.h. */
+#include "base/error.h"
+#include "lib/handle.h"
+#include "registry/review.h"
+#include "trilha/registry.h"
+
+static trilha_status review(trilha *handle, const trilha_type_version *versions, size_t count, bool compare,
+                            trilha_text sample, char **ret_json, trilha_error *error) {
+  trilha_status status = handle == NULL ? TRILHA_OK : trilha_handle_check(handle, error);
+  if (status != TRILHA_OK) return status;
+  if (ret_json == NULL || (versions == NULL && count != 0))
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "versions and ret_json must not be NULL");
+  TRILHA_BUFFER_SCOPED json = {0};
+  status =
+      trilha_registry_review(handle == NULL ? NULL : handle->registry, versions, count, compare, sample, &json, error);
+  if (status != TRILHA_OK) return status;
+  size_t size = 0;
+  *ret_json = trilha_buffer_take(&json, &size);
+  return *ret_json == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
+}
+
+trilha_status trilha_registry_explain(trilha *handle, const trilha_type_version *versions, size_t count,
+                                      trilha_text sample, char **ret_json, trilha_error *error) {
+  return review(handle, versions, count, false, sample, ret_json, error);
+}
+
+trilha_status trilha_registry_check(trilha *handle, const trilha_type_version *versions, size_t count, char **ret_json,
+                                    trilha_error *error) {
+  return review(handle, versions, count, true, (trilha_text){NULL, 0}, ret_json, error);
+}

@@ -1,0 +1,412 @@
+/* Works out the outcomes of each field. It applies the decisions of redact.c to the cases of a schema in place of a
+ * payload: change both together. A property test holds them against each other. */
+#include "redaction/explain.h"
+
+#include "base/error.h"
+#include "redaction/position.h"
+#include "redaction/redaction_internal.h"
+
+/* One case of a container, with what its members inherit. */
+typedef struct scope {
+  struct scope *next;
+  const trilha_case *parts;
+  unsigned types;
+  bool keeps, unlisted;
+  bool incidental; /* the schema allows this container without describing it */
+  trilha_text subject;
+} scope;
+
+typedef struct explainer {
+  trilha_positions positions;
+  trilha_analysis *a;
+  trilha_arena *arena;
+  trilha_warning **last_warning;
+  bool *seen; /* by subschema: it applies to some field */
+  size_t fields;
+  bool gave_up;
+} explainer;
+
+/* The field that is being explained. */
+typedef struct visit {
+  explainer *e;
+  trilha_schema_field *field;
+  trilha_position *position;
+  scope *scopes;
+} visit;
+
+static void *keep(explainer *e, size_t size) {
+  void *memory = trilha_arena_zalloc(e->arena, size);
+  if (memory == NULL) e->a->no_memory = true;
+  return memory;
+}
+
+static const char *keep_text(explainer *e, const trilha_buffer *text) {
+  const char *copy = text->failed == TRILHA_OK ? trilha_arena_copy(e->arena, trilha_buffer_text(text)) : NULL;
+  if (copy == NULL) e->a->no_memory = true;
+  return copy == NULL ? "" : copy;
+}
+
+static void warn(explainer *e, const char *reason, const char *pointer) {
+  trilha_warning *warning = keep(e, sizeof *warning);
+  if (warning == NULL) return;
+  *warning = (trilha_warning){NULL, reason, pointer};
+  *e->last_warning = warning;
+  e->last_warning = &warning->next;
+}
+
+static void warn_at(explainer *e, const char *reason, const trilha_json_value *value) {
+  const trilha_json_value *root = trilha_outline_root(e->a->schema);
+  if (value < root || value >= trilha_json_next(root)) return; /* in another registered version */
+  TRILHA_BUFFER_SCOPED pointer = {0};
+  trilha_buffer_add_char(&pointer, '#');
+  trilha_json_pointer_to(root, value, &pointer);
+  warn(e, reason, keep_text(e, &pointer));
+}
+
+static void add_outcome(explainer *e, trilha_schema_field *field, trilha_outcome outcome) {
+  if (outcome.types == 0) return;
+  trilha_outcome **at = &field->outcomes;
+  while (*at != NULL && (strcmp((*at)->stored, outcome.stored) != 0 || strcmp((*at)->reason, outcome.reason) != 0 ||
+                         (*at)->places != outcome.places || !trilha_text_equal((*at)->subject, outcome.subject)))
+    at = &(*at)->next;
+  if (outcome.warns && (*at == NULL || !(*at)->warns)) warn(e, outcome.reason, field->pointer);
+  if (*at != NULL) {
+    (*at)->types |= outcome.types;
+    (*at)->warns = (*at)->warns || outcome.warns;
+  } else if ((*at = keep(e, sizeof outcome)) != NULL) {
+    **at = outcome;
+  }
+}
+
+/* --- one case ------------------------------------------------------------------------------------------------------
+ */
+
+typedef struct ruling {
+  uint8_t own, rule;   /* as written, and in effect */
+  const char *removal; /* why `rule` is REMOVE */
+  trilha_text subject;
+  bool unlisted, ruled_here;
+} ruling;
+
+static ruling rule_case(const visit *v, const trilha_case *c, const scope *outer, bool listed) {
+  ruling r = {.removal = "remover", .subject = outer->subject, .unlisted = outer->unlisted || !listed};
+  trilha_text subject = {NULL, 0};
+  bool keeps = outer->keeps;
+  for (size_t i = 0; i < c->count; i++) {
+    const trilha_outline *o = c->parts[i].outline;
+    if (o->id != SIZE_MAX) v->e->seen[o->id] = true;
+    if (o->kw[KW_ANNOTATION] == NULL) continue;
+    uint8_t rule = trilha_rule_of(o->kw[KW_ANNOTATION]);
+    if (rule == TRILHA_RULE_NONE) rule = TRILHA_RULE_REMOVE;
+    r.ruled_here = true;
+    if (v->field->parent == NULL && (rule == TRILHA_RULE_KEEP || rule == TRILHA_RULE_WHOLE)) {
+      keeps = true;
+      continue;
+    }
+    trilha_text named = trilha_rule_subject(o->kw[KW_ANNOTATION]);
+    uint8_t merged = r.own == TRILHA_RULE_NONE || trilha_text_equal(named, subject) ? trilha_rule_merge(r.own, rule)
+                                                                                    : TRILHA_RULE_REMOVE;
+    if (merged == TRILHA_RULE_REMOVE && r.own != TRILHA_RULE_NONE && r.own != rule) r.removal = "conflict";
+    if (merged == TRILHA_RULE_REMOVE && rule != TRILHA_RULE_REMOVE) r.removal = "conflict";
+    r.own = merged;
+    subject = named;
+  }
+  r.rule = r.unlisted ? TRILHA_RULE_REMOVE : r.own;
+  if (r.unlisted && r.own != TRILHA_RULE_REMOVE) r.removal = "unlisted";
+  if (keeps && (r.own == TRILHA_RULE_NONE || r.own == TRILHA_RULE_KEEP || r.own == TRILHA_RULE_WHOLE))
+    r.rule = TRILHA_RULE_WHOLE;
+  if (r.subject.data == NULL && r.rule != TRILHA_RULE_REMOVE) r.subject = subject;
+  return r;
+}
+
+static void drop(const visit *v, const ruling *r, unsigned types, const char *reason, bool warns) {
+  bool sealed = r->subject.data != NULL, unruled = r->own == TRILHA_RULE_NONE || r->rule == TRILHA_RULE_SEAL;
+  add_outcome(v->e, v->field,
+              (trilha_outcome){NULL, "dropped", sealed && unruled ? "sealed" : reason, types, 0, r->subject,
+                               warns && !(sealed && unruled)});
+}
+
+static void store(const visit *v, const ruling *r, unsigned types, const char *stored, const char *reason) {
+  int places = strcmp(stored, "rounded") == 0 ? r->rule - TRILHA_RULE_ROUND : 0;
+  add_outcome(v->e, v->field, (trilha_outcome){NULL, stored, reason, types, places, r->subject, false});
+}
+
+static void explain_scalars(const visit *v, const ruling *r, unsigned types, bool meant) {
+  if (types == 0) return;
+  if (meant) v->field->rules |= UINT32_C(1) << r->own;
+  if (r->rule == TRILHA_RULE_NONE || r->rule == TRILHA_RULE_SEAL) {
+    drop(v, r, types, "no_rule", meant);
+  } else if (trilha_rule_rounds(r->rule)) {
+    store(v, r, types & ~(unsigned)TRILHA_TYPES_BOOLEAN, "rounded", "rule");
+    drop(v, r, types & ~(unsigned)TRILHA_TYPES_NUMBER, "not_decimal", types == TRILHA_TYPES_BOOLEAN);
+  } else {
+    store(v, r, types, r->rule == TRILHA_RULE_HASH ? "hashed" : "kept",
+          r->own == TRILHA_RULE_NONE ? "inherited" : "rule");
+  }
+}
+
+/* The container types whose members or items some part describes. */
+static unsigned described(const trilha_case *c) {
+  static const schema_keyword keywords[] = {
+      KW_PROPERTIES,   KW_PATTERN_PROPERTIES, KW_ADDITIONAL_PROPERTIES, KW_UNEVALUATED_PROPERTIES, KW_ITEMS,
+      KW_PREFIX_ITEMS, KW_CONTAINS,           KW_UNEVALUATED_ITEMS};
+  unsigned types = 0;
+  for (size_t i = 0; i < sizeof keywords / sizeof keywords[0]; i++)
+    if (trilha_case_keyword(c, keywords[i]) != NULL) types |= i < 4 ? TRILHA_TYPES_OBJECT : TRILHA_TYPES_ARRAY;
+  return types & c->types;
+}
+
+static void explain_containers(visit *v, const ruling *r, const trilha_case *c, unsigned meant) {
+  unsigned types = c->types & TRILHA_TYPES_CONTAINER, open = described(c);
+  bool keeps = r->rule == TRILHA_RULE_WHOLE,
+       misplaced = r->rule != TRILHA_RULE_NONE && r->rule != TRILHA_RULE_SEAL && !keeps;
+  bool stays = v->field->parent == NULL || trilha_position_stores(&v->e->positions, v->position, false);
+  if (keeps) store(v, r, types & ~open, "kept", r->ruled_here ? "rule" : "inherited");
+  if (keeps || stays) store(v, r, open, "fields", keeps ? "whole" : "structure");
+  if (!keeps && !stays) drop(v, r, open, "nothing_stored", false);
+  if (misplaced) drop(v, r, types & (stays ? ~open : types), "leaf_rule", (types & meant) != 0);
+  if (!keeps && !misplaced) drop(v, r, types & ~open, "no_rule", (types & ~open & meant) != 0);
+  scope *inner = open == 0 ? NULL : trilha_analysis_alloc(v->e->a, 1, sizeof *inner);
+  if (inner == NULL) return;
+  *inner = (scope){v->scopes, c, open, keeps, r->unlisted, misplaced && !stays, r->subject};
+  v->scopes = inner;
+}
+
+/* `declared`: the schema describes the value, and does not just tolerate it. */
+static void explain_case(visit *v, const trilha_case *c, const scope *outer, bool listed, bool declared) {
+  ruling r = rule_case(v, c, outer, listed);
+  if (r.rule == TRILHA_RULE_REMOVE) {
+    bool surprising = strcmp(r.removal, "remover") != 0 && (r.ruled_here || (declared && c->count != 0));
+    if (declared) v->field->rules |= UINT32_C(1) << TRILHA_RULE_REMOVE;
+    drop(v, &r, c->types, r.removal, surprising);
+    return;
+  }
+  unsigned meant = !declared && !r.ruled_here                          ? 0
+                   : c->types == TRILHA_TYPES_ANY && described(c) != 0 ? described(c)
+                                                                       : c->types;
+  unsigned null = c->types & TRILHA_TYPES_NULL;
+  if (r.rule != TRILHA_RULE_NONE || trilha_position_stores(&v->e->positions, v->position, true))
+    add_outcome(v->e, v->field, (trilha_outcome){NULL, "kept", "null", null, 0, outer->subject, false});
+  else
+    drop(v, &r, null, "no_rule", false);
+  explain_scalars(v, &r, c->types & TRILHA_TYPES_SCALAR, (meant & TRILHA_TYPES_SCALAR) != 0);
+  explain_containers(v, &r, c, meant);
+}
+
+/* --- the tree of fields --------------------------------------------------------------------------------------------
+ */
+
+static uint64_t signature_of(const scope *scopes) {
+  uint64_t sum = 0;
+  for (const scope *s = scopes; s != NULL; s = s->next) {
+    uint64_t own = s->types * 4U + s->keeps * 2U + s->unlisted +
+                   trilha_hash_bytes(s->subject.size ? s->subject.data : "", s->subject.size, 0);
+    for (size_t i = 0; i < s->parts->count; i++) {
+      const trilha_json_value *const *kw = s->parts->parts[i].outline->kw;
+      const void *inside[] = {kw[KW_PROPERTIES],
+                              kw[KW_PATTERN_PROPERTIES],
+                              kw[KW_ADDITIONAL_PROPERTIES],
+                              kw[KW_UNEVALUATED_PROPERTIES],
+                              kw[KW_ITEMS],
+                              kw[KW_PREFIX_ITEMS],
+                              kw[KW_CONTAINS],
+                              kw[KW_UNEVALUATED_ITEMS]},
+                 *nothing[8] = {0};
+      if (memcmp(inside, nothing, sizeof inside) != 0) own += trilha_hash_bytes(inside, sizeof inside, 0);
+    }
+    sum += trilha_hash_bytes(&own, sizeof own, 0);
+  }
+  return sum;
+}
+
+static void give_up(const visit *v) {
+  v->e->gave_up = true;
+  add_outcome(v->e, v->field, (trilha_outcome){NULL, "unknown", "too_complex", TRILHA_TYPES_ANY, 0, {NULL, 0}, true});
+}
+
+static void explain_seeds(visit *v, const trilha_seeds *seeds, const scope *outer, unsigned types) {
+  trilha_case *cases = NULL;
+  if (!trilha_analysis_expand(v->e->a, seeds, types, TRILHA_EXPAND_ANNOTATIONS, &cases)) give_up(v);
+  const trilha_schema_field *field = v->field;
+  bool other_name = field->parent != NULL && !field->is_item && field->name.data == NULL;
+  bool declared = !outer->incidental && (other_name || field->is_item ? seeds->count != 0 : seeds->listed);
+  for (const trilha_case *c = cases; c != NULL; c = c->next) explain_case(v, c, outer, seeds->listed, declared);
+}
+
+static void explain_children(visit *v, int depth);
+
+static void explain_child(visit *parent, trilha_schema_field step, size_t index, int depth) {
+  explainer *e = parent->e;
+  trilha_schema_field **last = &parent->field->children;
+  for (; *last != NULL; last = &(*last)->next)
+    if (step.name.data != NULL && (*last)->name.data != NULL && trilha_text_equal((*last)->name, step.name)) return;
+  if (++e->fields > TRILHA_EXPLAIN_FIELDS_MAX || trilha_analysis_exhausted(e->a)) {
+    give_up(parent);
+    return;
+  }
+  visit v = {e, keep(e, sizeof step), NULL, NULL};
+  if (v.field == NULL) return;
+  if (step.is_item || step.name.data != NULL)
+    v.position = trilha_position_step(&e->positions, parent->position, step.name, index);
+  TRILHA_BUFFER_SCOPED pointer = {0};
+  trilha_buffer_add_format(&pointer, "%s/%s", parent->field->pointer,
+                           step.name.data == NULL && step.index == SIZE_MAX ? "*" : "");
+  if (step.name.data != NULL) trilha_json_pointer_add(&pointer, step.name);
+  if (step.index != SIZE_MAX) trilha_buffer_add_u64(&pointer, step.index);
+  step.parent = parent->field;
+  step.pointer = keep_text(e, &pointer);
+  *v.field = step;
+  trilha_seeds seeds, before = {0};
+  const scope *previous = NULL;
+  for (const scope *s = parent->scopes; s != NULL; s = s->next) {
+    if ((s->types & (step.is_item ? TRILHA_TYPES_ARRAY : TRILHA_TYPES_OBJECT)) == 0) continue;
+    if (step.is_item && index >= trilha_case_most(s->parts, KW_MAX_ITEMS)) continue;
+    if (step.is_item)
+      trilha_case_item(s->parts, index, &seeds);
+    else
+      trilha_case_member(s->parts, step.name, &seeds);
+    bool repeated = previous != NULL && seeds.count == 1 && before.count == 1 && seeds.listed == before.listed &&
+                    seeds.items[0].node == before.items[0].node &&
+                    seeds.items[0].optional == before.items[0].optional && s->keeps == previous->keeps &&
+                    s->unlisted == previous->unlisted && s->incidental == previous->incidental &&
+                    s->subject.data == previous->subject.data;
+    if (!repeated) explain_seeds(&v, &seeds, s, TRILHA_TYPES_ANY);
+    before = seeds;
+    previous = s;
+  }
+  if (v.field->outcomes == NULL) return; /* no valid payload has it */
+  *last = v.field;
+  explain_children(&v, depth + 1);
+}
+
+static bool are_partners(const trilha_schema_field *a, const trilha_schema_field *b) {
+  for (size_t n = 0; trilha_coordinate_partner(a->name, n).data != NULL; n++)
+    if (trilha_coordinate_names_equal(trilha_coordinate_partner(a->name, n), b->name)) return true;
+  return false;
+}
+
+/* A coordinate is dropped beside a partner that is not rounded alike, unless neither has a rule. */
+static void explain_coordinate(explainer *e, trilha_schema_field *field) {
+  bool stored = false, any_name = field->name.data == NULL;
+  if (field->is_item || (!any_name && trilha_coordinate_partner(field->name, 0).data == NULL)) return;
+  for (const trilha_outcome *o = field->outcomes; o != NULL; o = o->next)
+    stored = stored || ((o->types & TRILHA_TYPES_SCALAR) != 0 && strcmp(o->stored, "dropped") != 0);
+  for (const trilha_schema_field *other = field->parent->children; stored && other != NULL; other = other->next) {
+    bool listed = !any_name && are_partners(field, other), other_any = other->name.data == NULL && !other->is_item;
+    if (!listed && !other_any && !(any_name && trilha_coordinate_partner(other->name, 0).data != NULL)) continue;
+    uint32_t rules = field->rules | other->rules;
+    bool alike = listed && (rules & (rules - 1)) == 0 && rules >= UINT32_C(1) << TRILHA_RULE_ROUND;
+    if (rules <= 1 || alike) continue;
+    bool warns = listed && (field->rules != other->rules || (rules & ((UINT32_C(1) << TRILHA_RULE_ROUND) - 1)) != 0);
+    add_outcome(e, field, (trilha_outcome){NULL, "dropped", "coordinate", TRILHA_TYPES_SCALAR, 0, {NULL, 0}, warns});
+  }
+}
+
+/* A field that one branch protects is stored readable in another, which inherits "manter". */
+static void check_inherited(explainer *e, const trilha_schema_field *field) {
+  const uint32_t harmless = 1U << TRILHA_RULE_NONE | 1U << TRILHA_RULE_KEEP | 1U << TRILHA_RULE_WHOLE;
+  for (const trilha_outcome *o = field->outcomes; o != NULL && (field->rules & ~harmless) != 0; o = o->next) {
+    if (strcmp(o->reason, "inherited") != 0) continue;
+    warn(e, "partly_readable", field->pointer);
+    return;
+  }
+}
+
+static void explain_children(visit *v, int depth) {
+  if (v->scopes == NULL) return;
+  v->field->signature = signature_of(v->scopes);
+  for (const trilha_schema_field *outer = v->field->parent; outer != NULL; outer = outer->parent)
+    if (outer->signature == v->field->signature) v->field->same_as = outer;
+  if (v->field->same_as != NULL) return;
+  if (depth >= TRILHA_ANALYSIS_DEPTH_MAX) {
+    give_up(v);
+    return;
+  }
+  size_t prefix = 0;
+  for (const scope *s = v->scopes; s != NULL; s = s->next) {
+    if (trilha_case_prefix(s->parts) > prefix) prefix = trilha_case_prefix(s->parts);
+    for (size_t i = 0; i < s->parts->count; i++) {
+      TRILHA_EACH_KEY(key, s->parts->parts[i].outline->kw[KW_PROPERTIES]) {
+        explain_child(v, (trilha_schema_field){.name = trilha_json_text(key), .index = SIZE_MAX}, 0, depth);
+      }
+    }
+  }
+  explain_child(v, (trilha_schema_field){.index = SIZE_MAX}, 0, depth);
+  for (size_t i = 0; i <= prefix; i++)
+    explain_child(v, (trilha_schema_field){.is_item = true, .index = i < prefix ? i : SIZE_MAX}, i, depth);
+  for (trilha_schema_field *child = v->field->children; child != NULL; child = child->next) {
+    explain_coordinate(v->e, child);
+    check_inherited(v->e, child);
+  }
+}
+
+/* --- the schema's text ---------------------------------------------------------------------------------------------
+ */
+
+static bool names_a_field(explainer *e, trilha_text pointer) {
+  trilha_position *at = trilha_position_root(&e->positions);
+  for (size_t i = 1; at != NULL && i <= pointer.size; i++) {
+    char *name = trilha_analysis_alloc(e->a, pointer.size, 1);
+    size_t size = 0, index = 0;
+    for (; name != NULL && i < pointer.size && pointer.data[i] != '/'; i++, size++) {
+      name[size] = pointer.data[i];
+      if (name[size] == '~') name[size] = pointer.data[++i] == '0' ? '~' : '/';
+      index = name[size] >= '0' && name[size] <= '9' ? index * 10 + (size_t)(name[size] - '0') : SIZE_MAX;
+    }
+    trilha_position *member = trilha_position_step(&e->positions, at, (trilha_text){name, size}, 0);
+    at = member != NULL ? member : trilha_position_step(&e->positions, at, (trilha_text){NULL, 0}, index);
+  }
+  return at != NULL;
+}
+
+/* Warns of rules that no field reaches, of subjects that are no field, and of a nullable without effect. */
+static void check_text(explainer *e, const trilha_schema_field *root_field) {
+  const trilha_json_value *root = trilha_outline_root(e->a->schema), *end = trilha_json_next(root);
+  bool library = root_field->children == NULL; /* only definitions, for other versions to refer to */
+  for (const trilha_json_value *node = root; node < end; node++) {
+    if (node->type != TRILHA_JSON_OBJECT && node->type != TRILHA_JSON_ARRAY) continue;
+    const trilha_outline *o = trilha_analysis_outline(e->a, node);
+    const trilha_json_value *key = node == root || o->id != SIZE_MAX ? NULL : node - 1;
+    if (trilha_json_is(key, "const") || trilha_json_is(key, "enum") || trilha_json_is(key, "default") ||
+        trilha_json_is(key, "examples") || trilha_json_is(key, "example")) {
+      node = trilha_json_next(node) - 1;
+      continue;
+    }
+    const trilha_json_value *rule = trilha_json_member(node, TRILHA_REDACTION_KEYWORD);
+    const trilha_json_value *nullable = trilha_json_member(node, "nullable");
+    if (nullable != NULL && nullable->type == TRILHA_JSON_TRUE && o->id != SIZE_MAX &&
+        ((o->types & TRILHA_TYPES_NULL) == 0 || o->kw[KW_REF] != NULL || o->kw[KW_ALL_OF] != NULL ||
+         o->kw[KW_ANY_OF] != NULL || o->kw[KW_ONE_OF] != NULL))
+      warn_at(e, "nullable", nullable);
+    if (rule == NULL || trilha_rule_of(rule) == TRILHA_RULE_NONE || trilha_rule_of(rule) == TRILHA_RULE_REMOVE)
+      continue;
+    if (!library && !e->gave_up && (o->id == SIZE_MAX || !e->seen[o->id])) warn_at(e, "unreachable", rule);
+    trilha_text subject = trilha_rule_subject(rule);
+    if (!library && subject.data != NULL && !names_a_field(e, subject)) warn_at(e, "no_subject", rule);
+  }
+  const trilha_json_value *salted = trilha_json_member(trilha_json_member(root, "x-trilha"), "hash_por_titular");
+  if (trilha_rule_is_pointer(salted) && !names_a_field(e, trilha_json_text(salted))) warn_at(e, "no_subject", salted);
+}
+
+trilha_status trilha_explain(const trilha_schema *schema, trilha_arena *arena, trilha_explanation *ret_explanation,
+                             trilha_error *err) {
+  *ret_explanation = (trilha_explanation){0};
+  explainer e = {
+      .positions = {.analysis = {.schema = schema}}, .arena = arena, .last_warning = &ret_explanation->warnings};
+  e.a = &e.positions.analysis;
+  e.seen = trilha_analysis_alloc(e.a, trilha_outline_count(schema), sizeof *e.seen);
+  visit v = {&e, keep(&e, sizeof(trilha_schema_field)), trilha_position_root(&e.positions), NULL};
+  if (e.seen != NULL && v.field != NULL) {
+    *v.field = (trilha_schema_field){.pointer = "", .index = SIZE_MAX};
+    ret_explanation->root = v.field;
+    const trilha_seeds seeds = trilha_analysis_root(e.a);
+    const scope outside = {0};
+    explain_seeds(&v, &seeds, &outside, TRILHA_TYPES_OBJECT);
+    explain_children(&v, 0);
+    if (trilha_outline_is_dynamic(schema)) give_up(&v);
+    check_text(&e, v.field);
+  }
+  bool no_memory = e.a->no_memory;
+  trilha_analysis_done(e.a);
+  return no_memory ? trilha_error_no_memory(err) : TRILHA_OK;
+}

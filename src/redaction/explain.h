@@ -1,0 +1,59 @@
+/* redaction/explain: what redaction does to each field of a schema, worked out without a payload. Room: redaction. */
+#ifndef TRILHA_REDACTION_EXPLAIN_H
+#define TRILHA_REDACTION_EXPLAIN_H
+
+#include "base/arena.h"
+#include "redaction/redaction.h"
+
+enum { TRILHA_EXPLAIN_FIELDS_MAX = 10000 };
+
+/* One thing that can happen to a field. docs/guide/redaction.md lists the values of `stored` and `reason`. */
+typedef struct trilha_outcome {
+  struct trilha_outcome *next;
+  const char *stored, *reason;
+  unsigned types;      /* TRILHA_TYPES_* that it applies to */
+  int places;          /* of "rounded" */
+  trilha_text subject; /* pointer to the data subject when the value is sealed; or absent */
+  bool warns;          /* the author probably did not mean it */
+} trilha_outcome;
+
+typedef struct trilha_schema_field {
+  struct trilha_schema_field *parent, *children, *next;
+  const struct trilha_schema_field *same_as; /* a recursive schema: the ancestor whose members it has */
+  const char *pointer;                       /* "*" stands for any further item or unlisted name */
+  trilha_text name;                          /* absent for items and unlisted names */
+  size_t index;                              /* of a tuple's item; otherwise SIZE_MAX */
+  bool is_item;
+  trilha_outcome *outcomes;
+  uint64_t signature; /* of the subschemas that describe it */
+  uint32_t rules;     /* a bit for each rule that its leaves can have */
+} trilha_schema_field;
+
+typedef struct trilha_warning {
+  struct trilha_warning *next;
+  const char *reason;
+  const char *pointer; /* of the field; into the schema when it begins with '#' */
+} trilha_warning;
+
+typedef struct trilha_explanation {
+  trilha_schema_field *root;
+  trilha_warning *warnings;
+} trilha_explanation;
+
+/* The result is put in `arena` and borrows from the schema. Returns OK or NO_MEMORY. */
+trilha_status trilha_explain(const trilha_schema *schema, trilha_arena *arena, trilha_explanation *ret_explanation,
+                             trilha_error *err) TRILHA_MUST_USE;
+
+/* Appends the JSON members "fields" and "warnings". */
+void trilha_explanation_write(trilha_buffer *out, const trilha_explanation *explanation);
+/* Appends the JSON member "warnings". */
+void trilha_explanation_write_warnings(trilha_buffer *out, const trilha_explanation *explanation);
+/* Appends a JSON array of the fields that `older` protects and `newer` stores readable, or more precisely. */
+size_t trilha_explanation_write_exposed(trilha_buffer *out, const trilha_explanation *older,
+                                        const trilha_explanation *newer);
+/* Appends a JSON object: the payload before and after redaction, and the sealed pointers. Tokens are made with a
+ * public example key. INVALID, code SCHEMA_MISMATCH, when the schema refuses the payload. */
+trilha_status trilha_explain_sample(const trilha_schema *schema, trilha_text tipo, trilha_text payload,
+                                    trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
+
+#endif

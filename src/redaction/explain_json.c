@@ -1,0 +1,216 @@
+/* Explanations as JSON: the fields, the warnings, a sample payload, and what a newer version exposes. */
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "redaction/explain.h"
+#include "redaction/redaction_internal.h"
+#include "redaction/sealing.h"
+#include "schema/outline.h"
+
+static void separate(trilha_buffer *out) {
+  if (out->size != 0 && out->data[out->size - 1] != '[') trilha_buffer_add_char(out, ',');
+}
+
+static void begin_record(trilha_buffer *out, const char *pointer) {
+  separate(out);
+  trilha_buffer_add_string(out, "{\"pointer\":");
+  trilha_json_write_string(out, trilha_text_of(pointer));
+}
+
+static void write_outcome(trilha_buffer *out, const trilha_outcome *o) {
+  static const char *const names[] = {"null", "boolean", "integer", "number", "string", "array", "object"};
+  separate(out);
+  trilha_buffer_add_format(out, "{\"stored\":\"%s\",\"reason\":\"%s\",\"types\":[", o->stored, o->reason);
+  unsigned types = (o->types & TRILHA_TYPES_FRACTION) != 0 ? o->types & ~(unsigned)TRILHA_TYPES_INTEGER : o->types;
+  for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    if ((types >> i & 1) == 0) continue;
+    separate(out);
+    trilha_json_write_string(out, trilha_text_of(names[i]));
+  }
+  trilha_buffer_add_char(out, ']');
+  if (strcmp(o->stored, "rounded") == 0) trilha_buffer_add_format(out, ",\"places\":%d", o->places);
+  if (o->subject.data != NULL) trilha_buffer_add_string(out, ",\"sealed_for\":");
+  if (o->subject.data != NULL) trilha_json_write_string(out, o->subject);
+  trilha_buffer_add_char(out, '}');
+}
+
+static void write_field(trilha_buffer *out, const trilha_schema_field *field) {
+  begin_record(out, field->pointer);
+  const char *kind = field->parent == NULL ? "payload"
+                     : field->is_item      ? "item"
+                     : field->name.data    ? "member"
+                                           : "unlisted";
+  trilha_buffer_add_format(out, ",\"kind\":\"%s\",\"outcomes\":[", kind);
+  for (const trilha_outcome *o = field->outcomes; o != NULL; o = o->next) write_outcome(out, o);
+  trilha_buffer_add_char(out, ']');
+  if (field->same_as != NULL) trilha_buffer_add_string(out, ",\"same_as\":");
+  if (field->same_as != NULL) trilha_json_write_string(out, trilha_text_of(field->same_as->pointer));
+  trilha_buffer_add_char(out, '}');
+  for (const trilha_schema_field *child = field->children; child != NULL; child = child->next) write_field(out, child);
+}
+
+void trilha_explanation_write_warnings(trilha_buffer *out, const trilha_explanation *explanation) {
+  trilha_buffer_add_string(out, "\"warnings\":[");
+  for (const trilha_warning *w = explanation->warnings; w != NULL; w = w->next) {
+    begin_record(out, w->pointer);
+    trilha_buffer_add_format(out, ",\"reason\":\"%s\"}", w->reason);
+  }
+  trilha_buffer_add_char(out, ']');
+}
+
+void trilha_explanation_write(trilha_buffer *out, const trilha_explanation *explanation) {
+  trilha_buffer_add_string(out, "\"fields\":[");
+  write_field(out, explanation->root);
+  trilha_buffer_add_string(out, "],");
+  trilha_explanation_write_warnings(out, explanation);
+}
+
+/* --- exposure ------------------------------------------------------------------------------------------------------
+ */
+
+enum { LEVEL_HASHED = 1, LEVEL_ROUNDED = 2, LEVEL_KEPT = 100 }; /* rounded: plus its places */
+
+/* One version's view of a place. Below its last field, only what that field says of containers holds. */
+typedef struct side {
+  const trilha_schema_field *field;
+  bool below, looped;
+} side;
+
+/* The least and the most revealing outcome; NULL when the version says nothing of the place. */
+typedef struct range {
+  const trilha_outcome *least, *most;
+} range;
+
+static int level_of(const trilha_outcome *o) {
+  if (strcmp(o->stored, "rounded") == 0) return LEVEL_ROUNDED + o->places;
+  return strcmp(o->stored, "kept") == 0 ? LEVEL_KEPT : strcmp(o->stored, "hashed") == 0 ? LEVEL_HASHED : 0;
+}
+
+static range range_of(side s) {
+  range r = {NULL, NULL};
+  for (const trilha_outcome *o = s.field->outcomes; o != NULL; o = o->next) {
+    bool tolerated = strcmp(o->reason, "unlisted") == 0 && !o->warns;
+    if ((o->types & (s.below ? TRILHA_TYPES_CONTAINER : TRILHA_TYPES_ANY & ~TRILHA_TYPES_NULL)) == 0 || tolerated ||
+        strcmp(o->stored, "fields") == 0 || strcmp(o->reason, "coordinate") == 0 ||
+        strcmp(o->reason, "not_decimal") == 0 || strcmp(o->reason, "nothing_stored") == 0)
+      continue;
+    if (r.least == NULL || level_of(o) < level_of(r.least)) r.least = o;
+    if (r.most == NULL || level_of(o) > level_of(r.most)) r.most = o;
+  }
+  return r;
+}
+
+static const trilha_schema_field *children_of(side s) {
+  return s.below ? NULL : (s.field->same_as == NULL ? s.field : s.field->same_as)->children;
+}
+
+/* The side's field for a step of either version. *ret_exact: it is not just covered by a "*". */
+static side step_to(side s, const trilha_schema_field *step, bool *ret_exact) {
+  side next = {s.field, true, s.looped || s.field->same_as != NULL};
+  *ret_exact = false;
+  for (const trilha_schema_field *f = children_of(s); f != NULL && !*ret_exact; f = f->next) {
+    if (f->is_item != step->is_item) continue;
+    *ret_exact = f->index == step->index && (f->name.data == NULL) == (step->name.data == NULL) &&
+                 trilha_text_equal(f->name, step->name);
+    if (*ret_exact || (f->name.data == NULL && f->index == SIZE_MAX)) next = (side){f, false, next.looped};
+  }
+  return next;
+}
+
+static size_t write_exposed(trilha_buffer *out, side older, side newer, const char *pointer) {
+  if ((older.looped || older.below) && (newer.looped || newer.below)) return 0; /* a recursion repeats itself */
+  range before = range_of(older), after = range_of(newer);
+  size_t count = 0;
+  if (before.least != NULL && after.most != NULL && level_of(after.most) >= LEVEL_ROUNDED &&
+      (level_of(after.most) > level_of(before.most) || level_of(after.least) > level_of(before.least))) {
+    begin_record(out, pointer);
+    trilha_buffer_add_format(out, ",\"before\":\"%s\",\"after\":\"%s\"}",
+                             before.least->subject.data != NULL ? "sealed" : before.least->stored, after.most->stored);
+    count++;
+  }
+  bool exact = false;
+  for (const trilha_schema_field *f = children_of(newer); f != NULL; f = f->next)
+    count += write_exposed(out, step_to(older, f, &exact), step_to(newer, f, &exact), f->pointer);
+  for (const trilha_schema_field *f = children_of(older); f != NULL; f = f->next) {
+    side was = step_to(older, f, &exact), is = step_to(newer, f, &exact);
+    if (!exact) count += write_exposed(out, was, is, f->pointer);
+  }
+  return count;
+}
+
+size_t trilha_explanation_write_exposed(trilha_buffer *out, const trilha_explanation *older,
+                                        const trilha_explanation *newer) {
+  trilha_buffer_add_char(out, '[');
+  size_t count = write_exposed(out, (side){older->root, false, false}, (side){newer->root, false, false}, "");
+  trilha_buffer_add_char(out, ']');
+  return count;
+}
+
+/* --- a sample ------------------------------------------------------------------------------------------------------
+ */
+
+static trilha_status note_sealed(void *user, const trilha_sealed_value *sealed, trilha_error *err) {
+  separate(user);
+  trilha_json_write_string(user, sealed->pointer);
+  return trilha_buffer_check(user, err);
+}
+
+static trilha_status example_salt(void *user, const trilha_json_value *subject,
+                                  unsigned char ret_salt[TRILHA_SUBJECT_SALT_SIZE], trilha_error *err) {
+  trilha_sha256(trilha_json_text(subject), ret_salt);
+  return TRILHA_OK;
+}
+
+static trilha_status redact_sample(trilha_redaction_request *request, trilha_buffer *out, trilha_error *err) {
+  trilha_violations violations = {0};
+  trilha_status status =
+      trilha_schema_report(request->schema, request->document, NULL, true, request->scratch, &violations, err);
+  if (status != TRILHA_OK) return status;
+  if (violations.count != 0) {
+    const trilha_violation *first = &violations.items[0];
+    return trilha_error_set(err, TRILHA_INVALID, "SCHEMA_MISMATCH", "the sample is not valid at \"%.*s\": %.*s",
+                            (int)first->instance_pointer.size, first->instance_pointer.data, (int)first->text.size,
+                            first->text.data);
+  }
+  TRILHA_BUFFER_SCOPED sealed = {0};
+  trilha_buffer_add_char(&sealed, '[');
+  request->user = &sealed;
+  trilha_buffer_add_string(out, "{\"before\":");
+  trilha_json_write(out, request->document->values);
+  trilha_buffer_add_string(out, ",\"after\":");
+  status = trilha_redact_request(request, out, NULL, err);
+  request->user = NULL;
+  trilha_buffer_add_format(out, ",\"sealed\":%s]}", trilha_buffer_text(&sealed).data);
+  return status == TRILHA_OK ? trilha_buffer_check(&sealed, err) : status;
+}
+
+trilha_status trilha_explain_sample(const trilha_schema *schema, trilha_text tipo, trilha_text payload,
+                                    trilha_buffer *out, trilha_error *err) {
+  trilha_type_options options;
+  (void)trilha_type_options_read(trilha_outline_root(schema), &options, NULL);
+  trilha_keyring *keyring = calloc(1, sizeof *keyring);
+  if (keyring == NULL) return trilha_error_no_memory(err);
+  trilha_redaction_request request = {.schema = schema,
+                                      .tipo = tipo,
+                                      .keyring = keyring,
+                                      .salt_subject = options.salt_subject,
+                                      .seal = note_sealed,
+                                      .salt = example_salt};
+  trilha_json_document *document = NULL;
+  trilha_json_limits limits = TRILHA_JSON_LIMITS;
+  trilha_status status =
+      trilha_keyring_parse(TRILHA_TEXT("example:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"), false, keyring, err);
+  if (status == TRILHA_OK) status = trilha_json_parse(payload, &limits, &document, NULL, err);
+  if (status == TRILHA_OK) status = trilha_json_check_storable(document, payload, NULL, err);
+  if (status != TRILHA_OK) trilha_error_while(err, "reading the sample");
+  if (status == TRILHA_OK && document->values->type != TRILHA_JSON_OBJECT)
+    status =
+        trilha_error_set(err, TRILHA_INVALID, "PAYLOAD_NOT_OBJECT", "the sample must be one payload: a JSON object");
+  if (status == TRILHA_OK) status = trilha_schema_scratch_new(&request.scratch, err);
+  request.document = document;
+  if (status == TRILHA_OK) status = redact_sample(&request, out, err);
+  trilha_schema_scratch_free(request.scratch);
+  trilha_json_document_free(document);
+  trilha_keyring_free(keyring);
+  return status;
+}

@@ -1,0 +1,132 @@
+/* Places of a payload as sets of subschemas, built on demand and remembered. */
+#include "redaction/position.h"
+
+#include "redaction/redaction_internal.h"
+
+struct trilha_position {
+  trilha_position *children, *next;
+  trilha_text name;
+  size_t index, prefix; /* all indexes from `prefix` on share one child */
+  bool known[2], stores[2];
+  size_t count;
+  const trilha_outline *outlines[];
+};
+
+typedef struct trilha_position_note {
+  uint32_t round; /* in which it was queued last */
+  bool barren;    /* it is known to store nothing */
+} note;
+
+static bool begin(trilha_positions *p) {
+  size_t count = trilha_outline_count(p->analysis.schema);
+  if (p->notes == NULL) p->notes = trilha_analysis_alloc(&p->analysis, count, sizeof *p->notes);
+  if (p->queue == NULL) p->queue = trilha_analysis_alloc(&p->analysis, count, sizeof(const trilha_outline *));
+  p->queued = 0;
+  p->round++;
+  return p->notes != NULL && p->queue != NULL;
+}
+
+static void add(trilha_positions *p, const trilha_json_value *node) {
+  if (node == NULL) return;
+  const trilha_outline *o = trilha_analysis_outline(&p->analysis, node);
+  if (o->id == SIZE_MAX || p->notes[o->id].round == p->round) return;
+  p->notes[o->id].round = p->round;
+  p->queue[p->queued++] = o;
+}
+
+static void add_all(trilha_positions *p, const trilha_outline *o, const schema_keyword *keywords) {
+  for (; *keywords != KW_NONE; keywords++) {
+    const trilha_json_value *value = o->kw[*keywords];
+    schema_shape shape = value == NULL ? SHAPE_NONE : trilha_schema_keyword_shape(*keywords);
+    if (shape == SHAPE_LIST) {
+      TRILHA_EACH_ITEM(item, value) add(p, item);
+    } else if (shape == SHAPE_MAP || shape == SHAPE_MAP_OR_NAMES) {
+      TRILHA_EACH_KEY(key, value) add(p, key + 1);
+    } else {
+      add(p, value);
+    }
+  }
+}
+
+static const schema_keyword IN_PLACE[] = {KW_REF,  KW_DYNAMIC_REF,       KW_ALL_OF,       KW_ANY_OF, KW_ONE_OF, KW_THEN,
+                                          KW_ELSE, KW_DEPENDENT_SCHEMAS, KW_DEPENDENCIES, KW_NONE};
+static const schema_keyword INSIDE[] = {KW_PROPERTIES, KW_PREFIX_ITEMS,      KW_ITEMS,
+                                        KW_CONTAINS,   KW_UNEVALUATED_ITEMS, KW_NONE};
+
+static trilha_position *from_queue(trilha_positions *p) {
+  for (size_t i = 0; i < p->queued; i++) add_all(p, p->queue[i], IN_PLACE);
+  trilha_position *at =
+      p->queued == 0 ? NULL
+                     : trilha_analysis_alloc(&p->analysis, 1, sizeof *at + p->queued * sizeof(const trilha_outline *));
+  if (at == NULL) return NULL;
+  for (; at->count < p->queued; at->count++) {
+    at->outlines[at->count] = p->queue[at->count];
+    const trilha_json_value *prefix = p->queue[at->count]->kw[KW_PREFIX_ITEMS];
+    if (prefix != NULL && prefix->size > at->prefix) at->prefix = prefix->size;
+  }
+  return at;
+}
+
+trilha_position *trilha_position_root(trilha_positions *p) {
+  if (!begin(p)) return NULL;
+  add(p, trilha_outline_root(p->analysis.schema));
+  return from_queue(p);
+}
+
+static void add_item(trilha_positions *p, const trilha_outline *o, size_t index) {
+  const trilha_json_value *node = o->kw[KW_ITEMS];
+  size_t n = 0;
+  TRILHA_EACH_ITEM(item, o->kw[KW_PREFIX_ITEMS]) {
+    if (n++ == index) node = item;
+  }
+  add(p, node == NULL ? o->kw[KW_UNEVALUATED_ITEMS] : node);
+  add(p, o->kw[KW_CONTAINS]);
+}
+
+trilha_position *trilha_position_step(trilha_positions *p, trilha_position *from, trilha_text name, size_t index) {
+  if (from == NULL || !begin(p)) return NULL;
+  index = name.data != NULL ? SIZE_MAX : index < from->prefix ? index : from->prefix;
+  for (trilha_position *child = from->children; child != NULL; child = child->next)
+    if (child->index == index && trilha_text_equal(child->name, name)) return child;
+  for (size_t i = 0; i < from->count; i++) {
+    if (name.data == NULL)
+      add_item(p, from->outlines[i], index);
+    else
+      add(p, trilha_json_member_text(from->outlines[i]->kw[KW_PROPERTIES], name));
+  }
+  trilha_position *child = from_queue(p);
+  if (child == NULL) return NULL;
+  child->name = name;
+  child->index = index;
+  child->next = from->children;
+  from->children = child;
+  return child;
+}
+
+static bool queue_stores(trilha_positions *p) {
+  for (size_t i = 0; i < p->queued; i++) {
+    const trilha_outline *o = p->queue[i];
+    if (p->notes[o->id].barren) continue;
+    uint8_t rule = o->kw[KW_ANNOTATION] == NULL ? TRILHA_RULE_NONE : trilha_rule_of(o->kw[KW_ANNOTATION]);
+    if (rule == TRILHA_RULE_REMOVE) continue;
+    if (rule != TRILHA_RULE_NONE) return true;
+    add_all(p, o, IN_PLACE);
+    add_all(p, o, INSIDE);
+  }
+  for (size_t i = 0; i < p->queued; i++) p->notes[p->queue[i]->id].barren = true;
+  return false;
+}
+
+bool trilha_position_stores(trilha_positions *p, trilha_position *at, bool itself) {
+  if (at == NULL || !begin(p)) return false;
+  if (at->known[itself]) return at->stores[itself];
+  for (size_t i = 0; i < at->count; i++) {
+    if (itself)
+      add(p, at->outlines[i]->node);
+    else
+      add_all(p, at->outlines[i], INSIDE);
+  }
+  at->known[itself] = true;
+  at->stores[itself] = queue_stores(p);
+  return at->stores[itself];
+}

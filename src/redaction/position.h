@@ -1,0 +1,26 @@
+/* redaction/position: whether the schema stores anything at a place of the payload, in any of its branches. It decides
+ * whether a null or an emptied container stays. Room: redaction, inside. */
+#ifndef TRILHA_REDACTION_POSITION_H
+#define TRILHA_REDACTION_POSITION_H
+
+#include "schema/analysis.h"
+
+/* NULL is a place that no subschema lists. */
+typedef struct trilha_position trilha_position;
+
+/* Initialise it with analysis.schema alone; free it with trilha_analysis_done(). Positions are made on demand. */
+typedef struct trilha_positions {
+  trilha_analysis analysis;
+  struct trilha_position_note *notes; /* by subschema */
+  const trilha_outline **queue;
+  size_t queued;
+  uint32_t round;
+} trilha_positions;
+
+trilha_position *trilha_position_root(trilha_positions *p);
+/* The member of that name or, for an absent name, the item at `index`. */
+trilha_position *trilha_position_step(trilha_positions *p, trilha_position *from, trilha_text name, size_t index);
+/* Whether a rule other than "remover" stands inside the value or, with `itself`, on it. */
+bool trilha_position_stores(trilha_positions *p, trilha_position *at, bool itself);
+
+#endif

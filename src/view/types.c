@@ -1,0 +1,41 @@
+/* The API's list of type versions, each with its explanation. */
+#include "view/types.h"
+
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "json/json.h"
+#include "trilha/registry.h"
+
+static void view_explained(trilha_buffer *out, const trilha_registered_type *type,
+                           const trilha_json_value *explanation) {
+  trilha_view_type(out, type);
+  trilha_buffer_add_string(out, ",\"explanation\":");
+  trilha_json_write(out, explanation);
+}
+
+trilha_status trilha_view_explained_types(trilha_buffer *out, trilha *handle, const trilha_registered_types *types,
+                                          trilha_error *err) {
+  trilha_type_version *versions = calloc(types->count + 1, sizeof *versions);
+  if (versions == NULL) return trilha_error_no_memory(err);
+  for (size_t i = 0; i < types->count; i++) {
+    versions[i].tipo = trilha_text_of(types->items[i].tipo);
+    versions[i].versao = trilha_text_of(types->items[i].versao);
+  }
+  char *json = NULL;
+  trilha_json_document *document = NULL;
+  trilha_json_limits limits = TRILHA_JSON_LIMITS;
+  trilha_status status = trilha_registry_explain(handle, versions, types->count, (trilha_text){NULL, 0}, &json, err);
+  if (status == TRILHA_OK) status = trilha_json_parse(trilha_text_of(json), &limits, &document, NULL, err);
+  if (status == TRILHA_OK) {
+    const trilha_json_value *explanation = document->values + 1;
+    trilha_buffer_add_string(out, "{\"linhas\":[");
+    for (size_t i = 0; i < types->count; i++, explanation = trilha_json_next(explanation))
+      TRILHA_VIEW_OBJECT(out, view_explained, &types->items[i], explanation);
+    trilha_buffer_add_string(out, "]}");
+  }
+  trilha_json_document_free(document);
+  trilha_free(json);
+  free(versions);
+  return status;
+}

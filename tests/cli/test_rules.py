@@ -1,0 +1,90 @@
+# cli: warnings of `registry apply`, `registry explain` and `registry check`.
+import json
+
+from program import Folder, tap
+
+KEEP, HASH = {"type": "string", "x-redacao": "manter"}, {"type": "string", "x-redacao": "hash"}
+SEALED = {"type": "string", "x-redacao": {"selar": {"titular": "/id"}}}
+
+
+def version(versao="1.0.0", root=None, **fields):
+    return json.dumps({"tipo": "t", "versao": versao, "schema": {"type": "object", "properties": {"id": KEEP, **fields}, **(root or {})}})
+
+
+def registry(folder, text, *words):
+    return folder.run("registry", *words, "-", stdin=text)
+
+
+def test_apply_names_each_surprise_and_strict_registers_nothing():
+    rounded = {"type": "number", "x-redacao": {"arredondar": 1}}
+    with Folder() as folder:
+        folder.run("init")
+        for text, expected in [
+            (version(f={"type": "string"}), "/f: no rule"),
+            (version(f={"anyOf": [{"type": "array", "items": {"type": "string"}}, {"type": "null"}], "x-redacao": "manter"}), "/f: its rule does not apply"),
+            (version(f={"type": "object", "additionalProperties": KEEP}), "/f/*: names that"),
+            (version(f={"allOf": [KEEP, HASH]}), "/f: its subschemas have different rules"),
+            (version(f={"type": "object", "x-redacao": "remover", "properties": {"g": KEEP}}), "/g/x-redacao: this rule applies to no"),
+            (version(f={"allOf": [KEEP], "nullable": True}), "nullable does not admit null"),
+            (version(f={"type": "string", "x-redacao": {"selar": {"titular": "/who"}}}), "names no field"),
+            (version(lat={"anyOf": [rounded]}, lng={"anyOf": [KEEP]}), "/lat: a coordinate"),
+            (version(root={"x-redacao": "manter"}, f={"anyOf": [HASH, {"type": "number"}]}), "/f: one branch protects it"),
+        ]:
+            warned, strict = registry(folder, text, "apply", "--dry-run"), registry(folder, text, "apply", "--strict")
+            assert warned.status == 0 and expected in warned.err and strict.status == 3, (text, warned, strict)
+        assert folder.run("registry", "list", "--json").out == ""
+
+
+def test_a_near_miss_of_the_keyword_and_an_unknown_option_are_refused():
+    with Folder() as folder:
+        folder.run("init")
+        for name in "x-redação", "x-redac\u0327a\u0303o", "X-Redacao", "x_redacao", "redacao", "x-redaction", "x-redacoa":
+            done = registry(folder, version(cpf={"type": "string", name: "hash"}), "apply")
+            assert done.status == 3 and "REDACTION_KEYWORD_MISSPELT" in done.out and "cpf" in done.out, (name, done)
+        assert "SCHEMA_OPTION_INVALID" in registry(folder, version(root={"x-trilha": {"validade_selados": 5}}), "apply").out
+        assert registry(folder, version(redacao=KEEP, root={"readOnly": True}), "apply", "--strict").status == 0
+
+
+def test_explain_shows_a_sample_before_and_after_without_a_store():
+    with Folder() as folder:
+        folder.write("p.json", json.dumps({"id": "1", "text": "x", "cpf": "2", "more": 3}))
+        done = registry(folder, version(text=SEALED, cpf=HASH), "explain", "--json", "--sample", "p.json")
+        sample = json.loads(done.out)["sample"]
+        assert sample["sealed"] == ["/text"] and sample["after"].pop("cpf").startswith("h1:example:") and sample["after"] == {"id": "1"}
+        folder.write("p.json", '{"at": "2026-12-01T10:00:00"}')
+        naive = registry(folder, version(at={**KEEP, "format": "date-time"}), "explain", "--sample", "p.json")
+        assert naive.status == 3 and "offset is missing" in naive.err, naive
+
+
+def test_check_gives_the_result_the_reason_and_an_example():
+    code = {**KEEP, "pattern": r"^[A-Z]{2}-\d+$"}
+    with Folder() as folder:
+        folder.run("init")
+        registry(folder, version(code=code, cpf=HASH, text=SEALED), "apply")
+        for change, status, expected in [
+            ({"new": KEEP}, 0, "compatible with 1.0.0"),
+            ({"root": {"required": ["id"]}}, 3, "/id is now required\n    valid before, refused now: {}"),
+            ({"code": {**code, "maxLength": 5}}, 3, 'refused now: {"code":"AA-000"}'),
+            ({"code": {**code, "pattern": r"^[A-Z]{2}-\w+$"}}, 3, "undecided against 1.0.0"),
+            ({"cpf": KEEP}, 3, "/cpf becomes readable: hashed -> kept"),
+            ({"text": KEEP}, 3, "/text becomes readable: sealed -> kept"),
+            ({"versao": "2.0.0", "cpf": KEEP}, 0, "the first of its major version"),
+        ]:
+            done = registry(folder, version(**{"versao": "1.1.0", "code": code, "cpf": HASH, "text": SEALED, **change}), "check")
+            assert done.status == status and expected in done.out, (change, done)
+
+
+def test_apply_warns_of_a_breaking_version_and_refuses_it_once_the_type_asks():
+    with Folder() as folder:
+        folder.run("init")
+        registry(folder, version(root={"required": ["id"]}), "apply")
+        warned = registry(folder, version("1.1.0", id={**KEEP, "maxLength": 3}), "apply", "--dry-run")
+        assert warned.status == 0 and "breaking against 1.0.0" in warned.err, warned
+        assert registry(folder, version("1.9.0", {"x-trilha": {"compatibilidade": "exigir"}}), "apply").status == 0
+        refused = registry(folder, version("1.10.0", {"required": ["id"]}), "apply")
+        assert refused.status == 3 and "EVENT_TYPE_INCOMPATIBLE" in refused.out, refused
+        assert registry(folder, version("2.0.0", {"required": ["id"]}), "apply").status == 0
+
+
+if __name__ == "__main__":
+    tap.run(globals())
