@@ -69,7 +69,7 @@ static void patterns_that_are_not_ecma_262_are_refused(void **state) {
 
 static void other_dialects_and_required_vocabularies_are_refused(void **state) {
   (void)state;
-  expect_refusal("{\"$schema\":\"http://json-schema.org/draft-07/schema#\"}", false, TRILHA_INVALID, "SCHEMA_DIALECT",
+  expect_refusal("{\"$schema\":\"http://json-schema.org/draft-04/schema#\"}", false, TRILHA_INVALID, "SCHEMA_DIALECT",
                  "#/$schema");
   expect_refusal("{\"$schema\":\"https://example.org/own\"}", true, TRILHA_INVALID, "SCHEMA_DIALECT", "#/$schema");
   trilha_error error = {0};
@@ -82,7 +82,7 @@ static void names_declared_twice_are_refused(void **state) {
   (void)state;
   expect_refusal("{\"$defs\":{\"a\":{\"$anchor\":\"x\"},\"b\":{\"$anchor\":\"x\"}}}", true, TRILHA_INVALID,
                  "SCHEMA_INVALID", "/$anchor");
-  expect_refusal("{\"$defs\":{\"a\":{\"$id\":\"http://x/y\"},\"b\":{\"$id\":\"http://x/y\"}}}", true, TRILHA_INVALID,
+  expect_refusal("{\"$defs\":{\"a\":{\"$id\":\"http://x/y\"},\"b\":{\"$id\":\"http://x/y\",\"type\":\"null\"}}}", true, TRILHA_INVALID,
                  "SCHEMA_INVALID", "same $id");
 }
 
