@@ -139,8 +139,10 @@ def mutated(r, schema):
         nodes.append(node)
         todo += [*node.get("properties", {}).values(), *node.get("anyOf", []), *node.get("prefixItems", [])]
         todo += [node[k] for k in ("items", "else") if k in node]
-    r.choice(nodes).update(r.choice([{"maxLength": 3}, {"maxLength": 50}, {"minimum": 2}, {"required": ["a"]}, {"minItems": 1},
-                                     {"additionalProperties": False}, {"not": {"const": "s"}}, {"type": ["string", "number", "null"]}]))
+    node = r.choice(nodes)
+    node.pop("x-redacao", None)  # the new keyword may make it a container
+    node.update(r.choice([{"maxLength": 3}, {"maxLength": 50}, {"minimum": 2}, {"required": ["a"]}, {"minItems": 1},
+                          {"additionalProperties": False}, {"not": {"const": "s"}}, {"type": ["string", "number", "null"]}]))
     return newer
 
 

@@ -53,6 +53,8 @@ class Scenario:
         self.add("event page", self.cli("events", "list"), [self.http("/api/events")])
         self.add_list("type", ("registry", "show", "pedido.criado"), "/api/v1/event-types?tipo=pedido.criado")
         self.add_list("type list", ("registry", "list"), "/api/v1/event-types")
+        self.add("explanation", self.cli("registry", "explain", "pedido.criado"),
+                 [row["explanation"] for row in self.http("/api/v1/event-types?tipo=pedido.criado")["linhas"]])
         self.add_list("consumer", ("consumers", "list"), "/api/v1/consumers")
         self.add_list("dead letter list", ("dlq", "list"), "/api/v1/dead-letters")
         self.add("dead letter", self.cli("dlq", "show", "1"), [self.http("/api/v1/dead-letters/1")])
@@ -166,9 +168,11 @@ def test_the_comparison_allows_additions_and_nothing_else():
 
 
 def comparable(name, cli, http):
-    """Removes the three differences that the front ends have on purpose."""
+    """Removes the differences that the front ends have on purpose."""
     if name == "error code":  # the reason for a mapping is never part of an HTTP answer
         cli = [{member: value for member, value in row.items() if member != "because"} for row in cli]
+    if name in ("type", "type list"):  # the CLI explains in a subcommand of its own
+        http = [{member: value for member, value in row.items() if member != "explanation"} for row in http]
     if name == "source":  # released as a string in the CLI and as an array over HTTP
         http = [{**row, "destinations": ", ".join(row["destinations"])} for row in http]
     if name == "message":  # one line for each delivery in the CLI
