@@ -20,6 +20,8 @@
   X(events_page_of_type, false, "nu") \
   X(events_page_of_correlation, false, "nu") \
   X(events_count, false, "n") /* bounds, limit, type */ \
+  X(event_id_in_range, false, "u") /* lowest id, highest id, offset: counted from the highest */ \
+  X(correlation_in_range, false, "u") \
   X(audit_top, false, "n") \
   X(audit_page, false, "nttttttw") /* action, entity, entity id, user, changes only, from, to */ \
   X(letters_top, false, "n") \

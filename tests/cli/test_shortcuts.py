@@ -93,7 +93,33 @@ def test_lanes_fit_100_columns_and_the_ids_shown_repair_them():
         ok(store, "worker", "run", "-d", "erp", "--once", "--exec", "sh", "-c", "echo no such customer " + "really " * 30 + "not >&2; exit 65")
         lines = ok(store, "outbox", "lanes").splitlines()
         assert max(map(len, lines)) <= 100 and sum("no such customer" in line for line in lines) == 3, lines
+        shown = sorted(line.split()[-1] for line in lines if line.startswith("DeadLettered"))
+        assert shown == [IDS[0], IDS[1], IDS[2][:18]]
         assert len(ok(store, "outbox", "lanes", "--wide").splitlines()) == 4
+        assert IDS[2] in ok(store, "outbox", "retry", shown[2], "-d", "erp", "-r", "fixed")
+        assert ok(store, "outbox", "show", "ABCD2") == ok(store, "outbox", "show", IDS[2])
+        ambiguous = store.run("outbox", "retry", "abcd1111", "-d", "erp", "-r", "fixed")
+        assert ambiguous.status == 2 and IDS[0] in ambiguous.err and IDS[1] in ambiguous.err and IDS[2] not in ambiguous.err, ambiguous
+        assert len(parsed(ok(store, "outbox", "lanes", "--status", "DeadLettered", "--json"))) == 2
+        assert "no message" in store.run("outbox", "show", "abcd3").err
+
+
+def test_a_prefix_names_an_event_a_correlation_and_a_worker():
+    with scene() as store:
+        assert store.ndjson([order(n, event_id=IDS[n], correlacao_id=CORRELATION) for n in range(3)]).status == 0
+        assert json.loads(ok(store, "events", "show", "abcd2", "--json"))["event_id"] == IDS[2]
+        assert store.run("events", "show", "abcd").status == 2
+        assert json.loads(ok(store, "events", "trace", CORRELATION[:6], "--json"))["total"] == 3
+        assert store.events("--correlation-id", CORRELATION[:6])["total"] == 3
+        ok(store, "outbox", "install")
+        ok(store, "outbox", "route", "*", "erp")
+        with store.start("worker", "run", "-d", "erp", "--stdout") as worker:
+            try:
+                while not (listed := parsed(ok(store, "worker", "list", "--json"))):
+                    assert worker.poll() is None
+                assert listed[0]["worker"] in ok(store, "worker", "drain", listed[0]["worker"][:-4], "-r", "deploy")
+            finally:
+                worker.terminate()
 
 
 def test_events_dead_letters_and_audit_rows_are_listed_newest_first():

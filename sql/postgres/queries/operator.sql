@@ -34,6 +34,14 @@ ORDER BY e.sequence_number + 0 DESC LIMIT $3::int8;
 SELECT count(*) FROM (SELECT 1 FROM core.event_log e WHERE e.tipo = ANY (ARRAY[$4::text]) AND e.sequence_number > $1::int8 AND e.sequence_number <= $2::int8
     ORDER BY e.tipo, e.sequence_number LIMIT $3::int8) x;
 
+-- name: event_id_in_range
+-- No locks. Index: the one on event_id.
+SELECT e.event_id FROM core.event_log e WHERE e.event_id BETWEEN $1::uuid AND $2::uuid ORDER BY e.event_id DESC OFFSET $3::int8 LIMIT 1;
+
+-- name: correlation_in_range
+-- No locks. Index: the one on correlacao_id.
+SELECT e.correlacao_id FROM core.event_log e WHERE e.correlacao_id BETWEEN $1::uuid AND $2::uuid ORDER BY e.correlacao_id DESC OFFSET $3::int8 LIMIT 1;
+
 -- name: audit_top
 -- No locks. Index: the primary key, one entry.
 SELECT max(a.id) FROM core.audit_log a WHERE a.id < $1::int8;

@@ -35,6 +35,14 @@ ORDER BY +e.sequence_number DESC LIMIT ?3;
 SELECT count(*) FROM (SELECT 1 FROM core_event_log e INDEXED BY core_event_log_tipo_idx WHERE e.tipo = ?4 AND e.sequence_number > ?1 AND e.sequence_number <= ?2
     LIMIT ?3) x;
 
+-- name: event_id_in_range
+-- No locks. Index: the one on event_id.
+SELECT e.event_id FROM core_event_log e WHERE e.event_id BETWEEN ?1 AND ?2 ORDER BY e.event_id DESC LIMIT 1 OFFSET ?3;
+
+-- name: correlation_in_range
+-- No locks. Index: the one on correlacao_id.
+SELECT e.correlacao_id FROM core_event_log e WHERE e.correlacao_id BETWEEN ?1 AND ?2 ORDER BY e.correlacao_id DESC LIMIT 1 OFFSET ?3;
+
 -- name: audit_top
 -- No locks. Index: the primary key, one entry.
 SELECT max(a.id) FROM core_audit_log a WHERE a.id < ?1;

@@ -1,8 +1,10 @@
 /* cli/outbox/lanes_table: the narrow table of lanes. */
 #include "cli/outbox/lanes_table.h"
 
+#include "cli/core/ids.h"
+
 enum { STATUS, DESTINATION, TENANT, AGGREGATE, BEHIND, ATTEMPTS, MESSAGE, CAUSE, COLUMNS };
-enum { WIDTH = 100 };
+enum { WIDTH = 100, SHORT_ID = 18 /* a UUIDv7's millisecond and twelve more bits */ };
 
 void trilha_cli_lanes_table_init(trilha_cli_table *table) {
   static const char *const headings[COLUMNS] = {"STATUS", "DESTINATION", "TENANT",     "AGGREGATE",
@@ -38,5 +40,15 @@ void trilha_cli_lanes_table_add(trilha_cli_table *table, const trilha_outbox_lan
 }
 
 void trilha_cli_lanes_table_print(trilha_cli *cli, trilha_outbox *outbox, const trilha_cli_table *table) {
-  trilha_cli_table_print_with_notes(cli, table, cli->out.terminal ? cli->width : WIDTH);
+  trilha_cli_table shown = *table;
+  shown.cells = (trilha_buffer){.failed = table->cells.failed};
+  const char *cell = table->cells.data;
+  for (size_t i = 0; shown.cells.failed == TRILHA_OK && i < table->added; i++, cell += strlen(cell) + 1) {
+    trilha_text text = trilha_text_of(cell), prefix = {cell, SHORT_ID};
+    if (i % COLUMNS == MESSAGE && text.size > SHORT_ID && trilha_cli_names_one_message(outbox, prefix)) text = prefix;
+    trilha_buffer_add_text(&shown.cells, text);
+    trilha_buffer_add_char(&shown.cells, '\0');
+  }
+  trilha_cli_table_print_with_notes(cli, &shown, cli->out.terminal ? cli->width : WIDTH);
+  trilha_cli_table_done(&shown);
 }

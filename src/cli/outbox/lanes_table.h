@@ -7,7 +7,7 @@
 
 void trilha_cli_lanes_table_init(trilha_cli_table *table);
 void trilha_cli_lanes_table_add(trilha_cli_table *table, const trilha_outbox_lane *lane);
-/* Puts a lane's error on a line below it. */
+/* Shortens each message id that stays unambiguous in the outbox, and puts a lane's error on a line below it. */
 void trilha_cli_lanes_table_print(trilha_cli *cli, trilha_outbox *outbox, const trilha_cli_table *table);
 
 #endif
