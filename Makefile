@@ -35,6 +35,7 @@ build: ## build the program (build/trilha) and the library
 test: ## install what is missing, build with fault points, run all tests (T=NAME: one)
 	@tools/install-deps build test
 	@tools/install-tools test || echo "going on: the tests that need schemathesis or Node's pg are skipped"
+	@tools/install-minio >/dev/null || echo "going on: the archive's test on a bucket is skipped"
 	@tools/run-tests $(TEST_BUILD) --postgres --times=4 --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) \
 	  $(RUN_FLAGS) $(if $(SHARE),--share=gcc,$(T))
 

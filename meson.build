@@ -38,6 +38,7 @@ tool_embed_file = find_program('tools/embed-file')
 dep_threads = dependency('threads')
 dep_crypto = dependency('libcrypto')
 dep_pcre2 = dependency('libpcre2-8')
+dep_zstd = dependency('libzstd')
 dep_utf8proc = dependency('libutf8proc')
 dep_idn2 = dependency('libidn2')
 dep_sqlite = dependency('sqlite3', version : '>=3.37.0')
@@ -51,7 +52,7 @@ dep_dl = dependency('dl', required : false)
 # What src/late loads when it is first needed: compiled with its headers, not linked, and found by the name that these have.
 tool_soname = find_program('tools/soname')
 foreach library : [['pq', 'LIBPQ', dep_pq], ['curl', 'CURL', dep_curl], ['microhttpd', 'MICROHTTPD', dep_microhttpd],
-    ['gnutls', 'GNUTLS', dep_gnutls], ['fyaml', 'FYAML', dep_fyaml], ['pcre2', 'PCRE2', dep_pcre2]]
+    ['gnutls', 'GNUTLS', dep_gnutls], ['fyaml', 'FYAML', dep_fyaml], ['pcre2', 'PCRE2', dep_pcre2], ['zstd', 'ZSTD', dep_zstd]]
   file = library[0] == 'pcre2' ? 'pcre2-8' : library[0] # by the width of its characters
   soname = run_command(tool_soname, library[2].get_variable('libdir'), file, check : true).stdout().strip()
   # Not its dependency object: trilha.pc would ask whoever links libtrilha.a for it.

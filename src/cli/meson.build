@@ -5,6 +5,9 @@ demo_types = custom_target('demo_types', output : ['demo_types.c', 'demo_types.h
 
 lib_cli = static_library('trilha_cli',
   files(
+    'archive/archive.c',
+    'archive/settings.c',
+    'archive/status.c',
     'consumer/consume.c',
     'consumer/dlq.c',
     'consumer/dlq_reprocess.c',
@@ -98,6 +101,7 @@ lib_cli = static_library('trilha_cli',
     'serve/notify.c',
     'serve/serve.c',
     'serve/token.c',
+    'service/archive_part.c',
     'service/check.c',
     'service/consumer_part.c',
     'service/kinds.c',

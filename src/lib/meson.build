@@ -27,6 +27,8 @@ rooms_of_library = [
   lib_transport_webhook,
   lib_unit_of_work,
   lib_fetch,
+  lib_parquet,
+  lib_archive,
   lib_otlp,
   lib_store_postgres,
   lib_store_sqlite,
@@ -35,6 +37,7 @@ rooms_of_library = [
 libs_trilha = both_libraries('trilha',
   files(
     'api.c',
+    'archive.c',
     'async.c',
     'audit.c',
     'backup.c',

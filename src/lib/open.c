@@ -2,11 +2,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "archive/archive.h"
 #include "base/error.h"
 #include "base/store_url.h"
 #include "lib/handle.h"
 #include "redaction/keyring_text.h"
+#include "store/postgres/archive.h"
 #include "store/postgres/postgres.h"
+#include "store/sqlite/archive.h"
 #include "store/sqlite/sqlite.h"
 
 enum { LOCK_TIMEOUT_MS = 30000, REGISTRY_REFRESH_MS = 1000 };
@@ -41,6 +44,11 @@ static trilha_status open_store(const trilha_options *options, bool unmigrated, 
   return adapter->open(&store_options, ret_store, err);
 }
 
+static trilha_status attach_archive(trilha_store *store, trilha_error *err) {
+  const bool is_sqlite = strcmp(store->op->kind(store), "sqlite") == 0;
+  return trilha_archive_attach(store, is_sqlite ? &trilha_sqlite_archive : &trilha_postgres_archive, err);
+}
+
 /* Migrates an empty store; one that already has a schema, of whatever age, is left to the ordinary open. */
 static trilha_status create_if_empty(const trilha_options *options, trilha_error *err) {
   trilha_store *store = NULL;
@@ -61,6 +69,7 @@ static trilha_status assemble(const trilha_options *options, trilha_variable_loo
   const trilha_diagnostics *sink = &options->diagnostics;
   if (options->user != NULL && (handle->user = strdup(options->user)) == NULL) return trilha_error_no_memory(err);
   trilha_status status = open_store(options, false, &handle->store, err);
+  if (status == TRILHA_OK) status = attach_archive(handle->store, err);
   if (status == TRILHA_OK && options->keyring != NULL)
     status = trilha_keyring_load(trilha_text_of(options->keyring), &handle->keyring, err);
   if (status == TRILHA_OK) status = trilha_registry_new(handle->store, refresh_ms, sink, &handle->registry, err);

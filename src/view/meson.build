@@ -1,6 +1,7 @@
 view_rooms = [dep_base, dep_json, dep_config, dep_sources]
 lib_view = static_library('trilha_view',
   files(
+    'archive.c',
     'breaker.c',
     'log.c', 'types.c',
     'object.c',

@@ -20,6 +20,7 @@ fuzz_targets = {
   'signature' : 'access',
   'publish' : 'cli',
   'rows' : 'json',
+  'parquet' : 'parquet',
 }
 # What a target needs beside its room.
 fuzz_sources = {

@@ -4,4 +4,7 @@
 -- ?1 event, ?2 origem, ?3 tenant, ?4 aggregate type, ?5 key, ?6 sequence. Indexes: core_event_log_aggregate_sequence_idx, core_event_log_event_id_key.
 SELECT 1 FROM core_event_log INDEXED BY core_event_log_aggregate_sequence_idx
 WHERE aggregate_key = ?5 AND aggregate_sequence = ?6 AND tenant_id = ?3 AND aggregate_type = ?4 AND origem = ?2
-    AND NOT EXISTS (SELECT 1 FROM core_event_log WHERE event_id = ?1) LIMIT 1;
+    AND NOT EXISTS (SELECT 1 FROM core_event_position WHERE event_id = ?1)
+UNION ALL
+SELECT 1 FROM core_archived_event WHERE aggregate = json_array(?2, ?3, ?4, ?5, ?6) AND NOT EXISTS (SELECT 1 FROM core_event_position WHERE event_id = ?1)
+LIMIT 1;

@@ -27,7 +27,8 @@ ON CONFLICT (tipo_evento) DO UPDATE SET last_sequence = excluded.last_sequence, 
 -- Needs the write transaction. Index: the tables' own. Anchors the cursors of the lease (?1, ?2) that were seeded or moved without their anchor.
 INSERT INTO core_cursor_anchor (colonia, tipo, last_sequence, event_id, recorded_at)
 SELECT ?1, o.tipo_evento, o.last_sequence,
-    (SELECT e.event_id FROM core_event_log e WHERE e.sequence_number <= o.last_sequence ORDER BY e.sequence_number DESC LIMIT 1), o.updated_at
+    coalesce((SELECT e.event_id FROM core_event_log e WHERE e.sequence_number <= o.last_sequence ORDER BY e.sequence_number DESC LIMIT 1),
+        (SELECT e.event_id FROM core_archived_event e WHERE e.sequence_number <= o.last_sequence ORDER BY e.sequence_number DESC LIMIT 1)), o.updated_at
 FROM {colony}_consumer_offset o
 WHERE o.tipo_evento IN (SELECT t.value FROM core_consumer_lease l JOIN json_each(l.types) t WHERE l.colonia = ?1 AND l.grupo = ?2)
 ON CONFLICT (colonia, tipo) DO UPDATE SET last_sequence = excluded.last_sequence, event_id = excluded.event_id, recorded_at = excluded.recorded_at
@@ -53,6 +54,8 @@ WITH offsets AS (SELECT NULL AS tipo_evento, NULL AS last_sequence, NULL AS upda
     SELECT t.tipo, o.last_sequence AS stored, a.last_sequence AS anchored, coalesce(o.last_sequence, a.last_sequence) AS last_sequence,
         coalesce(o.updated_at, a.recorded_at, '1970-01-01T00:00:00.00Z') AS updated_at, log.last AS log_end,
         a.last_sequence <= log.last AND coalesce((SELECT e.event_id IS a.event_id FROM core_event_log e
+            WHERE e.sequence_number <= a.last_sequence ORDER BY e.sequence_number DESC LIMIT 1),
+            (SELECT e.event_id IS a.event_id FROM core_archived_event e
             WHERE e.sequence_number <= a.last_sequence ORDER BY e.sequence_number DESC LIMIT 1), 1) AS anchor_fits
     FROM (SELECT tipo_evento AS tipo FROM offsets UNION SELECT tipo FROM core_cursor_anchor WHERE colonia = ?1) t
     LEFT JOIN offsets o ON o.tipo_evento = t.tipo
@@ -63,12 +66,16 @@ WITH offsets AS (SELECT NULL AS tipo_evento, NULL AS last_sequence, NULL AS upda
         CASE WHEN f.stored IS NULL THEN 'lost'
             WHEN f.stored > f.log_end THEN 'ahead'
             WHEN f.anchored <= f.stored AND NOT f.anchor_fits THEN 'diverged'
-            WHEN f.anchored IS NOT f.stored AND ((SELECT julianday(e.criado_em) FROM core_event_log e WHERE e.sequence_number <= f.stored
-                ORDER BY e.sequence_number DESC LIMIT 1) - julianday(f.updated_at)) * 86400 > 0.015 THEN 'diverged'
+            WHEN f.anchored IS NOT f.stored AND (coalesce((SELECT julianday(e.criado_em) FROM core_event_log e WHERE e.sequence_number <= f.stored
+                ORDER BY e.sequence_number DESC LIMIT 1),
+                (SELECT julianday(e.criado_em) FROM core_archived_event e WHERE e.sequence_number <= f.stored
+                ORDER BY e.sequence_number DESC LIMIT 1)) - julianday(f.updated_at)) * 86400 > 0.015 THEN 'diverged'
         END AS problem
     FROM facts f
 )
 SELECT c.tipo, c.last_sequence, c.updated_at, c.problem,
     iif(c.problem IS NULL, c.seen, coalesce((SELECT e.sequence_number FROM core_event_log e WHERE e.sequence_number > c.seen
+        AND e.sequence_number <= c.last_sequence AND julianday(e.criado_em) < julianday(c.updated_at) ORDER BY e.sequence_number DESC LIMIT 1),
+        (SELECT e.sequence_number FROM core_archived_event e WHERE e.sequence_number > c.seen
         AND e.sequence_number <= c.last_sequence AND julianday(e.criado_em) < julianday(c.updated_at) ORDER BY e.sequence_number DESC LIMIT 1), c.seen))
 FROM checked c ORDER BY c.tipo;

@@ -88,26 +88,26 @@ SELECT 1 FROM core_dead_letter_queue WHERE id = ?1;
 
 -- name: dead_letter_by_id
 -- Index: both tables' own.
-SELECT d.id, d.event_id, d.sequence_number, e.tipo, d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
+SELECT d.id, d.event_id, d.sequence_number, (SELECT tipo FROM core_event_position WHERE event_id = d.event_id), d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
        d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
-FROM core_dead_letter_queue d JOIN core_event_log e ON e.event_id = d.event_id WHERE d.id = ?1;
+FROM core_dead_letter_queue d WHERE d.id = ?1;
 
 -- name: dead_letters_pending
 -- Index: core_dead_letter_queue_colonia_sequence_idx.
-SELECT d.id, e.tipo FROM core_dead_letter_queue d CROSS JOIN core_event_log e ON e.event_id = d.event_id
+SELECT d.id, (SELECT tipo FROM core_event_position WHERE event_id = d.event_id) FROM core_dead_letter_queue d
 WHERE d.colonia = ?1 AND d.status = 'pendente' ORDER BY d.sequence_number;
 
 -- name: dead_letter_pending
 -- Index: both tables' own.
-SELECT e.tipo FROM core_dead_letter_queue d CROSS JOIN core_event_log e ON e.event_id = d.event_id
+SELECT (SELECT tipo FROM core_event_position WHERE event_id = d.event_id) FROM core_dead_letter_queue d
 WHERE d.id = ?1 AND d.colonia = ?2 AND d.status = 'pendente';
 
 -- name: dead_letters_list
--- The table's own order from ?1 on: an operator's page of a small table. CROSS JOIN keeps the letters outside, whatever the statistics say.
-SELECT d.id, d.event_id, d.sequence_number, e.tipo, d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
+-- The table's own order from ?1 on: an operator's page of a small table.
+SELECT d.id, d.event_id, d.sequence_number, (SELECT tipo FROM core_event_position WHERE event_id = d.event_id), d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
        d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
-FROM core_dead_letter_queue d CROSS JOIN core_event_log e ON e.event_id = d.event_id
-WHERE d.id > ?1 AND (?2 = 0 OR d.id = ?2) AND (?3 IS NULL OR d.colonia = ?3) AND (?4 IS NULL OR e.tipo = ?4)
+FROM core_dead_letter_queue d
+WHERE d.id > ?1 AND (?2 = 0 OR d.id = ?2) AND (?3 IS NULL OR d.colonia = ?3) AND (?4 IS NULL OR (SELECT tipo FROM core_event_position WHERE event_id = d.event_id) = ?4)
   AND (?5 IS NULL OR d.status = ?5) AND (?6 IS NULL OR d.event_id = ?6)
 ORDER BY d.id LIMIT ?7;
 
@@ -159,7 +159,7 @@ WHERE colonia = ?1 AND substr(grupo, 1, 5) <> 'live ' AND EXISTS (SELECT 1 FROM 
 -- Index: core_cursor_anchor's own, the log's own. A backup may contain the very lease that a running consumer holds. 0: the database lacks one of
 -- the holder's ?3 earlier writes, or the event ?5 at ?4.
 SELECT (?3 = 0 OR EXISTS (SELECT 1 FROM core_cursor_anchor WHERE colonia = ?1 AND token = ?2 AND writes >= ?3))
-    AND EXISTS (SELECT 1 FROM core_event_log WHERE sequence_number = ?4 AND event_id = ?5);
+    AND EXISTS (SELECT 1 FROM core_event_position WHERE sequence_number = ?4 AND event_id = ?5);
 
 -- name: leases_running
 -- Reads the leases, one a colony and group: plain subscriptions whose handler has been running for long.
@@ -170,19 +170,21 @@ WHERE (?1 IS NULL OR l.colonia = ?1) AND substr(l.grupo, 1, 5) = 'live ' AND l.b
 -- name: anchor_put
 -- Needs the write transaction. Index: core_cursor_anchor's own, the log's own.
 INSERT INTO core_cursor_anchor (colonia, tipo, last_sequence, event_id, recorded_at, token, writes)
-VALUES (?1, ?2, ?3, (SELECT event_id FROM core_event_log WHERE sequence_number <= ?3 ORDER BY sequence_number DESC LIMIT 1), ?4, ?5, ?6)
+VALUES (?1, ?2, ?3, coalesce((SELECT event_id FROM core_event_log WHERE sequence_number <= ?3 ORDER BY sequence_number DESC LIMIT 1),
+    (SELECT event_id FROM core_archived_event WHERE sequence_number <= ?3 ORDER BY sequence_number DESC LIMIT 1)), ?4, ?5, ?6)
 ON CONFLICT (colonia, tipo) DO UPDATE
 SET last_sequence = excluded.last_sequence, event_id = excluded.event_id, recorded_at = excluded.recorded_at, token = excluded.token,
     writes = excluded.writes;
 
 -- name: anchor_count_failure
 -- Needs the write transaction. Index: core_cursor_anchor's own, the log's own.
-UPDATE core_cursor_anchor SET token = ?2, writes = ?3 WHERE colonia = ?1 AND tipo = (SELECT tipo FROM core_event_log WHERE sequence_number = ?4);
+UPDATE core_cursor_anchor SET token = ?2, writes = ?3 WHERE colonia = ?1 AND tipo = (SELECT tipo FROM core_event_position WHERE sequence_number = ?4);
 
 -- name: log_has_mark
 -- Index: the log's own. A mark below the oldest event cannot be checked, and hides no event.
 SELECT ?1 = 0 OR coalesce(
     (SELECT event_id = ?2 AND sequence_number = ?1 FROM core_event_log WHERE sequence_number <= ?1 ORDER BY sequence_number DESC LIMIT 1),
+    (SELECT event_id = ?2 AND sequence_number = ?1 FROM core_archived_event WHERE sequence_number <= ?1 ORDER BY sequence_number DESC LIMIT 1),
     (SELECT max(sequence_number) FROM core_event_log) IS NOT NULL);
 
 -- name: lease_declare
@@ -212,7 +214,7 @@ WHERE l.colonia = ?1 AND l.grupo <> ?2 AND substr(l.grupo, 1, 5) <> 'live ' AND 
 -- name: lease_of_type
 -- Index: core_consumer_lease's own. Who has the cursor of a type, or had it last.
 SELECT l.grupo, l.holder, l.token, l.boot_id IS ?2 AND l.boot_us > ?3 AS live,
-    (SELECT e.sequence_number FROM core_event_log e WHERE e.sequence_number = l.running_sequence AND +e.tipo = ?4), l.running_since_us
+    (SELECT e.sequence_number FROM core_event_position e WHERE e.sequence_number = l.running_sequence AND +e.tipo = ?4), l.running_since_us
 FROM core_consumer_lease l
 WHERE l.colonia = ?1 AND substr(l.grupo, 1, 5) <> 'live ' AND EXISTS (SELECT 1 FROM json_each(l.types) t WHERE t.value = ?4)
 ORDER BY live DESC, l.token DESC LIMIT 1;
@@ -231,11 +233,12 @@ SELECT colonia, schema_name FROM core_colony_schema WHERE ?1 IS NULL OR colonia 
 
 -- name: lag_count
 -- Index: core_event_log_tipo_idx, covering; never counts past ?3.
-SELECT count(*) FROM (SELECT 1 FROM core_event_log WHERE tipo = ?1 AND sequence_number > ?2 LIMIT ?3);
+SELECT count(*) FROM (SELECT 1 FROM core_archived_event WHERE tipo = ?1 AND sequence_number > ?2
+    UNION ALL SELECT 1 FROM core_event_log WHERE tipo = ?1 AND sequence_number > ?2 LIMIT ?3);
 
 -- name: lag_oldest
 -- Index: core_event_log_tipo_idx.
-SELECT criado_em FROM core_event_log WHERE tipo = ?1 AND sequence_number > ?2 ORDER BY sequence_number LIMIT 1;
+SELECT criado_em, sequence_number FROM core_event_position WHERE tipo = ?1 AND sequence_number > ?2 ORDER BY sequence_number LIMIT 1;
 
 -- name: request_insert
 -- Needs the write transaction. Index: core_consumer_lease's own. One row for each live lease of the colony.

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "cli/archive/settings.h"
 #include "cli/core/messages.h"
 #include "cli/core/pem_files.h"
 #include "cli/core/telemetry.h"
@@ -73,6 +74,7 @@ int trilha_cli_open(trilha_cli *cli, trilha **ret_handle) {
   trilha_options options = trilha_cli_options(cli);
   trilha_status status = trilha_cli_open_with_telemetry(&options, config, ret_handle, &error);
   trilha_config_free(config); /* opening copied what it keeps */
+  if (status == TRILHA_OK) trilha_cli_archive_offer(cli, *ret_handle);
   if (status == TRILHA_OK) return TRILHA_EXIT_OK;
   code = trilha_cli_fail(cli, &error);
   return status == TRILHA_USAGE ? code : TRILHA_EXIT_UNAVAILABLE;

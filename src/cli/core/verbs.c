@@ -84,6 +84,11 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(events_trace) \
   X(events_replay) \
   X(events_tail) \
+  X(log_status) \
+  X(archive_run) \
+  X(archive_list) \
+  X(archive_verify) \
+  X(archive_restore) \
   X(consume) \
   X(consumers_list) \
   X(consumers_pause) \

@@ -7,6 +7,7 @@
   X(worker) \
   X(consumer) \
   X(purge) \
+  X(archive) \
   /* end */
 
 #define TRANSPORTS(X) \

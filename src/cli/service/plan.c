@@ -7,6 +7,7 @@
 
 #include "access/token.h"
 #include "base/error.h"
+#include "cli/archive/settings.h"
 #include "cli/core/telemetry.h"
 
 enum { FIELDS_MAX = 32 };
@@ -36,7 +37,8 @@ trilha_status trilha_part_open_log(const trilha_part *part, trilha **ret_handle,
                                   .keyring = trilha_config_text(part->config, TRILHA_SETTING_KEYRING).data,
                                   .user = part->user,
                                   .diagnostics = part->diagnostics};
-  return trilha_cli_open_with_telemetry(&options, part->config, ret_handle, error);
+  trilha_status status = trilha_cli_open_with_telemetry(&options, part->config, ret_handle, error);
+  return status == TRILHA_OK ? trilha_cli_archive_apply(*ret_handle, part->config, NULL, error) : status;
 }
 
 trilha_outbox_options trilha_part_outbox(const trilha_part *part) {

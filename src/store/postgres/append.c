@@ -302,9 +302,7 @@ static trilha_status fill_present(trilha_pg_connection *c, const batch *b, size_
     if (!copy_texts(b->arena, &row)) return trilha_error_no_memory(err);
     b->results[at].row = row;
   }
-  if ((size_t)PQntuples(answer) == missing) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_CORRUPT, "STORE_CORRUPT",
-                          "the log neither stored nor holds an event it was given");
+  return TRILHA_OK; /* a row that was archived meanwhile keeps sequence number 0, and src/archive fills it in */
 }
 
 static void fill_repeats(const batch *b) {

@@ -2,6 +2,7 @@ sql_postgres_queries = custom_target('postgres_queries', output : ['postgres_que
   input : files('../../../sql/postgres/queries/events.sql', '../../../sql/postgres/queries/migrate.sql',
     '../../../sql/postgres/queries/cursor_step.sql', '../../../sql/postgres/queries/delivery.sql',
     '../../../sql/postgres/queries/aggregate.sql',
+    '../../../sql/postgres/queries/archive_boundary.sql',
     '../../../sql/postgres/queries/registry.sql', '../../../sql/postgres/queries/session.sql'),
   command : [tool_embed_sql, 'queries', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgres_migrations.c', 'postgres_migrations.h'],
@@ -30,6 +31,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261225100100_cursor_step.sql',
     '../../../sql/postgres/migrations/20261225110000_consumer_pause.sql',
     '../../../sql/postgres/migrations/20261225120000_event_log_sealed.sql',
+    '../../../sql/postgres/migrations/20261225140000_archive.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -86,6 +88,9 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
 postgres_inspect_queries = custom_target('postgres_inspect_queries', output : ['postgres_inspect_queries.c', 'postgres_inspect_queries.h'],
   input : files('../../../sql/postgres/queries/inspect.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_inspect', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+postgres_archive_queries = custom_target('postgres_archive_queries', output : ['postgres_archive_queries.c', 'postgres_archive_queries.h'],
+  input : files('../../../sql/postgres/queries/archive.sql'),
+  command : [tool_embed_sql, 'queries', 'postgres_archive', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_restore_queries = custom_target('postgres_restore_queries', output : ['postgres_restore_queries.c', 'postgres_restore_queries.h'],
   input : files('../../../sql/postgres/queries/restore.sql'),
@@ -109,6 +114,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
   files(
     'anchors.c',
     'append.c',
+    'archive.c',
     'audit.c',
     'caller.c',
     'connection.c',
@@ -159,6 +165,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
   sql_postgres_queries, sql_postgres_migrations, postgres_outbox_queries, postgres_outbox_migrations, postgres_unit_queries,
   postgres_install_queries, postgres_rights,
   postgres_inspect_queries,
+  postgres_archive_queries,
   postgres_restore_queries,
   postgres_operator_queries,
   include_directories : [include_public, include_rooms, include_directories('.')],

@@ -208,6 +208,8 @@ typedef struct trilha_pg_store {
   unsigned undisturbed;  /* appends in a row whose numbers followed on those of the one before */
 
   trilha_pg_signals *signals; /* signals.c */
+
+  struct trilha_archive_watch *archive_watch; /* store/archive.h; NULL: reads do not ask for the boundary */
 } trilha_pg_store;
 
 static inline trilha_pg_store *trilha_pg_of(trilha_store *store) {

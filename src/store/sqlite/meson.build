@@ -4,6 +4,7 @@ sqlite_queries = custom_target('sqlite_queries', output : ['sqlite_queries.c', '
     '../../../sql/sqlite/queries/registry.sql',
     '../../../sql/sqlite/queries/delivery.sql',
     '../../../sql/sqlite/queries/aggregate.sql',
+    '../../../sql/sqlite/queries/archive_boundary.sql',
     '../../../sql/sqlite/queries/migration.sql',
     '../../../sql/sqlite/queries/connection.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -36,6 +37,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261225040000_cursor_anchors.sql',
     '../../../sql/sqlite/migrations/20261225110000_consumer_pause.sql',
     '../../../sql/sqlite/migrations/20261225120000_event_log_sealed.sql',
+    '../../../sql/sqlite/migrations/20261225140000_archive.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -81,6 +83,9 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
 sqlite_inspect_queries = custom_target('sqlite_inspect_queries', output : ['sqlite_inspect_queries.c', 'sqlite_inspect_queries.h'],
   input : files('../../../sql/sqlite/queries/inspect.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_inspect', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+sqlite_archive_queries = custom_target('sqlite_archive_queries', output : ['sqlite_archive_queries.c', 'sqlite_archive_queries.h'],
+  input : files('../../../sql/sqlite/queries/archive.sql'),
+  command : [tool_embed_sql, 'queries', 'sqlite_archive', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_restore_queries = custom_target('sqlite_restore_queries', output : ['sqlite_restore_queries.c', 'sqlite_restore_queries.h'],
   input : files('../../../sql/sqlite/queries/restore.sql'),
@@ -99,6 +104,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
   files(
     'anchors.c',
     'append.c',
+    'archive.c',
     'audit.c',
     'backup.c',
     'caller_files.c',
@@ -147,6 +153,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
   ),
   sqlite_queries, sqlite_colony, sqlite_migrations, sqlite_outbox_queries, sqlite_import_queries, sqlite_outbox_migrations, sqlite_unit_queries,
   sqlite_inspect_queries,
+  sqlite_archive_queries,
   sqlite_restore_queries,
   sqlite_operator_queries,
   include_directories : include_store_sqlite,

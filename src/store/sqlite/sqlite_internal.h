@@ -47,6 +47,7 @@ typedef enum trilha_sqlite_query {
   TRILHA_SQLITE_EVENT_LAST_SEQUENCE,
   TRILHA_SQLITE_EVENT_LAST,
   TRILHA_SQLITE_AGGREGATE_SEQUENCE_TAKEN,
+  TRILHA_SQLITE_ARCHIVE_BOUNDARY,
   TRILHA_SQLITE_EVENTS_COUNT_ALL,
   TRILHA_SQLITE_EVENTS_COUNT_BY_SEQUENCE,
   TRILHA_SQLITE_EVENTS_LIST_BY_SEQUENCE,
@@ -226,6 +227,7 @@ typedef struct trilha_sqlite_store {
   bool shares_writer; /* the write connection is TRILHA_SQLITE_WRITE_SHARED */
   bool of_outbox;     /* the file of a producer or a consumer, which `trilha init` does not make */
   trilha_diagnostics diagnostics;
+  struct trilha_archive_watch *archive_watch; /* store/archive.h; NULL: reads do not ask for the boundary */
 
   pthread_mutex_t mutex; /* guards what follows up to the next blank line; never held across I/O */
   trilha_sqlite_waiter *writers, **writers_tail;
@@ -293,6 +295,9 @@ bool trilha_sqlite_commit_certainly_absent(int rc);
 trilha_status trilha_sqlite_read_begin(trilha_sqlite_store *s, trilha_deadline deadline, trilha_sqlite_connection **ret,
                                        trilha_error *err);
 void trilha_sqlite_read_end(trilha_sqlite_store *s, trilha_sqlite_connection *take_connection);
+
+/* archive.c: reports the boundary of this read transaction's snapshot to s->archive_watch. */
+trilha_status trilha_sqlite_observe_archive(trilha_sqlite_store *s, trilha_sqlite_connection *c, trilha_error *err);
 
 /* wal.c: with the turn, after the commit. */
 void trilha_sqlite_wal_keep_small(trilha_sqlite_store *s, bool locked);

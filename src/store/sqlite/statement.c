@@ -15,6 +15,7 @@ static const char *const query_texts[TRILHA_SQLITE_QUERIES] = {
     [TRILHA_SQLITE_EVENT_LAST_SEQUENCE] = trilha_sql_sqlite_event_last_sequence,
     [TRILHA_SQLITE_EVENT_LAST] = trilha_sql_sqlite_event_last,
     [TRILHA_SQLITE_AGGREGATE_SEQUENCE_TAKEN] = trilha_sql_sqlite_aggregate_sequence_taken,
+    [TRILHA_SQLITE_ARCHIVE_BOUNDARY] = trilha_sql_sqlite_archive_boundary,
     [TRILHA_SQLITE_EVENTS_COUNT_ALL] = trilha_sql_sqlite_events_count_all,
     [TRILHA_SQLITE_EVENTS_COUNT_BY_SEQUENCE] = trilha_sql_sqlite_events_count_by_sequence,
     [TRILHA_SQLITE_EVENTS_LIST_BY_SEQUENCE] = trilha_sql_sqlite_events_list_by_sequence,

@@ -187,6 +187,7 @@ trilha_status trilha_sqlite_read_begin(trilha_sqlite_store *s, trilha_deadline d
   status = trilha_sqlite_reader_take(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   status = trilha_sqlite_run(c, TRILHA_SQLITE_BEGIN_READ, err);
+  if (status == TRILHA_OK && s->archive_watch != NULL) status = trilha_sqlite_observe_archive(s, c, err);
   if (status != TRILHA_OK) {
     trilha_sqlite_read_end(s, c);
     return status;

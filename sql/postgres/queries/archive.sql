@@ -1,0 +1,112 @@
+-- The statements of store/archive.h. sql/sqlite/queries/archive.sql has the same names, parameters and results. Integers are int8, all else is text.
+
+-- name: parts
+-- The first $2 parts that end at or after $1. No locks. Index: archive_part_pkey.
+SELECT p.first_sequence, p.last_sequence, p.month, p.state, p.events, p.min_timestamp_us, p.max_timestamp_us, p.location, p.file, p.bytes, p.sha256,
+    p.footer_bytes, p.footer_sha256, p.verified_at_us
+FROM core.archive_part p WHERE p.last_sequence >= $1::int8 ORDER BY p.last_sequence LIMIT $2::int8;
+
+-- name: locate
+-- The sequence number of the event $1. No locks. Index: archived_event_event_id_key.
+SELECT a.sequence_number FROM core.archived_event a WHERE a.event_id = $1::text::uuid;
+
+-- name: next_of_types
+-- $1 {"type": after, ...}, $2 last sequence, $3 limit, $4 the colony whose dead letters are wanted. No locks. Index: both tables' (tipo, sequence_number).
+SELECT page.sequence_number, coalesce(d.status IN ('resolved', 'failed_permanent'), false)::int4::int8, coalesce(d.tentativas, 0)::int8
+FROM (SELECT s.sequence_number, s.event_id FROM pg_catalog.jsonb_each_text($1::text::jsonb) t
+        CROSS JOIN LATERAL (SELECT e.sequence_number, e.event_id FROM core.event_position e
+            WHERE e.tipo = ANY (ARRAY[t.key]) AND e.sequence_number > t.value::int8 AND e.sequence_number <= $2::int8
+            ORDER BY e.tipo, e.sequence_number LIMIT $3::int8) s
+        ORDER BY s.sequence_number LIMIT $3::int8) page
+LEFT JOIN core.dead_letter_queue d ON d.event_id = page.event_id AND d.colonia = $4::text
+ORDER BY page.sequence_number;
+
+-- name: count_of_type
+-- This and the next four: $1 type, $2 correlation id, $3 and $4 the range of sequence numbers, $5 limit, $6 offset, $7 1 or -1 for the direction.
+-- No locks. Index: both tables' (tipo, sequence_number), or their correlacao_id.
+SELECT count(*) FROM core.event_position e WHERE e.tipo = $1::text AND e.sequence_number BETWEEN $3::int8 AND $4::int8;
+
+-- name: oldest_of_type
+-- See count_of_type.
+SELECT e.sequence_number FROM core.event_position e WHERE e.tipo = ANY (ARRAY[$1::text]) AND e.sequence_number BETWEEN $3::int8 AND $4::int8
+ORDER BY e.tipo, e.sequence_number LIMIT $5::int8 OFFSET $6::int8;
+
+-- name: newest_of_type
+-- See count_of_type.
+SELECT e.sequence_number FROM core.event_position e WHERE e.tipo = ANY (ARRAY[$1::text]) AND e.sequence_number BETWEEN $3::int8 AND $4::int8
+ORDER BY e.tipo DESC, e.sequence_number DESC LIMIT $5::int8 OFFSET $6::int8;
+
+-- name: count_of_correlation
+-- See count_of_type.
+SELECT count(*) FROM core.event_position e
+WHERE e.correlacao_id = $2::text::uuid AND ($1::text IS NULL OR e.tipo || '' = $1) AND e.sequence_number + 0 BETWEEN $3::int8 AND $4::int8;
+
+-- name: page_of_correlation
+-- See count_of_type.
+SELECT e.sequence_number FROM core.event_position e
+WHERE e.correlacao_id = $2::text::uuid AND ($1::text IS NULL OR e.tipo || '' = $1) AND e.sequence_number + 0 BETWEEN $3::int8 AND $4::int8
+ORDER BY e.sequence_number * $7::int8 LIMIT $5::int8 OFFSET $6::int8;
+
+-- name: log_columns
+-- No locks.
+SELECT a.attname::text FROM pg_catalog.pg_attribute a WHERE a.attrelid = 'core.event_log'::regclass AND a.attnum > 0 AND NOT a.attisdropped;
+
+-- name: older_sessions
+-- Sessions of Trilha that began before this database had an archive: their programs do not read it. No locks.
+SELECT s.pid::int8 FROM pg_catalog.pg_stat_activity s
+WHERE s.datname = pg_catalog.current_database() AND s.application_name = 'trilha'
+    AND s.backend_start < (SELECT m.applied_at FROM core.trilha_migration m WHERE m.name = '20261225140000_archive');
+
+-- name: prepare
+-- See the function.
+SELECT core.archive_prepare();
+
+-- name: plan
+-- $1 the end of the previous part, $2 first, $3 last, $4 month. Locks core.archive_part.
+SELECT core.archive_plan($1::int8, $2::int8, $3::int8, $4::text);
+
+-- name: confirm
+-- Records the file of a planned part: the columns of `parts` from first_sequence on, without month and state, then the user. Locks the part's row.
+WITH confirmed AS (UPDATE core.archive_part p SET state = 'verified', events = $3::int8, min_timestamp_us = $4::int8, max_timestamp_us = $5::int8,
+        location = $6::text, file = $7::text, bytes = $8::int8, sha256 = $9::text, footer_bytes = $10::int8, footer_sha256 = $11::text,
+        verified_at_us = $12::int8
+    WHERE p.first_sequence = $1::int8 AND p.last_sequence = $2::int8 AND p.state = 'planned' RETURNING p.*)
+INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+SELECT 'archive', c.first_sequence || '-' || c.last_sequence, 'Created', 'trilha.archive.moved', $13::text,
+    pg_catalog.jsonb_build_object('location', c.location, 'file', c.file, 'events', c.events, 'sha256', c.sha256) FROM confirmed c;
+
+-- name: remove
+-- $1 first sequence of the part, $2 limit. Returns the part's state. Locks core.archive_part.
+SELECT core.archive_remove($1::int8, $2::int8);
+
+-- name: restore_begin
+-- $1 first sequence of the part. Returns its state. Locks core.archive_part.
+SELECT core.archive_restore_begin($1::int8);
+
+-- name: any_removed
+-- A row when an event from $1 on has left the log. No locks. Index: archived_event_pkey.
+SELECT a.sequence_number FROM core.archived_event a WHERE a.sequence_number >= $1::int8 LIMIT 1;
+
+-- name: restore_rows
+-- $1 first sequence of the part, $2 rows as JSON. Locks core.archive_part and takes the append lock.
+SELECT core.archive_restore_rows($1::int8, $2::text::json);
+
+-- name: restore_end
+-- $1 first sequence of the part, $2 user. Forgets the part when all its events are back. Locks the part's row.
+WITH restored AS (DELETE FROM core.archive_part p WHERE p.first_sequence = $1::int8 AND p.state = 'restoring'
+    AND NOT EXISTS (SELECT FROM core.archived_event a WHERE a.sequence_number >= $1::int8) RETURNING p.*)
+INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+SELECT 'archive', r.first_sequence || '-' || r.last_sequence, 'Deleted', 'trilha.archive.restored', $2::text,
+    pg_catalog.jsonb_build_object('location', r.location, 'file', r.file, 'events', r.events, 'sha256', r.sha256) FROM restored r;
+
+-- name: log_sizes
+-- Bytes of the log with its indexes, of what stays of archived events, and free bytes (unknown here). No locks.
+SELECT (SELECT coalesce(sum(pg_catalog.pg_total_relation_size(t.relid)), pg_catalog.pg_total_relation_size('core.event_log'))::int8
+        FROM pg_catalog.pg_partition_tree('core.event_log') t),
+    pg_catalog.pg_total_relation_size('core.archived_event'), -1::int8;
+
+-- name: log_partitions
+-- Name, bounds, bytes and estimated rows (-1: never analysed) of each partition. No locks.
+SELECT c.relname::text, pg_catalog.pg_get_expr(c.relpartbound, c.oid), pg_catalog.pg_total_relation_size(c.oid), c.reltuples::int8
+FROM pg_catalog.pg_inherits i JOIN pg_catalog.pg_class c ON c.oid = i.inhrelid WHERE i.inhparent = 'core.event_log'::regclass
+ORDER BY pg_catalog.length(c.relname), c.relname;

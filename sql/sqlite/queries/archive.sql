@@ -1,0 +1,157 @@
+-- The statements of store/archive.h. sql/postgres/queries/archive.sql has the same names, parameters and results. A section may hold several
+-- statements; they share the parameters and one transaction.
+
+-- name: parts
+-- The first ?2 parts that end at or after ?1. Index: the table itself.
+SELECT first_sequence, last_sequence, month, state, events, min_timestamp_us, max_timestamp_us, location, file, bytes, sha256, footer_bytes, footer_sha256,
+    verified_at_us
+FROM core_archive_part WHERE last_sequence >= ?1 ORDER BY last_sequence LIMIT ?2;
+
+-- name: locate
+-- The sequence number of the event ?1. Index: core_archived_event_event_id_key.
+SELECT sequence_number FROM core_archived_event WHERE event_id = ?1;
+
+-- name: next_of_types
+-- ?1 {"type": after, ...}, ?2 last sequence, ?3 limit, ?4 the colony whose dead letters are wanted. Index: both tables' tipo.
+WITH page AS MATERIALIZED (
+    SELECT a.sequence_number FROM json_each(?1) t CROSS JOIN core_archived_event a ON a.sequence_number IN (SELECT sequence_number FROM core_archived_event
+        WHERE tipo = t.key AND sequence_number > t.value AND sequence_number <= ?2 ORDER BY sequence_number LIMIT ?3)
+    UNION
+    SELECT e.sequence_number FROM json_each(?1) t CROSS JOIN core_event_log e ON e.sequence_number IN (SELECT sequence_number FROM core_event_log
+        WHERE tipo = t.key AND sequence_number > t.value AND sequence_number <= ?2 ORDER BY sequence_number LIMIT ?3)
+    ORDER BY 1 LIMIT ?3)
+SELECT page.sequence_number, coalesce(d.status IN ('resolved', 'failed_permanent'), 0), coalesce(d.tentativas, 0)
+FROM page LEFT JOIN core_dead_letter_queue d ON d.colonia = ?4 AND d.sequence_number = page.sequence_number ORDER BY page.sequence_number;
+
+-- name: count_of_type
+-- This and the next four: ?1 type, ?2 correlation id, ?3 and ?4 the range of sequence numbers, ?5 limit, ?6 offset, ?7 1 or -1 for the direction.
+-- Index: both tables' tipo, or their correlacao_id.
+SELECT (SELECT count(*) FROM core_archived_event WHERE tipo = ?1 AND sequence_number BETWEEN ?3 AND ?4)
+    + (SELECT count(*) FROM core_event_log WHERE tipo = ?1 AND sequence_number BETWEEN ?3 AND ?4);
+
+-- name: oldest_of_type
+-- See count_of_type.
+SELECT sequence_number FROM core_event_position WHERE tipo = ?1 AND sequence_number BETWEEN ?3 AND ?4 ORDER BY sequence_number LIMIT ?5 OFFSET ?6;
+
+-- name: newest_of_type
+-- See count_of_type.
+SELECT sequence_number FROM core_event_position WHERE tipo = ?1 AND sequence_number BETWEEN ?3 AND ?4 ORDER BY sequence_number DESC LIMIT ?5 OFFSET ?6;
+
+-- name: count_of_correlation
+-- See count_of_type.
+SELECT count(*) FROM core_event_position WHERE correlacao_id = ?2 AND (?1 IS NULL OR +tipo = ?1) AND +sequence_number BETWEEN ?3 AND ?4;
+
+-- name: page_of_correlation
+-- See count_of_type.
+SELECT sequence_number FROM core_event_position WHERE correlacao_id = ?2 AND (?1 IS NULL OR +tipo = ?1) AND +sequence_number BETWEEN ?3 AND ?4
+ORDER BY sequence_number * ?7 LIMIT ?5 OFFSET ?6;
+
+-- name: log_columns
+-- No index.
+SELECT name FROM pragma_table_info('core_event_log');
+
+-- name: older_sessions
+-- SQLite has no list of its connections.
+SELECT 0 WHERE 0;
+
+-- name: prepare
+-- Lets a row leave and return while core_archived_event has it, keeps archived ids unique, and replaces the foreign key of the dead letters, which cannot
+-- refer to two tables. Removing a constraint from the schema's text changes no stored row; the new triggers make every connection read the schema again.
+PRAGMA writable_schema = ON;
+UPDATE sqlite_schema SET sql = replace(sql, 'CONSTRAINT core_dead_letter_queue_event_id_fkey REFERENCES core_event_log (event_id)', '')
+WHERE type = 'table' AND name = 'core_dead_letter_queue';
+PRAGMA writable_schema = RESET;
+DROP TRIGGER IF EXISTS core_dead_letter_queue_require_event;
+CREATE TRIGGER core_dead_letter_queue_require_event BEFORE INSERT ON core_dead_letter_queue
+WHEN NOT EXISTS (SELECT 1 FROM core_event_position WHERE event_id = NEW.event_id)
+BEGIN
+    SELECT RAISE(ABORT, 'FOREIGN KEY constraint failed');
+END;
+DROP TRIGGER IF EXISTS core_event_log_refuse_delete;
+CREATE TRIGGER core_event_log_refuse_delete BEFORE DELETE ON core_event_log
+WHEN NOT EXISTS (SELECT 1 FROM core_archived_event WHERE sequence_number = OLD.sequence_number)
+BEGIN
+    SELECT RAISE(ABORT, 'core_event_log is append-only: DELETE is refused');
+END;
+DROP TRIGGER IF EXISTS core_event_log_refuse_disorder;
+CREATE TRIGGER core_event_log_refuse_disorder AFTER INSERT ON core_event_log
+WHEN EXISTS (SELECT 1 FROM core_event_log WHERE sequence_number > NEW.sequence_number)
+    AND NOT EXISTS (SELECT 1 FROM core_archived_event WHERE sequence_number = NEW.sequence_number AND event_id = NEW.event_id)
+BEGIN
+    SELECT RAISE(ABORT, 'core_event_log is append-only: sequence numbers only rise; leave sequence_number to the database');
+END;
+DROP TRIGGER IF EXISTS core_event_log_refuse_archived_id;
+CREATE TRIGGER core_event_log_refuse_archived_id BEFORE INSERT ON core_event_log
+WHEN EXISTS (SELECT 1 FROM core_archived_event a WHERE a.event_id = NEW.event_id
+    AND NOT (a.sequence_number = NEW.sequence_number AND EXISTS (SELECT 1 FROM core_archive_part WHERE state = 'restoring')))
+BEGIN
+    SELECT RAISE(ABORT, 'core_event_log is append-only: an archived event has this event_id');
+END;
+
+-- name: plan
+-- ?1 the end of the previous part, ?2 first, ?3 last, ?4 month. Does nothing when another archiver was faster or a part is unfinished.
+INSERT INTO core_archive_part (first_sequence, last_sequence, month) SELECT ?2, ?3, ?4
+WHERE (SELECT coalesce(max(last_sequence), 0) = ?1 AND coalesce(min(state = 'archived'), 1) FROM core_archive_part)
+    AND EXISTS (SELECT 1 FROM core_event_log WHERE sequence_number > ?3);
+
+-- name: confirm
+-- Records the file of a planned part: the columns of `parts` from first_sequence on, without month and state, then the user.
+INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata, created_at)
+SELECT 'archive', first_sequence || '-' || last_sequence, 'Created', 'trilha.archive.moved', ?13,
+    json_object('location', ?6, 'file', ?7, 'events', ?3, 'sha256', ?9), substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'
+FROM core_archive_part WHERE first_sequence = ?1 AND last_sequence = ?2 AND state = 'planned';
+UPDATE core_archive_part SET state = 'verified', events = ?3, min_timestamp_us = ?4, max_timestamp_us = ?5, location = ?6, file = ?7, bytes = ?8, sha256 = ?9,
+    footer_bytes = ?10, footer_sha256 = ?11, verified_at_us = ?12
+WHERE first_sequence = ?1 AND last_sequence = ?2 AND state = 'planned';
+
+-- name: remove
+-- ?1 first sequence of a verified part, ?2 limit. Moves its oldest events to core_archived_event and returns its state. Index: the tables themselves.
+INSERT INTO core_archived_event
+SELECT sequence_number, criado_em, iif(aggregate_sequence IS NULL, NULL, json_array(origem, tenant_id, aggregate_type, aggregate_key, aggregate_sequence)),
+    event_id, correlacao_id, tipo
+FROM core_event_log WHERE sequence_number BETWEEN ?1 AND (SELECT last_sequence FROM core_archive_part WHERE first_sequence = ?1 AND state = 'verified')
+ORDER BY sequence_number LIMIT ?2;
+DELETE FROM core_event_log WHERE sequence_number BETWEEN ?1 AND (SELECT max(sequence_number) FROM core_archived_event);
+UPDATE core_archive_part SET state = 'archived'
+WHERE first_sequence = ?1 AND state = 'verified' AND last_sequence = (SELECT max(sequence_number) FROM core_archived_event);
+SELECT state FROM core_archive_part WHERE first_sequence = ?1;
+
+-- name: restore_begin
+-- ?1 first sequence of the newest part. Returns its state, or nothing when a newer part exists.
+DELETE FROM core_archive_part WHERE state = 'planned';
+UPDATE core_archive_part SET state = 'restoring'
+WHERE first_sequence = ?1 AND last_sequence = (SELECT max(last_sequence) FROM core_archive_part) RETURNING state;
+
+-- name: any_removed
+-- A row when an event from ?1 on has left the log. Index: the table itself.
+SELECT sequence_number FROM core_archived_event WHERE sequence_number >= ?1 LIMIT 1;
+
+-- name: restore_rows
+-- ?1 first sequence of the part, ?2 an array of objects whose members are named like the columns. Index: the tables themselves.
+INSERT INTO core_event_log (sequence_number, event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em, tenant_id, company_id,
+    aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest, sealed)
+SELECT a.sequence_number, a.event_id, a.tipo, json_extract(r.value, '$.versao_schema'), json_extract(r.value, '$.timestamp'), json_extract(r.value, '$.origem'),
+    a.correlacao_id, json_extract(r.value, '$.payload'), a.criado_em, json_extract(r.value, '$.tenant_id'), json_extract(r.value, '$.company_id'),
+    json_extract(r.value, '$.aggregate_type'), json_extract(r.value, '$.aggregate_key'), json_extract(r.value, '$.aggregate_sequence'),
+    json_extract(r.value, '$.causation_id'), json_extract(r.value, '$.traceparent'), json_extract(r.value, '$.tracestate'), json_extract(r.value, '$.digest'),
+    json_extract(r.value, '$.sealed')
+FROM json_each(?2) r CROSS JOIN core_archived_event a ON a.sequence_number = json_extract(r.value, '$.sequence_number')
+WHERE a.event_id = json_extract(r.value, '$.event_id') AND EXISTS (SELECT 1 FROM core_archive_part WHERE first_sequence = ?1 AND state = 'restoring');
+DELETE FROM core_archived_event WHERE sequence_number >= (SELECT min(sequence_number) FROM core_event_log)
+    AND EXISTS (SELECT 1 FROM core_event_log e WHERE e.sequence_number = core_archived_event.sequence_number);
+
+-- name: restore_end
+-- ?1 first sequence of the part, ?2 user. Forgets the part when all its events are back.
+INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata, created_at)
+SELECT 'archive', first_sequence || '-' || last_sequence, 'Deleted', 'trilha.archive.restored', ?2,
+    json_object('location', location, 'file', file, 'events', events, 'sha256', sha256), substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'
+FROM core_archive_part WHERE first_sequence = ?1 AND state = 'restoring' AND NOT EXISTS (SELECT 1 FROM core_archived_event WHERE sequence_number >= ?1);
+DELETE FROM core_archive_part WHERE first_sequence = ?1 AND state = 'restoring' AND NOT EXISTS (SELECT 1 FROM core_archived_event WHERE sequence_number >= ?1);
+
+-- name: log_sizes
+-- Bytes in use in the whole file, of what stays of archived events (unknown here), and free bytes in the file.
+SELECT (page_count - freelist_count) * page_size, -1, freelist_count * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size;
+
+-- name: log_partitions
+-- SQLite has none.
+SELECT '', '', 0, 0 WHERE 0;

@@ -1,0 +1,191 @@
+/* archive: what its files share. Room: archive. Private. */
+#ifndef TRILHA_ARCHIVE_ARCHIVE_INTERNAL_H
+#define TRILHA_ARCHIVE_ARCHIVE_INTERNAL_H
+
+#include "archive/archive.h"
+#include "base/error.h"
+#include "parquet/parquet.h"
+#include "store/delivery.h"
+
+enum {
+  TRILHA_ARCHIVE_LOCATION_MAX = 1024, /* bytes of a folder's path or an s3:// URL, with the terminator */
+  TRILHA_ARCHIVE_FILE_MAX = 96,
+  TRILHA_ARCHIVE_HEX_SIZE = 2 * TRILHA_SHA256_SIZE + 1,
+  TRILHA_ARCHIVE_MONTH_SIZE = 8,
+  TRILHA_ARCHIVE_CACHED_MAX = 4, /* footers, and decoded row groups, that a handle keeps */
+  TRILHA_ARCHIVE_PART_BYTES = 32 << 20,
+  TRILHA_ARCHIVE_PART_BYTES_MAX = 1 << 30,
+  TRILHA_ARCHIVE_STATEMENT_MS = 60000,
+  TRILHA_ARCHIVE_TRANSFER_MS = 3600000 /* for a whole file; a stalled transfer ends much earlier */
+};
+
+#define TRILHA_ARCHIVE_NUMBER(value) ((trilha_archive_value){.number = (value)})
+#define TRILHA_ARCHIVE_TEXT(value)   ((trilha_archive_value){.is_text = true, .text = (value)})
+#define TRILHA_ARCHIVE_STRING(value) TRILHA_ARCHIVE_TEXT(trilha_text_of(value))
+/* The two members of a trilha_archive_statement. */
+#define TRILHA_ARCHIVE_PARAMETERS(array) .parameters = (array), .parameter_count = sizeof(array) / sizeof *(array)
+
+typedef struct trilha_archive_settings {
+  char location[TRILHA_ARCHIVE_LOCATION_MAX], endpoint[512], region[64], ca_file[1024];
+  char access_key_id[256], secret_access_key[256], session_token[8192];
+} trilha_archive_settings;
+
+/* A row of the catalogue. */
+typedef struct trilha_archive_record {
+  int64_t first, last, events, min_timestamp_us, max_timestamp_us, bytes, footer_bytes, verified_at_us;
+  char month[TRILHA_ARCHIVE_MONTH_SIZE], state[12];
+  char location[TRILHA_ARCHIVE_LOCATION_MAX], file[TRILHA_ARCHIVE_FILE_MAX];
+  char sha256[TRILHA_ARCHIVE_HEX_SIZE], footer_sha256[TRILHA_ARCHIVE_HEX_SIZE];
+} trilha_archive_record;
+
+typedef struct trilha_archive_block trilha_archive_block;
+
+struct trilha_archive {
+  trilha_store_operations op; /* first: the store's `op` points here */
+  trilha_delivery_operations delivery;
+  const trilha_store_operations *database;
+  const trilha_delivery_operations *database_delivery;
+  trilha_store *store;
+  const trilha_archive_operations *port;
+  trilha_archive_watch watch;
+
+  pthread_mutex_t mutex;             /* guards what follows and each block's `users`; never held across I/O */
+  trilha_archive_settings *settings; /* NULL: none were given */
+  trilha_archive_block *footers[TRILHA_ARCHIVE_CACHED_MAX], *groups[TRILHA_ARCHIVE_CACHED_MAX]; /* newest first */
+  void *idle_curl;                                                                              /* keeps a connection */
+};
+
+/* --- catalogue.c -------------------------------------------------------------------------------------------------- */
+
+static inline trilha_deadline trilha_archive_soon(void) {
+  return trilha_deadline_in_ms(TRILHA_ARCHIVE_STATEMENT_MS);
+}
+static inline bool trilha_archive_is(const trilha_archive_record *part, const char *state) {
+  return strcmp(part->state, state) == 0;
+}
+
+typedef struct trilha_archive_records {
+  trilha_archive_record *parts; /* free() them, also after an error */
+  size_t count, capacity;
+} trilha_archive_records;
+
+/* The first `limit` parts that end at or after `from`. */
+trilha_status trilha_archive_read_parts(trilha_archive *a, int64_t from, int64_t limit, trilha_deadline deadline,
+                                        trilha_archive_records *out, trilha_error *err) TRILHA_MUST_USE;
+/* A visitor that stores the first column in an int64_t. */
+trilha_status trilha_archive_keep_number(void *user, const trilha_archive_value *columns, trilha_error *err);
+/* Calls the job's visitor. */
+trilha_status trilha_archive_report(const trilha_archive_job *job, const trilha_archive_record *part,
+                                    const trilha_error *problem, trilha_error *err) TRILHA_MUST_USE;
+/* CANCELLED when the job is asked to stop. */
+trilha_status trilha_archive_go_on(const trilha_archive_job *job, trilha_error *err) TRILHA_MUST_USE;
+/* USAGE unless the job's month is NULL or YYYY-MM. */
+trilha_status trilha_archive_check_month(const trilha_archive_job *job, trilha_error *err) TRILHA_MUST_USE;
+
+/* Leaves the database to publishers between two write transactions, while there are any. Zero-initialised. */
+typedef struct trilha_archive_pace {
+  int64_t started_ns, log_end, quiet_from_ns;
+} trilha_archive_pace;
+/* Call it before each transaction. */
+trilha_status trilha_archive_wait_turn(trilha_archive *a, trilha_archive_pace *pace, const trilha_archive_job *job,
+                                       trilha_error *err) TRILHA_MUST_USE;
+
+/* --- objects.c, folder.c, s3.c: files in a folder or a bucket ------------------------------------------------------
+ */
+
+typedef struct trilha_archive_object {
+  const char *location, *file;
+  int64_t offset, size; /* of a read; a shorter file is ARCHIVE_DAMAGED */
+  trilha_deadline deadline;
+} trilha_archive_object;
+
+void trilha_archive_hash(trilha_text bytes, char out[TRILHA_ARCHIVE_HEX_SIZE]);
+/* The caller wipes and frees the copy with trilha_archive_settings_free(). NULL: out of memory. */
+trilha_archive_settings *trilha_archive_settings_copy(trilha_archive *a);
+void trilha_archive_settings_free(trilha_archive_settings *settings);
+/* Sets an error whose text begins with the file's full name. */
+trilha_status trilha_archive_fail(const trilha_archive_object *object, trilha_status status, const char *code,
+                                  const char *what, trilha_error *err);
+/* Replaces the content of `out` with bytes that have this SHA-256. With `or_configured`, a failure is followed by a try
+ * at the configured location. */
+trilha_status trilha_archive_get(trilha_archive *a, const trilha_archive_object *object, const char *sha256,
+                                 bool or_configured, trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
+/* Durable when it returns, and never visible in part. One name always gets the same bytes. */
+trilha_status trilha_archive_put(trilha_archive *a, const trilha_archive_object *object, trilha_text bytes,
+                                 trilha_error *err) TRILHA_MUST_USE;
+
+trilha_status trilha_archive_folder_get(const trilha_archive_object *object, trilha_buffer *out, trilha_error *err);
+trilha_status trilha_archive_folder_put(const trilha_archive_object *object, trilha_text bytes, trilha_error *err);
+trilha_status trilha_archive_s3_get(trilha_archive *a, const trilha_archive_object *object, trilha_buffer *out,
+                                    trilha_error *err);
+trilha_status trilha_archive_s3_put(trilha_archive *a, const trilha_archive_object *object, trilha_text bytes,
+                                    trilha_error *err);
+bool trilha_archive_s3_location_valid(const char *location);
+void trilha_archive_s3_done(trilha_archive *a);
+
+/* --- verify.c ----------------------------------------------------------------------------------------------------- */
+
+/* The manifest's name and text. */
+trilha_status trilha_archive_manifest(const trilha_archive_record *part, char name[TRILHA_ARCHIVE_FILE_MAX],
+                                      trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
+/* Reads the whole file, checks it against `part`, and hands each row group to `visit`, which may be NULL. */
+typedef trilha_status (*trilha_archive_rows_visit)(void *user, const trilha_event_row *rows, size_t count,
+                                                   trilha_error *err);
+trilha_status trilha_archive_read_whole(trilha_archive *a, const trilha_archive_record *part,
+                                        trilha_archive_rows_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
+
+/* --- reader.c: rows by sequence number ---------------------------------------------------------------------------- */
+
+/* A file's footer or one of its row groups. Immutable and shared. */
+struct trilha_archive_block {
+  size_t users;
+  uint64_t changes;    /* of the watch when it was read */
+  int64_t first, last; /* it is the block for these sequence numbers, the gap before its first event included */
+  trilha_arena arena;
+  trilha_archive_record part;   /* of a footer */
+  trilha_parquet_group *groups; /* of a footer */
+  trilha_event_row *rows;       /* of a row group */
+  size_t count;
+};
+
+/* One read of the log, under one boundary. Rows reach the caller only while no snapshot has shown another boundary. */
+typedef struct trilha_archive_reader {
+  trilha_archive *archive;
+  trilha_deadline deadline;
+  int64_t boundary;
+  uint64_t changes;
+  trilha_archive_block *footer, *group;
+  trilha_event_visit visit;
+  void *user;
+  int64_t delivered, last_delivered; /* over all attempts */
+  bool visitor_failed;
+  trilha_error error; /* of the current attempt */
+} trilha_archive_reader;
+
+/* Begins an attempt: takes the current boundary. */
+void trilha_archive_reader_begin(trilha_archive_reader *r);
+/* Ends an attempt. True: the boundary moved, so continue with another one. Otherwise copies the error. */
+bool trilha_archive_reader_must_repeat(trilha_archive_reader *r, trilha_status status, trilha_error *err);
+/* A trilha_event_visit whose `user` is the reader. */
+trilha_status trilha_archive_reader_deliver(void *user, const trilha_event_row *row, trilha_error *err);
+/* Both are about the first archived event at or after `sequence`, and fill r->error. The first sets r->footer. The
+ * second sets r->group too, and returns the event's index there. */
+trilha_status trilha_archive_seek_file(trilha_archive_reader *r, int64_t sequence) TRILHA_MUST_USE;
+trilha_status trilha_archive_seek(trilha_archive_reader *r, int64_t sequence, size_t *ret_index) TRILHA_MUST_USE;
+trilha_status trilha_archive_deliver_one(trilha_archive_reader *r, int64_t sequence) TRILHA_MUST_USE;
+/* Removes r->group from the cache: a replay has passed it. */
+void trilha_archive_forget_group(trilha_archive_reader *r);
+void trilha_archive_cache_done(trilha_archive *a);
+
+/* --- filter.c, query.c -------------------------------------------------------------------------------------------- */
+
+bool trilha_archive_filter_matches(const trilha_event_filter *f, const trilha_event_row *row);
+/* Whether the filter has a condition other than type, correlation, sequence number and timestamp. */
+bool trilha_archive_filter_needs_rows(const trilha_event_filter *f);
+bool trilha_archive_filter_descends(const trilha_event_filter *f);
+
+trilha_status trilha_archive_events_query(trilha_store *store, const trilha_event_filter *filter, int64_t limit,
+                                          int64_t offset, trilha_deadline deadline, trilha_event_visit visit,
+                                          void *user, int64_t *ret_total, trilha_error *err);
+
+#endif

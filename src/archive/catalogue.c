@@ -1,0 +1,172 @@
+/* archive/catalogue: the list of parts, the log's status, and what the jobs share. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "archive/archive_internal.h"
+
+trilha_status trilha_archive_sql(trilha_archive *a, const trilha_archive_statement *statement, trilha_deadline deadline,
+                                 trilha_error *err) {
+  return a->port->run(a->store, statement, deadline, err);
+}
+
+trilha_status trilha_archive_keep_number(void *user, const trilha_archive_value *columns, trilha_error *err) {
+  (void)err;
+  *(int64_t *)user = columns[0].number;
+  return TRILHA_OK;
+}
+
+static bool copy_text(char *out, size_t room, trilha_text text) {
+  if (text.size >= room) return false;
+  if (text.size > 0) memcpy(out, text.data, text.size);
+  out[text.size] = '\0';
+  return true;
+}
+#define COPY(member, column) copy_text(part->member, sizeof part->member, c[column].text)
+
+static trilha_status add_record(void *user, const trilha_archive_value *c, trilha_error *err) {
+  trilha_archive_records *all = user;
+  if (all->count == all->capacity) {
+    trilha_archive_record *more = realloc(all->parts, (all->capacity * 2 + 1) * sizeof *more);
+    if (more == NULL) return trilha_error_no_memory(err);
+    all->parts = more;
+    all->capacity = all->capacity * 2 + 1;
+  }
+  trilha_archive_record *part = &all->parts[all->count++];
+  *part = (trilha_archive_record){.first = c[0].number,
+                                  .last = c[1].number,
+                                  .events = c[4].number,
+                                  .min_timestamp_us = c[5].number,
+                                  .max_timestamp_us = c[6].number,
+                                  .bytes = c[9].number,
+                                  .footer_bytes = c[11].number,
+                                  .verified_at_us = c[13].number};
+  if (COPY(month, 2) && COPY(state, 3) && COPY(location, 7) && COPY(file, 8) && COPY(sha256, 10) &&
+      COPY(footer_sha256, 12) && part->footer_bytes >= 0 && part->footer_bytes <= part->bytes)
+    return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_CORRUPT, "STORE_ROW_MALFORMED",
+                          "the archive's catalogue has a malformed row for event %lld", (long long)part->first);
+}
+
+trilha_status trilha_archive_read_parts(trilha_archive *a, int64_t from, int64_t limit, trilha_deadline deadline,
+                                        trilha_archive_records *out, trilha_error *err) {
+  const trilha_archive_value range[] = {TRILHA_ARCHIVE_NUMBER(from), TRILHA_ARCHIVE_NUMBER(limit)};
+  const trilha_archive_statement parts = {"parts", TRILHA_ARCHIVE_PARAMETERS(range), .visit = add_record, .user = out};
+  out->count = 0;
+  return trilha_archive_sql(a, &parts, deadline, err);
+}
+
+trilha_status trilha_archive_report(const trilha_archive_job *job, const trilha_archive_record *part,
+                                    const trilha_error *problem, trilha_error *err) {
+  char min[TRILHA_TIMESTAMP_SIZE] = "", max[TRILHA_TIMESTAMP_SIZE] = "", verified[TRILHA_TIMESTAMP_SIZE] = "";
+  if (job->visit == NULL) return TRILHA_OK;
+  if (part->events > 0) {
+    trilha_timestamp_format(trilha_timestamp_clamp(part->min_timestamp_us), min);
+    trilha_timestamp_format(trilha_timestamp_clamp(part->max_timestamp_us), max);
+  }
+  if (part->verified_at_us != 0) trilha_timestamp_format(trilha_timestamp_clamp(part->verified_at_us), verified);
+  const trilha_archive_part shown = {.size = sizeof shown,
+                                     .first_sequence = part->first,
+                                     .last_sequence = part->last,
+                                     .events = part->events,
+                                     .bytes = part->bytes,
+                                     .month = part->month,
+                                     .state = part->state,
+                                     .location = part->location,
+                                     .file = part->file,
+                                     .sha256 = part->sha256,
+                                     .min_timestamp = min,
+                                     .max_timestamp = max,
+                                     .verified_at = verified,
+                                     .problem = problem};
+  trilha_status status = job->visit(job->user, &shown);
+  return status == TRILHA_OK ? status : trilha_error_set(err, status, "ARCHIVE_STOPPED", "the visitor ended the call");
+}
+
+trilha_status trilha_archive_list_parts(trilha_archive *a, const trilha_archive_job *job, trilha_error *err) {
+  trilha_archive_records all = {0};
+  trilha_status status = trilha_archive_read_parts(a, 0, INT64_MAX, trilha_archive_soon(), &all, err);
+  for (size_t i = 0; status == TRILHA_OK && i < all.count; i++)
+    status = trilha_archive_report(job, &all.parts[i], NULL, err);
+  free(all.parts);
+  return status;
+}
+
+/* --- jobs --------------------------------------------------------------------------------------------------------- */
+
+trilha_status trilha_archive_go_on(const trilha_archive_job *job, trilha_error *err) {
+  if (job->should_stop == NULL || !job->should_stop(job->user)) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_CANCELLED, "ARCHIVE_STOPPED", "stopped; run the same command again to continue");
+}
+
+trilha_status trilha_archive_check_month(const trilha_archive_job *job, trilha_error *err) {
+  char start[TRILHA_TIMESTAMP_SIZE];
+  int64_t us = 0;
+  if (job->month == NULL) return TRILHA_OK;
+  snprintf(start, sizeof start, "%.8s-01T00:00:00Z", job->month);
+  if (trilha_timestamp_parse(trilha_text_of(start), &us)) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID", "a month is written like 2026-06");
+}
+
+trilha_status trilha_archive_wait_turn(trilha_archive *a, trilha_archive_pace *pace, const trilha_archive_job *job,
+                                       trilha_error *err) {
+  enum { PAUSE_FACTOR = 9, PAUSE_MAX_US = 1000000, QUIET_AFTER_NS = 1000000000 };
+  const int64_t now = trilha_clock_monotonic_ns();
+  unsigned char id[16];
+  int64_t log_end = 0;
+  bool any = false;
+  trilha_status status = trilha_archive_go_on(job, err);
+  if (status == TRILHA_OK) status = a->database->last_event(a->store, trilha_archive_soon(), &log_end, id, &any, err);
+  if (pace->log_end != 0 && log_end != pace->log_end) pace->quiet_from_ns = now + QUIET_AFTER_NS;
+  if (status == TRILHA_OK && now < pace->quiet_from_ns) {
+    int64_t pause_us = (now - pace->started_ns) / 1000 * PAUSE_FACTOR;
+    trilha_clock_sleep_us(pause_us < PAUSE_MAX_US ? pause_us : PAUSE_MAX_US);
+  }
+  pace->log_end = log_end;
+  pace->started_ns = trilha_clock_monotonic_ns();
+  return status;
+}
+
+/* --- status ------------------------------------------------------------------------------------------------------- */
+
+static trilha_status keep_sizes(void *user, const trilha_archive_value *columns, trilha_error *err) {
+  trilha_log_status *out = user;
+  (void)err;
+  out->database_bytes = columns[0].number;
+  out->archive_index_bytes = columns[1].number;
+  out->free_bytes = columns[2].number;
+  return TRILHA_OK;
+}
+
+static trilha_status keep_oldest(void *user, const trilha_event_row *row, trilha_error *err) {
+  trilha_log_status *out = user;
+  (void)err;
+  out->first_sequence = row->sequence_number;
+  trilha_timestamp_format(row->criado_em_us, out->oldest_at);
+  return TRILHA_OK;
+}
+
+trilha_status trilha_archive_log_status(trilha_archive *a, trilha_log_status *out, trilha_error *err) {
+  const trilha_archive_statement sizes = {"log_sizes", .visit = keep_sizes, .user = out};
+  const trilha_deadline deadline = trilha_archive_soon();
+  trilha_archive_records all = {0};
+  trilha_status status = trilha_archive_read_parts(a, 0, INT64_MAX, deadline, &all, err);
+  for (size_t i = 0; status == TRILHA_OK && i < all.count; i++) {
+    const trilha_archive_record *part = &all.parts[i];
+    if (!trilha_archive_is(part, "archived")) out->unfinished_parts++;
+    if (trilha_archive_is(part, "planned")) continue;
+    out->archived_to = part->last;
+    out->archive_parts++;
+    out->archive_events += part->events;
+    out->archive_bytes += part->bytes;
+    trilha_timestamp_format(trilha_timestamp_clamp(part->verified_at_us), out->archived_at);
+  }
+  free(all.parts);
+  unsigned char id[16];
+  int64_t scanned_to = 0;
+  bool any = false;
+  if (status == TRILHA_OK) status = trilha_archive_sql(a, &sizes, deadline, err);
+  if (status == TRILHA_OK)
+    status =
+        a->database->events_after(a->store, out->archived_to, NULL, 0, 1, deadline, keep_oldest, out, &scanned_to, err);
+  return status == TRILHA_OK ? a->database->last_event(a->store, deadline, &out->last_sequence, id, &any, err) : status;
+}

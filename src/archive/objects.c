@@ -1,0 +1,149 @@
+/* archive/objects: the settings, and verified reads and writes of files wherever they are. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "archive/archive_internal.h"
+
+static bool is_bucket(const char *location) {
+  return strncmp(location, "s3://", 5) == 0;
+}
+
+/* --- settings ----------------------------------------------------------------------------------------------------- */
+
+void trilha_archive_settings_free(trilha_archive_settings *settings) {
+  if (settings != NULL) explicit_bzero(settings, sizeof *settings);
+  free(settings);
+}
+
+trilha_archive_settings *trilha_archive_settings_copy(trilha_archive *a) {
+  trilha_archive_settings *copy = calloc(1, sizeof *copy);
+  pthread_mutex_lock(&a->mutex);
+  if (copy != NULL && a->settings != NULL) *copy = *a->settings;
+  pthread_mutex_unlock(&a->mutex);
+  return copy;
+}
+
+static trilha_status invalid(const char *name, const char *must, trilha_error *err) {
+  return trilha_error_set(err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID", "the archive's %s must be %s", name, must);
+}
+
+/* A control character would end an HTTP header. */
+static trilha_status take(char *out, size_t room, const char *value, const char *name, trilha_error *err) {
+  const size_t size = value == NULL ? 0 : strlen(value);
+  bool plain = size < room && (size == 0 || trilha_utf8_valid(value, size));
+  for (size_t i = 0; plain && i < size; i++) plain = (unsigned char)value[i] >= ' ';
+  if (!plain)
+    return trilha_error_set(err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID",
+                            "the archive's %s must be one line of UTF-8 with fewer than %zu bytes", name, room);
+  if (size > 0) memcpy(out, value, size + 1);
+  return TRILHA_OK;
+}
+#define TAKE(member) take(s->member, sizeof s->member, options->member, #member, err)
+
+static void trim_slashes(char *text) {
+  for (size_t size = strlen(text); size > 1 && text[size - 1] == '/';) text[--size] = '\0';
+}
+
+/* The catalogue is read by processes with other working directories. */
+static trilha_status make_absolute(char location[TRILHA_ARCHIVE_LOCATION_MAX], trilha_error *err) {
+  char full[2 * TRILHA_ARCHIVE_LOCATION_MAX];
+  const char *relative = strncmp(location, "./", 2) == 0 ? location + 2 : location;
+  if (getcwd(full, TRILHA_ARCHIVE_LOCATION_MAX) == NULL)
+    return trilha_error_set_errno(err, TRILHA_IO, "ARCHIVE_SETTING_INVALID", errno, "no working directory");
+  size_t size = strlen(full);
+  if (size > 1) full[size++] = '/';
+  memcpy(full + size, relative, strlen(relative) + 1);
+  return take(location, TRILHA_ARCHIVE_LOCATION_MAX, full, "location", err);
+}
+
+static trilha_status check(trilha_archive_settings *s, trilha_error *err) {
+  trim_slashes(s->endpoint);
+  const char *host = strncmp(s->endpoint, "https://", 8) == 0  ? s->endpoint + 8
+                     : strncmp(s->endpoint, "http://", 7) == 0 ? s->endpoint + 7
+                                                               : NULL;
+  if (*s->endpoint != '\0' && (host == NULL || *host == '\0' || strpbrk(host, "/@?# ") != NULL))
+    return invalid("endpoint", "https://HOST[:PORT] or http://HOST[:PORT]", err);
+  if (s->region[strspn(s->region, "abcdefghijklmnopqrstuvwxyz0123456789-")] != '\0')
+    return invalid("region", "a name such as sa-east-1", err);
+  const bool is_url = strstr(s->location, "://") != NULL;
+  trim_slashes(s->location);
+  if (is_url && !(is_bucket(s->location) && trilha_archive_s3_location_valid(s->location)))
+    return invalid("location", "a folder, or s3://BUCKET/PREFIX made of letters, digits, '.', '_', '-' and '/'", err);
+  return is_url || *s->location == '\0' || *s->location == '/' ? TRILHA_OK : make_absolute(s->location, err);
+}
+
+trilha_status trilha_archive_set_options(trilha_archive *a, const trilha_archive_options *options, trilha_error *err) {
+  trilha_archive_settings *s = calloc(1, sizeof *s);
+  if (s == NULL) return trilha_error_no_memory(err);
+  trilha_status status = TAKE(location);
+  if (status == TRILHA_OK) status = TAKE(endpoint);
+  if (status == TRILHA_OK) status = TAKE(region);
+  if (status == TRILHA_OK) status = TAKE(ca_file);
+  if (status == TRILHA_OK) status = TAKE(access_key_id);
+  if (status == TRILHA_OK) status = TAKE(secret_access_key);
+  if (status == TRILHA_OK) status = TAKE(session_token);
+  if (status == TRILHA_OK) status = check(s, err);
+  if (status == TRILHA_OK) {
+    pthread_mutex_lock(&a->mutex);
+    trilha_archive_settings *old = a->settings;
+    a->settings = s;
+    s = old;
+    pthread_mutex_unlock(&a->mutex);
+  }
+  trilha_archive_settings_free(s);
+  return status;
+}
+
+/* --- files -------------------------------------------------------------------------------------------------------- */
+
+void trilha_archive_hash(trilha_text bytes, char out[TRILHA_ARCHIVE_HEX_SIZE]) {
+  unsigned char digest[TRILHA_SHA256_SIZE];
+  trilha_sha256(bytes, digest);
+  trilha_hex(digest, sizeof digest, out);
+}
+
+trilha_status trilha_archive_fail(const trilha_archive_object *object, trilha_status status, const char *code,
+                                  const char *what, trilha_error *err) {
+  return trilha_error_set(err, status, code, "archive file %s/%s: %s", object->location, object->file, what);
+}
+
+static trilha_status get_at(trilha_archive *a, const trilha_archive_object *object, const char *sha256,
+                            trilha_buffer *out, trilha_error *err) {
+  char found[TRILHA_ARCHIVE_HEX_SIZE];
+  trilha_buffer_clear(out);
+  if (!trilha_buffer_reserve(out, (size_t)object->size)) return trilha_error_no_memory(err);
+  trilha_status status = is_bucket(object->location) ? trilha_archive_s3_get(a, object, out, err)
+                                                     : trilha_archive_folder_get(object, out, err);
+  if (status != TRILHA_OK) return status;
+  trilha_archive_hash(trilha_buffer_text(out), found);
+  if (strcmp(found, sha256) == 0) return TRILHA_OK;
+  return trilha_archive_fail(object, TRILHA_CORRUPT, "ARCHIVE_DAMAGED",
+                             out->size < (size_t)object->size
+                                 ? "it is shorter than recorded; replace it with a good copy"
+                                 : "it does not have the recorded SHA-256; replace it with a good copy",
+                             err);
+}
+
+trilha_status trilha_archive_get(trilha_archive *a, const trilha_archive_object *object, const char *sha256,
+                                 bool or_configured, trilha_buffer *out, trilha_error *err) {
+  trilha_error first = {0};
+  char configured[TRILHA_ARCHIVE_LOCATION_MAX] = "";
+  if (get_at(a, object, sha256, out, &first) == TRILHA_OK) return TRILHA_OK;
+  pthread_mutex_lock(&a->mutex);
+  if (or_configured && a->settings != NULL) memcpy(configured, a->settings->location, sizeof configured);
+  pthread_mutex_unlock(&a->mutex);
+  trilha_archive_object moved = *object;
+  moved.location = configured;
+  if (*configured != '\0' && strcmp(configured, object->location) != 0 &&
+      get_at(a, &moved, sha256, out, NULL) == TRILHA_OK)
+    return TRILHA_OK;
+  return trilha_error_copy(err, &first);
+}
+
+trilha_status trilha_archive_put(trilha_archive *a, const trilha_archive_object *object, trilha_text bytes,
+                                 trilha_error *err) {
+  return is_bucket(object->location) ? trilha_archive_s3_put(a, object, bytes, err)
+                                     : trilha_archive_folder_put(object, bytes, err);
+}

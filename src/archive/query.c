@@ -1,0 +1,219 @@
+/* archive/query: a filtered page and its total, across archive and database.
+ *
+ * Type and correlation are looked up in the database, which keeps them for archived events. Sequence numbers and times
+ * skip or count whole files and row groups by their statistics. Only other conditions need every row in their range. */
+#include <stdlib.h>
+
+#include "archive/archive_internal.h"
+#include "base/uuid.h"
+
+typedef struct query {
+  trilha_archive_reader *reader;
+  const trilha_event_filter *filter;
+  int64_t first, last; /* the filter's range within the archive */
+  int64_t skip, left;  /* matches still to skip, and to deliver */
+  int64_t total;
+  bool counts, descends;
+} query;
+
+static bool is_done(const query *q) {
+  return q->left <= 0 && !q->counts;
+}
+
+static bool has_key(const trilha_event_filter *f) {
+  return f->tipo.data != NULL || f->has_correlacao_id;
+}
+
+static void pass(query *q, int64_t matches) {
+  q->total += matches;
+  q->skip -= matches < q->skip ? matches : q->skip;
+}
+
+/* --- by type or correlation --------------------------------------------------------------------------------------- */
+
+typedef struct page {
+  int64_t first, last, limit, offset;
+} page;
+
+static trilha_status ask(const query *q, trilha_archive_statement statement, page wanted) {
+  char id[TRILHA_UUID_TEXT_SIZE];
+  trilha_uuid_format(q->filter->correlacao_id, id);
+  const trilha_archive_value p[] = {TRILHA_ARCHIVE_TEXT(q->filter->tipo),       TRILHA_ARCHIVE_STRING(id),
+                                    TRILHA_ARCHIVE_NUMBER(wanted.first),        TRILHA_ARCHIVE_NUMBER(wanted.last),
+                                    TRILHA_ARCHIVE_NUMBER(wanted.limit),        TRILHA_ARCHIVE_NUMBER(wanted.offset),
+                                    TRILHA_ARCHIVE_NUMBER(q->descends ? -1 : 1)};
+  statement.parameters = p;
+  statement.parameter_count = sizeof p / sizeof *p;
+  return trilha_archive_sql(q->reader->archive, &statement, q->reader->deadline, &q->reader->error);
+}
+
+static const char *page_statement(const query *q) {
+  if (q->filter->has_correlacao_id) return "page_of_correlation";
+  return q->descends ? "newest_of_type" : "oldest_of_type";
+}
+
+static trilha_status add_number(void *user, const trilha_archive_value *columns, trilha_error *err) {
+  trilha_buffer_append(user, &columns[0].number, sizeof columns[0].number);
+  return trilha_buffer_check(user, err);
+}
+
+static trilha_status look_up(query *q) {
+  TRILHA_BUFFER_SCOPED numbers = {0};
+  int64_t matches = 0;
+  const page wanted = {q->first, q->last, q->left, q->skip};
+  const trilha_archive_statement list = {page_statement(q), .visit = add_number, .user = &numbers};
+  const trilha_archive_statement count = {q->filter->has_correlacao_id ? "count_of_correlation" : "count_of_type",
+                                          .visit = trilha_archive_keep_number, .user = &matches};
+  trilha_status status = q->left > 0 ? ask(q, list, wanted) : TRILHA_OK;
+  if (numbers.size > 0) q->skip = 0;
+  if (status == TRILHA_OK && (q->counts || q->skip > 0)) status = ask(q, count, wanted);
+  pass(q, matches);
+  for (size_t at = 0; status == TRILHA_OK && at < numbers.size; at += sizeof(int64_t), q->left--) {
+    int64_t sequence = 0;
+    memcpy(&sequence, numbers.data + at, sizeof sequence);
+    status = trilha_archive_deliver_one(q->reader, sequence);
+  }
+  return status;
+}
+
+/* --- by statistics and rows --------------------------------------------------------------------------------------- */
+
+/* A file or a row group. */
+typedef struct range {
+  int64_t first, last, min_timestamp_us, max_timestamp_us, events;
+} range;
+
+/* Counts a range whose events all match and are all outside the page. */
+static trilha_status must_read(query *q, range r, bool *ret_read) {
+  const trilha_event_filter *f = q->filter;
+  const int64_t from = f->has_timestamp_inicio ? f->timestamp_inicio_us : INT64_MIN;
+  const int64_t to = f->has_timestamp_fim ? f->timestamp_fim_us : INT64_MAX;
+  *ret_read = r.last >= q->first && r.first <= q->last && r.max_timestamp_us >= from && r.min_timestamp_us <= to;
+  if (!*ret_read) return TRILHA_OK;
+  if (has_key(f)) {
+    int64_t any = 0;
+    const trilha_archive_statement probe = {page_statement(q), .visit = trilha_archive_keep_number, .user = &any};
+    trilha_status status = ask(q, probe, (page){r.first, r.last, 1, 0});
+    *ret_read = any != 0;
+    return status;
+  }
+  const bool all_match = !trilha_archive_filter_needs_rows(f) && r.first >= q->first && r.last <= q->last &&
+                         r.min_timestamp_us >= from && r.max_timestamp_us <= to;
+  *ret_read = !all_match || (q->left > 0 && q->skip < r.events);
+  if (!*ret_read) pass(q, r.events);
+  return TRILHA_OK;
+}
+
+static size_t nth(const query *q, size_t n, size_t count) {
+  return q->descends ? count - 1 - n : n;
+}
+
+static trilha_status scan_group(query *q, const trilha_parquet_group *g) {
+  trilha_archive_reader *r = q->reader;
+  size_t unused = 0;
+  bool read = false;
+  trilha_status status = must_read(
+      q, (range){g->first_sequence, g->last_sequence, g->min_timestamp_us, g->max_timestamp_us, g->rows}, &read);
+  if (status != TRILHA_OK || !read) return status;
+  status = trilha_archive_seek(r, g->first_sequence, &unused);
+  for (size_t n = 0; status == TRILHA_OK && n < r->group->count && !is_done(q); n++) {
+    const trilha_event_row *row = &r->group->rows[nth(q, n, r->group->count)];
+    if (!trilha_archive_filter_matches(q->filter, row)) continue;
+    if (q->skip == 0 && q->left > 0) {
+      status = trilha_archive_reader_deliver(r, row, &r->error);
+      q->left--;
+    }
+    pass(q, 1);
+  }
+  return status;
+}
+
+static trilha_status scan_part(query *q, const trilha_archive_record *p) {
+  bool read = false;
+  trilha_status status =
+      must_read(q, (range){p->first, p->last, p->min_timestamp_us, p->max_timestamp_us, p->events}, &read);
+  if (status != TRILHA_OK || !read) return status;
+  status = trilha_archive_seek_file(q->reader, p->first);
+  const trilha_archive_block *footer = q->reader->footer;
+  for (size_t n = 0; status == TRILHA_OK && n < footer->count && !is_done(q); n++)
+    status = scan_group(q, &footer->groups[nth(q, n, footer->count)]);
+  return status;
+}
+
+static trilha_status query_archive(query *q) {
+  const trilha_event_filter *f = q->filter;
+  trilha_archive_reader *r = q->reader;
+  if (q->first > q->last || is_done(q)) return TRILHA_OK;
+  if (has_key(f) && !f->has_timestamp_inicio && !f->has_timestamp_fim && !trilha_archive_filter_needs_rows(f))
+    return look_up(q);
+  trilha_archive_records all = {0};
+  trilha_status status = trilha_archive_read_parts(r->archive, q->first, INT64_MAX, r->deadline, &all, &r->error);
+  for (size_t n = 0; status == TRILHA_OK && n < all.count && !is_done(q); n++)
+    status = scan_part(q, &all.parts[nth(q, n, all.count)]);
+  free(all.parts);
+  return status;
+}
+
+/* --- both --------------------------------------------------------------------------------------------------------- */
+
+static trilha_status query_database(query *q) {
+  trilha_archive_reader *r = q->reader;
+  trilha_event_filter later = *q->filter;
+  const bool archive_matters = q->first <= q->last || (later.has_sequence_fim && later.sequence_fim <= r->boundary);
+  if (archive_matters && is_done(q)) return TRILHA_OK;
+  if (r->boundary > 0 && q->first <= r->boundary) {
+    later.has_sequence_inicio = true;
+    later.sequence_inicio = r->boundary + 1;
+  }
+  const int64_t before = r->delivered;
+  const bool counts = q->counts || (archive_matters && q->descends && q->skip > 0);
+  int64_t matches = 0;
+  trilha_status status =
+      r->archive->database->events_query(r->archive->store, &later, q->left, q->skip, r->deadline,
+                                         trilha_archive_reader_deliver, r, counts ? &matches : NULL, &r->error);
+  q->left -= r->delivered - before;
+  pass(q, matches);
+  return status;
+}
+
+static trilha_status query_both(trilha_archive_reader *r, const trilha_event_filter *f, int64_t limit, int64_t offset,
+                                int64_t *ret_total) {
+  query q = {.reader = r,
+             .filter = f,
+             .first = f->has_sequence_inicio && f->sequence_inicio > 1 ? f->sequence_inicio : 1,
+             .last = f->has_sequence_fim && f->sequence_fim < r->boundary ? f->sequence_fim : r->boundary,
+             .skip = offset,
+             .left = limit,
+             .counts = ret_total != NULL,
+             .descends = trilha_archive_filter_descends(f)};
+  trilha_status status = q.descends ? query_database(&q) : query_archive(&q);
+  if (status == TRILHA_OK) status = q.descends ? query_archive(&q) : query_database(&q);
+  if (status == TRILHA_OK && ret_total != NULL) *ret_total = q.total;
+  return status;
+}
+
+/* The rest of a page that a moving boundary interrupted. */
+static trilha_status resume(trilha_archive_reader *r, const trilha_event_filter *f, int64_t limit, int64_t *ret_total) {
+  trilha_event_filter rest = *f;
+  if (trilha_archive_filter_descends(f)) {
+    rest.has_sequence_fim = true;
+    rest.sequence_fim = r->last_delivered - 1;
+  } else {
+    rest.has_sequence_inicio = true;
+    rest.sequence_inicio = r->last_delivered + 1;
+  }
+  trilha_status status = query_both(r, &rest, limit - r->delivered, 0, NULL);
+  return status == TRILHA_OK && ret_total != NULL ? query_both(r, f, 0, 0, ret_total) : status;
+}
+
+trilha_status trilha_archive_events_query(trilha_store *store, const trilha_event_filter *filter, int64_t limit,
+                                          int64_t offset, trilha_deadline deadline, trilha_event_visit visit,
+                                          void *user, int64_t *ret_total, trilha_error *err) {
+  trilha_archive_reader r = {.archive = trilha_archive_of(store), .deadline = deadline, .visit = visit, .user = user};
+  trilha_status status = TRILHA_OK;
+  do {
+    trilha_archive_reader_begin(&r);
+    status = r.delivered == 0 ? query_both(&r, filter, limit, offset, ret_total) : resume(&r, filter, limit, ret_total);
+  } while (trilha_archive_reader_must_repeat(&r, status, err));
+  return status;
+}

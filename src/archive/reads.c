@@ -1,0 +1,318 @@
+/* archive/reads: the store's operations, across archive and database.
+ *
+ * Events up to the boundary come from files, later ones from the database. The archiver may move the boundary during a
+ * read. Each snapshot reports the boundary that it sees, so such a read is noticed before a row could be skipped, and
+ * continues behind the last row that it delivered. Without an archive this costs no round trip. */
+#include <stdlib.h>
+
+#include "archive/archive_internal.h"
+#include "base/uuid.h"
+#include "json/json.h"
+
+enum { HITS_MAX = 1000 };
+
+trilha_archive *trilha_archive_of(const trilha_store *store) {
+  union {
+    const trilha_store_operations *op;
+    trilha_archive *archive;
+  } first_member = {store->op};
+  return first_member.archive;
+}
+
+/* --- events of some types ----------------------------------------------------------------------------------------- */
+
+typedef struct hit {
+  int64_t sequence, attempts;
+  bool closed;
+} hit;
+
+typedef struct hits {
+  hit items[HITS_MAX];
+  int64_t count;
+} hits;
+
+static trilha_status add_hit(void *user, const trilha_archive_value *columns, trilha_error *err) {
+  hits *all = user;
+  (void)err;
+  all->items[all->count++] = (hit){columns[0].number, columns[2].number, columns[1].number != 0};
+  return TRILHA_OK;
+}
+
+static void add_position(trilha_buffer *positions, trilha_text type, int64_t after) {
+  trilha_buffer_add_char(positions, positions->size == 0 ? '{' : ',');
+  trilha_json_write_string(positions, type);
+  trilha_buffer_add_char(positions, ':');
+  trilha_buffer_add_i64(positions, after);
+}
+
+/* The database knows the type of every archived event, so only files that have a wanted one are read. */
+static trilha_status find_next(trilha_archive_reader *r, trilha_buffer *positions, trilha_text colonia, int64_t limit,
+                               hits *out) {
+  trilha_buffer_add_char(positions, '}');
+  trilha_status status = trilha_buffer_check(positions, &r->error);
+  const trilha_archive_value p[] = {
+      TRILHA_ARCHIVE_TEXT(trilha_buffer_text(positions)), TRILHA_ARCHIVE_NUMBER(r->boundary),
+      TRILHA_ARCHIVE_NUMBER(limit < HITS_MAX ? limit : HITS_MAX), TRILHA_ARCHIVE_TEXT(colonia)};
+  const trilha_archive_statement next = {"next_of_types", TRILHA_ARCHIVE_PARAMETERS(p), .visit = add_hit, .user = out};
+  out->count = 0;
+  return status == TRILHA_OK ? trilha_archive_sql(r->archive, &next, r->deadline, &r->error) : status;
+}
+
+/* --- replays ------------------------------------------------------------------------------------------------------ */
+
+/* Both move *after, to the boundary unless `limit` rows were delivered first. */
+static trilha_status replay_types(trilha_archive_reader *r, const trilha_text *types, size_t type_count, int64_t limit,
+                                  int64_t *after) {
+  TRILHA_BUFFER_SCOPED positions = {0};
+  hits found;
+  for (size_t i = 0; i < type_count; i++) add_position(&positions, types[i], *after);
+  trilha_status status = find_next(r, &positions, (trilha_text){0}, limit - r->delivered, &found);
+  for (int64_t i = 0; status == TRILHA_OK && i < found.count; i++)
+    status = trilha_archive_deliver_one(r, found.items[i].sequence);
+  *after = found.count == HITS_MAX || r->delivered == limit ? r->last_delivered : r->boundary;
+  return status;
+}
+
+static trilha_status replay_group(trilha_archive_reader *r, int64_t limit, int64_t *after) {
+  size_t i = 0;
+  trilha_status status = trilha_archive_seek(r, *after + 1, &i);
+  for (; status == TRILHA_OK && i < r->group->count && r->delivered < limit; i++)
+    status = trilha_archive_reader_deliver(r, &r->group->rows[i], &r->error);
+  if (status == TRILHA_OK && i == r->group->count) trilha_archive_forget_group(r);
+  *after = r->last_delivered;
+  return status;
+}
+
+static trilha_status events_after(trilha_store *store, int64_t after, const trilha_text *types, size_t type_count,
+                                  int64_t limit, trilha_deadline deadline, trilha_event_visit visit, void *user,
+                                  int64_t *ret_scanned_to, trilha_error *err) {
+  trilha_archive *a = trilha_archive_of(store);
+  trilha_archive_reader r = {.archive = a, .deadline = deadline, .visit = visit, .user = user, .last_delivered = after};
+  trilha_status status = TRILHA_OK;
+  do {
+    trilha_archive_reader_begin(&r);
+    int64_t at = r.last_delivered;
+    for (status = TRILHA_OK; status == TRILHA_OK && at < r.boundary && r.delivered < limit;)
+      status = type_count > 0 ? replay_types(&r, types, type_count, limit, &at) : replay_group(&r, limit, &at);
+    *ret_scanned_to = at;
+    if (status == TRILHA_OK && r.delivered < limit)
+      status = a->database->events_after(store, at, types, type_count, limit - r.delivered, deadline,
+                                         trilha_archive_reader_deliver, &r, ret_scanned_to, &r.error);
+  } while (trilha_archive_reader_must_repeat(&r, status, err));
+  return status;
+}
+
+/* Reading ahead hides a server's latency; its caller goes on with events_after when this fails. */
+static trilha_status events_ask(trilha_store *store, int64_t after, const trilha_text *types, size_t type_count,
+                                int64_t limit, trilha_deadline deadline, trilha_event_answer *ret_answer,
+                                trilha_error *err) {
+  trilha_archive *a = trilha_archive_of(store);
+  trilha_archive_reader r = {.archive = a};
+  trilha_archive_reader_begin(&r);
+  if (after >= r.boundary) {
+    trilha_status status = a->database->events_ask(store, after, types, type_count, limit, deadline, ret_answer, err);
+    if (status != TRILHA_OK || !trilha_archive_reader_must_repeat(&r, status, err)) return status;
+    a->database->answer_done(ret_answer);
+  }
+  return TRILHA_UNSUPPORTED;
+}
+
+/* --- durable consumers -------------------------------------------------------------------------------------------- */
+
+typedef struct due_read {
+  trilha_archive_reader reader;
+  trilha_due_visit visit;
+  void *user;
+  trilha_due_row row; /* the dead letter of the event that is delivered next */
+} due_read;
+
+static trilha_status add_letter(void *user, const trilha_event_row *event, trilha_error *err) {
+  due_read *d = user;
+  d->row.event = event;
+  return d->visit(d->user, &d->row, err);
+}
+
+static trilha_status deliver_due(void *user, const trilha_due_row *row, trilha_error *err) {
+  due_read *d = user;
+  d->row = *row;
+  return trilha_archive_reader_deliver(&d->reader, row->event, err);
+}
+
+/* Delivers nothing when the cursors have passed all archived events of their types. */
+static trilha_status due_in_archive(due_read *d, trilha_text colonia, const trilha_cursor *cursors, size_t count,
+                                    trilha_log_mark *mark, int64_t limit) {
+  trilha_archive_reader *r = &d->reader;
+  TRILHA_BUFFER_SCOPED positions = {0};
+  for (size_t i = 0; i < count; i++)
+    if (cursors[i].last_sequence < r->boundary) add_position(&positions, cursors[i].tipo, cursors[i].last_sequence);
+  if (positions.size == 0) return trilha_buffer_check(&positions, &r->error);
+  hits found;
+  trilha_status status = find_next(r, &positions, colonia, limit, &found);
+  if (status == TRILHA_OK && found.count > 0)
+    status = r->archive->database_delivery->log_verify(r->archive->store, mark, r->deadline, &r->error);
+  for (int64_t i = 0; status == TRILHA_OK && i < found.count; i++) {
+    d->row = (trilha_due_row){.closed = found.items[i].closed, .attempts = found.items[i].attempts};
+    status = trilha_archive_deliver_one(r, found.items[i].sequence);
+  }
+  return status;
+}
+
+static trilha_status due_in_database(due_read *d, trilha_text colonia, const trilha_cursor *cursors, size_t count,
+                                     trilha_log_mark *mark, int64_t limit, int64_t *ret_scanned_to) {
+  trilha_archive_reader *r = &d->reader;
+  trilha_cursor *raised = r->boundary == 0 ? NULL : calloc(count + 1, sizeof *raised);
+  if (r->boundary != 0 && raised == NULL) return trilha_error_no_memory(&r->error);
+  for (size_t i = 0; raised != NULL && i < count; i++) {
+    raised[i] = cursors[i];
+    if (raised[i].last_sequence < r->boundary) raised[i].last_sequence = r->boundary;
+  }
+  trilha_status status =
+      r->archive->database_delivery->events_due(r->archive->store, colonia, raised == NULL ? cursors : raised, count,
+                                                mark, limit, r->deadline, deliver_due, d, ret_scanned_to, &r->error);
+  free(raised);
+  return status;
+}
+
+/* A page may be short, so one that was interrupted is not continued. */
+static trilha_status events_due(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors, size_t count,
+                                trilha_log_mark *mark, int64_t limit, trilha_deadline deadline, trilha_due_visit visit,
+                                void *user, int64_t *ret_scanned_to, trilha_error *err) {
+  due_read d = {.reader = {.archive = trilha_archive_of(store), .deadline = deadline, .visit = add_letter, .user = &d},
+                .visit = visit,
+                .user = user};
+  trilha_status status = TRILHA_OK;
+  do {
+    for (size_t i = 0; i < count; i++) ret_scanned_to[i] = cursors[i].last_sequence;
+    if (d.reader.delivered > 0) return TRILHA_OK;
+    trilha_archive_reader_begin(&d.reader);
+    status = due_in_archive(&d, colonia, cursors, count, mark, limit);
+    if (status == TRILHA_OK && d.reader.delivered == 0)
+      status = due_in_database(&d, colonia, cursors, count, mark, limit, ret_scanned_to);
+  } while (trilha_archive_reader_must_repeat(&d.reader, status, err));
+  return status;
+}
+
+/* --- by id -------------------------------------------------------------------------------------------------------- */
+
+static trilha_status archived_by_id(trilha_archive_reader *r, const unsigned char event_id[16]) {
+  char id[TRILHA_UUID_TEXT_SIZE];
+  int64_t sequence = 0;
+  trilha_uuid_format(event_id, id);
+  const trilha_archive_value p[] = {TRILHA_ARCHIVE_STRING(id)};
+  const trilha_archive_statement locate = {"locate", TRILHA_ARCHIVE_PARAMETERS(p), .visit = trilha_archive_keep_number,
+                                           .user = &sequence};
+  trilha_status status = trilha_archive_sql(r->archive, &locate, r->deadline, &r->error);
+  if (status != TRILHA_OK) return status;
+  if (sequence != 0) return trilha_archive_deliver_one(r, sequence);
+  /* A restore may have put it back since the database was asked. */
+  return r->archive->database->event_by_id(r->archive->store, event_id, r->deadline, trilha_archive_reader_deliver, r,
+                                           &r->error);
+}
+
+static trilha_status event_by_id(trilha_store *store, const unsigned char event_id[16], trilha_deadline deadline,
+                                 trilha_event_visit visit, void *user, trilha_error *err) {
+  trilha_archive_reader r = {.archive = trilha_archive_of(store), .deadline = deadline, .visit = visit, .user = user};
+  trilha_status status = TRILHA_OK;
+  do {
+    if (r.delivered > 0) return TRILHA_OK;
+    trilha_archive_reader_begin(&r);
+    status = r.archive->database->event_by_id(store, event_id, deadline, trilha_archive_reader_deliver, &r, &r.error);
+    if (status == TRILHA_NOT_FOUND && r.delivered == 0 && r.boundary > 0) status = archived_by_id(&r, event_id);
+  } while (trilha_archive_reader_must_repeat(&r, status, err));
+  return status;
+}
+
+/* --- publishing an archived id again ------------------------------------------------------------------------------ */
+
+typedef struct duplicate {
+  trilha_arena *arena;
+  trilha_append_result *result;
+} duplicate;
+
+static trilha_status keep_duplicate(void *user, const trilha_event_row *row, trilha_error *err) {
+  const duplicate *d = user;
+  *d->result = (trilha_append_result){.row = *row};
+  for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++) {
+    const trilha_parquet_column *column = &trilha_parquet_columns[i];
+    trilha_text value = trilha_parquet_value(column, row);
+    if (column->kind != TRILHA_PARQUET_STRING || value.data == NULL) continue;
+    value.data = trilha_arena_copy(d->arena, value);
+    if (value.data == NULL) return trilha_error_no_memory(err);
+    memcpy((char *)&d->result->row + column->value_at, &value, sizeof value);
+  }
+  return TRILHA_OK;
+}
+
+/* The database skipped these ids, and their rows were archived before it could read them. */
+static trilha_status complete(trilha_store *store, const trilha_event_row *rows, size_t count, trilha_deadline deadline,
+                              trilha_arena *arena, trilha_append_result *results, trilha_error *err) {
+  for (size_t i = 0; i < count; i++) {
+    if (results[i].row.sequence_number != 0) continue;
+    duplicate d = {arena, &results[i]};
+    trilha_error cause = {0};
+    trilha_status status = event_by_id(store, rows[i].event_id, deadline, keep_duplicate, &d, &cause);
+    if (status == TRILHA_NOT_FOUND)
+      return trilha_error_set(err, TRILHA_CORRUPT, "STORE_CORRUPT",
+                              "the log neither stored nor holds an event it was given");
+    if (status != TRILHA_OK && count == 1) return trilha_error_copy(err, &cause);
+    if (status != TRILHA_OK)
+      return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
+                              "repeat with the same event_id: a duplicate in this batch could not be read: %s",
+                              cause.text);
+  }
+  return TRILHA_OK;
+}
+
+/* A trigger refuses an archived id. The caller halves a refused batch, so the row arrives here alone. */
+static trilha_status append(trilha_store *store, const trilha_event_row *rows, size_t count, trilha_deadline deadline,
+                            trilha_arena *arena, trilha_append_result *results, int64_t *ret_registry_revision,
+                            trilha_error *err) {
+  const trilha_store_operations *database = trilha_archive_of(store)->database;
+  trilha_status status = database->append(store, rows, count, deadline, arena, results, ret_registry_revision, err);
+  if (status == TRILHA_OK) return complete(store, rows, count, deadline, arena, results, err);
+  if (status != TRILHA_INVALID || count > 1) return status;
+  duplicate d = {arena, results};
+  trilha_error cause = {0};
+  trilha_status found = event_by_id(store, rows->event_id, deadline, keep_duplicate, &d, &cause);
+  if (found == TRILHA_NOT_FOUND) return status;
+  trilha_error_clear(err);
+  if (found != TRILHA_OK) return trilha_error_copy(err, &cause);
+  return database->registry_revision(store, deadline, ret_registry_revision, err);
+}
+
+/* --- attaching ---------------------------------------------------------------------------------------------------- */
+
+static void close_store(trilha_store *store) {
+  trilha_archive *a = trilha_archive_of(store);
+  a->database->close(store);
+  trilha_archive_cache_done(a);
+  trilha_archive_s3_done(a);
+  trilha_archive_settings_free(a->settings);
+  pthread_mutex_destroy(&a->watch.mutex);
+  pthread_mutex_destroy(&a->mutex);
+  free(a);
+}
+
+trilha_status trilha_archive_attach(trilha_store *store, const trilha_archive_operations *port, trilha_error *err) {
+  trilha_archive *a = malloc(sizeof *a);
+  if (a == NULL) return trilha_error_no_memory(err);
+  *a = (trilha_archive){.op = *store->op,
+                        .delivery = *store->delivery,
+                        .database = store->op,
+                        .database_delivery = store->delivery,
+                        .store = store,
+                        .port = port};
+  pthread_mutex_init(&a->watch.mutex, NULL);
+  pthread_mutex_init(&a->mutex, NULL);
+  a->op.close = close_store;
+  a->op.append = append;
+  a->op.event_by_id = event_by_id;
+  a->op.events_query = trilha_archive_events_query;
+  a->op.events_after = events_after;
+  if (a->op.events_ask != NULL) a->op.events_ask = events_ask;
+  a->delivery.events_due = events_due;
+  port->watch(store, &a->watch);
+  store->op = &a->op;
+  store->delivery = &a->delivery;
+  return TRILHA_OK;
+}

@@ -1,0 +1,271 @@
+/* cli/archive/archive: `trilha archive run`, `list`, `verify` and `restore`. */
+#include "view/archive.h"
+
+#include <stdio.h>
+
+#include "cli/archive/settings.h"
+#include "cli/core/record.h"
+
+/* clang-format off */
+#define SAY_PART          "%s  events %lld to %lld (%lld)", "%s  eventos %lld a %lld (%lld)"
+#define SAY_NOTHING       "nothing to archive: no event but the newest was stored before %s\n", \
+                          "nada a arquivar: nenhum evento além do mais novo foi gravado antes de %s\n"
+#define SAY_WOULD_ARCHIVE "events to archive: %lld. Stop programs of version 0.1.0, then add --yes to move them.\n", \
+                          "eventos a arquivar: %lld. Pare os programas da versão 0.1.0 e acrescente --yes para movê-los.\n"
+#define SAY_ARCHIVED      "events archived: %lld, in %s\n", "eventos arquivados: %lld, em %s\n"
+#define SAY_WOULD_RESTORE "events to restore: %lld. Add --yes to move them back.\n", "eventos a restaurar: %lld. Acrescente --yes para trazê-los de volta.\n"
+#define SAY_RESTORED      "events restored: %lld; their files were not deleted\n", "eventos restaurados: %lld; seus arquivos não foram apagados\n"
+#define SAY_VERIFIED      "files verified: %lld, with %lld events\n", "arquivos verificados: %lld, com %lld eventos\n"
+#define SAY_FAILED        "%lld of %lld files failed verification", "%lld de %lld arquivos falharam na verificação"
+#define SAY_NO_PARTS      "no such part is archived\n", "não há tal parte arquivada\n"
+#define SAY_EMPTY         "nothing is archived", "nada está arquivado"
+#define SAY_WHICH_MONTHS  "give either --month or --all", "indique --month ou --all"
+/* clang-format on */
+
+typedef struct command {
+  trilha_cli *cli;
+  trilha *handle;
+  trilha_config *config;
+  int64_t parts, events, bytes, problems;
+} command;
+
+static int open_command(command *c, const trilha_cli_args *args, bool as_owner) {
+  trilha_error error = {0};
+  if (trilha_cli_archive_load(c->cli, &c->config, &error) != TRILHA_OK) return trilha_cli_fail(c->cli, &error);
+  const trilha_config_node *section = c->config == NULL ? NULL : trilha_config_section(c->config, "archive");
+  const char *owner = as_owner && !trilha_cli_has(args, "store") ? trilha_node_text(section, "store") : NULL;
+  if (owner != NULL) c->cli->store_url = owner;
+  int code = trilha_cli_open(c->cli, &c->handle);
+  if (owner != NULL) c->cli->store_url = NULL; /* it is freed with the configuration */
+  if (code != TRILHA_EXIT_OK) return code;
+  trilha_cli_interrupt_install();
+  const char *location = trilha_cli_has(args, "to") ? trilha_cli_value(args, "to") : trilha_cli_value(args, "from");
+  trilha_status status = trilha_cli_archive_apply(c->handle, c->config, location, &error);
+  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(c->cli, &error);
+}
+
+static int close_command(command *c, int code) {
+  trilha_close(c->handle);
+  trilha_config_free(c->config);
+  return code;
+}
+
+static bool interrupted(void *user) {
+  (void)user;
+  return *trilha_cli_interrupted();
+}
+
+static trilha_status show_part(void *user, const trilha_archive_part *part) {
+  command *c = user;
+  trilha_cli *cli = c->cli;
+  c->parts++;
+  c->events += part->events;
+  c->bytes += part->bytes;
+  c->problems += part->problem != NULL;
+  if (cli->json) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_archive_part, part);
+  } else {
+    trilha_cli_tell(cli, SAY_PART, part->month, (long long)part->first_sequence, (long long)part->last_sequence,
+                    (long long)part->events);
+    if (*part->file != '\0') trilha_cli_puts(&cli->out, "  ");
+    if (part->problem != NULL)
+      trilha_cli_put_error(cli, &cli->out, part->problem);
+    else
+      trilha_cli_put_safe(&cli->out, trilha_text_of(part->file));
+    trilha_cli_puts(&cli->out, "\n");
+  }
+  trilha_cli_flush(&cli->out);
+  return TRILHA_OK;
+}
+
+static trilha_archive_job job_of(command *c, const trilha_cli_args *args, char before[TRILHA_TIMESTAMP_SIZE]) {
+  trilha_archive_job job = trilha_cli_archive_job(c->config, before);
+  if (trilha_cli_has(args, "before")) job.before = trilha_cli_value(args, "before");
+  job.month = trilha_cli_value(args, "month");
+  job.quick = trilha_cli_has(args, "quick");
+  job.dry_run = c->cli->dry_run || !trilha_cli_has(args, "yes");
+  job.visit = show_part;
+  job.should_stop = interrupted;
+  job.user = c;
+  return job;
+}
+
+static int run_run(trilha_cli *cli, const trilha_cli_args *args) {
+  command c = {.cli = cli};
+  trilha_error error = {0};
+  char before[TRILHA_TIMESTAMP_SIZE], size[TRILHA_CLI_BYTES_SIZE];
+  int code = open_command(&c, args, true);
+  if (code != TRILHA_EXIT_OK) return close_command(&c, code);
+  const trilha_archive_job job = job_of(&c, args, before);
+  if (trilha_archive_run(c.handle, &job, &error) != TRILHA_OK) return close_command(&c, trilha_cli_fail(cli, &error));
+  if (cli->json) return close_command(&c, code);
+  if (c.parts == 0)
+    trilha_cli_tell(cli, SAY_NOTHING, job.before);
+  else if (job.dry_run)
+    trilha_cli_tell(cli, SAY_WOULD_ARCHIVE, (long long)c.events);
+  else
+    trilha_cli_tell(cli, SAY_ARCHIVED, (long long)c.events, trilha_cli_format_bytes(c.bytes, size));
+  return close_command(&c, code);
+}
+
+static int run_restore(trilha_cli *cli, const trilha_cli_args *args) {
+  command c = {.cli = cli};
+  trilha_error error = {0};
+  char before[TRILHA_TIMESTAMP_SIZE];
+  if (trilha_cli_has(args, "month") == trilha_cli_has(args, "all")) return trilha_cli_usage(cli, SAY_WHICH_MONTHS);
+  int code = open_command(&c, args, true);
+  if (code != TRILHA_EXIT_OK) return close_command(&c, code);
+  const trilha_archive_job job = job_of(&c, args, before);
+  if (trilha_archive_restore(c.handle, &job, &error) != TRILHA_OK)
+    return close_command(&c, trilha_cli_fail(cli, &error));
+  if (cli->json) return close_command(&c, code);
+  if (c.parts == 0)
+    trilha_cli_tell(cli, SAY_NO_PARTS);
+  else if (job.dry_run)
+    trilha_cli_tell(cli, SAY_WOULD_RESTORE, (long long)c.events);
+  else
+    trilha_cli_tell(cli, SAY_RESTORED, (long long)c.events);
+  return close_command(&c, code);
+}
+
+static int run_verify(trilha_cli *cli, const trilha_cli_args *args) {
+  command c = {.cli = cli};
+  trilha_error error = {0};
+  char before[TRILHA_TIMESTAMP_SIZE];
+  int code = open_command(&c, args, false);
+  if (code != TRILHA_EXIT_OK) return close_command(&c, code);
+  const trilha_archive_job job = job_of(&c, args, before);
+  trilha_status status = trilha_archive_verify(c.handle, &job, &error);
+  if (status != TRILHA_OK && (c.problems == 0 || status == TRILHA_CANCELLED))
+    return close_command(&c, trilha_cli_fail(cli, &error));
+  if (c.problems > 0) {
+    trilha_cli_say(cli, SAY_FAILED, (long long)c.problems, (long long)c.parts);
+    return close_command(&c, trilha_cli_exit_of(&error));
+  }
+  if (!cli->json) trilha_cli_tell(cli, SAY_VERIFIED, (long long)c.parts, (long long)c.events);
+  return close_command(&c, code);
+}
+
+static trilha_status list_part(void *user, const trilha_archive_part *part) {
+  trilha_cli_rows *rows = user;
+  char size[TRILHA_CLI_BYTES_SIZE];
+  TRILHA_BUFFER_SCOPED path = {0};
+  rows->count++;
+  if (rows->cli->json) {
+    TRILHA_CLI_PUT_RECORD(rows->cli, trilha_view_archive_part, part);
+    return TRILHA_OK;
+  }
+  if (*part->file != '\0') trilha_buffer_add_format(&path, "%s/%s", part->location, part->file);
+  trilha_cli_table_add(&rows->table, trilha_text_of(part->month));
+  trilha_cli_table_add(&rows->table, trilha_text_of(part->state));
+  trilha_cli_table_add_number(&rows->table, part->first_sequence);
+  trilha_cli_table_add_number(&rows->table, part->last_sequence);
+  trilha_cli_table_add_number(&rows->table, part->events);
+  trilha_cli_table_add(&rows->table, trilha_text_of(trilha_cli_format_bytes(part->bytes, size)));
+  trilha_cli_table_add(&rows->table, (trilha_text){path.data, path.size});
+  return path.failed;
+}
+
+static int run_list(trilha_cli *cli, const trilha_cli_args *args) {
+  static const char *const headings[] = {"month", "state", "first", "last", "events", "size", "file"};
+  trilha *handle = NULL;
+  trilha_error error = {0};
+  trilha_cli_rows rows;
+  (void)args;
+  int code = trilha_cli_open(cli, &handle);
+  if (code != TRILHA_EXIT_OK) return code;
+  trilha_cli_rows_begin(&rows, cli, headings, sizeof headings / sizeof *headings);
+  for (size_t number = 2; number <= 5; number++) rows.table.right[number] = true;
+  trilha_status status = trilha_archive_list(handle, list_part, &rows, &error);
+  trilha_cli_rows_end(&rows, status, (trilha_cli_words){SAY_EMPTY});
+  trilha_close(handle);
+  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
+}
+
+/* clang-format off */
+#define YES  {"yes", 'y', TRILHA_CLI_FLAG, false, 0, NULL, {"do it; without this option only show what would be moved", "executar; sem esta opção, só mostrar o que seria movido"}}
+#define FROM {"from", 0, TRILHA_CLI_FOLDER, false, 0, "LOCATION", \
+              {"where to look for a file that cannot be read from its recorded location; default: archive.to", \
+               "onde procurar um arquivo que não pode ser lido do local registrado; padrão: archive.to"}}
+
+static const trilha_cli_option run_options[] = {
+    {"to", 0, TRILHA_CLI_FOLDER, false, 0, "LOCATION",
+     {"a folder or s3://BUCKET/PREFIX; default: archive.to in trilha.yaml", "uma pasta ou s3://BUCKET/PREFIXO; padrão: archive.to no trilha.yaml"}},
+    {"before", 0, TRILHA_CLI_TEXT, false, 0, "TIME",
+     {"only events stored before this; default: the start of this month (UTC), less archive.keep_months",
+      "só eventos gravados antes disto; padrão: o início deste mês (UTC), menos archive.keep_months"}},
+    YES,
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_archive_run =
+  {.noun = "archive",
+   .name = "run",
+   .summary = {"move closed months to Parquet files in a folder or bucket", "mover meses fechados para arquivos Parquet em pasta ou bucket"},
+   .explains = {"Rows leave the database only after their file was read back and compared. Replays, consumers and queries still find every event. "
+                "It is safe to interrupt and to repeat. On PostgreSQL it needs the owner of the log. A bucket's endpoint and credentials come from "
+                "archive.s3 in trilha.yaml.",
+                "As linhas só saem do banco depois que seu arquivo foi relido e comparado. Replays, consumidores e consultas continuam achando todo "
+                "evento. Pode ser interrompido e repetido. No PostgreSQL exige o dono do registro. Endpoint e credenciais de um bucket vêm de "
+                "archive.s3 no trilha.yaml."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = run_options,
+   .examples = {{"trilha archive run --to archive", {"show what would be moved", "mostrar o que seria movido"}},
+                {"trilha archive run --to archive --before 2026-01-01 --yes", {"move everything stored before 2026", "mover tudo o que foi gravado antes de 2026"}}},
+   .run = run_run};
+
+static const trilha_cli_option no_options[] = {TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_archive_list =
+  {.noun = "archive",
+   .name = "list",
+   .summary = {"list the archive's files", "listar os arquivos do arquivamento"},
+   .explains = {"Shows the catalogue in the database and reads no file. A part is planned, then verified (its rows are being removed), then archived.",
+                "Mostra o catálogo do banco e não lê arquivo algum. Uma parte é planned, depois verified (suas linhas estão sendo removidas), depois archived."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = no_options,
+   .examples = {{"trilha archive list --json", {"with ranges and checksums", "com intervalos e somas de verificação"}}},
+   .run = run_list};
+
+static const trilha_cli_option verify_options[] = {
+    {"month", 0, TRILHA_CLI_TEXT, false, 0, "YYYY-MM", {"only this month", "só este mês"}},
+    {"quick", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"read only each file's footer", "ler só o rodapé de cada arquivo"}},
+    FROM,
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_archive_verify =
+  {.noun = "archive",
+   .name = "verify",
+   .summary = {"read every archive file and check it", "ler e conferir cada arquivo do arquivamento"},
+   .explains = {"Compares each file and its manifest with the SHA-256, counts and ranges in the catalogue, and decodes every event. It goes on after a "
+                "problem, names each bad file, and then fails.",
+                "Compara cada arquivo e seu manifesto com o SHA-256, as contagens e os intervalos do catálogo, e decodifica cada evento. Continua após um "
+                "problema, indica cada arquivo ruim e então falha."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = verify_options,
+   .examples = {{"trilha archive verify", {"all files", "todos os arquivos"}}},
+   .run = run_verify};
+
+static const trilha_cli_option restore_options[] = {
+    {"month", 0, TRILHA_CLI_TEXT, false, 0, "YYYY-MM", {"this month and all later ones", "este mês e todos os seguintes"}},
+    {"all", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"the whole archive", "todo o arquivamento"}},
+    FROM,
+    YES,
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_archive_restore =
+  {.noun = "archive",
+   .name = "restore",
+   .summary = {"move archived events back into the database", "trazer eventos arquivados de volta ao banco"},
+   .explains = {"Only plain SQL needs this: Trilha itself reads the archive. Events keep their sequence numbers. No file is deleted, because older backups "
+                "refer to them. Raise archive.keep_months first, or 'trilha serve' archives the events again.",
+                "Só o SQL direto precisa disto: o Trilha lê o arquivamento por si. Os eventos mantêm seus números de sequência. Nenhum arquivo é apagado, "
+                "pois backups antigos se referem a eles. Aumente antes archive.keep_months, ou 'trilha serve' arquiva os eventos de novo."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = restore_options,
+   .examples = {{"trilha archive restore --month 2026-06 --yes", {"June 2026 and later", "junho de 2026 em diante"}}},
+   .run = run_restore};
+/* clang-format on */

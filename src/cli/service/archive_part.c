@@ -1,0 +1,47 @@
+/* cli/service/archive_part: archives closed months at the configured interval. */
+#include "base/diagnostics.h"
+#include "cli/archive/settings.h"
+#include "cli/service/part.h"
+
+static trilha_status plan_archive(trilha_plan *plan, const trilha_config *config, trilha_error *error) {
+  const trilha_config_node *archive = trilha_config_section(config, "archive");
+  const trilha_part_spec spec = {
+      .name = "log", .settings = archive, .interval_ms = trilha_node_number(archive, "interval_s") * 1000};
+  if (trilha_node_text(archive, "to") == NULL || spec.interval_ms == 0) return TRILHA_OK;
+  return trilha_plan_add(plan, &spec, error);
+}
+
+static bool should_stop(void *user) {
+  return trilha_part_stopping(user);
+}
+
+static trilha_status log_part(void *user, const trilha_archive_part *archived) {
+  const trilha_part *part = user;
+  trilha_fields fields = {0};
+  trilha_fields_string(&fields, "location", archived->location);
+  trilha_fields_string(&fields, "file", archived->file);
+  trilha_fields_i64(&fields, "events", archived->events);
+  trilha_emit(&part->diagnostics, TRILHA_INFO, "serve.archived", "events were moved to the archive", &fields);
+  return TRILHA_OK;
+}
+
+static trilha_status run_archive(trilha_part *part, trilha_error *error) {
+  const char *owner = trilha_node_text(part->spec.settings, "store");
+  const trilha_options options = {
+      .store_url = owner != NULL ? owner : trilha_config_text(part->config, TRILHA_SETTING_STORE).data,
+      .user = part->user,
+      .diagnostics = part->diagnostics};
+  char before[TRILHA_TIMESTAMP_SIZE];
+  trilha_archive_job job = trilha_cli_archive_job(part->config, before);
+  job.visit = log_part;
+  job.should_stop = should_stop;
+  job.user = part;
+  trilha *handle = NULL;
+  trilha_status status = trilha_open(&options, &handle, error);
+  if (status == TRILHA_OK) status = trilha_cli_archive_apply(handle, part->config, NULL, error);
+  if (status == TRILHA_OK) status = trilha_archive_run(handle, &job, error);
+  trilha_close(handle);
+  return status == TRILHA_CANCELLED ? TRILHA_OK : status;
+}
+
+const trilha_part_kind trilha_part_kind_archive = {.name = "archive", .plan = plan_archive, .run = run_archive};

@@ -1,0 +1,85 @@
+/* lib/archive: the calls of trilha/archive.h. */
+#include "archive/archive.h"
+
+#include "base/error.h"
+#include "base/sized.h"
+#include "lib/handle.h"
+
+enum { STATEMENT_MS = 60000 };
+
+static trilha_status check(const trilha *handle, bool given, const char *name, trilha_error *error) {
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK || given) return status;
+  return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "%s is NULL", name);
+}
+
+static trilha_status read_job(const trilha *handle, const trilha_archive_job *given, trilha_archive_job *job,
+                              trilha_error *error) {
+  trilha_status status = trilha_handle_check(handle, error);
+  return status == TRILHA_OK ? trilha_sized_read(job, sizeof *job, given, "trilha_archive_job", error) : status;
+}
+
+static const char *user_of(const trilha *handle) {
+  return handle->user == NULL ? "unknown" : handle->user;
+}
+
+trilha_status trilha_archive_configure(trilha *handle, const trilha_archive_options *options, trilha_error *error) {
+  trilha_archive_options own;
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, options, "trilha_archive_options", error);
+  return status == TRILHA_OK ? trilha_archive_set_options(trilha_archive_of(handle->store), &own, error) : status;
+}
+
+trilha_status trilha_archive_list(trilha *handle, trilha_archive_visit visit, void *user, trilha_error *error) {
+  const trilha_archive_job job = {.visit = visit, .user = user};
+  trilha_status status = check(handle, visit != NULL, "visit", error);
+  return status == TRILHA_OK ? trilha_archive_list_parts(trilha_archive_of(handle->store), &job, error) : status;
+}
+
+trilha_status trilha_archive_run(trilha *handle, const trilha_archive_job *job, trilha_error *error) {
+  trilha_archive_job own;
+  trilha_status status = read_job(handle, job, &own, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_archive_move(trilha_archive_of(handle->store), &own, user_of(handle), error);
+}
+
+trilha_status trilha_archive_verify(trilha *handle, const trilha_archive_job *job, trilha_error *error) {
+  trilha_archive_job own;
+  trilha_status status = read_job(handle, job, &own, error);
+  return status == TRILHA_OK ? trilha_archive_check(trilha_archive_of(handle->store), &own, error) : status;
+}
+
+trilha_status trilha_archive_restore(trilha *handle, const trilha_archive_job *job, trilha_error *error) {
+  trilha_archive_job own;
+  trilha_status status = read_job(handle, job, &own, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_archive_bring_back(trilha_archive_of(handle->store), &own, user_of(handle), error);
+}
+
+trilha_status trilha_log_get_status(trilha *handle, trilha_log_status *ret_status, trilha_error *error) {
+  trilha_log_status own = {.size = sizeof own};
+  trilha_status status = check(handle, ret_status != NULL, "ret_status", error);
+  if (status == TRILHA_OK) status = trilha_archive_log_status(trilha_archive_of(handle->store), &own, error);
+  return status == TRILHA_OK ? trilha_sized_write(ret_status, &own, sizeof own, "trilha_log_status", error) : status;
+}
+
+typedef struct partition_list {
+  trilha_log_partition_size_visit visit;
+  void *user;
+} partition_list;
+
+static trilha_status visit_partition(void *user, const trilha_archive_value *c, trilha_error *err) {
+  const partition_list *list = user;
+  const trilha_log_partition_size partition = {sizeof partition, c[0].text, c[1].text, c[2].number, c[3].number};
+  trilha_status status = list->visit(list->user, &partition);
+  return status == TRILHA_OK ? status : trilha_error_set(err, status, "ARCHIVE_STOPPED", "the visitor ended the call");
+}
+
+trilha_status trilha_log_partition_sizes(trilha *handle, trilha_log_partition_size_visit visit, void *user,
+                                         trilha_error *error) {
+  partition_list list = {visit, user};
+  const trilha_archive_statement statement = {"log_partitions", .visit = visit_partition, .user = &list};
+  trilha_status status = check(handle, visit != NULL, "visit", error);
+  if (status != TRILHA_OK) return status;
+  return trilha_archive_sql(trilha_archive_of(handle->store), &statement, trilha_deadline_in_ms(STATEMENT_MS), error);
+}

@@ -1,0 +1,243 @@
+/* parquet/read: the footer and the row groups. The numbers compared with Thrift fields are their ids in parquet.thrift.
+ */
+#include "base/error.h"
+#include "parquet/parquet_internal.h"
+
+enum { SEQUENCE_COLUMN = 0, TIMESTAMP_COLUMN = 4, TRAILER_SIZE = 8, HEX_SIZE = 2 * TRILHA_SHA256_SIZE };
+
+static trilha_status damaged(const char *what, trilha_error *err) {
+  return trilha_error_set(err, TRILHA_CORRUPT, "ARCHIVE_DAMAGED", "%s is malformed", what);
+}
+
+/* --- the footer --------------------------------------------------------------------------------------------------- */
+
+typedef struct column_chunk {
+  trilha_text name, min, max;
+  int64_t offset, size;
+} column_chunk;
+
+static void read_statistics(trilha_thrift_reader *r, column_chunk *c) {
+  for (trilha_thrift_field f = {0}; trilha_thrift_next(r, &f);) {
+    if (trilha_thrift_is(f, 5, TRILHA_THRIFT_BINARY))
+      c->max = trilha_thrift_get_binary(r);
+    else if (trilha_thrift_is(f, 6, TRILHA_THRIFT_BINARY))
+      c->min = trilha_thrift_get_binary(r);
+    else
+      trilha_thrift_skip(r, f.type);
+  }
+}
+
+static void read_column_metadata(trilha_thrift_reader *r, column_chunk *c) {
+  for (trilha_thrift_field f = {0}; trilha_thrift_next(r, &f);) {
+    if (trilha_thrift_is(f, 3, TRILHA_THRIFT_LIST)) {
+      if (trilha_thrift_get_list(r, TRILHA_THRIFT_BINARY) != 1) trilha_thrift_fail(r);
+      c->name = trilha_thrift_get_binary(r);
+    } else if (trilha_thrift_is(f, 7, TRILHA_THRIFT_I64)) {
+      c->size = trilha_thrift_get_integer(r);
+    } else if (trilha_thrift_is(f, 9, TRILHA_THRIFT_I64)) {
+      c->offset = trilha_thrift_get_integer(r);
+    } else if (trilha_thrift_is(f, 12, TRILHA_THRIFT_STRUCT)) {
+      read_statistics(r, c);
+    } else {
+      trilha_thrift_skip(r, f.type);
+    }
+  }
+}
+
+static bool copy_bounds(const column_chunk *c, int64_t *ret_min, int64_t *ret_max) {
+  if (c->min.size != sizeof *ret_min || c->max.size != sizeof *ret_max) return false;
+  memcpy(ret_min, c->min.data, sizeof *ret_min);
+  memcpy(ret_max, c->max.data, sizeof *ret_max);
+  return *ret_min <= *ret_max;
+}
+
+/* The chunks of a group are adjacent and in the order of the schema. */
+static void read_column_chunk(trilha_thrift_reader *r, trilha_parquet_group *g, size_t index) {
+  column_chunk c = {0};
+  for (trilha_thrift_field f = {0}; trilha_thrift_next(r, &f);) {
+    if (trilha_thrift_is(f, 3, TRILHA_THRIFT_STRUCT))
+      read_column_metadata(r, &c);
+    else
+      trilha_thrift_skip(r, f.type);
+  }
+  if (index == 0) g->offset = c.offset;
+  bool valid = index < TRILHA_PARQUET_COLUMNS && trilha_text_is(c.name, trilha_parquet_columns[index].name) &&
+               g->offset >= 0 && g->offset <= INT64_MAX / 2 && c.offset == g->offset + g->size && c.size > 0 &&
+               c.size <= TRILHA_PARQUET_GROUP_BYTES_MAX - g->size;
+  if (index == SEQUENCE_COLUMN) valid = valid && copy_bounds(&c, &g->first_sequence, &g->last_sequence);
+  if (index == TIMESTAMP_COLUMN) valid = valid && copy_bounds(&c, &g->min_timestamp_us, &g->max_timestamp_us);
+  if (!valid) {
+    trilha_thrift_fail(r);
+    return;
+  }
+  g->chunks[index].offset = c.offset;
+  g->chunks[index].size = c.size;
+  g->size += c.size;
+}
+
+static void read_row_group(trilha_thrift_reader *r, trilha_parquet_group *g) {
+  for (trilha_thrift_field f = {0}; trilha_thrift_next(r, &f);) {
+    if (trilha_thrift_is(f, 1, TRILHA_THRIFT_LIST)) {
+      size_t count = trilha_thrift_get_list(r, TRILHA_THRIFT_STRUCT);
+      for (size_t i = 0; i < count && !r->failed; i++) read_column_chunk(r, g, i);
+    } else if (trilha_thrift_is(f, 3, TRILHA_THRIFT_I64)) {
+      g->rows = trilha_thrift_get_integer(r);
+    } else {
+      trilha_thrift_skip(r, f.type);
+    }
+  }
+  if (g->rows < 1 || g->rows > TRILHA_PARQUET_GROUP_ROWS_MAX) trilha_thrift_fail(r);
+  for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++)
+    if (g->chunks[i].size == 0 && !trilha_parquet_columns[i].optional) trilha_thrift_fail(r);
+}
+
+static trilha_text read_digests(trilha_thrift_reader *r) {
+  trilha_text digests = {0};
+  for (size_t left = trilha_thrift_get_list(r, TRILHA_THRIFT_STRUCT); left > 0 && !r->failed; left--) {
+    trilha_text key = {0};
+    for (trilha_thrift_field f = {0}; trilha_thrift_next(r, &f);) {
+      if (trilha_thrift_is(f, 1, TRILHA_THRIFT_BINARY))
+        key = trilha_thrift_get_binary(r);
+      else if (trilha_thrift_is(f, 2, TRILHA_THRIFT_BINARY) && trilha_text_is(key, TRILHA_PARQUET_DIGESTS_KEY))
+        digests = trilha_thrift_get_binary(r);
+      else
+        trilha_thrift_skip(r, f.type);
+    }
+  }
+  return digests;
+}
+
+static bool has_trailer(trilha_text footer) {
+  uint32_t length = 0;
+  if (footer.size < TRAILER_SIZE) return false;
+  memcpy(&length, footer.data + footer.size - TRAILER_SIZE, sizeof length);
+  return length == footer.size - TRAILER_SIZE && memcmp(footer.data + footer.size - 4, TRILHA_PARQUET_MAGIC, 4) == 0;
+}
+
+trilha_status trilha_parquet_read_footer(trilha_text footer, trilha_arena *arena, trilha_parquet_group **ret_groups,
+                                         size_t *ret_count, trilha_error *err) {
+  if (!has_trailer(footer)) return damaged("the footer", err);
+  trilha_thrift_reader r = {.rest = {footer.data, footer.size - TRAILER_SIZE}};
+  trilha_parquet_group *groups = NULL;
+  trilha_text digests = {0};
+  size_t count = 0;
+  for (trilha_thrift_field f = {0}; trilha_thrift_next(&r, &f);) {
+    if (trilha_thrift_is(f, 4, TRILHA_THRIFT_LIST)) {
+      count = trilha_thrift_get_list(&r, TRILHA_THRIFT_STRUCT);
+      if (count > footer.size / HEX_SIZE) return damaged("the footer", err);
+      groups = trilha_arena_array(arena, count, sizeof *groups);
+      if (groups == NULL) return trilha_error_no_memory(err);
+      for (size_t i = 0; i < count && !r.failed; i++) read_row_group(&r, &groups[i]);
+    } else if (trilha_thrift_is(f, 5, TRILHA_THRIFT_LIST)) {
+      digests = read_digests(&r);
+    } else {
+      trilha_thrift_skip(&r, f.type);
+    }
+  }
+  if (r.failed || count == 0 || digests.data == NULL || digests.size != count * HEX_SIZE)
+    return damaged("the footer", err);
+  for (size_t i = 0; i < count; i++) {
+    if (i > 0 && groups[i].first_sequence <= groups[i - 1].last_sequence) return damaged("the footer", err);
+    memcpy(groups[i].sha256, digests.data + i * HEX_SIZE, HEX_SIZE);
+  }
+  *ret_groups = groups;
+  *ret_count = count;
+  return TRILHA_OK;
+}
+
+/* --- row groups --------------------------------------------------------------------------------------------------- */
+
+/* `room` is what the group may still take uncompressed. */
+static trilha_status unpack_page(const trilha_zstd *zstd, trilha_text chunk, int64_t *room, trilha_arena *arena,
+                                 trilha_text *ret_page, trilha_error *err) {
+  trilha_thrift_reader r = {.rest = chunk};
+  int64_t size = -1;
+  for (trilha_thrift_field f = {0}; trilha_thrift_next(&r, &f);) {
+    if (trilha_thrift_is(f, 2, TRILHA_THRIFT_I32))
+      size = trilha_thrift_get_integer(&r);
+    else
+      trilha_thrift_skip(&r, f.type);
+  }
+  if (r.failed || size < 0 || size > *room ||
+      zstd->ZSTD_getFrameContentSize(r.rest.data, r.rest.size) != (unsigned long long)size)
+    return damaged("a page header", err);
+  *room -= size;
+  char *page = trilha_arena_alloc(arena, (size_t)size);
+  if (page == NULL) return trilha_error_no_memory(err);
+  size_t unpacked = zstd->ZSTD_decompress(page, (size_t)size, r.rest.data, r.rest.size);
+  if (zstd->ZSTD_getErrorCode(unpacked) == ZSTD_error_memory_allocation) return trilha_error_no_memory(err);
+  if (unpacked != (size_t)size) return damaged("a compressed page", err);
+  *ret_page = (trilha_text){page, (size_t)size};
+  return TRILHA_OK;
+}
+
+static trilha_text get_prefixed(trilha_thrift_reader *r) {
+  uint32_t length = 0;
+  trilha_text prefix = trilha_thrift_get_bytes(r, sizeof length);
+  if (prefix.size == sizeof length) memcpy(&length, prefix.data, sizeof length);
+  return trilha_thrift_get_bytes(r, length);
+}
+
+static void read_values(const trilha_parquet_column *column, trilha_thrift_reader *r, trilha_event_row *rows,
+                        size_t count) {
+  for (size_t i = 0; i < count && !r->failed; i++) {
+    char *row = (char *)&rows[i];
+    if (column->kind == TRILHA_PARQUET_STRING) {
+      trilha_text value = get_prefixed(r);
+      memcpy(row + column->value_at, &value, sizeof value);
+      continue;
+    }
+    trilha_text value = trilha_thrift_get_bytes(r, column->kind == TRILHA_PARQUET_UUID ? 16 : sizeof(int64_t));
+    memcpy(row + column->value_at, value.data, value.size);
+    if (column->optional) row[column->present_at] = 1;
+  }
+}
+
+/* Definition levels are runs of present or of NULL values. */
+static bool read_page(const trilha_parquet_column *column, trilha_text page, trilha_event_row *rows, size_t count) {
+  trilha_thrift_reader values = {.rest = page};
+  if (!column->optional) {
+    read_values(column, &values, rows, count);
+    return !values.failed && values.rest.size == 0;
+  }
+  trilha_thrift_reader levels = {.rest = get_prefixed(&values)};
+  for (size_t done = 0; done < count;) {
+    uint64_t head = trilha_thrift_get_varint(&levels), run = head >> 1;
+    trilha_text level = trilha_thrift_get_bytes(&levels, 1);
+    if (levels.failed || (head & 1) != 0 || run == 0 || run > count - done) return false;
+    if (level.data[0] != 0) read_values(column, &values, rows + done, run);
+    done += run;
+  }
+  return !values.failed && values.rest.size == 0 && levels.rest.size == 0;
+}
+
+/* Callers skip and search by the statistics. */
+static bool fits_statistics(const trilha_parquet_group *g, const trilha_event_row *rows) {
+  for (int64_t i = 0; i < g->rows; i++) {
+    const trilha_event_row *row = &rows[i];
+    if (i > 0 && row->sequence_number <= rows[i - 1].sequence_number) return false;
+    if (row->timestamp_us < g->min_timestamp_us || row->timestamp_us > g->max_timestamp_us) return false;
+  }
+  return rows[0].sequence_number == g->first_sequence && rows[g->rows - 1].sequence_number == g->last_sequence;
+}
+
+trilha_status trilha_parquet_read_group(const trilha_parquet_group *group, trilha_text bytes, trilha_arena *arena,
+                                        trilha_event_row **ret_rows, trilha_error *err) {
+  const trilha_zstd *zstd = NULL;
+  trilha_status status = trilha_zstd_load(&zstd, err);
+  if (status != TRILHA_OK) return status;
+  if (bytes.size != (size_t)group->size) return damaged("a row group", err);
+  trilha_event_row *rows = trilha_arena_array(arena, (size_t)group->rows, sizeof *rows);
+  if (rows == NULL) return trilha_error_no_memory(err);
+  int64_t room = TRILHA_PARQUET_GROUP_BYTES_MAX;
+  for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS && group->chunks[i].size > 0; i++) {
+    trilha_text chunk = {bytes.data + (group->chunks[i].offset - group->offset), (size_t)group->chunks[i].size};
+    trilha_text page = TRILHA_TEXT("");
+    status = unpack_page(zstd, chunk, &room, arena, &page, err);
+    if (status != TRILHA_OK) return status;
+    if (!read_page(&trilha_parquet_columns[i], page, rows, (size_t)group->rows)) return damaged("a page", err);
+  }
+  if (!fits_statistics(group, rows)) return damaged("a row group", err);
+  *ret_rows = rows;
+  return TRILHA_OK;
+}

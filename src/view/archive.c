@@ -1,0 +1,59 @@
+/* view/archive: the archive's parts and the log's status as JSON. */
+#include "view/archive.h"
+
+static void add_unless_empty(trilha_buffer *out, const char *name, const char *value) {
+  trilha_view_string(out, name, value[0] == '\0' ? NULL : value);
+}
+
+static void add_unless_negative(trilha_buffer *out, const char *name, int64_t value) {
+  if (value < 0)
+    trilha_view_string(out, name, NULL);
+  else
+    trilha_view_number(out, name, value);
+}
+
+void trilha_view_archive_part(trilha_buffer *out, const trilha_archive_part *part) {
+  trilha_view_string(out, "month", part->month);
+  trilha_view_string(out, "state", part->state);
+  trilha_view_sequence(out, "first_sequence", part->first_sequence);
+  trilha_view_sequence(out, "last_sequence", part->last_sequence);
+  trilha_view_number(out, "events", part->events);
+  trilha_view_number(out, "bytes", part->bytes);
+  add_unless_empty(out, "min_timestamp", part->min_timestamp);
+  add_unless_empty(out, "max_timestamp", part->max_timestamp);
+  add_unless_empty(out, "location", part->location);
+  add_unless_empty(out, "file", part->file);
+  add_unless_empty(out, "sha256", part->sha256);
+  add_unless_empty(out, "verified_at", part->verified_at);
+  if (part->problem == NULL) return;
+  trilha_view_name(out, "problem");
+  trilha_view_open(out);
+  trilha_view_string(out, "code", part->problem->code);
+  trilha_view_string(out, "text", part->problem->text);
+  trilha_view_close(out);
+}
+
+void trilha_view_log_partition_size(trilha_buffer *out, const trilha_log_partition_size *partition) {
+  trilha_view_text(out, "name", partition->name);
+  trilha_view_text(out, "bounds", partition->bounds);
+  trilha_view_number(out, "bytes", partition->bytes);
+  add_unless_negative(out, "estimated_events", partition->estimated_events);
+}
+
+void trilha_view_log_status(trilha_buffer *out, const trilha_log_status *status) {
+  trilha_view_sequence(out, "first_sequence", status->first_sequence);
+  trilha_view_sequence(out, "last_sequence", status->last_sequence);
+  add_unless_empty(out, "oldest_at", status->oldest_at);
+  trilha_view_number(out, "database_bytes", status->database_bytes);
+  add_unless_negative(out, "free_bytes", status->free_bytes);
+  trilha_view_name(out, "archive");
+  trilha_view_open(out);
+  trilha_view_sequence(out, "last_sequence", status->archived_to);
+  trilha_view_number(out, "parts", status->archive_parts);
+  trilha_view_number(out, "events", status->archive_events);
+  trilha_view_number(out, "bytes", status->archive_bytes);
+  add_unless_negative(out, "index_bytes", status->archive_index_bytes);
+  trilha_view_number(out, "unfinished_parts", status->unfinished_parts);
+  add_unless_empty(out, "archived_at", status->archived_at);
+  trilha_view_close(out);
+}

@@ -1,0 +1,9 @@
+archive_twin = executable('twin', 'twin.c', include_directories : include_rooms, dependencies : [dep_trilha_static, dep_threads])
+foreach store : stores_of_tests
+  test('archive-' + store, python, args : [files('test_archive.py'), exe_trilha, archive_twin], protocol : 'tap', suite : 'archive',
+    env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
+  test('archive-faults-' + store, python, args : [files('test_faults.py'), exe_trilha], protocol : 'tap', suite : ['archive', 'gcc'],
+    env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
+endforeach
+test('archive-bucket', python, args : [files('test_bucket.py'), exe_trilha], protocol : 'tap', suite : 'archive',
+  env : ['TRILHA_TEST_STORE=sqlite'], timeout : 900)

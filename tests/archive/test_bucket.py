@@ -1,0 +1,138 @@
+# archive: a real MinIO, and other programs that read the files.
+import contextlib
+import functools
+import json
+import secrets
+import socket
+import subprocess
+import sys
+import threading
+import urllib.request
+
+from rig import Scene, parsed, program, tap, wait_until
+
+sys.path.append(str(program.ROOT / "build-tools/test/lib/python{}.{}/site-packages".format(*sys.version_info)))
+KEY, SECRET = "archiver", secrets.token_urlsafe(24) + "/+:"
+servers = contextlib.ExitStack()
+
+
+def is_ready(port):
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{port}/minio/health/cluster", timeout=10):
+            return True
+    except OSError:
+        return False
+
+
+@functools.cache
+def minio():
+    """The port of a server with the bucket `events`. Another program may take a free port first, so it tries again."""
+    if subprocess.run([program.ROOT / "tools/install-minio", "--find"], capture_output=True, check=False).returncode != 0:
+        tap.skip("MinIO is not installed: run tools/install-minio")
+    folder = servers.enter_context(program.Folder())
+    for _ in range(5):
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            port = free.getsockname()[1]
+        process = subprocess.Popen([program.ROOT / "tools/private-minio", folder.path, str(port), "events"], stdout=subprocess.DEVNULL,
+                                   env=program.environment(HOME=str(folder.path), MINIO_ROOT_USER=KEY, MINIO_ROOT_PASSWORD=SECRET))
+        servers.callback(process.wait)
+        servers.callback(process.kill)
+        wait_until(lambda process=process, port=port: process.poll() is not None or is_ready(port), "MinIO starts")
+        if process.poll() is None:
+            return port
+    raise AssertionError("MinIO did not start")
+
+
+def configure(scene, port, to, secret=SECRET):
+    scene.folder.write("secret", secret + "\n")
+    s3 = {"endpoint": f"http://127.0.0.1:{port}", "access_key_id": KEY, "secret_access_key_file": "secret"}
+    scene.folder.write("trilha.yaml", json.dumps({"archive": {"to": to, "s3": s3}}))
+
+
+class Cutter(contextlib.ExitStack):
+    """A proxy to MinIO that drops each connection after `limit` bytes from the client."""
+
+    def __init__(self, limit):
+        super().__init__()
+        self.limit, self.cuts, self.listener = limit, 0, self.enter_context(socket.create_server(("127.0.0.1", 0)))
+        self.port = self.listener.getsockname()[1]
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                client, server = self.listener.accept()[0], socket.create_connection(("127.0.0.1", minio()))
+                threading.Thread(target=self.copy, args=(client, server, self.limit), daemon=True).start()
+                threading.Thread(target=self.copy, args=(server, client, 1 << 30), daemon=True).start()
+
+    def copy(self, source, target, left):
+        with contextlib.suppress(OSError):
+            while left > 0 and (data := source.recv(min(left, 4096))):
+                target.sendall(data)
+                left -= len(data)
+        self.cuts += left == 0
+        for end in (source, target):
+            with contextlib.suppress(OSError):
+                end.shutdown(socket.SHUT_RDWR)
+
+
+def test_a_bucket_holds_the_archive_and_its_faults_lose_nothing():
+    port, prefix = minio(), f"s3://events/{secrets.token_hex(4)}/Log_1"
+    with Scene((300, 20)) as s, Cutter(6000) as cutter:
+        before, rows = s.log.replay(), s.log.rows()
+        for settings, status, text in (((port, prefix, "wrong-secret"), 1, "SignatureDoesNotMatch"), ((port, "s3://absent"), 4, "NoSuchBucket"),
+                                       ((cutter.port, prefix), 4, "ARCHIVE_UNAVAILABLE")):
+            configure(s, *settings)
+            said = s.log.archive(to=None, status=status).err
+            assert text in said and settings[1] + "/2024-01/" in said and SECRET not in said and "wrong-secret" not in said, said
+            assert s.log.rows() == rows
+        assert cutter.cuts > 0
+        configure(s, port, prefix)
+        s.log.archive(to=None)
+        assert s.log.rows() == rows[320:] and s.log.replay() == before
+        s.log.run("archive", "verify")
+        assert s.log.consume("new", "--type", "pedido.raro") == [int(row[0]) for row in rows if row[2] == "pedido.raro"] != []
+
+        cutter.limit = 10
+        configure(s, cutter.port, prefix)
+        failed = s.log.run("events", "replay", "--json", status=4)
+        assert prefix + "/2024-01/" in failed.err and not failed.out
+        (s.folder.path / "trilha.yaml").unlink()
+        assert "no credentials" in s.log.run("events", "replay", status=1, AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET).err
+        configure(s, port, prefix)
+        s.log.run("archive", "restore", "--all", "--yes")
+        assert s.log.rows() == rows
+
+
+def plain(value):
+    """A cell as Trilha's JSON has it."""
+    return value.strftime("%Y-%m-%dT%H:%M:%S.%f").rstrip("0").rstrip(".") + "Z" if hasattr(value, "strftime") else str(value)
+
+
+def test_pyarrow_and_duckdb_read_the_files():
+    try:
+        import duckdb
+        import pyarrow.parquet
+    except ImportError:
+        tap.skip("pyarrow and DuckDB are not installed: run tools/install-tools test")
+    with Scene((8300, 20)) as s:
+        events = parsed(s.log.replay())[:8320]
+        s.log.archive()
+        cells = pyarrow.parquet.read_table(s.folder.path / "cold", partitioning=None).to_pylist()
+        assert len(cells) == len(events)
+        for event, row in zip(events, cells, strict=True):
+            assert json.loads(row.pop("payload")) == event["payload"] and row.pop("digest") is None and row.pop("sealed") is None
+            assert {name: plain(value) for name, value in row.items() if value is not None} == \
+                   {name: str(event[name]) for name in row if event.get(name) is not None}
+        metadata = pyarrow.parquet.read_metadata(s.files()[0])
+        statistics = metadata.row_group(1).column(0).statistics
+        assert (metadata.row_group(0).column(7).compression, statistics.min, statistics.max) == ("ZSTD", 8193, 8300)
+        database = duckdb.connect(config={"autoinstall_known_extensions": False, "threads": 1})
+        found = database.execute("SELECT event_id::text, (payload ->> 'total')::int FROM read_parquet(?) WHERE tipo = 'pedido.raro' AND tenant_id = 'acme' "
+                                 "AND timestamp >= '2024-01-10 00:00:00+00' ORDER BY sequence_number", [f"{s.folder.path}/cold/*/*.parquet"]).fetchall()
+        assert found == [(event["event_id"], event["payload"]["total"]) for event in events
+                         if (event["tipo"], event.get("tenant_id")) == ("pedido.raro", "acme") and event["timestamp"] >= "2024-01-10"] != []
+
+
+with servers:
+    tap.run(globals())

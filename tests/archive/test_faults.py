@@ -1,0 +1,106 @@
+# archive: every event is in the database, in a verified file, or in both, whatever happens.
+import os
+import signal
+
+from rig import Scene, program, tap, wait_until
+
+STEPS = ("archive.move.planned", "archive.folder.half_written", "archive.move.written", "archive.folder.half_written:2", "archive.move.compared",
+         "archive.move.confirmed", "archive.move.removed_some")
+
+
+def armed(step, action):
+    point, _, count = step.partition(":")
+    return f"{point}={action}:{count or 1}"
+
+
+def paused(scene, step, *words):
+    process = scene.log.start(*words, TRILHA_FAULT=armed(step, "pause"))
+    scene.callback(process.communicate)
+    scene.callback(process.kill)
+    assert os.WIFSTOPPED(os.waitpid(process.pid, os.WUNTRACED)[1])
+    return process
+
+
+def resumed(process):
+    process.send_signal(signal.SIGCONT)
+    wait_until(lambda: process.poll() is not None, "the process ends")
+    return process.returncode, process.stderr.read().decode()
+
+
+def flip(path, at):
+    data = bytearray(path.read_bytes())
+    data[at] ^= 1
+    path.write_bytes(data)
+
+
+def test_a_kill_at_any_step_loses_nothing_and_the_next_run_finishes():
+    with Scene((620, 10)) as s:
+        before, rows = s.log.replay(), s.log.rows()
+        for step in STEPS:
+            s.log.archive(status=-signal.SIGKILL, TRILHA_FAULT=armed(step, "kill"))
+            assert s.log.replay() == before, step
+            assert s.log.rows() == (rows[500:] if step == STEPS[-1] else rows), step
+        s.log.archive()
+        assert s.log.rows() == rows[630:] and len(s.files("*")) == 4
+        s.log.run("archive", "restore", "--all", "--yes", status=-signal.SIGKILL, TRILHA_FAULT="archive.restore.inserted_some=kill:3")
+        assert s.log.replay() == before and "ARCHIVE_RESTORING" in s.log.archive(status=1).err
+        s.log.run("archive", "restore", "--all", "--yes")
+        assert s.log.rows() == rows
+
+
+def test_a_full_disk_or_a_bad_write_removes_no_row():
+    with Scene((40,)) as s:
+        rows = s.log.rows()
+        refused = s.log.archive(status=4, TRILHA_FAULT="archive.folder.half_written=fail").err
+        assert "No space left" in refused and "cold/2024-01/" in refused and not s.files("*")
+        process = paused(s, "archive.move.written", "archive", "run", "--to", "cold", "--yes")
+        flip(s.files()[0], 100)
+        status, said = resumed(process)
+        assert status == 1 and "ARCHIVE_DAMAGED" in said and s.log.rows() == rows
+        s.log.archive(status=-signal.SIGKILL, TRILHA_FAULT="archive.move.confirmed=kill")
+        s.files()[0].unlink()
+        assert "ARCHIVE_MISSING" in s.log.archive(status=1).err and s.log.rows() == rows
+        s.log.run("archive", "restore", "--all", "--yes")
+        s.log.archive()
+        s.log.run("archive", "verify")
+
+
+def test_a_damaged_or_missing_file_is_an_error_that_names_it():
+    with Scene((10, 10)) as s:
+        before = s.log.replay()
+        s.log.archive()
+        file = s.files()[1]
+        good = file.read_bytes()
+        for damage, code in ((lambda: flip(file, 40), "DAMAGED"), (lambda: flip(file, -20), "DAMAGED"), (lambda: file.write_bytes(good[:-1]), "DAMAGED"),
+                             (file.unlink, "MISSING")):
+            damage()
+            for words in (("events", "replay"), ("events", "list"), ("archive", "verify"), ("archive", "restore", "--all", "--yes")):
+                done = s.log.run(*words, status=1)
+                assert str(file) in done.out + done.err and f"ARCHIVE_{code}" in done.out + done.err, done
+            file.write_bytes(good)
+        assert s.log.replay() == before
+        s.files("_*.json")[0].write_text("{}")
+        assert ".json" in s.log.run("archive", "verify", status=1).out
+        (s.folder.path / "cold").rename(s.folder.path / "moved")
+        consumer = s.log.run("consume", "--colony", "c", "--type", "pedido.criado", "--from", "start", "--once", "--each", "--shell", "cat >>seen", status=1)
+        assert "ARCHIVE_MISSING" in consumer.err and not (s.folder.path / "seen").exists()
+        s.folder.write("trilha.yaml", "archive: {to: moved}\n")
+        assert s.log.replay() == before
+
+
+def test_a_second_archiver_may_overtake_the_first_at_any_step():
+    with Scene((520, 10)) as s:
+        before, rows = s.log.replay(), s.log.rows()
+        for step in STEPS:
+            slow = paused(s, step, "archive", "run", "--to", "cold", "--yes")
+            s.log.archive()
+            assert resumed(slow) == (0, ""), step
+            assert s.log.replay() == before and s.log.rows() == rows[530:] and len(s.files("*")) == 4, step
+            s.log.run("archive", "verify")
+            s.log.run("archive", "restore", "--all", "--yes")
+        racers = [s.log.start("archive", "run", "--to", "cold", "--yes", "--before", end) for end in ("2024-01-15T10:00:00.50Z", "2024-02-01", "2025-01-01")]
+        assert [(racer.communicate(timeout=program.TIMEOUT_S)[1], racer.returncode) for racer in racers] == [(b"", 0)] * 3
+        assert s.log.replay() == before and s.log.rows() == rows[530:]
+
+
+tap.run(globals())
