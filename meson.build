@@ -47,12 +47,14 @@ dep_fyaml = dependency('libfyaml')
 dep_microhttpd = dependency('libmicrohttpd')
 dep_curl = dependency('libcurl', version : '>=7.85')
 dep_gnutls = dependency('gnutls')
+dep_rdkafka = dependency('rdkafka', version : '>=2.0')
 dep_dl = dependency('dl', required : false)
 
 # What src/late loads when it is first needed: compiled with its headers, not linked, and found by the name that these have.
 tool_soname = find_program('tools/soname')
 foreach library : [['pq', 'LIBPQ', dep_pq], ['curl', 'CURL', dep_curl], ['microhttpd', 'MICROHTTPD', dep_microhttpd],
-    ['gnutls', 'GNUTLS', dep_gnutls], ['fyaml', 'FYAML', dep_fyaml], ['pcre2', 'PCRE2', dep_pcre2], ['zstd', 'ZSTD', dep_zstd]]
+    ['gnutls', 'GNUTLS', dep_gnutls], ['fyaml', 'FYAML', dep_fyaml], ['pcre2', 'PCRE2', dep_pcre2], ['zstd', 'ZSTD', dep_zstd],
+    ['rdkafka', 'RDKAFKA', dep_rdkafka]]
   file = library[0] == 'pcre2' ? 'pcre2-8' : library[0] # by the width of its characters
   soname = run_command(tool_soname, library[2].get_variable('libdir'), file, check : true).stdout().strip()
   # Not its dependency object: trilha.pc would ask whoever links libtrilha.a for it.

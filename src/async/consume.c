@@ -91,8 +91,7 @@ trilha_status trilha_async_consume(trilha_async *async, const trilha_consumer_op
   own.handler = batches ? NULL : trilha_async_handle_one;
   own.batch_handler = batches ? trilha_async_handle_batch : NULL;
   own.user = task;
-  status = trilha_consumer_create(async->parts.bus, async->parts.store, async->parts.deadletter,
-                                  async->parts.diagnostics, &own, &consumer, error);
+  status = trilha_consumer_new(trilha_async_handle(async), &own, &consumer, error);
   if (status != TRILHA_OK) {
     free(task);
     return status;

@@ -10,6 +10,7 @@
 #include "base/uuid.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
+#include "consumer/kafka/kafka_internal.h"
 #include "store/guarantee.h"
 
 static trilha_status bad_option(trilha_error *err, const char *what) {
@@ -111,6 +112,7 @@ void trilha_consumer_ask_stop(trilha_consumer *c) {
 
 void trilha_consumer_destroy(trilha_consumer *c) {
   if (c == NULL) return;
+  trilha_kafka_detach(c);
   trilha_arena_done(&c->arena);
   free(c);
 }
@@ -215,6 +217,7 @@ trilha_status trilha_consumer_states_list(trilha_store *store, trilha_text colon
       store->delivery->consumers_list(store, colonia, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), gather, g, err);
   if (status == TRILHA_OK)
     status = trilha_pause_describe(store, colonia, &g->arena, g->items, g->details, g->count, err);
+  if (status == TRILHA_OK) status = trilha_kafka_list_positions(store, colonia, gather, g, err);
   if (status != TRILHA_OK) {
     trilha_error_while(err, "listing consumers");
     trilha_consumer_states_release(states);
@@ -250,7 +253,7 @@ typedef struct guarantee_listener {
 static trilha_status tell_guarantee(void *user, const trilha_handler_row *row, trilha_error *err) {
   const guarantee_listener *l = user;
   const size_t mark = sizeof live_group - 1;
-  bool plain = is_subscription(row->grupo);
+  bool plain = is_subscription(row->grupo) && row->guarantee.data == NULL; /* a member of a Kafka group declares one */
   char declared[TRILHA_TIMESTAMP_SIZE];
   (void)err;
   trilha_handler_guarantee h = {.handler = TRILHA_TEXT("consumer"),

@@ -47,6 +47,8 @@ struct trilha_consumer {
   trilha_text *types;
   char holder[96];
   pid_t created_by;
+  struct trilha_kafka_feed *feed;           /* NULL: it reads the log */
+  struct trilha_kafka_forwarder *forwarder; /* NULL: events go to the handler */
 
   _Atomic bool stopping;
   _Atomic bool lost;   /* the lease is somebody else's */
@@ -109,6 +111,9 @@ trilha_status trilha_consumer_record_crashes(trilha_consumer *c, const trilha_ev
 bool trilha_consumer_suspects(const trilha_consumer *c, const trilha_event *event);
 trilha_status trilha_consumer_record_attempt(trilha_consumer *c, const trilha_event *event, const trilha_due_event *due,
                                              int64_t *ret_attempt, trilha_error *err);
+
+/* run.c: runs the dead letters again if an operator has asked for that. */
+trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *err);
 
 /* Waits up to ms for `stopping`; true when it is set. */
 bool trilha_consumer_pause(trilha_consumer *c, int64_t ms);

@@ -10,6 +10,7 @@
 #include "base/fault.h"
 #include "base/uuid.h"
 #include "bus/deferred.h"
+#include "bus/import.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
 
@@ -94,7 +95,9 @@ typedef struct loaded {
 
 static trilha_status load(void *user, const trilha_event_row *row, trilha_error *err) {
   loaded *l = user;
-  return trilha_event_from_row(&l->arena, row, TRILHA_PAYLOAD_REDIGIDO, &l->event, err);
+  const trilha_status status = trilha_event_from_row(&l->arena, row, TRILHA_PAYLOAD_REDIGIDO, &l->event, err);
+  l->event.sequence_number = trilha_published_sequence(row);
+  return status;
 }
 
 /* What a handler may settle in the transaction of its own effect. */

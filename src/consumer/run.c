@@ -9,6 +9,7 @@
 #include "base/uuid.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
+#include "consumer/kafka/kafka_internal.h"
 #include "store/guarantee.h"
 
 enum { RETRY_MS = 1000, RECOVER_EVERY_MS = 5000, REQUESTS_EVERY_MS = 25, PAUSE_EVERY_MS = 1000 };
@@ -57,7 +58,7 @@ static trilha_status read_page(trilha_consumer *c, page *p, trilha_error *err) {
 
 /* --- reprocess requests (ruling R17) ------------------------------------------------------------------------------ */
 
-static trilha_status serve_requests(trilha_consumer *c, trilha_error *err) {
+trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *err) {
   int64_t request;
   const trilha_delivery_operations *op = c->store->delivery;
   trilha_status status = op->request_take(c->store, &c->lease, soon(), &request, err);
@@ -98,7 +99,7 @@ static trilha_status between_pages(trilha_consumer *c, trilha_deadline *requests
   trilha_status status = TRILHA_OK;
   if (c->options.once || trilha_deadline_passed(*requests_at)) {
     *requests_at = trilha_deadline_in_ms(REQUESTS_EVERY_MS);
-    status = serve_requests(c, err);
+    status = trilha_consumer_serve_requests(c, err);
   }
   trilha_deadletter_say_owed_gauge(c->deadletter);
   if (status != TRILHA_OK || !trilha_deadline_passed(*recover_at)) return status;
@@ -261,7 +262,7 @@ static void prefer_cursor_problem(trilha_consumer *c, trilha_error *error) {
 static trilha_status hold(trilha_consumer *c, page *p, trilha_error *err) {
   trilha_error own = {0};
   trilha_status status = trilha_heartbeat_start(&c->heartbeat, c->options.lease_ms / 3, renew, c, &own);
-  if (status == TRILHA_OK) status = follow(c, p, &own);
+  if (status == TRILHA_OK) status = c->forwarder != NULL ? trilha_kafka_forward(c, &own) : follow(c, p, &own);
   trilha_error ignored = {0};
   /* Successes before whatever ended the turn are kept: what is not stored is delivered again. */
   if (!atomic_load(&c->lost) && own.status != TRILHA_CONFLICT) (void)!trilha_consumer_store_moves(c, &ignored);
@@ -291,11 +292,12 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
         "this consumer was made before fork(); open a new handle and consumer in the child process");
   page p = {0};
   trilha_error own = {0};
-  trilha_status status = c->store->delivery->cursors_prepare(c->store, c->options.colonia, soon(), &own);
+  trilha_status status = TRILHA_OK;
+  if (c->feed == NULL) status = c->store->delivery->cursors_prepare(c->store, c->options.colonia, soon(), &own);
   bool ended = status != TRILHA_OK;
   while (!ended && !atomic_load(&c->stopping)) {
     trilha_error_clear(&own);
-    status = stand_by(c, &own);
+    status = c->feed != NULL ? trilha_kafka_take_part(c, &own) : stand_by(c, &own);
     if (status == TRILHA_OK && c->lease.token != 0) status = hold(c, &p, &own);
     if (status == TRILHA_OK) {
       ended = c->options.once && !atomic_load(&c->lost) && !atomic_load(&c->paused);

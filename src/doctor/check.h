@@ -38,6 +38,10 @@ void trilha_doctor_end(trilha_doctor *d);
  * of it can be made. */
 bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_error *error);
 
+/* kafka.c: of the installation, and of the log. */
+void trilha_doctor_kafka(trilha_doctor *d);
+void trilha_doctor_set_aside(trilha_doctor *d);
+
 /* The log. */
 void trilha_doctor_cursors(trilha_doctor *d);
 void trilha_doctor_dead_letters(trilha_doctor *d);

@@ -14,6 +14,7 @@ typedef struct check {
 
 /* clang-format off */
 static const check installation_checks[] = {
+    {"kafka", trilha_doctor_kafka},
     {NULL, NULL},
 };
 
@@ -23,6 +24,7 @@ static const check log_checks[] = {
     {"counters", trilha_doctor_counters},
     {"cursors", trilha_doctor_cursors},
     {"dead letters", trilha_doctor_dead_letters},
+    {"set aside", trilha_doctor_set_aside},
     {"keys", trilha_doctor_keys},
     {NULL, NULL},
 };

@@ -207,8 +207,10 @@ trilha_status trilha_consumer_new(trilha *handle, const trilha_consumer_options 
   trilha_status status =
       check(handle, options != NULL && ret_consumer != NULL, "options and the place for the consumer", error);
   if (status != TRILHA_OK) return status;
-  return trilha_consumer_create(handle->bus, handle->store, handle->deadletter, &handle->diagnostics, options,
-                                ret_consumer, error);
+  trilha_consumer *consumer = NULL;
+  status = trilha_consumer_create(handle->bus, handle->store, handle->deadletter, &handle->diagnostics, options,
+                                  &consumer, error);
+  return status == TRILHA_OK ? trilha_handle_feed(handle, consumer, ret_consumer, error) : status;
 }
 
 trilha_status trilha_consumer_run(trilha_consumer *consumer, trilha_error *error) {

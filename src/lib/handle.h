@@ -21,6 +21,7 @@ struct trilha {
   char *user;                  /* NULL: unknown */
   trilha_service *service;     /* answers requests for the subscriptions made here */
   trilha_telemetry *telemetry; /* NULL: nothing is measured */
+  char *kafka;                 /* its settings as JSON; NULL: none */
   trilha_otlp *otlp;           /* sends what telemetry holds */
 };
 
@@ -31,6 +32,12 @@ trilha_status trilha_handle_measure(trilha *handle, const trilha_otlp_options *o
 /* trilha_open_with_otel(), with the keyring's content in `keys` unless that is absent. */
 trilha_status trilha_handle_open(const trilha_options *options, trilha_text keys, trilha_variable_lookup lookup,
                                  void *user, trilha **ret_handle, trilha_error *err) TRILHA_MUST_USE;
+/* Feeds a new consumer from Kafka if the settings say so; frees it after an error. */
+trilha_status trilha_handle_feed(trilha *handle, trilha_consumer *take_consumer, trilha_consumer **ret_consumer,
+                                 trilha_error *err) TRILHA_MUST_USE;
+/* Takes the Kafka settings from TRILHA_KAFKA. */
+trilha_status trilha_handle_default_kafka(trilha *handle, trilha_variable_lookup lookup, void *user,
+                                          trilha_error *err) TRILHA_MUST_USE;
 
 /* USAGE when the handle is NULL or belongs to the parent process. */
 trilha_status trilha_handle_check(const trilha *handle, trilha_error *err) TRILHA_MUST_USE;

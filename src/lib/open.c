@@ -76,6 +76,7 @@ static trilha_status assemble(const trilha_options *options, trilha_variable_loo
   if (status == TRILHA_OK)
     status = trilha_eventlog_new(handle->store, options->batch_max, lock_timeout_ms, sink, &handle->log, err);
   handle->diagnostics = *sink;
+  if (status == TRILHA_OK) status = trilha_handle_default_kafka(handle, lookup, user, err);
   if (status == TRILHA_OK) status = trilha_handle_measure(handle, &options->otlp, lookup, user, err);
   if (status == TRILHA_OK)
     status = trilha_deadletter_new(handle->store, sink, options->dead_letter_attempts_max,
@@ -132,6 +133,7 @@ void trilha_close(trilha *handle) {
   trilha_registry_free(handle->registry);
   trilha_keyring_free(handle->keyring);
   if (handle->store != NULL) handle->store->op->close(handle->store);
+  free(handle->kafka);
   free(handle->user);
   free(handle);
 }

@@ -115,7 +115,11 @@ typedef struct trilha_consumer_row {  /* for `trilha consumers list` */
 } trilha_consumer_row;
 typedef trilha_status (*trilha_consumer_visit)(void *user, const trilha_consumer_row *row, trilha_error *err);
 
+struct trilha_kafka_operations; /* store/kafka.h */
+
 typedef struct trilha_delivery_operations {
+  const struct trilha_kafka_operations *kafka;
+
   /* --- dead letters (rulings R11, R15, R16) --- */
 
   /* Records a failed delivery. No row: inserts `pendente`, tentativas 1. A row that is there: tentativas + 1, message,

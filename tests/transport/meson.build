@@ -19,6 +19,7 @@ foreach store : stores_of_tests
     env : transport_env + ['TRILHA_TEST_STORE=' + store])
 endforeach
 subdir('exec')
+subdir('kafka')
 subdir('log')
 subdir('reaction')
 subdir('webhook')

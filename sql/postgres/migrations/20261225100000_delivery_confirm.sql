@@ -20,6 +20,8 @@ BEGIN
     END IF;
     IF receipt ? 'dead_letter' THEN
         confirmed := core.dead_letter_settle((receipt ->> 'dead_letter')::bigint, lease_token, false, NULL, NULL, NULL, 0);
+    ELSIF receipt ? 'topic' THEN
+        confirmed := core.kafka_confirm(receipt);
     ELSE
         SELECT array_agg(c.key ORDER BY c.value::bigint DESC), array_agg(c.value::bigint ORDER BY c.value::bigint DESC) INTO moved_types, moved_to
         FROM jsonb_each_text(receipt -> 'cursors') c;

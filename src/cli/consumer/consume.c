@@ -9,6 +9,7 @@
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/core/stop.h"
+#include "cli/kafka/settings.h"
 #include "view/log.h"
 
 enum { LEASE_S_MAX = 3600, BATCH_MAX = 1000 };
@@ -69,7 +70,7 @@ static void tell_unknown_types(trilha_cli *cli, trilha *handle, const trilha_con
   for (size_t i = 0; i < options->type_count; i++) {
     trilha_registered_types *found = NULL;
     if (trilha_registry_list(handle, options->types[i], &found, NULL) != TRILHA_OK) return; /* what follows tells */
-    if (found->count == 0) {
+    if (found->count == 0 && !trilha_kafka_feeds(handle, options->colonia, options->types[i])) {
       trilha_cli_say(cli, SAY_CONSUMED_UNKNOWN, (int)options->types[i].size, options->types[i].data);
     }
     trilha_registered_types_free(found);
@@ -78,7 +79,7 @@ static void tell_unknown_types(trilha_cli *cli, trilha *handle, const trilha_con
 
 static int consume(trilha_cli *cli, trilha_consumer_options *options, trilha_cli_exec *exec) {
   trilha *handle = NULL;
-  int status = trilha_cli_open(cli, &handle);
+  int status = trilha_cli_open_with_kafka(cli, false, &handle);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_exec_begin(exec);
   options->handler = trilha_cli_exec_handle;
   options->user = exec;

@@ -147,6 +147,10 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(restore_reconcile) \
   X(restore_finish) \
   X(restore_acknowledge) \
+  X(kafka_topics) \
+  X(kafka_forward) \
+  X(kafka_lag) \
+  X(kafka_set_aside) \
   X(source_list) \
   X(source_check) \
   X(serve) \

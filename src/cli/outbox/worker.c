@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "cli/core/messages.h"
 #include "cli/core/stop.h"
+#include "cli/kafka/settings.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -160,6 +161,7 @@ static int open_log(trilha_cli *cli, const trilha_cli_args *args, trilha **ret_h
 typedef struct way {
   trilha *handle;
   trilha_webhook *webhook;
+  trilha_kafka_producer *kafka;
   trilha_transport transport;
 } way;
 
@@ -194,11 +196,24 @@ static int open_webhook(worker *w, const trilha_cli_args *args, const trilha_cli
   return status;
 }
 
+static int open_kafka(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
+  const trilha_diagnostics diagnostics = trilha_cli_options(w->cli).diagnostics;
+  TRILHA_BUFFER_SCOPED settings = {0};
+  trilha_error error = {0};
+  const int status = trilha_cli_kafka_settings(w->cli, true, &settings);
+  if (status != TRILHA_EXIT_OK) return status;
+  if (trilha_kafka_producer_new(trilha_buffer_text(&settings), &diagnostics, &out->kafka, &error) != TRILHA_OK)
+    return trilha_cli_fail(w->cli, &error);
+  out->transport = trilha_kafka_transport(out->kafka, out->transport.destination);
+  return TRILHA_EXIT_OK;
+}
+
 /* Each transport with the option that selects it. */
 static const struct {
   const char *option;
   int (*open)(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out);
-} transports[] = {{"bus", open_bus}, {"stdout", open_stdout}, {"exec", open_exec}, {"webhook", open_webhook}};
+} transports[] = {
+    {"bus", open_bus}, {"stdout", open_stdout}, {"exec", open_exec}, {"webhook", open_webhook}, {"kafka", open_kafka}};
 
 static int pick_transport(trilha_cli *cli, const trilha_cli_args *args, size_t *ret_index) {
   int ways = 0;
@@ -225,6 +240,7 @@ static int trilha_cli_run_worker(trilha_cli *cli, const trilha_cli_args *args) {
   if (status == TRILHA_EXIT_OK) status = run_relays(&w);
   trilha_cli_relays_done(&w.relays);
   trilha_webhook_free(out.webhook);
+  trilha_kafka_producer_free(out.kafka);
   trilha_close(out.handle);
   trilha_cli_sources_done(&sources);
   free(w.exec.argv);
@@ -241,6 +257,8 @@ static const trilha_cli_option worker_options[] = {
      {"with --bus: the store of that log; default: the same as --store, with sources the configuration's store",
       "com --bus: o armazenamento desse registro; padrão: o mesmo de --store, com fontes o store da configuração"}},
     {"stdout", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"write each as a JSON line", "escrever cada uma como uma linha JSON"}},
+    {"kafka", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"write each to its topic, by the configuration's section kafka", "gravar cada uma no seu tópico, pela seção kafka da configuração"}},
     {"webhook", 0, TRILHA_CLI_TEXT, false, 0, "URL",
      {"POST each as a CloudEvent; only 2xx accepts it", "enviar cada uma por POST como CloudEvent; só 2xx a aceita"}},
     {"secret-file", 0, TRILHA_CLI_TEXT, false, 0, "FILE",

@@ -83,6 +83,11 @@ int trilha_cli_load_config(trilha_cli *cli, const trilha_cli_args *args, trilha_
   return status;
 }
 
+int trilha_cli_load_section(trilha_cli *cli, const char *name, trilha_config **ret_config) {
+  trilha_config_sources sources = {.path = cli->config_path, .part = name, .report = on_problem};
+  return load(cli, &sources, ret_config);
+}
+
 /* Loads a section that a command can do without. A fault in a file that nobody named is a warning, because the command
  * may have nothing to do with the service that the file configures. */
 static int load_optional(trilha_cli *cli, const char *part, trilha_config **ret_config) {

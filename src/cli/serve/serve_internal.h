@@ -16,6 +16,8 @@
  * and --store; without TRILHA_CLI_WHOLE_CONFIG only `sources`. On failure every problem was told; the exit status is
  * then 3, or 1 for a file that cannot be read. */
 int trilha_cli_load_config(trilha_cli *cli, const trilha_cli_args *args, trilha_config **ret_config);
+/* Loads one top-level section. Fails likewise. */
+int trilha_cli_load_section(trilha_cli *cli, const char *name, trilha_config **ret_config);
 /* Sets cli->store_url from the file's `store`, unless a flag or variable gave one. Fails likewise. */
 int trilha_cli_apply_store(trilha_cli *cli);
 /* Only the section `telemetry`, of the same file and of the environment. Faults are reported and never fail it;

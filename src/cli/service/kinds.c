@@ -6,6 +6,7 @@
 #define PARTS(X) \
   X(worker) \
   X(consumer) \
+  X(kafka) \
   X(purge) \
   X(archive) \
   /* end */
@@ -14,6 +15,7 @@
   X(webhook) \
   X(exec) \
   X(log) \
+  X(kafka) \
   /* end */
 /* clang-format on */
 

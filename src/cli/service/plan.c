@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "cli/archive/settings.h"
 #include "cli/core/telemetry.h"
+#include "cli/kafka/settings.h"
 
 enum { FIELDS_MAX = 32 };
 
@@ -38,6 +39,7 @@ trilha_status trilha_part_open_log(const trilha_part *part, trilha **ret_handle,
                                   .user = part->user,
                                   .diagnostics = part->diagnostics};
   trilha_status status = trilha_cli_open_with_telemetry(&options, part->config, ret_handle, error);
+  if (status == TRILHA_OK) status = trilha_cli_use_kafka(*ret_handle, part->config, error);
   return status == TRILHA_OK ? trilha_cli_archive_apply(*ret_handle, part->config, NULL, error) : status;
 }
 
@@ -86,6 +88,7 @@ static void take_digest(trilha_planned_part *planned) {
   mix_node(planned->digest, part->spec.settings);
   if (part->spec.source != NULL) mix_node(planned->digest, trilha_config_source_node(part->config, part->spec.source));
   mix_node(planned->digest, trilha_config_section(part->config, "telemetry"));
+  mix_node(planned->digest, trilha_config_section(part->config, "kafka"));
   mix(planned->digest, trilha_config_text(part->config, TRILHA_SETTING_KEYRING));
   mix(planned->digest, trilha_config_text(part->config, TRILHA_SETTING_SERVE_MIGRATE));
 }

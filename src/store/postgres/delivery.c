@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "store/postgres/kafka.h"
 
 trilha_status trilha_pg_lease_lost(trilha_error *err) {
   return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST",
@@ -458,6 +459,7 @@ static int connection_socket(void *connection) {
 }
 
 const trilha_delivery_operations trilha_postgres_delivery = {
+    .kafka = &trilha_postgres_kafka,
     .dead_letter_fail = dead_letter_fail,
     .dead_letter_resolve = dead_letter_resolve,
     .dead_letters_take = dead_letters_take,

@@ -31,6 +31,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261225100100_cursor_step.sql',
     '../../../sql/postgres/migrations/20261225110000_consumer_pause.sql',
     '../../../sql/postgres/migrations/20261225120000_event_log_sealed.sql',
+    '../../../sql/postgres/migrations/20261225130000_kafka.sql',
     '../../../sql/postgres/migrations/20261225140000_archive.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -92,6 +93,10 @@ postgres_archive_queries = custom_target('postgres_archive_queries', output : ['
   input : files('../../../sql/postgres/queries/archive.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_archive', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
+postgres_kafka_queries = custom_target('postgres_kafka_queries', output : ['postgres_kafka_queries.c', 'postgres_kafka_queries.h'],
+  input : files('../../../sql/postgres/queries/kafka.sql'),
+  command : [tool_embed_sql, 'queries', 'postgres_kafka', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
 postgres_restore_queries = custom_target('postgres_restore_queries', output : ['postgres_restore_queries.c', 'postgres_restore_queries.h'],
   input : files('../../../sql/postgres/queries/restore.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_restore', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -129,6 +134,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
     'install/template.c',
     'late_pq.c',
     'inspect.c',
+    'kafka.c',
     'migrate.c',
     'monitor.c',
     'open.c',
@@ -166,6 +172,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
   postgres_install_queries, postgres_rights,
   postgres_inspect_queries,
   postgres_archive_queries,
+  postgres_kafka_queries,
   postgres_restore_queries,
   postgres_operator_queries,
   include_directories : [include_public, include_rooms, include_directories('.')],

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "store/sqlite/delivery.h"
+#include "store/sqlite/kafka.h"
 
 typedef struct letter {
   int64_t sequence, attempts;
@@ -108,6 +109,7 @@ trilha_status trilha_sqlite_events_due(trilha_store *store, trilha_text colonia,
 /* --- the port -------------------------------------------------------------------------------------------------- */
 
 const trilha_delivery_operations trilha_sqlite_delivery = {
+    .kafka = &trilha_sqlite_kafka,
     .dead_letter_fail = trilha_sqlite_dead_letter_fail,
     .dead_letter_resolve = trilha_sqlite_dead_letter_resolve,
     .dead_letters_take = trilha_sqlite_dead_letters_take,

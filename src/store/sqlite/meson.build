@@ -37,6 +37,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261225040000_cursor_anchors.sql',
     '../../../sql/sqlite/migrations/20261225110000_consumer_pause.sql',
     '../../../sql/sqlite/migrations/20261225120000_event_log_sealed.sql',
+    '../../../sql/sqlite/migrations/20261225130000_kafka.sql',
     '../../../sql/sqlite/migrations/20261225140000_archive.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -87,6 +88,10 @@ sqlite_archive_queries = custom_target('sqlite_archive_queries', output : ['sqli
   input : files('../../../sql/sqlite/queries/archive.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_archive', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
+sqlite_kafka_queries = custom_target('sqlite_kafka_queries', output : ['sqlite_kafka_queries.c', 'sqlite_kafka_queries.h'],
+  input : files('../../../sql/sqlite/queries/kafka.sql'),
+  command : [tool_embed_sql, 'queries', 'sqlite_kafka', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
 sqlite_restore_queries = custom_target('sqlite_restore_queries', output : ['sqlite_restore_queries.c', 'sqlite_restore_queries.h'],
   input : files('../../../sql/sqlite/queries/restore.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_restore', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -116,6 +121,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
     'letters.c',
     'letters_read.c',
     'inspect.c',
+    'kafka.c',
     'migrate.c',
     'open.c',
     'outbox/breaker.c',
@@ -154,6 +160,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
   sqlite_queries, sqlite_colony, sqlite_migrations, sqlite_outbox_queries, sqlite_import_queries, sqlite_outbox_migrations, sqlite_unit_queries,
   sqlite_inspect_queries,
   sqlite_archive_queries,
+  sqlite_kafka_queries,
   sqlite_restore_queries,
   sqlite_operator_queries,
   include_directories : include_store_sqlite,

@@ -1,0 +1,218 @@
+/* cli/kafka/kafka: `trilha kafka topics|forward|lag|set-aside`. */
+#include "view/kafka.h"
+
+#include "cli/core/record.h"
+#include "cli/core/stop.h"
+#include "cli/kafka/settings.h"
+#include "cli/serve/serve_internal.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+static void add_known(trilha_cli_table *table, int64_t number) {
+  if (number == 0)
+    trilha_cli_table_add(table, (trilha_text){0});
+  else
+    trilha_cli_table_add_number(table, number);
+}
+
+typedef struct topics {
+  trilha_cli_rows rows;
+  bool any_missing;
+} topics;
+
+static trilha_status put_topic(void *user, const trilha_kafka_topic *topic) {
+  topics *t = user;
+  t->rows.count++;
+  t->any_missing |= topic->partitions == 0;
+  if (t->rows.cli->json) {
+    TRILHA_CLI_PUT_RECORD(t->rows.cli, trilha_view_kafka_topic, topic);
+    return TRILHA_OK;
+  }
+  const int64_t numbers[] = {topic->partitions, topic->replicas, topic->insync_replicas, topic->min_insync_replicas,
+                             topic->max_message_bytes};
+  trilha_cli_table_add(&t->rows.table, trilha_text_of(topic->name));
+  for (size_t i = 0; i < COUNT(numbers); i++) add_known(&t->rows.table, numbers[i]);
+  return TRILHA_OK;
+}
+
+static int run_topics(trilha_cli *cli, const trilha_cli_args *args) {
+  static const char *const headings[] = {"TOPIC", "PARTITIONS", "REPLICAS", "IN_SYNC", "MIN_IN_SYNC", "MAX_BYTES"};
+  TRILHA_BUFFER_SCOPED settings = {0};
+  trilha_error error = {0};
+  topics t = {.any_missing = false};
+  const int code = trilha_cli_kafka_settings(cli, true, &settings);
+  if (code != TRILHA_EXIT_OK) return code;
+  trilha_cli_rows_begin(&t.rows, cli, headings, COUNT(headings));
+  for (size_t i = 1; i < COUNT(headings); i++) t.rows.table.right[i] = true;
+  const trilha_status status =
+      trilha_kafka_topics(trilha_buffer_text(&settings), trilha_cli_has(args, "create"), put_topic, &t, &error);
+  trilha_cli_rows_end(&t.rows, status, (trilha_cli_words){"no topics", "nenhum tópico"});
+  trilha_cli_flush(&cli->out);
+  if (t.any_missing)
+    trilha_cli_hint(cli, "topics without partitions do not exist; --create creates them",
+                    "os tópicos sem partições não existem; --create os cria");
+  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
+}
+
+static void stop_forwarder(void *user) {
+  trilha_consumer_stop(user);
+}
+
+static int run_forward(trilha_cli *cli, const trilha_cli_args *args) {
+  trilha *handle = NULL;
+  trilha_consumer *forwarder = NULL;
+  trilha_cli_stop stop = {.signals = -1, .wake = -1};
+  trilha_error error = {0};
+  trilha_cli_stop_hold();
+  const int code = trilha_cli_open_with_kafka(cli, true, &handle);
+  if (code != TRILHA_EXIT_OK) return code;
+  trilha_status status = trilha_kafka_forwarder_new(handle, trilha_cli_has(args, "once"), &forwarder, &error);
+  if (status == TRILHA_OK) status = trilha_cli_stop_watch(&stop, stop_forwarder, forwarder, &error);
+  trilha_cli_come_to_rest();
+  if (status == TRILHA_OK) status = trilha_consumer_run(forwarder, &error);
+  trilha_cli_stop_done(&stop);
+  trilha_consumer_free(forwarder);
+  trilha_close(handle);
+  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
+}
+
+static void put_partition(trilha_cli_rows *r, const trilha_consumer_state *state) {
+  trilha_text topic;
+  int64_t partition = 0;
+  if (!trilha_view_kafka_split(state, &topic, &partition)) return;
+  r->count++;
+  if (r->cli->json) {
+    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_kafka_partition, state);
+    return;
+  }
+  const int64_t numbers[] = {partition, state->last_sequence, state->lag_events, state->lag_seconds};
+  trilha_cli_table_add(&r->table, trilha_text_of(state->colonia));
+  trilha_cli_table_add(&r->table, trilha_text_of(state->grupo[0] == '\0' ? NULL : state->grupo));
+  trilha_cli_table_add(&r->table, topic);
+  for (size_t i = 0; i < COUNT(numbers); i++) trilha_cli_table_add_number(&r->table, numbers[i]);
+  trilha_cli_table_add(&r->table, trilha_text_of(state->holder));
+}
+
+static int run_lag(trilha_cli *cli, const trilha_cli_args *args) {
+  static const char *const headings[] = {"COLONIA", "GRUPO", "TOPIC", "PARTITION", "OFFSET", "LAG", "LAG_S", "HOLDER"};
+  trilha *handle = NULL;
+  trilha_consumer_states *states = NULL;
+  trilha_error error = {0}, stale = {0};
+  trilha_cli_rows r;
+  const int code = trilha_cli_open_with_kafka(cli, true, &handle);
+  if (code != TRILHA_EXIT_OK) return code;
+  if (trilha_kafka_refresh_lag(handle, &stale) != TRILHA_OK)
+    trilha_cli_say(cli, "showing the lag as it was last stored: %s", "mostrando o último atraso gravado: %s",
+                   stale.text);
+  trilha_cli_rows_begin(&r, cli, headings, COUNT(headings));
+  r.table.right[3] = r.table.right[4] = r.table.right[5] = r.table.right[6] = true;
+  const trilha_status status = trilha_consumers_list(handle, trilha_cli_text(args, "colony"), &states, &error);
+  for (size_t i = 0; status == TRILHA_OK && i < states->count; i++) put_partition(&r, &states->items[i]);
+  trilha_cli_rows_end(&r, status,
+                      (trilha_cli_words){"no colony of this store reads from Kafka yet",
+                                         "nenhuma colônia deste armazenamento lê do Kafka ainda"});
+  trilha_consumer_states_free(states);
+  trilha_close(handle);
+  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
+}
+
+static trilha_status put_set_aside(void *user, const trilha_kafka_set_aside *record) {
+  trilha_cli_rows *r = user;
+  r->count++;
+  if (r->cli->json) {
+    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_kafka_set_aside, record);
+    return TRILHA_OK;
+  }
+  trilha_cli_table_add(&r->table, record->colonia);
+  trilha_cli_table_add(&r->table, record->topic);
+  trilha_cli_table_add_number(&r->table, record->partition);
+  trilha_cli_table_add_number(&r->table, record->offset);
+  trilha_cli_table_add(&r->table, record->code);
+  trilha_cli_table_add(&r->table, record->reason);
+  return TRILHA_OK;
+}
+
+static int run_set_aside(trilha_cli *cli, const trilha_cli_args *args) {
+  static const char *const headings[] = {"COLONIA", "TOPIC", "PARTITION", "OFFSET", "CODE", "REASON"};
+  trilha *handle = NULL;
+  trilha_error error = {0};
+  trilha_cli_rows r;
+  const int code = trilha_cli_open(cli, &handle);
+  if (code != TRILHA_EXIT_OK) return code;
+  trilha_cli_rows_begin(&r, cli, headings, COUNT(headings));
+  r.table.right[2] = r.table.right[3] = r.table.firm[4] = true;
+  const trilha_status status = trilha_kafka_set_aside_list(
+      handle, trilha_cli_text(args, "colony"), trilha_cli_number(args, "limit", 100), put_set_aside, &r, &error);
+  trilha_cli_rows_end(&r, status, (trilha_cli_words){"no record was set aside", "nenhum registro foi posto de lado"});
+  trilha_close(handle);
+  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
+}
+
+/* clang-format off */
+#define COLONY {"colony", 0, TRILHA_CLI_TEXT, false, 0, "COLONY", {"only this colony", "só esta colônia"}}
+
+static const trilha_cli_option topics_options[] = {
+    CONFIG_OPTION,
+    {"create", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"create those that do not exist", "criar os que não existem"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_kafka_topics =
+  {.noun = "kafka",
+   .name = "topics",
+   .summary = {"show or create the configured Kafka topics", "mostrar ou criar os tópicos Kafka configurados"},
+   .explains = {"Shows each topic of the section kafka as the cluster has it. With --create, a missing one gets its declared partitions (default 12) and replicas (default: up to 3), and room for the largest event. An existing topic is never changed.",
+                "Mostra cada tópico da seção kafka como o cluster o tem. Com --create, um que falta recebe as partições (padrão 12) e réplicas (padrão: até 3) declaradas, e espaço para o maior evento. Um tópico existente nunca é alterado."},
+   .operands = "",
+   .shared = TRILHA_CLI_JSON,
+   .options = topics_options,
+   .examples = {{"trilha kafka topics --create", {"before the first start", "antes da primeira execução"}}},
+   .run = run_topics};
+
+static const trilha_cli_option forward_options[] = {
+    CONFIG_OPTION,
+    {"once", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"exit at the end of the log", "terminar no fim do registro"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_kafka_forward =
+  {.noun = "kafka",
+   .name = "forward",
+   .summary = {"copy events from the log to Kafka", "copiar eventos do registro para o Kafka"},
+   .explains = {"Sends the events of kafka.forward.types to their topics, as the durable consumer kafka-forwarder. Its cursors move only past what the broker acknowledged. One process forwards at a time; others stand by. 'trilha serve' does the same.",
+                "Envia os eventos de kafka.forward.types aos seus tópicos, como o consumidor durável kafka-forwarder. Os seus cursores só avançam sobre o que o broker confirmou. Só um processo encaminha por vez; os outros ficam de prontidão. 'trilha serve' faz o mesmo."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE,
+   .options = forward_options,
+   .examples = {{"trilha kafka forward --once", {"everything up to now", "tudo até agora"}}},
+   .run = run_forward};
+
+static const trilha_cli_option lag_options[] = {CONFIG_OPTION, COLONY, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_kafka_lag =
+  {.noun = "kafka",
+   .name = "lag",
+   .summary = {"show the lag of each consumed partition", "mostrar o atraso de cada partição consumida"},
+   .explains = {"Asks the cluster where each partition ends, and lists how many records and seconds this store's colonies are behind, with the process that holds the partition.",
+                "Pergunta ao cluster onde cada partição termina, e lista quantos registros e segundos as colônias deste armazenamento estão atrasadas, com o processo que detém a partição."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = lag_options,
+   .examples = {{"trilha kafka lag --colony D-4", {"one colony's partitions", "as partições de uma colônia"}}},
+   .run = run_lag};
+
+static const trilha_cli_option set_aside_options[] = {
+    COLONY,
+    {"limit", 0, TRILHA_CLI_NUMBER, false, 1, "N", {"most rows; default 100, at most 10000", "máximo de linhas; padrão 100, no máximo 10000"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_kafka_set_aside =
+  {.noun = "kafka",
+   .name = "set-aside",
+   .summary = {"list records that were not valid events", "listar registros que não eram eventos válidos"},
+   .explains = {"Lists the records that consumers passed in the last 30 days because they were not valid events, newest first, with the reason. Their content is not stored: read it from the topic at the offset shown.",
+                "Lista os registros que os consumidores pularam nos últimos 30 dias por não serem eventos válidos, o mais novo primeiro, com o motivo. O conteúdo não é gravado: leia-o do tópico no offset mostrado."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = set_aside_options,
+   .examples = {{"trilha kafka set-aside", {"the newest 100", "os 100 mais novos"}}},
+   .run = run_set_aside};
+/* clang-format on */

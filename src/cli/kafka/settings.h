@@ -1,0 +1,17 @@
+/* cli/kafka_settings: the Kafka settings of a command, as the JSON that the library takes. Room: cli. */
+#ifndef TRILHA_CLI_KAFKA_SETTINGS_H
+#define TRILHA_CLI_KAFKA_SETTINGS_H
+
+#include "cli/core/cli_internal.h"
+#include "config/config.h"
+#include "trilha/kafka.h"
+
+/* Loads the section `kafka` of the command's configuration file; `out` stays empty when there are no settings.
+ * Returns an exit status. With `required`, having none is a usage error. */
+int trilha_cli_kafka_settings(trilha_cli *cli, bool required, trilha_buffer *out);
+/* trilha_cli_open(), with those settings given to the handle. */
+int trilha_cli_open_with_kafka(trilha_cli *cli, bool required, trilha **ret_handle);
+/* Gives the handle the settings of a loaded configuration. */
+trilha_status trilha_cli_use_kafka(trilha *handle, const trilha_config *config, trilha_error *error) TRILHA_MUST_USE;
+
+#endif

@@ -1,0 +1,76 @@
+/* consumer/kafka/attach: decides from the settings whether a consumer reads from Kafka, and names its group. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "base/hash.h"
+#include "consumer/kafka/kafka_internal.h"
+
+bool trilha_kafka_settings_feed(const trilha_kafka_settings *settings, trilha_text colonia, trilha_text tipo) {
+  return trilha_kafka_matches(&settings->colonies, colonia) && trilha_kafka_topic_of(settings, tipo) >= 0;
+}
+
+static unsigned fingerprint(trilha_text text) {
+  unsigned char digest[TRILHA_SHA256_SIZE];
+  trilha_sha256(text, digest);
+  return (unsigned)digest[0] << 24 | (unsigned)digest[1] << 16 | (unsigned)digest[2] << 8 | digest[3];
+}
+
+/* A lease whose name begins with "live " excludes nobody, and receives the colony's reprocess requests. The rest tells
+ * the other members its group and its types; member.c compares them. */
+static void name_member(trilha_kafka_feed *f) {
+  const trilha_consumer_options *o = &f->c->options;
+  unsigned types = 0;
+  for (size_t i = 0; i < o->type_count; i++) types ^= fingerprint(o->types[i]);
+  (void)snprintf(f->lease_name, sizeof f->lease_name, "live kafka:%08x:%08x %.70s", fingerprint(o->grupo), types,
+                 f->c->holder);
+  (void)snprintf(f->group, sizeof f->group, "%.200s%s%s%s", f->settings->group_prefix, o->colonia.data,
+                 o->grupo.size == 0 ? "" : ".", o->grupo.data);
+}
+
+static trilha_status find_topics(const trilha_consumer *c, const trilha_kafka_settings *settings, uint64_t *ret_topics,
+                                 trilha_error *err) {
+  const trilha_text *unmapped = NULL;
+  *ret_topics = 0;
+  for (size_t i = 0; i < c->options.type_count; i++) {
+    const int topic = trilha_kafka_topic_of(settings, c->types[i]);
+    if (topic < 0)
+      unmapped = &c->types[i];
+    else if (trilha_kafka_matches(&settings->colonies, c->options.colonia))
+      *ret_topics |= (uint64_t)1 << topic;
+  }
+  if (*ret_topics == 0) return TRILHA_OK;
+  return unmapped != NULL ? trilha_kafka_type_unmapped(TRILHA_USAGE, *unmapped, err) : trilha_rdkafka_load(err);
+}
+
+trilha_status trilha_kafka_attach(trilha_consumer *c, trilha_text json, trilha_error *err) {
+  trilha_kafka_settings *settings = NULL;
+  uint64_t topics = 0;
+  trilha_status status = trilha_kafka_settings_parse(json, &settings, err);
+  if (status == TRILHA_OK) status = find_topics(c, settings, &topics, err);
+  if (status == TRILHA_OK && topics != 0 && (c->feed = calloc(1, sizeof *c->feed)) == NULL)
+    status = trilha_error_no_memory(err);
+  if (status != TRILHA_OK || c->feed == NULL) {
+    trilha_kafka_settings_free(settings);
+    return status;
+  }
+  c->feed->c = c;
+  c->feed->settings = settings;
+  c->feed->op = c->store->delivery->kafka;
+  c->feed->topics = topics;
+  c->feed->run_size = TRILHA_KAFKA_RUN_RECORDS;
+  if (settings->consume_start.given) {
+    c->options.from = settings->consume_start.from;
+    c->options.from_sequence = settings->consume_start.sequence;
+  }
+  name_member(c->feed);
+  return TRILHA_OK;
+}
+
+void trilha_kafka_detach(trilha_consumer *c) {
+  trilha_kafka_forwarder_free(c->forwarder);
+  if (c->feed == NULL) return;
+  trilha_arena_done(&c->feed->arena);
+  trilha_kafka_settings_free(c->feed->settings);
+  free(c->feed);
+}

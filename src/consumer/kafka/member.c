@@ -1,0 +1,271 @@
+/* consumer/kafka/member: one session of a consumer in its group: lease, subscription, polling and periodic work. */
+#include <stdio.h>
+
+#include "base/error.h"
+#include "base/uuid.h"
+#include "consumer/kafka/kafka_internal.h"
+#include "store/guarantee.h"
+#include "store/restore.h"
+
+enum { POLL_MS = 100, REQUESTS_MS = 200, REPORT_MS = 1000, MAINTAIN_MS = 60000, SESSION_LEAST_MS = 6000 };
+enum { PURGE_ROWS = 5000, SET_ASIDE_S = 30 * 86400, HELD_BYTES = 8 << 20 };
+
+static trilha_deadline soon(void) {
+  return trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);
+}
+
+/* --- the lease -------------------------------------------------------------------------------------------------- */
+
+typedef struct rivals {
+  const trilha_kafka_feed *f;
+  char holder[128];
+} rivals;
+
+/* Members of one group with different types would each pass the other's events. */
+static trilha_status find_rival(void *user, const trilha_handler_row *row, trilha_error *err) {
+  enum { GROUP = sizeof "live kafka:12345678:" - 1, TYPES = 8 };
+  rivals *r = user;
+  const char *own = r->f->lease_name;
+  if (row->live && trilha_text_equal(row->colonia, r->f->c->options.colonia) && row->grupo.size > GROUP + TYPES &&
+      memcmp(row->grupo.data, own, GROUP) == 0 && memcmp(row->grupo.data + GROUP, own + GROUP, TYPES) != 0)
+    trilha_restore_copy_text(r->holder, sizeof r->holder, row->holder);
+  return TRILHA_OK;
+}
+
+static void release_lease(trilha_consumer *c) {
+  if (c->lease.token != 0) (void)!c->store->delivery->lease_release(c->store, &c->lease, soon(), NULL);
+  c->lease.token = 0;
+}
+
+/* Leaves the token 0, and names who is in the way, when the member must wait. */
+static trilha_status try_lease(trilha_kafka_feed *f, rivals *r, trilha_error *err) {
+  trilha_consumer *c = f->c;
+  const trilha_delivery_operations *op = c->store->delivery;
+  trilha_restore_state restore = {0};
+  trilha_status status = c->store->op->restore->state((trilha_restore_target){.log = c->store}, &restore, err);
+  if (status == TRILHA_OK && restore.in_progress) (void)snprintf(r->holder, sizeof r->holder, "trilha restore");
+  if (status != TRILHA_OK || restore.in_progress) return status;
+  c->lease = (trilha_lease){
+      .colonia = c->options.colonia, .grupo = trilha_text_of(f->lease_name), .holder = trilha_text_of(c->holder)};
+  status = op->lease_acquire(c->store, &c->lease, c->types, c->options.type_count, c->options.lease_ms, r->holder,
+                             soon(), err);
+  r->holder[0] = '\0';
+  if (status == TRILHA_OK) status = op->handlers_list(c->store, soon(), find_rival, r, err);
+  if (status == TRILHA_OK)
+    status = op->lease_declare(c->store, &c->lease, trilha_text_of(trilha_guarantee_name(c->options.guarantee)),
+                               c->options.because, soon(), err);
+  if (status != TRILHA_OK || r->holder[0] != '\0') release_lease(c);
+  return status;
+}
+
+static trilha_status stand_by(trilha_kafka_feed *f, trilha_error *err) {
+  trilha_consumer *c = f->c;
+  for (bool logged = false; !atomic_load(&c->stopping); logged = true) {
+    rivals r = {.f = f};
+    const trilha_status status = try_lease(f, &r, err);
+    if (status != TRILHA_OK || c->lease.token != 0) return status;
+    trilha_fields fields = {0};
+    trilha_fields_text(&fields, "colonia", c->options.colonia);
+    trilha_fields_string(&fields, "holder", r.holder);
+    if (!logged)
+      trilha_emit(&c->diagnostics, TRILHA_WARNING, "kafka.standing_by",
+                  "this consumer waits for a restore, or for a member of its group that has other types", &fields);
+    unsigned char jitter = 0; /* two that stepped back for each other must not collide again */
+    (void)!trilha_random_bytes(&jitter, 1);
+    trilha_consumer_pause(c, c->options.lease_ms / 10 + jitter);
+  }
+  return TRILHA_OK;
+}
+
+static bool renew(void *user) {
+  trilha_consumer *c = user;
+  const int64_t lease_ms = c->options.lease_ms;
+  if (c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, (trilha_running){0},
+                                      trilha_deadline_in_ms(lease_ms / 3), NULL) == TRILHA_CONFLICT)
+    atomic_store(&c->lost, true);
+  return !atomic_load(&c->lost);
+}
+
+/* --- the group -------------------------------------------------------------------------------------------------- */
+
+static trilha_status open_client(trilha_kafka_feed *f, trilha_error *err) {
+  const unsigned lease_ms = f->c->options.lease_ms;
+  char session[16];
+  (void)snprintf(session, sizeof session, "%u", lease_ms < SESSION_LEAST_MS ? SESSION_LEAST_MS : lease_ms);
+  /* clang-format off */
+  const char *const defaults[] = {"group.id", f->group,
+                                  "enable.auto.commit", "false",
+                                  "enable.auto.offset.store", "false",
+                                  "enable.partition.eof", "true",
+                                  "auto.offset.reset", "error",
+                                  /* cooperative-sticky can lose its assignment before librdkafka 2.10 */
+                                  "partition.assignment.strategy", "range",
+                                  "session.timeout.ms", session,
+                                  "heartbeat.interval.ms", "500",
+                                  "fetch.wait.max.ms", "100",
+                                  NULL};
+  /* clang-format on */
+  rd_kafka_conf_t *conf = NULL;
+  trilha_status status = trilha_kafka_configure(f->settings, defaults, &conf, err);
+  if (status != TRILHA_OK) return status;
+  rd_kafka_conf_set_rebalance_cb(conf, trilha_kafka_on_rebalance);
+  f->client.settings = f->settings;
+  f->client.owner = f;
+  status = trilha_kafka_client_open(&f->client, RD_KAFKA_CONSUMER, conf, err);
+  if (status == TRILHA_OK) rd_kafka_poll_set_consumer(f->client.rk);
+  return status;
+}
+
+static trilha_status join(trilha_kafka_feed *f, trilha_error *err) {
+  trilha_kafka_topic topics[TRILHA_KAFKA_TOPICS_MAX] = {0};
+  trilha_status status = trilha_kafka_require_topics(f->settings, f->topics, topics, err);
+  if (status == TRILHA_OK) status = open_client(f, err);
+  if (status == TRILHA_OK) status = trilha_kafka_seed(f, topics, err);
+  if (status != TRILHA_OK) return status;
+  rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
+  for (size_t i = 0; i < f->settings->topic_count; i++)
+    if ((f->topics >> i & 1) != 0) rd_kafka_topic_partition_list_add(list, topics[i].name, RD_KAFKA_PARTITION_UA);
+  const rd_kafka_resp_err_t code = rd_kafka_subscribe(f->client.rk, list);
+  rd_kafka_topic_partition_list_destroy(list);
+  return code == RD_KAFKA_RESP_ERR_NO_ERROR ? TRILHA_OK : trilha_kafka_fail(code, "joining the consumer group", err);
+}
+
+static void leave(trilha_kafka_feed *f) {
+  if (f->client.rk == NULL) return;
+  trilha_kafka_give_up(f);
+  /* An assignment that is still on its way must not be claimed. */
+  trilha_error_set(&f->client.failure, TRILHA_CANCELLED, "CANCELLED", "the member leaves its group");
+  rd_kafka_consumer_close(f->client.rk);
+  trilha_kafka_client_close(&f->client);
+}
+
+/* --- records ---------------------------------------------------------------------------------------------------- */
+
+static trilha_kafka_assigned *source_of(trilha_kafka_feed *f, const rd_kafka_message_t *message) {
+  const trilha_kafka_held *last = f->held_count == 0 ? NULL : &f->held[f->held_count - 1];
+  if (last != NULL && last->message->rkt == message->rkt && last->message->partition == message->partition)
+    return last->from;
+  for (size_t i = 0; message->rkt != NULL && i < f->assigned_count; i++) {
+    const trilha_kafka_partition *partition = &f->assigned[i].at.partition;
+    if (partition->number == message->partition && trilha_text_is(partition->topic, rd_kafka_topic_name(message->rkt)))
+      return &f->assigned[i];
+  }
+  return NULL;
+}
+
+/* Polls at least once, however slow the handler is, so that the member stays in its group. Each run passes at least
+ * one record, so there is room for that one. */
+static trilha_status poll_records(trilha_kafka_feed *f, trilha_error *err) {
+  size_t bytes = 0;
+  for (size_t i = 0; i < f->held_count; i++) bytes += f->held[i].message->len;
+  do {
+    rd_kafka_message_t *message = rd_kafka_consumer_poll(f->client.rk, f->held_count == 0 ? POLL_MS : 0);
+    if (message == NULL) break;
+    const bool failed = message->err != RD_KAFKA_RESP_ERR_NO_ERROR && message->err != RD_KAFKA_RESP_ERR__PARTITION_EOF;
+    trilha_kafka_assigned *from = failed ? NULL : source_of(f, message);
+    if (failed) trilha_kafka_fail(message->err, "reading from a topic", &f->client.failure);
+    bytes += message->len;
+    if (from != NULL)
+      f->held[f->held_count++] = (trilha_kafka_held){message, from};
+    else
+      rd_kafka_message_destroy(message);
+  } while (f->held_count < TRILHA_KAFKA_RUN_RECORDS && bytes < HELD_BYTES && f->client.failure.status == TRILHA_OK);
+  return trilha_error_copy(err, &f->client.failure);
+}
+
+static void note_end(trilha_kafka_feed *f, trilha_kafka_assigned *a) {
+  int64_t low = 0, high = -1;
+  rd_kafka_get_watermark_offsets(f->client.rk, a->at.partition.topic.data, (int32_t)a->at.partition.number, &low,
+                                 &high);
+  if (high > a->at.end_offset) a->at.end_offset = high;
+}
+
+static trilha_status deliver_run(trilha_kafka_feed *f, trilha_error *err) {
+  trilha_kafka_assigned *a = f->held[0].from;
+  size_t passed = 0, kept = 0;
+  note_end(f, a);
+  trilha_status status = trilha_kafka_read_run(f, a, err);
+  if (status == TRILHA_OK) status = trilha_kafka_dispatch(f, a, &passed, err);
+  for (size_t i = 0; i < f->held_count; i++) {
+    if (f->held[i].from != a || passed == 0) {
+      f->held[kept++] = f->held[i];
+      continue;
+    }
+    a->reached_end |= f->held[i].message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
+    rd_kafka_message_destroy(f->held[i].message);
+    passed--;
+  }
+  f->held_count = kept;
+  return status;
+}
+
+/* --- periodic work ---------------------------------------------------------------------------------------------- */
+
+typedef struct timers {
+  trilha_deadline requests, report, maintain;
+} timers;
+
+static bool is_due(trilha_deadline *at, int64_t every_ms) {
+  if (!trilha_deadline_passed(*at)) return false;
+  *at = trilha_deadline_in_ms(every_ms);
+  return true;
+}
+
+/* Stores the lag, and the positions that moved only over records that are not this consumer's. */
+static trilha_status report(trilha_kafka_feed *f, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < f->assigned_count; i++) {
+    trilha_kafka_assigned *a = &f->assigned[i];
+    note_end(f, a);
+    if (a->at.next_offset != a->stored_next || a->at.end_offset != a->stored_end)
+      status = trilha_kafka_store(f, a, err);
+  }
+  if (status == TRILHA_OK) trilha_kafka_commit(f, false);
+  return status;
+}
+
+static trilha_status do_periodic_work(trilha_kafka_feed *f, timers *t, trilha_error *err) {
+  trilha_consumer *c = f->c;
+  trilha_status status = TRILHA_OK;
+  int64_t recovered = 0, purged = 0;
+  if (is_due(&t->requests, REQUESTS_MS)) status = trilha_consumer_serve_requests(c, err);
+  trilha_deadletter_say_owed_gauge(c->deadletter);
+  if (status == TRILHA_OK && is_due(&t->report, REPORT_MS)) status = report(f, err);
+  if (status != TRILHA_OK || !is_due(&t->maintain, MAINTAIN_MS)) return status;
+  status = c->store->delivery->dead_letters_recover(c->store, soon(), &recovered, err);
+  /* With deduplication off, an atomic handler's ids are still read back right after its commit. */
+  const int64_t keep_s = f->settings->deduplicate_s == 0 ? MAINTAIN_MS / 1000 : f->settings->deduplicate_s;
+  if (status == TRILHA_OK)
+    status = f->op->purge(c->store, c->options.colonia, keep_s, SET_ASIDE_S, PURGE_ROWS, &purged, err);
+  if (purged >= PURGE_ROWS) t->maintain = trilha_deadline_in_ms(0);
+  return status;
+}
+
+static bool is_caught_up(const trilha_kafka_feed *f) {
+  for (size_t i = 0; i < f->assigned_count; i++)
+    if (!f->assigned[i].reached_end) return false;
+  return f->has_assignment;
+}
+
+static trilha_status follow(trilha_kafka_feed *f, trilha_error *err) {
+  timers t = {0};
+  trilha_status status = join(f, err);
+  while (status == TRILHA_OK && !trilha_consumer_must_end(f->c) && !(f->c->options.once && is_caught_up(f))) {
+    status = do_periodic_work(f, &t, err);
+    if (status == TRILHA_OK) status = poll_records(f, err);
+    if (status == TRILHA_OK && f->held_count > 0) status = deliver_run(f, err);
+  }
+  leave(f);
+  return status;
+}
+
+trilha_status trilha_kafka_take_part(trilha_consumer *c, trilha_error *err) {
+  atomic_store(&c->lost, false);
+  trilha_status status = stand_by(c->feed, err);
+  if (status != TRILHA_OK || c->lease.token == 0) return status;
+  status = trilha_heartbeat_start(&c->heartbeat, c->options.lease_ms / 3, renew, c, err);
+  if (status == TRILHA_OK) status = follow(c->feed, err);
+  trilha_heartbeat_stop(&c->heartbeat);
+  release_lease(c);
+  return status;
+}

@@ -1,0 +1,104 @@
+/* doctor/kafka: checks the configured topics on the cluster, and looks for set-aside records. */
+#include "config/kafka.h"
+
+#include "doctor/check.h"
+#include "trilha/kafka.h"
+
+enum { LARGEST_RECORD_BYTES = 2 << 20, SAFE_REPLICAS = 3 };
+
+static void set_command(trilha_doctor *d, const char *tool, const char *topic, const char *arguments) {
+  trilha_buffer_add_format(&d->fix, "kafka-%s.sh --bootstrap-server BROKER --topic %s %s", tool, topic, arguments);
+}
+
+static void check_replication(trilha_doctor *d, const trilha_kafka_topic *t) {
+  if (t->insync_replicas < t->min_insync_replicas || t->insync_replicas < t->replicas) {
+    set_command(d, "topics", t->name, "--describe");
+    trilha_doctor_report(
+        d, t->insync_replicas < t->min_insync_replicas ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+        "a partition of %s has %lld of %lld replicas in sync, and writes need %lld",
+        "uma partição de %s tem %lld de %lld réplicas em sincronia, e as escritas exigem %lld", t->name,
+        (long long)t->insync_replicas, (long long)t->replicas, (long long)t->min_insync_replicas);
+  } else if (t->replicas < SAFE_REPLICAS || t->min_insync_replicas == 1) {
+    set_command(d, t->replicas < SAFE_REPLICAS ? "topics" : "configs", t->name,
+                t->replicas < SAFE_REPLICAS ? "--describe" : "--alter --add-config min.insync.replicas=2");
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "%s has replication factor %lld and min.insync.replicas %lld: losing one broker can lose "
+                         "acknowledged events or stop writes. Production needs 3 and 2",
+                         "%s tem fator de replicação %lld e min.insync.replicas %lld: perder um broker pode perder "
+                         "eventos confirmados ou parar as escritas. Produção precisa de 3 e 2",
+                         t->name, (long long)t->replicas, (long long)t->min_insync_replicas);
+  }
+}
+
+static void check_partitions(trilha_doctor *d, const trilha_kafka_topic *t) {
+  if (t->declared_partitions == t->partitions) return;
+  trilha_doctor_fix_configured(d, "kafka lag");
+  if (t->declared_partitions == 0)
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "set `partitions: %lld` for %s; without it, a change of the count between two starts moves "
+                         "keys unnoticed",
+                         "defina `partitions: %lld` para %s; sem isso, uma mudança da contagem entre duas execuções "
+                         "move chaves sem aviso",
+                         (long long)t->partitions, t->name);
+  else
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "%s has %lld partitions and the settings declare %lld, so producers hold. Change the setting "
+                         "when its consumers have caught up",
+                         "%s tem %lld partições e a configuração declara %lld, então os produtores esperam. Mude a "
+                         "configuração quando os consumidores estiverem em dia",
+                         t->name, (long long)t->partitions, (long long)t->declared_partitions);
+}
+
+static trilha_status check_topic(void *user, const trilha_kafka_topic *t) {
+  trilha_doctor *d = user;
+  if (t->partitions == 0) {
+    trilha_doctor_fix_configured(d, "kafka topics --create");
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the topic %s does not exist, or this login may not see it",
+                         "o tópico %s não existe, ou este login não pode vê-lo", t->name);
+    return TRILHA_OK;
+  }
+  check_partitions(d, t);
+  check_replication(d, t);
+  if (t->max_message_bytes != 0 && t->max_message_bytes < LARGEST_RECORD_BYTES) {
+    set_command(d, "configs", t->name, "--alter --add-config max.message.bytes=4194304");
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "%s takes records of %lld bytes, too few for the largest event",
+                         "%s aceita registros de %lld bytes, pouco para o maior evento", t->name,
+                         (long long)t->max_message_bytes);
+  }
+  if (t->compacted) {
+    set_command(d, "configs", t->name, "--alter --add-config cleanup.policy=delete");
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%s is compacted, which deletes all but one event of each key",
+                         "%s é compactado, o que apaga todos os eventos de cada chave menos um", t->name);
+  }
+  return TRILHA_OK;
+}
+
+void trilha_doctor_kafka(trilha_doctor *d) {
+  TRILHA_BUFFER_SCOPED settings = {0};
+  trilha_error error = {0};
+  trilha_status status = trilha_config_kafka(d->options->config, &settings, &error);
+  if (status == TRILHA_OK && (settings.size == 0 || d->options->quick)) {
+    d->reported++;
+    return;
+  }
+  if (status == TRILHA_OK) status = trilha_kafka_topics(trilha_buffer_text(&settings), false, check_topic, d, &error);
+  if (status == TRILHA_OK) return;
+  trilha_doctor_fix_configured(d, "kafka topics");
+  trilha_doctor_report_error(d, &error);
+}
+
+static trilha_status report_set_aside(void *user, const trilha_kafka_set_aside *record) {
+  trilha_doctor *d = user;
+  trilha_doctor_fix(d, "kafka set-aside");
+  trilha_doctor_report(d, TRILHA_FINDING_WARNING, "records that are not valid events were set aside, the last at %.*s",
+                       "registros que não são eventos válidos foram postos de lado, o último em %.*s",
+                       (int)record->at.size, record->at.data);
+  return TRILHA_OK;
+}
+
+void trilha_doctor_set_aside(trilha_doctor *d) {
+  trilha_error error = {0};
+  if (trilha_kafka_set_aside_list(d->log, (trilha_text){0}, 1, report_set_aside, d, &error) != TRILHA_OK)
+    trilha_doctor_report_error(d, &error);
+  d->reported++; /* most installations have no Kafka, so finding none is not reported */
+}

@@ -1,0 +1,133 @@
+/* transport/kafka/client: configures a librdkafka client and translates its errors. */
+#include "transport/kafka/client.h"
+
+#include <stdio.h>
+
+#include "base/error.h"
+
+enum { SCRAM_FIXED_IN = 0x02060100, FIRST_WAIT_MS = 100 };
+
+static void set(rd_kafka_conf_t *conf, const char *name, const char *value, trilha_error *err) {
+  char why[256];
+  if (value == NULL) return;
+  const rd_kafka_conf_res_t result = rd_kafka_conf_set(conf, name, value, why, sizeof why);
+  if (result != RD_KAFKA_CONF_OK) /* its own text may quote the value */
+    trilha_error_set(err, TRILHA_USAGE, "KAFKA_SETTINGS_INVALID", "librdkafka %s %s the property %s",
+                     rd_kafka_version_str(), result == RD_KAFKA_CONF_UNKNOWN ? "does not have" : "refuses the value of",
+                     name);
+}
+
+/* The library must not print. Errors also reach on_error(). */
+static void on_log(const rd_kafka_t *rk, int level, const char *facility, const char *line) {}
+
+static void note_refused_login(trilha_kafka_client *client, const char *reason) {
+  const char *mechanism = client->settings->mechanism;
+  const bool old = mechanism != NULL && strncmp(mechanism, "SCRAM", 5) == 0 && rd_kafka_version() < SCRAM_FIXED_IN;
+  trilha_error_set(&client->failure, TRILHA_UNAVAILABLE, "KAFKA_DENIED", "Kafka refused the login: %s; %s", reason,
+                   old ? "SCRAM of librdkafka before 2.6.1 fails with Kafka 4 even with the right password: use PLAIN "
+                         "over TLS, or a newer librdkafka"
+                       : "check kafka.sasl");
+}
+
+static void on_error(rd_kafka_t *rk, int code, const char *reason, void *opaque) {
+  trilha_kafka_client *client = opaque;
+  char fatal[256];
+  if (code == RD_KAFKA_RESP_ERR__AUTHENTICATION) {
+    note_refused_login(client, reason);
+  } else if (code == RD_KAFKA_RESP_ERR__FATAL) {
+    rd_kafka_fatal_error(rk, fatal, sizeof fatal);
+    trilha_error_set(&client->failure, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE", "the Kafka client must be replaced: %s",
+                     fatal);
+  } else if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
+    trilha_error_set(&client->failure, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE",
+                     "no Kafka broker of %s can be reached: %s", client->settings->brokers,
+                     client->cause.status == TRILHA_OK ? reason : client->cause.text);
+  } else {
+    trilha_error_clear(&client->cause);
+    trilha_error_set(&client->cause, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE", "%s", reason);
+  }
+}
+
+trilha_status trilha_kafka_configure(const trilha_kafka_settings *s, const char *const *defaults,
+                                     rd_kafka_conf_t **ret_conf, trilha_error *err) {
+  static const char *const protocols[2][2] = {{"plaintext", "ssl"}, {"sasl_plaintext", "sasl_ssl"}};
+  const trilha_status status = trilha_rdkafka_load(err);
+  if (status != TRILHA_OK) return status;
+  trilha_error own = {0};
+  rd_kafka_conf_t *conf = rd_kafka_conf_new();
+  set(conf, "bootstrap.servers", s->brokers, &own);
+  set(conf, "client.id", "trilha", &own);
+  set(conf, "socket.nagle.disable", "true", &own);
+  set(conf, "socket.keepalive.enable", "true", &own);
+  set(conf, "allow.auto.create.topics", "false", &own);
+  set(conf, "security.protocol", protocols[s->mechanism != NULL][s->tls], &own);
+  set(conf, "ssl.endpoint.identification.algorithm", s->tls ? "https" : NULL, &own);
+  set(conf, "ssl.ca.location", s->ca_file, &own);
+  set(conf, "ssl.certificate.location", s->certificate_file, &own);
+  set(conf, "ssl.key.location", s->key_file, &own);
+  set(conf, "sasl.mechanism", s->mechanism, &own);
+  set(conf, "sasl.username", s->username, &own);
+  set(conf, "sasl.password", s->password, &own);
+  for (; defaults != NULL && *defaults != NULL; defaults += 2) set(conf, defaults[0], defaults[1], &own);
+  for (size_t i = 0; i < s->properties.count; i++) {
+    const char *property = s->properties.items[i].data;
+    const size_t size = strcspn(property, "=");
+    char name[128];
+    (void)snprintf(name, sizeof name, "%.*s", (int)size, property);
+    set(conf, name, property + size + 1, &own);
+  }
+  rd_kafka_conf_set_log_cb(conf, on_log);
+  rd_kafka_conf_set_error_cb(conf, on_error);
+  if (own.status == TRILHA_OK)
+    *ret_conf = conf;
+  else
+    rd_kafka_conf_destroy(conf);
+  return trilha_error_copy(err, &own);
+}
+
+trilha_status trilha_kafka_client_open(trilha_kafka_client *client, rd_kafka_type_t type, rd_kafka_conf_t *take_conf,
+                                       trilha_error *err) {
+  char why[512];
+  trilha_error_clear(&client->failure);
+  trilha_error_clear(&client->cause);
+  rd_kafka_conf_set_opaque(take_conf, client);
+  client->rk = rd_kafka_new(type, take_conf, why, sizeof why);
+  if (client->rk != NULL) return TRILHA_OK;
+  rd_kafka_conf_destroy(take_conf);
+  return trilha_error_set(err, TRILHA_USAGE, "KAFKA_SETTINGS_INVALID", "the Kafka client cannot start: %s", why);
+}
+
+trilha_status trilha_kafka_admin_open(trilha_kafka_client *client, trilha_error *err) {
+  rd_kafka_conf_t *conf = NULL;
+  trilha_status status = trilha_kafka_configure(client->settings, NULL, &conf, err);
+  if (status == TRILHA_OK) status = trilha_kafka_client_open(client, RD_KAFKA_PRODUCER, conf, err);
+  if (status != TRILHA_OK) return status;
+  /* Short waits first: a refused connection is known at once, but only a poll reports it. */
+  rd_kafka_resp_err_t code = RD_KAFKA_RESP_ERR__TIMED_OUT;
+  for (int wait_ms = FIRST_WAIT_MS; wait_ms < TRILHA_KAFKA_REQUEST_MS; wait_ms *= 2) {
+    const rd_kafka_metadata_t *metadata = NULL;
+    code = rd_kafka_metadata(client->rk, 0, NULL, &metadata, wait_ms);
+    if (code == RD_KAFKA_RESP_ERR_NO_ERROR) {
+      rd_kafka_metadata_destroy(metadata);
+      return TRILHA_OK;
+    }
+    rd_kafka_poll(client->rk, 0);
+    if (client->failure.status != TRILHA_OK) return trilha_error_copy(err, &client->failure);
+  }
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE", "no Kafka broker of %s answers: %s",
+                          client->settings->brokers,
+                          client->cause.status == TRILHA_OK ? rd_kafka_err2str(code) : client->cause.text);
+}
+
+void trilha_kafka_client_close(trilha_kafka_client *client) {
+  if (client->rk != NULL) rd_kafka_destroy(client->rk);
+  client->rk = NULL;
+}
+
+trilha_status trilha_kafka_fail(rd_kafka_resp_err_t code, const char *doing, trilha_error *err) {
+  if (code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED || code == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED ||
+      code == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED)
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_DENIED", "Kafka's ACLs do not allow %s: %s", doing,
+                            rd_kafka_err2str(code));
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE", "%s failed: %s", doing, rd_kafka_err2str(code));
+}

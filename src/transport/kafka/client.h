@@ -1,0 +1,48 @@
+/* transport/kafka/client: a librdkafka client made from the settings, and what it can ask of the cluster.
+ * Room: transport/kafka. One owner: librdkafka runs its callbacks on the thread that polls. */
+#ifndef TRILHA_TRANSPORT_KAFKA_CLIENT_H
+#define TRILHA_TRANSPORT_KAFKA_CLIENT_H
+
+#include "base/clock.h"
+#include "transport/kafka/late_rdkafka.h"
+#include "transport/kafka/settings.h"
+#include "trilha/kafka.h"
+
+enum { TRILHA_KAFKA_REQUEST_MS = 10000 };
+
+typedef struct trilha_kafka_client {
+  const trilha_kafka_settings *settings;
+  void *owner; /* for callbacks, whose opaque pointer is this struct */
+  rd_kafka_t *rk;
+  trilha_error failure; /* set when all brokers are down, a login is refused or an error is fatal */
+  trilha_error cause;   /* the newest error of a single broker */
+} trilha_kafka_client;
+
+/* Loads the library and returns a configuration with `defaults` (names and values, ended by NULL) and the settings.
+ * UNSUPPORTED (LIBRARY_MISSING), USAGE (KAFKA_SETTINGS_INVALID). */
+trilha_status trilha_kafka_configure(const trilha_kafka_settings *settings, const char *const *defaults,
+                                     rd_kafka_conf_t **ret_conf, trilha_error *err) TRILHA_MUST_USE;
+/* client->settings must be set. Does not wait for a broker. */
+trilha_status trilha_kafka_client_open(trilha_kafka_client *client, rd_kafka_type_t type, rd_kafka_conf_t *take_conf,
+                                       trilha_error *err) TRILHA_MUST_USE;
+/* Opens a client that only asks questions, and waits until a broker answers. Close it after an error too. */
+trilha_status trilha_kafka_admin_open(trilha_kafka_client *client, trilha_error *err) TRILHA_MUST_USE;
+void trilha_kafka_client_close(trilha_kafka_client *client);
+/* Turns an error of librdkafka into KAFKA_DENIED or KAFKA_UNAVAILABLE; both are retriable. */
+trilha_status trilha_kafka_fail(rd_kafka_resp_err_t code, const char *doing, trilha_error *err);
+
+/* cluster.c */
+
+/* Fills one item for each topic of the settings. */
+trilha_status trilha_kafka_describe(trilha_kafka_client *admin, trilha_kafka_topic *topics,
+                                    trilha_error *err) TRILHA_MUST_USE;
+/* The same through a client of its own. UNAVAILABLE (KAFKA_TOPIC_MISSING) unless each topic whose bit is set in
+ * `needed` exists. */
+trilha_status trilha_kafka_require_topics(const trilha_kafka_settings *settings, uint64_t needed,
+                                          trilha_kafka_topic *topics, trilha_error *err) TRILHA_MUST_USE;
+/* Replaces each item's offset by its partition's first offset (`which` RD_KAFKA_OFFSET_BEGINNING) or by the one after
+ * its last record (RD_KAFKA_OFFSET_END). */
+trilha_status trilha_kafka_watermarks(trilha_kafka_client *client, rd_kafka_topic_partition_list_t *list, int64_t which,
+                                      int timeout_ms, trilha_error *err) TRILHA_MUST_USE;
+
+#endif

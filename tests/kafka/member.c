@@ -1,0 +1,99 @@
+/* tests/kafka/member: a durable consumer in C that knows nothing of Kafka. TRILHA_KAFKA decides where it reads.
+ *
+ *     kafka_member STORE TYPE atomic|plain BATCH [once]
+ *
+ * Its effect is one row of the table `effect` for each event. A payload that contains FAIL fails, HANG outlasts the
+ * time limit, and ROLLBACK confirms the delivery but does not commit. */
+#include <libpq-fe.h>
+#include <signal.h>
+#include <sqlite3.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "trilha/delivery.h"
+#include "trilha/timeout.h"
+
+static PGconn *pg;
+static sqlite3 *db;
+static bool atomic;
+static trilha_consumer *consumer;
+
+static bool run(const char *sql) {
+  if (db != NULL) return sqlite3_exec(db, sql, NULL, NULL, NULL) == SQLITE_OK;
+  PGresult *result = PQexec(pg, sql);
+  const bool ok = PQresultStatus(result) == PGRES_COMMAND_OK;
+  PQclear(result);
+  return ok;
+}
+
+static trilha_status handle(void *user, const trilha_event *events, size_t count, trilha_delivery *delivery) {
+  static char sql[256 * 1024];
+  size_t size = (size_t)snprintf(sql, sizeof sql, "INSERT INTO effect (event_id, aggregate, n, process) VALUES ");
+  bool commits = true;
+  for (size_t i = 0; i < count; i++) {
+    const trilha_event *e = &events[i];
+    if (strstr(e->payload, "FAIL") != NULL) return trilha_delivery_fail(delivery, "refused");
+    if (strstr(e->payload, "HANG") != NULL) pause();
+    commits &= strstr(e->payload, "ROLLBACK") == NULL;
+    size += (size_t)snprintf(sql + size, sizeof sql - size, "%s('%s', '%.40s', %lld, %d)", i == 0 ? "" : ",",
+                             e->event_id, e->aggregate_key, (long long)e->aggregate_sequence, (int)getpid());
+  }
+  trilha_error error = {0};
+  const bool ok =
+      run(db != NULL ? "BEGIN IMMEDIATE" : "BEGIN") && run(sql) &&
+      (!atomic || trilha_delivery_advance_in(delivery, db != NULL ? (void *)db : pg, &error) == TRILHA_OK) &&
+      run(commits ? "COMMIT" : "ROLLBACK");
+  if (!ok) run("ROLLBACK");
+  return ok ? TRILHA_OK : trilha_delivery_fail(delivery, "the effect failed: %s", error.text);
+}
+
+static void stop(int number) {
+  trilha_consumer_stop(consumer); /* NOLINT(bugprone-signal-handler): it is async-signal-safe */
+}
+
+static void log_line(void *user, const trilha_diagnostic *d) {
+  if (d->level < TRILHA_WARNING) return;
+  (void)fprintf(stderr, "%s", d->name);
+  for (size_t i = 0; i < d->field_count; i++)
+    (void)fprintf(stderr, " %s=%.*s", d->fields[i].name, (int)d->fields[i].text.size, d->fields[i].text.data);
+  (void)fputc('\n', stderr);
+}
+
+int main(int argc, char **argv) {
+  if (argc < 5) return 2;
+  const trilha_options options = {.store_url = argv[1], .diagnostics.emit = log_line};
+  const trilha_text type = trilha_text_of(argv[2]);
+  const char *limit_ms = getenv("HANDLER_LIMIT_MS");
+  atomic = strcmp(argv[3], "atomic") == 0;
+  const trilha_consumer_options how = {.colonia = trilha_text_of("stock"),
+                                       .types = &type,
+                                       .type_count = 1,
+                                       .batch_handler = handle,
+                                       .batch_max = (unsigned)strtol(argv[4], NULL, 10),
+                                       .from = TRILHA_FROM_START,
+                                       .max_attempts = 50,
+                                       .lease_ms = 6000,
+                                       .guarantee = atomic ? TRILHA_GUARANTEE_ATOMIC : TRILHA_GUARANTEE_DURABLE,
+                                       .once = argc > 5};
+  trilha *store = NULL;
+  trilha_error error = {0};
+  trilha_status status = trilha_open(&options, &store, &error);
+  if (strncmp(argv[1], "sqlite:", 7) != 0)
+    pg = PQconnectdb(argv[1]);
+  else if (sqlite3_open(argv[1] + 7, &db) == SQLITE_OK)
+    sqlite3_busy_timeout(db, 60000);
+  if (status == TRILHA_OK && limit_ms != NULL)
+    status = trilha_set_handler_timeout(store, how.colonia, (unsigned)strtol(limit_ms, NULL, 10), &error);
+  if (status == TRILHA_OK) status = trilha_consumer_new(store, &how, &consumer, &error);
+  (void)signal(SIGTERM, stop);
+  if (status == TRILHA_OK) status = trilha_consumer_run(consumer, &error);
+  if (status != TRILHA_OK) (void)fprintf(stderr, "%s: %s\n", error.code, error.text);
+  (void)signal(SIGTERM, SIG_IGN);
+  trilha_consumer_free(consumer);
+  trilha_close(store);
+  PQfinish(pg);
+  sqlite3_close(db);
+  return status == TRILHA_OK ? 0 : 1;
+}

@@ -1,0 +1,74 @@
+"""Kafka in `trilha serve`, `status` and `doctor`."""
+import json
+import socket
+import sys
+import urllib.request
+
+from cluster import SCHEMA, TYPE, Service, Topic, cluster, consume, parsed, until
+
+
+def free_port():
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return probe.getsockname()[1]
+
+
+def get(url):
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=30) as answer:
+            return answer.read().decode()
+    except OSError:
+        return ""
+
+
+def test_serve_runs_the_forwarder_the_worker_and_the_consumer_and_shows_a_stopped_colonys_lag():
+    topic, port = Topic(1), free_port()
+    settings = topic.settings(forward={"types": [TYPE]}, consume={"colonies": ["stock", "idle"], "from": "start"})
+    with Service(settings, schema=SCHEMA) as s:
+        s.more = {"serve": {"skip": ["api"], "status": {"port": port}}, "sources": [{"name": "billing", "store": s.url, "schema": "billing"}],
+                  "destinations": [{"name": "kafka", "kafka": {}}],
+                  "consumers": [{"colony": "stock", "types": [TYPE], "command": [sys.executable, "-S", "handler.py"]}]}
+        s.configure()
+        s.install_outbox()
+        s.ok("config", "check")
+        s.ok("consume", "--colony", "idle", "--type", TYPE, "--once", "--exec", "true")
+        s.publish(["from the log"])
+        s.enqueue([("k", {"pedido": "from the outbox"})])
+        server = s.spawn("serve")
+        until(lambda: sorted(s.orders()) == ["from the log", "from the outbox"], s.log)
+        wanted = f'trilha_consumer_lag_events{{colonia="idle",grupo="",tipo="kafka:{topic.name}/0"}} 2'
+        until(lambda: wanted in get(f"http://127.0.0.1:{port}/metrics"), lambda: get(f"http://127.0.0.1:{port}/metrics") + s.log())
+        assert f"kafka:{topic.name}/0" in s.run("status").out
+        s.stop(server)
+
+
+def test_doctor_checks_topics_partitions_replication_and_size():
+    topic, absent = Topic(2), Topic()
+    with Service(topic.settings(consume={})) as s:
+        def findings():
+            return [(row["level"], row["text"]) for row in parsed(s.run("doctor", "--json").out) if row["check"] in ("kafka", "set aside")]
+        assert [(level, "replication factor 1" in text) for level, text in findings()] == [("warning", True)]
+        topic.write("not JSON")
+        s.ok(*consume("--from", "start", "--once"))
+        topic.grow(3)
+        topic.configure("max.message.bytes", 1000000)
+        topic.configure("cleanup.policy", "compact")
+        s.configure(topics=topic.settings()["topics"] + absent.settings()["topics"])
+        found = findings()
+        for level, words in (("problem", "3 partitions"), ("warning", "1000000 bytes"), ("problem", "compacted"),
+                             ("problem", f"{absent.name} does not exist"), ("warning", "set aside")):
+            assert any(level == given and words in text for given, text in found), (words, found)
+        s.configure(brokers=[cluster()["proxy"]])
+        assert any(level == "problem" and "can be reached" in text for level, text in findings())
+        assert "last stored" in s.ok("kafka", "lag").err
+
+
+def test_without_librdkafka_everything_else_works_and_the_error_names_the_package():
+    with Service(Topic().settings(forward={"types": [TYPE]}, consume={"colonies": ["other"]}), schema=SCHEMA) as s:
+        s.write("lib/librdkafka.so.1", "found first, and cannot be loaded")
+        without = {"LD_LIBRARY_PATH": str(s.path / "lib")}
+        s.ok("publish", "--type", TYPE, "--origin", "loja", stdin=json.dumps({"pedido": "A"}), **without)
+        s.ok(*consume("--from", "start", "--once"), **without)
+        assert s.orders() == ["A"]
+        refused = s.run("kafka", "forward", "--once", **without)
+        assert refused.status != 0 and "librdkafka1" in refused.err, refused

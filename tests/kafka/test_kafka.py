@@ -1,0 +1,8 @@
+"""Kafka against a real broker: test_kafka.py TRILHA KAFKA_MEMBER CONFORMANCE_PROGRAM."""
+import operating
+import receiving
+import sending
+from cluster import tap
+
+if __name__ == "__main__":
+    tap.run({**vars(sending), **vars(receiving), **vars(operating)})
