@@ -9,11 +9,12 @@ static void fix_by_starting(trilha_doctor *d, const trilha_consumer_state *c) {
   size_t count = 0;
   const trilha_config_consumer *declared = trilha_config_consumers(d->options->config, &count);
   trilha_doctor_fix_configured(d, "serve");
+  if (strcmp(c->colonia, "kafka-forwarder") == 0) return;
   for (size_t i = 0; i < count; i++)
     if (strcmp(declared[i].colony, c->colonia) == 0) return;
   trilha_doctor_fix(d, "consume");
   trilha_doctor_fix_option(d, "colony", trilha_text_of(c->colonia));
-  trilha_doctor_fix_option(d, "type", trilha_text_of(c->tipo));
+  trilha_doctor_fix_option(d, "type", trilha_text_of(strncmp(c->tipo, "kafka:", 6) == 0 ? "TYPE" : c->tipo));
   trilha_buffer_add_string(&d->fix, " --exec PROGRAM");
 }
 

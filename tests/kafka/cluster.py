@@ -60,7 +60,7 @@ def cluster():
     return {**json.loads((folder / "cluster.json").read_text()), "folder": folder}
 
 
-def until(condition, what="", seconds=int(os.environ.get("KS", TIMEOUT_S))):
+def until(condition, what="", seconds=TIMEOUT_S):
     end = time.monotonic() + seconds
     while not (result := condition()):
         assert time.monotonic() < end, f"never happened: {what() if callable(what) else what}"

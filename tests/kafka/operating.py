@@ -38,7 +38,7 @@ def test_serve_runs_the_forwarder_the_worker_and_the_consumer_and_shows_a_stoppe
         until(lambda: sorted(s.orders()) == ["from the log", "from the outbox"], s.log)
         wanted = f'trilha_consumer_lag_events{{colonia="idle",grupo="",tipo="kafka:{topic.name}/0"}} 2'
         until(lambda: wanted in get(f"http://127.0.0.1:{port}/metrics"), lambda: get(f"http://127.0.0.1:{port}/metrics") + s.log())
-        assert f"kafka:{topic.name}/0" in s.run("status").out
+        assert ["idle", topic.name, "stopped", "0", "2"] in [line.split()[:5] for line in s.run("status").out.splitlines()]
         s.stop(server)
 
 

@@ -154,3 +154,17 @@ def test_the_forwarders_cursor_stays_while_the_broker_is_unreachable():
         until(lambda: "KAFKA_UNAVAILABLE" in s.log(), s.log)
         s.stop(forwarder)
         assert cursor(s) == 0 and not s.rows("dlq", "list")
+
+
+def test_the_forwarder_sends_each_type_to_its_topic_and_moves_each_cursor():
+    orders, notes = Topic(1), Topic(1)
+    topics = [{"name": notes.name, "types": ["nota.emitida"]}, *orders.settings()["topics"]]
+    with Service(orders.settings(topics=topics, forward={"types": [TYPE, "nota.emitida"]}), True, SCHEMA) as s:
+        for kind in ("nota.emitida", "pedido.interno"):
+            s.write("type.json", json.dumps({"tipo": kind, "versao": "1.0.0", "schema": SCHEMA}))
+            s.ok("registry", "apply", "type.json")
+        for kind in (TYPE, "nota.emitida", "pedido.interno", TYPE):
+            s.publish([kind], tipo=kind, aggregate_sequence=None)
+        s.ok("kafka", "forward", "--once")
+        assert [[row["headers"]["ce_logsequence"] for row in topic.records()] for topic in (orders, notes)] == [["1", "4"], ["2"]]
+        assert cursor(s) == 4 + 2

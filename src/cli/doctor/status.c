@@ -82,6 +82,7 @@ static void overview_findings(const trilha_cli_overview *o) {
 
 static void (*const sections[])(const trilha_cli_overview *overview) = {
     trilha_cli_overview_log,
+    trilha_cli_overview_kafka,
     trilha_cli_overview_outboxes,
     overview_findings,
 };

@@ -223,6 +223,7 @@ static trilha_status create_consumer(const trilha_reprocessor *parts, forwarder 
                                            .types = s->forward_types.items,
                                            .type_count = s->forward_types.count,
                                            .handler = no_handler,
+                                           .batch_max = PAGE_ROWS,
                                            .from = s->forward_start.from,
                                            .from_sequence = s->forward_start.sequence,
                                            .once = once};
