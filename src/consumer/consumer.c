@@ -9,8 +9,8 @@
 #include "base/hash.h"
 #include "base/uuid.h"
 #include "consumer/consumer_internal.h"
-#include "consumer/operate.h"
 #include "consumer/kafka/kafka_internal.h"
+#include "consumer/operate.h"
 #include "store/guarantee.h"
 
 static trilha_status bad_option(trilha_error *err, const char *what) {
@@ -215,9 +215,9 @@ trilha_status trilha_consumer_states_list(trilha_store *store, trilha_text colon
   states->memory = g;
   trilha_status status =
       store->delivery->consumers_list(store, colonia, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), gather, g, err);
+  if (status == TRILHA_OK) status = trilha_kafka_list_positions(store, colonia, gather, g, err);
   if (status == TRILHA_OK)
     status = trilha_pause_describe(store, colonia, &g->arena, g->items, g->details, g->count, err);
-  if (status == TRILHA_OK) status = trilha_kafka_list_positions(store, colonia, gather, g, err);
   if (status != TRILHA_OK) {
     trilha_error_while(err, "listing consumers");
     trilha_consumer_states_release(states);

@@ -114,6 +114,8 @@ trilha_status trilha_consumer_record_attempt(trilha_consumer *c, const trilha_ev
 
 /* run.c: runs the dead letters again if an operator has asked for that. */
 trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *err);
+trilha_status trilha_consumer_check_pause(trilha_consumer *c, trilha_error *err);
+trilha_status trilha_consumer_wait_while_paused(trilha_consumer *c, trilha_error *err);
 
 /* Waits up to ms for `stopping`; true when it is set. */
 bool trilha_consumer_pause(trilha_consumer *c, int64_t ms);

@@ -8,8 +8,8 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "consumer/consumer_internal.h"
-#include "consumer/operate.h"
 #include "consumer/kafka/kafka_internal.h"
+#include "consumer/operate.h"
 #include "store/guarantee.h"
 
 enum { RETRY_MS = 1000, RECOVER_EVERY_MS = 5000, REQUESTS_EVERY_MS = 25, PAUSE_EVERY_MS = 1000 };
@@ -86,7 +86,7 @@ trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *e
 /* --- the loop ----------------------------------------------------------------------------------------------------- */
 
 /* Sets c->paused if an operator has paused the colony. */
-static trilha_status check_pause(trilha_consumer *c, trilha_error *err) {
+trilha_status trilha_consumer_check_pause(trilha_consumer *c, trilha_error *err) {
   bool paused = false;
   trilha_status status = trilha_pause_read(c->store, c->options.colonia, &paused, err);
   if (paused) atomic_store(&c->paused, true);
@@ -135,7 +135,7 @@ static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
   while (status == TRILHA_OK && !trilha_consumer_must_end(c)) {
     if (trilha_deadline_passed(pause_at)) {
       pause_at = trilha_deadline_in_ms(PAUSE_EVERY_MS);
-      status = check_pause(c, err);
+      status = trilha_consumer_check_pause(c, err);
       continue;
     }
     status = between_pages(c, &requests_at, &recover_at, err);
@@ -163,12 +163,12 @@ static trilha_status declare(trilha_consumer *c, trilha_error *err) {
 }
 
 /* Returns when the colony is not paused, or the consumer is asked to stop. */
-static trilha_status wait_while_paused(trilha_consumer *c, trilha_error *err) {
+trilha_status trilha_consumer_wait_while_paused(trilha_consumer *c, trilha_error *err) {
   trilha_fields fields = {0};
   trilha_fields_text(&fields, "colonia", c->options.colonia);
   for (bool logged = false;; logged = true) {
     atomic_store(&c->paused, false);
-    trilha_status status = check_pause(c, err);
+    trilha_status status = trilha_consumer_check_pause(c, err);
     if (status != TRILHA_OK || !atomic_load(&c->paused)) return status;
     if (!logged)
       trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.paused",
@@ -187,7 +187,7 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
   while (!atomic_load(&c->stopping)) {
     char holder[128] = "";
     trilha_error own = {0};
-    trilha_status status = wait_while_paused(c, err);
+    trilha_status status = trilha_consumer_wait_while_paused(c, err);
     if (status != TRILHA_OK || atomic_load(&c->stopping)) return status;
     status = op->lease_acquire(c->store, &c->lease, c->types, c->options.type_count, c->options.lease_ms, holder,
                                soon(), &own);
@@ -240,7 +240,7 @@ static bool renew(void *user) {
   trilha_status status = c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, long_running(&c->current),
                                                          trilha_deadline_in_ms(lease_ms / 3), &error);
   /* A paused colony's lease is not renewed, but its token stays valid. */
-  if (status == TRILHA_CONFLICT && check_pause(c, NULL) != TRILHA_OK) return true;
+  if (status == TRILHA_CONFLICT && trilha_consumer_check_pause(c, NULL) != TRILHA_OK) return true;
   /* A store that does not answer is not a lost lease: the next cursor move tells. */
   if (status == TRILHA_CONFLICT && !atomic_load(&c->paused)) {
     atomic_store(&c->lost, true);
@@ -292,8 +292,7 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
         "this consumer was made before fork(); open a new handle and consumer in the child process");
   page p = {0};
   trilha_error own = {0};
-  trilha_status status = TRILHA_OK;
-  if (c->feed == NULL) status = c->store->delivery->cursors_prepare(c->store, c->options.colonia, soon(), &own);
+  trilha_status status = c->store->delivery->cursors_prepare(c->store, c->options.colonia, soon(), &own);
   bool ended = status != TRILHA_OK;
   while (!ended && !atomic_load(&c->stopping)) {
     trilha_error_clear(&own);

@@ -72,3 +72,19 @@ def test_without_librdkafka_everything_else_works_and_the_error_names_the_packag
         assert s.orders() == ["A"]
         refused = s.run("kafka", "forward", "--once", **without)
         assert refused.status != 0 and "librdkafka1" in refused.err, refused
+
+
+def test_a_paused_colony_leaves_its_group_and_resumes_where_it_was():
+    topic = Topic(1)
+    with Service(topic.settings(consume={})) as s:
+        def states():
+            return [row["state"] for row in s.rows("kafka", "lag")]
+        consumer = s.spawn(*consume("--from", "start"))
+        until(lambda: states() == ["live"], s.log)
+        s.ok("consumers", "pause", "--colony", "stock", "--reason", "test")
+        until(lambda: states() == ["paused"], s.log)
+        topic.write({"pedido": "A"})
+        assert [row["lag_records"] for row in s.rows("kafka", "lag")] == [1] and not s.handled()
+        s.ok("consumers", "resume", "--colony", "stock", "--reason", "test")
+        until(lambda: s.orders() == ["A"], s.log)
+        s.stop(consumer)

@@ -11,7 +11,7 @@
 #include "transport/kafka/link.h"
 
 enum { PAGE_ROWS = 1000, PAGES = 16, PAGE_BYTES = 2 << 20, HEADERS_BYTES_MOST = 16384 };
-enum { ACK_WAIT_MS = 5, STALL_MS = 30000, DRAIN_MS = 2000, STORE_EVERY_MS = 100, CHECK_EVERY_MS = 5000 };
+enum { ACK_WAIT_MS = 5, STALL_MS = 30000, DRAIN_MS = 2000, STORE_EVERY_MS = 100, CHECK_EVERY_MS = 1000 };
 
 typedef struct page page;
 typedef struct ticket {
@@ -182,6 +182,7 @@ static trilha_status copy_log(forwarder *w, trilha_error *err) {
     }
     if (status == TRILHA_OK && trilha_deadline_passed(check_at)) {
       status = trilha_consumer_check_cursors(c, err);
+      if (status == TRILHA_OK) status = trilha_consumer_check_pause(c, err);
       check_at = trilha_deadline_in_ms(CHECK_EVERY_MS);
     }
     if (done && c->options.once) break;

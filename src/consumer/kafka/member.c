@@ -62,7 +62,9 @@ static trilha_status stand_by(trilha_kafka_feed *f, trilha_error *err) {
   trilha_consumer *c = f->c;
   for (bool logged = false; !atomic_load(&c->stopping); logged = true) {
     rivals r = {.f = f};
-    const trilha_status status = try_lease(f, &r, err);
+    trilha_status status = trilha_consumer_wait_while_paused(c, err);
+    if (status != TRILHA_OK || atomic_load(&c->stopping)) return status;
+    status = try_lease(f, &r, err);
     if (status != TRILHA_OK || c->lease.token != 0) return status;
     trilha_fields fields = {0};
     trilha_fields_text(&fields, "colonia", c->options.colonia);
@@ -211,7 +213,7 @@ static bool is_due(trilha_deadline *at, int64_t every_ms) {
   return true;
 }
 
-/* Stores the lag, and the positions that moved only over records that are not this consumer's. */
+/* Stores the lag, and the positions that moved only over records that are not this consumer's. Notices a pause. */
 static trilha_status report(trilha_kafka_feed *f, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < f->assigned_count; i++) {
@@ -221,7 +223,7 @@ static trilha_status report(trilha_kafka_feed *f, trilha_error *err) {
       status = trilha_kafka_store(f, a, err);
   }
   if (status == TRILHA_OK) trilha_kafka_commit(f, false);
-  return status;
+  return status == TRILHA_OK ? trilha_consumer_check_pause(f->c, err) : status;
 }
 
 static trilha_status do_periodic_work(trilha_kafka_feed *f, timers *t, trilha_error *err) {
