@@ -160,7 +160,7 @@ def test_a_compatible_version_accepts_old_payloads_and_every_example_is_real():
         old, new = 2 * n in stored, 2 * n + 1 in stored
         assert (old and not new) if is_example else (new or not old), (payload, versions[2 * i:2 * i + 2])
     verdicts = [c["result"] for c in results]
-    assert min(verdicts.count("compatible"), verdicts.count("breaking")) > verdicts.count("undecided"), verdicts
+    assert min(verdicts.count("compatible"), verdicts.count("breaking")) > len(verdicts) // 10, verdicts
 
 
 if __name__ == "__main__":
