@@ -30,11 +30,17 @@ if get_option('tests')
   # Name, stores and suites. The programs outside the suite `processes` run under AddressSanitizer in CI.
   foreach program : [
     ['bus', ['sqlite', 'postgresql'], ['node']],
+    ['threads', ['sqlite'], ['node']],
     ['contract', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['nestjs', ['sqlite'], ['node', 'processes']],
+    ['signals', ['sqlite', 'postgresql'], ['node', 'processes']],
+    ['tls', ['postgresql'], ['node', 'processes']],
+    ['package', ['sqlite'], ['node', 'processes']],
   ]
     foreach store : program[1]
       test('node-@0@-@1@'.format(program[0], store), find_program('scripts/test'), args : [program[0], node_addon],
-        env : node_env + ['TRILHA_TEST_STORE=' + store], protocol : 'tap', suite : program[2], timeout : 120)
+        env : node_env + ['TRILHA_TEST_STORE=' + store] + (program[0] == 'tls' ? own_server : []),
+        protocol : 'tap', suite : program[2], timeout : 120)
     endforeach
   endforeach
 endif

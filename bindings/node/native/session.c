@@ -12,6 +12,7 @@ size_t uv_handle_size(int type);
 int uv_poll_init(struct uv_loop_s *loop, node_watcher *watcher, int fd);
 int uv_poll_start(node_watcher *watcher, int events, void (*callback)(node_watcher *, int status, int events));
 void uv_close(node_watcher *watcher, void (*callback)(node_watcher *));
+void uv_unref(node_watcher *watcher);
 void uv_handle_set_data(node_watcher *watcher, void *data);
 void *uv_handle_get_data(const node_watcher *watcher);
 
@@ -63,6 +64,7 @@ static node_watcher *watch(node_session *session, int fd) {
   }
   uv_handle_set_data(watcher, session);
   (void)uv_poll_start(watcher, UV_READABLE_EVENT, on_readable); /* fails only for a descriptor that is watched twice */
+  uv_unref(watcher); /* JavaScript keeps the process alive while there is work */
   session->open_watchers++;
   return watcher;
 }
@@ -72,7 +74,7 @@ void node_session_unwatch_items(node_session *session) {
   session->items_watcher = NULL;
 }
 
-/* After close() nothing is left to wait for. When a worker thread is terminated, this cancels what is in progress and
+/* After close() nothing is left to wait for. When a thread ends with its bus open, this cancels what is in progress and
  * waits for the jobs. */
 static void release(node_session *session) {
   if (session->released) return;

@@ -46,7 +46,7 @@ function requireText(name: string, value: unknown): void {
   if (typeof value !== 'string') throw invalidArgument(`${name} must be a string`);
 }
 
-/** An open event bus. It keeps the process alive until close(). Every failure is a TrilhaError. */
+/** An open event bus. It keeps the process alive while it has work, or a consumer or relay runs. Every failure is a TrilhaError. */
 export class EventBus {
   readonly #session: Session;
   readonly #workers = new Set<RunningWorker>();
@@ -262,28 +262,26 @@ export class EventBus {
   }
 
   async #isIdle(): Promise<boolean> {
-    const quiet = (): boolean => {
-      const { publishes, deliveries, items } = this.#session.counts();
-      return publishes + deliveries + items === 0;
-    };
     const consumers = [...this.#workers].filter((worker) => worker instanceof RunningConsumer && !worker.ended) as RunningConsumer[];
-    if (!quiet()) return false;
+    if (!this.#session.quiet) return false;
     if (consumers.length === 0) return true;
     // One consumer can publish to another that was already checked.
     const last = await this.obterMaiorSequence();
     for (const consumer of consumers) if (!(await consumer.caughtUp())) return false;
-    return quiet() && last === (await this.obterMaiorSequence()) && quiet();
+    return this.#session.quiet && last === (await this.obterMaiorSequence()) && this.#session.quiet;
   }
 
-  /** @internal Stops consumers and relays and waits for deliveries, but still accepts publishes. */
+  /** @internal Stops consumers and relays and waits for the work in progress, but still accepts publishes. */
   async quiesce(timeoutMs: number): Promise<void> {
-    if (this.#session.closing) return;
     const deadline = performance.now() + timeoutMs;
-    const timer = new AbortController();
-    await Promise.race([Promise.all([...this.#workers].map((worker) => worker.stop())), sleep(timeoutMs, undefined, timer)]);
-    timer.abort();
-    // What is left at the deadline is cancelled and reported by close().
-    await this.waitForDeliveries(deadline - performance.now()).catch(() => undefined);
+    const waitFor = async (condition: () => boolean): Promise<boolean> => {
+      while (!condition() && performance.now() < deadline) await sleep(1);
+      return condition();
+    };
+    const workers = [...this.#workers];
+    for (const worker of workers) void worker.stop();
+    await waitFor(() => workers.every((worker) => worker.ended));
+    await this.#session.finishCurrentWork(waitFor);
   }
 
   /**

@@ -59,6 +59,10 @@ export class RunningDelivery implements Delivery {
     };
   }
 
+  get depth(): number {
+    return this.#depth;
+  }
+
   abort(reason: TrilhaError): void {
     (this.#controller ??= new AbortController()).abort(reason);
   }
@@ -144,6 +148,15 @@ export class Dispatcher {
     else queue.last.next = task;
     queue.last = task;
     this.#advance(queue);
+  }
+
+  has(id: number): boolean {
+    return this.#tasks.has(id);
+  }
+
+  /** The ids of the deliveries whose events were caused by at least `depth` handlers in a row. */
+  unfinished(depth: number): number[] {
+    return [...this.#tasks.values()].filter(({ delivery }) => delivery.depth >= depth).map(({ id }) => id);
   }
 
   abandon(id: number, reason: TrilhaError): void {

@@ -49,6 +49,10 @@ export class Jobs {
     this.#handle = handle;
   }
 
+  get busy(): boolean {
+    return this.#unfinished > 0;
+  }
+
   async run(job: string, options: object = {}, onPart?: (part: unknown) => void): Promise<unknown> {
     const flat = ['job', job, ...toArguments(options)];
     const threads = REDELIVERIES.includes(job) ? this.#redeliveries : this.#queries;

@@ -1,6 +1,7 @@
 // One open store in the addon: routes what C reports to promises, handlers and the logger.
 import { AsyncResource } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
+import * as timers from 'node:timers';
 import { deliveries } from './delivery.js';
 import { type Acknowledger, Dispatcher, RunningDelivery, type Subject } from './dispatcher.js';
 import { type EventoConsultado, type PublicarEventoDto, reviveEvent } from './dto.js';
@@ -14,6 +15,10 @@ import { typeArguments } from './type-files.js';
 
 const HANDLER_TIMEOUT_MS = 30_000;
 const SHUTDOWN_TIMEOUT_MS = 10_000;
+const KEEP_ALIVE_POLL_MS = 200;
+
+// Taken now, before a test can replace them with fake timers.
+const { clearInterval, setInterval } = timers;
 
 /** A subscription, consumer or relay. */
 export interface Receiver {
@@ -55,6 +60,8 @@ export class Session implements Acknowledger {
   readonly #logger: (diagnostic: Diagnostic) => void;
   readonly #logLevel: number;
   #lastToken = 0;
+  #workers = 0;
+  #keepAliveTimer: NodeJS.Timeout | undefined;
   #open = false;
   #closing: Promise<void> | undefined;
   #onClosed: (() => void) | undefined;
@@ -75,11 +82,12 @@ export class Session implements Acknowledger {
     const opening = openArguments(options);
     const types = options.types === undefined ? undefined : await typeArguments(options.types);
     const session = new Session(options);
+    session.#keepAlive();
     try {
       await session.#jobs.run('open', opening, (diagnostic) => session.log(diagnostic as Diagnostic));
       check(session.#addon.watch(session.#handle));
     } catch (error) {
-      session.#addon.release(session.#handle);
+      session.#release();
       if (error instanceof TrilhaError && ['STORE_NOT_INITIALIZED', 'STORE_OUTDATED'].includes(error.code)) {
         throw new TrilhaError({ ...error, message: `${error.message}; or open the bus with { migrate: true }` });
       }
@@ -105,8 +113,42 @@ export class Session implements Acknowledger {
     return this.#closing !== undefined;
   }
 
+  /** Keeps the process alive until nothing is in progress. A bus that is merely open does not. */
+  #keepAlive(): void {
+    this.#keepAliveTimer ??= setInterval(() => {
+      if (!this.#open || this.closing || this.#workers > 0 || this.#jobs.busy || !this.quiet) return;
+      clearInterval(this.#keepAliveTimer);
+      this.#keepAliveTimer = undefined;
+    }, KEEP_ALIVE_POLL_MS);
+  }
+
+  #release(): void {
+    clearInterval(this.#keepAliveTimer);
+    this.#addon.release(this.#handle);
+  }
+
+  /** No publish, delivery or dead letter is in progress. */
+  get quiet(): boolean {
+    const { publishes, deliveries, items } = this.counts();
+    return publishes + deliveries + items === 0;
+  }
+
+  /**
+   * Waits for the publishes and deliveries that exist now and for those that they cause, but not for unrelated new ones,
+   * of which a busy application never runs out. `waitFor` polls a condition.
+   */
+  async finishCurrentWork(waitFor: (condition: () => boolean) => Promise<boolean>): Promise<void> {
+    for (let depth = 0; ; depth++) {
+      const tokens = [...this.#publishing.keys()];
+      if (!(await waitFor(() => !tokens.some((token) => this.#publishing.has(token))))) return;
+      const ids = this.#dispatcher.unfinished(depth);
+      if (ids.length === 0 || !(await waitFor(() => !ids.some((id) => this.#dispatcher.has(id))))) return;
+    }
+  }
+
   #opened(): Handle {
     if (!this.#open) throw closedError();
+    this.#keepAlive();
     return this.#handle;
   }
 
@@ -165,6 +207,7 @@ export class Session implements Acknowledger {
     const token = ++this.#lastToken;
     const id = check(this.#addon[call](this.#opened(), token, toArguments(options)));
     this.#receivers.set(token, receiver);
+    if (call !== 'subscribe') this.#workers++;
     return { token, stop: () => void (this.#open && check(this.#addon.stop(this.#handle, id))) };
   }
 
@@ -193,6 +236,7 @@ export class Session implements Acknowledger {
       case ItemKind.Published:
         return this.#published(token, json, error);
       case ItemKind.Delivery: {
+        this.#keepAlive();
         const subject = this.#subjectOf(token, json, error);
         return this.#dispatcher.add(delivery, queue, subject, new RunningDelivery(this, delivery, subject, attempt, depth, traceparent));
       }
@@ -201,6 +245,7 @@ export class Session implements Acknowledger {
       case ItemKind.Diagnostic:
         return error === undefined ? this.log(JSON.parse(json) as Diagnostic) : undefined;
       case ItemKind.Ended:
+        this.#workers--;
         this.#receivers.get(token)?.ended?.(error === undefined ? undefined : parseError(error));
         return void this.#receivers.delete(token);
       case ItemKind.Closed:
@@ -228,7 +273,7 @@ export class Session implements Acknowledger {
 
   close(timeoutMs = this.shutdownTimeoutMs): Promise<void> {
     checkMilliseconds('timeoutMs', timeoutMs);
-    if (this.#open) this.#addon.shutdown(this.#handle, timeoutMs);
+    if (this.#open) this.#addon.shutdown(this.#opened(), timeoutMs);
     return (this.#closing ??= this.#finishClosing());
   }
 
@@ -239,7 +284,7 @@ export class Session implements Acknowledger {
     try {
       await this.#jobs.run('close');
     } finally {
-      this.#addon.release(this.#handle);
+      this.#release();
     }
   }
 }

@@ -19,10 +19,10 @@ export class EventBusService extends EventBus implements OnModuleDestroy, Before
     return service;
   }
 
-  /** All waiting for handlers during a shutdown shares one `shutdownTimeoutMs`. */
+  /** All waiting for handlers during a shutdown shares one `shutdownTimeoutMs`, and each step leaves half of it to the next. */
   async #drain(): Promise<void> {
     const began = performance.now();
-    await this.quiesce(this.#budgetMs);
+    await this.quiesce(this.#budgetMs / 2);
     this.#budgetMs = Math.max(0, Math.floor(this.#budgetMs - (performance.now() - began)));
   }
 

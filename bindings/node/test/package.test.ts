@@ -1,0 +1,62 @@
+// The tarball, installed and used outside the checkout. TRILHA_TEST_GIT=1 also builds from a git URL, which takes minutes.
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { PACKAGE, scratch } from './fixture.js';
+
+const { TRILHA_NODE_ADDON: addon = '', ...env } = process.env;
+const readme = readFileSync(join(PACKAGE, 'README.md'), 'utf8');
+const fence = (language: string) => (new RegExp(`\`\`\`${language}\n([^]*?)\`\`\``).exec(readme) as string[])[1];
+
+function install(name: string, ...what: string[]): string {
+  const folder = join(scratch, name);
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'package.json'), '{}');
+  execFileSync('npm', ['install', '--no-audit', '--no-fund', '--no-update-notifier', '--loglevel=error', ...what], { cwd: folder, env, stdio: ['ignore', 'ignore', 'inherit'] });
+  return folder;
+}
+
+function run(folder: string, file: string, source: string, variables = {}): string {
+  writeFileSync(join(folder, file), source);
+  const { status, stdout, stderr } = spawnSync(process.execPath, [file], { cwd: folder, env: { ...env, ...variables }, encoding: 'utf8' });
+  assert.equal(status, 0, stderr);
+  return stdout;
+}
+
+const tarball = join(scratch, 'trilha-node.tgz');
+execFileSync(join(PACKAGE, 'scripts/pack'), [addon, tarball]);
+const app = install('app', '--offline', '--ignore-scripts', `--cache=${join(scratch, 'npm-cache')}`, tarball);
+
+test("the README's first program prints what the README says, with nothing but the tarball", () => {
+  assert.equal(run(app, 'first.mjs', fence('js')), fence('text'));
+});
+
+test('ESM and CommonJS load the same classes, also of the NestJS module', () => {
+  symlinkSync(join(PACKAGE, 'node_modules/@nestjs'), join(app, 'node_modules/@nestjs'));
+  const source = `
+    import { createRequire } from 'node:module';
+    import { EventBusModule, EventBusService, TrilhaError } from 'trilha/nestjs';
+    import { Module } from '@nestjs/common';
+    import { openTestBus } from 'trilha/testing';
+    const require = createRequire(import.meta.url);
+    console.log(require('trilha').TrilhaError === TrilhaError, require('trilha/nestjs').EventBusService === EventBusService,
+      require('trilha/testing').openTestBus === openTestBus, EventBusModule.forRoot({}).module === EventBusModule, typeof Module);`;
+  assert.equal(run(app, 'both.mjs', source), 'true true true true function\n');
+});
+
+test('a missing system library is reported with its Debian package', () => {
+  // The copy asks for a version of the library that no system has.
+  const bytes = readFileSync(addon).toString('latin1').replace(/libutf8proc\.so\.\d/, 'libutf8proc.so.0');
+  writeFileSync(join(app, 'other.node'), bytes, 'latin1');
+  const said = run(app, 'missing.cjs', "require('trilha').openBus().catch((error) => console.log(error.code, error.message))", { TRILHA_NODE_ADDON: 'other.node' });
+  assert.equal(said, "LIBRARY_MISSING Trilha needs libutf8proc.so.0: install it (Debian's package libutf8proc2)\n");
+});
+
+if (process.env.TRILHA_TEST_GIT === '1') {
+  test('the last commit installs from a git URL', () => {
+    const [root, commit] = execFileSync('git', ['rev-parse', '--show-toplevel', 'HEAD'], { cwd: PACKAGE, encoding: 'utf8' }).split('\n');
+    assert.equal(run(install('from-git', `git+file://${root}#${commit}::path:bindings/node`), 'first.mjs', fence('js')), fence('text'));
+  });
+}

@@ -1,0 +1,34 @@
+// libpq uses the OpenSSL inside Node, not the one that it was built with. This program has a server of its own.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { chmodSync, chownSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { openBus } from 'trilha';
+import { freshBus, freshStore, publish, scratch, sql, until } from './fixture.js';
+
+function certify(folder: string, name: string): string {
+  const [key, certificate] = ['key', 'crt'].map((extension) => join(folder, `${name}.${extension}`));
+  execFileSync('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '2', '-subj', `/CN=${name}`,
+    '-addext', 'subjectAltName=IP:127.0.0.1', '-keyout', key, '-out', certificate], { stdio: 'ignore' });
+  const { uid, gid } = statSync(folder);
+  for (const file of [key, certificate]) chownSync(file, uid, gid);
+  chmodSync(key, 0o600);
+  return certificate;
+}
+
+test('verify-full accepts the right certificate and refuses another', async (t) => {
+  const plain = await freshStore();
+  const trusted = certify((await sql(plain, 'SHOW data_directory'))[0].data_directory as string, 'server');
+  await sql(plain, 'ALTER SYSTEM SET ssl = on');
+  await sql(plain, 'SELECT pg_reload_conf()');
+  await until(async () => (await sql(plain, 'SHOW ssl'))[0].ssl === 'on');
+  const trusting = (sslrootcert: string) =>
+    Object.assign(new URL(plain), { search: String(new URLSearchParams({ sslmode: 'verify-full', sslrootcert })) }).href;
+
+  const { bus } = await freshBus(t, { store: trusting(trusted) });
+  await publish(bus, 'a', 1);
+  assert.deepEqual((await bus.replayDeSequence(0))[0].payload, { n: 1 });
+  assert.ok((await sql(plain, 'SELECT 1 FROM pg_stat_ssl WHERE ssl')).length > 0);
+  await assert.rejects(openBus({ store: trusting(certify(scratch, 'other')) }), /certificate verify failed/);
+});
