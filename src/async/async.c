@@ -10,16 +10,6 @@
 #include "base/error.h"
 #include "base/sized.h"
 
-trilha_status trilha_async_check(const trilha_async *async, bool arguments, const char *what, trilha_error *err) {
-  if (async == NULL || !arguments) {
-    trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "%s must not be NULL", async == NULL ? "async" : what);
-    return TRILHA_USAGE;
-  }
-  if (async->opened_by == getpid()) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_USAGE, "HANDLE_FORKED",
-                          "this handle was opened before fork(); open a new one in the child process");
-}
-
 trilha_status trilha_async_refuse_closed(trilha_error *err) {
   return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "Trilha is shutting down and accepts no new work");
 }

@@ -8,9 +8,10 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
-#include <sys/types.h>
+#include <unistd.h>
 
 #include "async/async.h"
+#include "base/error.h"
 #include "bus/deferred.h"
 
 enum {
@@ -187,8 +188,17 @@ struct trilha_async {
 /* --- async.c --- */
 
 /* USAGE unless `async` belongs to this process and the arguments are there. */
-trilha_status trilha_async_check(const trilha_async *async, bool arguments, const char *what,
-                                 trilha_error *err) TRILHA_MUST_USE;
+static inline trilha_status trilha_async_check(const trilha_async *async, bool arguments, const char *what,
+                                               trilha_error *err) {
+  if (async == NULL || !arguments) {
+    trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "%s must not be NULL", async == NULL ? "async" : what);
+    return TRILHA_USAGE;
+  }
+  if (async->opened_by == getpid()) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_USAGE, "HANDLE_FORKED",
+                          "this handle was opened before fork(); open a new one in the child process");
+}
+
 trilha_status trilha_async_refuse_closed(trilha_error *err);
 /* Starts a thread with all signals blocked, so that the application's threads receive them. */
 trilha_status trilha_async_spawn(pthread_t *ret_thread, void *(*run)(void *), void *user, trilha_error *err);

@@ -60,12 +60,9 @@ const trilha_async_item *trilha_async_take(trilha_async *async, size_t max) {
 void trilha_async_items_free(const trilha_async_item *take_first) {
   while (take_first != NULL) {
     /* Items are const only for the caller. */
-    const union {
-      const trilha_async_item *item;
-      trilha_async_node *node;
-    } current = {take_first};
+    trilha_async_node *node = (trilha_async_node *)(uintptr_t)take_first;
     take_first = take_first->next;
-    current.node->release(current.node);
+    node->release(node);
   }
 }
 
