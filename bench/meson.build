@@ -68,6 +68,8 @@ benchmark('outbox_large', record, timeout : 1800, depends : bench_outbox, suite 
   args : [results / 'outbox_large.json', files('against-postgres'), bench_outbox, 'extremes', 'hot', 'first', 'idle', 'tenants', 'snapshot'])
 benchmark('claims', record, timeout : 7200, depends : bench_outbox, suite : 'large',
   args : [results / 'claims.json', files('against-postgres'), '--counting', bench_outbox, '--largest', '10000000', 'claims', 'dead-head'])
+benchmark('console', record, timeout : 1800, depends : exe_trilha, suite : 'large',
+  args : [results / 'console.json', files('against-postgres'), '--counting', files('console'), exe_trilha])
 benchmark('growth', record, timeout : 10800, depends : bench_growth, suite : 'large',
   args : [results / 'growth.json', files('growth'), bench_growth, '--largest', '10000000'])
 # Beside programs of others: `make bench-peers` installs them and runs this suite.
