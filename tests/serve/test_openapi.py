@@ -126,7 +126,9 @@ def test_generated_requests_get_documented_answers():
         message_id = outbox.ask("SELECT message_id FROM {p}outbox_message ORDER BY aggregate_id, aggregate_sequence LIMIT 1")[0][0]
         seen = set()
         for path, method, operation in operations(api):
-            for _ in range(ROUNDS):
+            for number in range(20 * ROUNDS):
+                if number >= ROUNDS and (method != "GET" or {(path, 200), (path, 401)} <= seen):
+                    break
                 an_id = message_id if "/outbox/" in path else event_id
                 target = generated(chance, api, path, operation, an_id)
                 body = bodies(chance, api, operation, an_id) if method == "POST" else None

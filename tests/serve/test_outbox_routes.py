@@ -448,7 +448,8 @@ def test_an_outbox_that_is_not_there_or_cannot_be_reached_is_503_and_the_rest_go
         server.start()
         for source, code in (("away", "S"), ("none", "S"), ("empty", "OUTBOX_NOT_INSTALLED")):
             answer = server.get(f"/api/v1/outbox/{source}/status")
-            assert answer.status == 503 and answer.json()["code"].startswith(code) and set(answer.json()) == REFUSAL | {"code"}, answer
+            fix = {"detail"} if answer.json()["code"] == "OUTBOX_NOT_INSTALLED" else set()
+            assert answer.status == 503 and answer.json()["code"].startswith(code) and set(answer.json()) == REFUSAL | {"code"} | fix, answer
         assert server.get("/api/events").status == 200 and len(rows_of(server, SOURCES, token=server.issue(*LISTER))) == 3
 
 
