@@ -32,7 +32,7 @@ class Checked(Server):
         assert answer.status == status, (path, answer)
         parts = path.split("?")[0].split("/")
         fitting = [known for known in self.api["paths"] if len(known.split("/")) == len(parts)
-                   and all(ours in (theirs, "") or ours[0] == "{" for ours, theirs in zip(known.split("/"), parts))]
+                   and all(ours in (theirs, "") or ours[0] == "{" for ours, theirs in zip(known.split("/"), parts, strict=True))]
         operation = self.api["paths"][min(fitting, key=lambda known: known.count("{"))][method.lower()]
         test_openapi.check(self.api, self, self.kept, path, operation, answer)
         return answer.json()

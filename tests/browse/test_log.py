@@ -116,7 +116,8 @@ def test_the_database_refuses_a_paused_colony_its_leases():
             sql(server, "SELECT core.lease_acquire('D-4', 'other', 'old', '{a.b}', 60000)")
         else:
             sql(server, "UPDATE core.consumer_lease SET boot_us = 1 << 60")
-            sql(server, "INSERT INTO core.consumer_lease (colonia, grupo, holder, token, boot_id, boot_us, types) VALUES ('D-4', 'other', 'old', 1, '', 1, '[]')")
+            sql(server, "INSERT INTO core.consumer_lease (colonia, grupo, holder, token, boot_id, boot_us, types) "
+                        "VALUES ('D-4', 'other', 'old', 1, '', 1, '[]')")
         assert len(before) == 1 and sql(server, "SELECT * FROM core.consumer_lease") == before
 
 

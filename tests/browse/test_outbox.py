@@ -47,7 +47,8 @@ def test_failed_attempts_are_kept_masked_bounded_and_purged_with_the_message():
         server.succeed("purge", "run", "--messages", "0s", "--restore", "0s", "--reason", "old", *BILLING)
         assert outbox.ask("SELECT count(*) FROM {p}outbox_attempt") == [("0",)]
         trail = sum(server.pages(BASE + "/operations?limite=1"), [])
-        assert pick(trail, "action", "message_id", "rows") == [("trilha.outbox-message.purged", None, 2)] + 2 * [("trilha.outbox-message.retried", message, None)]
+        assert pick(trail, "action", "message_id", "rows") == (
+            [("trilha.outbox-message.purged", None, 2)] + 2 * [("trilha.outbox-message.retried", message, None)])
         assert sum(server.pages(f"{BASE}/messages/{message}/operations?limite=1"), []) == trail[1:]
 
 
@@ -71,7 +72,7 @@ def test_a_paused_destination_gets_nothing_even_after_a_restore_while_others_go_
             server.until(lambda: server.rows(BASE + "/tenants")[0]["quota"])
             assert "resumed" in server.succeed("outbox", "resume", *ERP, "--reason", "done")
             server.until(lambda: not server.rows(BASE + "/lanes"))
-        assert [message in line for message, line in zip(messages, server.lines("sent"))] == [True, True]
+        assert [message in line for message, line in zip(messages, server.lines("sent"), strict=True)] == [True, True]
         assert pick(server.rows(BASE + "/operations"), "action", "subject", "reason") == [
             ("trilha.outbox-destination.resumed", "erp", "done"), ("trilha.outbox-destination.paused", "erp", "ticket 7")]
 
@@ -112,7 +113,8 @@ def test_blocked_lanes_tenants_and_messages_are_found_within_the_callers_tenants
         made = ("('ffffffff-0000-0000-0000-' || lpad(i::text, 12, '0'))::uuid", "created_at", "occurred_at") if KIND == "postgresql" else (
             "printf('ffffffff-0000-0000-0000-%012d', i)", "created_us", "occurred_us")
         sql(server, "INSERT INTO billing.outbox_message WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 20000) "
-                    f"SELECT 99, i, destinations, {made[1]}, {made[0]}, 'bulk', NULL, 'a', 'b', 'c', version, origin, correlation_id, NULL, NULL, {made[2]}, '{{}}' "
+                    f"SELECT 99, i, destinations, {made[1]}, {made[0]}, 'bulk', NULL, 'a', 'b', 'c', version, origin, correlation_id, "
+                    f"NULL, NULL, {made[2]}, '{{}}' "
                     f"FROM billing.outbox_message, n WHERE message_id = '{waiting}'")
         assert [pick(page, "message_id") for page in server.pages(BASE + "/messages?message_type=invoice.issued")] == [[], [(one,) for one in everything]]
 

@@ -48,6 +48,17 @@ static trilha_status visit_rows(const PGresult *r, const trilha_statement_call *
   return status;
 }
 
+/* With stale statistics the planner may prefer sorting all events of a type to reading one page of its index. */
+static trilha_status read_unsorted(trilha_store *store, const trilha_pg_step *step, trilha_deadline deadline,
+                                   PGresult **ret_result, trilha_error *err) {
+  const trilha_pg_step steps[] = {{.sql = trilha_sql_postgres_transaction_no_sorts}, *step};
+  PGresult *results[2] = {NULL};
+  trilha_status status = trilha_pg_read(trilha_pg_of(store), steps, 2, deadline, results, err);
+  trilha_pg_clear(&results[0]);
+  *ret_result = results[1];
+  return status;
+}
+
 static trilha_status on_log(trilha_store *store, const trilha_statement_call *call, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
@@ -55,8 +66,13 @@ static trilha_status on_log(trilha_store *store, const trilha_statement_call *ca
   const query *q = &QUERIES[call->statement];
   const trilha_pg_step step = {.sql = q->sql, .parameters = &p, .plan_anew = true, .once = true};
   const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_STATEMENT_MS);
-  trilha_status status = q->writes ? trilha_pg_write_step(trilha_pg_of(store), &step, deadline, &r, err)
-                                   : trilha_pg_read(trilha_pg_of(store), &step, 1, deadline, &r, err);
+  trilha_status status;
+  if (q->writes)
+    status = trilha_pg_write_step(trilha_pg_of(store), &step, deadline, &r, err);
+  else if (call->statement == TRILHA_STATEMENT_events_page_of_type)
+    status = read_unsorted(store, &step, deadline, &r, err);
+  else
+    status = trilha_pg_read(trilha_pg_of(store), &step, 1, deadline, &r, err);
   return status == TRILHA_OK ? visit_rows(r, call, err) : status;
 }
 
