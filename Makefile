@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fuzz memory volume requests handover restore-drill node-package install clean fresh
+.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fuzz memory volume requests handover restore-drill node-package install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -147,9 +147,17 @@ node-package: ## build the npm package with a prebuilt addon (build/trilha-node.
 install: build ## install to PREFIX (/usr/local)
 	@meson configure $(BUILD) --prefix=$(abspath $(PREFIX)) >/dev/null && meson install -C $(BUILD)
 
+uninstall: ## remove what `make install` installed; data and configuration stay
+	@test -f $(BUILD)/meson-logs/install-log.txt || { echo "$(BUILD) has no record of an installation: run make install with the same PREFIX first" >&2; exit 1; }
+	@ninja -C $(BUILD) uninstall
+
+deb: ## build the Debian packages into build/deb
+	@tools/install-deps build deb
+	@tools/build-deb
+
 fresh: ## prove `make demo` and `make test` on an empty Debian 12 (root, needs debootstrap)
 	@tools/try-fresh
 
 clean: ## remove every build folder
-	@rm -rf build build-test build-asan build-asan-fuzz build-tsan build-bench build-fuzz build-gcc build-clang build-install build-ci \
+	@rm -rf build build-test build-asan build-asan-fuzz build-tsan build-bench build-fuzz build-gcc build-clang build-deb build-ci \
 	  build-tools tools/node/node_modules bindings/node/node_modules bindings/node/dist bindings/node/prebuilds
