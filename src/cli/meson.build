@@ -3,6 +3,10 @@ demo_types = custom_target('demo_types', output : ['demo_types.c', 'demo_types.h
                 '../../examples/types/demanda.normalizada-1.0.0.json', '../../examples/types/demanda.categorizada-1.0.0.json'),
   command : [tool_embed_file, 'trilha_demo_type', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
+demo_queries = custom_target('demo_queries', output : ['demo_queries.c', 'demo_queries.h'],
+  input : files('../../sql/sqlite/queries/demo.sql'),
+  command : [tool_embed_sql, 'queries', 'demo', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
 lib_cli = static_library('trilha_cli',
   files(
     'archive/archive.c',
@@ -45,6 +49,7 @@ lib_cli = static_library('trilha_cli',
     'demo/demo.c',
     'demo/demo_data.c',
     'demo/demo_delivery.c',
+    'demo/demo_outbox.c',
     'demo/demo_scan.c',
     'demo/dev.c',
     'doctor/doctor.c',
@@ -116,6 +121,6 @@ lib_cli = static_library('trilha_cli',
     'service/supervisor.c',
     'service/transports.c',
     'service/worker_part.c',
-  ), demo_types,
-  include_directories : [include_public, include_rooms], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_config, dep_access, dep_sources, dep_view, dep_doctor, dep_console, dep_serve, dep_transport_exec, dep_utf8proc])
+  ), demo_types, demo_queries,
+  include_directories : [include_public, include_rooms], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_config, dep_access, dep_sources, dep_view, dep_doctor, dep_console, dep_serve, dep_transport_exec, dep_sqlite, dep_utf8proc])
 dep_cli = declare_dependency(link_with : lib_cli, include_directories : [include_public, include_rooms], dependencies : [dep_base])

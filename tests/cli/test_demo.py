@@ -20,9 +20,10 @@ def test_demo_keeps_every_promise_and_says_so_in_json():
         steps = parsed(run_demo(folder, "--json", "--events", "90").out)
         assert [step["name"] for step in steps[:-1]] == ["keyring", "init", "register", "seeds", "stream", "refused", "repeated",
                                                          "repeated_other", "trace", "stored", "replay", "delivery", "repair", "resume",
-                                                         "search"]
+                                                         "search", "enqueue", "blocked", "corrected"]
         assert steps[-1] == {"folder": str(folder.path / "tour"), "as_promised": True}
-        search = steps[-2]
+        assert [(step["sent"], step["dead"]) for step in steps[-3:-1]] == [(1, 2), (2, 0)]
+        search = steps[14]
         assert search["personal_texts_found"] == 0 and search["personal_texts"] > 200
         assert search["event_ids_found"] == search["event_ids"] == 90
         stored = steps[9]["payload"]
@@ -60,7 +61,7 @@ def test_every_command_that_the_demo_prints_can_be_run():
         for command in commands:
             if command.startswith(("cd ", "export ")):
                 continue
-            if "tail" in command:
+            if "tail" in command or "console" in command:
                 command = f"timeout -s INT 1 {command}; test $? = 124 -o $? = 0"
             done = subprocess.run(["bash", "-c", command], cwd=folder.path / "tour", env=env, stdout=subprocess.PIPE,
                                   stderr=subprocess.PIPE, timeout=60, check=False)
@@ -70,7 +71,7 @@ def test_every_command_that_the_demo_prints_can_be_run():
 
 def test_search_of_the_demo_stays_quick_for_thousands_of_texts():
     with Folder() as folder:  # within the time that every run has
-        search = parsed(run_demo(folder, "--json", "--events", "6000").out)[-2]
+        search = parsed(run_demo(folder, "--json", "--events", "6000").out)[14]
         assert search["personal_texts"] > 16000 and search["personal_texts_found"] == 0
         assert search["event_ids_found"] == 6000
 

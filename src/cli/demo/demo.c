@@ -357,7 +357,7 @@ static trilha_status run_steps(trilha_demo *d, trilha_error *error) {
   static trilha_status (*const steps[])(trilha_demo * d, trilha_error * error) = {
       make_keyring,        make_store,         register_types,     publish_seeds, publish_further,
       refuse_one,          repeat_both,        show_trace,         show_stored,   replay_some,
-      trilha_demo_deliver, trilha_demo_repair, trilha_demo_resume, search_file};
+      trilha_demo_deliver, trilha_demo_repair, trilha_demo_resume, search_file,   trilha_demo_outbox};
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; i < sizeof steps / sizeof steps[0] && status == TRILHA_OK && d->cli->out.os_errno == 0; i++) {
     status = steps[i](d, error);
@@ -458,6 +458,7 @@ static void say_farewell(trilha_demo *d) {
   suggest(d, "trilha publish --ndjson requests.ndjson", (trilha_cli_words){DEMO_NEXT_PUBLISH});
   suggest(d, "trilha events tail", (trilha_cli_words){DEMO_NEXT_TAIL});
   suggest(d, "trilha registry show demanda.recebida 1.1.0", (trilha_cli_words){DEMO_NEXT_TYPE});
+  suggest(d, "trilha console", (trilha_cli_words){"see all this in a browser", "ver tudo isto no navegador"});
 }
 
 /* Makes and enters the folder; the room takes the name of a temporary one. */
@@ -534,11 +535,11 @@ const trilha_cli_verb trilha_cli_verb_demo =
    .summary = {"the main job, shown step by step", "o trabalho principal, mostrado passo a passo"},
    .explains =
        {"Works through the main job on an SQLite file in a fresh folder and explains each step: key, store, types, "
-        "publishing, a refusal, a repetition, a trace, a replay, and what is in the file afterwards. It also checks "
+        "publishing, a refusal, a repetition, a trace, a replay, what is in the file, and the outbox. It also checks "
         "what it shows: exit status 1 if anything is not as promised.",
         "Percorre o trabalho principal em um arquivo SQLite numa pasta nova e explica cada passo: chave, "
-        "armazenamento, tipos, publicação, uma recusa, uma repetição, um rastro, uma reprodução e o que está no "
-        "arquivo depois. Também confere o que mostra: código de saída 1 se algo não for como prometido."},
+        "armazenamento, tipos, publicação, uma recusa, uma repetição, um rastro, uma reprodução, o que está no "
+        "arquivo e o outbox. Também confere o que mostra: código de saída 1 se algo não for como prometido."},
    .operands = "",
    .shared = TRILHA_CLI_JSON,
    .options = demo_options,

@@ -51,6 +51,9 @@ trilha_status trilha_demo_deliver(trilha_demo *d, trilha_error *error);
 trilha_status trilha_demo_repair(trilha_demo *d, trilha_error *error);
 trilha_status trilha_demo_resume(trilha_demo *d, trilha_error *error);
 
+/* demo_outbox.c: three steps: enqueue, a blocked lane, its correction. */
+trilha_status trilha_demo_outbox(trilha_demo *d, trilha_error *error);
+
 /* --- searching the database's files (demo_scan.c) ---------------------------------------------------------- */
 
 /* How many of the texts, each of at least 8 bytes, occur somewhere in the bytes of `path`, its -wal and its -shm. */

@@ -3,12 +3,14 @@
 #define TRILHA_CLI_DEMO_DEMO_MESSAGES_H
 
 #define DEMO_WELCOME                                                                                                      \
-  "Trilha is a log of events that happened: each one is checked against its type's schema, stripped of personal data "    \
-  "and kept on disk in one order for ever. This demo does the main job on an SQLite file, step by step; under each "      \
-  "step stands the command that does the same.",                                                                          \
-      "Trilha é um registro de eventos acontecidos: cada um é conferido com o schema do seu tipo, despido de dados "    \
-      "pessoais e guardado em disco em uma única ordem para sempre. Esta demonstração faz o trabalho principal em um " \
-      "arquivo SQLite, passo a passo; sob cada passo está o comando que faz o mesmo."
+  "Trilha is an event log and a transactional outbox. The log validates each event, removes personal data and "           \
+  "stores it in order. The outbox delivers your application's messages without losing or reordering one. This demo "      \
+  "runs both on an SQLite file; each step shows a command to try afterwards.",                                            \
+      "A Trilha é um log de eventos e um outbox transacional. O log valida cada evento, remove dados pessoais e o "      \
+      "grava "                                                                                                            \
+      "em ordem. O outbox entrega as mensagens da sua aplicação sem perder nem reordenar nenhuma. Esta demonstração " \
+      "usa "                                                                                                              \
+      "os dois em um arquivo SQLite; cada passo mostra um comando para experimentar depois."
 
 #define DEMO_KEYRING_TITLE "A key for the hashes", "Uma chave para os hashes"
 #define DEMO_KEYRING                                                                                                       \
