@@ -1,5 +1,28 @@
 # The web console's files. They are embedded in the program and served under /console/ by their paths below src/.
 console_root = meson.current_source_dir() / 'src'
 console_files = files(
+  'src/actions/log.js',
+  'src/actions/outbox.js',
+  'src/console.css',
+  'src/core/api.js',
+  'src/core/dialog.js',
+  'src/core/json.js',
+  'src/core/plot.js',
+  'src/core/state.js',
+  'src/core/view.js',
+  'src/core/words.js',
+  'src/icon.svg',
   'src/index.html',
+  'src/main.js',
+  'src/screens/dead-letters.js',
+  'src/screens/events.js',
+  'src/screens/find.js',
+  'src/screens/lanes.js',
+  'src/screens/messages.js',
+  'src/screens/overview.js',
+  'src/screens/processes.js',
+  'src/screens/records.js',
+  'src/screens/types.js',
+  'src/vendor/NOTICE',
+  'src/vendor/preact.js',
 )

@@ -1,1 +1,3 @@
 test('console login', python, args : [files('test_login.py'), exe_trilha], protocol : 'tap', suite : ['console'], depends : exe_trilha, timeout : 600)
+test('console pages', python, args : [files('test_pages.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'], priority : 1, depends : exe_trilha,
+  timeout : 900)

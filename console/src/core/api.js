@@ -1,0 +1,140 @@
+// Calls of the HTTP API. A screen names what it reads with use(); this module fetches it, refreshes it, and asks for a redraw.
+/** @import { Page } from '../records.js' */
+/** @import { Parameters } from './state.js' */
+import { parseAnswer } from './json.js';
+import { queryString, redraw, state } from './state.js';
+import { t } from './words.js';
+
+/** @template T @typedef {{ data?: T, error?: ApiError }} Resource */
+/** @typedef {Resource<unknown> & { load: () => Promise<unknown>, everyMs: number, dueAt: number, busy: boolean, outdated: boolean, version?: string }} Entry */
+
+export const V1 = '/api/v1';
+export const PAGE_ROWS = 50;
+/** For lists whose every request writes an audit row. */
+export const ONCE = Infinity;
+const RETRY_MS = 3000, TIMEOUT_MS = 90_000, SEARCH_WINDOWS = 3;
+
+export class ApiError extends Error {
+  /** @param {number} status 0: no answer @param {string} [code] @param {string} [detail] @param {number} [done] rows that a bulk action changed before it failed */
+  constructor(status, code = '', detail = '', done = 0) {
+    super(detail);
+    this.status = status;
+    this.code = code;
+    this.done = done;
+  }
+
+  get transient() {
+    return this.status === 0 || this.status === 429 || this.status >= 500;
+  }
+
+  get summary() {
+    switch (this.status) {
+      case 0: return t('Trilha does not answer.', 'O Trilha não responde.');
+      case 401: return t('Your login has ended.', 'Sua sessão terminou.');
+      case 403: return t('Your role or tenant does not allow this.', 'Seu papel ou tenant não permite isso.');
+      case 404: return t('Not found.', 'Não encontrado.');
+      case 429: return t('Too many requests. Wait a moment.', 'Muitas requisições. Aguarde um instante.');
+      case 503: return t('The database is unavailable.', 'O banco de dados está indisponível.');
+      default: return this.status >= 500 ? t('The request failed.', 'A requisição falhou.') : t('Trilha refused this.', 'O Trilha recusou o pedido.');
+    }
+  }
+}
+
+/** A path below a source. @param {string} source @param {string[]} parts */
+export const outbox = (source, ...parts) => `${V1}/outbox/${[source, ...parts].map(encodeURIComponent).join('/')}`;
+
+/** @template T @param {string} url @param {RequestInit} [options] @returns {Promise<T>} */
+async function request(url, options) {
+  let response, text;
+  try {
+    response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS), ...options });
+    text = await response.text();
+  } catch {
+    throw new ApiError(0);
+  }
+  const skewMs = Date.parse(response.headers.get('Date') ?? '') + 500 - Date.now();
+  state.skewMs = Math.abs(skewMs) > 5000 ? skewMs : 0;
+  if (response.status === 401) state.loggedOut = true;
+  const body = response.headers.get('Content-Type')?.includes('json') ? parseAnswer(text) : {};
+  if (response.ok) return /** @type {T} */ (body);
+  const problem = /** @type {{ code?: string, detail?: string, tally?: { done: number } }} */ (body);
+  throw new ApiError(response.status, problem.code, problem.detail, problem.tally?.done);
+}
+
+/** @template T @param {string} path @param {Parameters} [parameters] @returns {Promise<T>} */
+export const get = (path, parameters = {}) => request(path + queryString(parameters));
+/** @template T @param {string} path @returns {Promise<T>} */
+export const getCloudEvents = (path) => request(path, { headers: { Accept: 'application/cloudevents+json' } });
+/** Empty members are left out. @template T @param {string} path @param {Parameters} body @returns {Promise<T>} */
+export const post = (path, body) => request(path, {
+  method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body, (_, value) => (value === '' || value === null ? undefined : value)),
+});
+
+/** A page of a search. The server scans a bounded window per request, so this follows the cursor a few times.
+ * @template Row @param {string} path @param {Parameters} parameters @returns {Promise<Page<Row>>} */
+export async function search(path, parameters) {
+  /** @type {Page<Row>} */
+  const page = await get(path, { limite: PAGE_ROWS, ...parameters });
+  for (let i = 1; i < SEARCH_WINDOWS && page.proximo && page.linhas.length === 0; i++) {
+    /** @type {Page<Row>} */
+    const { linhas, proximo } = await get(path, { limite: PAGE_ROWS, ...parameters, apos: page.proximo });
+    Object.assign(page, { linhas, proximo });
+  }
+  return page;
+}
+
+/** @type {Map<string, Entry>} */
+let entries = new Map(), previous = entries;
+
+/** @param {Entry} entry */
+async function refresh(entry) {
+  if (entry.busy) return void (entry.outdated = true);
+  const began = Date.now();
+  entry.busy = true;
+  entry.outdated = false;
+  try {
+    entry.data = await entry.load();
+    entry.error = undefined;
+    // A slow query is repeated less often, so that an open tab takes at most a tenth of a server thread.
+    entry.dueAt = Date.now() + Math.max(entry.everyMs, 10 * (Date.now() - began));
+  } catch (error) {
+    entry.error = error instanceof ApiError ? error : new ApiError(500, '', String(error));
+    entry.dueAt = Date.now() + (entry.error.transient ? RETRY_MS : entry.everyMs);
+  }
+  entry.busy = false;
+  if (entry.outdated) refresh(entry);
+  redraw();
+}
+
+/** What `load` last returned. It runs again every `everyMs`, and when `version` changes.
+ * @template T @param {string} key @param {(last?: T) => Promise<T>} load @param {number} everyMs @param {string} [version] @returns {Resource<T>} */
+export function useLoaded(key, load, everyMs, version) {
+  const known = entries.get(key) ?? previous.get(key);
+  /** @type {Entry} */
+  const entry = known ?? { load: () => load(/** @type {T} */ (entry.data)), everyMs, dueAt: 0, busy: false, outdated: false };
+  entries.set(key, entry);
+  if (!known || (entry.version !== undefined && version !== undefined && entry.version !== version)) refresh(entry);
+  entry.version = version ?? entry.version;
+  return /** @type {Resource<T>} */ (entry);
+}
+
+/** @template T @param {string} path @param {Parameters} [parameters] @param {number} [everyMs] @param {string} [version] @returns {Resource<T>} */
+export const use = (path, parameters = {}, everyMs = 5000, version = undefined) =>
+  useLoaded(path + queryString(parameters), () => get(path, parameters), everyMs, version);
+/** @template Row @param {string} path @param {Parameters} parameters @param {number} [everyMs] @returns {Resource<Page<Row>>} */
+export const useSearch = (path, parameters, everyMs = ONCE) => useLoaded(path + queryString(parameters), () => search(path, parameters), everyMs);
+
+/** Runs `draw`, and forgets the resources that it did not use. @template T @param {() => T} draw */
+export function tracking(draw) {
+  previous = entries;
+  entries = new Map();
+  return draw();
+}
+
+export const isLoading = () => [...entries.values()].some((entry) => entry.data === undefined && !entry.error);
+export const transientError = () => [...entries.values()].find((entry) => entry.error?.transient)?.error;
+export const refreshAll = () => entries.forEach(refresh);
+
+export function refreshDue() {
+  for (const entry of entries.values()) if (!entry.busy && entry.dueAt <= Date.now() && (state.live || entry.error)) refresh(entry);
+}

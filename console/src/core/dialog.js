@@ -1,0 +1,138 @@
+// The dialog of an action: what it will change, the reason, and the result.
+/** @import { ComponentChildren as Children } from '../vendor/preact.js' */
+import { ApiError, refreshAll } from './api.js';
+import { redraw, state, stored, toast } from './state.js';
+import { button, e, failure, h } from './view.js';
+import { t } from './words.js';
+
+/** The target of an action and what the user typed. @typedef {Record<string, string>} Values */
+/** @typedef {{ name: string, label: string, kind?: 'text' | 'code' | 'checkbox', options?: string[][], optional?: boolean, hint?: string }} Field */
+/** What a dry run found. Without `possible` the action cannot be confirmed. @typedef {{ body: Children, possible: boolean }} Preview */
+/**
+ * @typedef {object} Action
+ * @property {string} title
+ * @property {Children} text
+ * @property {string} [confirm] the button's label; without it the dialog only shows something
+ * @property {boolean} [danger]
+ * @property {Field[]} [fields]
+ * @property {boolean} [noReason]
+ * @property {() => Promise<Preview>} [preview] runs at once, or after the fields are filled in if `previewsFields`
+ * @property {boolean} [previewsFields]
+ * @property {() => Promise<string | { next: string, values: Values }>} [run] returns the result's text, or the dialog that follows
+ */
+/** @typedef {{ name: string, values: Values, busy?: boolean, preview?: Preview, error?: ApiError }} Open */
+
+/** @type {Map<string, (values: Values) => Action>} */
+const actions = new Map();
+/** @type {Open | undefined} */
+let open;
+
+/** @param {Record<string, (values: Values) => Action>} more */
+export const defineActions = (more) => Object.entries(more).forEach(([name, action]) => actions.set(name, action));
+/** The API wants a reason for a dry run too, and stores none. */
+export const DRY_RUN = { reason: 'dry run', dry_run: true };
+
+/** @param {Open} dialog @param {() => Promise<void>} work */
+async function attempt(dialog, work) {
+  dialog.busy = true;
+  dialog.error = undefined;
+  redraw();
+  try {
+    await work();
+  } catch (error) {
+    dialog.error = error instanceof ApiError ? error : new ApiError(400, '', error instanceof Error ? error.message : String(error));
+  }
+  dialog.busy = false;
+  redraw();
+}
+
+/** @param {string} name @param {Values} [values] */
+export function openDialog(name, values = {}) {
+  /** @type {Open} */
+  const dialog = { name, values: { ...values } }, action = actions.get(name)?.(dialog.values);
+  open = action && dialog;
+  if (action?.preview && !action.previewsFields) attempt(dialog, async () => void (dialog.preview = await action.preview?.()));
+  redraw();
+}
+
+export function closeDialog() {
+  document.querySelector('dialog')?.close();
+  open = undefined;
+  stored('sessionStorage', 'draft', null);
+  redraw();
+}
+
+/** Keeps the open dialog for this user's next login. */
+export function saveDraft() {
+  if (open) stored('sessionStorage', 'draft', JSON.stringify({ user: state.me.subject, name: open.name, values: open.values }));
+}
+
+export function restoreDraft() {
+  const draft = JSON.parse(stored('sessionStorage', 'draft') ?? 'null');
+  stored('sessionStorage', 'draft', null);
+  if (draft?.user === state.me.subject && state.me.role === 'operator') openDialog(draft.name, draft.values);
+}
+
+/** A viewer gets no button. @param {string} label @param {string} name @param {Values} values @param {string} [kind] */
+export const actionButton = (label, name, values, kind) => state.me.role === 'operator' && button(label, () => openDialog(name, values), kind);
+
+/** @param {Open} dialog @param {Action} action */
+async function submit(dialog, action) {
+  if (action.preview && !dialog.preview) return void (dialog.preview = await action.preview());
+  try {
+    const result = await action.run?.() ?? '';
+    if (typeof result !== 'string') return open === dialog ? openDialog(result.next, result.values) : undefined;
+    if (open === dialog) closeDialog();
+    toast(result);
+  } catch (error) {
+    if (open !== dialog && error instanceof ApiError) toast(`${action.title}: ${error.summary} ${error.message}`);
+    throw error;
+  } finally {
+    refreshAll();
+  }
+}
+
+/** @param {Open} dialog @param {Action} action @param {Field} field */
+function control(dialog, action, { name, label, kind, options, optional, hint }) {
+  /** @param {{ currentTarget: HTMLInputElement }} event */
+  const onInput = ({ currentTarget }) => {
+    dialog.values[name] = kind === 'checkbox' && !currentTarget.checked ? '' : currentTarget.value;
+    if (action.previewsFields && name !== 'reason') dialog.preview = undefined;
+    redraw();
+  };
+  const common = { name, onInput, value: dialog.values[name] ?? '', required: !optional, readOnly: dialog.busy && action.previewsFields };
+  if (kind === 'checkbox') return h('label.check', { key: name }, h('input', { name, onInput, type: 'checkbox', value: 'yes', checked: Boolean(dialog.values[name]) }), label);
+  return h('label', { key: name }, label,
+    options ? h('select', common, h('option', { value: '' }), options.map(([value, text]) => h('option', { value }, text)))
+      : kind === 'code' ? h('textarea', { ...common, rows: 10, spellcheck: false, autocapitalize: 'off' })
+        : h('input', { ...common, autocomplete: 'off', pattern: '.*\\S.*' }),
+    hint && e('small', hint));
+}
+
+/** @param {HTMLDialogElement | null} element */
+function show(element) {
+  if (element && !element.open) element.showModal();
+}
+
+/** @param {Children} loginNotice shown inside the dialog, because the page behind it is inert */
+export function dialogView(loginNotice) {
+  const dialog = open, action = dialog && actions.get(dialog.name)?.(dialog.values);
+  if (!dialog || !action) return null;
+  const reason = { name: 'reason', label: t('Reason', 'Motivo'), hint: t('Recorded with your name in the audit trail.', 'Fica registrado com seu nome na auditoria.') };
+  /** @param {Event} event */
+  const onSubmit = (event) => {
+    event.preventDefault();
+    if (!dialog.busy && dialog.preview?.possible !== false) attempt(dialog, () => submit(dialog, action));
+  };
+  return h('dialog', { key: dialog.name, ref: show, onClose: () => open === dialog && closeDialog(), 'aria-labelledby': 'dialog-title' },
+    h('form', { onSubmit, 'aria-busy': Boolean(dialog.busy) },
+      h('h2', { id: 'dialog-title' }, action.title), e('div.text', action.text),
+      (action.fields ?? []).map((field) => control(dialog, action, field)),
+      dialog.preview && h('div.preview', { role: 'status' }, dialog.preview.body),
+      action.confirm && !action.noReason && control(dialog, action, reason),
+      loginNotice || (dialog.error && failure(dialog.error)),
+      dialog.error?.status === 0 && e('p.muted', t('The action may have been carried out. Check before you repeat it.', 'A ação pode ter sido executada. Confira antes de repetir.')),
+      e('div.tools', button(action.confirm ? t('Cancel', 'Cancelar') : t('Close', 'Fechar'), closeDialog),
+        action.confirm && h(action.danger ? 'button.primary.danger' : 'button.primary', { 'aria-disabled': Boolean(dialog.busy) || dialog.preview?.possible === false },
+          action.preview && !dialog.preview ? t('Preview', 'Pré-visualizar') : action.confirm))));
+}
