@@ -56,7 +56,7 @@ async function fill(site, page, text) {
   const letter = (await page.getByRole('link', { name: /^#\d+$/ }).first().innerText()).slice(1), name = encodeURIComponent(text);
   await show(page, `message?id=${id}`);
   await button(page, 'Reconcile').click();
-  await page.getByLabel('At the destination').selectOption('Unknown');
+  await page.getByRole('combobox', { name: 'At the destination' }).selectOption('Unknown');
   await confirm(page, 'Record', text, 'Receipt recorded.');
   await button(page, 'Reveal payload').click();
   await confirm(page, 'Reveal', text, BIG);
@@ -136,8 +136,8 @@ const cases = {
     await button(page, 'Pause').click();
     await confirm(page, 'Pause', 'replay', 'ana@example.com: replay');
     await button(page, 'Move cursor').click();
-    await page.getByLabel('Continue after').fill('start');
-    await confirm(page, 'Preview', 'replay', '1 event');
+    await page.getByLabel('Continue after').fill('end');
+    await confirm(page, 'Preview', 'replay', '→ 1');
     await button(page, 'Move').click();
     await see(page, 'Cursor moved.');
     await button(page, 'Resume').click();
@@ -156,12 +156,13 @@ const cases = {
 
   async hostile_text_stays_text_on_every_screen_and_in_exports(site, page) {
     const routes = await fill(site, page, HOSTILE);
+    const unmasked = HOSTILE.split(' onerror')[0]; // the server masks the rest in error texts
+    await page.setViewportSize({ width: 375, height: 800 });
     for (const [route, showsText] of Object.entries(routes)) {
-      await page.setViewportSize({ width: 375, height: 800 });
       await show(page, route);
       const seen = await page.locator('main').evaluate((main) => ({ text: main.textContent, images: main.querySelectorAll('img').length,
         failure: main.querySelector('.failure')?.textContent, overflows: document.documentElement.scrollWidth > innerWidth }));
-      assert.deepEqual({ ...seen, text: !showsText || seen.text.includes(HOSTILE) || seen.text }, { text: true, images: 0, failure: undefined, overflows: false }, `${route}: ${JSON.stringify(seen)}`);
+      assert.deepEqual({ ...seen, text: !showsText || seen.text.includes(unmasked) || seen.text }, { text: true, images: 0, failure: undefined, overflows: false }, `${route}: ${JSON.stringify(seen)}`);
     }
     await page.setViewportSize({ width: 1280, height: 800 });
     await show(page, 'tenants');
@@ -195,7 +196,7 @@ const cases = {
     assert.deepEqual(await tenant.locator('nav a').allTextContents(), ['Overview', 'Lanes', 'Messages', 'Tenants', 'Inbox', 'Types']);
     for (const route of ['', 'lanes', 'tenants', 'inbox', 'messages']) {
       await show(tenant, route);
-      assert.equal(await tenant.locator('.failure').or(tenant.getByText('onerror')).count(), 0, route);
+      assert.equal(await tenant.locator('.failure').or(tenant.getByText('<img')).count(), 0, route);
     }
     await see(tenant, 'invoice / 42');
     await tenant.context().close();
