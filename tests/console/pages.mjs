@@ -43,7 +43,7 @@ async function logIn(site, name, options) {
 /** Fills every screen, with `text` wherever a user's text can go. Returns each route and whether it shows that text. */
 async function fill(site, page, text) {
   const payload = `{"n": ${BIG}, "note": ${JSON.stringify(`refused ${text}`)}}`;
-  site.write('error', text);
+  if (text === HOSTILE) site.write('error', text);
   const id = site.enqueue(text, text, payload);
   site.enqueue(text, text, '{"n": 2}');
   const cause = site.publish('{"n": 1}', '--correlation-id', CORRELATION, '--timestamp', '3s');

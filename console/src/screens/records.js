@@ -14,7 +14,7 @@ const tabs = (...options) => e('div.segments', options.map(([view, label]) => h(
 
 export function inbox() {
   const source = currentSource(), accepted = query().view === 'accepted';
-  const parameters = { ...pick('consumer', 'message_id'), tenant: currentTenant(), apos: query().apos ?? 0, limite: PAGE_ROWS };
+  const parameters = { ...pick('consumer', 'message_id', 'apos'), tenant: currentTenant(), limite: PAGE_ROWS };
   /** @type {import('../core/view.js').Column<InboxEntry | InboxConflict>[]} */
   const key = [{ title: t('Message', 'Mensagem'), value: (row) => row.message_id, show: (row) => link(href('find', { id: row.message_id }), code(row.message_id)) },
     { title: t('Consumer', 'Consumidor'), value: (row) => row.consumer }, { title: 'Tenant', value: (row) => row.tenant_id }];
