@@ -186,7 +186,10 @@ function onKey(event) {
 }
 
 function shortcuts() {
-  const onChange = () => stored('localStorage', 'shortcuts', (state.shortcuts = !state.shortcuts) ? null : 'off');
+  const onChange = () => {
+    state.shortcuts = !state.shortcuts;
+    stored('localStorage', 'shortcuts', state.shortcuts ? null : 'off');
+  };
   const keys = [['/', t('Find an id', 'Buscar um id')], ['j k', t('Next and previous row', 'Próxima linha e anterior')], ['r', t('Refresh', 'Atualizar')],
     ['p', t('Live updates on or off', 'Ligar ou desligar a atualização')], ...menu().map(({ key, label }) => [`g ${key}`, label ?? ''])];
   return { title: t('Keyboard shortcuts', 'Atalhos de teclado'), text: [facts(...keys.map(([key, text]) => /** @type {[string, Children]} */ ([text, e('kbd', key)]))),
