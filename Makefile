@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fuzz memory volume requests handover restore-drill node-package install uninstall deb clean fresh
+.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory volume requests handover restore-drill node-package install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -92,6 +92,13 @@ valgrind: ## every C test program under valgrind, on both stores (hours; T=NAME:
 
 fault: ## the fault suite in its long form (SEED=N draws the same again): kills, cuts, full and lying disks, on both stores
 	@TRILHA_FAULT_TIMES=20 $(if $(SEED),TRILHA_FAULT_SEED=$(SEED)) tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=20 $(if $(T),$(T),--suite=fault)
+	$(if $(T),,@$(MAKE) --no-print-directory fault-kafka)
+
+fault-kafka: ## 100,000 messages through three brokers, while brokers, workers and consumers are killed and paused
+	@tools/install-deps build test
+	@tools/run-tests build-test --setup=-Dfault_points=true --build-only
+	@$(if $(SEED),TRILHA_FAULT_SEED=$(SEED)) tools/private-postgres run "$$(mktemp -u)" --no-fsync -- \
+	  python3 tests/kafka/fault.py build-test/trilha $(CURDIR)/build-test/tests/kafka/kafka_member
 
 handover: ## a durable consumer from 260,000 events behind to live, killed at random, on both stores (minutes)
 	@TRILHA_HANDOVER_EVENTS=260000 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=10 consumer-handover-sqlite consumer-handover-postgresql

@@ -72,4 +72,7 @@ subdir('man')
 subdir('tests')
 subdir('examples')
 subdir('bindings/node')
+if get_option('tests')
+  subdir('tests/kafka') # it also runs the Node package
+endif
 subdir('bench')

@@ -75,6 +75,9 @@ benchmark('growth', record, timeout : 10800, depends : bench_growth, suite : 'la
 # Beside programs of others: `make bench-peers` installs them and runs this suite.
 benchmark('peers', record, timeout : 3000, depends : bench_outbox, suite : 'peers',
   args : [results / 'peers.json', files('against-postgres'), files('against-peers'), bench_outbox])
+bench_kafka = executable('kafka', 'kafka.c', dependencies : [dep_trilha_static, dep_base, dep_rdkafka])
+benchmark('kafka', record, timeout : 1800, depends : [exe_trilha, bench_kafka], suite : 'peers',
+  args : [results / 'kafka.json', files('against-kafka'), exe_trilha, bench_kafka])
 benchmark('emitter', record, timeout : 300, depends : bench_deliver, suite : 'peers',
   args : [results / 'emitter.json', files('against-emitter'), bench_deliver])
 benchmark('webhooks', record, timeout : 900, depends : [bench_outbox, bench_curl_posts], suite : 'peers',

@@ -166,6 +166,10 @@ TRILHA_API trilha_status trilha_async_subscribe(trilha_async *async, const trilh
  * One TRILHA_ASYNC_ENDED follows. Errors: those of trilha_consumer_new(); IO (THREAD_FAILED). */
 TRILHA_API trilha_status trilha_async_consume(trilha_async *async, const trilha_consumer_options *options, bool batches,
                                               uint64_t token, int64_t *ret_id, trilha_error *error) TRILHA_MUST_USE;
+/** Runs the forwarder of trilha_kafka_forwarder_new() on a thread of its own. It is stopped, and ends, as a consumer.
+ */
+TRILHA_API trilha_status trilha_async_forward(trilha_async *async, uint64_t token, int64_t *ret_id,
+                                              trilha_error *error) TRILHA_MUST_USE;
 /** Makes a transport whose messages become deliveries: one at a time per lane, many lanes at once.
  *
  * Set `destination` and `guarantee` first; this sets the callbacks and `user`. The time limit is the relay's

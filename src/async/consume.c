@@ -6,6 +6,7 @@
 
 #include "async/async_internal.h"
 #include "base/error.h"
+#include "trilha/kafka.h"
 
 /* --- the handler ------------------------------------------------------------------------------------------------- */
 
@@ -80,6 +81,20 @@ static void destroy(void *consumer) {
   trilha_consumer_destroy(consumer);
 }
 
+/* `status` is that of making the consumer. */
+static trilha_status start(trilha_status status, trilha_async_task *task, trilha_consumer *consumer, int64_t *ret_id,
+                           trilha_error *error) {
+  if (status != TRILHA_OK) {
+    free(task);
+    return status;
+  }
+  task->subject = consumer;
+  task->run = run;
+  task->stop = stop;
+  task->destroy = destroy;
+  return trilha_async_task_start(task, ret_id, error);
+}
+
 trilha_status trilha_async_consume(trilha_async *async, const trilha_consumer_options *options, bool batches,
                                    uint64_t token, int64_t *ret_id, trilha_error *error) {
   trilha_status status = trilha_async_check(async, options != NULL, "the options", error);
@@ -92,15 +107,17 @@ trilha_status trilha_async_consume(trilha_async *async, const trilha_consumer_op
   own.batch_handler = batches ? trilha_async_handle_batch : NULL;
   own.user = task;
   status = trilha_consumer_new(trilha_async_handle(async), &own, &consumer, error);
-  if (status != TRILHA_OK) {
-    free(task);
-    return status;
-  }
-  task->subject = consumer;
-  task->run = run;
-  task->stop = stop;
-  task->destroy = destroy;
-  return trilha_async_task_start(task, ret_id, error);
+  return start(status, task, consumer, ret_id, error);
+}
+
+trilha_status trilha_async_forward(trilha_async *async, uint64_t token, int64_t *ret_id, trilha_error *error) {
+  trilha_status status = trilha_async_check(async, true, "nothing", error);
+  if (status != TRILHA_OK) return status;
+  trilha_async_task *task = trilha_async_task_new(async, token);
+  if (task == NULL) return trilha_error_no_memory(error);
+  trilha_consumer *forwarder = NULL;
+  status = trilha_kafka_forwarder_new(trilha_async_handle(async), false, &forwarder, error);
+  return start(status, task, forwarder, ret_id, error);
 }
 
 /* --- the effect's transaction ------------------------------------------------------------------------------------ */

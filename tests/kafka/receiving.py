@@ -1,9 +1,11 @@
 """From Kafka to colonies."""
 import json
+import os
 import signal
+import subprocess
 import sys
 
-from cluster import KEEP, SCHEMA, TIMEOUT_S, TYPE, Service, Topic, consume, in_order, until
+from cluster import KEEP, ROOT, SCHEMA, TIMEOUT_S, TYPE, Service, Topic, consume, in_order, tap, until
 
 FORWARD = {"forward": {"types": [TYPE]}}
 ONCE = consume("--from", "start", "--once")
@@ -208,3 +210,14 @@ def test_a_member_that_lost_its_partition_commits_no_effect():
         until(lambda: s.sql("SELECT 1 FROM effect"), s.log)
         s.stop(member)
         assert "LEASE_LOST" in s.log() and s.sql("SELECT count(*) FROM effect") == [("1",)] and not letters(s), s.log()
+
+
+def test_nodes_subscriptions_and_consumers_are_fed_by_configuration_alone():
+    settings = Topic(2).settings()
+    settings["topics"][0]["types"] = ["*"]
+    with Service(settings, postgres=True):
+        done = subprocess.run([ROOT / "bindings/node/scripts/test", "kafka", *sys.argv[4:]], capture_output=True, text=True, timeout=TIMEOUT_S, check=False,
+                              env={**os.environ, "TRILHA_TEST_STORE": "postgresql", "TRILHA_TEST_KAFKA_SETTINGS": json.dumps(settings)})
+    if done.stdout.startswith("1..0 # SKIP"):
+        tap.skip(done.stdout[12:].strip())
+    assert done.returncode == 0 and "# pass 3" in done.stdout, done.stdout + done.stderr

@@ -1,4 +1,4 @@
-"""Kafka against a real broker: test_kafka.py TRILHA KAFKA_MEMBER CONFORMANCE_PROGRAM."""
+"""Kafka against a real broker: test_kafka.py TRILHA KAFKA_MEMBER CONFORMANCE_PROGRAM [NODE_ADDON]."""
 import operating
 import receiving
 import sending

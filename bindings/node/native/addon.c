@@ -12,6 +12,8 @@ NAPI_MODULE_INIT() {
       {.utf8name = "publish", .method = node_publish},
       {.utf8name = "subscribe", .method = node_subscribe},
       {.utf8name = "consume", .method = node_consume},
+      {.utf8name = "forward", .method = node_forward},
+      {.utf8name = "kafkaFeeds", .method = node_kafka_feeds},
       {.utf8name = "stop", .method = node_stop},
       {.utf8name = "ack", .method = node_ack},
       {.utf8name = "receipt", .method = node_receipt},

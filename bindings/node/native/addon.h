@@ -117,6 +117,8 @@ napi_value node_consume(napi_env env, napi_callback_info info);
 napi_value node_stop(napi_env env, napi_callback_info info);
 napi_value node_ack(napi_env env, napi_callback_info info);
 napi_value node_receipt(napi_env env, napi_callback_info info);
+napi_value node_forward(napi_env env, napi_callback_info info);
+napi_value node_kafka_feeds(napi_env env, napi_callback_info info);
 napi_value node_set_timeout(napi_env env, napi_callback_info info);
 napi_value node_counts(napi_env env, napi_callback_info info);
 napi_value node_shutdown(napi_env env, napi_callback_info info);

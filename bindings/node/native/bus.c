@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "addon.h"
+#include "trilha/kafka.h"
 #include "trilha/timeout.h"
 
 /* A large payload does not keep its buffer for the life of the bus. */
@@ -141,6 +142,27 @@ static trilha_status consume(trilha_async *async, node_arguments *arguments, uin
 
 napi_value node_consume(napi_env env, napi_callback_info info) {
   return register_handler(env, info, consume);
+}
+
+static trilha_status forward(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,
+                             trilha_error *error) {
+  return trilha_async_forward(async, token, ret_id, error);
+}
+
+napi_value node_forward(napi_env env, napi_callback_info info) {
+  return register_handler(env, info, forward);
+}
+
+/* Answers 1 or 0. */
+static trilha_status kafka_feeds(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,
+                                 trilha_error *error) {
+  *ret_id =
+      trilha_kafka_feeds(trilha_async_handle(async), node_text(arguments, "colonia"), node_text(arguments, "tipo"));
+  return TRILHA_OK;
+}
+
+napi_value node_kafka_feeds(napi_env env, napi_callback_info info) {
+  return register_handler(env, info, kafka_feeds);
 }
 
 /* stop(session, id). A consumer or relay that has ended by itself is no failure. */

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "addon.h"
+#include "trilha/kafka.h"
 #include "view/log.h"
 
 /* A replay is sent in parts, so that JavaScript parses one while the next is read. */
@@ -204,6 +205,10 @@ static trilha_status list_consumers(node_job *job, trilha_error *error) {
   return TRILHA_OK;
 }
 
+static trilha_status refresh_kafka_lag(node_job *job, trilha_error *error) {
+  return trilha_kafka_refresh_lag(job->handle, error);
+}
+
 static trilha_status set_cursor(node_job *job, trilha_error *error) {
   node_arguments *arguments = &job->arguments;
   int64_t after = node_integer(arguments, "after");
@@ -233,6 +238,7 @@ node_job_run node_job_find(trilha_text name) {
       {"reprocess", reprocess},
       {"redeliver", redeliver},
       {"listConsumers", list_consumers},
+      {"refreshKafkaLag", refresh_kafka_lag},
       {"setCursor", set_cursor},
   };
   for (size_t i = 0; i < sizeof jobs / sizeof jobs[0]; i++)

@@ -7,13 +7,14 @@ import {
   type ResultadoPaginado, type StoredEvent, reviveEvent, reviveRows,
 } from './dto.js';
 import { TrilhaError, invalidArgument } from './errors.js';
+import { KafkaSubscriptions } from './kafka.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 import type { BusOptions, TypeSource } from './options.js';
 import { serializePayload } from './payload.js';
 import { type InstallOutboxOptions, type Relay, type RelayOptions, RunningRelay, installOutbox } from './relay.js';
 import { Session } from './session.js';
 import { typeArguments } from './type-files.js';
-import type { RunningWorker, Worker } from './worker.js';
+import { RunningWorker, type Worker } from './worker.js';
 
 /** Who acts and why, for the audit trail. */
 export interface Audited {
@@ -33,6 +34,7 @@ export interface Health {
 
 const REPLAY_EVENTS_MAX = 100_000;
 const IDLE_POLL_MAX_MS = 20;
+const KAFKA_JOIN_WAIT_MS = 10_000;
 
 const EVENT_FILTERS: OptionNames<ConsultarEventosDto> = {
   tipo: true, origem: true, correlacao_id: true, timestamp_inicio: true, timestamp_fim: true, sequence_inicio: true,
@@ -50,11 +52,41 @@ function requireText(name: string, value: unknown): void {
 export class EventBus {
   readonly #session: Session;
   readonly #workers = new Set<RunningWorker>();
+  readonly #kafka = new KafkaSubscriptions();
+  #kafkaFailure: TrilhaError | undefined;
+  /** @internal While true, subscriptions that Kafka feeds wait for startKafka(). */
+  bootstrapping = false;
 
   /** @internal */
   constructor(session: Session) {
     if (!(session instanceof Session)) throw invalidArgument('a bus comes from openBus() or EventBusModule.forRoot()');
     this.#session = session;
+    if (session.forwardsToKafka) this.#startInBackground(() => new RunningWorker(session, 'forward', 'the Kafka forwarder', {}, () => {
+      throw invalidArgument('the forwarder has no handler');
+    }));
+  }
+
+  /** Nobody awaits these starts, so a failure is logged and reported by health(). */
+  #startInBackground<T extends RunningWorker>(start: () => T): T | undefined {
+    try {
+      return this.#track(start());
+    } catch (error) {
+      const { code, message } = (this.#kafkaFailure = error as TrilhaError);
+      this.#session.log({ level: 'error', name: 'worker.failed', message: `Kafka cannot be used: ${message}`, fields: { code } });
+      return undefined;
+    }
+  }
+
+  /** @internal Starts the subscriptions that Kafka feeds, and gives their groups a moment to form. */
+  async startKafka(): Promise<void> {
+    this.bootstrapping = false;
+    if (this.#session.closing) return;
+    const consumers = this.#kafka.take().map((options) => this.#startInBackground(() => new RunningConsumer(this.#session, options)));
+    if (this.#kafkaFailure !== undefined) throw this.#kafkaFailure;
+    if (consumers.length === 0) return;
+    const timer = new AbortController();
+    await Promise.race([Promise.all(consumers.map((consumer) => consumer?.started())), sleep(KAFKA_JOIN_WAIT_MS, undefined, timer)])
+      .finally(() => timer.abort());
   }
 
   /**
@@ -70,11 +102,17 @@ export class EventBus {
    * Calls the handler for each event of the type that this bus publishes from now on, with the complete payload.
    *
    * A colony's handlers run one at a time, in sequence order. A crash loses what was not delivered; consume() does not.
+   * A colony that the Kafka settings list gets all services' events instead: durably, redacted, and in order per key.
    */
   inscrever<T extends string>(tipo: T, colonia: string, manipulador: ManipuladorEvento<PayloadOf<T>>): void {
     requireText('tipo', tipo);
     requireText('colonia', colonia);
     if (typeof manipulador !== 'function') throw invalidArgument('the handler must be a function');
+    if (this.#session.isFedFromKafka(colonia, tipo)) {
+      this.#kafka.add(colonia, tipo, manipulador);
+      if (!this.bootstrapping) queueMicrotask(() => void this.startKafka().catch(() => undefined));
+      return;
+    }
     const { publishers, subscribedTypes } = this.#session;
     this.#session.register('subscribe', { tipo, colonia, name: handlerName(manipulador) }, {
       read(parsed) {
@@ -235,6 +273,7 @@ export class EventBus {
       const { publishes, deliveries } = this.#session.counts();
       const counts = { pendingPublishes: publishes, pendingDeliveries: deliveries, pendingDeadLetters: statistics.total_pendentes };
       const failed = [...this.#workers].find((worker) => worker.failure !== undefined);
+      if (this.#kafkaFailure !== undefined) return { status: 'down', message: `Kafka cannot be used: ${this.#kafkaFailure.code}`, ...counts };
       if (failed === undefined) return { status: 'up', ...counts };
       return { status: 'down', message: `${failed.name} has stopped: ${failed.failure?.code}`, ...counts };
     } catch (error) {

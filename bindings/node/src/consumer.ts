@@ -65,6 +65,7 @@ export class RunningConsumer extends RunningWorker {
   readonly #session: Session;
   readonly #options: ConsumerOptions;
   readonly #progress: { delivered: bigint };
+  readonly #fromKafka: boolean;
 
   constructor(session: Session, options: ConsumerOptions) {
     refuseUnknownOptions('consume', options, CONSUMER_OPTIONS);
@@ -87,12 +88,17 @@ export class RunningConsumer extends RunningWorker {
     this.#session = session;
     this.#options = { ...rest, tipos: [...options.tipos] };
     this.#progress = progress;
+    this.#fromKafka = session.isFedFromKafka(rest.colonia, options.tipos[0]);
   }
 
-  /** Undefined while a type has no cursor. */
+  /** Undefined while a type has no cursor, or the consumer group no partition. */
   async #cursors(): Promise<ConsumerState[] | undefined> {
     const { colonia, tipos } = this.#options;
     const all = reviveRows<ConsumerState>(await this.#session.job('listConsumers', { colonia }));
+    if (this.#fromKafka) {
+      const partitions = all.filter((row) => row.tipo.startsWith('kafka:') && row.grupo === (this.#options.grupo ?? ''));
+      return partitions.some((row) => row.holder !== null || row.state === 'paused') ? partitions : undefined;
+    }
     const own = all.filter((row) => row.state !== 'subscription' && tipos.includes(row.tipo));
     return tipos.every((tipo) => own.some((row) => row.tipo === tipo)) ? own : undefined;
   }
@@ -108,7 +114,9 @@ export class RunningConsumer extends RunningWorker {
 
   /** Whether every event of its types has been delivered. A cursor stays behind an event that failed. */
   async caughtUp(): Promise<boolean> {
+    if (this.#fromKafka) await this.#session.job('refreshKafkaLag');
     const cursors = await this.#cursors();
+    if (this.#fromKafka) return cursors?.every((row) => row.lag_events === 0 || row.holder === null) ?? false;
     for (const { tipo, last_sequence } of cursors ?? []) {
       const { delivered } = this.#progress;
       const sequence_inicio = (delivered > last_sequence ? delivered : last_sequence) + 1n;

@@ -28,6 +28,8 @@ export interface Addon {
   subscribe(handle: Handle, token: number, options: Arguments): number | Failure;
   consume(handle: Handle, token: number, options: Arguments): number | Failure;
   startRelay(handle: Handle, token: number, options: Arguments): number | Failure;
+  forward(handle: Handle, token: number, options: Arguments): number | Failure;
+  kafkaFeeds(handle: Handle, token: number, options: Arguments): number | Failure;
   setTimeout(handle: Handle, token: number, options: Arguments): number | Failure;
   wakeRelay(handle: Handle, token: number): void;
   stop(handle: Handle, id: number): Failure | undefined;

@@ -1,6 +1,7 @@
 // The options of openBus(). To add one: declare it here, list it in BUS_OPTIONS, and read it in native/open.c.
 import type { TypeVersion } from './dto.js';
 import { invalidArgument } from './errors.js';
+import { type KafkaSettings, kafkaSettings } from './kafka.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
@@ -54,6 +55,8 @@ export interface BusOptions {
   logger?: (diagnostic: Diagnostic) => void;
   /** The lowest level that is logged; 'info' adds a record for each publish and delivery. Default: 'warn'. */
   logLevel?: LogLevel;
+  /** Kafka between services. Default: the same as JSON in the variable TRILHA_KAFKA, or none. */
+  kafka?: KafkaSettings;
   /** Acknowledge a publish before it is on disk. For tests only. */
   unsafeNoFsync?: boolean;
 }
@@ -77,6 +80,7 @@ const BUS_OPTIONS: OptionNames<BusOptions> = {
   user: true,
   logger: true,
   logLevel: true,
+  kafka: true,
   unsafeNoFsync: true,
 };
 
@@ -105,6 +109,8 @@ export function openArguments(options: BusOptions): object {
     ...options,
     ...(fromVariable ? { keyring: undefined, keys: fromVariable } : {}),
     types: undefined,
+    kafka: undefined,
+    TRILHA_KAFKA: kafkaSettings(options.kafka),
     logger: undefined,
     level,
   };

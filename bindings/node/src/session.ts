@@ -7,6 +7,7 @@ import { type Acknowledger, Dispatcher, RunningDelivery, type Subject } from './
 import { type EventoConsultado, type PublicarEventoDto, reviveEvent } from './dto.js';
 import { TrilhaError, closedError, invalidArgument, parseError } from './errors.js';
 import { Jobs } from './jobs.js';
+import { type KafkaSettings, kafkaSettings } from './kafka.js';
 import { type Addon, type Arguments, type Counts, type Handle, ItemKind, type ItemSink, check, loadAddon, toArguments } from './native.js';
 import { type BusOptions, type Diagnostic, LOG_LEVELS, checkMilliseconds, formatDiagnostic, openArguments } from './options.js';
 import { serializePayload } from './payload.js';
@@ -51,6 +52,7 @@ export class Session implements Acknowledger {
   readonly subscribedTypes = new Set<string>();
   readonly shutdownTimeoutMs: number;
   readonly #store: string;
+  readonly #kafka: string | undefined;
   readonly #addon: Addon = loadAddon();
   readonly #handle: Handle;
   readonly #jobs: Jobs;
@@ -69,6 +71,7 @@ export class Session implements Acknowledger {
   private constructor(options: BusOptions) {
     this.shutdownTimeoutMs = options.shutdownTimeoutMs ?? SHUTDOWN_TIMEOUT_MS;
     this.#store = options.store ?? 'sqlite:trilha.db';
+    this.#kafka = kafkaSettings(options.kafka);
     this.#logger = options.logger ?? logToConsole;
     this.#logLevel = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
     this.#handle = check(this.#addon.create((items) => {
@@ -107,6 +110,14 @@ export class Session implements Acknowledger {
   /** A getter, so that printing the session shows no password. */
   get store(): string {
     return this.#store;
+  }
+
+  get forwardsToKafka(): boolean {
+    return this.#kafka !== undefined && (JSON.parse(this.#kafka) as KafkaSettings).forward !== undefined;
+  }
+
+  isFedFromKafka(colonia: string, tipo: string): boolean {
+    return this.#kafka !== undefined && check(this.#addon.kafkaFeeds(this.#opened(), 0, toArguments({ colonia, tipo }))) === 1;
   }
 
   get closing(): boolean {
@@ -203,7 +214,7 @@ export class Session implements Acknowledger {
   }
 
   /** Returns the receiver's token, and the function that stops it. */
-  register(call: 'subscribe' | 'consume' | 'startRelay', options: object, receiver: Receiver): { token: number; stop(): void } {
+  register(call: 'subscribe' | 'consume' | 'forward' | 'startRelay', options: object, receiver: Receiver): { token: number; stop(): void } {
     const token = ++this.#lastToken;
     const id = check(this.#addon[call](this.#opened(), token, toArguments(options)));
     this.#receivers.set(token, receiver);

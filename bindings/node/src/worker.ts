@@ -18,7 +18,7 @@ export class RunningWorker implements Worker {
   failure: TrilhaError | undefined;
   readonly #stop: () => void;
 
-  constructor(session: Session, call: 'consume' | 'startRelay', name: string, options: object, read: Receiver['read']) {
+  constructor(session: Session, call: 'consume' | 'forward' | 'startRelay', name: string, options: object, read: Receiver['read']) {
     let ended!: Receiver['ended'];
     this.name = name;
     this.done = new Promise((resolve, reject) => {

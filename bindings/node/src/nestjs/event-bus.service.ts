@@ -1,4 +1,4 @@
-import { type BeforeApplicationShutdown, Logger, type OnApplicationShutdown, type OnModuleDestroy } from '@nestjs/common';
+import { type BeforeApplicationShutdown, Logger, type OnApplicationBootstrap, type OnApplicationShutdown, type OnModuleDestroy } from '@nestjs/common';
 import { EventBus } from '../bus.js';
 import { type BusOptions, type Diagnostic, formatDiagnostic } from '../options.js';
 import { Session } from '../session.js';
@@ -6,7 +6,8 @@ import { Session } from '../session.js';
 const METHODS = { debug: 'debug', info: 'log', warn: 'warn', error: 'error' } as const;
 
 /** The application's bus. EventBusModule opens it, and closes it with the application. */
-export class EventBusService extends EventBus implements OnModuleDestroy, BeforeApplicationShutdown, OnApplicationShutdown {
+export class EventBusService extends EventBus
+  implements OnApplicationBootstrap, OnModuleDestroy, BeforeApplicationShutdown, OnApplicationShutdown {
   #budgetMs = 0;
 
   /** @internal */
@@ -16,7 +17,13 @@ export class EventBusService extends EventBus implements OnModuleDestroy, Before
     const session = await Session.open({ ...options, logger });
     const service = new EventBusService(session);
     service.#budgetMs = session.shutdownTimeoutMs;
+    service.bootstrapping = true;
     return service;
+  }
+
+  /** Every onModuleInit() has run, so each colony's types are known. */
+  onApplicationBootstrap(): Promise<void> {
+    return this.startKafka();
   }
 
   /** All waiting for handlers during a shutdown shares one `shutdownTimeoutMs`, and each step leaves half of it to the next. */
