@@ -29,6 +29,7 @@ if dep_simdjson.found() and dep_jansson.found()
 endif
 bench_growth = executable('growth', 'growth.c', 'growth_outbox.c', 'judge.c',
   dependencies : [dep_schema, dep_sqlite, dep_trilha_static, dep_base, dep_threads, dep_pq, cc.find_library('m', required : false)])
+bench_archive = executable('archive', 'archive.c', 'judge.c', dependencies : [dep_trilha_static, dep_base])
 bench_curl_posts = executable('curl_posts', 'curl_posts.c', 'judge.c', dependencies : [dep_base, dep_curl])
 bench_deliver = executable('deliver', 'deliver.c', dependencies : [dep_bus, dep_threads])
 bench_serve_direct = executable('serve_direct', 'serve_direct.c', dependencies : [dep_base, dep_sqlite, dep_pq])
@@ -54,6 +55,8 @@ benchmark('postgres_publish', record, timeout : 900, depends : bench_postgres_pu
     'latency', 'bulk', 'lag', 'processes', 'callers'])
 benchmark('consumer_lag', record, timeout : 300, depends : bench_consumer_lag,
   args : [results / 'consumer_lag.json', files('against-postgres'), bench_consumer_lag])
+benchmark('archive', record, timeout : 600, depends : bench_archive,
+  args : [results / 'archive.json', files('against-postgres'), bench_archive])
 benchmark('serve', record, timeout : 600, depends : [exe_trilha, bench_serve_direct],
   args : [results / 'serve.json', files('against-postgres'), files('serve'), exe_trilha, bench_serve_direct, '--seconds', '1'])
 benchmark('outbox', record, timeout : 900, depends : bench_outbox,

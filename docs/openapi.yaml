@@ -687,6 +687,20 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/log:
+    get:
+      operationId: logStatus
+      summary: The event log's size, its partitions, and its archive by month
+      responses:
+        '200':
+          description: The sizes
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/LogStatus'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/gauges:
     get:
       operationId: logGauges
@@ -2116,6 +2130,52 @@ components:
       properties:
         linhas: {type: array, items: {$ref: '#/components/schemas/OutboxMessageSummary'}}
         proximo: {oneOf: [{$ref: '#/components/schemas/Place'}, {type: 'null'}]}
+    LogStatus:
+      type: object
+      required: [first_sequence, last_sequence, oldest_at, database_bytes, free_bytes, archive, partitions, months]
+      additionalProperties: false
+      properties:
+        first_sequence: {type: string, pattern: '^[0-9]+$', description: 'of the events that are not archived; 0 without any'}
+        last_sequence: {type: string, pattern: '^[0-9]+$'}
+        oldest_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}]}
+        database_bytes: {type: integer, description: 'the log with its indexes; on SQLite, the used part of the file'}
+        free_bytes: {type: [integer, 'null'], description: 'unused pages of an SQLite file'}
+        archive:
+          type: object
+          required: [last_sequence, parts, events, bytes, index_bytes, unfinished_parts, archived_at]
+          additionalProperties: false
+          properties:
+            last_sequence: {type: string, pattern: '^[0-9]+$'}
+            parts: {type: integer}
+            events: {type: integer}
+            bytes: {type: integer}
+            index_bytes: {type: [integer, 'null'], description: 'what the database keeps of archived events'}
+            unfinished_parts: {type: integer}
+            archived_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}]}
+        partitions:
+          type: array
+          items:
+            type: object
+            required: [name, bounds, bytes, estimated_events]
+            additionalProperties: false
+            properties:
+              name: {type: string}
+              bounds: {type: string}
+              bytes: {type: integer}
+              estimated_events: {type: [integer, 'null']}
+        months:
+          type: array
+          items:
+            type: object
+            required: [month, first_sequence, last_sequence, parts, events, bytes]
+            additionalProperties: false
+            properties:
+              month: {type: string, pattern: '^[0-9]{4}-[0-9]{2}$'}
+              first_sequence: {$ref: '#/components/schemas/Sequence'}
+              last_sequence: {$ref: '#/components/schemas/Sequence'}
+              parts: {type: integer}
+              events: {type: integer}
+              bytes: {type: integer}
     OutboxAttempt:
       type: object
       required: [destination, attempt, at, worker, error_code, error_text]

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "parquet/parquet.h"
 #include "store/delivery.h"
+#include "store/operator.h"
 
 enum {
   TRILHA_ARCHIVE_LOCATION_MAX = 1024, /* bytes of a folder's path or an s3:// URL, with the terminator */
@@ -43,6 +44,7 @@ typedef struct trilha_archive_block trilha_archive_block;
 struct trilha_archive {
   trilha_store_operations op; /* first: the store's `op` points here */
   trilha_delivery_operations delivery;
+  trilha_operator_operations statements;
   const trilha_store_operations *database;
   const trilha_delivery_operations *database_delivery;
   trilha_store *store;
@@ -182,10 +184,27 @@ void trilha_archive_cache_done(trilha_archive *a);
 bool trilha_archive_filter_matches(const trilha_event_filter *f, const trilha_event_row *row);
 /* Whether the filter has a condition other than type, correlation, sequence number and timestamp. */
 bool trilha_archive_filter_needs_rows(const trilha_event_filter *f);
-bool trilha_archive_filter_descends(const trilha_event_filter *f);
+
+/* A filter, and what only the operators' search adds to it. Absent texts match all. */
+typedef struct trilha_archive_search {
+  trilha_event_filter filter;
+  trilha_text tenant_id, aggregate_type, aggregate_key;
+  bool descends;
+} trilha_archive_search;
+bool trilha_archive_search_matches(const trilha_archive_search *s, const trilha_event_row *row);
+bool trilha_archive_search_needs_rows(const trilha_archive_search *s);
+/* Delivers up to `limit` archived matches. */
+trilha_status trilha_archive_find(trilha_archive_reader *r, const trilha_archive_search *search,
+                                  int64_t limit) TRILHA_MUST_USE;
 
 trilha_status trilha_archive_events_query(trilha_store *store, const trilha_event_filter *filter, int64_t limit,
                                           int64_t offset, trilha_deadline deadline, trilha_event_visit visit,
                                           void *user, int64_t *ret_total, trilha_error *err);
+
+/* --- browse.c ----------------------------------------------------------------------------------------------------- */
+
+trilha_status trilha_archive_on_log(trilha_store *store, const trilha_statement_call *call, trilha_error *err);
+trilha_status trilha_archive_events_by_keys(trilha_store *store, const trilha_event_key *wanted, size_t count,
+                                            trilha_event_visit visit, void *user, trilha_error *err);
 
 #endif

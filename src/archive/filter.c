@@ -21,7 +21,12 @@ bool trilha_archive_filter_needs_rows(const trilha_event_filter *f) {
   return f->origem.data != NULL;
 }
 
-bool trilha_archive_filter_descends(const trilha_event_filter *f) {
-  (void)f;
-  return false;
+bool trilha_archive_search_matches(const trilha_archive_search *s, const trilha_event_row *row) {
+  return text_matches(s->tenant_id, row->tenant_id) && text_matches(s->aggregate_type, row->aggregate_type) &&
+         text_matches(s->aggregate_key, row->aggregate_key) && trilha_archive_filter_matches(&s->filter, row);
+}
+
+bool trilha_archive_search_needs_rows(const trilha_archive_search *s) {
+  return s->tenant_id.data != NULL || s->aggregate_type.data != NULL || s->aggregate_key.data != NULL ||
+         trilha_archive_filter_needs_rows(&s->filter);
 }

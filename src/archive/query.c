@@ -9,11 +9,11 @@
 
 typedef struct query {
   trilha_archive_reader *reader;
-  const trilha_event_filter *filter;
+  const trilha_archive_search *search;
   int64_t first, last; /* the filter's range within the archive */
   int64_t skip, left;  /* matches still to skip, and to deliver */
   int64_t total;
-  bool counts, descends;
+  bool counts;
 } query;
 
 static bool is_done(const query *q) {
@@ -37,19 +37,22 @@ typedef struct page {
 
 static trilha_status ask(const query *q, trilha_archive_statement statement, page wanted) {
   char id[TRILHA_UUID_TEXT_SIZE];
-  trilha_uuid_format(q->filter->correlacao_id, id);
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_TEXT(q->filter->tipo),       TRILHA_ARCHIVE_STRING(id),
-                                    TRILHA_ARCHIVE_NUMBER(wanted.first),        TRILHA_ARCHIVE_NUMBER(wanted.last),
-                                    TRILHA_ARCHIVE_NUMBER(wanted.limit),        TRILHA_ARCHIVE_NUMBER(wanted.offset),
-                                    TRILHA_ARCHIVE_NUMBER(q->descends ? -1 : 1)};
+  trilha_uuid_format(q->search->filter.correlacao_id, id);
+  const trilha_archive_value p[] = {TRILHA_ARCHIVE_TEXT(q->search->filter.tipo),
+                                    TRILHA_ARCHIVE_STRING(id),
+                                    TRILHA_ARCHIVE_NUMBER(wanted.first),
+                                    TRILHA_ARCHIVE_NUMBER(wanted.last),
+                                    TRILHA_ARCHIVE_NUMBER(wanted.limit),
+                                    TRILHA_ARCHIVE_NUMBER(wanted.offset),
+                                    TRILHA_ARCHIVE_NUMBER(q->search->descends ? -1 : 1)};
   statement.parameters = p;
   statement.parameter_count = sizeof p / sizeof *p;
   return trilha_archive_sql(q->reader->archive, &statement, q->reader->deadline, &q->reader->error);
 }
 
 static const char *page_statement(const query *q) {
-  if (q->filter->has_correlacao_id) return "page_of_correlation";
-  return q->descends ? "newest_of_type" : "oldest_of_type";
+  if (q->search->filter.has_correlacao_id) return "page_of_correlation";
+  return q->search->descends ? "newest_of_type" : "oldest_of_type";
 }
 
 static trilha_status add_number(void *user, const trilha_archive_value *columns, trilha_error *err) {
@@ -62,8 +65,9 @@ static trilha_status look_up(query *q) {
   int64_t matches = 0;
   const page wanted = {q->first, q->last, q->left, q->skip};
   const trilha_archive_statement list = {page_statement(q), .visit = add_number, .user = &numbers};
-  const trilha_archive_statement count = {q->filter->has_correlacao_id ? "count_of_correlation" : "count_of_type",
-                                          .visit = trilha_archive_keep_number, .user = &matches};
+  const trilha_archive_statement count = {
+      q->search->filter.has_correlacao_id ? "count_of_correlation" : "count_of_type",
+      .visit = trilha_archive_keep_number, .user = &matches};
   trilha_status status = q->left > 0 ? ask(q, list, wanted) : TRILHA_OK;
   if (numbers.size > 0) q->skip = 0;
   if (status == TRILHA_OK && (q->counts || q->skip > 0)) status = ask(q, count, wanted);
@@ -85,7 +89,7 @@ typedef struct range {
 
 /* Counts a range whose events all match and are all outside the page. */
 static trilha_status must_read(query *q, range r, bool *ret_read) {
-  const trilha_event_filter *f = q->filter;
+  const trilha_event_filter *f = &q->search->filter;
   const int64_t from = f->has_timestamp_inicio ? f->timestamp_inicio_us : INT64_MIN;
   const int64_t to = f->has_timestamp_fim ? f->timestamp_fim_us : INT64_MAX;
   *ret_read = r.last >= q->first && r.first <= q->last && r.max_timestamp_us >= from && r.min_timestamp_us <= to;
@@ -97,7 +101,7 @@ static trilha_status must_read(query *q, range r, bool *ret_read) {
     *ret_read = any != 0;
     return status;
   }
-  const bool all_match = !trilha_archive_filter_needs_rows(f) && r.first >= q->first && r.last <= q->last &&
+  const bool all_match = !trilha_archive_search_needs_rows(q->search) && r.first >= q->first && r.last <= q->last &&
                          r.min_timestamp_us >= from && r.max_timestamp_us <= to;
   *ret_read = !all_match || (q->left > 0 && q->skip < r.events);
   if (!*ret_read) pass(q, r.events);
@@ -105,7 +109,7 @@ static trilha_status must_read(query *q, range r, bool *ret_read) {
 }
 
 static size_t nth(const query *q, size_t n, size_t count) {
-  return q->descends ? count - 1 - n : n;
+  return q->search->descends ? count - 1 - n : n;
 }
 
 static trilha_status scan_group(query *q, const trilha_parquet_group *g) {
@@ -118,7 +122,7 @@ static trilha_status scan_group(query *q, const trilha_parquet_group *g) {
   status = trilha_archive_seek(r, g->first_sequence, &unused);
   for (size_t n = 0; status == TRILHA_OK && n < r->group->count && !is_done(q); n++) {
     const trilha_event_row *row = &r->group->rows[nth(q, n, r->group->count)];
-    if (!trilha_archive_filter_matches(q->filter, row)) continue;
+    if (!trilha_archive_search_matches(q->search, row)) continue;
     if (q->skip == 0 && q->left > 0) {
       status = trilha_archive_reader_deliver(r, row, &r->error);
       q->left--;
@@ -141,10 +145,10 @@ static trilha_status scan_part(query *q, const trilha_archive_record *p) {
 }
 
 static trilha_status query_archive(query *q) {
-  const trilha_event_filter *f = q->filter;
+  const trilha_event_filter *f = &q->search->filter;
   trilha_archive_reader *r = q->reader;
   if (q->first > q->last || is_done(q)) return TRILHA_OK;
-  if (has_key(f) && !f->has_timestamp_inicio && !f->has_timestamp_fim && !trilha_archive_filter_needs_rows(f))
+  if (has_key(f) && !f->has_timestamp_inicio && !f->has_timestamp_fim && !trilha_archive_search_needs_rows(q->search))
     return look_up(q);
   trilha_archive_records all = {0};
   trilha_status status = trilha_archive_read_parts(r->archive, q->first, INT64_MAX, r->deadline, &all, &r->error);
@@ -154,54 +158,46 @@ static trilha_status query_archive(query *q) {
   return status;
 }
 
-/* --- both --------------------------------------------------------------------------------------------------------- */
-
-static trilha_status query_database(query *q) {
-  trilha_archive_reader *r = q->reader;
-  trilha_event_filter later = *q->filter;
-  const bool archive_matters = q->first <= q->last || (later.has_sequence_fim && later.sequence_fim <= r->boundary);
-  if (archive_matters && is_done(q)) return TRILHA_OK;
-  if (r->boundary > 0 && q->first <= r->boundary) {
-    later.has_sequence_inicio = true;
-    later.sequence_inicio = r->boundary + 1;
-  }
-  const int64_t before = r->delivered;
-  const bool counts = q->counts || (archive_matters && q->descends && q->skip > 0);
-  int64_t matches = 0;
-  trilha_status status =
-      r->archive->database->events_query(r->archive->store, &later, q->left, q->skip, r->deadline,
-                                         trilha_archive_reader_deliver, r, counts ? &matches : NULL, &r->error);
-  q->left -= r->delivered - before;
-  pass(q, matches);
-  return status;
+static query query_of(trilha_archive_reader *r, const trilha_archive_search *search, int64_t limit) {
+  const trilha_event_filter *f = &search->filter;
+  return (query){.reader = r,
+                 .search = search,
+                 .first = f->has_sequence_inicio && f->sequence_inicio > 1 ? f->sequence_inicio : 1,
+                 .last = f->has_sequence_fim && f->sequence_fim < r->boundary ? f->sequence_fim : r->boundary,
+                 .left = limit};
 }
+
+trilha_status trilha_archive_find(trilha_archive_reader *r, const trilha_archive_search *search, int64_t limit) {
+  query q = query_of(r, search, limit);
+  return query_archive(&q);
+}
+
+/* --- the archive, then the database ------------------------------------------------------------------------------- */
 
 static trilha_status query_both(trilha_archive_reader *r, const trilha_event_filter *f, int64_t limit, int64_t offset,
                                 int64_t *ret_total) {
-  query q = {.reader = r,
-             .filter = f,
-             .first = f->has_sequence_inicio && f->sequence_inicio > 1 ? f->sequence_inicio : 1,
-             .last = f->has_sequence_fim && f->sequence_fim < r->boundary ? f->sequence_fim : r->boundary,
-             .skip = offset,
-             .left = limit,
-             .counts = ret_total != NULL,
-             .descends = trilha_archive_filter_descends(f)};
-  trilha_status status = q.descends ? query_database(&q) : query_archive(&q);
-  if (status == TRILHA_OK) status = q.descends ? query_archive(&q) : query_database(&q);
-  if (status == TRILHA_OK && ret_total != NULL) *ret_total = q.total;
+  const trilha_archive_search search = {.filter = *f};
+  query q = query_of(r, &search, limit);
+  q.skip = offset;
+  q.counts = ret_total != NULL;
+  trilha_status status = query_archive(&q);
+  if (status != TRILHA_OK || (limit > 0 && is_done(&q))) return status;
+  trilha_event_filter later = *f;
+  if (q.first <= r->boundary) {
+    later.has_sequence_inicio = true;
+    later.sequence_inicio = r->boundary + 1;
+  }
+  status = r->archive->database->events_query(r->archive->store, &later, q.left, q.skip, r->deadline,
+                                              trilha_archive_reader_deliver, r, ret_total, &r->error);
+  if (status == TRILHA_OK && ret_total != NULL) *ret_total += q.total;
   return status;
 }
 
 /* The rest of a page that a moving boundary interrupted. */
 static trilha_status resume(trilha_archive_reader *r, const trilha_event_filter *f, int64_t limit, int64_t *ret_total) {
   trilha_event_filter rest = *f;
-  if (trilha_archive_filter_descends(f)) {
-    rest.has_sequence_fim = true;
-    rest.sequence_fim = r->last_delivered - 1;
-  } else {
-    rest.has_sequence_inicio = true;
-    rest.sequence_inicio = r->last_delivered + 1;
-  }
+  rest.has_sequence_inicio = true;
+  rest.sequence_inicio = r->last_delivered + 1;
   trilha_status status = query_both(r, &rest, limit - r->delivered, 0, NULL);
   return status == TRILHA_OK && ret_total != NULL ? query_both(r, f, 0, 0, ret_total) : status;
 }

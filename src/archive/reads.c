@@ -304,6 +304,10 @@ trilha_status trilha_archive_attach(trilha_store *store, const trilha_archive_op
                         .port = port};
   pthread_mutex_init(&a->watch.mutex, NULL);
   pthread_mutex_init(&a->mutex, NULL);
+  a->statements = *a->op.statements;
+  a->statements.on_log = trilha_archive_on_log;
+  a->statements.events = trilha_archive_events_by_keys;
+  a->op.statements = &a->statements;
   a->op.close = close_store;
   a->op.append = append;
   a->op.event_by_id = event_by_id;

@@ -26,6 +26,7 @@ static const check log_checks[] = {
     {"dead letters", trilha_doctor_dead_letters},
     {"set aside", trilha_doctor_set_aside},
     {"keys", trilha_doctor_keys},
+    {"archive", trilha_doctor_archive},
     {NULL, NULL},
 };
 

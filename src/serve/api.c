@@ -42,6 +42,7 @@ static const route ROUTES[] = {
     {"/api/v1/audit-logs", "GET", TRILHA_ROUTE_AUDIT, trilha_api_audit},
     {"/api/v1/error-codes", "GET", TRILHA_ROUTE_ERROR_CODES, trilha_api_error_codes},
     {"/api/v1/findings", "GET", TRILHA_ROUTE_FINDINGS, trilha_api_findings},
+    {"/api/v1/log", "GET", TRILHA_ROUTE_LOG, trilha_api_log},
     {"/api/v1/outbox/sources", "GET", TRILHA_ROUTE_OUTBOX_SOURCES, trilha_api_outbox_sources},
     {OUTBOX "/check", "GET", TRILHA_ROUTE_OUTBOX_CHECK, trilha_api_outbox_check},
     {OUTBOX "/status", "GET", TRILHA_ROUTE_OUTBOX_STATUS, trilha_api_outbox_status},

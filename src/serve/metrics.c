@@ -1,6 +1,7 @@
 /* serve: counters, and the text exposition of Prometheus (field report B31: one odd label must not spoil the scrape).
  */
 #include "base/clock.h"
+#include "serve/archive.h"
 #include "serve/serve_internal.h"
 
 static const unsigned STATUSES[TRILHA_SERVE_STATUSES] = {200, 400, 401, 403, 404, 405, 409, 415, 422, 429, 500, 503};
@@ -23,6 +24,7 @@ const char *trilha_route_name(trilha_route route) {
                                                         "audit-logs",
                                                         "error-codes",
                                                         "findings",
+                                                        "log",
                                                         "outbox-sources",
                                                         "outbox-check",
                                                         "outbox-status",
@@ -232,6 +234,7 @@ static void write_store(trilha_serve *serve, trilha_buffer *out) {
       sample->trail_code[0] == '\0' ? 1 : 0);
   if (up) {
     trilha_serve_restore_write_metrics(&sample->restore, out);
+    trilha_serve_archive_write_metrics(&sample->log, out);
     one(out, "trilha_event_log_last_sequence", "gauge", "Largest sequence number of the log.", sample->last_sequence);
     trilha_metrics_head(out, "dead_letter_queue_pending", "gauge", "Dead letters pendente or retrying, by colony.");
     for (size_t i = 0; i < sample->colony_count; i++) {

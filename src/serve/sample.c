@@ -8,7 +8,7 @@
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
 
-enum { LOOK_MS = 1000, STALE_MS = 15000 };
+enum { LOOK_MS = 1000, SIZES_MS = 5000, STALE_MS = 15000 };
 
 typedef struct look {
   int64_t last_sequence;
@@ -124,7 +124,12 @@ static void look_once(trilha_sample *sample) {
   trilha_error error = {0};
   trilha_status status = look_at(sample->handle, &l, &error);
   if (status == TRILHA_OK) try_trail(sample);
+  trilha_log_status log = {.size = sizeof log};
+  const bool sized = status == TRILHA_OK && trilha_deadline_passed(sample->log_due) &&
+                     trilha_log_get_status(sample->handle, &log, NULL) == TRILHA_OK;
+  if (sized) sample->log_due = trilha_deadline_in_ms(SIZES_MS);
   pthread_mutex_lock(&sample->mutex);
+  if (sized) sample->log = log;
   sample->up = status == TRILHA_OK;
   sample->looked_ns = trilha_clock_monotonic_ns();
   memcpy(sample->code, error.code, sizeof sample->code);

@@ -7,6 +7,7 @@
 
 #include "access/access.h"
 #include "access/token.h"
+#include "base/clock.h"
 #include "console/console.h"
 #include "http/http.h"
 #include "json/json.h"
@@ -15,6 +16,7 @@
 #include "serve/restore.h"
 #include "serve/serve.h"
 #include "sources/source_check.h"
+#include "trilha/archive.h"
 #include "trilha/delivery.h"
 #include "trilha/errors.h"
 #include "trilha/outbox.h"
@@ -107,6 +109,8 @@ typedef struct trilha_sample {
   int64_t probe_ns; /* from when on the trail may be probed again */
   int64_t last_sequence, pending_total;
   trilha_restore_state restore;
+  trilha_log_status log;          /* size 0: not read yet */
+  trilha_deadline log_due;        /* only the sampling thread uses it */
   trilha_sample_colony *colonies; /* every one that was ever seen: 0 once drained */
   size_t colony_count;
   trilha_consumer_states *consumers; /* NULL: none */
@@ -204,6 +208,7 @@ typedef enum trilha_route {
   TRILHA_ROUTE_AUDIT,
   TRILHA_ROUTE_ERROR_CODES,
   TRILHA_ROUTE_FINDINGS,
+  TRILHA_ROUTE_LOG,
   TRILHA_ROUTE_OUTBOX_SOURCES,
   TRILHA_ROUTE_OUTBOX_CHECK,
   TRILHA_ROUTE_OUTBOX_STATUS,
@@ -336,6 +341,7 @@ void trilha_api_consumers(trilha_call *call);
 void trilha_api_audit(trilha_call *call);
 void trilha_api_error_codes(trilha_call *call);
 void trilha_api_findings(trilha_call *call);
+void trilha_api_log(trilha_call *call);
 /* Of registered outboxes (outbox_look.c, outbox_act.c): the same calls of the library as the command line's. */
 void trilha_api_outbox_sources(trilha_call *call);
 void trilha_api_outbox_check(trilha_call *call);

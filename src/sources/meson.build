@@ -1,6 +1,7 @@
 sources_rooms = [dep_base, dep_json, dep_config]
 lib_sources = static_library('trilha_sources',
   files(
+    'archive_settings.c',
     'quota_holders.c',
     'source_check.c',
   ),

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "trilha/archive.h"
+#include "trilha/browse.h"
 
 static void require(trilha_status status, const trilha_error *error) {
   if (status == TRILHA_OK) return;
@@ -76,6 +77,25 @@ static void query(trilha *log, uint64_t *dice, trilha_buffer *out) {
   note_page(out, page);
 }
 
+static void browse(trilha *log, uint64_t *dice, trilha_buffer *out) {
+  char id[64], from[64], to[64];
+  trilha_error error = {0};
+  trilha_events_browse_filter f = {.size = sizeof f, .limit = 1 + below(dice, 40)};
+  int64_t next = 0, newest = 0;
+  if (below(dice, 3) == 0) f.tipo = any_type(dice);
+  if (below(dice, 4) == 0) f.origem = trilha_text_of("app");
+  if (below(dice, 5) == 0) f.correlacao_id = any_id(dice, 42, id);
+  if (below(dice, 4) == 0) f.tenant_id = trilha_text_of("acme");
+  if (below(dice, 5) == 0) f.aggregate_type = trilha_text_of("order");
+  if (below(dice, 4) == 0) f.aggregate_key = trilha_text_of("k3");
+  if (below(dice, 5) == 0) f.from = any_time(dice, from);
+  if (below(dice, 5) == 0) f.to = any_time(dice, to);
+  if (below(dice, 4) == 0) f.since = any_sequence(dice);
+  if (below(dice, 3) != 0) f.before = any_sequence(dice);
+  require(trilha_events_browse(log, &f, note, out, &next, &newest, &error), &error);
+  trilha_buffer_add_format(out, "next %lld, newest %lld", (long long)next, (long long)newest);
+}
+
 static void look_up(trilha *log, uint64_t *dice, trilha_buffer *out) {
   char id[64];
   trilha_error error = {0};
@@ -111,7 +131,7 @@ static void compare(trilha *const logs[2], uint64_t round) {
   trilha_buffer answers[2] = {{0}, {0}};
   for (size_t i = 0; i < 2; i++) {
     uint64_t dice = round * UINT64_C(0x9e3779b97f4a7c15);
-    (round % 8 == 0 ? replay : round % 8 == 1 ? look_up : query)(logs[i], &dice, &answers[i]);
+    (round % 8 == 0 ? replay : round % 8 == 1 ? look_up : round % 8 < 4 ? browse : query)(logs[i], &dice, &answers[i]);
   }
   if (!trilha_text_equal(trilha_buffer_text(&answers[0]), trilha_buffer_text(&answers[1]))) {
     fprintf(stderr, "round %llu differs\nlog:  %.300s\ntwin: %.300s\n", (unsigned long long)round, answers[0].data,

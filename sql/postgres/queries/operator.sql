@@ -2,7 +2,8 @@
 
 -- name: events_top
 -- No locks. Index: the primary key, one entry.
-SELECT max(e.sequence_number) AS sequence_number FROM core.event_log e WHERE e.sequence_number < $1::int8;
+SELECT coalesce((SELECT max(e.sequence_number) FROM core.event_log e WHERE e.sequence_number < $1::int8),
+    (SELECT max(a.sequence_number) FROM core.archived_event a WHERE a.sequence_number < $1::int8)) AS sequence_number;
 
 -- name: events_page
 -- No locks. Index: the primary key; the expressions keep the planner from every other index.
@@ -31,7 +32,7 @@ ORDER BY e.sequence_number + 0 DESC LIMIT $3::int8;
 
 -- name: events_count
 -- No locks. Index: the one on tipo and sequence_number.
-SELECT count(*) FROM (SELECT 1 FROM core.event_log e WHERE e.tipo = ANY (ARRAY[$4::text]) AND e.sequence_number > $1::int8 AND e.sequence_number <= $2::int8
+SELECT count(*) FROM (SELECT 1 FROM core.event_position e WHERE e.tipo = ANY (ARRAY[$4::text]) AND e.sequence_number > $1::int8 AND e.sequence_number <= $2::int8
     ORDER BY e.tipo, e.sequence_number LIMIT $3::int8) x;
 
 -- name: event_id_in_range
@@ -62,7 +63,8 @@ SELECT max(d.id) FROM core.dead_letter_queue d WHERE d.id < $1::int8;
 -- No locks. Index: the primary keys.
 SELECT d.id, d.sequence_number, d.event_id, coalesce(e.tipo, ''), d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
     d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
-FROM core.dead_letter_queue d LEFT JOIN core.event_log e ON e.sequence_number = d.sequence_number WHERE d.id > $1::int8 AND d.id <= $2::int8
+FROM core.dead_letter_queue d LEFT JOIN LATERAL (SELECT p.tipo FROM core.event_position p WHERE p.sequence_number = d.sequence_number LIMIT 1) e ON true
+WHERE d.id > $1::int8 AND d.id <= $2::int8
     AND ($4::text IS NULL OR d.colonia || '' = $4::text) AND ($5::text IS NULL OR substr(d.mensagem_erro, 1, 200) = $5::text)
     AND ($6::text IS NULL OR d.status || '' = $6::text OR ($6::text = 'unresolved' AND d.status <> 'resolved'))
 ORDER BY d.id DESC LIMIT $3::int8;
@@ -71,7 +73,7 @@ ORDER BY d.id DESC LIMIT $3::int8;
 -- No locks. Index: the log's on correlacao_id, then the one on event_id and colonia.
 SELECT d.id, d.sequence_number, d.event_id, coalesce(e.tipo, ''), d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
     d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
-FROM core.event_log e JOIN core.dead_letter_queue d ON d.event_id = e.event_id WHERE e.correlacao_id = $7::uuid AND d.id + 0 > $1::int8 AND d.id + 0 <= $2::int8
+FROM core.event_position e JOIN core.dead_letter_queue d ON d.event_id = e.event_id WHERE e.correlacao_id = $7::uuid AND d.id + 0 > $1::int8 AND d.id + 0 <= $2::int8
     AND ($4::text IS NULL OR d.colonia || '' = $4::text) AND ($5::text IS NULL OR substr(d.mensagem_erro, 1, 200) = $5::text)
     AND ($6::text IS NULL OR d.status || '' = $6::text OR ($6::text = 'unresolved' AND d.status <> 'resolved'))
 ORDER BY d.id + 0 DESC LIMIT $3::int8;

@@ -3,7 +3,8 @@
 
 -- name: events_top
 -- No locks. Index: the primary key, one entry.
-SELECT max(e.sequence_number) FROM core_event_log e WHERE e.sequence_number < ?1;
+SELECT coalesce((SELECT max(e.sequence_number) FROM core_event_log e WHERE e.sequence_number < ?1),
+    (SELECT max(a.sequence_number) FROM core_archived_event a WHERE a.sequence_number < ?1));
 
 -- name: events_page
 -- No locks. Index: the primary key; the expressions keep the planner from every other index.
@@ -33,7 +34,7 @@ ORDER BY +e.sequence_number DESC LIMIT ?3;
 -- name: events_count
 -- No locks. Index: the one on tipo and sequence_number.
 SELECT count(*) FROM (SELECT 1 FROM core_event_log e INDEXED BY core_event_log_tipo_idx WHERE e.tipo = ?4 AND e.sequence_number > ?1 AND e.sequence_number <= ?2
-    LIMIT ?3) x;
+    UNION ALL SELECT 1 FROM core_archived_event a WHERE a.tipo = ?4 AND a.sequence_number > ?1 AND a.sequence_number <= ?2 LIMIT ?3) x;
 
 -- name: event_id_in_range
 -- No locks. Index: the one on event_id.
@@ -61,9 +62,10 @@ SELECT max(d.id) FROM core_dead_letter_queue d WHERE d.id < ?1;
 
 -- name: letters_page
 -- No locks. Index: the primary keys.
-SELECT d.id, d.sequence_number, d.event_id, coalesce(e.tipo, ''), d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
+SELECT d.id, d.sequence_number, d.event_id, coalesce((SELECT tipo FROM core_event_position WHERE sequence_number = d.sequence_number), ''),
+    d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
     d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
-FROM core_dead_letter_queue d LEFT JOIN core_event_log e ON e.sequence_number = d.sequence_number WHERE d.id > ?1 AND d.id <= ?2
+FROM core_dead_letter_queue d WHERE d.id > ?1 AND d.id <= ?2
     AND (?4 IS NULL OR +d.colonia = ?4) AND (?5 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?5)
     AND (?6 IS NULL OR +d.status = ?6 OR (?6 = 'unresolved' AND d.status <> 'resolved'))
 ORDER BY d.id DESC LIMIT ?3;
@@ -72,7 +74,7 @@ ORDER BY d.id DESC LIMIT ?3;
 -- No locks. Index: the log's on correlacao_id, then the one on event_id and colonia.
 SELECT d.id, d.sequence_number, d.event_id, coalesce(e.tipo, ''), d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
     d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
-FROM core_event_log e CROSS JOIN core_dead_letter_queue d ON d.event_id = e.event_id WHERE e.correlacao_id = ?7 AND +d.id > ?1 AND +d.id <= ?2
+FROM core_event_position e CROSS JOIN core_dead_letter_queue d ON d.event_id = e.event_id WHERE e.correlacao_id = ?7 AND +d.id > ?1 AND +d.id <= ?2
     AND (?4 IS NULL OR +d.colonia = ?4) AND (?5 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?5)
     AND (?6 IS NULL OR +d.status = ?6 OR (?6 = 'unresolved' AND d.status <> 'resolved'))
 ORDER BY +d.id DESC LIMIT ?3;

@@ -32,7 +32,7 @@ typedef struct command {
 static int open_command(command *c, const trilha_cli_args *args, bool as_owner) {
   trilha_error error = {0};
   if (trilha_cli_archive_load(c->cli, &c->config, &error) != TRILHA_OK) return trilha_cli_fail(c->cli, &error);
-  const trilha_config_node *section = c->config == NULL ? NULL : trilha_config_section(c->config, "archive");
+  const trilha_config_node *section = trilha_archive_section(c->config);
   const char *owner = as_owner && !trilha_cli_has(args, "store") ? trilha_node_text(section, "store") : NULL;
   if (owner != NULL) c->cli->store_url = owner;
   int code = trilha_cli_open(c->cli, &c->handle);
@@ -40,7 +40,7 @@ static int open_command(command *c, const trilha_cli_args *args, bool as_owner) 
   if (code != TRILHA_EXIT_OK) return code;
   trilha_cli_interrupt_install();
   const char *location = trilha_cli_has(args, "to") ? trilha_cli_value(args, "to") : trilha_cli_value(args, "from");
-  trilha_status status = trilha_cli_archive_apply(c->handle, c->config, location, &error);
+  trilha_status status = trilha_archive_apply_settings(c->handle, c->config, location, &error);
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(c->cli, &error);
 }
 
@@ -79,7 +79,7 @@ static trilha_status show_part(void *user, const trilha_archive_part *part) {
 }
 
 static trilha_archive_job job_of(command *c, const trilha_cli_args *args, char before[TRILHA_TIMESTAMP_SIZE]) {
-  trilha_archive_job job = trilha_cli_archive_job(c->config, before);
+  trilha_archive_job job = trilha_archive_configured_job(c->config, before);
   if (trilha_cli_has(args, "before")) job.before = trilha_cli_value(args, "before");
   job.month = trilha_cli_value(args, "month");
   job.quick = trilha_cli_has(args, "quick");

@@ -159,6 +159,16 @@ static const explained explanations[] = {
     {"LEASE_HELD", "outro processo detém o lugar", {NULL, NULL}},
     {"YAML_SYNTAX", "o texto não é YAML", {NULL, NULL}},
     {"YAML_UTF8", "o texto não é UTF-8 válido", {NULL, NULL}},
+    {"ARCHIVE_MISSING", "falta um arquivo do arquivamento", {NULL, NULL}},
+    {"ARCHIVE_DAMAGED", "um arquivo do arquivamento está danificado", {NULL, NULL}},
+    {"ARCHIVE_UNAVAILABLE", "não foi possível ler ou gravar um arquivo do arquivamento", {NULL, NULL}},
+    {"ARCHIVE_DENIED", "faltam credenciais ou permissão para o arquivamento", {NULL, NULL}},
+    {"ARCHIVE_TIMEOUT", "a consulta ao arquivamento demorou demais; restrinja-a", {NULL, NULL}},
+    {"ARCHIVE_SETTING_INVALID", "uma opção do arquivamento falta ou está errada", {NULL, NULL}},
+    {"ARCHIVE_RESTORING", "uma restauração do arquivamento está inacabada", {NULL, NULL}},
+    {"ARCHIVE_OLDER_PROGRAM", "um programa anterior à atualização ainda usa o banco; reinicie-o", {NULL, NULL}},
+    {"ARCHIVE_COLUMN_UNKNOWN", "o registro tem uma coluna que o arquivamento perderia", {NULL, NULL}},
+    {"ARCHIVE_STOPPED", "interrompido; repita o comando para continuar", {NULL, NULL}},
     {"NO_MEMORY", "memória esgotada", {NULL, NULL}},
 };
 

@@ -32,13 +32,13 @@ static trilha_status run_archive(trilha_part *part, trilha_error *error) {
       .user = part->user,
       .diagnostics = part->diagnostics};
   char before[TRILHA_TIMESTAMP_SIZE];
-  trilha_archive_job job = trilha_cli_archive_job(part->config, before);
+  trilha_archive_job job = trilha_archive_configured_job(part->config, before);
   job.visit = log_part;
   job.should_stop = should_stop;
   job.user = part;
   trilha *handle = NULL;
   trilha_status status = trilha_open(&options, &handle, error);
-  if (status == TRILHA_OK) status = trilha_cli_archive_apply(handle, part->config, NULL, error);
+  if (status == TRILHA_OK) status = trilha_archive_apply_settings(handle, part->config, NULL, error);
   if (status == TRILHA_OK) status = trilha_archive_run(handle, &job, error);
   trilha_close(handle);
   return status == TRILHA_CANCELLED ? TRILHA_OK : status;

@@ -40,7 +40,7 @@ trilha_status trilha_part_open_log(const trilha_part *part, trilha **ret_handle,
                                   .diagnostics = part->diagnostics};
   trilha_status status = trilha_cli_open_with_telemetry(&options, part->config, ret_handle, error);
   if (status == TRILHA_OK) status = trilha_cli_use_kafka(*ret_handle, part->config, error);
-  return status == TRILHA_OK ? trilha_cli_archive_apply(*ret_handle, part->config, NULL, error) : status;
+  return status == TRILHA_OK ? trilha_archive_apply_settings(*ret_handle, part->config, NULL, error) : status;
 }
 
 trilha_outbox_options trilha_part_outbox(const trilha_part *part) {

@@ -30,7 +30,7 @@ static trilha_status open_log(trilha_service *service, bool is_first_try, trilha
   trilha_error own = {0};
   trilha_status status = migrates ? trilha_migrate(&options, false, NULL, NULL, &own) : TRILHA_OK;
   if (status == TRILHA_OK) status = trilha_open(&options, &service->handle, &own);
-  if (status == TRILHA_OK) status = trilha_cli_archive_apply(service->handle, service->config, NULL, &own);
+  if (status == TRILHA_OK) status = trilha_archive_apply_settings(service->handle, service->config, NULL, &own);
   if (status == TRILHA_OK) return TRILHA_OK;
   if (!service->declares_parts || (status != TRILHA_UNAVAILABLE && status != TRILHA_TIMEOUT))
     return trilha_error_copy(error, &own);

@@ -1,0 +1,57 @@
+/* doctor/archive: whether the archive's files can be read, and whether archiving keeps up. */
+#include "doctor/check.h"
+#include "sources/archive_settings.h"
+
+enum { OVERDUE_DAYS = 8 }; /* longer than the longest interval between two runs */
+
+static trilha_status stop_at_problem(void *user, const trilha_archive_part *part) {
+  trilha_error *problem = user;
+  if (part->problem == NULL) return TRILHA_OK;
+  *problem = *part->problem;
+  return TRILHA_CANCELLED; /* an unreachable bucket would cost a timeout for each file */
+}
+
+static void check_files(trilha_doctor *d) {
+  trilha_error problem = {0}, error = {0};
+  const trilha_archive_job job = {.size = sizeof job, .quick = true, .visit = stop_at_problem, .user = &problem};
+  trilha_status status = trilha_archive_apply_settings(d->log, d->options->config, NULL, &error);
+  if (status == TRILHA_OK) status = trilha_archive_verify(d->log, &job, &error);
+  if (status == TRILHA_OK) return;
+  const trilha_error *cause = problem.status == TRILHA_OK ? &error : &problem;
+  const char *why = d->options->may_name_places ? cause->text : cause->code;
+  trilha_doctor_fix(d, "archive verify");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "archived events cannot be read: %s",
+                       "eventos arquivados não podem ser lidos: %s", why);
+}
+
+static bool is_overdue(const trilha_config *config, const trilha_log_status *log) {
+  char before[TRILHA_TIMESTAMP_SIZE];
+  int64_t oldest_us = 0, before_us = 0;
+  const trilha_archive_job job = trilha_archive_configured_job(config, before);
+  return log->first_sequence < log->last_sequence &&
+         trilha_timestamp_parse(trilha_text_of(log->oldest_at), &oldest_us) &&
+         trilha_timestamp_parse(trilha_text_of(job.before), &before_us) &&
+         oldest_us < before_us - INT64_C(86400000000) * (31 + OVERDUE_DAYS);
+}
+
+void trilha_doctor_archive(trilha_doctor *d) {
+  const bool configured = trilha_node_text(trilha_archive_section(d->options->config), "to") != NULL;
+  trilha_log_status log = {.size = sizeof log};
+  trilha_error error = {0};
+  if (trilha_log_get_status(d->log, &log, &error) != TRILHA_OK) {
+    trilha_doctor_report_error(d, &error);
+    return;
+  }
+  if (!configured && log.archive_parts + log.unfinished_parts == 0) d->reported++;
+  if (log.archive_parts > 0 && !d->options->quick) check_files(d);
+  if (log.unfinished_parts > 0) {
+    trilha_doctor_fix(d, "archive list");
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING, "a part of the archive is unfinished; unless its command is running, run it again",
+        "uma parte do arquivamento está inacabada; se seu comando não está rodando, execute-o de novo");
+  } else if (configured && is_overdue(d->options->config, &log)) {
+    trilha_doctor_fix_configured(d, "archive run --yes");
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "archiving is behind: the database still has events stored at %s",
+                         "o arquivamento está atrasado: o banco ainda tem eventos gravados em %s", log.oldest_at);
+  }
+}
