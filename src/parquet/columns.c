@@ -45,7 +45,7 @@ bool trilha_parquet_rows_equal(const trilha_event_row *a, const trilha_event_row
   for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++) {
     trilha_text x = trilha_parquet_value(&trilha_parquet_columns[i], a);
     trilha_text y = trilha_parquet_value(&trilha_parquet_columns[i], b);
-    if ((x.data == NULL) != (y.data == NULL) || !trilha_text_equal(x, y)) return false;
+    if ((x.data == NULL) != (y.data == NULL) || trilha_text_compare(x, y) != 0) return false;
   }
   return true;
 }

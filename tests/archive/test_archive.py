@@ -99,7 +99,8 @@ def test_an_archived_id_is_a_duplicate_and_the_log_stays_append_only():
         assert s.log.number("SELECT count(*) FROM {core}event_position") == 14
         s.log.refuses(f"INSERT INTO {{core}}event_log (event_id, tipo, origem, payload) VALUES ('{uuid.UUID(int=2)}', 'a.b', 'x', '{{}}')", "event_id")
         s.log.refuses("DELETE FROM {core}event_log", "append-only")
-        s.log.refuses(f"INSERT INTO {{core}}dead_letter_queue (event_id, sequence_number, colonia, mensagem_erro) VALUES ('{uuid.UUID(int=5555)}', 1, 'c', 'm')",
+        s.log.refuses("INSERT INTO {core}dead_letter_queue (event_id, sequence_number, colonia, mensagem_erro) "
+                      f"VALUES ('{uuid.UUID(int=5555)}', 1, 'c', 'm')",
                       "FOREIGN KEY" if s.log.is_sqlite else "dead_letter_queue_event_id_fkey")
         if s.log.is_sqlite:
             assert s.log.sql("PRAGMA integrity_check") == [("ok",)] and not s.log.sql("PRAGMA foreign_key_check")

@@ -103,4 +103,20 @@ def test_a_second_archiver_may_overtake_the_first_at_any_step():
         assert s.log.replay() == before and s.log.rows() == rows[530:]
 
 
+def test_a_step_whose_audit_row_cannot_be_written_does_not_happen():
+    with Scene((5,)) as s:
+        rows = s.log.rows()
+        if s.log.is_sqlite:
+            refuse, allow = "CREATE TRIGGER no BEFORE INSERT ON core_audit_log BEGIN SELECT RAISE(ABORT, 'no'); END", "DROP TRIGGER no"
+        else:
+            refuse, allow = "ALTER TABLE core.audit_log ADD CONSTRAINT no CHECK (false) NOT VALID", "ALTER TABLE core.audit_log DROP CONSTRAINT no"
+        for words, state in ((("run", "--to", "cold"), "planned"), (("restore", "--all"), "restoring")):
+            s.log.sql(refuse)
+            s.log.run("archive", *words, "--yes", status=3)
+            assert [part["state"] for part in s.log.parts()] == [state] and s.log.rows() == rows
+            s.log.sql(allow)
+            s.log.run("archive", *words, "--yes")
+        assert s.log.sql("SELECT action FROM {core}audit_log WHERE entity = 'archive' ORDER BY id") == [("trilha.archive.moved",), ("trilha.archive.restored",)]
+
+
 tap.run(globals())

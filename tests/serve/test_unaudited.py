@@ -27,6 +27,7 @@ REASON = ("--reason", "ticket 7")
 # Written by a migration, which is no operator's action; by a function of the library, in tests/conformance/test_delivery.c; when the trail is
 # written again, below; when it is probed, in tests/fault/test_readiness.py.
 ELSEWHERE = {"trilha.audit-log.promoted", "trilha.event.redelivered", "trilha.audit-log.restored", "trilha.audit-log.probed"}
+ELSEWHERE |= {"trilha.archive.moved", "trilha.archive.restored"}  # tests/archive/test_faults.py
 
 
 def named(table):
