@@ -1,0 +1,86 @@
+// Turns the errors of drivers and ORMs into TrilhaErrors. Drizzle puts a statement's parameters into its error's message,
+// TypeORM into its properties, and PostgreSQL puts rows into DETAIL, so the original is never kept as `cause`.
+import { type ErrorKind, TrilhaError } from '../errors.js';
+
+interface Wrapped {
+  name?: unknown;
+  code?: unknown;
+  message?: unknown;
+  severity?: unknown;
+  originalCode?: unknown;
+  originalMessage?: unknown;
+  cause?: Wrapped;
+  driverError?: Wrapped;
+  driverAdapterError?: Wrapped;
+  meta?: Wrapped;
+  params?: unknown;
+  query?: unknown;
+}
+
+const WRAPPERS_MAX = 6;
+const KNOWN: Record<string, [code: string, kind: ErrorKind]> = {
+  TL001: ['MESSAGE_REFUSED', 'invalid'],
+  TL002: ['NO_ROUTE', 'not found'],
+  TL007: ['NOT_ACCEPTED', 'usage'],
+  TL015: ['PATH_HELD', 'conflict'],
+  '25P02': ['TRANSACTION_ABORTED', 'conflict'],
+  40001: ['STORE_CONTENTION', 'unavailable'],
+  '40P01': ['STORE_CONTENTION', 'unavailable'],
+  42501: ['DATABASE_ERROR', 'denied'],
+};
+/** Classes of SQLSTATE whose primary message names objects and never values. */
+const WITHOUT_VALUES = /^(TL|08|23|25|28|3F|40|42501|42883|42P01|42703|53|55|57)/;
+const TRANSIENT = /^(08|53|57|55P03)/;
+
+function layers(error: unknown): Wrapped[] {
+  const found: Wrapped[] = [];
+  for (let layer = error as Wrapped | undefined; typeof layer === 'object' && layer !== null && found.length < WRAPPERS_MAX;) {
+    found.push(layer);
+    layer = layer.driverError ?? layer.meta?.driverAdapterError ?? layer.meta ?? layer.cause;
+  }
+  return found;
+}
+
+function serverError(error: unknown): { sqlstate: string; message: string } | undefined {
+  for (const layer of layers(error).reverse()) {
+    // Node's own codes (EPIPE) and Prisma's (P2010) look like SQLSTATEs, but have no severity.
+    const sqlstate = layer.originalCode ?? (layer.severity === undefined ? undefined : layer.code);
+    if (typeof sqlstate === 'string') return { sqlstate, message: String(layer.originalMessage ?? layer.message) };
+  }
+  return undefined;
+}
+
+/** Returns PostgreSQL's SQLSTATE from an error of pg, Prisma, TypeORM, Drizzle or Trilha, or undefined if it has none. */
+export function sqlStateOf(error: unknown): string | undefined {
+  return error instanceof TrilhaError ? error.sqlstate : serverError(error)?.sqlstate;
+}
+
+/** @internal Whether a driver or ORM threw it. */
+export function isDatabaseError(error: unknown): boolean {
+  return layers(error).some((layer) => layer.severity !== undefined && layer.code !== undefined || layer.driverError !== undefined
+    || layer.query !== undefined && layer.params !== undefined || /^(PrismaClient|DriverAdapter|EntityNotFound)/.test(String(layer.name)));
+}
+
+/** @internal `what` names the operation that failed. */
+export function databaseError(what: string, error: unknown): TrilhaError {
+  const server = serverError(error);
+  if (server === undefined) {
+    const all = layers(error);
+    const reason = all.map(({ code }) => code).find((code) => typeof code === 'string') ?? all[0]?.name;
+    if (reason === 'P2028') {
+      return new TrilhaError({ code: 'NOT_IN_TRANSACTION', kind: 'usage',
+        message: `${what} failed: Prisma's transaction has ended, timed out or could not start (P2028)` });
+    }
+    const retriable = /^(ECONN|EPIPE|ETIMEDOUT|P10|P2024)/.test(String(reason)) || all.some(({ message }) => /^Connection terminated/.test(String(message)));
+    return new TrilhaError({ code: 'DATABASE_ERROR', kind: retriable ? 'unavailable' : 'internal', retriable,
+      message: `${what} failed: ${retriable ? 'the database is unreachable' : "the driver's message is withheld because it can quote data"} (${String(reason)})` });
+  }
+  const { sqlstate } = server;
+  let message = WITHOUT_VALUES.test(sqlstate) ? server.message : "the server's message is withheld because it can quote data";
+  let [code, kind] = KNOWN[sqlstate] ?? ['DATABASE_ERROR', TRANSIENT.test(sqlstate) ? 'unavailable' : 'invalid'];
+  if (sqlstate === '23505' && message.includes('outbox_message')) [code, kind] = ['MESSAGE_ID_TAKEN', 'conflict'];
+  if (sqlstate === '55000' && message.startsWith('LEASE_LOST')) [code, kind] = ['LEASE_LOST', 'conflict'];
+  if (sqlstate === '25P02') message = 'an earlier statement of this transaction failed and its error was caught, so nothing can be committed';
+  if (sqlstate === '3F000' || sqlstate === '42883') message += '; if the outbox is missing, create it with bus.installOutbox()';
+  return new TrilhaError({ code, kind, sqlstate, retriable: kind === 'unavailable', message: `${what} failed: ${message} (SQLSTATE ${sqlstate})` });
+}

@@ -1,0 +1,117 @@
+import { createHash } from 'node:crypto';
+import type { Delivery } from '../delivery.js';
+import { TrilhaError, invalidArgument } from '../errors.js';
+import { type OptionNames, refuseUnknownOptions } from '../native.js';
+import { serializePayload } from '../payload.js';
+import type { OutboxEnvelope, OutboxHandler } from '../relay.js';
+import type { TransactionOf, Values } from './database.js';
+import { quoteSchema, textValue } from './outbox.js';
+import { type WatchedTransactionOptions, statement, transaction, withoutData } from './transaction.js';
+
+export interface InboxOptions extends WatchedTransactionOptions {
+  /** The PostgreSQL schema that has the inbox. installOutbox() creates one beside every outbox. */
+  schema: string;
+  /** The receiver's name. Each consumer handles a message once. */
+  consumer: string;
+  /** Refuse a message until its aggregate's previous one was accepted. Default: false. */
+  ordered?: boolean;
+}
+
+/** An OutboxEnvelope, or what identifies a message from another source. */
+export interface InboxMessage {
+  message_id: string;
+  /** Default: 'default'. */
+  tenant_id?: string;
+  payload_sha256?: string;
+  /** In place of `payload_sha256`: the payload's bytes as they were received. */
+  body?: string | Uint8Array;
+  /** These four are required by an ordered inbox. */
+  aggregate_type?: string;
+  aggregate_key?: string;
+  aggregate_sequence?: bigint | number;
+  previous_sequence?: bigint | number;
+}
+
+/** A duplicate has the effect's first result, parsed from JSON. After 'conflict' and 'held' the effect has not run. */
+export type InboxResult<R> = { outcome: 'new'; result: R } | { outcome: 'duplicate'; result: unknown } | { outcome: 'conflict' | 'held' };
+
+const OPTIONS: OptionNames<InboxOptions> = {
+  schema: true, consumer: true, ordered: true, isolationLevel: true, timeoutMs: true, maxWaitMs: true, onAfterCommitError: true,
+};
+const KEY = '$1::text, $2::text, $3::text::uuid, $4::text';
+
+/** Receivers in other languages may have stored any text. */
+function parseResult(stored: string | null): unknown {
+  try {
+    return stored === null ? undefined : JSON.parse(stored);
+  } catch {
+    return stored;
+  }
+}
+
+/** Records each message in the transaction of its effect, so that the effect happens once. */
+export class Inbox<D extends object> {
+  readonly #db: D;
+  readonly #consumer: string;
+  readonly #ordered: boolean;
+  readonly #transaction: WatchedTransactionOptions;
+  readonly #accept: string;
+  readonly #finish: string;
+
+  /** `db` is a pg Pool, a PrismaClient, a TypeORM DataSource or a Drizzle database. */
+  constructor(db: D, options: InboxOptions) {
+    refuseUnknownOptions('Inbox', options, OPTIONS);
+    const { schema, consumer, ordered = false, ...rest } = options;
+    if (!textValue('consumer', consumer)) throw invalidArgument('consumer is required: the name of this receiver');
+    this.#db = db;
+    this.#consumer = consumer;
+    this.#ordered = ordered;
+    this.#transaction = rest;
+    const accept = ordered ? `inbox_accept_ordered(${KEY}, $5::text, $6::text, $7::text::bigint, $8::text::bigint)` : `inbox_accept(${KEY})`;
+    this.#accept = `SELECT a.outcome, a.result FROM ${quoteSchema(schema)}.${accept} a`;
+    // Prisma cannot read a column of type void.
+    this.#finish = `SELECT 'done' AS done FROM ${quoteSchema(schema)}.inbox_finish(${KEY})`;
+  }
+
+  /** In a transaction of its own: accepts the message, runs the effect if it is new, and stores the result for duplicates. */
+  process<R>(message: InboxMessage, effect: (tx: TransactionOf<D>) => R | PromiseLike<R>): Promise<InboxResult<R>> {
+    return transaction(this.#db, (tx) => this.accept(tx as object, message, () => effect(tx)), this.#transaction);
+  }
+
+  /** The same in your open transaction. Roll back if it rejects; commit after 'conflict', so that operators see it. */
+  async accept<R>(tx: object, message: InboxMessage, effect: () => R | PromiseLike<R>): Promise<InboxResult<R>> {
+    const values = this.#values(message);
+    const { outcome, result: stored } = await statement('the inbox', tx, this.#accept, values);
+    if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
+    if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
+    const result = await effect();
+    if (result !== undefined) {
+      await statement('the inbox', tx, this.#finish, [...values.slice(0, 3), serializePayload(result, () => "the effect's result")]);
+    }
+    return { outcome, result };
+  }
+
+  /** Returns a relay's handler that runs the effect once. A conflict is a dead letter at once; a held message is retried. */
+  handler(effect: (tx: TransactionOf<D>, envelope: OutboxEnvelope, delivery: Delivery) => unknown): OutboxHandler {
+    return async (envelope, delivery) => {
+      const { outcome } = await withoutData(this.process(envelope, async (tx) => void (await effect(tx, envelope, delivery))));
+      if (outcome === 'held') {
+        throw new TrilhaError({ code: 'INBOX_HELD', kind: 'conflict', retriable: true, message: "the aggregate's previous message has not been accepted" });
+      }
+      if (outcome === 'conflict') {
+        const message = 'the inbox has accepted this message id, or its sequence number, with different content';
+        throw Object.assign(new TrilhaError({ code: 'INBOX_CONFLICT', kind: 'conflict', message }), { permanent: true });
+      }
+    };
+  }
+
+  #values(message: InboxMessage): Values {
+    const digest = message?.payload_sha256 ?? (message?.body === undefined ? undefined : createHash('sha256').update(message.body).digest('hex'));
+    if (digest === undefined) throw invalidArgument('a message for the inbox needs payload_sha256 or body');
+    const key = [textValue('tenant_id', message.tenant_id ?? 'default'), this.#consumer, textValue('message_id', message.message_id),
+      textValue('payload_sha256', digest)];
+    if (!this.#ordered) return key;
+    return [...key, textValue('aggregate_type', message.aggregate_type), textValue('aggregate_key', message.aggregate_key),
+      message.aggregate_sequence?.toString() ?? null, message.previous_sequence?.toString() ?? null];
+  }
+}

@@ -1,0 +1,140 @@
+import { randomUUID } from 'node:crypto';
+import type { EventBus } from '../bus.js';
+import { currentDelivery } from '../delivery.js';
+import type { PublishedPayloadOf } from '../dto.js';
+import { TrilhaError, invalidArgument } from '../errors.js';
+import { type OptionNames, refuseUnknownOptions } from '../native.js';
+import { serializePayload } from '../payload.js';
+import type { Relay, RelayOptions } from '../relay.js';
+import { activeTrace } from '../tracing.js';
+import type { Values } from './database.js';
+import { statement, wakeAfterCommit } from './transaction.js';
+
+export interface OutboxOptions {
+  /** The PostgreSQL schema that has the outbox. */
+  schema: string;
+  /** The producer's name, for messages that have no `origin`. */
+  origin?: string;
+  /** The tenant of messages that have no `tenant_id`. Default: 'default'. */
+  tenant_id?: string;
+}
+
+export interface OutboxMessage<T extends string = string, V extends string = string> {
+  message_type: T;
+  /** Messages of one aggregate are delivered in commit order. */
+  aggregate_type: string;
+  aggregate_key: string;
+  payload: PublishedPayloadOf<T, V>;
+  /** Default: '1.0.0'. */
+  version?: V;
+  tenant_id?: string;
+  company_id?: string;
+  origin?: string;
+  /** A UUID; default: a new one. */
+  message_id?: string;
+  /** A UUID. Default: in a handler that of its event or message, otherwise a new one. */
+  correlation_id?: string;
+  /** A UUID. Default in a handler: the id of its event or message. */
+  causation_id?: string;
+  /** Default: the active OpenTelemetry span, or the handler's. */
+  traceparent?: string;
+  /** A Date, or ISO 8601 with Z or an offset. Default: now. */
+  occurred_at?: Date | string;
+}
+
+export interface Enqueued {
+  message_id: string;
+  aggregate_sequence: bigint;
+}
+
+const OPTIONS: OptionNames<OutboxOptions> = { schema: true, origin: true, tenant_id: true };
+/** In the order of outbox_enqueue's parameters. */
+const MEMBERS: OptionNames<OutboxMessage> = {
+  tenant_id: true, aggregate_type: true, aggregate_key: true, message_type: true, version: true, payload: true, origin: true,
+  correlation_id: true, message_id: true, company_id: true, causation_id: true, traceparent: true, occurred_at: true,
+};
+const NAMES = Object.keys(MEMBERS) as (keyof OutboxMessage)[];
+const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
+const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+const INSTANT = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
+
+/** @internal */
+export function quoteSchema(schema: unknown): string {
+  if (typeof schema === 'string' && /^[a-z_][a-z0-9_]{0,62}$/.test(schema)) return `"${schema}"`;
+  throw invalidArgument('schema must be the name of the outbox: lower-case letters, digits and underscores');
+}
+
+/** @internal Checks what the driver would convert silently, or PostgreSQL would quote in its error. */
+export function textValue(name: string, value: unknown): string | null {
+  if (value === undefined || value === null) return null;
+  // The driver replaces half a surrogate pair, which would merge different keys.
+  if (typeof value !== 'string' || value.includes('\0') || /\p{Surrogate}/u.test(value)) {
+    throw invalidArgument(`${name} must be a string of well-formed Unicode without NUL`);
+  }
+  if (UUIDS.includes(name) && !UUID.test(value)) throw invalidArgument(`${name} must be a UUID`);
+  if (name === 'occurred_at' && !INSTANT.test(value)) throw invalidArgument('occurred_at must be a valid Date, or ISO 8601 with Z or an offset');
+  return value;
+}
+
+/** Enqueues messages in transactions of pg, Prisma, TypeORM or Drizzle, on PostgreSQL. It has no connection of its own. */
+export class Outbox {
+  readonly #options: OutboxOptions;
+  readonly #sql: string;
+  readonly #relays = new Set<Relay>();
+  readonly #wake = (): void => this.#relays.forEach((relay) => relay.wake());
+
+  constructor(options: OutboxOptions) {
+    refuseUnknownOptions('Outbox', options, OPTIONS);
+    this.#options = { ...options };
+    const casts = NAMES.map((name, i) => `$${i + 1}::text${UUIDS.includes(name) ? '::uuid' : name === 'occurred_at' ? '::timestamptz' : ''}`);
+    this.#sql = `SELECT e.message_id::text, e.aggregate_sequence::text FROM ${quoteSchema(options.schema)}.outbox_enqueue(${casts.join(', ')}) e`;
+  }
+
+  /** Adds a message to the open transaction `tx`. Every failure aborts that transaction, so no row commits without its message. */
+  enqueue<T extends string, V extends string = '1.0.0'>(tx: object, message: OutboxMessage<T, V>): Promise<Enqueued> {
+    let watched: boolean;
+    try {
+      watched = wakeAfterCommit(tx, this.#wake);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    let values: Values = NAMES.map(() => null);
+    let refusal: TrilhaError | undefined;
+    try {
+      values = this.#values(message as OutboxMessage);
+    } catch (error) {
+      refusal = error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw');
+    }
+    const enqueued = statement('enqueue', tx, this.#sql, values, refusal)
+      .then((row) => ({ message_id: row.message_id as string, aggregate_sequence: BigInt(row.aggregate_sequence as string) }));
+    if (watched) enqueued.catch(() => undefined); // transaction() reports it
+    return enqueued;
+  }
+
+  /** Starts a relay for this outbox, as bus.startRelay() does. A transaction() that enqueued wakes it after the commit. */
+  startRelay(bus: EventBus, options: Omit<RelayOptions, 'schema'>): Relay {
+    const relay = bus.startRelay({ ...options, schema: this.#options.schema });
+    const forget = (): void => void this.#relays.delete(relay);
+    this.#relays.add(relay);
+    relay.done.then(forget, forget);
+    return relay;
+  }
+
+  #values(message: OutboxMessage): Values {
+    refuseUnknownOptions('a message', message, MEMBERS);
+    const parent = currentDelivery();
+    const version = message.version ?? '1.0.0';
+    const complete = {
+      ...message,
+      version,
+      tenant_id: message.tenant_id ?? this.#options.tenant_id ?? 'default',
+      origin: message.origin ?? this.#options.origin,
+      correlation_id: message.correlation_id ?? parent?.correlacao_id ?? randomUUID(),
+      causation_id: message.causation_id ?? parent?.event_id,
+      traceparent: message.traceparent ?? activeTrace()?.traceparent ?? parent?.traceparent,
+      occurred_at: message.occurred_at instanceof Date ? message.occurred_at.toJSON() ?? '' : message.occurred_at,
+      payload: serializePayload(message.payload, () => `${message.message_type}@${version}`),
+    };
+    return NAMES.map((name) => (name === 'payload' ? complete.payload : textValue(name, complete[name])));
+  }
+}

@@ -1,0 +1,190 @@
+// Transactions that Trilha watches: they never report a commit that did not happen, and they run callbacks after it.
+import type { Delivery } from '../delivery.js';
+import { TrilhaError, invalidArgument } from '../errors.js';
+import { type OptionNames, refuseUnknownOptions } from '../native.js';
+import {
+  type Connection, type Row, type TransactionOf, type TransactionOptions, type Values, begin, connectionOf, notInTransaction,
+} from './database.js';
+import { databaseError, isDatabaseError } from './database-errors.js';
+
+export interface WatchedTransactionOptions extends TransactionOptions {
+  /** Receives what an afterCommit() callback throws. Default: a process warning. */
+  onAfterCommitError?: (error: unknown) => void;
+}
+
+interface Watch {
+  /** Settles when all of Trilha's statements so far have. */
+  pending: Promise<unknown> | undefined;
+  failure: TrilhaError | undefined;
+  /** By number, from 1. `previous` is the last callback that was not rolled back when this one was added. */
+  callbacks: { run: () => unknown; previous: number }[];
+  /** Run after the commit whatever savepoints were undone. */
+  wakes: Set<() => void>;
+}
+
+const OPTIONS: OptionNames<WatchedTransactionOptions> = { isolationLevel: true, timeoutMs: true, maxWaitMs: true, onAfterCommitError: true };
+
+// Both settings are local to the transaction, and ROLLBACK TO restores them, whoever made the savepoint.
+const MARK_OPEN = "SELECT pg_catalog.set_config('trilha.in_transaction', 'on', true) AS mark";
+const IF_OPEN = " WHERE pg_catalog.current_setting('trilha.in_transaction', true) = 'on'";
+const LAST_CALLBACK = "SELECT pg_catalog.current_setting('trilha.after_commit', true) AS mark";
+const ADD_CALLBACK = `WITH earlier AS MATERIALIZED (${LAST_CALLBACK}) SELECT mark, pg_catalog.set_config('trilha.after_commit', $1::text, true) FROM earlier`;
+
+const watches = new WeakMap<object, Watch>();
+const ignore = (): void => undefined;
+
+/** Queues `step` behind Trilha's other statements. transaction() reports a failure that nobody awaits. */
+function enlist<T>(watch: Watch, step: () => Promise<T>): Promise<T> {
+  const result = watch.pending === undefined ? step() : watch.pending.then(step);
+  const pending = result.then(ignore, (error) => {
+    if (error?.code !== 'TRANSACTION_ABORTED') watch.failure = error;
+  }).then(() => {
+    if (watch.pending === pending) watch.pending = undefined;
+  });
+  watch.pending = pending;
+  return result;
+}
+
+async function queryRow(what: string, connection: Connection, open: boolean, sql: string, values: Values): Promise<Row> {
+  let rows: Row[];
+  try {
+    // Both statements are queued at once, so that the caller's COMMIT cannot come between them.
+    rows = open ? await connection.query(sql, values)
+      : (await Promise.all([connection.query(MARK_OPEN, []), connection.query(sql + IF_OPEN, values)]))[1];
+  } catch (error) {
+    throw databaseError(what, error);
+  }
+  if (rows.length === 0) throw notInTransaction('this connection');
+  return rows[0];
+}
+
+/**
+ * Prisma's own $transaction() commits without waiting for a running statement, and takes the ROLLBACK with which
+ * PostgreSQL answers the COMMIT of a failed transaction for success. But it rolls back and rejects while a nested
+ * scope is open. So a statement holds one until it has succeeded.
+ */
+async function inPrismaScope<T>(scopes: unknown[], step: () => Promise<T>): Promise<T> {
+  const scope = Symbol('trilha');
+  scopes.push(scope);
+  const result = await step();
+  if (scopes.includes(scope)) scopes.splice(scopes.indexOf(scope), 1);
+  return result;
+}
+
+/**
+ * @internal Runs a SELECT without WHERE that returns one row, in the caller's open transaction.
+ *
+ * With `refusal`, the statement must be one that fails. It aborts the transaction, and `refusal` is the error.
+ */
+export function statement(what: string, tx: object, sql: string, values: Values, refusal?: TrilhaError): Promise<Row> {
+  const connection = connectionOf(tx);
+  const watch = watches.get(connection.key);
+  const step = (): Promise<Row> => queryRow(what, connection, connection.knownOpen || watch !== undefined, sql, values)
+    .catch((error) => Promise.reject(refusal ?? error));
+  if (watch !== undefined) return enlist(watch, step);
+  return connection.prismaScopes === undefined ? step() : inPrismaScope(connection.prismaScopes, step);
+}
+
+/** @internal Returns false if transaction() did not begin `tx`. Otherwise `wake` runs after the commit. */
+export function wakeAfterCommit(tx: object, wake: () => void): boolean {
+  return watches.get(connectionOf(tx).key)?.wakes.add(wake) !== undefined;
+}
+
+/**
+ * Calls `callback` after the commit of a transaction(), and never after a rollback, also not of a savepoint.
+ *
+ * Callbacks run in order, before transaction() resolves. A crash loses them: use the outbox for what must happen.
+ */
+export async function afterCommit(tx: object, callback: () => unknown): Promise<void> {
+  if (typeof callback !== 'function') throw invalidArgument('afterCommit takes a function');
+  const connection = connectionOf(tx);
+  const watch = watches.get(connection.key);
+  if (watch === undefined) throw invalidArgument("afterCommit needs the tx of a running transaction(db, work): an ORM's own transaction does not report its commit");
+  const entry = { run: callback, previous: 0 };
+  const number = watch.callbacks.push(entry);
+  await enlist(watch, async () => {
+    entry.previous = Number((await queryRow('afterCommit', connection, true, ADD_CALLBACK, [String(number)])).mark);
+  });
+}
+
+/** Returns the callbacks that were not rolled back. It fails in an aborted transaction, whose COMMIT would not. */
+async function checkBeforeCommit(connection: Connection, watch: Watch): Promise<(() => unknown)[]> {
+  let last: number;
+  try {
+    last = Number((await queryRow('the commit', connection, true, LAST_CALLBACK, [])).mark);
+  } catch (error) {
+    const { code, kind, message, sqlstate } = error as TrilhaError;
+    if (code !== 'TRANSACTION_ABORTED' || watch.failure === undefined) throw error;
+    throw new TrilhaError({ code, kind, sqlstate, retriable: watch.failure.retriable, message: `${message}; ${watch.failure.message}` },
+      { cause: watch.failure });
+  }
+  const survivors = [];
+  for (let entry = watch.callbacks[last - 1]; entry !== undefined; entry = watch.callbacks[entry.previous - 1]) survivors.push(entry.run);
+  return survivors.reverse();
+}
+
+function warn(error: unknown): void {
+  const { message } = isDatabaseError(error) ? databaseError('a statement', error) : Object(error) as Error;
+  process.emitWarning(`an afterCommit callback failed: ${message ?? String(error)}`, { code: 'TRILHA_AFTER_COMMIT' });
+}
+
+/**
+ * Runs `work` in a transaction of a pg Pool or Client, a PrismaClient, a TypeORM DataSource or a Drizzle database.
+ *
+ * It waits for enqueues that `work` did not await, and rejects with TRANSACTION_ABORTED if a failure was caught without
+ * a savepoint. What `work` throws is passed on unchanged.
+ */
+export async function transaction<D extends object, R>(db: D, work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
+  options: WatchedTransactionOptions = {}): Promise<R> {
+  refuseUnknownOptions('transaction', options, OPTIONS);
+  const watch: Watch = { pending: undefined, failure: undefined, callbacks: [], wakes: new Set() };
+  let callbacks: (() => unknown)[] = [];
+  const committed = await begin(db, async (tx) => {
+    const connection = connectionOf(tx);
+    let result: R;
+    watches.set(connection.key, watch);
+    try {
+      result = await work(tx as TransactionOf<D>);
+    } finally {
+      // Also before a rollback: a statement that ran after it would commit on its own.
+      while (watch.pending !== undefined) await watch.pending;
+      watches.delete(connection.key);
+    }
+    callbacks = await checkBeforeCommit(connection, watch);
+    return result;
+  }, options);
+  for (const wake of watch.wakes) wake();
+  for (const callback of callbacks) {
+    try {
+      await callback();
+    } catch (error) {
+      (options.onAfterCommitError ?? warn)(error);
+    }
+  }
+  return committed as R;
+}
+
+/** @internal A handler's error is stored and logged, so one of an ORM is replaced. */
+export async function withoutData<R>(running: Promise<R>): Promise<R> {
+  try {
+    return await running;
+  } catch (error) {
+    if (!isDatabaseError(error)) throw error;
+    const safe = databaseError("the handler's transaction", error);
+    throw (error as { permanent?: unknown }).permanent === true ? Object.assign(safe, { permanent: true }) : safe;
+  }
+}
+
+/**
+ * Returns a durable consumer's `handler` or `batchHandler` that commits the effect and the cursor in one transaction.
+ *
+ * `db` must be connected to the bus's PostgreSQL database. Start the consumer with `guarantee: 'atomic'`.
+ */
+export function atomicHandler<D extends object, E>(db: D, effect: (tx: TransactionOf<D>, evento: E, delivery: Delivery) => unknown,
+  options?: WatchedTransactionOptions): (evento: E, delivery: Delivery) => Promise<void> {
+  const handler = (evento: E, delivery: Delivery): Promise<void> => withoutData(transaction(db, async (tx) => {
+    await effect(tx, evento, delivery);
+    await delivery.confirm((sql, values) => statement('moving the cursor', tx as object, sql, values));
+  }, options));
+  return Object.defineProperty(handler, 'name', { value: effect.name });
+}
