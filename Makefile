@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory volume requests handover restore-drill node-package install uninstall deb clean fresh
+.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory volume requests handover restore-drill node-package example-nestjs install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -151,6 +151,12 @@ node-package: ## build the npm package with a prebuilt addon (build/trilha-node.
 	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz
 	@echo "npm install $(abspath $(BUILD))/trilha-node.tgz"
 
+example-nestjs: node-package ## build examples/nestjs and run it on a temporary PostgreSQL server
+	@tools/install-deps build test
+	@tools/install-tools orm
+	@PATH=$$(tools/install-node --find):$$PATH && examples/nestjs/build $(BUILD)/trilha-node.tgz && tools/private-postgres run "$$(mktemp -u)" -- \
+	  sh -c 'cd examples/nestjs && DATABASE_URL=$$TRILHA_TEST_POSTGRES_URL node dist/src/main.js'
+
 install: build ## install to PREFIX (/usr/local)
 	@meson configure $(BUILD) --prefix=$(abspath $(PREFIX)) >/dev/null && meson install -C $(BUILD)
 
@@ -167,4 +173,5 @@ fresh: ## prove `make demo` and `make test` on an empty Debian 12 (root, needs d
 
 clean: ## remove every build folder
 	@rm -rf build build-test build-asan build-asan-fuzz build-tsan build-bench build-fuzz build-gcc build-clang build-deb build-ci \
-	  build-tools tools/node/node_modules bindings/node/node_modules bindings/node/dist bindings/node/prebuilds
+	  build-tools tools/node/node_modules bindings/node/node_modules bindings/node/dist bindings/node/prebuilds \
+	  tests/orm/node_modules examples/nestjs/node_modules examples/nestjs/generated examples/nestjs/dist

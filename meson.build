@@ -75,4 +75,5 @@ subdir('bindings/node')
 if get_option('tests')
   subdir('tests/kafka') # it also runs the Node package
 endif
+subdir('tests/orm')
 subdir('bench')
