@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory volume requests handover restore-drill node-package example-nestjs install uninstall deb clean fresh
+.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory canaries volume requests handover restore-drill node-package example-nestjs install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -109,6 +109,9 @@ restore-drill: build ## back up under load, destroy, restore and reconcile on bo
 
 memory: ## the Nth allocation fails, for every public call and every N, on both stores (half an hour)
 	@TRILHA_TEST_THOROUGH=1 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=10 memory-calls-sqlite memory-calls-postgresql
+
+canaries: ## a million sealed values on both stores: none is readable in a file, the WAL or a log line
+	@TRILHA_CANARIES=1000002 TRILHA_TEST=canary tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=20 seal-sqlite seal-postgresql
 
 volume: ## a million events published and consumed, ten thousand types, on both stores: memory and descriptors stay flat
 	@TRILHA_VOLUME_EVENTS=1000000 TRILHA_VOLUME_TYPES=10000 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=20 \

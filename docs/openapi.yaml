@@ -1263,7 +1263,7 @@ components:
         correlacao_id: {type: [string, 'null']}
         payload: {type: object}
         criado_em: {$ref: '#/components/schemas/Time'}
-        payload_estado: {enum: [completo, redigido]}
+        payload_estado: {enum: [completo, redigido, apagado]}
     CloudEvent:
       type: object
       required: [specversion, id, source, type, time, dataschema, datacontenttype, sequence, recordedtime, payloadestado, data]

@@ -92,7 +92,11 @@ typedef enum trilha_guarantee {
 /* --- events -------------------------------------------------------------------------------------------- */
 
 /** Whether a payload is the one published or what redaction left of it (design: privacy). */
-typedef enum trilha_payload_state { TRILHA_PAYLOAD_COMPLETO = 0, TRILHA_PAYLOAD_REDIGIDO = 1 } trilha_payload_state;
+typedef enum trilha_payload_state {
+  TRILHA_PAYLOAD_COMPLETO = 0,
+  TRILHA_PAYLOAD_REDIGIDO = 1,
+  TRILHA_PAYLOAD_APAGADO = 2 /**< a colony with a grant lacks sealed fields because their subject was erased */
+} trilha_payload_state;
 
 /** An event as read or published (EventoConsultado, specification 000 section 3.2). All texts are terminated UTF-8,
  * live as long as the object they came in, and are NULL where absent. */

@@ -11,6 +11,7 @@
 #include "eventlog/eventlog.h"
 #include "redaction/redaction.h"
 #include "registry/registry.h"
+#include "seal/seal.h"
 #include "telemetry/telemetry.h"
 
 /* Limits (docs/reference/limits.md; rulings R2 and R8). Characters are code points. */
@@ -30,6 +31,9 @@ trilha_status trilha_bus_new(trilha_eventlog *log, trilha_registry *registry, co
                              const trilha_diagnostics *diagnostics, trilha_bus **ret_bus,
                              trilha_error *err) TRILHA_MUST_USE;
 void trilha_bus_free(trilha_bus *bus);
+/* Call it once, before the bus is used. Without a sealer, types with sealed fields are refused. */
+void trilha_bus_set_sealer(trilha_bus *bus, trilha_sealer *sealer);
+trilha_sealer *trilha_bus_sealer(const trilha_bus *bus);
 
 /* As trilha_publish_many() in trilha/trilha.h. */
 trilha_status trilha_bus_publish(trilha_bus *bus, const trilha_publication *publications, size_t count,

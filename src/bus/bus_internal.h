@@ -16,6 +16,7 @@ typedef struct trilha_workbench {
   trilha_json_reader *reader;
   trilha_schema_scratch *scratch;
   trilha_buffer text;
+  trilha_seal_scratch seal;
 } trilha_workbench;
 
 typedef struct trilha_live trilha_live; /* live.h */
@@ -32,6 +33,7 @@ struct trilha_bus {
   trilha_live *live;
   trilha_registry *registry;
   const trilha_keyring *keyring;
+  trilha_sealer *sealer;
   trilha_telemetry *telemetry; /* NULL: nothing is measured */
   trilha_diagnostics diagnostics;
   const trilha_deferred_subscribers *deferred; /* NULL: none */
@@ -69,6 +71,9 @@ typedef struct trilha_preparation {
   bool registered;                  /* the type was found: its name may be repeated */
   trilha_span span;                 /* event.publish */
   trilha_origin origin;             /* of the row: that span, or what was given */
+  trilha_sealing *sealing;          /* NULL: its type has no sealed fields or salted hashes */
+  bool lossless;                    /* the stored payload and the sealed values are the whole payload */
+  bool dry_run;                     /* no subject key may be created */
 } trilha_preparation;
 
 trilha_workbench *trilha_workbench_take(trilha_bus *bus, trilha_error *err);
@@ -77,6 +82,14 @@ void trilha_workbenches_free(trilha_bus *bus);
 
 /* Steps 1 to 6 for one publication. On OK the item's row is ready. */
 trilha_status trilha_prepare(trilha_bus *bus, trilha_workbench *bench, trilha_preparation *p, trilha_error *err);
+
+/* sealed.c. Sets p->sealing unless it is set. */
+trilha_status trilha_begin_sealing(const trilha_bus *bus, trilha_workbench *bench, trilha_preparation *p,
+                                   trilha_error *err);
+/* Makes the subjects' keys durable and completes the rows. An item that fails gets its status and error. */
+void trilha_seal_prepared(trilha_preparation *waiting, size_t count);
+/* trilha_seal_prepared(), then trilha_eventlog_append() for the items that did not fail. */
+int64_t trilha_append_sealed(trilha_bus *bus, trilha_preparation *waiting, trilha_append_item *items, size_t count);
 
 /* Step 3: formats and lengths; fills the row's columns except payload and digest. */
 trilha_status trilha_prepare_columns(const trilha_publication *publication, trilha_text versao, trilha_event_row *row,

@@ -71,6 +71,7 @@ trilha_content trilha_compare_content(trilha_bus *bus, const trilha_preparation 
   trilha_text stored = p->item->got.digest, sent = p->item->row.digest;
   if (stored.data == NULL || bus->keyring == NULL) return TRILHA_CONTENT_UNKNOWN;
   if (trilha_text_equal(stored, sent)) return TRILHA_CONTENT_SAME;
+  if (p->sealing != NULL && trilha_sealing_key_changed(p->sealing, p->item->got.sealed)) return TRILHA_CONTENT_UNKNOWN;
   trilha_text kid = kid_of(stored);
   if (kid.size == 0 || !trilha_keyring_has(bus->keyring, kid)) return TRILHA_CONTENT_UNKNOWN;
   if (sent.data != NULL && trilha_text_equal(kid, kid_of(sent))) return TRILHA_CONTENT_DIFFERENT;
@@ -83,6 +84,7 @@ trilha_content trilha_compare_content(trilha_bus *bus, const trilha_preparation 
   trilha_text again = {0};
   trilha_status status = trilha_digest(bus, p->publication, &p->item->row, document->values, kid, arena, &again, NULL);
   trilha_json_document_free(document);
+  if (status == TRILHA_OK && p->sealing != NULL) status = trilha_sealing_blind(p->sealing, &again, NULL);
   if (status != TRILHA_OK || again.data == NULL) return TRILHA_CONTENT_UNKNOWN;
   return trilha_text_equal(stored, again) ? TRILHA_CONTENT_SAME : TRILHA_CONTENT_DIFFERENT;
 }

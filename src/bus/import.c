@@ -54,6 +54,8 @@ static trilha_status redact(trilha_bus *bus, trilha_workbench *bench, const tril
       .publication = publication, .enqueued_at_us = row->timestamp_us, .result = &result, .item = &item};
   trilha_status status = trilha_prepare(bus, bench, &p, err);
   if (p.type != NULL) trilha_registry_release(bus->registry, p.type);
+  if (status == TRILHA_OK) trilha_seal_prepared(&p, 1);
+  if (item.status != TRILHA_OK) status = trilha_error_copy(err, &item.error);
   row->payload = item.row.payload;
   row->sealed = item.row.sealed;
   if (status == TRILHA_OK && !(keep(arena, &row->payload) && keep(arena, &row->sealed)))

@@ -101,7 +101,8 @@ static trilha_status validate(trilha_workbench *bench, const trilha_preparation 
 
 typedef struct unruled {
   const trilha_bus *bus;
-  const trilha_preparation *p;
+  trilha_preparation *p;
+  trilha_workbench *bench;
 } unruled;
 
 static void say_unruled(void *user, trilha_text pointer) {
@@ -115,14 +116,40 @@ static void say_unruled(void *user, trilha_text pointer) {
               &fields);
 }
 
-static trilha_status redact(trilha_bus *bus, trilha_workbench *bench, const trilha_preparation *p,
+static trilha_status seal(void *user, const trilha_sealed_value *value, trilha_error *err) {
+  const unruled *u = user;
+  trilha_status status = trilha_begin_sealing(u->bus, u->bench, u->p, err);
+  return status == TRILHA_OK ? trilha_sealing_add(u->p->sealing, value, err) : status;
+}
+
+static trilha_status salt(void *user, const trilha_json_value *subject,
+                          unsigned char ret_salt[TRILHA_SUBJECT_SALT_SIZE], trilha_error *err) {
+  const unruled *u = user;
+  trilha_status status = trilha_begin_sealing(u->bus, u->bench, u->p, err);
+  return status == TRILHA_OK ? trilha_sealing_salt(u->p->sealing, subject, ret_salt, err) : status;
+}
+
+static trilha_status redact(trilha_bus *bus, trilha_workbench *bench, trilha_preparation *p,
                             const trilha_json_document *document, trilha_error *err) {
   const trilha_schema *schema = p->type->schema;
   trilha_redaction_counts counts = {0};
-  unruled user = {bus, p};
+  unruled user = {bus, p, bench};
+  const trilha_redaction_request request = {.schema = schema,
+                                            .document = document,
+                                            .keys = trilha_schema_keys(schema),
+                                            .scratch = bench->scratch,
+                                            .tipo = p->type->tipo,
+                                            .keyring = bus->keyring,
+                                            .salt_subject = p->type->options.salt_subject,
+                                            .user = &user,
+                                            .unruled = say_unruled,
+                                            .seal = seal,
+                                            .salt = salt};
   trilha_buffer_clear(&bench->text);
-  trilha_status status = trilha_redact(schema, document, trilha_schema_keys(schema), bench->scratch, p->type->tipo,
-                                       bus->keyring, &bench->text, &counts, say_unruled, &user, err);
+  trilha_status status = trilha_redact_request(&request, &bench->text, &counts, err);
+  /* An event that omits every sealed field still records whether it is complete. */
+  if (status == TRILHA_OK && p->type->seals) status = trilha_begin_sealing(bus, bench, p, err);
+  p->lossless = counts.lost == 0;
   if (status != TRILHA_OK) return status;
   trilha_arena *arena = &((trilha_result_memory *)p->result->memory)->arena;
   char *text = trilha_arena_copy(arena, trilha_buffer_text(&bench->text));

@@ -167,8 +167,13 @@ static trilha_publish_outcome outcome_of(const trilha_publish_result *result) {
 
 static void publish_prepared(trilha_bus *bus, trilha_preparation *waiting, trilha_append_item *items, size_t count,
                              trilha_live_owner *owners) {
-  for (size_t i = 0; i < count; i++) items[i].owner = &owners[i];
-  int64_t revision = trilha_eventlog_append(bus->log, items, count);
+  bool sealed = false;
+  for (size_t i = 0; i < count; i++) {
+    items[i].owner = &owners[i];
+    sealed |= waiting[i].sealing != NULL;
+  }
+  int64_t revision =
+      sealed ? trilha_append_sealed(bus, waiting, items, count) : trilha_eventlog_append(bus->log, items, count);
   if (revision >= 0) trilha_registry_note_revision(bus->registry, revision);
   for (size_t i = 0; i < count; i++) {
     waiting[i].item = &items[i];
@@ -321,7 +326,7 @@ trilha_status trilha_bus_check(trilha_bus *bus, const trilha_publication *public
                                trilha_publish_result *ret_result, trilha_error *err) {
   trilha_error own = {0};
   trilha_append_item item = {0};
-  trilha_preparation p = {.publication = publication, .result = ret_result, .item = &item};
+  trilha_preparation p = {.publication = publication, .result = ret_result, .item = &item, .dry_run = true};
   trilha_workbench *bench = trilha_workbench_take(bus, &own);
   if (bench == NULL) return fail_all(ret_result, 1, &own, err);
   if (prepare(bus, bench, &p)) ret_result->status = preview(&p);

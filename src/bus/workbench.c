@@ -8,6 +8,7 @@ static void workbench_free(trilha_workbench *bench) {
   trilha_json_reader_free(bench->reader);
   trilha_schema_scratch_free(bench->scratch);
   trilha_buffer_done(&bench->text);
+  trilha_seal_scratch_done(&bench->seal);
   free(bench);
 }
 

@@ -113,6 +113,7 @@ void trilha_consumer_ask_stop(trilha_consumer *c) {
 void trilha_consumer_destroy(trilha_consumer *c) {
   if (c == NULL) return;
   trilha_kafka_detach(c);
+  trilha_opener_done(&c->opener);
   trilha_arena_done(&c->arena);
   free(c);
 }

@@ -7,6 +7,7 @@
 #include <sys/types.h>
 
 #include "consumer/consumer.h"
+#include "consumer/opening.h"
 
 enum { TRILHA_CONSUMER_STORE_MS = 30000, TRILHA_CONSUMER_PAGE_ROWS = 500, TRILHA_CONSUMER_WAIT_MS = 250 };
 enum { TRILHA_CURSOR_FLUSH_MS = 100 };  /* after a flushed cursor move, the next ones skip the flush for so long */
@@ -59,6 +60,7 @@ struct trilha_consumer {
   bool has_begun;        /* its cursors have existed at some time since it was made */
   int64_t working_token; /* of its last turn */
   trilha_suspects suspects;
+  trilha_opener opener;
   trilha_log_mark mark; /* the log's end at the last read */
 
   trilha_cursor *positions; /* per type: up to where the log has been looked at in this run */
@@ -80,8 +82,9 @@ size_t trilha_consumer_type(const trilha_consumer *c, const char *tipo);
 /* deliver.c: the events first to first + count are handed to the handler in their order, dead letters stored, cursors
  * moved (or noted for a later move) and positions after them. Another status than OK: the turn as holder is over. */
 typedef struct trilha_due_event {
-  bool closed;      /* its dead letter: resolved or given up */
-  int64_t attempts; /* failures recorded before */
+  bool closed;        /* its dead letter: resolved or given up */
+  int64_t attempts;   /* failures recorded before */
+  trilha_text sealed; /* its sealed values; may be absent */
 } trilha_due_event;
 trilha_status trilha_consumer_deliver(trilha_consumer *c, const trilha_event *events, const trilha_due_event *due,
                                       size_t count, trilha_error *err);

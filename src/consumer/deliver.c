@@ -138,12 +138,30 @@ void trilha_consumer_call(trilha_bus *bus, const trilha_attempt *attempt, trilha
   if (current != NULL) atomic_store(&current->sequence_number, 0);
 }
 
-static void run_handler(call *now, trilha_outcome *outcome) {
+/* The call's events as the colony may see them. After a refusal, `outcome` has its text. */
+static trilha_status open_events(const call *now, const trilha_event **ret_events, trilha_outcome *outcome,
+                                 trilha_error *err) {
+  trilha_consumer *c = now->c;
+  bool needed = trilha_sealer_has_requirements(trilha_bus_sealer(c->bus));
+  for (size_t i = 0; i < now->count; i++) needed |= now->due[i].sealed.data != NULL;
+  if (!needed) return TRILHA_OK;
+  trilha_arena_reset(&c->opener.arena);
+  trilha_event *events = trilha_arena_array(&c->opener.arena, now->count, sizeof *events);
+  if (events == NULL) return trilha_error_no_memory(err);
+  memcpy(events, now->events, now->count * sizeof *events);
+  *ret_events = events;
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; i < now->count && status == TRILHA_OK && outcome->message.size == 0; i++)
+    status = trilha_opener_open(&c->opener, c->bus, c->options.colonia, now->due[i].sealed, &events[i], outcome, err);
+  return status;
+}
+
+static void run_handler(call *now, const trilha_event *opened, trilha_outcome *outcome) {
   trilha_consumer *c = now->c;
   int64_t attempts = 0;
   for (size_t i = 0; i < now->count; i++)
     if (now->due[i].attempts > attempts) attempts = now->due[i].attempts;
-  trilha_attempt attempt = {.event = now->events,
+  trilha_attempt attempt = {.event = opened,
                             .count = now->count,
                             .colonia = c->options.colonia,
                             .handler_nome = c->options.handler_nome,
@@ -176,9 +194,10 @@ static trilha_status succeed(const call *now, trilha_error *err) {
   return status == TRILHA_OK && store ? trilha_consumer_store_moves(c, err) : status;
 }
 
-trilha_status trilha_consumer_record_failure(trilha_consumer *c, const trilha_event *event, trilha_text message,
-                                             trilha_text stack, trilha_error *err) {
-  trilha_failed_delivery failed = {.event = event,
+static trilha_status record_failure(trilha_consumer *c, const trilha_event *stored, const trilha_event *opened,
+                                    trilha_text message, trilha_text stack, trilha_error *err) {
+  trilha_failed_delivery failed = {.event = opened,
+                                   .stored_payload = trilha_stored_payload(stored),
                                    .lease = &c->lease,
                                    .max_attempts = c->options.max_attempts,
                                    .colonia = c->options.colonia,
@@ -188,6 +207,11 @@ trilha_status trilha_consumer_record_failure(trilha_consumer *c, const trilha_ev
   trilha_status status = trilha_deadletter_record(c->deadletter, &failed, err);
   if (status == TRILHA_OK) c->lease.writes++;
   return status;
+}
+
+trilha_status trilha_consumer_record_failure(trilha_consumer *c, const trilha_event *event, trilha_text message,
+                                             trilha_text stack, trilha_error *err) {
+  return record_failure(c, event, event, message, stack, err);
 }
 
 /* A handler that passed its limit after trilha_delivery_advance_in() may have committed. A dead letter would then
@@ -221,11 +245,13 @@ static trilha_status resolve_if_committed(const call *now, trilha_error *err) {
 
 /* *ret_apart: nothing happened yet, and each event is to be tried alone. */
 static trilha_status hand_over(call *now, bool *ret_apart, trilha_error *err) {
-  trilha_outcome outcome;
+  trilha_outcome outcome = {0};
+  const trilha_event *opened = now->events;
   *ret_apart = false;
   trilha_status status = trilha_bus_can_call(now->c->bus, now->c->options.colonia, err);
+  if (status == TRILHA_OK) status = open_events(now, &opened, &outcome, err);
   if (status != TRILHA_OK) return status;
-  run_handler(now, &outcome);
+  if (outcome.message.size == 0) run_handler(now, opened, &outcome);
   if (outcome.cancelled)
     status = trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "the delivery was cancelled by a shutdown");
   if (outcome.timed_out && now->c->advanced) status = find_out_whether_committed(now, &outcome, err);
@@ -233,8 +259,8 @@ static trilha_status hand_over(call *now, bool *ret_apart, trilha_error *err) {
   if (outcome.success)
     status = succeed(now, err);
   else if (status == TRILHA_OK && !*ret_apart)
-    status = trilha_consumer_record_failure(now->c, now->events, trilha_buffer_text(&outcome.message),
-                                            trilha_buffer_text(&outcome.stack), err);
+    status = record_failure(now->c, now->events, opened, trilha_buffer_text(&outcome.message),
+                            trilha_buffer_text(&outcome.stack), err);
   if (status == TRILHA_OK && now->has_receipt && !outcome.success && !*ret_apart)
     status = resolve_if_committed(now, err);
   trilha_outcome_done(&outcome);

@@ -90,14 +90,29 @@ static trilha_status take_row(void *user, const trilha_dead_letter_row *row, tri
 
 typedef struct loaded {
   trilha_arena arena;
-  trilha_event event;
+  trilha_event event, opened; /* as stored, and as the colony may see it */
+  trilha_text sealed;
+  trilha_opener opener;
 } loaded;
 
 static trilha_status load(void *user, const trilha_event_row *row, trilha_error *err) {
   loaded *l = user;
   const trilha_status status = trilha_event_from_row(&l->arena, row, TRILHA_PAYLOAD_REDIGIDO, &l->event, err);
   l->event.sequence_number = trilha_published_sequence(row);
+  l->sealed = row->sealed;
+  if (row->sealed.data != NULL && (l->sealed.data = trilha_arena_copy(&l->arena, row->sealed)) == NULL)
+    return trilha_error_no_memory(err);
   return status;
+}
+
+/* False: the attempt has failed, and `outcome` says why. So the row is given back, and not left to its lease. */
+static bool open_loaded(const trilha_reprocessor *r, trilha_text colonia, loaded *l, trilha_outcome *outcome) {
+  trilha_error why = {0};
+  l->opened = l->event;
+  if (trilha_opener_open(&l->opener, r->bus, colonia, l->sealed, &l->opened, outcome, &why) == TRILHA_OK)
+    return outcome->message.size == 0;
+  trilha_outcome_refuse(outcome, &why);
+  return false;
 }
 
 /* What a handler may settle in the transaction of its own effect. */
@@ -170,9 +185,10 @@ static bool not_called(trilha_status status, const trilha_error *error, trilha_o
 }
 
 /* The handler's own transaction has settled the row, or this does. */
-static trilha_status settle_row(const trilha_reprocess_how *how, const settlement *own, const trilha_event *event,
+static trilha_status settle_row(const trilha_reprocess_how *how, const settlement *own, const loaded *l,
                                 trilha_text handler_nome, const trilha_outcome *outcome, trilha_error *err) {
-  trilha_failed_delivery failed = {.event = event,
+  trilha_failed_delivery failed = {.event = &l->opened,
+                                   .stored_payload = trilha_stored_payload(&l->event),
                                    .max_attempts = how->max_attempts,
                                    .colonia = how->colonia,
                                    .handler_nome = handler_nome,
@@ -196,8 +212,10 @@ static trilha_status run_row(const trilha_reprocessor *r, const trilha_reprocess
   trilha_status status = r->store->op->event_by_id(r->store, t->event_id, soon(), load, &l, err);
   if (status == TRILHA_OK && t->attempts >= trilha_deadletter_max_attempts(r->deadletter, how->max_attempts))
     status = r->store->delivery->dead_letter_last_attempt(r->store, t->id, b->token, soon(), err);
-  if (status == TRILHA_OK) {
-    status = call(r, how, t, &l.event, &own, &outcome, &handler_nome, &why);
+  if (status == TRILHA_OK && !open_loaded(r, how->colonia, &l, &outcome)) {
+    trilha_buffer_add_text(&handler_nome, how->handler_nome);
+  } else if (status == TRILHA_OK) {
+    status = call(r, how, t, &l.opened, &own, &outcome, &handler_nome, &why);
     if (not_called(status, &why, &outcome)) status = TRILHA_OK;
     if (status != TRILHA_OK) trilha_error_copy(err, &why);
   }
@@ -210,10 +228,11 @@ static trilha_status run_row(const trilha_reprocessor *r, const trilha_reprocess
                  "trilha_delivery_advance_in()");
   if (status == TRILHA_OK) {
     const bool success = outcome.success;
-    status = settle_row(how, &own, &l.event, trilha_buffer_text(&handler_nome), &outcome, err);
+    status = settle_row(how, &own, &l, trilha_buffer_text(&handler_nome), &outcome, err);
     if (status == TRILHA_OK) *(success ? &done->reprocessados : &done->failed) += 1;
   }
   trilha_outcome_done(&outcome);
+  trilha_opener_done(&l.opener);
   trilha_arena_done(&l.arena);
   return status;
 }

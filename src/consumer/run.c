@@ -34,8 +34,11 @@ static trilha_status take(void *user, const trilha_due_row *row, trilha_error *e
   const trilha_event_row *event = row->event;
   p->full = p->count > 0 && p->bytes + event->payload.size > TRILHA_CONSUMER_PAGE_BYTES_MAX;
   if (p->full) return TRILHA_CANCELLED;
-  p->bytes += event->payload.size;
-  p->due[p->count] = (trilha_due_event){row->closed, row->attempts};
+  p->bytes += event->payload.size + event->sealed.size;
+  p->due[p->count] = (trilha_due_event){row->closed, row->attempts, event->sealed};
+  if (event->sealed.data != NULL &&
+      (p->due[p->count].sealed.data = trilha_arena_copy(&p->arena, event->sealed)) == NULL)
+    return trilha_error_no_memory(err);
   trilha_status status = trilha_event_from_row(&p->arena, event, TRILHA_PAYLOAD_REDIGIDO, &p->events[p->count], err);
   if (status == TRILHA_OK) p->count++;
   return status;

@@ -47,6 +47,7 @@ void trilha_doctor_archive(trilha_doctor *d);
 void trilha_doctor_cursors(trilha_doctor *d);
 void trilha_doctor_dead_letters(trilha_doctor *d);
 void trilha_doctor_keys(trilha_doctor *d);
+void trilha_doctor_subject_keys(trilha_doctor *d);
 
 /* An outbox. */
 void trilha_doctor_outbox_role(trilha_doctor *d);

@@ -14,6 +14,7 @@ lib_doctor = static_library('trilha_doctor',
     'log.c',
     'outbox.c',
     'schema.c',
+    'subjects.c',
   ), doctor_fixes,
   include_directories : [include_public, include_rooms], dependencies : doctor_rooms)
 dep_doctor = declare_dependency(link_with : lib_doctor, include_directories : [include_public, include_rooms],

@@ -102,7 +102,10 @@ void trilha_event_write_json(trilha_buffer *out, const trilha_event *event) {
   member_name(out, "payload");
   payload(out, event);
   member(out, "criado_em", event->criado_em);
-  member(out, "payload_estado", event->payload_estado == TRILHA_PAYLOAD_COMPLETO ? "completo" : "redigido");
+  member(out, "payload_estado",
+         event->payload_estado == TRILHA_PAYLOAD_COMPLETO  ? "completo"
+         : event->payload_estado == TRILHA_PAYLOAD_APAGADO ? "apagado"
+                                                           : "redigido");
   member(out, "tenant_id", event->tenant_id);
   member(out, "company_id", event->company_id);
   member(out, "aggregate_type", event->aggregate_type);

@@ -19,7 +19,8 @@ typedef struct page {
   trilha_arena arena;
   trilha_event *events;
   size_t count, bytes;
-  bool full; /* stopped early because of its bytes */
+  bool full;                            /* stopped early because of its bytes */
+  trilha_text *sealed, *current_sealed; /* of each event, and the caller's place for it; both NULL: not wanted */
 } page;
 
 /* Tells the store to stop: the page has enough. Never leaves this file. */
@@ -33,6 +34,12 @@ static trilha_status take(void *user, const trilha_event_row *row, trilha_error 
   }
   trilha_status status = trilha_event_from_row(&p->arena, row, TRILHA_PAYLOAD_REDIGIDO, &p->events[p->count], err);
   p->bytes += row->payload.size;
+  if (p->sealed != NULL) {
+    p->sealed[p->count] = row->sealed;
+    p->bytes += row->sealed.size;
+    if (row->sealed.data != NULL && (p->sealed[p->count].data = trilha_arena_copy(&p->arena, row->sealed)) == NULL)
+      status = trilha_error_no_memory(err);
+  }
   if (status == TRILHA_OK) p->count++;
   return status;
 }
@@ -68,6 +75,7 @@ static bool ends_before(const trilha_stream_options *options, int64_t sequence) 
 static trilha_status deliver(const page *p, const trilha_stream_options *options, trilha_event_handler handler,
                              void *user, int64_t *cursor, trilha_error *err) {
   for (size_t i = 0; i < p->count && !ends_before(options, p->events[i].sequence_number); i++) {
+    if (p->sealed != NULL) *p->current_sealed = p->sealed[i];
     trilha_status status = handler(user, &p->events[i], err);
     if (status != TRILHA_OK) return status;
     *cursor = p->events[i].sequence_number;
@@ -77,7 +85,7 @@ static trilha_status deliver(const page *p, const trilha_stream_options *options
 
 /* As deliver(), each event in the same memory. */
 static trilha_status deliver_answer(const trilha_read_ahead *ahead, const trilha_event_answer *answer,
-                                    trilha_event_handler handler, void *user, trilha_arena *arena, int64_t *cursor,
+                                    trilha_event_handler handler, void *user, page *p, int64_t *cursor,
                                     trilha_error *err) {
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < answer->count; i++) {
@@ -85,8 +93,9 @@ static trilha_status deliver_answer(const trilha_read_ahead *ahead, const trilha
     trilha_event event;
     ahead->store->op->answer_row(answer, i, &row);
     if (ends_before(ahead->options, row.sequence_number)) break;
-    trilha_arena_reset(arena);
-    status = trilha_event_from_row(arena, &row, TRILHA_PAYLOAD_REDIGIDO, &event, err);
+    if (p->sealed != NULL) *p->current_sealed = row.sealed;
+    trilha_arena_reset(&p->arena);
+    status = trilha_event_from_row(&p->arena, &row, TRILHA_PAYLOAD_REDIGIDO, &event, err);
     if (status == TRILHA_OK) status = handler(user, &event, err);
     if (status == TRILHA_OK) *cursor = row.sequence_number;
   }
@@ -95,7 +104,7 @@ static trilha_status deliver_answer(const trilha_read_ahead *ahead, const trilha
 
 /* Moves the cursor over as much as is read ahead, which may be nothing. */
 static trilha_status catch_up(trilha_eventlog *log, const trilha_stream_options *options, trilha_event_handler handler,
-                              void *user, trilha_arena *arena, int64_t *cursor, trilha_error *err) {
+                              void *user, page *p, int64_t *cursor, trilha_error *err) {
   trilha_read_ahead ahead;
   trilha_status status = TRILHA_OK;
   if (asked_to_stop(options) || *cursor == options->until ||
@@ -103,7 +112,7 @@ static trilha_status catch_up(trilha_eventlog *log, const trilha_stream_options 
     return TRILHA_OK;
   for (const trilha_event_answer *answer; (answer = trilha_read_ahead_peek(&ahead)) != NULL;
        trilha_read_ahead_release(&ahead)) {
-    status = deliver_answer(&ahead, answer, handler, user, arena, cursor, err);
+    status = deliver_answer(&ahead, answer, handler, user, p, cursor, err);
     if (*cursor != answer->last_sequence) break;
   }
   trilha_read_ahead_end(&ahead);
@@ -145,8 +154,7 @@ static trilha_status stream(trilha_eventlog *log, const trilha_stream_options *o
     if (scanned_to > *cursor) *cursor = scanned_to;
     bool more = p->full || p->count == STREAM_PAGE_ROWS;
     if (!more && !options->follow) return TRILHA_OK;
-    status = more ? catch_up(log, options, handler, user, &p->arena, cursor, err)
-                  : wait_for_more(log, options, *cursor, err);
+    status = more ? catch_up(log, options, handler, user, p, cursor, err) : wait_for_more(log, options, *cursor, err);
     if (status != TRILHA_OK) return status;
   }
   return TRILHA_OK;
@@ -154,11 +162,18 @@ static trilha_status stream(trilha_eventlog *log, const trilha_stream_options *o
 
 trilha_status trilha_eventlog_stream(trilha_eventlog *log, const trilha_stream_options *options,
                                      trilha_event_handler handler, void *user, int64_t *ret_cursor, trilha_error *err) {
+  return trilha_eventlog_stream_sealed(log, options, handler, user, NULL, ret_cursor, err);
+}
+
+trilha_status trilha_eventlog_stream_sealed(trilha_eventlog *log, const trilha_stream_options *options,
+                                            trilha_event_handler handler, void *user, trilha_text *current_sealed,
+                                            int64_t *ret_cursor, trilha_error *err) {
   int64_t cursor = options->after;
   if (ret_cursor != NULL) *ret_cursor = cursor;
   trilha_status status = trilha_replay_check(cursor, options->types, options->type_count, err);
   if (status != TRILHA_OK) return status;
-  page p = {0};
+  trilha_text sealed[STREAM_PAGE_ROWS];
+  page p = {.sealed = current_sealed == NULL ? NULL : sealed, .current_sealed = current_sealed};
   p.events = calloc(STREAM_PAGE_ROWS, sizeof *p.events);
   if (p.events == NULL) return trilha_error_no_memory(err);
   trilha_error own = {0}; /* a page cut by its size clears the error: never the caller's earlier one */

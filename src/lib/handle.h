@@ -17,6 +17,7 @@ struct trilha {
   trilha_eventlog *log;
   trilha_deadletter *deadletter;
   trilha_diagnostics diagnostics;
+  trilha_sealer *sealer;
   trilha_bus *bus;
   char *user;                  /* NULL: unknown */
   trilha_service *service;     /* answers requests for the subscriptions made here */

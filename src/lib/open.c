@@ -62,6 +62,27 @@ static trilha_status create_if_empty(const trilha_options *options, trilha_error
   return trilha_migrate(options, false, NULL, NULL, err);
 }
 
+static trilha_status open_key_database(const trilha_store_options *options, trilha_store **ret_store,
+                                       trilha_error *err) {
+  const trilha_adapter *adapter = trilha_adapter_find(trilha_text_of(trilha_store_url_kind_name(options->url)));
+  if (adapter == NULL) return trilha_store_url_refuse(options->url, "the key database", err);
+  return adapter->open(options, ret_store, err);
+}
+
+static trilha_status attach_sealer(const trilha_options *options, trilha *handle, trilha_error *err) {
+  const trilha_sealer_parts parts = {.log = handle->store,
+                                     .eventlog = handle->log,
+                                     .keyring = handle->keyring,
+                                     .keyring_source = options->keyring,
+                                     .open_store = open_key_database,
+                                     .store_options = {.lock_timeout_ms = options->lock_timeout_ms,
+                                                       .unsafe_no_fsync = options->unsafe_no_fsync,
+                                                       .diagnostics = options->diagnostics}};
+  trilha_status status = trilha_sealer_new(&parts, &handle->sealer, err);
+  if (status == TRILHA_OK) trilha_bus_set_sealer(handle->bus, handle->sealer);
+  return status;
+}
+
 static trilha_status assemble(const trilha_options *options, trilha_variable_lookup lookup, void *user, trilha *handle,
                               trilha_error *err) {
   unsigned refresh_ms = options->registry_refresh_ms == 0 ? REGISTRY_REFRESH_MS : options->registry_refresh_ms;
@@ -84,6 +105,7 @@ static trilha_status assemble(const trilha_options *options, trilha_variable_loo
   if (status == TRILHA_OK)
     status = trilha_bus_new(handle->log, handle->registry, handle->keyring, handle->deadletter, handle->telemetry, sink,
                             &handle->bus, err);
+  if (status == TRILHA_OK) status = attach_sealer(options, handle, err);
   if (status == TRILHA_OK) {
     const trilha_reprocessor r = {handle->bus, handle->store, handle->deadletter, &handle->diagnostics};
     status = trilha_service_new(&r, &handle->service, err);
@@ -126,6 +148,7 @@ void trilha_close(trilha *handle) {
   if (handle == NULL) return;
   trilha_service_free(handle->service);
   trilha_bus_free(handle->bus);
+  trilha_sealer_free(handle->sealer);
   trilha_deadletter_free(handle->deadletter);
   trilha_eventlog_free(handle->log);
   trilha_otlp_stop(handle->otlp);

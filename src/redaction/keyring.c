@@ -13,6 +13,7 @@
 /* Changing either text makes every stored token and digest unrecognisable: add a version, never edit. */
 #define PURPOSE_REDACTION TRILHA_TEXT("trilha redaction v1")
 #define PURPOSE_DIGEST    TRILHA_TEXT("trilha digest v1")
+#define PURPOSE_WRAPPING  TRILHA_TEXT("trilha wrapping v1")
 
 void trilha_keyring_wipe(trilha_buffer *buffer) {
   if (buffer->data != NULL) explicit_bzero(buffer->data, buffer->capacity);
@@ -24,6 +25,7 @@ void trilha_keyring_free(trilha_keyring *keyring) {
   for (size_t i = 0; i < keyring->count; i++) {
     trilha_hmac_key_free(keyring->keys[i].redaction);
     trilha_hmac_key_free(keyring->keys[i].digest);
+    explicit_bzero(keyring->keys[i].wrapping, sizeof keyring->keys[i].wrapping);
   }
   free(keyring);
 }
@@ -75,7 +77,8 @@ static trilha_status add_key(trilha_keyring *keyring, trilha_text kid, trilha_te
   key->kid_size = kid.size;
   key->redaction = derive(root, PURPOSE_REDACTION);
   key->digest = derive(root, PURPOSE_DIGEST);
-  return key->redaction == NULL || key->digest == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
+  bool wraps = trilha_hkdf_sha256(root, (trilha_text){"", 0}, PURPOSE_WRAPPING, key->wrapping, sizeof key->wrapping);
+  return key->redaction == NULL || key->digest == NULL || !wraps ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
 static trilha_status add_line(trilha_keyring *keyring, trilha_text line, size_t number, trilha_error *err) {

@@ -21,6 +21,7 @@ typedef struct trilha_key {
   size_t kid_size;
   trilha_hmac_key *redaction; /* HKDF "trilha redaction v1": tokens */
   trilha_hmac_key *digest;    /* HKDF "trilha digest v1": content digests (ruling R21) */
+  unsigned char wrapping[32]; /* HKDF "trilha wrapping v1": encrypts the keys of data subjects */
 } trilha_key;
 
 struct trilha_keyring {

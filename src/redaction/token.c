@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "json/number.h"
 #include "redaction/redaction_internal.h"
+#include "redaction/subjects.h"
 
 static bool base64url_character(char c) {
   return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
@@ -87,6 +88,14 @@ static trilha_status add_leaf(trilha_token_work *work, const trilha_json_value *
   }
   TRILHA_ASSERT(!"a container is no leaf");
   return TRILHA_INTERNAL;
+}
+
+trilha_status trilha_subject_write(const trilha_json_value *subject, trilha_buffer *out, trilha_error *err) {
+  trilha_token_work work = {.message = *out};
+  trilha_status status = add_leaf(&work, subject, err);
+  *out = work.message;
+  trilha_keyring_wipe(&work.points);
+  return status == TRILHA_OK ? trilha_buffer_check(out, err) : status;
 }
 
 trilha_status trilha_token_write(trilha_token_work *work, const trilha_key *key, trilha_text pointer,

@@ -4,6 +4,7 @@
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "redaction/redaction.h"
+#include "redaction/subjects.h"
 #include "registry/registry_internal.h"
 #include "schema/outline.h"
 
@@ -174,6 +175,7 @@ trilha_status trilha_registry_entry_compile(trilha_registry *registry, trilha_re
   } else if (!atomic_load_explicit(&entry->ready, memory_order_relaxed)) {
     entry->type.schema = program->schema;
     entry->type.needs_key = program->needs_key;
+    entry->type.seals = program->needs_key && trilha_redaction_seals(trilha_outline_root(program->schema));
     /* Malformed options are refused at registration; in an older version the keyword was free text. */
     (void)trilha_type_options_read(trilha_outline_root(program->schema), &entry->type.options, NULL);
     atomic_store_explicit(&entry->ready, true, memory_order_release);

@@ -20,6 +20,7 @@ typedef struct trilha_registry_type {
   int64_t deprecated_at_us;    /* 0: it is active, or never was */
   const trilha_schema *schema; /* NULL: a version without schema */
   bool needs_key;              /* some rule hashes or seals */
+  bool seals;                  /* some rule is "selar" */
   trilha_type_options options;
 } trilha_registry_type;
 

@@ -10,6 +10,7 @@ lib_view = static_library('trilha_view',
     'outbox.c',
     'restore.c',
     'source.c',
+    'subject.c',
   ),
   include_directories : [include_public, include_rooms], dependencies : view_rooms)
 dep_view = declare_dependency(link_with : lib_view, include_directories : [include_public, include_rooms],

@@ -26,7 +26,10 @@ PRESENCE = ("billing.outbox_worker", "billing.outbox_import", "core.consumer_lea
 REASON = ("--reason", "ticket 7")
 # Written by a migration, which is no operator's action; by a function of the library, in tests/conformance/test_delivery.c; when the trail is
 # written again, below; when it is probed, in tests/fault/test_readiness.py.
-ELSEWHERE = {"trilha.audit-log.promoted", "trilha.event.redelivered", "trilha.audit-log.restored", "trilha.audit-log.probed"}
+# tests/seal covers the actions on sealed fields.
+SEALED = {"trilha.sealed.granted", "trilha.sealed.revoked", "trilha.sealed.replayed", "trilha.subject.reported", "trilha.subject.exported",
+          "trilha.subject.erased", "trilha.erasure.requested", "trilha.erasure.reapplied", "trilha.rotation.started"}
+ELSEWHERE = SEALED | {"trilha.audit-log.promoted", "trilha.event.redelivered", "trilha.audit-log.restored", "trilha.audit-log.probed"}
 ELSEWHERE |= {"trilha.archive.moved", "trilha.archive.restored"}  # tests/archive/test_faults.py
 
 

@@ -10,6 +10,7 @@
 #include "cli/core/record.h"
 #include "cli/core/stop.h"
 #include "cli/kafka/settings.h"
+#include "trilha/subject.h"
 #include "view/log.h"
 
 enum { LEASE_S_MAX = 3600, BATCH_MAX = 1000 };
@@ -70,16 +71,22 @@ static void tell_unknown_types(trilha_cli *cli, trilha *handle, const trilha_con
   for (size_t i = 0; i < options->type_count; i++) {
     trilha_registered_types *found = NULL;
     if (trilha_registry_list(handle, options->types[i], &found, NULL) != TRILHA_OK) return; /* what follows tells */
-    if (found->count == 0 && !trilha_kafka_feeds(handle, options->colonia, options->types[i])) {
+    if (found->count == 0 && !trilha_text_is(options->types[i], TRILHA_TOMBSTONE_TYPE) &&
+        !trilha_kafka_feeds(handle, options->colonia, options->types[i])) {
       trilha_cli_say(cli, SAY_CONSUMED_UNKNOWN, (int)options->types[i].size, options->types[i].data);
     }
     trilha_registered_types_free(found);
   }
 }
 
-static int consume(trilha_cli *cli, trilha_consumer_options *options, trilha_cli_exec *exec) {
+static int consume(trilha_cli *cli, const trilha_cli_args *args, trilha_consumer_options *options,
+                   trilha_cli_exec *exec) {
   trilha *handle = NULL;
   int status = trilha_cli_open_with_kafka(cli, false, &handle);
+  trilha_error error = {0};
+  if (status == TRILHA_EXIT_OK && trilha_cli_has(args, "require-full") &&
+      trilha_require_full_payload(handle, options->colonia, (trilha_text){0}, &error) != TRILHA_OK)
+    status = trilha_cli_fail(cli, &error);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_exec_begin(exec);
   options->handler = trilha_cli_exec_handle;
   options->user = exec;
@@ -100,7 +107,7 @@ static int trilha_cli_run_consume(trilha_cli *cli, const trilha_cli_args *args) 
   if (status == TRILHA_EXIT_OK && exec.argv == NULL) status = trilha_cli_usage(cli, SAY_COMMAND_MISSING);
   trilha_text *types = trilha_cli_values(args, "type", &options.type_count);
   options.types = types;
-  if (status == TRILHA_EXIT_OK) status = consume(cli, &options, &exec);
+  if (status == TRILHA_EXIT_OK) status = consume(cli, args, &options, &exec);
   trilha_cli_exec_done(&exec);
   free(types);
   return status;
@@ -224,6 +231,7 @@ static const trilha_cli_option consume_options[] = {
      "NAME",
      {"run these types as a separate group, with its own lease", "uma parte dos tipos da colônia com detentor próprio"}},
     HANDLER_OPTIONS,
+    REQUIRE_FULL_OPTION,
     {"from",
      0,
      TRILHA_CLI_TEXT,
@@ -260,10 +268,10 @@ static const trilha_cli_option consume_options[] = {
 const trilha_cli_verb trilha_cli_verb_consume =
   {.name = "consume",
    .summary = {"handle events with a program, durably", "tratar eventos com um programa, de forma durável"},
-   .explains = {"Runs a durable consumer. Each event of the given types goes to CMD in log order, with its payload redacted (`redigido`). A success advances the cursor; a failure becomes a dead letter (trilha dlq).\n\nCMD is started once. It reads one JSON event from each line and answers 'ok SEQUENCE' or 'error SEQUENCE TEXT'. Any other answer, an exit, or silence for --timeout fails the event, and CMD is restarted for the next one. With --each, CMD is started for every event instead.\n\nOne process of a colony (or of its --group) consumes at a time; others stand by. SIGTERM and Ctrl-C finish the running event and exit with 0. After a crash, the event or batch in flight may come again.",
+   .explains = {"Runs a durable consumer. Each event of the given types goes to CMD in log order, with its payload redacted (`redigido`), and with its sealed fields if the colony has a grant (trilha subject grant). A success advances the cursor; a failure becomes a dead letter (trilha dlq).\n\nCMD is started once. It reads one JSON event from each line and answers 'ok SEQUENCE' or 'error SEQUENCE TEXT'. Any other answer, an exit, or silence for --timeout fails the event, and CMD is restarted for the next one. With --each, CMD is started for every event instead.\n\nOne process of a colony (or of its --group) consumes at a time; others stand by. SIGTERM and Ctrl-C finish the running event and exit with 0. After a crash, the event or batch in flight may come again.",
                 "Executa um consumidor durável: cada evento dos tipos vai para CMD, na ordem do registro, e o cursor "
                 "da colônia avança sobre o que teve sucesso. O que falhou vai para a DLQ (trilha dlq). O payload é "
-                "`redigido`: o que a redação deixou dele.\n\nCMD é iniciado uma vez. Ele lê um evento por linha "
+                "`redigido`: o que a redação deixou dele, mais os campos selados se a colônia tem permissão (trilha subject grant).\n\nCMD é iniciado uma vez. Ele lê um evento por linha "
                 "(JSON) e responde a cada um com uma linha 'ok SEQUENCIA' ou 'error SEQUENCIA TEXTO'. Outra "
                 "resposta, nenhuma dentro de --timeout ou o seu fim faz o evento falhar e encerra CMD; o próximo "
                 "evento o inicia de novo. Com --each ele é iniciado para cada evento.\n\nSó um processo de uma "
@@ -271,7 +279,7 @@ const trilha_cli_verb trilha_cli_verb_consume =
                 "terminam o evento em curso, guardam o cursor e saem com 0. Após uma queda o evento em curso pode "
                 "vir de novo, e nada mais."},
    .operands = "",
-   .shared = TRILHA_CLI_STORE,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
    .options = consume_options,
    .examples = {{"trilha consume --colony D-4 --type demanda.recebida --exec python3 handler.py",
                  {"a long-lived program that answers each event",

@@ -5,6 +5,9 @@
 #include "cli/core/cli_internal.h"
 
 /* clang-format off */
+#define REQUIRE_FULL_OPTION \
+  {"require-full", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
+   {"an event whose payload is not `completo` fails without reaching CMD", "um evento cujo payload não é `completo` falha sem chegar a CMD"}}
 #define HANDLER_OPTIONS                                                                                               \
   {"exec",                                                                                                            \
    'x',                                                                                                               \

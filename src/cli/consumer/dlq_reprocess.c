@@ -8,6 +8,7 @@
 #include "cli/consumer/exec.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
+#include "trilha/subject.h"
 #include "view/log.h"
 
 enum { WAIT_S = 30, WAIT_S_MAX = 86400, TIMEOUT_S_MAX = 100 }; /* a retry's lease is two minutes */
@@ -82,6 +83,8 @@ static bool must_end(const reprocess *r) {
 /* One at a time, so that a wish to stop is heard between two of them and no row is left half done. */
 static trilha_status run_here(reprocess *r, trilha_error *error) {
   trilha_status status = gather(r, error);
+  if (status == TRILHA_OK && trilha_cli_has(r->args, "require-full"))
+    status = trilha_require_full_payload(r->handle, r->colony, (trilha_text){0}, error);
   for (size_t i = 0; status == TRILHA_OK && i < r->count && !must_end(r); i++) {
     trilha_reprocessed one = {0};
     status = trilha_reprocess_with(r->handle, r->colony, &r->ids[i], 1, trilha_text_of(r->exec.name),
@@ -207,6 +210,7 @@ static int trilha_cli_run_dlq_reprocess(trilha_cli *cli, const trilha_cli_args *
 static const trilha_cli_option dlq_reprocess_options[] = {
     {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"of this colony (required)", "desta colônia (obrigatório)"}},
     HANDLER_OPTIONS,
+    REQUIRE_FULL_OPTION,
     {"id",
      0,
      TRILHA_CLI_NUMBER,
@@ -238,7 +242,7 @@ const trilha_cli_verb trilha_cli_verb_dlq_reprocess =
                 "ficou por falta de consumidor ou de tempo, senão 1. Dois destes ao mesmo tempo nunca tentam uma "
                 "entrada duas vezes."},
    .operands = "",
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = dlq_reprocess_options,
    .examples = {{"trilha dlq reprocess --colony D-4", {"by the running consumer", "pelo consumidor em execução"}},
                 {"trilha dlq reprocess --colony D-4 --exec python3 handler.py",

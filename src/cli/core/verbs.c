@@ -109,6 +109,16 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(schema_validate) \
   X(keyring_add) \
   X(keyring_list) \
+  X(subject_grant) \
+  X(subject_revoke) \
+  X(subject_grants) \
+  X(subject_report) \
+  X(subject_export) \
+  X(subject_erase) \
+  X(subject_id) \
+  X(subject_keys) \
+  X(subject_rotate) \
+  X(subject_reapply) \
   X(outbox_install) \
   X(outbox_grant) \
   X(outbox_revoke) \

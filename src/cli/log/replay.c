@@ -7,6 +7,7 @@
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
 #include "cli/log/type_filter.h"
+#include "trilha/subject.h"
 
 #define SAY_AFTER_BEYOND_END                                                                                           \
   "warning: --after %lld is beyond the end of the log, which is at %lld; check the number and the store, or whether "  \
@@ -50,14 +51,16 @@ static int settle(trilha_cli *cli, const flow *f, trilha_status status, int64_t 
   return TRILHA_EXIT_FAILED;
 }
 
-static int stream(trilha_cli *cli, trilha *handle, const trilha_stream_options *options) {
+static int stream(trilha_cli *cli, trilha_text colony, trilha *handle, const trilha_stream_options *options) {
   flow f = {.cli = cli, .live = options->follow};
   trilha_error error = {0};
   int64_t cursor = options->after;
   trilha_cli_interrupt_install();
   trilha_cli_progress_begin(cli);
   if (options->follow) cli->progress.wanted = false;
-  trilha_status status = trilha_replay_stream(handle, options, on_event, &f, &cursor, &error);
+  trilha_status status = colony.data != NULL
+                             ? trilha_replay_stream_as(handle, colony, options, on_event, &f, &cursor, &error)
+                             : trilha_replay_stream(handle, options, on_event, &f, &cursor, &error);
   return settle(cli, &f, status, cursor, &error);
 }
 
@@ -91,6 +94,8 @@ static void warn_if_beyond_end(trilha_cli *cli, trilha *handle, int64_t after) {
 static int trilha_cli_run_events_replay(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   size_t count = 0;
+  if (trilha_cli_has(args, "specified") && trilha_cli_has(args, "colony"))
+    return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "specified", "colony");
   if (trilha_cli_has(args, "specified") && trilha_cli_has(args, "until")) {
     return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "specified", "until");
   }
@@ -104,7 +109,8 @@ static int trilha_cli_run_events_replay(trilha_cli *cli, const trilha_cli_args *
                                    .type_count = count,
                                    .stop = trilha_cli_interrupted()};
   warn_if_beyond_end(cli, handle, options.after);
-  status = trilha_cli_has(args, "specified") ? gathered(cli, handle, &options) : stream(cli, handle, &options);
+  status = trilha_cli_has(args, "specified") ? gathered(cli, handle, &options)
+                                             : stream(cli, trilha_cli_text(args, "colony"), handle, &options);
   free(types);
   trilha_close(handle);
   return status;
@@ -130,14 +136,18 @@ static int trilha_cli_run_events_tail(trilha_cli *cli, const trilha_cli_args *ar
   trilha_stream_options options = {
       .after = after, .types = types, .type_count = count, .follow = true, .stop = trilha_cli_interrupted()};
   if (cli->err.terminal) trilha_cli_hint(cli, SAY_TAILING, (long long)after);
-  status = stream(cli, handle, &options);
+  status = stream(cli, trilha_cli_text(args, "colony"), handle, &options);
   free(types);
   trilha_close(handle);
   return status;
 }
 
 /* clang-format off */
+#define AS_COLONY {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", \
+    {"open the sealed fields that this colony has a grant for; audited", "abrir os campos selados que esta colônia pode abrir; auditado"}}
+
 static const trilha_cli_option replay_options[] = {
+    AS_COLONY,
     {"after",
      'a',
      TRILHA_CLI_NUMBER,
@@ -182,7 +192,7 @@ const trilha_cli_verb trilha_cli_verb_events_replay =
                 "terminal sem --json. Não precisa de memória conforme o tamanho do registro e não tem teto, a não "
                 "ser que --specified peça um replay limitado."},
    .operands = "",
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = replay_options,
    .examples = {{"trilha events replay > backup.ndjson", {"everything", "tudo"}},
                 {"trilha events replay --after 1000 --type demanda.recebida",
@@ -190,6 +200,7 @@ const trilha_cli_verb trilha_cli_verb_events_replay =
    .run = trilha_cli_run_events_replay};
 
 static const trilha_cli_option tail_options[] = {
+    AS_COLONY,
     {"after",
      'a',
      TRILHA_CLI_NUMBER,
@@ -224,7 +235,7 @@ const trilha_cli_verb trilha_cli_verb_events_tail =
                 "Escreve cada evento novo assim que ele está no registro, seja quem for que o publique, um por "
                 "linha: JSON, exceto em um terminal sem --json. Ctrl-C encerra."},
    .operands = "",
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = tail_options,
    .examples = {{"trilha events tail", {"from now on", "daqui em diante"}},
                 {"trilha events tail --from-start --type demanda.recebida | ./my-consumer",

@@ -6,6 +6,7 @@
 #include "cli/core/record.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/restore/parts.h"
+#include "cli/subject/subject.h"
 #include "trilha/delivery.h"
 
 /* clang-format off */
@@ -143,6 +144,9 @@ static trilha_status finish(trilha_cli *cli, const trilha_cli_part *part, void *
   bool refused = state.restored_grants > 0 && r->options.grants == TRILHA_RESTORE_GRANTS_UNDECIDED;
   if (part->outbox != NULL && !refused)
     status = trilha_restore_destinations(part->restore, warn_unreconciled, cli, error);
+  if (part->log != NULL)
+    status = trilha_cli_subject_restored(cli, part->log, r->options.reason,
+                                         r->options.grants == TRILHA_RESTORE_GRANTS_REVOKE, error);
   if (status == TRILHA_OK) status = trilha_restore_finish(part->restore, &r->options, error);
   return status == TRILHA_OK ? show(cli, part, NULL, error) : status;
 }
@@ -241,7 +245,7 @@ const trilha_cli_verb trilha_cli_verb_restore_finish =
                 "Eleva os números de sequência acima de todos os informados pelos destinos, anota a identidade do banco e retoma envio, consumidores e "
                 "limpeza. Mensagens pendentes são reenviadas com seus ids. Se o backup trouxe concessões de serviço, --grants é obrigatória."},
    .operands = "",
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = finish_options,
    .examples = {{"trilha restore finish --grants confirm --reason 'destinations reconciled'", {"keep the grants", "manter as concessões"}}},
    .run = run_finish};

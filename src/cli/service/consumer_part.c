@@ -7,6 +7,7 @@
 #include "cli/consumer/exec.h"
 #include "cli/service/part.h"
 #include "trilha/kafka.h"
+#include "trilha/subject.h"
 
 typedef struct consumer {
   trilha_cli cli; /* its own, because the handler may print a warning */
@@ -61,7 +62,8 @@ static void warn_of_unknown_types(const trilha_part *part, const consumer *c, si
     if (trilha_registry_list(c->handle, c->types[i], &found, NULL) != TRILHA_OK) return;
     trilha_fields fields = {0};
     trilha_fields_text(&fields, "tipo", c->types[i]);
-    if (found->count == 0 && !trilha_kafka_feeds(c->handle, trilha_text_of(part->spec.name), c->types[i]))
+    if (found->count == 0 && !trilha_text_is(c->types[i], TRILHA_TOMBSTONE_TYPE) &&
+        !trilha_kafka_feeds(c->handle, trilha_text_of(part->spec.name), c->types[i]))
       trilha_emit(&part->diagnostics, TRILHA_WARNING, "serve.type_unknown",
                   "a consumed type is not registered: check its spelling, or run `trilha registry apply`", &fields);
     trilha_registered_types_free(found);

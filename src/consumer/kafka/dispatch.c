@@ -117,6 +117,20 @@ static void fail(trilha_outcome *outcome, const char *why) {
   trilha_buffer_add_string(&outcome->message, why);
 }
 
+/* Opens the sealed fields of the call's events. After a refusal, `outcome` has its text. */
+static trilha_status open_events(call *now, trilha_outcome *outcome, trilha_error *err) {
+  trilha_consumer *c = now->f->c;
+  trilha_event *event = now->events;
+  trilha_status status = TRILHA_OK;
+  trilha_arena_reset(&c->opener.arena);
+  for (size_t i = now->first; i <= now->last && status == TRILHA_OK && outcome->message.size == 0; i++) {
+    const trilha_kafka_item *item = &now->f->items[i];
+    if (item->kind == TRILHA_KAFKA_PASS) continue;
+    status = trilha_opener_open(&c->opener, c->bus, c->options.colonia, item->row.sealed, event++, outcome, err);
+  }
+  return status;
+}
+
 static trilha_status run_handler(call *now, trilha_outcome *outcome, trilha_error *err) {
   trilha_consumer *c = now->f->c;
   const trilha_attempt attempt = {.event = now->events,
@@ -132,7 +146,8 @@ static trilha_status run_handler(call *now, trilha_outcome *outcome, trilha_erro
                                   .advance_user = now,
                                   .connection_socket = c->store->delivery->connection_socket};
   trilha_status status = trilha_bus_can_call(c->bus, c->options.colonia, err);
-  if (status != TRILHA_OK) return status;
+  if (status == TRILHA_OK) status = open_events(now, outcome, err);
+  if (status != TRILHA_OK || outcome->message.size != 0) return status;
   trilha_protected_call(c->bus, &attempt, outcome);
   if (outcome->cancelled)
     return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "the delivery was cancelled by a shutdown");

@@ -37,6 +37,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261225040000_cursor_anchors.sql',
     '../../../sql/sqlite/migrations/20261225110000_consumer_pause.sql',
     '../../../sql/sqlite/migrations/20261225120000_event_log_sealed.sql',
+    '../../../sql/sqlite/migrations/20261225120100_subject_keys.sql',
     '../../../sql/sqlite/migrations/20261225130000_kafka.sql',
     '../../../sql/sqlite/migrations/20261225140000_archive.sql',
   ),
@@ -92,6 +93,10 @@ sqlite_kafka_queries = custom_target('sqlite_kafka_queries', output : ['sqlite_k
   input : files('../../../sql/sqlite/queries/kafka.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_kafka', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
+sqlite_subjects_queries = custom_target('sqlite_subjects_queries', output : ['sqlite_subjects_queries.c', 'sqlite_subjects_queries.h'],
+  input : files('../../../sql/sqlite/queries/subjects.sql'),
+  command : [tool_embed_sql, 'queries', 'sqlite_subjects', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
 sqlite_restore_queries = custom_target('sqlite_restore_queries', output : ['sqlite_restore_queries.c', 'sqlite_restore_queries.h'],
   input : files('../../../sql/sqlite/queries/restore.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_restore', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -142,6 +147,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
     'read.c',
     'registry.c',
     'restore.c',
+    'subjects.c',
     'row.c',
     'statement.c',
     'statements.c',
@@ -161,6 +167,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
   sqlite_inspect_queries,
   sqlite_archive_queries,
   sqlite_kafka_queries,
+  sqlite_subjects_queries,
   sqlite_restore_queries,
   sqlite_operator_queries,
   include_directories : include_store_sqlite,

@@ -1,0 +1,155 @@
+/* cli/subject/keys: `trilha subject keys`, `rotate` and `reapply`, and the ledger's step of `trilha restore finish`. */
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "cli/subject/subject.h"
+
+/* clang-format off */
+#define SAY_SUBJECT_KEYS   "subject keys: %lld live, %lld erased\nwrapped by an older root key: %lld; by one that the keyring lacks: %lld\n", \
+                           "chaves de titulares: %lld ativas, %lld apagadas\nsob uma chave raiz antiga: %lld; sob uma que falta: %lld\n"
+#define SAY_LEDGER         "erasures in the ledger: %lld; not applied: %lld\n", "apagamentos no livro: %lld; não aplicados: %lld\n"
+#define SAY_NO_LEDGER      "no erasure ledger is configured\n", "nenhum livro de apagamentos está configurado\n"
+#define SAY_REWRAPPED      "keys wrapped with the newest root key: %lld; none is left under an older one\n", \
+                           "chaves protegidas com a chave raiz mais nova: %lld; nenhuma resta sob uma antiga\n"
+#define SAY_REWRAP_SO_FAR  "%lld of %lld keys", "%lld de %lld chaves"
+#define SAY_REAPPLIED      "erasures applied again: %lld", "apagamentos reaplicados: %lld"
+#define SAY_GRANT_RESTORED "restored grant: colony %.*s may open the sealed fields of %.*s", \
+                           "permissão restaurada: a colônia %.*s pode abrir os campos selados de %.*s"
+/* clang-format on */
+
+enum { PROGRESS_EVERY_MS = 2000 };
+
+static trilha_status show_keys(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
+  trilha_subject_keys_state s = {.size = sizeof s};
+  trilha_status status = trilha_subject_keys_check(handle, &s, error);
+  if (status != TRILHA_OK) return status;
+  if (cli->json) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_subject_keys, &s);
+    return TRILHA_OK;
+  }
+  trilha_cli_tell(cli, SAY_SUBJECT_KEYS, (long long)s.live, (long long)s.erased, (long long)s.old_root,
+                  (long long)s.missing_root);
+  if (s.ledger == NULL)
+    trilha_cli_tell(cli, SAY_NO_LEDGER);
+  else
+    trilha_cli_tell(cli, SAY_LEDGER, (long long)s.ledger_entries, (long long)s.ledger_pending);
+  return TRILHA_OK;
+}
+
+static int run_keys(trilha_cli *cli, const trilha_cli_args *args) {
+  return trilha_cli_subject_run(cli, args, NULL, show_keys);
+}
+
+typedef struct progress {
+  trilha_cli *cli;
+  trilha_deadline next;
+} progress;
+
+static trilha_status show_progress(void *user, int64_t done, int64_t total) {
+  progress *p = user;
+  if (done == total || !trilha_deadline_passed(p->next)) return TRILHA_OK;
+  p->next = trilha_deadline_in_ms(PROGRESS_EVERY_MS);
+  trilha_cli_say(p->cli, SAY_REWRAP_SO_FAR, (long long)done, (long long)total);
+  return TRILHA_OK;
+}
+
+static trilha_status rotate(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
+  progress p = {cli, trilha_deadline_in_ms(0)};
+  int64_t count = 0;
+  trilha_status status = trilha_subject_keys_rotate(handle, show_progress, &p, &count, error);
+  if (status == TRILHA_OK) trilha_cli_tell(cli, SAY_REWRAPPED, (long long)count);
+  return status;
+}
+
+static int run_rotate(trilha_cli *cli, const trilha_cli_args *args) {
+  return trilha_cli_subject_run(cli, args, NULL, rotate);
+}
+
+static trilha_status reapply(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
+  int64_t count = 0;
+  trilha_status status = trilha_erasures_reapply(handle, (trilha_text){0}, &count, error);
+  if (status != TRILHA_OK) return status;
+  trilha_cli_tell(cli, SAY_REAPPLIED, (long long)count);
+  trilha_cli_puts(&cli->out, "\n");
+  return TRILHA_OK;
+}
+
+static int run_reapply(trilha_cli *cli, const trilha_cli_args *args) {
+  return trilha_cli_subject_run(cli, args, NULL, reapply);
+}
+
+/* --- after a restore --------------------------------------------------------------------------------------- */
+
+typedef struct review {
+  trilha_cli *cli;
+  trilha *log;
+  trilha_text reason;
+  bool revoke;
+  trilha_error *error;
+} review;
+
+static trilha_status review_grant(void *user, const trilha_sealed_grant *restored) {
+  const review *r = user;
+  const trilha_sealed_grant grant = {
+      .size = sizeof grant, .colonia = restored->colonia, .tipo = restored->tipo, .reason = r->reason};
+  if (r->revoke) return trilha_sealed_grant_revoke(r->log, &grant, r->error);
+  trilha_cli_say(r->cli, SAY_GRANT_RESTORED, (int)grant.colonia.size, grant.colonia.data, (int)grant.tipo.size,
+                 grant.tipo.data);
+  return TRILHA_OK;
+}
+
+/* The handle was opened without the keyring, so it does not know the ledger beside the keyring's file. */
+static trilha_status name_ledger(const trilha_cli *cli, trilha *log, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED path = {0};
+  const char *given = getenv("TRILHA_ERASURE_LEDGER");
+  if ((given != NULL && given[0] != '\0') || cli->keyring == NULL || strncmp(cli->keyring, "file:", 5) != 0)
+    return TRILHA_OK;
+  trilha_buffer_add_format(&path, "%s" TRILHA_LEDGER_SUFFIX, cli->keyring + 5);
+  const trilha_sealing_options options = {.size = sizeof options, .erasure_ledger = path.data};
+  trilha_status status = trilha_buffer_check(&path, error);
+  return status == TRILHA_OK ? trilha_sealing_configure(log, &options, error) : status;
+}
+
+trilha_status trilha_cli_subject_restored(trilha_cli *cli, trilha *log, trilha_text reason, bool revoke_grants,
+                                          trilha_error *error) {
+  review r = {cli, log, reason, revoke_grants, error};
+  int64_t count = 0;
+  trilha_status status = name_ledger(cli, log, error);
+  if (status == TRILHA_OK) status = trilha_erasures_reapply(log, (trilha_text){0}, &count, error);
+  if (count != 0) trilha_cli_say(cli, SAY_REAPPLIED, (long long)count);
+  return status == TRILHA_OK ? trilha_sealed_grants_list(log, review_grant, &r, error) : status;
+}
+
+/* clang-format off */
+const trilha_cli_verb trilha_cli_verb_subject_keys =
+  {.noun = "subject",
+   .name = "keys",
+   .summary = {"count the subject keys and check the erasure ledger", "contar as chaves de titulares e conferir o livro de apagamentos"},
+   .explains = {"Counts live and erased keys, those under an older or missing root key, and the erasures of the ledger that the database lacks.",
+                "Conta as chaves ativas e apagadas, as que estão sob uma chave raiz antiga ou ausente, e os apagamentos do livro que faltam no banco."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
+   .run = run_keys};
+
+const trilha_cli_verb trilha_cli_verb_subject_rotate =
+  {.noun = "subject",
+   .name = "rotate",
+   .summary = {"wrap all subject keys with the newest root key", "proteger todas as chaves de titulares com a chave raiz mais nova"},
+   .explains = {"First add a root key with 'trilha keyring add' and restart every process with it. This works in short transactions while they run, "
+                "and rewrites no event. If it is interrupted, run it again. Audited.",
+                "Antes, acrescente uma chave raiz com 'trilha keyring add' e reinicie todos os processos com ela. Trabalha em transações curtas enquanto "
+                "eles rodam e não reescreve nenhum evento. Se for interrompido, execute de novo. Auditado."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
+   .run = run_rotate};
+
+const trilha_cli_verb trilha_cli_verb_subject_reapply =
+  {.noun = "subject",
+   .name = "reapply",
+   .summary = {"complete the erasures that a restore or a crash undid", "completar os apagamentos que uma restauração ou queda desfez"},
+   .explains = {"Destroys each key that the ledger lists and appends each missing tombstone. 'trilha restore finish' does the same. Audited.",
+                "Destrói cada chave listada no livro e acrescenta cada aviso de apagamento que falta. 'trilha restore finish' faz o mesmo. Auditado."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
+   .run = run_reapply};
+/* clang-format on */

@@ -1,0 +1,178 @@
+/* cli/subject/person: `trilha subject id`, `report`, `export` and `erase`. */
+#include "base/error.h"
+#include "cli/subject/subject.h"
+
+/* clang-format off */
+#define SAY_SUBJECT_ERASED  "erased subject %s\n", "titular %s apagado\n"
+#define SAY_SUBJECT_ALREADY "subject %s was erased before; nothing was sealed since\n", "o titular %s já foi apagado; nada foi selado desde então\n"
+#define SAY_SUBJECT_WOULD   "would erase subject %s; this cannot be undone. Nothing changed: repeat with --yes\n", \
+                            "apagaria o titular %s; isso não pode ser desfeito. Nada mudou: repita com --yes\n"
+#define SAY_SUBJECT_LEFT    "erasure does not reach kept fields, unsalted hashes, unpurged outbox payloads, consumers' copies or old backups of the keys", \
+                            "o apagamento não alcança campos mantidos, hashes sem sal, payloads ainda no outbox, cópias dos consumidores nem backups antigos das chaves"
+#define SAY_SUBJECT_NO_EVENTS "the log has no event about this subject", "o registro não tem eventos sobre este titular"
+/* clang-format on */
+
+static const char *const reason_required[] = {"reason", NULL};
+
+static trilha_subject_request request_of(const trilha_cli_args *args) {
+  return (trilha_subject_request){.size = sizeof(trilha_subject_request),
+                                  .subject = trilha_text_of(args->operands[0]),
+                                  .tenant_id = trilha_cli_text(args, "tenant"),
+                                  .reason = trilha_cli_text(args, "reason")};
+}
+
+static trilha_status print_id(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
+  char id[TRILHA_SUBJECT_ID_SIZE];
+  trilha_status status =
+      trilha_subject_id(handle, trilha_cli_text(args, "tenant"), trilha_text_of(args->operands[0]), id, error);
+  if (status == TRILHA_OK) trilha_cli_putf(&cli->out, "%s\n", id);
+  return status;
+}
+
+static int run_id(trilha_cli *cli, const trilha_cli_args *args) {
+  return trilha_cli_subject_run(cli, args, NULL, print_id);
+}
+
+static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
+  trilha_subject_request request = request_of(args);
+  trilha_erasure erasure = {.size = sizeof erasure};
+  request.dry_run = cli->dry_run || !trilha_cli_has(args, "yes");
+  trilha_status status = trilha_subject_erase(handle, &request, &erasure, error);
+  if (status != TRILHA_OK) return status;
+  if (cli->json)
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_erasure, &erasure, request.dry_run);
+  else if (erasure.already_erased)
+    trilha_cli_tell(cli, SAY_SUBJECT_ALREADY, erasure.subject_id);
+  else if (request.dry_run)
+    trilha_cli_tell(cli, SAY_SUBJECT_WOULD, erasure.subject_id);
+  else
+    trilha_cli_tell(cli, SAY_SUBJECT_ERASED, erasure.subject_id);
+  trilha_cli_flush(&cli->out);
+  if (!cli->json && !request.dry_run) trilha_cli_hint(cli, SAY_SUBJECT_LEFT);
+  return TRILHA_OK;
+}
+
+static int run_erase(trilha_cli *cli, const trilha_cli_args *args) {
+  return trilha_cli_subject_run(cli, args, reason_required, erase);
+}
+
+/* --- report and export ------------------------------------------------------------------------------------- */
+
+typedef struct listing {
+  trilha_cli_rows rows;
+  trilha_error *error;
+} listing;
+
+static trilha_status add_table_row(trilha_cli_table *table, const trilha_subject_event *found, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED fields = {0};
+  for (size_t i = 0; i < found->pointer_count; i++)
+    trilha_buffer_add_format(&fields, "%s%s", i == 0 ? "" : " ", found->pointers[i]);
+  trilha_cli_table_add_number(table, found->event->sequence_number);
+  trilha_cli_table_add(table, trilha_text_of(found->event->timestamp));
+  trilha_cli_table_add(table, trilha_text_of(found->event->tipo));
+  trilha_cli_table_add(table, trilha_text_of(found->state));
+  trilha_cli_table_add(table, trilha_text_of(fields.data));
+  trilha_cli_table_add(table, trilha_text_of(found->event->payload));
+  return trilha_buffer_check(&fields, error);
+}
+
+static trilha_status add_event(void *user, const trilha_subject_event *found) {
+  listing *l = user;
+  trilha_cli *cli = l->rows.cli;
+  char *json = NULL;
+  l->rows.count++;
+  if (!cli->json) return add_table_row(&l->rows.table, found, l->error);
+  trilha_status status = trilha_event_to_json(found->event, &json, NULL, l->error);
+  if (status == TRILHA_OK) TRILHA_CLI_PUT_RECORD(cli, trilha_view_subject_event, found, trilha_text_of(json));
+  trilha_free(json);
+  return status == TRILHA_OK && cli->out.os_errno != 0 ? TRILHA_CANCELLED : status;
+}
+
+static trilha_status report(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
+  static const char *const headings[] = {"SEQ", "TIMESTAMP", "TIPO", "STATE", "FIELDS", "READABLE"};
+  trilha_subject_request request = request_of(args);
+  listing l = {.error = error};
+  request.with_values = strcmp(cli->verb->name, "export") == 0;
+  trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
+  trilha_status status = trilha_subject_report(handle, &request, add_event, &l, error);
+  trilha_cli_rows_end(&l.rows, status, (trilha_cli_words){SAY_SUBJECT_NO_EVENTS});
+  return status;
+}
+
+static int run_report(trilha_cli *cli, const trilha_cli_args *args) {
+  return trilha_cli_subject_run(cli, args, NULL, report);
+}
+
+static int run_export(trilha_cli *cli, const trilha_cli_args *args) {
+  cli->json = true;
+  return trilha_cli_subject_run(cli, args, reason_required, report);
+}
+
+/* clang-format off */
+#define TENANT {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"the tenant_id of the subject's events; default: none", "o tenant_id dos eventos do titular; padrão: nenhum"}}
+#define ONE_SUBJECT .operands = "SUBJECT", .operand_kind = TRILHA_CLI_TEXT, .operands_min = 1, .operands_max = 1
+
+static const trilha_cli_option id_options[] = {TENANT, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_subject_id =
+  {.noun = "subject",
+   .name = "id",
+   .summary = {"print the id by which tombstones name a person", "mostrar o id que identifica uma pessoa nos avisos de apagamento"},
+   .explains = {"Prints the keyed hash that stands for the subject in tombstones (titular_id), the audit trail and the ledger. It survives erasure and key rotation.",
+                "Mostra o hash com chave que representa o titular nos avisos de apagamento (titular_id), na auditoria e no livro de apagamentos. "
+                "Ele não muda com o apagamento nem com a rotação de chaves."},
+   ONE_SUBJECT,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
+   .options = id_options,
+   .run = run_id};
+
+static const trilha_cli_option report_options[] = {TENANT, SUBJECT_REASON("", ""), TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_subject_report =
+  {.noun = "subject",
+   .name = "report",
+   .summary = {"list the events about a person", "listar os eventos sobre uma pessoa"},
+   .explains = {"Lists every event with sealed fields or salted hashes of the subject: which fields, whether they are sealed, expired or erased, and the "
+                "payload that stays readable. Shows no sealed value. Reads the whole log. Audited.",
+                "Lista cada evento com campos selados ou hashes com sal do titular: quais campos, se estão selados, expirados ou apagados, e o payload "
+                "que continua legível. Não mostra nenhum valor selado. Lê o registro inteiro. Auditado."},
+   ONE_SUBJECT,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
+   .options = report_options,
+   .examples = {{"trilha subject report cidadao-17", {"what is held, or what an erasure left", "o que está guardado, ou o que restou de um apagamento"}}},
+   .run = run_report};
+
+static const trilha_cli_option export_options[] = {TENANT, SUBJECT_REASON_REQUIRED, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_subject_export =
+  {.noun = "subject",
+   .name = "export",
+   .summary = {"write a person's events with their sealed values", "escrever os eventos de uma pessoa com seus valores selados"},
+   .explains = {"Writes the report as JSON lines, with this subject's sealed values opened. Those of other subjects stay sealed. Audited.",
+                "Escreve o relatório em linhas JSON, com os valores selados deste titular abertos. Os de outros titulares continuam selados. Auditado."},
+   ONE_SUBJECT,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
+   .options = export_options,
+   .examples = {{"trilha subject export cidadao-17 --reason 'request 88' > answer.jsonl", {"answer a request for access", "responder a um pedido de acesso"}}},
+   .run = run_export};
+
+static const trilha_cli_option erase_options[] = {
+    TENANT,
+    SUBJECT_REASON_REQUIRED,
+    {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"erase; without it nothing changes", "apagar; sem esta opção nada muda"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_subject_erase =
+  {.noun = "subject",
+   .name = "erase",
+   .summary = {"make a person's sealed data unreadable for good", "tornar os dados selados de uma pessoa ilegíveis para sempre"},
+   .explains = {"Records the erasure in the ledger, destroys the subject's key, waits a second for running processes, and appends the event "
+                "trilha.titular_apagado. After a failure, run it again. The ledger is $TRILHA_ERASURE_LEDGER, or the keyring's file name with '.erasures'. Audited.",
+                "Anota o apagamento no livro, destrói a chave do titular, espera um segundo pelos processos em execução e acrescenta o evento "
+                "trilha.titular_apagado. Após uma falha, execute de novo. O livro é $TRILHA_ERASURE_LEDGER, ou o nome do arquivo de chaves com '.erasures'. Auditado."},
+   ONE_SUBJECT,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = erase_options,
+   .examples = {{"trilha subject erase cidadao-17 --reason 'request 89' --yes", {"this cannot be undone", "isso não pode ser desfeito"}}},
+   .run = run_erase};
+/* clang-format on */

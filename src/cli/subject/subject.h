@@ -1,0 +1,26 @@
+/* cli/subject: what the subcommands of `trilha subject` share, and their part in a restore. Room: cli. */
+#ifndef TRILHA_CLI_SUBJECT_SUBJECT_H
+#define TRILHA_CLI_SUBJECT_SUBJECT_H
+
+#include "cli/core/messages.h"
+#include "cli/core/record.h"
+#include "view/subject.h"
+
+typedef trilha_status (*trilha_cli_subject_work)(trilha_cli *cli, const trilha_cli_args *args, trilha *handle,
+                                                 trilha_error *error);
+/* Opens the store, runs `work` and reports its error. `required` names the options that must be given, and ends with
+ * NULL; it may be NULL. Returns the exit status. */
+int trilha_cli_subject_run(trilha_cli *cli, const trilha_cli_args *args, const char *const *required,
+                           trilha_cli_subject_work work);
+
+/* Applies the erasure ledger to a restored log, whose handle has no keyring. With `revoke_grants` it also revokes the
+ * restored grants to open sealed fields; otherwise it warns of them. */
+trilha_status trilha_cli_subject_restored(trilha_cli *cli, trilha *log, trilha_text reason, bool revoke_grants,
+                                          trilha_error *error);
+
+/* clang-format off */
+#define SUBJECT_REASON(en, pt) {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"why, for the audit trail" en, "o motivo, para a trilha de auditoria" pt}}
+#define SUBJECT_REASON_REQUIRED SUBJECT_REASON(" (required)", " (obrigatório)")
+/* clang-format on */
+
+#endif

@@ -1,0 +1,47 @@
+/* doctor/subjects: the keys of data subjects, and the erasure ledger. */
+#include "doctor/check.h"
+#include "trilha/subject.h"
+
+static void check_ledger(trilha_doctor *d, const trilha_subject_keys_state *s) {
+  if (s->ledger == NULL) {
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "no erasure ledger is configured: set TRILHA_ERASURE_LEDGER",
+                         "nenhum livro de apagamentos está configurado: defina TRILHA_ERASURE_LEDGER");
+  } else if (s->ledger_pending != 0) {
+    trilha_doctor_fix(d, "subject reapply");
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "erasures of the ledger that are not applied: %lld",
+                         "apagamentos do livro que não estão aplicados: %lld", (long long)s->ledger_pending);
+  } else if (s->ledger_entries < s->erased) {
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "erasures that the ledger %s lacks, and a restore would undo: %lld; restore that file",
+                         "apagamentos que faltam no livro %s, e que uma restauração desfaria: %lld; restaure o arquivo",
+                         s->ledger, (long long)(s->erased - s->ledger_entries));
+  }
+}
+
+void trilha_doctor_subject_keys(trilha_doctor *d) {
+  trilha_subject_keys_state s = {.size = sizeof s};
+  trilha_options options = {.store_url = d->options->store_url, .keyring = d->options->keyring};
+  trilha_error error = {0};
+  trilha *log = NULL;
+  /* The check of the keyring reports one that cannot be loaded. */
+  if (d->options->quick || trilha_open(&options, &log, NULL) != TRILHA_OK) {
+    d->reported++;
+    return;
+  }
+  if (trilha_subject_keys_check(log, &s, &error) != TRILHA_OK) {
+    trilha_doctor_report_error(d, &error);
+  } else if (!s.in_use) {
+    d->reported++;
+  } else {
+    if (s.missing_root != 0)
+      trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "subject keys under a root key that the keyring lacks: %lld",
+                           "chaves de titulares sob uma chave raiz que falta: %lld", (long long)s.missing_root);
+    if (s.old_root != 0) {
+      trilha_doctor_fix(d, "subject rotate");
+      trilha_doctor_report(d, TRILHA_FINDING_WARNING, "subject keys under an older root key: %lld",
+                           "chaves de titulares sob uma chave raiz antiga: %lld", (long long)s.old_root);
+    }
+    check_ledger(d, &s);
+  }
+  trilha_close(log);
+}

@@ -1,0 +1,165 @@
+/* lib/subject: the calls of trilha/subject.h. Arguments are checked here. */
+#include "base/error.h"
+#include "base/sized.h"
+#include "lib/handle.h"
+
+enum { REASON_CHARS_MAX = 1000 };
+
+static trilha_status check(const trilha *handle, bool given, const char *what, trilha_error *error) {
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK || given) return status;
+  return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "%s must not be NULL", what);
+}
+
+static trilha_text user_or_default(const trilha *handle, trilha_text user) {
+  return user.size != 0 ? user : trilha_text_of(handle->user == NULL ? "unknown" : handle->user);
+}
+
+static trilha_status check_reason(trilha_text reason, trilha_error *error) {
+  if (reason.size != 0) return trilha_bus_check_name(reason, "reason", REASON_CHARS_MAX, error);
+  return trilha_error_set(error, TRILHA_INVALID, "REASON_MISSING", "a reason is required; it goes to the audit trail");
+}
+
+static trilha_status check_subject(trilha_text tenant_id, trilha_text subject, trilha_error *error) {
+  trilha_status status = trilha_bus_check_name(subject, "subject", TRILHA_PAYLOAD_BYTES_MAX, error);
+  if (status != TRILHA_OK || tenant_id.data == NULL) return status;
+  return trilha_bus_check_name(tenant_id, "tenant_id", TRILHA_SIDE_CHARS_MAX, error);
+}
+
+trilha_status trilha_sealing_configure(trilha *handle, const trilha_sealing_options *options, trilha_error *error) {
+  trilha_sealing_options own;
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, options, "trilha_sealing_options", error);
+  return status == TRILHA_OK ? trilha_sealer_configure(handle->sealer, &own, error) : status;
+}
+
+/* --- grants ------------------------------------------------------------------------------------------------ */
+
+/* A grant for a misspelt type would leave its colony with redacted events, in silence. */
+static trilha_status check_registered(trilha *handle, trilha_text tipo, trilha_error *error) {
+  trilha_registered_types *types = NULL;
+  trilha_status status = trilha_registry_list(handle, tipo, &types, error);
+  if (status == TRILHA_OK && types->count == 0)
+    status =
+        trilha_error_set(error, TRILHA_NOT_FOUND, "EVENT_TYPE_NOT_FOUND",
+                         "the type %.*s is not registered: register it before you grant it", (int)tipo.size, tipo.data);
+  trilha_registered_types_free(types);
+  return status;
+}
+
+static trilha_status change_grant(trilha *handle, const trilha_sealed_grant *grant, bool revoke, trilha_error *error) {
+  trilha_sealed_grant own;
+  trilha_status status = check(handle, grant != NULL, "the grant", error);
+  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, grant, "trilha_sealed_grant", error);
+  if (status == TRILHA_OK) status = trilha_bus_check_name(own.colonia, "colonia", TRILHA_COLONIA_CHARS_MAX, error);
+  if (status == TRILHA_OK) status = trilha_bus_check_name(own.tipo, "tipo", TRILHA_TIPO_CHARS_MAX, error);
+  if (status == TRILHA_OK) status = check_reason(own.reason, error);
+  if (status == TRILHA_OK && !revoke) status = check_registered(handle, own.tipo, error);
+  if (status != TRILHA_OK) return status;
+  own.user = user_or_default(handle, own.user);
+  return trilha_sealer_grant(handle->sealer, &own, revoke, error);
+}
+
+trilha_status trilha_sealed_grant_add(trilha *handle, const trilha_sealed_grant *grant, trilha_error *error) {
+  return change_grant(handle, grant, false, error);
+}
+
+trilha_status trilha_sealed_grant_revoke(trilha *handle, const trilha_sealed_grant *grant, trilha_error *error) {
+  return change_grant(handle, grant, true, error);
+}
+
+trilha_status trilha_sealed_grants_list(trilha *handle, trilha_sealed_grant_visit visit, void *user,
+                                        trilha_error *error) {
+  trilha_status status = check(handle, visit != NULL, "visit", error);
+  return status == TRILHA_OK ? trilha_sealer_grants(handle->sealer, visit, user, error) : status;
+}
+
+/* --- receiving --------------------------------------------------------------------------------------------- */
+
+trilha_status trilha_require_full_payload(trilha *handle, trilha_text colonia, trilha_text tipo, trilha_error *error) {
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status == TRILHA_OK) status = trilha_bus_check_name(colonia, "colonia", TRILHA_COLONIA_CHARS_MAX, error);
+  if (status == TRILHA_OK && tipo.data != NULL)
+    status = trilha_bus_check_name(tipo, "tipo", TRILHA_TIPO_CHARS_MAX, error);
+  return status == TRILHA_OK ? trilha_sealer_require_full(handle->sealer, colonia, tipo, error) : status;
+}
+
+trilha_status trilha_replay_stream_as(trilha *handle, trilha_text colonia, const trilha_stream_options *options,
+                                      trilha_event_handler handler, void *user, int64_t *ret_cursor,
+                                      trilha_error *error) {
+  const bool given = options != NULL && handler != NULL && (options->types != NULL || options->type_count == 0);
+  trilha_status status = check(handle, given, "options, their types and the handler", error);
+  if (status == TRILHA_OK) status = trilha_bus_check_name(colonia, "colonia", TRILHA_COLONIA_CHARS_MAX, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_sealer_replay(handle->sealer, colonia, user_or_default(handle, (trilha_text){0}), options, handler,
+                              user, ret_cursor, error);
+}
+
+/* --- data subjects ----------------------------------------------------------------------------------------- */
+
+trilha_status trilha_subject_id(trilha *handle, trilha_text tenant_id, trilha_text subject,
+                                char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *error) {
+  trilha_status status = check(handle, out != NULL, "the place for the id", error);
+  if (status == TRILHA_OK) status = check_subject(tenant_id, subject, error);
+  return status == TRILHA_OK ? trilha_sealer_subject_id(handle->sealer, tenant_id, subject, out, error) : status;
+}
+
+static trilha_status read_request(const trilha *handle, const trilha_subject_request *request,
+                                  trilha_subject_request *own, trilha_error *error) {
+  *own = (trilha_subject_request){0};
+  trilha_status status = check(handle, request != NULL, "the request", error);
+  if (status == TRILHA_OK) status = trilha_sized_read(own, sizeof *own, request, "trilha_subject_request", error);
+  if (status == TRILHA_OK) status = check_subject(own->tenant_id, own->subject, error);
+  if (status == TRILHA_OK) own->user = user_or_default(handle, own->user);
+  return status;
+}
+
+trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request *request, trilha_erasure *ret_erasure,
+                                   trilha_error *error) {
+  trilha_subject_request own;
+  trilha_erasure erasure = {.size = sizeof erasure};
+  trilha_status status = read_request(handle, request, &own, error);
+  if (status == TRILHA_OK) status = check_reason(own.reason, error);
+  /* A result struct without its size is refused before anything is destroyed. */
+  if (status == TRILHA_OK && ret_erasure != NULL)
+    status = trilha_sized_write(ret_erasure, &erasure, sizeof erasure, "trilha_erasure", error);
+  if (status == TRILHA_OK) status = trilha_sealer_erase(handle->sealer, &own, &erasure, error);
+  if (status != TRILHA_OK || ret_erasure == NULL) return status;
+  return trilha_sized_write(ret_erasure, &erasure, sizeof erasure, "trilha_erasure", error);
+}
+
+trilha_status trilha_erasures_reapply(trilha *handle, trilha_text user, int64_t *ret_count, trilha_error *error) {
+  int64_t unused = 0;
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_sealer_reapply(handle->sealer, user_or_default(handle, user), ret_count == NULL ? &unused : ret_count,
+                               error);
+}
+
+trilha_status trilha_subject_report(trilha *handle, const trilha_subject_request *request,
+                                    trilha_subject_event_visit visit, void *user, trilha_error *error) {
+  trilha_subject_request own;
+  trilha_status status = read_request(handle, request, &own, error);
+  if (status == TRILHA_OK) status = check(handle, visit != NULL, "visit", error);
+  if (status == TRILHA_OK && (own.with_values || own.reason.size != 0)) status = check_reason(own.reason, error);
+  return status == TRILHA_OK ? trilha_sealer_report(handle->sealer, &own, visit, user, error) : status;
+}
+
+/* --- keys -------------------------------------------------------------------------------------------------- */
+
+trilha_status trilha_subject_keys_rotate(trilha *handle, trilha_rotation_progress progress, void *user,
+                                         int64_t *ret_count, trilha_error *error) {
+  int64_t unused = 0;
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_sealer_rotate(handle->sealer, user_or_default(handle, (trilha_text){0}), progress, user,
+                              ret_count == NULL ? &unused : ret_count, error);
+}
+
+trilha_status trilha_subject_keys_check(trilha *handle, trilha_subject_keys_state *ret_state, trilha_error *error) {
+  trilha_subject_keys_state state = {.size = sizeof state};
+  trilha_status status = check(handle, ret_state != NULL, "the place for the state", error);
+  if (status == TRILHA_OK) status = trilha_sealer_check(handle->sealer, &state, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_sized_write(ret_state, &state, sizeof state, "trilha_subject_keys_state", error);
+}

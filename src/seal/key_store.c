@@ -1,0 +1,166 @@
+/* seal/key_store: rows of the key store, and wrapping subject keys with root keys.
+ *
+ * A wrapped key is base64url of nonce, ciphertext and tag. Its name is the associated data, so it cannot be moved to
+ * another subject's row. */
+#include "base/uuid.h"
+#include "seal/seal_internal.h"
+
+enum { WRAPPED_SIZE = TRILHA_AEAD_NONCE_SIZE + TRILHA_AEAD_KEY_SIZE + TRILHA_AEAD_TAG_SIZE };
+
+trilha_status trilha_seal_random(void *out, size_t size, trilha_error *err) {
+  if (trilha_random_bytes(out, size)) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_IO, "RANDOM_UNAVAILABLE", "the system's random source failed");
+}
+
+trilha_key_name_text trilha_key_name_format(const trilha_key_name *name) {
+  trilha_key_name_text text;
+  trilha_hex(name->subject, sizeof name->subject, text.subject);
+  trilha_hex(name->id, sizeof name->id, text.id);
+  return text;
+}
+
+static bool parse_hex(trilha_text text, unsigned char *out, size_t size) {
+  if (text.size != 2 * size) return false;
+  for (size_t i = 0; i < text.size; i++) {
+    const char c = text.data[i];
+    if (!(c >= '0' && c <= '9') && !(c >= 'a' && c <= 'f')) return false;
+    const unsigned digit = (unsigned)(c <= '9' ? c - '0' : c - 'a' + 10);
+    out[i / 2] = (unsigned char)(i % 2 == 0 ? digit << 4 : out[i / 2] | digit);
+  }
+  return true;
+}
+
+bool trilha_key_name_parse(trilha_text subject, trilha_text id, trilha_key_name *ret_name) {
+  return parse_hex(subject, ret_name->subject, sizeof ret_name->subject) &&
+         parse_hex(id, ret_name->id, sizeof ret_name->id);
+}
+
+/* --- rows -------------------------------------------------------------------------------------------------- */
+
+static bool copy_column(trilha_text column, char *out, size_t room) {
+  if (column.size >= room) return false;
+  if (column.size != 0) memcpy(out, column.data, column.size);
+  return true;
+}
+
+static trilha_status keep_row(void *user, const trilha_text *columns, trilha_error *err) {
+  trilha_key_row row = {0};
+  if (!trilha_key_name_parse(columns[0], columns[1], &row.name) || !copy_column(columns[2], row.kid, sizeof row.kid) ||
+      !copy_column(columns[3], row.wrapped, sizeof row.wrapped) ||
+      !copy_column(columns[4], row.created_at, sizeof row.created_at) ||
+      !copy_column(columns[5], row.erased_at, sizeof row.erased_at))
+    return trilha_error_set(err, TRILHA_CORRUPT, "SUBJECT_KEY_DAMAGED", "a row of the subject keys is malformed");
+  trilha_buffer_append(user, &row, sizeof row);
+  return trilha_buffer_check(user, err);
+}
+
+trilha_status trilha_key_rows_query(trilha_store *store, trilha_subject_call call, trilha_buffer *rows,
+                                    trilha_error *err) {
+  trilha_buffer_clear(rows);
+  call.visit = keep_row;
+  call.user = rows;
+  return store->op->subjects(store, &call, err);
+}
+
+trilha_status trilha_key_rows_of(trilha_store *store, const trilha_key_name *subject, trilha_buffer *rows,
+                                 trilha_error *err) {
+  const trilha_key_name_text text = trilha_key_name_format(subject);
+  const trilha_subject_call call = {
+      .query = TRILHA_KEYS_OF_SUBJECT, .parameters = {trilha_text_of(text.subject)}, .parameter_count = 1};
+  return trilha_key_rows_query(store, call, rows, err);
+}
+
+const trilha_key_row *trilha_key_rows_find(const trilha_buffer *rows, const trilha_key_name *name) {
+  const trilha_key_row *all = TRILHA_ITEMS(const trilha_key_row, rows);
+  for (size_t i = 0; i < TRILHA_ITEM_COUNT(trilha_key_row, rows); i++)
+    if (trilha_key_name_equal(&all[i].name, name)) return &all[i];
+  return NULL;
+}
+
+/* --- wrapping ---------------------------------------------------------------------------------------------- */
+
+static trilha_aead_message wrapping(const unsigned char *root, const trilha_key_name *name, unsigned char *wrapped) {
+  return (trilha_aead_message){.key = root,
+                               .nonce = wrapped,
+                               .associated = {(const char *)name, sizeof *name},
+                               .data = wrapped + TRILHA_AEAD_NONCE_SIZE,
+                               .size = TRILHA_AEAD_KEY_SIZE};
+}
+
+trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_keyring *keyring, trilha_aead *aead,
+                                   const trilha_subject_key *key, trilha_error *err) {
+  unsigned char wrapped[WRAPPED_SIZE];
+  char encoded[WRAPPED_SIZE * 4 / 3 + 2];
+  const trilha_text kid = trilha_keyring_newest_kid(keyring);
+  const trilha_aead_message message = wrapping(trilha_keyring_wrapping_key(keyring, kid), &key->name, wrapped);
+  trilha_status status = trilha_seal_random(wrapped, TRILHA_AEAD_NONCE_SIZE, err);
+  if (status != TRILHA_OK) return status;
+  memcpy(message.data, key->secret, sizeof key->secret);
+  if (trilha_aead_encrypt(aead, &message) != TRILHA_OK) {
+    explicit_bzero(wrapped, sizeof wrapped);
+    return trilha_error_no_memory(err);
+  }
+  trilha_base64url(wrapped, sizeof wrapped, encoded);
+  const trilha_key_name_text name = trilha_key_name_format(&key->name);
+  trilha_buffer_add_format(batch, "%c[\"%s\",\"%s\",\"%.*s\",\"%s\"]", batch->size == 0 ? '[' : ',', name.subject,
+                           name.id, (int)kid.size, kid.data, encoded);
+  return trilha_buffer_check(batch, err);
+}
+
+trilha_status trilha_key_batch_add_new(trilha_buffer *batch, const trilha_keyring *keyring, trilha_aead *aead,
+                                       const trilha_key_name *subject, trilha_error *err) {
+  trilha_subject_key key = {0};
+  trilha_status status = trilha_seal_random(&key, sizeof key, err);
+  memcpy(key.name.subject, subject->subject, sizeof subject->subject);
+  if (status == TRILHA_OK) status = trilha_key_batch_add(batch, keyring, aead, &key, err);
+  explicit_bzero(&key, sizeof key);
+  return status;
+}
+
+trilha_status trilha_key_batch_run(trilha_store *store, trilha_subject_query query, trilha_buffer *batch,
+                                   trilha_buffer *rows, trilha_error *err) {
+  trilha_buffer_add_char(batch, ']');
+  const trilha_subject_call call = {.query = query, .parameters = {trilha_buffer_text(batch)}, .parameter_count = 1};
+  trilha_status status = trilha_buffer_check(batch, err);
+  return status == TRILHA_OK ? trilha_key_rows_query(store, call, rows, err) : status;
+}
+
+trilha_status trilha_key_unwrap(const trilha_keyring *keyring, trilha_aead *aead, const trilha_key_row *row,
+                                trilha_subject_key *ret_key, trilha_error *err) {
+  unsigned char wrapped[WRAPPED_SIZE + 1];
+  size_t size = 0;
+  *ret_key = (trilha_subject_key){.name = row->name, .state = TRILHA_KEY_ERASED};
+  if (row->erased_at[0] != '\0') return TRILHA_OK;
+  const unsigned char *root = trilha_keyring_wrapping_key(keyring, trilha_text_of(row->kid));
+  ret_key->state = root == NULL ? TRILHA_KEY_NO_ROOT : TRILHA_KEY_DAMAGED;
+  if (root == NULL || !trilha_base64_decode(trilha_text_of(row->wrapped), wrapped, &size) || size != WRAPPED_SIZE)
+    return TRILHA_OK;
+  const trilha_aead_message message = wrapping(root, &row->name, wrapped);
+  trilha_status status = trilha_aead_decrypt(aead, &message);
+  if (status != TRILHA_OK) return status == TRILHA_CORRUPT ? TRILHA_OK : trilha_error_no_memory(err);
+  memcpy(ret_key->secret, message.data, sizeof ret_key->secret);
+  explicit_bzero(wrapped, sizeof wrapped);
+  ret_key->state = TRILHA_KEY_LIVE;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_key_refuse(const trilha_subject_key *key, trilha_error *err) {
+  const trilha_key_name_text name = trilha_key_name_format(&key->name);
+  if (key->state == TRILHA_KEY_NO_ROOT)
+    return trilha_error_set(err, TRILHA_NOT_FOUND, "ROOT_KEY_MISSING",
+                            "a subject key is wrapped by a root key that this process lacks: restart it with the "
+                            "complete keyring");
+  if (key->state == TRILHA_KEY_DAMAGED)
+    return trilha_error_set(err, TRILHA_CORRUPT, "SUBJECT_KEY_DAMAGED",
+                            "the key of subject %s does not unwrap: restore its row, or use the keyring that made it",
+                            name.subject);
+  if (key->state == TRILHA_KEY_IN_LEDGER)
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
+                            "the ledger has an erasure of subject %s that the key store lacks: run `trilha subject "
+                            "reapply`",
+                            name.subject);
+  return trilha_error_set(err, TRILHA_CORRUPT, "SUBJECT_KEY_MISSING",
+                          "the key store has no key %s of subject %s, and no erasure of it: restore a newer backup of "
+                          "the key store",
+                          name.id, name.subject);
+}

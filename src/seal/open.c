@@ -1,0 +1,158 @@
+/* seal/open: decides what a colony receives of a stored event, and replays the log for a colony. */
+#include "seal/seal_internal.h"
+
+bool trilha_is_event_fault(const trilha_error *error) {
+  return strcmp(error->code, "SEALED_INVALID") == 0 || strcmp(error->code, "SUBJECT_KEY_MISSING") == 0 ||
+         strcmp(error->code, "SUBJECT_KEY_DAMAGED") == 0;
+}
+
+static trilha_status add_values(trilha_buffer *values, const trilha_section *section, trilha_error *err) {
+  trilha_text json = {(const char *)section->data, section->size};
+  for (size_t at = 0; at < section->pointers.size;) {
+    const char *end = trilha_text_find(json, '\0');
+    if (end == NULL) return trilha_sealed_invalid(err);
+    const trilha_opened_value value = {trilha_text_of(section->pointers.data + at),
+                                       {json.data, (size_t)(end - json.data)}};
+    trilha_buffer_append(values, &value, sizeof value);
+    at += value.pointer.size + 1;
+    json = (trilha_text){end + 1, json.size - value.json.size - 1};
+  }
+  return trilha_buffer_check(values, err);
+}
+
+trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
+                                  const trilha_event *event, const trilha_section *section,
+                                  trilha_section_state *ret_state, trilha_error *err) {
+  const trilha_binding binding = {trilha_text_of(event->event_id), trilha_text_of(event->tipo),
+                                  trilha_text_of(event->tenant_id)};
+  trilha_subject_key key = {.name = section->key};
+  *ret_state = TRILHA_SECTION_ERASED;
+  trilha_status status = trilha_keys_get(sealer, &cursor->scratch->aead, &key, err);
+  if (status != TRILHA_OK || key.state == TRILHA_KEY_ERASED || key.state == TRILHA_KEY_IN_LEDGER) return status;
+  if (key.state != TRILHA_KEY_LIVE) return trilha_key_refuse(&key, err);
+  /* Decrypted first, so that an altered expiry is refused and not believed. */
+  status = trilha_sealed_decrypt(cursor, &binding, section, key.secret, err);
+  explicit_bzero(&key, sizeof key);
+  if (status != TRILHA_OK) return status;
+  const bool expired = section->expires_at_s != 0 && trilha_clock_wall_us() / 1000000 >= section->expires_at_s;
+  *ret_state = expired ? TRILHA_SECTION_EXPIRED : TRILHA_SECTION_OPEN;
+  return expired ? TRILHA_OK : add_values(&cursor->scratch->values, section, err);
+}
+
+/* Why a payload is not the full one. */
+typedef enum shortfall { NONE, NOT_SEALED, NO_GRANT, EXPIRED, ERASED } shortfall;
+
+static trilha_status refuse_partial(shortfall why, trilha_error *err) {
+  if (why == NO_GRANT)
+    return trilha_error_set(err, TRILHA_DENIED, "SEALED_GRANT_MISSING",
+                            "the handler requires the full payload, and its colony has no grant for this type: run "
+                            "`trilha subject grant`");
+  if (why == ERASED)
+    return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_ERASED",
+                            "the handler requires the full payload, and a data subject of this event was erased");
+  if (why == EXPIRED)
+    return trilha_error_set(err, TRILHA_NOT_FOUND, "SEALED_EXPIRED",
+                            "the handler requires the full payload, and the sealed values have expired");
+  return trilha_error_set(err, TRILHA_NOT_FOUND, "PAYLOAD_NOT_FULL",
+                          "the handler requires the full payload, and the type's rules do not store it: seal every "
+                          "field that is not kept");
+}
+
+static trilha_status put_back(const trilha_opening *o, trilha_event *event, trilha_error *err) {
+  trilha_seal_scratch *scratch = o->scratch;
+  trilha_status status = trilha_sealed_merge(scratch, (trilha_text){event->payload, event->payload_size}, err);
+  if (status != TRILHA_OK) return status;
+  event->payload =
+      o->arena == NULL ? scratch->text.data : trilha_arena_copy(o->arena, trilha_buffer_text(&scratch->text));
+  event->payload_size = scratch->text.size;
+  return event->payload == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
+}
+
+static trilha_status open_event(trilha_sealer *sealer, const trilha_opening *o, trilha_event *event, shortfall *ret_why,
+                                trilha_error *err) {
+  trilha_envelope_cursor cursor;
+  bool allowed = false;
+  *ret_why = NOT_SEALED;
+  if (o->sealed.data == NULL) return TRILHA_OK;
+  trilha_status status = trilha_grants_allow(sealer, o->colonia, trilha_text_of(event->tipo), &allowed, err);
+  if (status != TRILHA_OK) return status;
+  /* Without a grant the values are not looked at; only the envelope without sections is this short. */
+  if (!allowed && o->sealed.size > TRILHA_SEALED_EMPTY_SIZE) {
+    *ret_why = NO_GRANT;
+    return TRILHA_OK;
+  }
+  status = trilha_sealed_read_begin(o->scratch, o->sealed, &cursor, err);
+  if (cursor.lossless) *ret_why = NONE;
+  trilha_buffer_clear(&o->scratch->values);
+  while (status == TRILHA_OK && cursor.done < cursor.count) {
+    trilha_section section;
+    trilha_section_state state = TRILHA_SECTION_OPEN;
+    status = trilha_sealed_read(&cursor, &section, err);
+    if (status == TRILHA_OK) status = trilha_section_open(sealer, &cursor, event, &section, &state, err);
+    if (state == TRILHA_SECTION_ERASED) *ret_why = ERASED;
+    if (state == TRILHA_SECTION_EXPIRED && *ret_why != ERASED) *ret_why = EXPIRED;
+  }
+  if (*ret_why == NONE) event->payload_estado = TRILHA_PAYLOAD_COMPLETO;
+  if (*ret_why == ERASED) event->payload_estado = TRILHA_PAYLOAD_APAGADO;
+  return status == TRILHA_OK && o->scratch->values.size != 0 ? put_back(o, event, err) : status;
+}
+
+trilha_status trilha_sealer_open(trilha_sealer *sealer, trilha_opening *o, trilha_event *event, trilha_error *err) {
+  trilha_event opened = *event;
+  shortfall why = NONE;
+  if (o->refusal.status != TRILHA_OK) trilha_error_clear(&o->refusal);
+  if (open_event(sealer, o, &opened, &why, &o->refusal) != TRILHA_OK)
+    return trilha_is_event_fault(&o->refusal) ? TRILHA_OK : trilha_error_copy(err, &o->refusal);
+  if (why != NONE && trilha_sealer_requires_full(sealer, o->colonia, trilha_text_of(event->tipo))) {
+    refuse_partial(why, &o->refusal);
+    return TRILHA_OK;
+  }
+  *event = opened;
+  return TRILHA_OK;
+}
+
+/* --- replay ------------------------------------------------------------------------------------------------ */
+
+typedef struct replay {
+  trilha_sealer *sealer;
+  trilha_opening opening;
+  trilha_event_handler handler;
+  void *user;
+} replay;
+
+/* A requirement of the full payload is about dead letters, and a replay makes none, so it does not apply here. */
+static trilha_status replay_event(void *user, const trilha_event *event, trilha_error *err) {
+  replay *r = user;
+  trilha_event opened = *event;
+  shortfall why = NONE;
+  trilha_status status = open_event(r->sealer, &r->opening, &opened, &why, err);
+  if (status != TRILHA_OK) {
+    trilha_error_while(err, "opening event %lld", (long long)event->sequence_number);
+    return status;
+  }
+  return r->handler(r->user, &opened, err);
+}
+
+trilha_status trilha_sealer_replay(trilha_sealer *sealer, trilha_text colonia, trilha_text audit_user,
+                                   const trilha_stream_options *options, trilha_event_handler handler, void *user,
+                                   int64_t *ret_cursor, trilha_error *err) {
+  TRILHA_SEAL_SCRATCH_SCOPED scratch = {0};
+  replay r = {.sealer = sealer, .opening = {.colonia = colonia, .scratch = &scratch}, .handler = handler, .user = user};
+  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("colony"),
+                                    .entity_id = colonia,
+                                    .change_type = TRILHA_TEXT("Accessed"),
+                                    .action = TRILHA_TEXT("trilha.sealed.replayed"),
+                                    .user = audit_user};
+  bool allowed = false;
+  if (ret_cursor != NULL) *ret_cursor = options->after;
+  trilha_status status = trilha_grants_allow(sealer, colonia, (trilha_text){0}, &allowed, err);
+  if (status == TRILHA_OK && !allowed)
+    status = trilha_error_set(err, TRILHA_DENIED, "SEALED_GRANT_MISSING",
+                              "colony %.*s has no grant to open sealed fields: run `trilha subject grant`",
+                              (int)colonia.size, colonia.data);
+  if (status == TRILHA_OK) status = trilha_sealer_need_keyring(sealer, err);
+  if (status == TRILHA_OK) status = trilha_sealer_audit(sealer, &entry, err);
+  if (status != TRILHA_OK) return status;
+  return trilha_eventlog_stream_sealed(sealer->parts.eventlog, options, replay_event, &r, &r.opening.sealed, ret_cursor,
+                                       err);
+}

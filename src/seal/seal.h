@@ -1,0 +1,120 @@
+/* seal: sealed fields, subject keys, grants and erasure. Room: seal. Module header.
+ *
+ * A trilha_sealer is thread-safe. It does no I/O until an event has sealed fields. */
+#ifndef TRILHA_SEAL_SEAL_H
+#define TRILHA_SEAL_SEAL_H
+
+#include "base/aead.h"
+#include "eventlog/eventlog.h"
+#include "redaction/sealing.h"
+#include "trilha/subject.h"
+
+enum { TRILHA_SEALED_SUBJECTS_MAX = 1000 }; /* data subjects of one event */
+
+typedef struct trilha_sealer trilha_sealer;
+
+/* Everything is borrowed for the sealer's life, except `keyring_source`, which is copied. */
+typedef struct trilha_sealer_parts {
+  trilha_store *log;
+  trilha_eventlog *eventlog;
+  const trilha_keyring *keyring; /* may be NULL */
+  const char *keyring_source;    /* may be NULL */
+  /* Opens a separate key database with these options and its own URL. */
+  trilha_status (*open_store)(const trilha_store_options *options, trilha_store **ret_store, trilha_error *err);
+  trilha_store_options store_options;
+} trilha_sealer_parts;
+
+trilha_status trilha_sealer_new(const trilha_sealer_parts *parts, trilha_sealer **ret_sealer,
+                                trilha_error *err) TRILHA_MUST_USE;
+void trilha_sealer_free(trilha_sealer *take_sealer);
+trilha_status trilha_sealer_configure(trilha_sealer *sealer, const trilha_sealing_options *options,
+                                      trilha_error *err) TRILHA_MUST_USE;
+
+/* Memory that one thread reuses between events. Zero-initialise. */
+typedef struct trilha_seal_scratch {
+  trilha_aead aead;
+  trilha_json_reader *reader;
+  trilha_buffer bytes, associated, values, edits, text;
+} trilha_seal_scratch;
+void trilha_seal_scratch_done(trilha_seal_scratch *scratch);
+#define TRILHA_SEAL_SCRATCH_SCOPED __attribute__((cleanup(trilha_seal_scratch_done))) trilha_seal_scratch
+
+/* --- sealing: collect during redaction, fetch the keys of a whole batch, then finish each event ------------ */
+
+typedef struct trilha_sealing trilha_sealing;
+
+typedef struct trilha_sealing_setup {
+  trilha_sealer *sealer;
+  trilha_seal_scratch *scratch;
+  trilha_arena *arena; /* holds the sealing and its result */
+  trilha_text tenant_id;
+  int64_t ttl_s; /* 0: the values never expire */
+  bool dry_run;  /* touches no key store; the sealing cannot be finished */
+} trilha_sealing_setup;
+
+trilha_status trilha_sealing_new(const trilha_sealing_setup *setup, trilha_sealing **ret_sealing,
+                                 trilha_error *err) TRILHA_MUST_USE;
+/* The two callbacks of a trilha_redaction_request. */
+trilha_status trilha_sealing_add(trilha_sealing *sealing, const trilha_sealed_value *value,
+                                 trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealing_salt(trilha_sealing *sealing, const trilha_json_value *subject,
+                                  unsigned char ret_salt[TRILHA_SUBJECT_SALT_SIZE], trilha_error *err) TRILHA_MUST_USE;
+/* Adds a sealing to the list at *batch, which starts as NULL. */
+void trilha_sealing_join(trilha_sealing **batch, trilha_sealing *sealing);
+/* Fetches the keys of the list, and creates the missing ones in one durable transaction. A problem with one subject's
+ * key is left for trilha_sealing_finish() to report. */
+trilha_status trilha_sealing_fetch_keys(trilha_sealing *batch, trilha_error *err) TRILHA_MUST_USE;
+/* Sets row->sealed and blinds row->digest. `lossless`: the payload and the sealed values are all that was published. */
+trilha_status trilha_sealing_finish(trilha_sealing *sealing, bool lossless, trilha_event_row *row,
+                                    trilha_error *err) TRILHA_MUST_USE;
+/* Makes a content digest depend on the subjects' keys, so that after an erasure it cannot confirm a guessed value. */
+trilha_status trilha_sealing_blind(const trilha_sealing *sealing, trilha_text *digest,
+                                   trilha_error *err) TRILHA_MUST_USE;
+/* Whether a stored event has one of these subjects under another key, so that the digests cannot be compared. */
+bool trilha_sealing_key_changed(const trilha_sealing *sealing, trilha_text stored_sealed);
+
+/* --- opening ---------------------------------------------------------------------------------------------- */
+
+/* Whether trilha_sealer_require_full() was ever called. If not, an event without sealed values needs no opening. */
+bool trilha_sealer_has_requirements(const trilha_sealer *sealer);
+trilha_status trilha_sealer_require_full(trilha_sealer *sealer, trilha_text colonia, trilha_text tipo,
+                                         trilha_error *err) TRILHA_MUST_USE;
+
+typedef struct trilha_opening {
+  trilha_text colonia;
+  trilha_text sealed; /* the row's; may be absent */
+  trilha_seal_scratch *scratch;
+  trilha_arena *arena;  /* for the opened payload; NULL: it lives in the scratch until its next use */
+  trilha_error refusal; /* out: when its status is not OK, the event must not reach a handler */
+} trilha_opening;
+
+/* Turns a stored event into what the colony may see: sets its payload and payload_estado.
+ *
+ * A fault of this one event is a refusal, and leaves the event as stored. An error status means that the process can
+ * open nothing now: the key store is unreachable, or the keyring or the key database is the wrong one. */
+trilha_status trilha_sealer_open(trilha_sealer *sealer, trilha_opening *opening, trilha_event *event,
+                                 trilha_error *err) TRILHA_MUST_USE;
+
+/* --- as the public functions of trilha/subject.h; `user` members are never absent -------------------------- */
+
+trilha_status trilha_sealer_grant(trilha_sealer *sealer, const trilha_sealed_grant *grant, bool revoke,
+                                  trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_grants(trilha_sealer *sealer, trilha_sealed_grant_visit visit, void *user,
+                                   trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_replay(trilha_sealer *sealer, trilha_text colonia, trilha_text audit_user,
+                                   const trilha_stream_options *options, trilha_event_handler handler, void *user,
+                                   int64_t *ret_cursor, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_subject_id(trilha_sealer *sealer, trilha_text tenant_id, trilha_text subject,
+                                       char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_request *request,
+                                  trilha_erasure *ret_erasure, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count,
+                                    trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_report(trilha_sealer *sealer, const trilha_subject_request *request,
+                                   trilha_subject_event_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_rotate(trilha_sealer *sealer, trilha_text audit_user, trilha_rotation_progress progress,
+                                   void *user, int64_t *ret_count, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_check(trilha_sealer *sealer, trilha_subject_keys_state *ret_state,
+                                  trilha_error *err) TRILHA_MUST_USE;
+
+#endif

@@ -1,0 +1,246 @@
+/* seal: what its files share. Room: seal. Private header. */
+#ifndef TRILHA_SEAL_INTERNAL_H
+#define TRILHA_SEAL_INTERNAL_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "base/error.h"
+#include "base/hash.h"
+#include "redaction/subjects.h"
+#include "seal/seal.h"
+#include "store/subjects.h"
+#include "trilha/audit.h"
+
+enum {
+  TRILHA_SEAL_REFRESH_MS = TRILHA_ERASURE_BOUND_MS / 2, /* age at which cached keys and grants are checked again */
+  TRILHA_KEY_CACHE_DEFAULT = 65536,
+  TRILHA_KEY_CACHE_MAX = 1 << 26,
+  TRILHA_SEAL_STORE_MS = 30000,
+};
+
+/* --- keys ------------------------------------------------------------------------------------------------- */
+
+typedef struct trilha_key_name {
+  unsigned char subject[16], id[8];
+} trilha_key_name;
+
+/* A name in hexadecimal, as the key store and the ledger spell it. */
+typedef struct trilha_key_name_text {
+  char subject[TRILHA_SUBJECT_ID_SIZE], id[17];
+} trilha_key_name_text;
+
+typedef enum trilha_key_state {
+  TRILHA_KEY_MISSING = 0, /* not fetched yet, or the key store has no such row */
+  TRILHA_KEY_LIVE,
+  TRILHA_KEY_ERASED,
+  TRILHA_KEY_IN_LEDGER, /* erased by the ledger, but still in the key store */
+  TRILHA_KEY_NO_ROOT,   /* the keyring lacks the root key that wraps it */
+  TRILHA_KEY_DAMAGED,   /* it does not unwrap */
+} trilha_key_state;
+
+typedef struct trilha_subject_key {
+  trilha_key_name name;
+  trilha_key_state state;
+  unsigned char secret[TRILHA_AEAD_KEY_SIZE]; /* of a live key */
+} trilha_subject_key;
+
+typedef struct trilha_key_row {
+  trilha_key_name name;
+  char kid[17], wrapped[81]; /* both empty once it is erased */
+  char created_at[TRILHA_TIMESTAMP_SIZE], erased_at[TRILHA_TIMESTAMP_SIZE];
+} trilha_key_row;
+
+static inline bool trilha_key_name_equal(const trilha_key_name *a, const trilha_key_name *b) {
+  return memcmp(a, b, sizeof *a) == 0;
+}
+
+/* A buffer that holds an array of structs. */
+#define TRILHA_ITEMS(type, buffer)      ((type *)(void *)(buffer)->data)
+#define TRILHA_ITEM_COUNT(type, buffer) ((buffer)->size / sizeof(type))
+
+/* key_store.c: rows of the key store, and wrapping. */
+trilha_key_name_text trilha_key_name_format(const trilha_key_name *name);
+bool trilha_key_name_parse(trilha_text subject, trilha_text id, trilha_key_name *ret_name);
+/* Runs a call whose result is key rows, and replaces the content of `rows` with them. */
+trilha_status trilha_key_rows_query(trilha_store *store, trilha_subject_call call, trilha_buffer *rows,
+                                    trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_key_rows_of(trilha_store *store, const trilha_key_name *subject, trilha_buffer *rows,
+                                 trilha_error *err) TRILHA_MUST_USE;
+const trilha_key_row *trilha_key_rows_find(const trilha_buffer *rows, const trilha_key_name *name);
+/* Wraps a key with the newest root key and adds it to an unfinished JSON array, which starts as an empty buffer. */
+trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_keyring *keyring, trilha_aead *aead,
+                                   const trilha_subject_key *key, trilha_error *err) TRILHA_MUST_USE;
+/* The same for a new random key of a subject. */
+trilha_status trilha_key_batch_add_new(trilha_buffer *batch, const trilha_keyring *keyring, trilha_aead *aead,
+                                       const trilha_key_name *subject, trilha_error *err) TRILHA_MUST_USE;
+/* Finishes the array and runs TRILHA_KEYS_ENSURE or TRILHA_KEYS_REWRAP on it. */
+trilha_status trilha_key_batch_run(trilha_store *store, trilha_subject_query query, trilha_buffer *batch,
+                                   trilha_buffer *rows, trilha_error *err) TRILHA_MUST_USE;
+/* Fails only without memory; ret_key->state has the result. */
+trilha_status trilha_key_unwrap(const trilha_keyring *keyring, trilha_aead *aead, const trilha_key_row *row,
+                                trilha_subject_key *ret_key, trilha_error *err) TRILHA_MUST_USE;
+/* The error for a key that is neither live nor erased. */
+trilha_status trilha_key_refuse(const trilha_subject_key *key, trilha_error *err);
+trilha_status trilha_seal_random(void *out, size_t size, trilha_error *err) TRILHA_MUST_USE;
+
+/* key_cache.c: a fixed number of live and erased keys. Zero-initialise and set `capacity`; not thread-safe. */
+typedef struct trilha_key_cache {
+  trilha_subject_key *slots; /* allocated with the first key */
+  size_t capacity, used;
+  unsigned next_victim;
+} trilha_key_cache;
+/* Fills in the key of that name or, with `any_live`, the live key of its subject. */
+bool trilha_key_cache_get(const trilha_key_cache *cache, trilha_subject_key *key, bool any_live);
+/* May evict another key. Does nothing without memory. */
+void trilha_key_cache_put(trilha_key_cache *cache, const trilha_subject_key *key);
+/* Wipes and frees the keys; the cache stays usable. */
+void trilha_key_cache_clear(trilha_key_cache *cache);
+
+/* --- ledger.c: the file of erasures ------------------------------------------------------------------------ */
+
+typedef struct trilha_ledger_entry {
+  trilha_key_name name;
+  char key_store[17]; /* the id of the key store that held it */
+  char erased_at[TRILHA_TIMESTAMP_SIZE];
+  trilha_text tenant_id; /* may be absent */
+} trilha_ledger_entry;
+
+/* The entry is borrowed for the call. */
+typedef trilha_status (*trilha_ledger_visit)(void *user, const trilha_ledger_entry *entry, trilha_error *err);
+/* A file that does not exist has no entries. */
+trilha_status trilha_ledger_read(const char *path, trilha_ledger_visit visit, void *user,
+                                 trilha_error *err) TRILHA_MUST_USE;
+/* The entry is on disk when this returns OK. */
+trilha_status trilha_ledger_append(const char *path, const trilha_ledger_entry *entry,
+                                   trilha_error *err) TRILHA_MUST_USE;
+/* A number that changes with the file; 0 when there is no file. */
+trilha_status trilha_ledger_version(const char *path, uint64_t *ret_version, trilha_error *err) TRILHA_MUST_USE;
+
+/* --- the sealer -------------------------------------------------------------------------------------------- */
+
+struct trilha_sealer {
+  trilha_sealer_parts parts;
+  char *key_database, *ledger; /* NULL: none; unchanged once `in_use` is set */
+  atomic_bool in_use, has_requirements;
+  trilha_store *_Atomic key_store; /* of a separate key database, once it is open */
+
+  pthread_mutex_t mutex; /* guards the rest; never held across I/O */
+  trilha_key_cache cache;
+  uint64_t generation;     /* raised when the cache is cleared: a key that was read before may not enter it */
+  int64_t keys_checked_ns; /* when the last successful check of the key store began; 0: never */
+  char epoch[33];
+  trilha_key_row witness; /* the youngest key seen: if it disappears, the key store went back in time */
+  trilha_hmac_key *index; /* computes subject ids; NULL: not loaded */
+  uint64_t ledger_version;
+  trilha_buffer erased; /* trilha_key_name of the ledger's entries, sorted */
+
+  int64_t grants_checked_ns;
+  trilha_buffer grants, requirements; /* colonia, U+0000, tipo, U+0000 for each */
+};
+
+/* sealer.c */
+trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store,
+                                      trilha_error *err) TRILHA_MUST_USE;
+/* Reads the row of the key that computes subject ids, whose id also identifies the key store. With `create` it is made
+ * if nothing was ever sealed; otherwise its `wrapped` is empty then. USAGE (KEY_DATABASE_MISMATCH). */
+trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha_key_row *ret_row,
+                                      trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_need_keyring(const trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_audit(trilha_sealer *sealer, const trilha_audit_entry *entry,
+                                  trilha_error *err) TRILHA_MUST_USE;
+
+/* keys.c. `spelled` is tenant, U+0000 and subject. Without `create`: NOT_FOUND when nothing was ever sealed. */
+trilha_status trilha_keys_subject(trilha_sealer *sealer, trilha_text spelled, bool create, trilha_key_name *ret_subject,
+                                  trilha_error *err) TRILHA_MUST_USE;
+/* Replaces the content of `out` with that spelling. */
+trilha_status trilha_subject_spell(trilha_text tenant_id, const trilha_json_value *subject, trilha_buffer *out,
+                                   trilha_error *err) TRILHA_MUST_USE;
+/* Fetches the key that key->name names. */
+trilha_status trilha_keys_get(trilha_sealer *sealer, trilha_aead *aead, trilha_subject_key *key,
+                              trilha_error *err) TRILHA_MUST_USE;
+/* Fetches or creates the live key of each one's subject. Reorders the array. */
+trilha_status trilha_keys_ensure(trilha_sealer *sealer, trilha_aead *aead, trilha_subject_key **keys, size_t count,
+                                 trilha_error *err) TRILHA_MUST_USE;
+
+/* subject.c: finds a request's subject and its key rows. NOT_FOUND (SUBJECT_NOT_FOUND) when it has none. */
+trilha_status trilha_subject_find(trilha_sealer *sealer, const trilha_subject_request *request,
+                                  trilha_key_name *ret_subject, trilha_buffer *rows, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_subject_audit(trilha_sealer *sealer, const trilha_subject_request *request,
+                                   const trilha_key_name *subject, const char *change_type, const char *action,
+                                   trilha_error *err) TRILHA_MUST_USE;
+
+/* erase.c: counts this key store's entries in the ledger, and those that are not complete. */
+trilha_status trilha_erasures_count(trilha_sealer *sealer, const trilha_key_row *index,
+                                    trilha_subject_keys_state *state, trilha_error *err) TRILHA_MUST_USE;
+
+/* grants.c. An absent type asks for any grant of the colony. */
+trilha_status trilha_grants_allow(trilha_sealer *sealer, trilha_text colonia, trilha_text tipo, bool *ret_allowed,
+                                  trilha_error *err) TRILHA_MUST_USE;
+bool trilha_sealer_requires_full(trilha_sealer *sealer, trilha_text colonia, trilha_text tipo);
+
+/* --- envelope.c: the format of the column `sealed` ---------------------------------------------------------- */
+
+enum { TRILHA_SEALED_EMPTY_SIZE = 7 }; /* characters of an envelope without sections */
+
+/* The values of one subject. In `pointers` and in the plaintext, U+0000 ends each pointer and each JSON value. */
+typedef struct trilha_section {
+  trilha_key_name key;
+  int64_t expires_at_s; /* 0: never */
+  trilha_text pointers;
+  trilha_text header;  /* when read: the bytes before the ciphertext */
+  unsigned char *data; /* the plaintext to write, or the ciphertext that was read */
+  size_t size;
+} trilha_section;
+
+/* The event that an envelope belongs to. */
+typedef struct trilha_binding {
+  trilha_text event_id, tipo, tenant_id;
+} trilha_binding;
+
+typedef struct trilha_envelope_cursor {
+  trilha_seal_scratch *scratch; /* its `bytes` hold the envelope */
+  bool lossless;
+  size_t count, done, offset; /* sections in all, and so far */
+} trilha_envelope_cursor;
+
+trilha_envelope_cursor trilha_sealed_write_begin(trilha_seal_scratch *scratch, bool lossless, size_t count);
+trilha_status trilha_sealed_write(trilha_envelope_cursor *cursor, const trilha_binding *binding,
+                                  const trilha_section *section, const unsigned char *secret,
+                                  trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealed_write_end(const trilha_envelope_cursor *cursor, trilha_arena *arena,
+                                      trilha_text *ret_sealed, trilha_error *err) TRILHA_MUST_USE;
+/* These three return CORRUPT (SEALED_INVALID) for what is malformed or not authentic. */
+trilha_status trilha_sealed_read_begin(trilha_seal_scratch *scratch, trilha_text sealed,
+                                       trilha_envelope_cursor *ret_cursor, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealed_read(trilha_envelope_cursor *cursor, trilha_section *ret_section,
+                                 trilha_error *err) TRILHA_MUST_USE;
+/* Decrypts the section that was read last, in place. */
+trilha_status trilha_sealed_decrypt(const trilha_envelope_cursor *cursor, const trilha_binding *binding,
+                                    const trilha_section *section, const unsigned char *secret,
+                                    trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealed_invalid(trilha_error *err);
+
+/* --- merge.c and open.c ------------------------------------------------------------------------------------ */
+
+typedef struct trilha_opened_value {
+  trilha_text pointer, json;
+} trilha_opened_value;
+
+/* Writes the payload with the trilha_opened_value items of scratch->values put back, into scratch->text. */
+trilha_status trilha_sealed_merge(trilha_seal_scratch *scratch, trilha_text payload, trilha_error *err) TRILHA_MUST_USE;
+
+typedef enum trilha_section_state {
+  TRILHA_SECTION_OPEN,
+  TRILHA_SECTION_EXPIRED,
+  TRILHA_SECTION_ERASED
+} trilha_section_state;
+
+/* Opens the section that was read last and adds its values to scratch->values. */
+trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
+                                  const trilha_event *event, const trilha_section *section,
+                                  trilha_section_state *ret_state, trilha_error *err) TRILHA_MUST_USE;
+/* Whether an error of opening concerns one event, and not the process. */
+bool trilha_is_event_fault(const trilha_error *error);
+
+#endif

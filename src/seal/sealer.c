@@ -1,0 +1,152 @@
+/* seal/sealer: a sealer's life and configuration, and which key store it uses. */
+#include <stdlib.h>
+
+#include "audit/audit.h"
+#include "seal/seal_internal.h"
+
+void trilha_seal_scratch_done(trilha_seal_scratch *scratch) {
+  trilha_aead_done(&scratch->aead);
+  trilha_json_reader_free(scratch->reader);
+  scratch->reader = NULL;
+  trilha_buffer_done(&scratch->bytes);
+  trilha_buffer_done(&scratch->associated);
+  trilha_buffer_done(&scratch->values);
+  trilha_buffer_done(&scratch->edits);
+  trilha_buffer_done(&scratch->text);
+}
+
+/* A NULL or empty value leaves the setting as it is. */
+static trilha_status set_text(char **setting, const char *value, const char *suffix, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED text = {0};
+  if (value == NULL || value[0] == '\0') return TRILHA_OK;
+  trilha_buffer_add_string(&text, value);
+  trilha_buffer_add_string(&text, suffix);
+  char *copy = text.failed == TRILHA_OK ? trilha_buffer_take(&text, NULL) : NULL;
+  if (copy == NULL) return trilha_error_no_memory(err);
+  free(*setting);
+  *setting = copy;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_sealer_configure(trilha_sealer *sealer, const trilha_sealing_options *options, trilha_error *err) {
+  if (atomic_load(&sealer->in_use))
+    return trilha_error_set(err, TRILHA_USAGE, "SEALING_IN_USE",
+                            "this handle has used its key store already: configure sealing directly after opening");
+  if (options->key_cache_max != 0)
+    sealer->cache.capacity =
+        options->key_cache_max < TRILHA_KEY_CACHE_MAX ? options->key_cache_max : TRILHA_KEY_CACHE_MAX;
+  trilha_status status = set_text(&sealer->key_database, options->key_database, "", err);
+  return status == TRILHA_OK ? set_text(&sealer->ledger, options->erasure_ledger, "", err) : status;
+}
+
+trilha_status trilha_sealer_new(const trilha_sealer_parts *parts, trilha_sealer **ret_sealer, trilha_error *err) {
+  static const char file[] = "file:";
+  const trilha_sealing_options defaults = {.key_database = getenv("TRILHA_KEY_DATABASE"),
+                                           .erasure_ledger = getenv("TRILHA_ERASURE_LEDGER"),
+                                           .key_cache_max = TRILHA_KEY_CACHE_DEFAULT};
+  trilha_sealer *sealer = calloc(1, sizeof *sealer);
+  if (sealer == NULL) return trilha_error_no_memory(err);
+  pthread_mutex_init(&sealer->mutex, NULL);
+  sealer->parts = *parts;
+  sealer->parts.keyring_source = NULL;
+  trilha_status status = TRILHA_OK;
+  if (parts->keyring_source != NULL && strncmp(parts->keyring_source, file, strlen(file)) == 0)
+    status = set_text(&sealer->ledger, parts->keyring_source + strlen(file), TRILHA_LEDGER_SUFFIX, err);
+  if (status == TRILHA_OK) status = trilha_sealer_configure(sealer, &defaults, err);
+  if (status == TRILHA_OK)
+    *ret_sealer = sealer;
+  else
+    trilha_sealer_free(sealer);
+  return status;
+}
+
+void trilha_sealer_free(trilha_sealer *sealer) {
+  if (sealer == NULL) return;
+  trilha_store *key_store = atomic_load(&sealer->key_store);
+  if (key_store != NULL) key_store->op->close(key_store);
+  trilha_key_cache_clear(&sealer->cache);
+  trilha_hmac_key_free(sealer->index);
+  trilha_buffer_done(&sealer->erased);
+  trilha_buffer_done(&sealer->grants);
+  trilha_buffer_done(&sealer->requirements);
+  pthread_mutex_destroy(&sealer->mutex);
+  free(sealer->key_database);
+  free(sealer->ledger);
+  free(sealer);
+}
+
+trilha_status trilha_sealer_need_keyring(const trilha_sealer *sealer, trilha_error *err) {
+  if (sealer != NULL && sealer->parts.keyring != NULL) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_INVALID, "REDACTION_KEY_MISSING",
+                          "sealed fields need the root keys, and no keyring was given: open with a keyring");
+}
+
+trilha_status trilha_sealer_audit(trilha_sealer *sealer, const trilha_audit_entry *entry, trilha_error *err) {
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_store *log = sealer->parts.log;
+  trilha_audit_row row;
+  trilha_status status = trilha_audit_row_build(entry, &arena, &row, err);
+  if (status != TRILHA_OK) return status;
+  return log->op->audit_insert(log, &row, trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS), err);
+}
+
+/* --- the key store ----------------------------------------------------------------------------------------- */
+
+trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store, trilha_error *err) {
+  atomic_store(&sealer->in_use, true);
+  *ret_store = sealer->key_database == NULL ? sealer->parts.log : atomic_load(&sealer->key_store);
+  if (*ret_store != NULL) return TRILHA_OK;
+  trilha_store *opened = NULL;
+  trilha_store_options options = sealer->parts.store_options;
+  options.url = trilha_text_of(sealer->key_database);
+  trilha_status status = sealer->parts.open_store(&options, &opened, err);
+  if (status != TRILHA_OK) {
+    trilha_error_while(err, "opening the key database");
+    return status;
+  }
+  if (atomic_compare_exchange_strong(&sealer->key_store, ret_store, opened))
+    *ret_store = opened;
+  else
+    opened->op->close(opened); /* another thread was faster */
+  return TRILHA_OK;
+}
+
+static trilha_status keep_bound(void *user, const trilha_text *columns, trilha_error *err) {
+  trilha_buffer_add_text(user, columns[0]);
+  return trilha_buffer_check(user, err);
+}
+
+/* Reads which key store the log uses; with an id, a log that has none gets that one. */
+static trilha_status read_binding(trilha_store *log, const char *id, trilha_buffer *bound, trilha_error *err) {
+  const trilha_subject_call call = {.query = id == NULL ? TRILHA_KEY_STORE_BOUND : TRILHA_KEY_STORE_BIND,
+                                    .parameters = {trilha_text_of(id)},
+                                    .parameter_count = id == NULL ? 0 : 1,
+                                    .visit = keep_bound,
+                                    .user = bound};
+  return log->op->subjects(log, &call, err);
+}
+
+trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha_key_row *ret_row, trilha_error *err) {
+  static const trilha_key_name nobody = {0};
+  TRILHA_BUFFER_SCOPED bound = {0}, rows = {0}, batch = {0};
+  TRILHA_AEAD_SCOPED aead = {0};
+  trilha_store *store = NULL;
+  trilha_status status = trilha_sealer_key_store(sealer, &store, err);
+  /* The binding is read first because it is written last. */
+  if (status == TRILHA_OK) status = read_binding(sealer->parts.log, NULL, &bound, err);
+  if (status == TRILHA_OK) status = trilha_key_rows_of(store, &nobody, &rows, err);
+  create = create && bound.size == 0;
+  if (status == TRILHA_OK && create && rows.size == 0) {
+    status = trilha_key_batch_add_new(&batch, sealer->parts.keyring, &aead, &nobody, err);
+    if (status == TRILHA_OK) status = trilha_key_batch_run(store, TRILHA_KEYS_ENSURE, &batch, &rows, err);
+  }
+  if (status != TRILHA_OK) return status;
+  *ret_row = rows.size == 0 ? (trilha_key_row){0} : *TRILHA_ITEMS(trilha_key_row, &rows);
+  const trilha_key_name_text name = trilha_key_name_format(&ret_row->name);
+  if (create) status = read_binding(sealer->parts.log, name.id, &bound, err);
+  if (status != TRILHA_OK || bound.size == 0 || strcmp(bound.data, name.id) == 0) return status;
+  return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
+                          "the subject keys of this log are not in %s: set the key database (TRILHA_KEY_DATABASE) as "
+                          "its other processes do, or restore it",
+                          store->op->display_url(store));
+}

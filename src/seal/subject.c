@@ -1,0 +1,131 @@
+/* seal/subject: finds a data subject, and reports the events that are about it. */
+#include "seal/seal_internal.h"
+
+static trilha_status subject_of(trilha_sealer *sealer, trilha_text tenant_id, trilha_text subject, bool create,
+                                trilha_key_name *ret_subject, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED spelled = {0};
+  const trilha_json_value value = {.type = TRILHA_JSON_STRING, .size = (uint32_t)subject.size, .u.text = subject.data};
+  trilha_status status = trilha_subject_spell(tenant_id, &value, &spelled, err);
+  return status == TRILHA_OK ? trilha_keys_subject(sealer, trilha_buffer_text(&spelled), create, ret_subject, err)
+                             : status;
+}
+
+trilha_status trilha_sealer_subject_id(trilha_sealer *sealer, trilha_text tenant_id, trilha_text subject,
+                                       char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *err) {
+  trilha_key_name name;
+  trilha_status status = subject_of(sealer, tenant_id, subject, true, &name, err);
+  if (status == TRILHA_OK) trilha_hex(name.subject, sizeof name.subject, out);
+  return status;
+}
+
+trilha_status trilha_subject_find(trilha_sealer *sealer, const trilha_subject_request *request,
+                                  trilha_key_name *ret_subject, trilha_buffer *rows, trilha_error *err) {
+  trilha_store *store = NULL;
+  trilha_status status = subject_of(sealer, request->tenant_id, request->subject, false, ret_subject, err);
+  if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &store, err);
+  if (status == TRILHA_OK) status = trilha_key_rows_of(store, ret_subject, rows, err);
+  if (status != TRILHA_OK || rows->size != 0) return status;
+  return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_NOT_FOUND",
+                          "nothing was sealed for this subject %s: spell it as in the payloads, and give the tenant of "
+                          "its events",
+                          request->tenant_id.data == NULL ? "without a tenant" : "in this tenant");
+}
+
+trilha_status trilha_subject_audit(trilha_sealer *sealer, const trilha_subject_request *request,
+                                   const trilha_key_name *subject, const char *change_type, const char *action,
+                                   trilha_error *err) {
+  const trilha_key_name_text name = trilha_key_name_format(subject);
+  const trilha_audit_pair pairs[] = {{"reason", request->reason}, {"tenant_id", request->tenant_id}};
+  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("subject"),
+                                    .entity_id = trilha_text_of(name.subject),
+                                    .change_type = trilha_text_of(change_type),
+                                    .action = trilha_text_of(action),
+                                    .user = request->user,
+                                    .pairs = pairs,
+                                    .pair_count = sizeof pairs / sizeof pairs[0]};
+  return trilha_sealer_audit(sealer, &entry, err);
+}
+
+/* --- the report -------------------------------------------------------------------------------------------- */
+
+typedef struct report {
+  trilha_sealer *sealer;
+  trilha_key_name subject;
+  trilha_key_name_text name;
+  bool with_values;
+  trilha_subject_event_visit visit;
+  void *user;
+  trilha_text sealed; /* of the event that is being visited */
+  trilha_seal_scratch scratch;
+  trilha_buffer pointers;
+} report;
+
+/* Opens only this subject's section, so that an export holds nobody else's sealed values. */
+static trilha_status report_section(report *r, const trilha_envelope_cursor *cursor, const trilha_event *stored,
+                                    const trilha_section *section, trilha_error *err) {
+  static const char *const names[] = {
+      [TRILHA_SECTION_OPEN] = "sealed", [TRILHA_SECTION_EXPIRED] = "expired", [TRILHA_SECTION_ERASED] = "erased"};
+  trilha_event event = *stored;
+  trilha_section_state state = TRILHA_SECTION_OPEN;
+  trilha_error own = {0};
+  trilha_buffer_clear(&r->scratch.values);
+  trilha_status status = trilha_section_open(r->sealer, cursor, stored, section, &state, &own);
+  if (status == TRILHA_OK && r->with_values && r->scratch.values.size != 0) {
+    status = trilha_sealed_merge(&r->scratch, (trilha_text){stored->payload, stored->payload_size}, &own);
+    if (status == TRILHA_OK) {
+      event.payload = r->scratch.text.data;
+      event.payload_size = r->scratch.text.size;
+      if (cursor->lossless && cursor->count == 1) event.payload_estado = TRILHA_PAYLOAD_COMPLETO;
+    }
+  }
+  if (status != TRILHA_OK && !trilha_is_event_fault(&own)) return trilha_error_copy(err, &own);
+  if (status == TRILHA_OK && state == TRILHA_SECTION_ERASED) event.payload_estado = TRILHA_PAYLOAD_APAGADO;
+  trilha_buffer_clear(&r->pointers);
+  for (size_t at = 0; at < section->pointers.size;) {
+    const char *pointer = section->pointers.data + at;
+    trilha_buffer_append(&r->pointers, (const void *)&pointer, sizeof pointer);
+    at += strlen(pointer) + 1;
+  }
+  if (r->pointers.failed != TRILHA_OK) return trilha_buffer_check(&r->pointers, err);
+  const trilha_subject_event found = {.size = sizeof found,
+                                      .event = &event,
+                                      .state = status == TRILHA_OK ? names[state] : "unreadable",
+                                      .pointers = (const char *const *)(void *)r->pointers.data,
+                                      .pointer_count = r->pointers.size / sizeof(const char *)};
+  return r->visit(r->user, &found);
+}
+
+static trilha_status report_event(void *user, const trilha_event *event, trilha_error *err) {
+  report *r = user;
+  trilha_envelope_cursor cursor;
+  trilha_section section;
+  if (r->sealed.data == NULL) return TRILHA_OK;
+  if (strcmp(event->tipo, TRILHA_TOMBSTONE_TYPE) == 0 && strstr(event->payload, r->name.subject) != NULL)
+    return r->visit(
+        r->user, &(trilha_subject_event){.size = sizeof(trilha_subject_event), .event = event, .state = "tombstone"});
+  trilha_status status = trilha_sealed_read_begin(&r->scratch, r->sealed, &cursor, NULL);
+  while (status == TRILHA_OK && cursor.done < cursor.count) {
+    status = trilha_sealed_read(&cursor, &section, NULL);
+    if (status == TRILHA_OK && memcmp(section.key.subject, r->subject.subject, sizeof r->subject.subject) == 0)
+      return report_section(r, &cursor, event, &section, err);
+  }
+  /* A malformed envelope names no subject, and must not block everybody's report. */
+  return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : TRILHA_OK;
+}
+
+trilha_status trilha_sealer_report(trilha_sealer *sealer, const trilha_subject_request *request,
+                                   trilha_subject_event_visit visit, void *user, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED rows = {0};
+  const trilha_stream_options everything = {0};
+  report r = {.sealer = sealer, .with_values = request->with_values, .visit = visit, .user = user};
+  trilha_status status = trilha_subject_find(sealer, request, &r.subject, &rows, err);
+  if (status != TRILHA_OK) return status;
+  r.name = trilha_key_name_format(&r.subject);
+  status = trilha_subject_audit(sealer, request, &r.subject, "Accessed",
+                                r.with_values ? "trilha.subject.exported" : "trilha.subject.reported", err);
+  if (status == TRILHA_OK)
+    status = trilha_eventlog_stream_sealed(sealer->parts.eventlog, &everything, report_event, &r, &r.sealed, NULL, err);
+  trilha_seal_scratch_done(&r.scratch);
+  trilha_buffer_done(&r.pointers);
+  return status;
+}

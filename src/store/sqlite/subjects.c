@@ -1,0 +1,76 @@
+/* store/sqlite/subjects: runs the statements of queries/subjects.sql. */
+#include "store/sqlite/subjects.h"
+
+#include "sqlite_subjects_queries.h"
+#include "store/sqlite/outbox/outbox.h"
+
+static const char *const statements[TRILHA_SUBJECT_QUERIES][2] = {
+    [TRILHA_KEYS_OF_SUBJECT] = {trilha_sql_sqlite_subjects_keys_of_subject},
+    [TRILHA_KEYS_STATE] = {trilha_sql_sqlite_subjects_keys_state},
+    [TRILHA_KEYS_STALE] = {trilha_sql_sqlite_subjects_keys_stale},
+    [TRILHA_KEYS_COUNT] = {trilha_sql_sqlite_subjects_keys_count},
+    [TRILHA_KEY_STORE_BOUND] = {trilha_sql_sqlite_subjects_key_store_bound},
+    [TRILHA_GRANTS_LIST] = {trilha_sql_sqlite_subjects_grants_list},
+    [TRILHA_KEYS_ENSURE] = {trilha_sql_sqlite_subjects_keys_insert, trilha_sql_sqlite_subjects_keys_live},
+    [TRILHA_KEYS_REWRAP] = {trilha_sql_sqlite_subjects_keys_rewrap},
+    [TRILHA_KEY_ERASE] = {trilha_sql_sqlite_subjects_key_erase, trilha_sql_sqlite_subjects_epoch_set},
+    [TRILHA_KEY_STORE_BIND] = {trilha_sql_sqlite_subjects_key_store_bind, trilha_sql_sqlite_subjects_key_store_bound},
+    [TRILHA_GRANT_PUT] = {trilha_sql_sqlite_subjects_grant_put},
+    [TRILHA_GRANT_DELETE] = {trilha_sql_sqlite_subjects_grant_delete},
+};
+
+static trilha_status run_statement(trilha_sqlite_connection *c, const char *sql, const trilha_subject_call *call,
+                                   trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *statement = NULL;
+  bool row = false;
+  trilha_status status = trilha_sqlite_outbox_kept(c, "", sql, &statement, err);
+  if (status != TRILHA_OK) return status;
+  for (int i = 0; i < sqlite3_bind_parameter_count(statement); i++)
+    trilha_sqlite_bind(statement, i + 1, call->parameters[i]);
+  while ((status = trilha_sqlite_step(c, statement, &row, err)) == TRILHA_OK && row) {
+    trilha_text columns[TRILHA_SUBJECT_TEXTS_MAX] = {0};
+    for (int i = 0; i < sqlite3_column_count(statement) && i < TRILHA_SUBJECT_TEXTS_MAX; i++) {
+      const bool is_null = sqlite3_column_type(statement, i) == SQLITE_NULL;
+      columns[i] = trilha_sqlite_borrow(statement, i);
+      if (!is_null && columns[i].data == NULL) return trilha_error_no_memory(err); /* NULL would mean "erased" */
+    }
+    if (call->visit != NULL && (status = call->visit(call->user, columns, err)) != TRILHA_OK) break;
+  }
+  return status;
+}
+
+static trilha_status run_statements(trilha_sqlite_connection *c, const trilha_subject_call *call, trilha_error *err) {
+  const char *const *sql = statements[call->query];
+  trilha_status status = run_statement(c, sql[0], call, err);
+  return status == TRILHA_OK && sql[1] != NULL ? run_statement(c, sql[1], call, err) : status;
+}
+
+static trilha_status write_call(trilha_sqlite_connection *c, const trilha_subject_call *call, trilha_error *err) {
+  char now[TRILHA_SQLITE_TIMESTAMP_SIZE];
+  /* Pages that a key leaves, by a split or an update, must not keep a copy of it. */
+  int rc = sqlite3_exec(c->db, trilha_sql_sqlite_subjects_secure_delete, NULL, NULL, NULL);
+  if (rc != SQLITE_OK) return trilha_sqlite_fail(c, rc, err, "turning on secure_delete");
+  trilha_status status = run_statements(c, call, err);
+  if (status != TRILHA_OK || call->audit == NULL) return status;
+  trilha_sqlite_timestamp(trilha_sqlite_now_us(), now);
+  return trilha_sqlite_audit_write(c, call->audit, now, err);
+}
+
+trilha_status trilha_sqlite_subjects(trilha_store *store, const trilha_subject_call *call, trilha_error *err) {
+  trilha_sqlite_store *s = trilha_sqlite_of(store);
+  const trilha_deadline deadline = trilha_deadline_in_ms(s->lock_timeout_ms);
+  const bool writes = trilha_subject_query_writes(call->query);
+  trilha_sqlite_connection *c = NULL;
+  trilha_status status =
+      writes ? trilha_sqlite_write_begin(s, deadline, &c, err) : trilha_sqlite_read_begin(s, deadline, &c, err);
+  if (status != TRILHA_OK) return status;
+  if (!writes) {
+    status = run_statements(c, call, err);
+    trilha_sqlite_read_end(s, c);
+    return status;
+  }
+  status = write_call(c, call, err);
+  if (status == TRILHA_OK) return trilha_sqlite_write_commit(s, err);
+  trilha_sqlite_write_abort(s);
+  return status;
+}

@@ -1,0 +1,47 @@
+/* store/subjects: the tables of subject keys and of grants to open sealed fields. Room: store (ports). Module header.
+ *
+ * The rules are in src/seal. An adapter runs the statements of the same name in its queries/subjects.sql; parameters
+ * and columns are texts, and absent texts are NULL. */
+#ifndef TRILHA_STORE_SUBJECTS_H
+#define TRILHA_STORE_SUBJECTS_H
+
+#include "store/store.h"
+
+enum { TRILHA_SUBJECT_TEXTS_MAX = 6 }; /* parameters or columns of one statement */
+
+/* A key row is subject_id, key_id, kid, wrapped, created_at, erased_at. A batch is a JSON array of
+ * [subject_id, key_id, kid, wrapped]. */
+typedef enum trilha_subject_query {
+  TRILHA_KEYS_OF_SUBJECT, /* subject_id -> key rows */
+  TRILHA_KEYS_STATE,      /* subject_id, key_id -> erasure epoch, that key's key_id or NULL */
+  TRILHA_KEYS_STALE,      /* kid, after subject_id, limit -> live key rows wrapped by another root key, in order */
+  TRILHA_KEYS_COUNT,      /* -> kid (NULL: erased), count; without the index key */
+  TRILHA_KEY_STORE_BOUND, /* -> id of the key store that this log uses, if any */
+  TRILHA_GRANTS_LIST,     /* -> colonia, tipo, granted_by, reason, granted_at */
+  /* The rest write, each in one durable transaction. */
+  TRILHA_KEYS_ENSURE, /* batch -> the live key row of each of its subjects; a given key is stored if there was none */
+  TRILHA_KEYS_REWRAP, /* batch: replaces kid and wrapped, except in erased rows */
+  TRILHA_KEY_ERASE,   /* subject_id, key_id, erased_at, new epoch */
+  TRILHA_KEY_STORE_BIND, /* id -> as TRILHA_KEY_STORE_BOUND; the first id stays */
+  TRILHA_GRANT_PUT,      /* colonia, tipo, user, reason */
+  TRILHA_GRANT_DELETE,   /* colonia, tipo */
+  TRILHA_SUBJECT_QUERIES
+} trilha_subject_query;
+
+static inline bool trilha_subject_query_writes(trilha_subject_query query) {
+  return query >= TRILHA_KEYS_ENSURE;
+}
+
+/* Called for each row; texts live for the call. It must not use the store. Rows of a call that fails are void. */
+typedef trilha_status (*trilha_subject_row_visit)(void *user, const trilha_text *columns, trilha_error *err);
+
+typedef struct trilha_subject_call {
+  trilha_subject_query query;
+  trilha_text parameters[TRILHA_SUBJECT_TEXTS_MAX];
+  size_t parameter_count;
+  const trilha_audit_row *audit; /* of a query that writes: stored in its transaction; may be NULL */
+  trilha_subject_row_visit visit;
+  void *user;
+} trilha_subject_call;
+
+#endif

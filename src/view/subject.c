@@ -1,0 +1,35 @@
+/* view/subject: grants, erasures, a subject's events and the state of the keys as JSON. */
+#include "view/subject.h"
+
+void trilha_view_sealed_grant(trilha_buffer *out, const trilha_sealed_grant *grant) {
+  trilha_view_text(out, "colonia", grant->colonia);
+  trilha_view_text(out, "tipo", grant->tipo);
+  trilha_view_text(out, "granted_by", grant->user);
+  trilha_view_text(out, "reason", grant->reason);
+  trilha_view_text(out, "granted_at", grant->granted_at);
+}
+
+void trilha_view_erasure(trilha_buffer *out, const trilha_erasure *erasure, bool dry_run) {
+  trilha_view_string(out, "titular_id", erasure->subject_id);
+  trilha_view_bool(out, "already_erased", erasure->already_erased);
+  trilha_view_bool(out, "dry_run", dry_run);
+}
+
+void trilha_view_subject_event(trilha_buffer *out, const trilha_subject_event *found, trilha_text event_json) {
+  trilha_view_string(out, "state", found->state);
+  trilha_view_name(out, "fields");
+  trilha_buffer_add_char(out, '[');
+  for (size_t i = 0; i < found->pointer_count; i++) trilha_view_item(out, trilha_text_of(found->pointers[i]));
+  trilha_buffer_add_char(out, ']');
+  trilha_view_json(out, "event", event_json);
+}
+
+void trilha_view_subject_keys(trilha_buffer *out, const trilha_subject_keys_state *state) {
+  trilha_view_number(out, "live", state->live);
+  trilha_view_number(out, "erased", state->erased);
+  trilha_view_number(out, "old_root", state->old_root);
+  trilha_view_number(out, "missing_root", state->missing_root);
+  trilha_view_string(out, "ledger", state->ledger);
+  trilha_view_number(out, "ledger_entries", state->ledger_entries);
+  trilha_view_number(out, "ledger_pending", state->ledger_pending);
+}
