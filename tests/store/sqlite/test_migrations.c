@@ -120,7 +120,11 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "DROP TABLE core_dead_letter_lease; DROP TABLE core_reprocess_request; DROP TABLE core_handler_guarantee;"
               "DROP INDEX core_dead_letter_queue_colonia_sequence_idx;"
               "DROP TABLE core_restore_step; DROP INDEX core_event_log_aggregate_sequence_idx;"
-              "DROP TABLE core_cursor_anchor;"
+              "DROP TABLE core_cursor_anchor; DROP TABLE core_consumer_pause;"
+              "DROP TABLE core_subject_key; DROP TABLE core_subject_key_state; DROP TABLE core_sealed_grant;"
+              "DROP TABLE core_kafka_position; DROP TABLE core_kafka_inbox; DROP TABLE core_kafka_set_aside;"
+              "DROP VIEW core_event_position; DROP TABLE core_archived_event; DROP TABLE core_archive_part;"
+              "ALTER TABLE core_event_log DROP COLUMN sealed;"
               "DELETE FROM core_trilha_migration WHERE name > '20261130010200'",
               said);
   fixture_run(f->path,
