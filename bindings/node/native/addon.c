@@ -1,6 +1,9 @@
 /* The functions that the addon exports. */
 #include "addon.h"
 
+/* The macro below defines it without a prototype. */
+NAPI_MODULE_EXPORT int32_t NODE_API_MODULE_GET_API_VERSION(void);
+
 NAPI_MODULE_INIT() {
   static const napi_property_descriptor functions[] = {
       {.utf8name = "create", .method = node_create},

@@ -5,38 +5,58 @@
 enum { TURN_ITEMS = 1024 };
 
 /* The arguments of ItemSink in src/native.ts. */
-enum { KIND, TOKEN, JSON, ERROR, DELIVERY, QUEUE, ATTEMPT, DEPTH, TRACEPARENT, ARGUMENTS };
+enum { KIND, TOKEN, JSON, ERROR, DELIVERY, QUEUE, ATTEMPT, DEPTH, TRACEPARENT, SLOT, ARGUMENTS };
 
+/* A live event comes once for each subscriber and once for its publisher, and decoding and parsing it is the largest
+ * cost in JavaScript. So only its first item of a batch has JSON, which JavaScript keeps in the item's slot. */
 typedef struct conversion {
   napi_env env;
-  const trilha_event *event; /* the last one converted: each subscriber gets the same string */
-  napi_value event_json;
+  const trilha_event *slots[TURN_ITEMS];
 } conversion;
 
-static trilha_status event_value(conversion *c, const trilha_event *event, napi_value *ret_value, trilha_error *error) {
-  if (c->event == NULL || c->event->payload != event->payload || c->event->event_id != event->event_id) {
-    char *json = NULL;
-    size_t size = 0;
-    trilha_status status = trilha_event_to_json(event, &json, &size, error);
-    if (status != TRILHA_OK) return status;
-    c->event = event;
-    c->event_json = node_text_value(c->env, (trilha_text){json, size});
-    trilha_free(json);
-  }
-  *ret_value = c->event_json;
+static bool same_string(const char *a, const char *b) {
+  return a == b || (a != NULL && b != NULL && strcmp(a, b) == 0);
+}
+
+/* A redelivery can bring any content under a stored event's id, so every member is compared. */
+static bool same_event(const trilha_event *a, const trilha_event *b) {
+  if (a == b) return true;
+  return a != NULL && a->sequence_number == b->sequence_number && a->payload_estado == b->payload_estado &&
+         a->aggregate_sequence == b->aggregate_sequence && same_string(a->event_id, b->event_id) &&
+         same_string(a->tipo, b->tipo) && same_string(a->versao_schema, b->versao_schema) &&
+         same_string(a->timestamp, b->timestamp) && same_string(a->origem, b->origem) &&
+         same_string(a->correlacao_id, b->correlacao_id) && same_string(a->criado_em, b->criado_em) &&
+         same_string(a->tenant_id, b->tenant_id) && same_string(a->company_id, b->company_id) &&
+         same_string(a->aggregate_type, b->aggregate_type) && same_string(a->aggregate_key, b->aggregate_key) &&
+         same_string(a->causation_id, b->causation_id) && same_string(a->traceparent, b->traceparent) &&
+         same_string(a->tracestate, b->tracestate) &&
+         trilha_text_equal((trilha_text){a->payload, a->payload_size}, (trilha_text){b->payload, b->payload_size});
+}
+
+static trilha_status convert_event(conversion *c, const trilha_event *event, napi_value *values, trilha_error *error) {
+  size_t slot = (uint64_t)event->sequence_number % TURN_ITEMS;
+  values[SLOT] = node_number_value(c->env, (double)slot);
+  if (same_event(c->slots[slot], event)) return TRILHA_OK;
+  char *json = NULL;
+  size_t size = 0;
+  trilha_status status = trilha_event_to_json(event, &json, &size, error);
+  if (status != TRILHA_OK) return status;
+  c->slots[slot] = event;
+  values[JSON] = node_text_value(c->env, (trilha_text){json, size});
+  trilha_free(json);
   return TRILHA_OK;
 }
 
-/* One event or envelope is an object, and several events are an array. */
-static trilha_status delivery_value(conversion *c, const trilha_async_item *item, napi_value *ret_value,
-                                    trilha_error *error) {
-  if (item->event_count == 1) return event_value(c, item->events, ret_value, error);
+/* Only subscriptions have a queue. A consumer's events are an array, and an envelope is an object. */
+static trilha_status convert_delivery(conversion *c, const trilha_async_item *item, napi_value *values,
+                                      trilha_error *error) {
+  if (item->queue != 0) return convert_event(c, item->events, values, error);
   char *json = NULL;
   size_t size = 0;
   trilha_status status = item->envelope != NULL
                              ? trilha_envelope_to_json(item->envelope, &json, &size, error)
                              : trilha_events_to_json(item->events, item->event_count, &json, &size, error);
-  if (status == TRILHA_OK) *ret_value = node_text_value(c->env, (trilha_text){json, size});
+  if (status == TRILHA_OK) values[JSON] = node_text_value(c->env, (trilha_text){json, size});
   trilha_free(json);
   return status;
 }
@@ -65,9 +85,9 @@ static void convert(conversion *c, const trilha_async_item *item, napi_value *va
   if (item->kind == TRILHA_ASYNC_PUBLISHED && item->result->status != TRILHA_OK) {
     values[ERROR] = node_error_value(env, &item->result->error, item->result);
   } else if (item->kind == TRILHA_ASYNC_PUBLISHED) {
-    status = event_value(c, item->result->event, &values[JSON], &error);
+    status = convert_event(c, item->result->event, values, &error);
   } else if (item->kind == TRILHA_ASYNC_DELIVERY) {
-    status = delivery_value(c, item, &values[JSON], &error);
+    status = convert_delivery(c, item, values, &error);
     values[ATTEMPT] = node_number_value(env, (double)item->attempt);
     values[DEPTH] = node_number_value(env, item->depth);
     if (item->traceparent != NULL) values[TRACEPARENT] = node_text_value(env, trilha_text_of(item->traceparent));

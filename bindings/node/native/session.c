@@ -100,7 +100,7 @@ static void on_environment_end(napi_async_cleanup_hook_handle hook, void *data) 
 
 napi_value node_create(napi_env env, napi_callback_info info) {
   size_t count = 1;
-  napi_value callback, external = NULL;
+  napi_value callback, handle = NULL;
   if (napi_get_cb_info(env, info, &count, &callback, NULL, NULL) != napi_ok) return NULL;
   trilha_error error = {0};
   node_session *session = calloc(1, sizeof *session);
@@ -119,8 +119,9 @@ napi_value node_create(napi_env env, napi_callback_info info) {
   pthread_cond_init(&session->job_ended, NULL);
   if (napi_create_reference(env, callback, 1, &session->on_readable) == napi_ok &&
       napi_add_async_cleanup_hook(env, on_environment_end, session, &session->cleanup) == napi_ok &&
-      napi_create_external(env, session, on_collected, NULL, &external) == napi_ok)
-    return external;
+      napi_create_object(env, &handle) == napi_ok &&
+      napi_wrap(env, handle, session, on_collected, NULL, NULL) == napi_ok)
+    return handle;
   session->collected = true;
   release(session);
   return node_text_value(env, TRILHA_TEXT(NODE_NO_MEMORY_JSON));
@@ -128,7 +129,7 @@ napi_value node_create(napi_env env, napi_callback_info info) {
 
 node_session *node_session_of(napi_env env, napi_callback_info info, napi_value *argv, size_t count, bool open) {
   void *data = NULL;
-  if (napi_get_cb_info(env, info, &count, argv, NULL, NULL) == napi_ok) napi_get_value_external(env, argv[0], &data);
+  if (napi_get_cb_info(env, info, &count, argv, NULL, NULL) == napi_ok) napi_unwrap(env, argv[0], &data);
   node_session *session = data;
   if (session != NULL && !session->released && (!open || session->async != NULL)) return session;
   napi_throw_error(env, "ASYNC_CLOSED", "the bus is not open");

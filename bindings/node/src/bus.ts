@@ -116,7 +116,7 @@ export class EventBus {
     const { publishers, subscribedTypes } = this.#session;
     this.#session.register('subscribe', { tipo, colonia, name: handlerName(manipulador) }, {
       read(parsed) {
-        const event = reviveEvent(parsed);
+        const event = parsed as EventoConsultado;
         return { handler: manipulador, value: event, colonia, eventId: event.event_id, correlationId: event.correlacao_id,
           tracestate: event.tracestate, publisher: publishers.get(event.event_id) };
       },

@@ -78,7 +78,7 @@ export class RunningConsumer extends RunningWorker {
     const batches = batchHandler !== undefined;
     const progress = { delivered: 0n };
     super(session, 'consume', `the consumer of ${options.colonia}`, { ...rest, batches, name: handlerName(handler) }, (parsed) => {
-      const events = (Array.isArray(parsed) ? parsed : [parsed]).map(reviveEvent);
+      const events = (parsed as unknown[]).map(reviveEvent);
       const last = events[events.length - 1];
       if (last.sequence_number > progress.delivered) progress.delivered = last.sequence_number;
       const only = events.length === 1 ? last : undefined;

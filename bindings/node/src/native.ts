@@ -11,8 +11,9 @@ type Failure = string;
 export const enum MessageKind { Result, Failure, Part }
 export const enum ItemKind { Published = 1, Delivery, Abandoned, Diagnostic, Ended, Closed }
 
-export type ItemSink = (kind: ItemKind, token: number, json: string, error: Failure | undefined, delivery: number,
-  queue: number, attempt: number, depth: number, traceparent: string | undefined) => void;
+/** An item with a `slot` and no `json` has the same event as the last item of this batch with that slot. */
+export type ItemSink = (kind: ItemKind, token: number, json: string | undefined, error: Failure | undefined, delivery: number,
+  queue: number, attempt: number, depth: number, traceparent: string | undefined, slot: number | undefined) => void;
 
 export interface Counts { publishes: number; deliveries: number; items: number; refused: number }
 

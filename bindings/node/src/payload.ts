@@ -40,3 +40,14 @@ export function serializePayload(payload: unknown, what: () => string): string {
     throw new TrilhaError({ code: 'PAYLOAD_NOT_JSON', kind: 'invalid', message });
   }
 }
+
+/** Copies the objects and arrays of a parsed value and shares its strings, which is much faster than parsing again. */
+export function copyJson(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyJson);
+  const copy: Record<string, unknown> = { ...value };
+  for (const name in copy) {
+    if (typeof copy[name] === 'object' && Object.hasOwn(copy, name)) copy[name] = copyJson(copy[name]);
+  }
+  return copy;
+}

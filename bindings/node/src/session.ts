@@ -10,7 +10,7 @@ import { Jobs } from './jobs.js';
 import { type KafkaSettings, kafkaSettings } from './kafka.js';
 import { type Addon, type Arguments, type Counts, type Handle, ItemKind, type ItemSink, check, loadAddon, toArguments } from './native.js';
 import { type BusOptions, type Diagnostic, LOG_LEVELS, checkMilliseconds, formatDiagnostic, openArguments } from './options.js';
-import { serializePayload } from './payload.js';
+import { copyJson, serializePayload } from './payload.js';
 import { activeTrace } from './tracing.js';
 import { typeArguments } from './type-files.js';
 
@@ -29,8 +29,7 @@ export interface Receiver {
 }
 
 interface Publishing {
-  resolve(event: EventoConsultado): void;
-  reject(error: TrilhaError): void;
+  resolve(outcome: EventoConsultado | Promise<never>): void;
   eventId: string;
   /** Its key in `publishers`, if it has one. */
   contextKey: string | undefined;
@@ -40,6 +39,13 @@ function optionalText(name: string, value: unknown): string | undefined {
   if (typeof value === 'string') return value;
   if (value === undefined || value === null) return undefined;
   throw invalidArgument(`${name} must be a string`);
+}
+
+/** Creates the error once the publisher's promise follows this one, so that its stack shows who awaits the publish. */
+async function refusal(json: string, eventId: string): Promise<never> {
+  await null;
+  await null;
+  throw Object.assign(parseError(json), { eventId });
 }
 
 function logToConsole(diagnostic: Diagnostic): void {
@@ -59,6 +65,8 @@ export class Session implements Acknowledger {
   readonly #dispatcher = new Dispatcher(this);
   readonly #publishing = new Map<number, Publishing>();
   readonly #receivers = new Map<number, Receiver>();
+  /** The live events of the batch that is being taken. Handlers get copies; publishers resume after the batch. */
+  readonly #slots = new Map<number, EventoConsultado>();
   readonly #logger: (diagnostic: Diagnostic) => void;
   readonly #logLevel: number;
   #lastToken = 0;
@@ -75,8 +83,9 @@ export class Session implements Acknowledger {
     this.#logger = options.logger ?? logToConsole;
     this.#logLevel = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
     this.#handle = check(this.#addon.create((items) => {
-      if (items) this.#addon.takeItems(this.#handle, this.#receive);
-      else this.#addon.takeMessages(this.#handle, this.#jobs.receive);
+      if (!items) return this.#addon.takeMessages(this.#handle, this.#jobs.receive);
+      this.#addon.takeItems(this.#handle, this.#receive);
+      this.#slots.clear();
     }));
     this.#jobs = new Jobs(this.#addon, this.#handle);
   }
@@ -178,7 +187,7 @@ export class Session implements Acknowledger {
   }
 
   publish(dto: PublicarEventoDto): Promise<EventoConsultado> {
-    return new Promise((resolve, reject) => {
+    return new Promise((resolve) => {
       if (typeof dto !== 'object' || dto === null) throw invalidArgument('publicar takes an object with tipo, origem and payload');
       const tipo = optionalText('tipo', dto.tipo);
       const version = optionalText('versao_schema', dto.versao_schema);
@@ -188,7 +197,7 @@ export class Session implements Acknowledger {
       const token = ++this.#lastToken;
       check(this.#addon.publish(this.#opened(), token, this.#rareMembers(dto), tipo, optionalText('origem', dto.origem),
         payload, eventId, version, optionalText('correlacao_id', dto.correlacao_id)));
-      this.#publishing.set(token, { resolve, reject, eventId, contextKey: this.#keepContext(dto.tipo, eventId) });
+      this.#publishing.set(token, { resolve, eventId, contextKey: this.#keepContext(dto.tipo, eventId) });
     });
   }
 
@@ -242,19 +251,19 @@ export class Session implements Acknowledger {
     return check(this.#addon.receipt(this.#opened(), delivery));
   }
 
-  readonly #receive: ItemSink = (kind, token, json, error, delivery, queue, attempt, depth, traceparent) => {
+  readonly #receive: ItemSink = (kind, token, json, error, delivery, queue, attempt, depth, traceparent, slot) => {
     switch (kind) {
       case ItemKind.Published:
-        return this.#published(token, json, error);
+        return this.#published(token, json, error, slot as number);
       case ItemKind.Delivery: {
         this.#keepAlive();
-        const subject = this.#subjectOf(token, json, error);
+        const subject = this.#subjectOf(token, json, error, slot);
         return this.#dispatcher.add(delivery, queue, subject, new RunningDelivery(this, delivery, subject, attempt, depth, traceparent));
       }
       case ItemKind.Abandoned:
         return this.#dispatcher.abandon(delivery, error === undefined ? closedError() : parseError(error));
       case ItemKind.Diagnostic:
-        return error === undefined ? this.log(JSON.parse(json) as Diagnostic) : undefined;
+        return error === undefined ? this.log(JSON.parse(json as string) as Diagnostic) : undefined;
       case ItemKind.Ended:
         this.#workers--;
         this.#receivers.get(token)?.ended?.(error === undefined ? undefined : parseError(error));
@@ -264,19 +273,25 @@ export class Session implements Acknowledger {
     }
   };
 
-  #published(token: number, json: string, error: string | undefined): void {
+  #eventIn(slot: number, json: string | undefined): EventoConsultado {
+    if (json !== undefined) this.#slots.set(slot, reviveEvent(JSON.parse(json)));
+    return this.#slots.get(slot) as EventoConsultado;
+  }
+
+  #published(token: number, json: string | undefined, error: string | undefined, slot: number): void {
     const publishing = this.#publishing.get(token) as Publishing;
     this.#publishing.delete(token);
     if (publishing.contextKey !== undefined) this.publishers.delete(publishing.contextKey);
-    if (error === undefined) publishing.resolve(reviveEvent(JSON.parse(json)));
-    else publishing.reject(Object.assign(parseError(error), { eventId: publishing.eventId }));
+    if (error === undefined) publishing.resolve(this.#eventIn(slot, json));
+    else publishing.resolve(refusal(error, publishing.eventId));
   }
 
   /** A delivery that cannot be read fails in its turn: an acknowledgement also covers the earlier ones of its queue. */
-  #subjectOf(token: number, json: string, error: string | undefined): Subject {
+  #subjectOf(token: number, json: string | undefined, error: string | undefined, slot: number | undefined): Subject {
     try {
       if (error !== undefined) throw parseError(error);
-      return (this.#receivers.get(token) as Receiver).read(JSON.parse(json));
+      const value: unknown = slot === undefined ? JSON.parse(json as string) : copyJson(this.#eventIn(slot, json));
+      return (this.#receivers.get(token) as Receiver).read(value);
     } catch (thrown) {
       return { handler: () => Promise.reject(thrown), value: undefined, colonia: '', eventId: null, correlationId: null };
     }

@@ -9,7 +9,7 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import Database from 'libsql';
 import { type Delivery, type OutboxEnvelope, currentDelivery, openBus, outsideDelivery } from 'trilha';
-import { KEYS, counterType, freshBus, gate, onPostgres, publish, range, scratch, settled, sql, until, withClient } from './fixture.js';
+import { KEYS, PATIENCE_MS, counterType, freshBus, gate, onPostgres, publish, range, scratch, settled, sql, until, withClient } from './fixture.js';
 
 test('a colony gets one event at a time, in call order, and the publisher does not wait for it', async (t) => {
   const { bus } = await freshBus(t);
@@ -30,7 +30,7 @@ test('a colony gets one event at a time, in call order, and the publisher does n
   }
   const events = await Promise.all(range(400).map((n) => publish(bus, n % 3 === 0 ? 'a' : 'b', n)));
   assert.deepEqual([seen.length, others], [0, 400]);
-  assert.deepEqual(events.map((event) => Number(event.sequence_number) - 1), range(400));
+  assert.deepEqual(events.map((event) => [Number(event.sequence_number) - 1, event.payload.n]), range(400).map((n) => [n, n]));
   await assert.rejects(bus.waitForDeliveries(0), { code: 'DELIVERIES_UNFINISHED' });
   held.open();
   await settled(bus);
@@ -82,9 +82,12 @@ test('a handler past its time limit is aborted and becomes a dead letter, and it
     late = Promise.all([signal.reason.code, publish(bus, 'b', 0).catch((error) => error.code)]);
     await new Promise(() => undefined);
   });
-  const [first] = await Promise.all([publish(bus, 'a', 0), publish(bus, 'a', 1)]);
-  await until(() => second && late);
+  const first = await publish(bus, 'a', 0);
+  await until(() => late !== undefined);
+  bus.setHandlerTimeout('D-2', 0);
+  await publish(bus, 'a', 1);
   await settled(bus);
+  assert.ok(second);
   assert.deepEqual(await late, ['HANDLER_TIMED_OUT', 'HANDLER_TIMED_OUT']);
   assert.equal((await bus.obterPendentesDLQ('D-2'))[0].event_id, first.event_id);
 });
@@ -135,6 +138,9 @@ test('values that JSON would change, and wrong arguments, are refused with the r
   await assert.rejects(bus.publicar({ ...dto, tipo: 'a\0b' }), { kind: 'invalid' });
   await assert.rejects(bus.publicar({ ...dto, event_id: 5 as never }), { message: 'event_id must be a string' });
   await assert.rejects(bus.publicar({ ...dto, event_id: 'five' }), { kind: 'invalid', eventId: 'five' });
+  await assert.rejects(async function placeOrder() {
+    await publish(bus, 'unknown', 1);
+  }, { stack: /at async placeOrder/ });
   await assert.rejects(bus.publicar({ ...dto, origem: undefined as never }), /origem/);
   await assert.rejects(bus.publicar(undefined as never), { code: 'ARGUMENT_INVALID' });
   for (const filter of [{ limite: 0 }, { limite: -1 }, { deslocamento: 1.5 }, { sequence_fim: 0n }, { type: 'a' }]) {
@@ -203,7 +209,7 @@ test('a new consumer misses nothing that is published after consume() resolves, 
   assert.deepEqual(batches.flat(), range(100));
   assert.ok(batches.length < 100 && batches.every((batch) => batch.length <= 20));
   await assert.rejects(bus.consume({ colonia: 'D-5', tipos: [], handler: () => undefined }), { name: 'TrilhaError' });
-  assert.equal((await bus.health()).status, 'up');
+  assert.equal((await bus.health(PATIENCE_MS)).status, 'up');
 });
 
 if (onPostgres) {
@@ -285,7 +291,7 @@ test('the relay delivers each aggregate in order to a handler and to the bus, an
   assert.deepEqual(seen, { good: [[1n, 1], [2n, 1], [2n, 2], [3n, 1]], bad: [[1n, 1]], bus: range(3) });
 
   await assert.rejects(bus.startRelay({ schema: 'absent', handlers: { mail } }).done, { code: 'OUTBOX_NOT_INSTALLED' });
-  assert.match((await bus.health()).message as string, /relay of absent has stopped: OUTBOX_NOT_INSTALLED/);
+  assert.match((await bus.health(PATIENCE_MS)).message as string, /relay of absent has stopped: OUTBOX_NOT_INSTALLED/);
   assert.throws(() => bus.startRelay({ schema: 'shop' }), { name: 'TrilhaError' });
 });
 
