@@ -138,10 +138,11 @@ bench-large: ## run the benchmarks on up to ten million rows (about two hours)
 bench-peers: ## run the benchmarks against other programs, which npm installs into bench/peers
 	@tools/install-deps build test bench
 	@command -v npm >/dev/null || { echo "node and npm are needed" >&2; exit 1; }
+	@tools/install-tools node
 	@cd bench/peers && npm ci --ignore-scripts --no-audit --no-fund
 	@meson setup $$(test -f build-bench/build.ninja && echo --reconfigure) build-bench -Dtests=false --buildtype=release >/dev/null
 	@ninja -C build-bench --quiet && meson test -C build-bench --benchmark --verbose $(if $(T),$(T),--suite peers); \
-	  $(call SHOWN,$(if $(T),$(T),peers emitter webhooks against_libraries))
+	  $(call SHOWN,$(if $(T),$(T),peers emitter node webhooks against_libraries))
 
 fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 	@tools/fuzz --seconds=$(SECONDS) $(T)

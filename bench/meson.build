@@ -83,6 +83,10 @@ benchmark('kafka', record, timeout : 1800, depends : [exe_trilha, bench_kafka], 
   args : [results / 'kafka.json', files('against-kafka'), exe_trilha, bench_kafka])
 benchmark('emitter', record, timeout : 300, depends : bench_deliver, suite : 'peers',
   args : [results / 'emitter.json', files('against-emitter'), bench_deliver])
+if fs.is_dir(node_headers)
+  benchmark('node', record, timeout : 1800, suite : 'peers',
+    args : [results / 'node.json', files('against-postgres'), files('against-node'), node_addon, exe_trilha])
+endif
 benchmark('webhooks', record, timeout : 900, depends : [bench_outbox, bench_curl_posts], suite : 'peers',
   args : [results / 'webhooks.json', files('against-postgres'), files('against-receiver'), bench_outbox, bench_curl_posts])
 if bench_sets.length() > 0 and dep_simdjson.found() and dep_jansson.found()
