@@ -8,11 +8,121 @@ CREATE FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_ten
     AS $$
 BEGIN
     -- OFFSET 0 keeps the planner from choosing the index on origem.
-    RETURN EXISTS (SELECT FROM (SELECT e.origem, e.tenant_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence FROM core.event_log e
+    RETURN (EXISTS (SELECT FROM (SELECT e.origem, e.tenant_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence FROM core.event_log e
                 WHERE hashtextextended(e.tenant_id || e.aggregate_key, e.aggregate_sequence) = hashtextextended(p_tenant || p_key, p_sequence)
                     AND e.aggregate_sequence IS NOT NULL OFFSET 0) c
             WHERE (c.origem, c.tenant_id, c.aggregate_type, c.aggregate_key, c.aggregate_sequence) = (p_origin, p_tenant, p_type, p_key, p_sequence))
-        AND NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = p_event);
+        OR EXISTS (SELECT FROM core.archived_event a WHERE a.aggregate_hash = core.archive_aggregate_hash(p_origin, p_tenant, p_type, p_key, p_sequence)))
+        AND NOT EXISTS (SELECT FROM core.event_position e WHERE e.event_id = p_event);
+END
+$$;
+CREATE FUNCTION core.archive_after_remove(p_last bigint) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+END
+$$;
+CREATE FUNCTION core.archive_aggregate_hash(p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) RETURNS bigint
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT pg_catalog.hashtextextended(pg_catalog.json_build_array(p_origin, p_tenant, p_type, p_key)::pg_catalog.text, p_sequence)
+$$;
+CREATE FUNCTION core.archive_before_restore(p_first bigint, p_last bigint) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+END
+$$;
+CREATE FUNCTION core.archive_plan(p_after bigint, p_first bigint, p_last bigint, p_month text) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    INSERT INTO core.archive_part (first_sequence, last_sequence, month) SELECT p_first, p_last, p_month
+    WHERE (SELECT coalesce(max(p.last_sequence), 0) = p_after AND coalesce(bool_and(p.state = 'archived'), true) FROM core.archive_part p)
+        AND EXISTS (SELECT FROM core.event_log e WHERE e.sequence_number > p_last);
+END
+$$;
+CREATE FUNCTION core.archive_prepare() RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET lock_timeout TO '500ms'
+    AS $$
+BEGIN
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    IF EXISTS (SELECT FROM pg_constraint c WHERE c.conrelid = 'core.dead_letter_queue'::regclass AND c.confrelid = 'core.event_log'::regclass
+            AND c.conname = 'dead_letter_queue_event_id_fkey') THEN
+        ALTER TABLE core.dead_letter_queue DROP CONSTRAINT dead_letter_queue_event_id_fkey;
+        CREATE TRIGGER dead_letter_queue_event AFTER INSERT OR UPDATE OF event_id ON core.dead_letter_queue
+            FOR EACH ROW EXECUTE FUNCTION core.require_dead_letter_event();
+    END IF;
+    IF NOT EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = 'core.event_log'::regclass AND t.tgname = 'event_log_archived_id') THEN
+        CREATE TRIGGER event_log_archived_id AFTER INSERT ON core.event_log REFERENCING NEW TABLE AS inserted
+            FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_archived_id();
+        ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_archived_id;
+    END IF;
+END
+$$;
+CREATE FUNCTION core.archive_remove(p_first bigint, p_limit bigint) RETURNS text
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET plan_cache_mode TO 'force_custom_plan'
+    AS $$
+DECLARE
+    part core.archive_part;
+    start bigint;
+    upto bigint;
+BEGIN
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    SELECT p.* INTO part FROM core.archive_part p WHERE p.first_sequence = p_first;
+    IF part.state IS DISTINCT FROM 'verified' THEN RETURN part.state; END IF;
+    -- Begins behind the rows that were removed before, whose index entries stay until the next vacuum.
+    SELECT greatest(p_first, max(a.sequence_number) + 1) INTO start FROM core.archived_event a;
+    upto := coalesce((SELECT e.sequence_number FROM core.event_log e WHERE e.sequence_number BETWEEN start AND part.last_sequence
+        ORDER BY e.sequence_number OFFSET p_limit - 1 LIMIT 1), part.last_sequence);
+    UPDATE core.archive_part p SET removing_xid = pg_current_xact_id() WHERE p.last_sequence = part.last_sequence;
+    WITH removed AS (DELETE FROM core.event_log e WHERE e.sequence_number BETWEEN start AND upto
+        RETURNING e.sequence_number, e.criado_em, core.archive_aggregate_hash(e.origem, e.tenant_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence),
+            e.event_id, e.correlacao_id, e.tipo)
+    INSERT INTO core.archived_event SELECT * FROM removed;
+    UPDATE core.archive_part p SET removing_xid = NULL, state = CASE WHEN upto = p.last_sequence THEN 'archived' ELSE p.state END
+    WHERE p.last_sequence = part.last_sequence RETURNING p.state INTO part.state;
+    PERFORM core.archive_after_remove(upto);
+    RETURN part.state;
+END
+$$;
+CREATE FUNCTION core.archive_restore_begin(p_first bigint) RETURNS text
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    DELETE FROM core.archive_part p WHERE p.state = 'planned';
+    UPDATE core.archive_part p SET state = 'restoring'
+    WHERE p.first_sequence = p_first AND p.last_sequence = (SELECT max(n.last_sequence) FROM core.archive_part n);
+    RETURN CASE WHEN FOUND THEN 'restoring' END;
+END
+$$;
+CREATE FUNCTION core.archive_restore_rows(p_first bigint, p_rows json) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+    part core.archive_part;
+BEGIN
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    SELECT p.* INTO part FROM core.archive_part p WHERE p.first_sequence = p_first AND p.state = 'restoring';
+    IF NOT FOUND THEN RETURN; END IF;
+    PERFORM core.archive_before_restore(part.first_sequence, part.last_sequence);
+    WITH back AS (INSERT INTO core.event_log
+        SELECT e.* FROM json_array_elements(p_rows) r
+        CROSS JOIN LATERAL jsonb_populate_record(NULL::core.event_log, r::jsonb || jsonb_build_object('payload', (r ->> 'payload')::jsonb)) e
+        WHERE (SELECT a.event_id FROM core.archived_event a WHERE a.sequence_number = e.sequence_number) = e.event_id
+        RETURNING sequence_number)
+    DELETE FROM core.archived_event a WHERE a.sequence_number = ANY (ARRAY(SELECT b.sequence_number FROM back b));
 END
 $$;
 CREATE FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) RETURNS integer
@@ -23,8 +133,25 @@ BEGIN
     PERFORM 1 FROM core.consumer_lease WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token FOR KEY SHARE;
     IF NOT FOUND OR NOT core.lease_is_continuous(p_colonia, p_token, p_writes, p_event_id, ARRAY[p_sequence]) THEN RETURN NULL; END IF;
     UPDATE core.cursor_anchor a SET token = p_token, writes = p_writes + 1
-    WHERE a.colonia = p_colonia AND a.tipo = (SELECT e.tipo FROM core.event_log e WHERE e.event_id = p_event_id);
+    WHERE a.colonia = p_colonia AND a.tipo = (SELECT e.tipo FROM core.event_position e WHERE e.event_id = p_event_id);
     RETURN core.dead_letter_fail(p_event_id, p_sequence, p_colonia, p_handler, p_message, p_stack, p_max, NULL, NULL);
+END
+$$;
+CREATE FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF NOT EXISTS (SELECT FROM core.colony_schema s WHERE s.colonia = p_colonia) THEN RETURN NULL; END IF;
+    IF p_paused THEN
+        INSERT INTO core.consumer_pause (colonia, user_name, reason) VALUES (p_colonia, p_user, p_reason) ON CONFLICT DO NOTHING;
+    ELSE
+        DELETE FROM core.consumer_pause p WHERE p.colonia = p_colonia;
+    END IF;
+    IF NOT FOUND THEN RETURN false; END IF;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata);
+    RETURN true;
 END
 $$;
 CREATE FUNCTION core.consumers_list(p_colonia text) RETURNS TABLE(colonia text, grupo text, holder text, live boolean, token bigint, tipo text, last_sequence bigint, updated_at timestamp with time zone, lag bigint, oldest timestamp with time zone)
@@ -41,9 +168,9 @@ BEGIN
         ORDER BY s.colonia COLLATE "C" LOOP
         RETURN QUERY EXECUTE format('SELECT $1::text, coalesce(l.grupo, '''')::text, l.holder, coalesce(l.expires_at > clock_timestamp(), false), '
             'coalesce(l.token, 0), o.tipo_evento::text, o.last_sequence, o.updated_at::timestamptz, '
-            '(SELECT count(*) FROM (SELECT 1 FROM core.event_log e WHERE e.tipo = ANY (ARRAY[o.tipo_evento]) AND e.sequence_number > o.last_sequence '
+            '(SELECT count(*) FROM (SELECT 1 FROM core.event_position e WHERE e.tipo = ANY (ARRAY[o.tipo_evento]) AND e.sequence_number > o.last_sequence '
             'ORDER BY e.tipo, e.sequence_number LIMIT 10000) n), '
-            '(SELECT e.criado_em::timestamptz FROM core.event_log e WHERE e.tipo = ANY (ARRAY[o.tipo_evento]) AND e.sequence_number > o.last_sequence '
+            '(SELECT e.criado_em::timestamptz FROM core.event_position e WHERE e.tipo = ANY (ARRAY[o.tipo_evento]) AND e.sequence_number > o.last_sequence '
             'ORDER BY e.tipo, e.sequence_number LIMIT 1) '
             'FROM %I.consumer_offset o LEFT JOIN LATERAL (SELECT x.* FROM core.consumer_lease x WHERE x.colonia = $1 AND left(x.grupo, 5) <> ''live '' AND o.tipo_evento = ANY (x.types) '
             'ORDER BY x.expires_at DESC LIMIT 1) l ON true ORDER BY o.tipo_evento COLLATE "C"', c.schema_name) USING c.colonia;
@@ -62,12 +189,12 @@ BEGIN
     RETURN QUERY
     SELECT s.colonia::text, coalesce(l.grupo, '')::text, l.holder, coalesce(l.expires_at > clock_timestamp(), false), coalesce(l.token, 0),
         c.tipo, c.last_sequence, c.updated_at,
-        (SELECT count(*) FROM (SELECT 1 FROM core.event_log e WHERE e.tipo = ANY (ARRAY[c.tipo]) AND e.sequence_number > c.last_sequence
+        (SELECT count(*) FROM (SELECT 1 FROM core.event_position e WHERE e.tipo = ANY (ARRAY[c.tipo]) AND e.sequence_number > c.last_sequence
             ORDER BY e.tipo, e.sequence_number LIMIT 10000) n),
-        (SELECT e.criado_em::timestamptz FROM core.event_log e WHERE e.tipo = ANY (ARRAY[c.tipo]) AND e.sequence_number > c.last_sequence
+        (SELECT e.criado_em::timestamptz FROM core.event_position e WHERE e.tipo = ANY (ARRAY[c.tipo]) AND e.sequence_number > c.last_sequence
             ORDER BY e.tipo, e.sequence_number LIMIT 1),
         c.problem, c.resume_after,
-        (SELECT e.sequence_number FROM core.event_log e WHERE e.sequence_number = l.running_sequence AND e.tipo || '' = c.tipo),
+        (SELECT e.sequence_number FROM core.event_position e WHERE e.sequence_number = l.running_sequence AND e.tipo || '' = c.tipo),
         (extract(epoch FROM clock_timestamp() - l.running_since) * 1000)::bigint
     FROM core.colony_schema s
     CROSS JOIN LATERAL core.cursors_check(s.colonia, NULL) c
@@ -77,11 +204,11 @@ BEGIN
     ORDER BY s.colonia COLLATE "C", c.tipo COLLATE "C";
     RETURN QUERY
     SELECT l.colonia::text, l.grupo::text, substr(l.holder, 6), true, l.token,
-        (SELECT e.tipo::text FROM core.event_log e WHERE e.sequence_number = l.running_sequence), 0::bigint, l.running_since, 0::bigint,
+        (SELECT e.tipo::text FROM core.event_position e WHERE e.sequence_number = l.running_sequence), 0::bigint, l.running_since, 0::bigint,
         NULL::timestamptz, NULL::text, 0::bigint, l.running_sequence, (extract(epoch FROM clock_timestamp() - l.running_since) * 1000)::bigint
     FROM core.consumer_lease l
     WHERE l.grupo LIKE 'live %' AND l.expires_at > clock_timestamp() AND (p_colonia IS NULL OR l.colonia = p_colonia)
-        AND EXISTS (SELECT FROM core.event_log e WHERE e.sequence_number = l.running_sequence)
+        AND EXISTS (SELECT FROM core.event_position e WHERE e.sequence_number = l.running_sequence)
     ORDER BY l.colonia COLLATE "C", l.grupo COLLATE "C";
 END
 $$;
@@ -102,12 +229,38 @@ BEGIN
     END IF;
     INSERT INTO core.cursor_anchor (colonia, tipo, last_sequence, event_id, recorded_at)
     VALUES (p_colonia, p_tipo, p_sequence,
-        (SELECT e.event_id FROM core.event_log e WHERE e.sequence_number <= p_sequence ORDER BY e.sequence_number DESC LIMIT 1), clock_timestamp())
+        (SELECT e.event_id FROM core.event_position e WHERE e.sequence_number <= p_sequence ORDER BY e.sequence_number DESC LIMIT 1), clock_timestamp())
     ON CONFLICT (colonia, tipo) DO UPDATE SET last_sequence = excluded.last_sequence, event_id = excluded.event_id, recorded_at = excluded.recorded_at;
     EXECUTE format('INSERT INTO %I.consumer_offset (tipo_evento, last_sequence, updated_at) VALUES ($1, $2, clock_timestamp()) '
         'ON CONFLICT (tipo_evento) DO UPDATE SET last_sequence = excluded.last_sequence, updated_at = excluded.updated_at', home) USING p_tipo, p_sequence;
     INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
     VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata);
+    RETURN true;
+END
+$_$;
+CREATE FUNCTION core.cursor_step(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_lock_timeout_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $_$
+DECLARE
+    home text;
+BEGIN
+    home := set_config('synchronous_commit', 'off', true) || set_config('lock_timeout', p_lock_timeout_ms::text, true);
+    -- The usual case in one statement: this anchor has the holder's last write, and the event has no dead letter.
+    UPDATE core.cursor_anchor a SET last_sequence = p_sequence, event_id = p_event_id, recorded_at = clock_timestamp(), writes = p_writes + 1
+    WHERE a.colonia = p_colonia AND a.tipo = p_tipo AND a.token = p_token AND a.writes = p_writes
+        AND EXISTS (SELECT FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo = p_grupo AND l.token = p_token FOR KEY SHARE)
+        AND (SELECT e.event_id FROM core.event_log e WHERE e.sequence_number = p_sequence) = p_event_id
+        AND NOT EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.event_id = p_event_id AND d.colonia = p_colonia)
+    RETURNING (SELECT s.schema_name FROM core.colony_schema s WHERE s.colonia = p_colonia) INTO home;
+    IF NOT FOUND THEN
+        RETURN core.cursors_advance(p_colonia, p_grupo, p_token, ARRAY[p_tipo], ARRAY[p_sequence, p_writes], ARRAY[p_event_id]);
+    END IF;
+    EXECUTE format('UPDATE %I.consumer_offset SET last_sequence = $2, updated_at = clock_timestamp() WHERE tipo_evento = $1 AND last_sequence < $2', home)
+        USING p_tipo, p_sequence;
     RETURN true;
 END
 $_$;
@@ -135,7 +288,7 @@ BEGIN
     FOR i IN 1 .. type_count LOOP
         UPDATE core.cursor_anchor a SET last_sequence = p_sequences[i], recorded_at = clock_timestamp(), token = p_token,
             writes = coalesce(earlier_writes, 0) + 1,
-            event_id = (SELECT e.event_id FROM core.event_log e WHERE e.sequence_number <= p_sequences[i] ORDER BY e.sequence_number DESC LIMIT 1)
+            event_id = (SELECT e.event_id FROM core.event_position e WHERE e.sequence_number <= p_sequences[i] ORDER BY e.sequence_number DESC LIMIT 1)
         WHERE a.colonia = p_colonia AND a.tipo = p_types[i];
     END LOOP;
     IF type_count = 1 THEN
@@ -161,7 +314,7 @@ CREATE FUNCTION core.cursors_check(p_colonia text, p_types text[]) RETURNS TABLE
     AS $_$
 DECLARE
     offsets CONSTANT regclass := (SELECT to_regclass(format('%I.consumer_offset', s.schema_name)) FROM core.colony_schema s WHERE s.colonia = p_colonia);
-    log_end CONSTANT bigint := coalesce((SELECT max(e.sequence_number) FROM core.event_log e), 0);
+    log_end CONSTANT bigint := coalesce((SELECT max(e.sequence_number) FROM core.event_position e), 0);
     c record;
     anchor_fits boolean;
 BEGIN
@@ -175,19 +328,19 @@ BEGIN
         tipo := c.tipo;
         last_sequence := coalesce(c.stored, c.anchored);
         updated_at := coalesce(c.updated_at, c.recorded_at, 'epoch');
-        anchor_fits := c.anchored <= log_end AND coalesce((SELECT e.event_id IS NOT DISTINCT FROM c.event_id FROM core.event_log e
+        anchor_fits := c.anchored <= log_end AND coalesce((SELECT e.event_id IS NOT DISTINCT FROM c.event_id FROM core.event_position e
             WHERE e.sequence_number <= c.anchored ORDER BY e.sequence_number DESC LIMIT 1), true);
         problem := CASE
             WHEN c.stored IS NULL THEN 'lost'
             WHEN c.stored > log_end THEN 'ahead'
             WHEN c.anchored <= c.stored AND NOT anchor_fits THEN 'diverged'
             -- Moved without its anchor: no consumer has seen an event that is newer than the move. Both times are rounded to 1/100 s.
-            WHEN c.anchored IS DISTINCT FROM c.stored AND (SELECT e.criado_em FROM core.event_log e WHERE e.sequence_number <= c.stored
+            WHEN c.anchored IS DISTINCT FROM c.stored AND (SELECT e.criado_em FROM core.event_position e WHERE e.sequence_number <= c.stored
                 ORDER BY e.sequence_number DESC LIMIT 1) > c.updated_at + interval '15 milliseconds' THEN 'diverged'
             END;
         resume_after := CASE WHEN anchor_fits AND c.anchored <= last_sequence THEN c.anchored ELSE 0 END;
         IF problem IS NOT NULL THEN
-            resume_after := coalesce((SELECT e.sequence_number FROM core.event_log e WHERE e.sequence_number > resume_after
+            resume_after := coalesce((SELECT e.sequence_number FROM core.event_position e WHERE e.sequence_number > resume_after
                 AND e.sequence_number <= last_sequence AND e.criado_em < updated_at ORDER BY e.sequence_number DESC LIMIT 1), resume_after);
         END IF;
         RETURN NEXT;
@@ -378,6 +531,20 @@ CREATE FUNCTION core.dead_letters_recover() RETURNS bigint
         resolvido_em = CASE WHEN a.last_attempt THEN clock_timestamp() END FROM abandoned a WHERE d.id = a.id RETURNING 1)
     SELECT count(*) FROM back
 $$;
+CREATE FUNCTION core.dead_letters_request(p_colonia text, p_ids jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS TABLE(request bigint, listening boolean)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    UPDATE core.dead_letter_queue d SET status = 'pendente', resolvido_em = NULL
+    WHERE d.id = ANY (ARRAY(SELECT jsonb_array_elements_text(p_ids)::bigint)) AND d.colonia = p_colonia AND d.status = 'failed_permanent';
+    SELECT c.request, c.listening INTO request, listening FROM core.request_create(p_colonia, p_user) c;
+    UPDATE core.reprocess_request r SET dead_letter_ids = p_ids WHERE r.request = dead_letters_request.request;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata);
+    RETURN NEXT;
+END
+$$;
 CREATE FUNCTION core.dead_letters_take(p_colonia text, p_types text[], p_ids bigint[], p_limit bigint, p_holder text, p_lease_ms bigint) RETURNS TABLE(id bigint, token bigint, tentativas integer, ultima_tentativa timestamp with time zone, status character varying)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -392,14 +559,14 @@ BEGIN
             SELECT d.id FROM core.dead_letter_queue d
             WHERE d.colonia = p_colonia AND d.status = 'pendente'
                 AND (cardinality(p_types) = 0
-                    OR (SELECT e.tipo FROM core.event_log e WHERE e.event_id = d.event_id) = ANY (p_types))
+                    OR (SELECT e.tipo FROM core.event_position e WHERE e.event_id = d.event_id) = ANY (p_types))
             ORDER BY d.sequence_number LIMIT p_limit FOR UPDATE OF d SKIP LOCKED) c;
     ELSE
         SELECT array_agg(c.id) INTO chosen FROM (
             SELECT d.id FROM core.dead_letter_queue d
             WHERE d.id = ANY (p_ids) AND d.colonia = p_colonia AND d.status = 'pendente'
                 AND (cardinality(p_types) = 0
-                    OR (SELECT e.tipo FROM core.event_log e WHERE e.event_id = d.event_id) = ANY (p_types))
+                    OR (SELECT e.tipo FROM core.event_position e WHERE e.event_id = d.event_id) = ANY (p_types))
             LIMIT p_limit FOR UPDATE OF d SKIP LOCKED) c;
     END IF;
     IF chosen IS NULL THEN RETURN; END IF;
@@ -411,6 +578,49 @@ BEGIN
     ON CONFLICT (dead_letter_id) DO UPDATE SET holder = excluded.holder, token = excluded.token, expires_at = excluded.expires_at, last_attempt = false;
     -- The calling statement's snapshot has the rows as they were, so the changed columns are returned from here.
     RETURN QUERY SELECT d.id, fresh, d.tentativas, d.ultima_tentativa, d.status FROM core.dead_letter_queue d WHERE d.id = ANY (chosen) ORDER BY d.sequence_number;
+END
+$$;
+CREATE FUNCTION core.delivery_confirm(p_receipt text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    receipt CONSTANT jsonb := p_receipt::jsonb;
+    colony CONSTANT text := receipt ->> 'colonia';
+    lease_token CONSTANT bigint := receipt ->> 'token';
+    earlier_writes CONSTANT bigint := receipt ->> 'writes';
+    moved_types text[];
+    moved_to bigint[];
+    confirmed boolean;
+BEGIN
+    -- A handler that hangs after this call would hold the cursor's lock for ever.
+    IF (receipt ->> 'timeout_ms')::bigint > 0 AND current_setting('idle_in_transaction_session_timeout') = '0' THEN
+        PERFORM set_config('idle_in_transaction_session_timeout', least((receipt ->> 'timeout_ms')::bigint, 2147483647)::text, true);
+    END IF;
+    IF receipt ? 'dead_letter' THEN
+        confirmed := core.dead_letter_settle((receipt ->> 'dead_letter')::bigint, lease_token, false, NULL, NULL, NULL, 0);
+    ELSIF receipt ? 'topic' THEN
+        confirmed := core.kafka_confirm(receipt);
+    ELSE
+        SELECT array_agg(c.key ORDER BY c.value::bigint DESC), array_agg(c.value::bigint ORDER BY c.value::bigint DESC) INTO moved_types, moved_to
+        FROM jsonb_each_text(receipt -> 'cursors') c;
+        PERFORM 1 FROM core.consumer_lease l WHERE l.colonia = colony AND l.grupo = receipt ->> 'grupo' AND l.token = lease_token FOR KEY SHARE;
+        PERFORM 1 FROM core.cursor_anchor a WHERE a.colonia = colony AND a.tipo = ANY (moved_types) FOR UPDATE;
+        -- The delivery is over once its consumer has written again, or a cursor has passed its newest event.
+        confirmed := NOT EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = colony
+            AND (a.token = lease_token AND a.writes > earlier_writes OR a.tipo = moved_types[1] AND a.last_sequence >= moved_to[1]));
+        IF confirmed THEN
+            confirmed := core.cursors_advance(colony, receipt ->> 'grupo', lease_token, moved_types, moved_to || earlier_writes,
+                ARRAY(SELECT e.id::uuid FROM jsonb_array_elements_text(receipt -> 'events') WITH ORDINALITY e (id, n) ORDER BY e.n));
+        END IF;
+    END IF;
+    IF confirmed IS NOT TRUE THEN
+        RAISE EXCEPTION 'LEASE_LOST: this delivery is over, or its consumer lost the lease' USING ERRCODE = '55000',
+            HINT = 'Roll back. Confirm each delivery once, within its time limit.';
+    END IF;
+    RETURN true;
 END
 $$;
 CREATE PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint)
@@ -500,6 +710,90 @@ BEGIN
     END IF;
 END
 $$;
+CREATE PROCEDURE core.event_append_one_sealed(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint)
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    late   boolean := false;
+    unused text;
+BEGIN
+    IF flush_late OR lock_timeout_ms IS NOT NULL THEN
+        IF lock_timeout_ms IS NOT NULL THEN
+            IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+                COMMIT;
+                SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+            END IF;
+            PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+        END IF;
+        late := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+        IF late THEN
+            unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+        END IF;
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+    INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+        tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
+        digest, sealed)
+    SELECT new_event_id, new_tipo, new_versao_schema, new_timestamp, new_origem, new_correlacao_id, new_payload,
+        stored_criado_em, new_tenant_id, new_company_id, new_aggregate_type, new_aggregate_key,
+        new_aggregate_sequence, new_causation_id, new_traceparent, new_tracestate, new_digest, new_sealed
+    WHERE NOT EXISTS (SELECT FROM core.event_log e WHERE e.event_id = new_event_id)
+    RETURNING event_log.sequence_number, event_log.criado_em, (SELECT r.revision FROM core.registry_revision r)
+        INTO stored_sequence, stored_criado_em, registry_revision;
+    COMMIT;
+    IF late OR stored_sequence IS NULL THEN
+        IF stored_sequence IS NULL THEN
+            SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+        END IF;
+        IF late THEN
+            IF pg_catalog.current_setting('synchronous_commit') = 'off' THEN
+                unused := pg_catalog.set_config('synchronous_commit', 'on', true);
+            END IF;
+            unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+        END IF;
+    END IF;
+END
+$$;
+CREATE PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint)
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    late   CONSTANT boolean := flush_late AND pg_catalog.current_setting('synchronous_standby_names') = '';
+    unused text;
+BEGIN
+    IF lock_timeout_ms IS NOT NULL THEN
+        IF pg_catalog.current_setting('transaction_isolation') <> 'read committed' THEN
+            COMMIT;
+            SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        END IF;
+        PERFORM core.event_log_settle(lock_timeout_ms, durable, stay);
+    END IF;
+    IF late THEN
+        unused := pg_catalog.set_config('synchronous_commit', 'off', true);
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    stored_criado_em := pg_catalog.clock_timestamp();
+    WITH fresh AS (
+        INSERT INTO core.event_log (event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em,
+            tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent,
+            tracestate, digest, sealed)
+        SELECT event_ids[n], tipos[n], versoes_schema[n], timestamps[n], origens[n], correlacao_ids[n], payloads[n],
+            stored_criado_em, tenant_ids[n], company_ids[n], aggregate_types[n], aggregate_keys[n],
+            aggregate_sequences[n], causation_ids[n], traceparents[n], tracestates[n], digests[n], sealed_values[n]
+        FROM pg_catalog.generate_series(1, pg_catalog.cardinality(event_ids)) AS n
+        WHERE (SELECT true FROM core.event_log e WHERE e.event_id = event_ids[n]) IS NULL
+        RETURNING event_log.event_id, event_log.sequence_number)
+    SELECT pg_catalog.array_agg(f.event_id), pg_catalog.array_agg(f.sequence_number) INTO stored_ids, stored_sequences
+    FROM fresh f;
+    COMMIT;
+    SELECT r.revision INTO registry_revision FROM core.registry_revision r;
+    stored_criado_em := stored_criado_em::timestamptz(2);
+    IF late THEN
+        PERFORM core.event_log_flush();
+    END IF;
+END
+$$;
 CREATE FUNCTION core.event_log_flush() RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -549,6 +843,101 @@ CREATE FUNCTION core.handlers_list() RETURNS TABLE(colonia text, grupo text, tip
     WHERE left(l.grupo, 5) <> 'live ' OR l.expires_at > clock_timestamp()
     ORDER BY l.colonia COLLATE "C", l.grupo COLLATE "C", t.tipo COLLATE "C"
 $$;
+CREATE FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    stored bigint;
+    fresh bigint;
+BEGIN
+    IF p_next < 0 THEN
+        UPDATE core.kafka_position p SET token = p.token + 1
+        WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) RETURNING p.next_offset INTO stored;
+        RETURN stored;
+    END IF;
+    UPDATE core.kafka_position p SET next_offset = p_next, end_offset = greatest(p_end, p_next), attempt = p_attempt, in_kafka = p_in_kafka,
+        behind_since = CASE WHEN p_end > p_next THEN coalesce(to_timestamp(nullif(p_record_us, 0) / 1e6), p.behind_since, clock_timestamp()) END,
+        member = CASE WHEN NOT p_release THEN p.member END, updated_at = clock_timestamp()
+    WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) AND (p.next_offset < p_next OR NOT p_strict);
+    IF NOT FOUND THEN RETURN NULL; END IF;
+    INSERT INTO core.kafka_inbox (event_id, colonia) SELECT i, p_colonia FROM unnest(p_ids) i ORDER BY i ON CONFLICT DO NOTHING;
+    GET DIAGNOSTICS fresh = ROW_COUNT;
+    RETURN CASE WHEN fresh = cardinality(p_ids) OR NOT p_strict THEN p_next END;
+END
+$$;
+CREATE TABLE core.kafka_position (
+    colonia character varying(100) NOT NULL,
+    grupo character varying(100) NOT NULL,
+    topic text NOT NULL,
+    part bigint NOT NULL,
+    next_offset bigint DEFAULT '-1'::integer NOT NULL,
+    end_offset bigint DEFAULT 0 NOT NULL,
+    behind_since timestamp with time zone,
+    token bigint DEFAULT 0 NOT NULL,
+    member text,
+    attempt bigint DEFAULT 0 NOT NULL,
+    in_kafka boolean DEFAULT false NOT NULL,
+    updated_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+);
+CREATE FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) RETURNS core.kafka_position
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    before core.kafka_position;
+BEGIN
+    INSERT INTO core.kafka_position (colonia, grupo, topic, part) VALUES (p_colonia, p_grupo, p_topic, p_part) ON CONFLICT DO NOTHING;
+    SELECT * INTO before FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part) FOR UPDATE;
+    UPDATE core.kafka_position p SET token = greatest(p.token + 1, p_token), member = p_member
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part);
+    RETURN before;
+END
+$$;
+CREATE FUNCTION core.kafka_confirm(p_receipt jsonb) RETURNS boolean
+    LANGUAGE sql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT core.kafka_advance(r.colonia, r.grupo, r.topic, r.part, r.token, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.events, true)
+        IS NOT NULL
+    FROM jsonb_to_record(p_receipt) r (colonia text, grupo text, topic text, part bigint, token bigint, next_offset bigint, end_offset bigint,
+        record_us bigint, in_kafka boolean, events uuid[])
+$$;
+CREATE FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    UPDATE core.kafka_position p SET end_offset = p_end, behind_since = coalesce(p.behind_since, clock_timestamp())
+    WHERE (p.colonia, p.grupo, p.topic, p.part) IN (SELECT x.colonia, x.grupo, x.topic, x.part FROM core.kafka_position x
+        WHERE x.topic = p_topic AND x.part = p_part AND x.end_offset < p_end FOR UPDATE SKIP LOCKED)
+$$;
+CREATE FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) RETURNS bigint
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    WITH ids AS (DELETE FROM core.kafka_inbox WHERE ctid = ANY (ARRAY(SELECT i.ctid FROM core.kafka_inbox i
+            WHERE i.handled_at < now() - p_inbox_s * interval '1 second' AND i.colonia = p_colonia
+            ORDER BY i.handled_at LIMIT p_limit FOR UPDATE SKIP LOCKED)) RETURNING 1),
+        records AS (DELETE FROM core.kafka_set_aside WHERE ctid = ANY (ARRAY(SELECT a.ctid FROM core.kafka_set_aside a
+            WHERE a.at < now() - p_set_aside_s * interval '1 second' ORDER BY a.at LIMIT p_limit FOR UPDATE SKIP LOCKED)) RETURNING 1)
+    SELECT (SELECT count(*) FROM ids) + (SELECT count(*) FROM records)
+$$;
+CREATE FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_offsets bigint[]) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    INSERT INTO core.kafka_position (colonia, grupo, topic, part, next_offset, end_offset)
+    SELECT p_colonia, p_grupo, p_topic, o.n - 1, o.at, o.at FROM unnest(p_offsets) WITH ORDINALITY o (at, n)
+    WHERE NOT EXISTS (SELECT FROM core.kafka_position p WHERE p.colonia = p_colonia AND p.grupo = p_grupo AND p.topic = p_topic)
+    ON CONFLICT DO NOTHING
+$$;
+CREATE FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    INSERT INTO core.kafka_set_aside (colonia, topic, part, record_offset, code, reason) VALUES (p_colonia, p_topic, p_part, p_offset, p_code, p_reason)
+    ON CONFLICT (colonia, topic, part, record_offset) DO UPDATE SET code = excluded.code, reason = excluded.reason, at = excluded.at
+$$;
 CREATE FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) RETURNS record
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -589,7 +978,7 @@ BEGIN
     PERFORM 1 FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.tipo = ANY (found_lease.types) FOR UPDATE;
     EXECUTE format('INSERT INTO core.cursor_anchor AS a (colonia, tipo, last_sequence, event_id, recorded_at) '
         'SELECT $1, o.tipo_evento, o.last_sequence, '
-        '(SELECT e.event_id FROM core.event_log e WHERE e.sequence_number <= o.last_sequence ORDER BY e.sequence_number DESC LIMIT 1), o.updated_at '
+        '(SELECT e.event_id FROM core.event_position e WHERE e.sequence_number <= o.last_sequence ORDER BY e.sequence_number DESC LIMIT 1), o.updated_at '
         'FROM %I.consumer_offset o WHERE o.tipo_evento = ANY ($2) '
         'ON CONFLICT (colonia, tipo) DO UPDATE SET last_sequence = excluded.last_sequence, event_id = excluded.event_id, recorded_at = excluded.recorded_at '
         'WHERE a.last_sequence <> excluded.last_sequence',
@@ -630,7 +1019,7 @@ CREATE FUNCTION core.lease_is_continuous(p_colonia text, p_token bigint, p_write
     AS $$
 BEGIN
     RETURN (p_writes = 0 OR EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.token = p_token AND a.writes >= p_writes))
-        AND coalesce((SELECT e.sequence_number FROM core.event_log e WHERE e.event_id = p_event_id) = ANY (p_sequences), false);
+        AND coalesce((SELECT e.sequence_number FROM core.event_position e WHERE e.event_id = p_event_id) = ANY (p_sequences), false);
 END
 $$;
 CREATE FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_token bigint, p_sequence bigint, p_attempt bigint) RETURNS boolean
@@ -641,6 +1030,15 @@ BEGIN
     UPDATE core.consumer_lease SET suspect_sequence = p_sequence, suspect_attempt = p_attempt
     WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
     RETURN FOUND;
+END
+$$;
+CREATE FUNCTION core.lease_refuse_paused() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF NEW.grupo NOT LIKE 'live %' AND EXISTS (SELECT FROM core.consumer_pause p WHERE p.colonia = NEW.colonia) THEN RETURN NULL; END IF;
+    RETURN NEW;
 END
 $$;
 CREATE FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) RETURNS boolean
@@ -657,11 +1055,31 @@ BEGIN
     RETURN FOUND;
 END
 $$;
+CREATE FUNCTION core.refuse_archived_id() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET enable_seqscan TO 'off'
+    AS $$
+BEGIN
+    IF pg_catalog.current_setting('transaction_isolation') OPERATOR(pg_catalog.=) 'read committed' THEN
+        PERFORM FROM inserted n WHERE (SELECT a.sequence_number FROM core.archived_event a WHERE a.event_id OPERATOR(pg_catalog.=) n.event_id)
+            OPERATOR(pg_catalog.<>) n.sequence_number;
+    ELSE
+        PERFORM FROM inserted n WHERE (SELECT pg_catalog.min(e.sequence_number) FROM core.event_position e WHERE e.event_id OPERATOR(pg_catalog.=) n.event_id)
+            OPERATOR(pg_catalog.<>) n.sequence_number;
+    END IF;
+    IF NOT FOUND THEN RETURN NULL; END IF;
+    RAISE EXCEPTION 'duplicate key value violates unique constraint "event_log_event_id_key"' USING ERRCODE = 'unique_violation',
+        DETAIL = 'An archived event has this event_id.', SCHEMA = 'core', TABLE = 'event_log', CONSTRAINT = 'event_log_event_id_key';
+END
+$$;
 CREATE FUNCTION core.refuse_change() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
+    IF TG_OP = 'DELETE' AND TG_TABLE_NAME = 'event_log' AND has_table_privilege('core.archive_part', 'UPDATE') THEN
+        IF EXISTS (SELECT FROM core.archive_part p WHERE p.removing_xid = pg_current_xact_id()) THEN RETURN NULL; END IF;
+    END IF;
     RAISE EXCEPTION '%.% is append-only: % is refused', TG_TABLE_SCHEMA, TG_TABLE_NAME, TG_OP
         USING ERRCODE = 'insufficient_privilege';
 END
@@ -719,6 +1137,17 @@ CREATE FUNCTION core.request_withdraw(p_request bigint) RETURNS boolean
 BEGIN
     UPDATE core.reprocess_request r SET status = 'withdrawn' WHERE r.request = p_request AND r.status = 'open';
     RETURN FOUND;
+END
+$$;
+CREATE FUNCTION core.require_dead_letter_event() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+BEGIN
+    IF EXISTS (SELECT FROM core.event_position e WHERE e.event_id = NEW.event_id) THEN RETURN NULL; END IF;
+    RAISE EXCEPTION 'insert or update on table "dead_letter_queue" violates foreign key constraint "dead_letter_queue_event_id_fkey"'
+        USING ERRCODE = 'foreign_key_violation', SCHEMA = 'core', TABLE = 'dead_letter_queue', CONSTRAINT = 'dead_letter_queue_event_id_fkey';
 END
 $$;
 CREATE FUNCTION core.restore_apply(p_action text, p_user text, p_reason text, p_next bigint) RETURNS void
@@ -882,6 +1311,19 @@ CREATE FUNCTION core.trilha_rights_differences(leaving text) RETURNS TABLE(stage
     SET quote_all_identifiers TO 'off'
     AS $_$
 WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
+    ('table', 'archive_part', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'archived_event', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'event_position', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'archive_aggregate_hash(text, text, text, text, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'refuse_archived_id()', '', 'EXECUTE', ''),
+    ('function', 'require_dead_letter_event()', '', 'EXECUTE', ''),
+    ('function', 'archive_prepare()', '', 'EXECUTE', ''),
+    ('function', 'archive_plan(bigint, bigint, bigint, text)', '', 'EXECUTE', ''),
+    ('function', 'archive_after_remove(bigint)', '', 'EXECUTE', ''),
+    ('function', 'archive_before_restore(bigint, bigint)', '', 'EXECUTE', ''),
+    ('function', 'archive_remove(bigint, bigint)', '', 'EXECUTE', ''),
+    ('function', 'archive_restore_begin(bigint)', '', 'EXECUTE', ''),
+    ('function', 'archive_restore_rows(bigint, json)', '', 'EXECUTE', ''),
     ('table', 'cursor_anchor', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'fencing_token_next()', '', 'EXECUTE', ''),
     ('function', 'lease_is_continuous(text, bigint, bigint, uuid, bigint[])', '', 'EXECUTE', ''),
@@ -890,9 +1332,10 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'lease_record_attempt(text, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'consumer_fail(uuid, bigint, text, text, text, text, bigint, text, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'cursors_check(text, text[])', 'reader,writer,operator', 'EXECUTE', ''),
-    ('function', 'cursor_set(text, text, bigint, text, text, text, text, text, jsonb)', 'writer', 'EXECUTE', ''),
+    ('function', 'cursor_set(text, text, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'consumers_status(text)', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'dead_letter_last_attempt(bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'cursor_step(text, text, bigint, bigint, text, bigint, uuid, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'dead_letter_queue', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'colony_schema', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'consumer_lease', 'reader,writer,operator', 'SELECT', ''),
@@ -921,11 +1364,22 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'request_waiting(text, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'request_take(text, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'request_settle(text, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'delivery_confirm(text)', 'writer,colony', 'EXECUTE', ''),
     ('table', 'trilha_duty', '', 'SELECT', ''),
     ('function', 'trilha_grant(text, text)', '', 'EXECUTE', ''),
     ('function', 'trilha_revoke(text, text)', '', 'EXECUTE', ''),
     ('function', 'trilha_rights_differences(text)', '', 'EXECUTE', ''),
     ('function', 'trilha_rights_repair(text, text)', '', 'EXECUTE', ''),
+    ('table', 'kafka_position', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'kafka_inbox', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'kafka_set_aside', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'kafka_seed(text, text, text, bigint[])', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_claim(text, text, text, bigint, bigint, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_advance(text, text, text, bigint, bigint, bigint, bigint, bigint, bigint, boolean, boolean, uuid[], boolean)', 'writer,colony', 'EXECUTE', ''),
+    ('function', 'kafka_confirm(jsonb)', '', 'EXECUTE', ''),
+    ('function', 'kafka_set_record_aside(text, text, bigint, bigint, text, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_note_end(text, bigint, bigint)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'kafka_purge(text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'trilha_migration', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'event_log', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'event_log', 'writer', 'INSERT', 'event_id,tipo,versao_schema,timestamp,origem,correlacao_id,payload,criado_em'),
@@ -949,6 +1403,10 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'audit_log', 'operator', 'SELECT', ''),
     ('table', 'audit_log', 'writer,operator', 'INSERT', 'entity,entity_id,change_type,action,user_name,metadata'),
     ('sequence', 'audit_log_id_seq', 'writer,operator', 'USAGE', ''),
+    ('table', 'consumer_pause', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'lease_refuse_paused()', '', 'EXECUTE', ''),
+    ('function', 'consumer_set_paused(text, boolean, text, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'dead_letters_request(text, jsonb, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('table', 'restore_step', '', 'SELECT', ''),
     ('function', 'restore_identity()', '', 'EXECUTE', ''),
     ('function', 'restore_sequences(boolean)', '', 'EXECUTE', ''),
@@ -956,7 +1414,21 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'restore_state()', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'aggregate_sequence_taken(uuid, text, text, text, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'sequence_advance(regclass, text, boolean)', '', 'EXECUTE', ''),
-    ('function', 'sequence_guard()', '', 'EXECUTE', '')),
+    ('function', 'sequence_guard()', '', 'EXECUTE', ''),
+    ('table', 'event_log', 'writer', 'INSERT', 'sealed'),
+    ('function', 'event_append_sealed(uuid[], text[], text[], timestamptz[], text[], uuid[], jsonb[], text[], text[], text[], text[], bigint[], uuid[], text[], text[], text[], text[], bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
+    ('function', 'event_append_one_sealed(uuid, text, text, timestamptz, text, uuid, jsonb, text, text, text, text, bigint, uuid, text, text, text, text, bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
+    ('table', 'subject_key', 'writer,operator', 'SELECT', ''),
+    ('table', 'subject_key', 'writer,operator', 'INSERT', 'subject_id,key_id,kid,wrapped'),
+    ('table', 'subject_key', 'operator', 'INSERT', 'erased_at'),
+    ('table', 'subject_key', 'operator', 'UPDATE', 'kid,wrapped,erased_at'),
+    ('table', 'subject_key_state', 'writer,operator', 'SELECT', ''),
+    ('table', 'subject_key_state', 'writer,operator', 'INSERT', 'name,value'),
+    ('table', 'subject_key_state', 'operator', 'UPDATE', 'value'),
+    ('table', 'sealed_grant', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'sealed_grant', 'operator', 'INSERT', 'colonia,tipo,granted_by,reason'),
+    ('table', 'sealed_grant', 'operator', 'UPDATE', 'granted_by,reason,granted_at'),
+    ('table', 'sealed_grant', 'operator', 'DELETE', '')),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         true AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'trilha_migration' WHERE n.nspname = 'core'),
@@ -1051,6 +1523,32 @@ BEGIN
     RAISE EXCEPTION 'cannot repair the rights: have the object''s owner run: %', one USING ERRCODE = 'insufficient_privilege';
 END
 $$;
+CREATE TABLE core.archive_part (
+    first_sequence bigint NOT NULL,
+    last_sequence bigint NOT NULL,
+    month text NOT NULL,
+    state text DEFAULT 'planned'::text NOT NULL,
+    events bigint,
+    min_timestamp_us bigint,
+    max_timestamp_us bigint,
+    location text,
+    file text,
+    bytes bigint,
+    sha256 text,
+    footer_bytes bigint,
+    footer_sha256 text,
+    verified_at_us bigint,
+    removing_xid xid8,
+    CONSTRAINT archive_part_state_known CHECK ((state = ANY (ARRAY['planned'::text, 'verified'::text, 'archived'::text, 'restoring'::text])))
+);
+CREATE TABLE core.archived_event (
+    sequence_number bigint NOT NULL,
+    criado_em timestamp(2) with time zone NOT NULL,
+    aggregate_hash bigint,
+    event_id uuid NOT NULL,
+    correlacao_id uuid,
+    tipo character varying(255) NOT NULL
+);
 CREATE TABLE core.audit_log (
     id bigint NOT NULL,
     entity text NOT NULL,
@@ -1087,6 +1585,12 @@ CREATE TABLE core.consumer_lease (
     suspect_attempt bigint,
     running_sequence bigint,
     running_since timestamp with time zone
+);
+CREATE TABLE core.consumer_pause (
+    colonia character varying(100) NOT NULL,
+    paused_at timestamp(2) with time zone DEFAULT clock_timestamp() NOT NULL,
+    user_name text NOT NULL,
+    reason text NOT NULL
 );
 CREATE TABLE core.cursor_anchor (
     colonia character varying(100) NOT NULL,
@@ -1143,7 +1647,8 @@ CREATE TABLE core.event_log (
     causation_id uuid,
     traceparent text,
     tracestate text,
-    digest text
+    digest text,
+    sealed text
 );
 CREATE SEQUENCE core.event_log_sequence_number_seq
     START WITH 1
@@ -1155,6 +1660,20 @@ ALTER SEQUENCE core.event_log_sequence_number_seq OWNED BY core.event_log.sequen
 CREATE TABLE core.event_log_turn (
 );
 COMMENT ON TABLE core.event_log_turn IS 'Empty: its lock is the turn to insert into core.event_log.';
+CREATE VIEW core.event_position AS
+ SELECT event_log.sequence_number,
+    event_log.event_id,
+    event_log.tipo,
+    event_log.criado_em,
+    event_log.correlacao_id
+   FROM core.event_log
+UNION ALL
+ SELECT archived_event.sequence_number,
+    archived_event.event_id,
+    archived_event.tipo,
+    archived_event.criado_em,
+    archived_event.correlacao_id
+   FROM core.archived_event;
 CREATE TABLE core.event_type_version (
     tipo character varying(255) NOT NULL,
     versao character varying(20) NOT NULL,
@@ -1188,6 +1707,20 @@ CREATE TABLE core.handler_guarantee (
     CONSTRAINT handler_guarantee_known CHECK ((guarantee = ANY (ARRAY['atomic'::text, 'durable'::text, 'best effort'::text]))),
     CONSTRAINT handler_guarantee_reason_given CHECK (((guarantee <> 'best effort'::text) OR (because <> ''::text)))
 );
+CREATE TABLE core.kafka_inbox (
+    event_id uuid NOT NULL,
+    colonia character varying(100) NOT NULL COLLATE pg_catalog."C",
+    handled_at timestamp with time zone DEFAULT now() NOT NULL
+);
+CREATE TABLE core.kafka_set_aside (
+    colonia character varying(100) NOT NULL,
+    topic text NOT NULL,
+    part bigint NOT NULL,
+    record_offset bigint NOT NULL,
+    code text NOT NULL,
+    reason text NOT NULL,
+    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+);
 CREATE TABLE core.registry_revision (
     only_row boolean DEFAULT true NOT NULL,
     revision bigint NOT NULL,
@@ -1205,6 +1738,7 @@ CREATE TABLE core.reprocess_request (
     reprocessados bigint,
     failed bigint,
     done_at timestamp(2) with time zone,
+    dead_letter_ids jsonb,
     CONSTRAINT reprocess_request_status_known CHECK (((status)::text = ANY ((ARRAY['open'::character varying, 'taken'::character varying, 'done'::character varying, 'withdrawn'::character varying])::text[])))
 );
 ALTER TABLE core.reprocess_request ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
@@ -1224,6 +1758,26 @@ CREATE TABLE core.restore_step (
     newest_at timestamp with time zone,
     user_name text NOT NULL
 );
+CREATE TABLE core.sealed_grant (
+    colonia text NOT NULL,
+    tipo text NOT NULL,
+    granted_by text NOT NULL,
+    reason text NOT NULL,
+    granted_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+);
+CREATE TABLE core.subject_key (
+    subject_id text NOT NULL COLLATE pg_catalog."C",
+    key_id text NOT NULL COLLATE pg_catalog."C",
+    kid text,
+    wrapped text,
+    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    erased_at timestamp with time zone,
+    CONSTRAINT subject_key_live_or_erased CHECK ((((wrapped IS NULL) = (erased_at IS NOT NULL)) AND ((wrapped IS NULL) = (kid IS NULL))))
+);
+CREATE TABLE core.subject_key_state (
+    name text NOT NULL,
+    value text NOT NULL
+);
 CREATE TABLE core.trilha_duty (
     role_name text NOT NULL,
     duty text NOT NULL,
@@ -1238,6 +1792,10 @@ ALTER TABLE ONLY core.audit_log ALTER COLUMN id SET DEFAULT nextval('core.audit_
 ALTER TABLE ONLY core.dead_letter_queue ALTER COLUMN id SET DEFAULT nextval('core.dead_letter_queue_id_seq'::regclass);
 ALTER TABLE ONLY core.event_log ALTER COLUMN sequence_number SET DEFAULT nextval('core.event_log_sequence_number_seq'::regclass);
 ALTER TABLE ONLY core.event_type_version ALTER COLUMN seq SET DEFAULT nextval('core.event_type_version_seq_seq'::regclass);
+ALTER TABLE ONLY core.archive_part
+    ADD CONSTRAINT archive_part_pkey PRIMARY KEY (last_sequence);
+ALTER TABLE ONLY core.archived_event
+    ADD CONSTRAINT archived_event_pkey PRIMARY KEY (sequence_number);
 ALTER TABLE ONLY core.audit_log
     ADD CONSTRAINT audit_log_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY core.colony_schema
@@ -1246,6 +1804,8 @@ ALTER TABLE ONLY core.colony_schema
     ADD CONSTRAINT colony_schema_schema_name_key UNIQUE (schema_name);
 ALTER TABLE ONLY core.consumer_lease
     ADD CONSTRAINT consumer_lease_pkey PRIMARY KEY (colonia, grupo);
+ALTER TABLE ONLY core.consumer_pause
+    ADD CONSTRAINT consumer_pause_pkey PRIMARY KEY (colonia);
 ALTER TABLE ONLY core.cursor_anchor
     ADD CONSTRAINT cursor_anchor_pkey PRIMARY KEY (colonia, tipo);
 ALTER TABLE ONLY core.dead_letter_lease
@@ -1262,16 +1822,32 @@ ALTER TABLE ONLY core.event_type_version
     ADD CONSTRAINT event_type_version_seq_key UNIQUE (seq);
 ALTER TABLE ONLY core.handler_guarantee
     ADD CONSTRAINT handler_guarantee_pkey PRIMARY KEY (colonia, grupo);
+ALTER TABLE ONLY core.kafka_inbox
+    ADD CONSTRAINT kafka_inbox_pkey PRIMARY KEY (event_id, colonia);
+ALTER TABLE ONLY core.kafka_position
+    ADD CONSTRAINT kafka_position_pkey PRIMARY KEY (colonia, grupo, topic, part);
+ALTER TABLE ONLY core.kafka_set_aside
+    ADD CONSTRAINT kafka_set_aside_pkey PRIMARY KEY (colonia, topic, part, record_offset);
 ALTER TABLE ONLY core.registry_revision
     ADD CONSTRAINT registry_revision_pkey PRIMARY KEY (only_row);
 ALTER TABLE ONLY core.reprocess_request
     ADD CONSTRAINT reprocess_request_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY core.restore_step
     ADD CONSTRAINT restore_step_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY core.sealed_grant
+    ADD CONSTRAINT sealed_grant_pkey PRIMARY KEY (colonia, tipo);
+ALTER TABLE ONLY core.subject_key
+    ADD CONSTRAINT subject_key_pkey PRIMARY KEY (subject_id, key_id);
+ALTER TABLE ONLY core.subject_key_state
+    ADD CONSTRAINT subject_key_state_pkey PRIMARY KEY (name);
 ALTER TABLE ONLY core.trilha_duty
     ADD CONSTRAINT trilha_duty_pkey PRIMARY KEY (role_name, duty);
 ALTER TABLE ONLY core.trilha_migration
     ADD CONSTRAINT trilha_migration_pkey PRIMARY KEY (name);
+CREATE INDEX archived_event_aggregate_hash_idx ON core.archived_event USING btree (aggregate_hash) WHERE (aggregate_hash IS NOT NULL);
+CREATE INDEX archived_event_correlacao_id_idx ON core.archived_event USING btree (correlacao_id) WHERE (correlacao_id IS NOT NULL);
+CREATE UNIQUE INDEX archived_event_event_id_key ON core.archived_event USING btree (event_id);
+CREATE INDEX archived_event_tipo_sequence_idx ON core.archived_event USING btree (tipo, sequence_number);
 CREATE INDEX audit_log_action_idx ON core.audit_log USING btree (action, created_at);
 CREATE INDEX audit_log_entity_idx ON core.audit_log USING btree (entity, entity_id);
 CREATE UNIQUE INDEX consumer_lease_token_key ON core.consumer_lease USING btree (colonia, grupo, token);
@@ -1288,11 +1864,16 @@ CREATE INDEX event_log_timestamp_idx ON core.event_log USING btree ("timestamp")
 CREATE INDEX event_log_tipo_idx ON core.event_log USING btree (tipo);
 CREATE INDEX event_log_tipo_sequence_idx ON core.event_log USING btree (tipo, sequence_number);
 CREATE INDEX event_log_tipo_timestamp_idx ON core.event_log USING btree (tipo, "timestamp");
+CREATE INDEX kafka_inbox_handled_idx ON core.kafka_inbox USING btree (handled_at);
+CREATE INDEX kafka_set_aside_at_idx ON core.kafka_set_aside USING btree (at);
 CREATE INDEX reprocess_request_request_idx ON core.reprocess_request USING btree (request);
 CREATE INDEX reprocess_request_unfinished_idx ON core.reprocess_request USING btree (colonia, grupo) WHERE ((status)::text = ANY ((ARRAY['open'::character varying, 'taken'::character varying])::text[]));
+CREATE UNIQUE INDEX subject_key_live_idx ON core.subject_key USING btree (subject_id) WHERE (erased_at IS NULL);
 CREATE TRIGGER audit_log_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.audit_log FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.audit_log ENABLE ALWAYS TRIGGER audit_log_append_only;
 CREATE TRIGGER audit_log_sequence BEFORE INSERT ON core.audit_log FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
+CREATE TRIGGER consumer_lease_not_acquired_while_paused BEFORE INSERT ON core.consumer_lease FOR EACH ROW WHEN ((new.expires_at > clock_timestamp())) EXECUTE FUNCTION core.lease_refuse_paused();
+CREATE TRIGGER consumer_lease_not_renewed_while_paused BEFORE UPDATE OF expires_at ON core.consumer_lease FOR EACH ROW WHEN (((new.token = old.token) AND (new.expires_at > old.expires_at))) EXECUTE FUNCTION core.lease_refuse_paused();
 CREATE TRIGGER dead_letter_queue_sequence BEFORE INSERT ON core.dead_letter_queue FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
 CREATE TRIGGER event_log_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.event_log FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_append_only;
@@ -1312,8 +1893,20 @@ GRANT USAGE ON SCHEMA core TO trilha_reader;
 GRANT USAGE ON SCHEMA core TO trilha_writer;
 REVOKE ALL ON FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.archive_after_remove(p_last bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_aggregate_hash(p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.archive_aggregate_hash(p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.archive_before_restore(p_first bigint, p_last bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_plan(p_after bigint, p_first bigint, p_last bigint, p_month text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_prepare() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_remove(p_first bigint, p_limit bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_restore_begin(p_first bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_restore_rows(p_first bigint, p_rows json) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.consumers_list(p_colonia text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_reader;
@@ -1323,7 +1916,10 @@ GRANT ALL ON FUNCTION core.consumers_status(p_colonia text) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumers_status(p_colonia text) TO trilha_reader;
 GRANT ALL ON FUNCTION core.consumers_status(p_colonia text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.cursor_step(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_lock_timeout_ms bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.cursor_step(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_lock_timeout_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_check(p_colonia text, p_types text[]) FROM PUBLIC;
@@ -1354,12 +1950,21 @@ REVOKE ALL ON FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, p_fa
 GRANT ALL ON FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, p_failed boolean, p_handler text, p_message text, p_stack text, p_max bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letters_recover() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letters_recover() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.dead_letters_request(p_colonia text, p_ids jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.dead_letters_request(p_colonia text, p_ids jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.dead_letters_request(p_colonia text, p_ids jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letters_take(p_colonia text, p_types text[], p_ids bigint[], p_limit bigint, p_holder text, p_lease_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letters_take(p_colonia text, p_types text[], p_ids bigint[], p_limit bigint, p_holder text, p_lease_ms bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.delivery_confirm(p_receipt text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.delivery_confirm(p_receipt text) TO trilha_writer;
 REVOKE ALL ON PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
 GRANT ALL ON PROCEDURE core.event_append(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
 REVOKE ALL ON PROCEDURE core.event_append_one(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
 GRANT ALL ON PROCEDURE core.event_append_one(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
+REVOKE ALL ON PROCEDURE core.event_append_one_sealed(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
+GRANT ALL ON PROCEDURE core.event_append_one_sealed(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
+REVOKE ALL ON PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
+GRANT ALL ON PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.event_log_flush() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_log_flush() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) FROM PUBLIC;
@@ -1369,6 +1974,23 @@ REVOKE ALL ON FUNCTION core.handlers_list() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_operator;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_reader;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_position TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_position TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_position TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_confirm(p_receipt jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_operator;
+GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_offsets bigint[]) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_offsets bigint[]) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_begin(p_colonia text, p_grupo text, p_token bigint) FROM PUBLIC;
@@ -1380,8 +2002,10 @@ GRANT ALL ON FUNCTION core.lease_extend(p_colonia text, p_grupo text, p_token bi
 REVOKE ALL ON FUNCTION core.lease_is_continuous(p_colonia text, p_token bigint, p_writes bigint, p_event_id uuid, p_sequences bigint[]) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_token bigint, p_sequence bigint, p_attempt bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_token bigint, p_sequence bigint, p_attempt bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.lease_refuse_paused() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.refuse_archived_id() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.refuse_change() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) TO trilha_operator;
@@ -1395,6 +2019,7 @@ GRANT ALL ON FUNCTION core.request_waiting(p_colonia text, p_grupo text, p_token
 REVOKE ALL ON FUNCTION core.request_withdraw(p_request bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.request_withdraw(p_request bigint) TO trilha_operator;
 GRANT ALL ON FUNCTION core.request_withdraw(p_request bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.require_dead_letter_event() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.restore_apply(p_action text, p_user text, p_reason text, p_next bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.restore_identity() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.restore_sequences(p_move boolean) FROM PUBLIC;
@@ -1409,6 +2034,12 @@ REVOKE ALL ON FUNCTION core.trilha_grant(role_name text, duty text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_revoke(role_name text, duty text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_rights_differences(leaving text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_rights_repair(joining text, leaving text) FROM PUBLIC;
+GRANT SELECT ON TABLE core.archive_part TO trilha_operator;
+GRANT SELECT ON TABLE core.archive_part TO trilha_reader;
+GRANT SELECT ON TABLE core.archive_part TO trilha_writer;
+GRANT SELECT ON TABLE core.archived_event TO trilha_operator;
+GRANT SELECT ON TABLE core.archived_event TO trilha_reader;
+GRANT SELECT ON TABLE core.archived_event TO trilha_writer;
 GRANT SELECT ON TABLE core.audit_log TO trilha_operator;
 GRANT INSERT(entity) ON TABLE core.audit_log TO trilha_operator;
 GRANT INSERT(entity) ON TABLE core.audit_log TO trilha_writer;
@@ -1430,6 +2061,9 @@ GRANT SELECT ON TABLE core.colony_schema TO trilha_writer;
 GRANT SELECT ON TABLE core.consumer_lease TO trilha_operator;
 GRANT SELECT ON TABLE core.consumer_lease TO trilha_reader;
 GRANT SELECT ON TABLE core.consumer_lease TO trilha_writer;
+GRANT SELECT ON TABLE core.consumer_pause TO trilha_operator;
+GRANT SELECT ON TABLE core.consumer_pause TO trilha_reader;
+GRANT SELECT ON TABLE core.consumer_pause TO trilha_writer;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_operator;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_reader;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_writer;
@@ -1459,8 +2093,12 @@ GRANT INSERT(causation_id) ON TABLE core.event_log TO trilha_writer;
 GRANT INSERT(traceparent) ON TABLE core.event_log TO trilha_writer;
 GRANT INSERT(tracestate) ON TABLE core.event_log TO trilha_writer;
 GRANT INSERT(digest) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(sealed) ON TABLE core.event_log TO trilha_writer;
 GRANT USAGE ON SEQUENCE core.event_log_sequence_number_seq TO trilha_writer;
 GRANT UPDATE ON TABLE core.event_log_turn TO trilha_writer;
+GRANT SELECT ON TABLE core.event_position TO trilha_operator;
+GRANT SELECT ON TABLE core.event_position TO trilha_reader;
+GRANT SELECT ON TABLE core.event_position TO trilha_writer;
 GRANT SELECT ON TABLE core.event_type_version TO trilha_operator;
 GRANT SELECT ON TABLE core.event_type_version TO trilha_reader;
 GRANT SELECT ON TABLE core.event_type_version TO trilha_writer;
@@ -1473,6 +2111,12 @@ GRANT USAGE ON SEQUENCE core.event_type_version_seq_seq TO trilha_writer;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_operator;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_reader;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_inbox TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_inbox TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_inbox TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_writer;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_operator;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_reader;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_writer;
@@ -1480,6 +2124,31 @@ GRANT UPDATE(revision) ON TABLE core.registry_revision TO trilha_writer;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_operator;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_reader;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_writer;
+GRANT SELECT,DELETE ON TABLE core.sealed_grant TO trilha_operator;
+GRANT SELECT ON TABLE core.sealed_grant TO trilha_reader;
+GRANT SELECT ON TABLE core.sealed_grant TO trilha_writer;
+GRANT INSERT(colonia) ON TABLE core.sealed_grant TO trilha_operator;
+GRANT INSERT(tipo) ON TABLE core.sealed_grant TO trilha_operator;
+GRANT INSERT(granted_by),UPDATE(granted_by) ON TABLE core.sealed_grant TO trilha_operator;
+GRANT INSERT(reason),UPDATE(reason) ON TABLE core.sealed_grant TO trilha_operator;
+GRANT UPDATE(granted_at) ON TABLE core.sealed_grant TO trilha_operator;
+GRANT SELECT ON TABLE core.subject_key TO trilha_operator;
+GRANT SELECT ON TABLE core.subject_key TO trilha_writer;
+GRANT INSERT(subject_id) ON TABLE core.subject_key TO trilha_operator;
+GRANT INSERT(subject_id) ON TABLE core.subject_key TO trilha_writer;
+GRANT INSERT(key_id) ON TABLE core.subject_key TO trilha_operator;
+GRANT INSERT(key_id) ON TABLE core.subject_key TO trilha_writer;
+GRANT INSERT(kid),UPDATE(kid) ON TABLE core.subject_key TO trilha_operator;
+GRANT INSERT(kid) ON TABLE core.subject_key TO trilha_writer;
+GRANT INSERT(wrapped),UPDATE(wrapped) ON TABLE core.subject_key TO trilha_operator;
+GRANT INSERT(wrapped) ON TABLE core.subject_key TO trilha_writer;
+GRANT INSERT(erased_at),UPDATE(erased_at) ON TABLE core.subject_key TO trilha_operator;
+GRANT SELECT ON TABLE core.subject_key_state TO trilha_operator;
+GRANT SELECT ON TABLE core.subject_key_state TO trilha_writer;
+GRANT INSERT(name) ON TABLE core.subject_key_state TO trilha_operator;
+GRANT INSERT(name) ON TABLE core.subject_key_state TO trilha_writer;
+GRANT INSERT(value),UPDATE(value) ON TABLE core.subject_key_state TO trilha_operator;
+GRANT INSERT(value) ON TABLE core.subject_key_state TO trilha_writer;
 GRANT SELECT ON TABLE core.trilha_migration TO trilha_operator;
 GRANT SELECT ON TABLE core.trilha_migration TO trilha_reader;
 GRANT SELECT ON TABLE core.trilha_migration TO trilha_writer;

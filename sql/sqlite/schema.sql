@@ -1,5 +1,40 @@
 -- What the migrations make, for review; a test compares it with a freshly migrated database.
 
+CREATE TABLE core_archive_part (
+    first_sequence   INTEGER NOT NULL,
+    last_sequence    INTEGER PRIMARY KEY,
+    month            TEXT    NOT NULL, -- of criado_em, in UTC: 2026-06
+    state            TEXT    NOT NULL DEFAULT 'planned'
+        CONSTRAINT core_archive_part_state_known CHECK (state IN ('planned', 'verified', 'archived', 'restoring')),
+    events           INTEGER,
+    min_timestamp_us INTEGER,
+    max_timestamp_us INTEGER,
+    location         TEXT,             -- a folder, or s3://BUCKET/PREFIX
+    file             TEXT,
+    bytes            INTEGER,
+    sha256           TEXT,
+    footer_bytes     INTEGER,
+    footer_sha256    TEXT,             -- the footer has a SHA-256 of each row group, so a partial read can be verified
+    verified_at_us   INTEGER
+) STRICT;
+
+CREATE TABLE core_archived_event (
+    sequence_number INTEGER PRIMARY KEY,
+    criado_em       TEXT NOT NULL,
+    aggregate       TEXT, -- [origem, tenant_id, aggregate_type, aggregate_key, aggregate_sequence] of an event that has an aggregate sequence
+    event_id        TEXT NOT NULL,
+    correlacao_id   TEXT,
+    tipo            TEXT NOT NULL
+) STRICT;
+
+CREATE INDEX core_archived_event_aggregate_idx ON core_archived_event (aggregate) WHERE aggregate IS NOT NULL;
+
+CREATE INDEX core_archived_event_correlacao_id_idx ON core_archived_event (correlacao_id) WHERE correlacao_id IS NOT NULL;
+
+CREATE UNIQUE INDEX core_archived_event_event_id_key ON core_archived_event (event_id);
+
+CREATE INDEX core_archived_event_tipo_idx ON core_archived_event (tipo);
+
 CREATE TABLE core_audit_log (
     id          INTEGER PRIMARY KEY AUTOINCREMENT,
     entity      TEXT NOT NULL,
@@ -53,6 +88,26 @@ CREATE TABLE core_consumer_lease (
     types   TEXT NOT NULL CONSTRAINT core_consumer_lease_types_form CHECK (types GLOB '[[]*]'), working_token INTEGER, suspect_sequence INTEGER, suspect_attempt INTEGER, running_sequence INTEGER, running_since_us INTEGER, -- JSON array
     PRIMARY KEY (colonia, grupo)
 ) STRICT;
+
+CREATE TRIGGER core_consumer_lease_not_acquired_while_paused BEFORE INSERT ON core_consumer_lease
+WHEN substr(NEW.grupo, 1, 5) <> 'live ' AND EXISTS (SELECT 1 FROM core_consumer_pause WHERE colonia = NEW.colonia)
+BEGIN
+    SELECT RAISE(IGNORE);
+END;
+
+CREATE TRIGGER core_consumer_lease_not_renewed_while_paused BEFORE UPDATE OF boot_us ON core_consumer_lease
+WHEN NEW.token = OLD.token AND NEW.boot_us > OLD.boot_us AND substr(NEW.grupo, 1, 5) <> 'live '
+    AND EXISTS (SELECT 1 FROM core_consumer_pause WHERE colonia = NEW.colonia)
+BEGIN
+    SELECT RAISE(IGNORE);
+END;
+
+CREATE TABLE core_consumer_pause (
+    colonia   TEXT NOT NULL PRIMARY KEY,
+    paused_at TEXT NOT NULL DEFAULT (substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'),
+    user_name TEXT NOT NULL,
+    reason    TEXT NOT NULL
+) STRICT, WITHOUT ROWID;
 
 CREATE TABLE core_cursor_anchor (
     colonia       TEXT NOT NULL,
@@ -141,7 +196,7 @@ CREATE TABLE core_event_log (
     CONSTRAINT core_event_log_aggregate_key_length CHECK (length(aggregate_key) <= 255), aggregate_sequence INTEGER, causation_id TEXT
     CONSTRAINT core_event_log_causation_id_form
     CHECK (causation_id GLOB '[0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f]-[0-9a-f][0-9a-f][0-9a-f][0-9a-f]-[0-9a-f][0-9a-f][0-9a-f][0-9a-f]-'
-               || '[0-9a-f][0-9a-f][0-9a-f][0-9a-f]-[0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f]'), traceparent TEXT, tracestate TEXT, digest TEXT) STRICT;
+               || '[0-9a-f][0-9a-f][0-9a-f][0-9a-f]-[0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f]'), traceparent TEXT, tracestate TEXT, digest TEXT, sealed TEXT) STRICT;
 
 CREATE INDEX core_event_log_aggregate_sequence_idx ON core_event_log (aggregate_key, aggregate_sequence, tenant_id) WHERE aggregate_sequence IS NOT NULL;
 
@@ -179,6 +234,11 @@ CREATE TRIGGER core_event_log_refuse_update BEFORE UPDATE ON core_event_log
 BEGIN
     SELECT RAISE(ABORT, 'core_event_log is append-only: UPDATE is refused');
 END;
+
+CREATE VIEW core_event_position AS
+SELECT sequence_number, event_id, tipo, criado_em, correlacao_id FROM core_event_log
+UNION ALL
+SELECT sequence_number, event_id, tipo, criado_em, correlacao_id FROM core_archived_event;
 
 CREATE TABLE core_event_type_version (
     id        INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -227,6 +287,44 @@ CREATE TABLE core_handler_guarantee (
     CONSTRAINT core_handler_guarantee_reason_given CHECK (guarantee <> 'best effort' OR because <> '')
 ) STRICT;
 
+CREATE TABLE core_kafka_inbox (
+    event_id   BLOB NOT NULL,
+    colonia    TEXT NOT NULL,
+    handled_us INTEGER NOT NULL,
+    PRIMARY KEY (event_id, colonia)
+) STRICT, WITHOUT ROWID;
+
+CREATE INDEX core_kafka_inbox_handled_idx ON core_kafka_inbox (handled_us);
+
+CREATE TABLE core_kafka_position (
+    colonia         TEXT NOT NULL,
+    grupo           TEXT NOT NULL,
+    topic           TEXT NOT NULL,
+    part            INTEGER NOT NULL,
+    next_offset     INTEGER NOT NULL DEFAULT -1, -- -1: not chosen yet
+    end_offset      INTEGER NOT NULL DEFAULT 0,
+    behind_since_us INTEGER,                     -- about when the next record was written; NULL: there is none
+    token           INTEGER NOT NULL DEFAULT 0,  -- fencing token, raised by each claim; 0: never claimed
+    member          TEXT,                        -- the grupo of its holder's lease; NULL: released
+    attempt         INTEGER NOT NULL DEFAULT 0,  -- recorded for the record at next_offset, after a crash
+    in_kafka        INTEGER NOT NULL DEFAULT 0,  -- Kafka has had a committed offset too
+    updated_us      INTEGER NOT NULL,
+    PRIMARY KEY (colonia, grupo, topic, part)
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE core_kafka_set_aside (
+    colonia       TEXT NOT NULL,
+    topic         TEXT NOT NULL,
+    part          INTEGER NOT NULL,
+    record_offset INTEGER NOT NULL,
+    code          TEXT NOT NULL,
+    reason        TEXT NOT NULL,
+    at_us         INTEGER NOT NULL,
+    UNIQUE (colonia, topic, part, record_offset)
+) STRICT;
+
+CREATE INDEX core_kafka_set_aside_at_idx ON core_kafka_set_aside (at_us);
+
 CREATE TABLE core_registry_revision (
     id       INTEGER PRIMARY KEY CONSTRAINT core_registry_revision_single CHECK (id = 1),
     revision INTEGER NOT NULL
@@ -245,7 +343,7 @@ CREATE TABLE core_reprocess_request (
     reprocessados INTEGER,
     failed        INTEGER,
     done_at       TEXT
-) STRICT;
+, dead_letter_ids TEXT) STRICT;
 
 CREATE INDEX core_reprocess_request_request_idx ON core_reprocess_request (request);
 
@@ -259,6 +357,33 @@ CREATE TABLE core_restore_step (
     newest_us     INTEGER, -- started: when the newest event was stored
     user_name     TEXT NOT NULL
 ) STRICT;
+
+CREATE TABLE core_sealed_grant (
+    colonia    TEXT NOT NULL,
+    tipo       TEXT NOT NULL,
+    granted_by TEXT NOT NULL,
+    reason     TEXT NOT NULL,
+    granted_at TEXT NOT NULL,
+    CONSTRAINT core_sealed_grant_pkey PRIMARY KEY (colonia, tipo)
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE core_subject_key (
+    subject_id TEXT NOT NULL, -- keyed hash of tenant and subject
+    key_id     TEXT NOT NULL, -- random: a subject who returns after an erasure gets another key
+    kid        TEXT,          -- the root key that wraps it
+    wrapped    TEXT,
+    created_at TEXT NOT NULL,
+    erased_at  TEXT,
+    CONSTRAINT core_subject_key_pkey PRIMARY KEY (subject_id, key_id),
+    CONSTRAINT core_subject_key_live_or_erased CHECK ((wrapped IS NULL) = (erased_at IS NOT NULL) AND (wrapped IS NULL) = (kid IS NULL))
+) STRICT, WITHOUT ROWID;
+
+CREATE UNIQUE INDEX core_subject_key_live_idx ON core_subject_key (subject_id) WHERE erased_at IS NULL;
+
+CREATE TABLE core_subject_key_state (
+    name  TEXT NOT NULL PRIMARY KEY,
+    value TEXT NOT NULL
+) STRICT, WITHOUT ROWID;
 
 CREATE TABLE core_trilha_migration (
     name       TEXT PRIMARY KEY,
