@@ -61,7 +61,8 @@ static void nothing_without_a_rule_is_kept(void **state) {
   expect("{\"properties\":{\"a\":" KEEP ",\"b\":{}}}", "{\"a\":null,\"b\":true}", "{\"a\":null}");
   expect("{\"properties\":{\"a\":{\"items\":" KEEP "}}}", "{\"a\":[1,[2],\"x\",{},null,false]}",
          "{\"a\":[1,null,\"x\",null,null,false]}");
-  expect("{\"properties\":{\"a\":{\"prefixItems\":[" KEEP ",true," KEEP "]}}}", "{\"a\":[1,2,3,4]}", "{\"a\":[1,null,3,null]}");
+  expect("{\"properties\":{\"a\":{\"prefixItems\":[" KEEP ",true," KEEP "]}}}", "{\"a\":[1,2,3,4]}",
+         "{\"a\":[1,null,3,null]}");
   expect("{\"properties\":{\"a\":{\"type\":\"object\",\"x-redacao\":\"remover\",\"properties\":{\"b\":" KEEP "}}}}",
          "{\"a\":{\"b\":1}}", "{}");
   expect("{\"x-redacao\":\"remover\",\"properties\":{\"b\":" KEEP "}}", "{\"b\":1}", "{}");

@@ -82,8 +82,8 @@ static void names_declared_twice_are_refused(void **state) {
   (void)state;
   expect_refusal("{\"$defs\":{\"a\":{\"$anchor\":\"x\"},\"b\":{\"$anchor\":\"x\"}}}", true, TRILHA_INVALID,
                  "SCHEMA_INVALID", "/$anchor");
-  expect_refusal("{\"$defs\":{\"a\":{\"$id\":\"http://x/y\"},\"b\":{\"$id\":\"http://x/y\",\"type\":\"null\"}}}", true, TRILHA_INVALID,
-                 "SCHEMA_INVALID", "same $id");
+  expect_refusal("{\"$defs\":{\"a\":{\"$id\":\"http://x/y\"},\"b\":{\"$id\":\"http://x/y\",\"type\":\"null\"}}}", true,
+                 TRILHA_INVALID, "SCHEMA_INVALID", "same $id");
 }
 
 /* --- the resolver
