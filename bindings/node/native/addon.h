@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/text.h"
 #include "trilha/async.h"
+#include "trilha/subject.h"
 
 /* --- values.c ---------------------------------------------------------------------------------------------------- */
 

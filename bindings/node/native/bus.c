@@ -124,6 +124,7 @@ static trilha_status consume(trilha_async *async, node_arguments *arguments, uin
       .guarantee = node_guarantee(arguments),
       .because = node_text(arguments, "because"),
   };
+  const bool require_full = node_flag(arguments, "requireFullPayload");
   trilha_text from = node_text(arguments, "from");
   if (trilha_text_is(from, "start")) {
     options.from = TRILHA_FROM_START;
@@ -134,6 +135,8 @@ static trilha_status consume(trilha_async *async, node_arguments *arguments, uin
   trilha_text *types = node_list(arguments, "tipos", &options.type_count);
   options.types = types;
   trilha_status status = trilha_error_copy(error, &arguments->error);
+  for (size_t i = 0; status == TRILHA_OK && require_full && i < options.type_count; i++)
+    status = trilha_require_full_payload(trilha_async_handle(async), options.colonia, types[i], error);
   if (status == TRILHA_OK)
     status = trilha_async_consume(async, &options, node_flag(arguments, "batches"), token, ret_id, error);
   free(types);

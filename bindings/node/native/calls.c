@@ -79,15 +79,28 @@ static trilha_status replay_event(void *user, const trilha_event *event, trilha_
 
 static trilha_status replay_events(node_job *job, trilha_error *error) {
   replaying replay = {job, node_integer(&job->arguments, "limit")};
+  const trilha_text colonia = node_text(&job->arguments, "colonia");
   trilha_stream_options options = {.after = node_integer(&job->arguments, "deSequence")};
   trilha_text *types = node_list(&job->arguments, "tipos", &options.type_count);
   options.types = types;
   trilha_buffer_add_char(&job->out, '[');
   trilha_status status = trilha_error_copy(error, &job->arguments.error);
-  if (status == TRILHA_OK) status = trilha_replay_stream(job->handle, &options, replay_event, &replay, NULL, error);
+  if (status == TRILHA_OK && colonia.data != NULL)
+    status = trilha_replay_stream_as(job->handle, colonia, &options, replay_event, &replay, NULL, error);
+  else if (status == TRILHA_OK)
+    status = trilha_replay_stream(job->handle, &options, replay_event, &replay, NULL, error);
   trilha_buffer_add_char(&job->out, ']');
   free(types);
   return status == TRILHA_CANCELLED && replay.left == 0 ? TRILHA_OK : status;
+}
+
+static trilha_status subject_id(node_job *job, trilha_error *error) {
+  char id[TRILHA_SUBJECT_ID_SIZE] = "";
+  const trilha_text tenant_id = node_text(&job->arguments, "tenantId"), subject = node_text(&job->arguments, "subject");
+  trilha_status status = trilha_error_copy(error, &job->arguments.error);
+  if (status == TRILHA_OK) status = trilha_subject_id(job->handle, tenant_id, subject, id, error);
+  trilha_buffer_add_format(&job->out, "\"%s\"", id);
+  return status;
 }
 
 static trilha_status last_sequence(node_job *job, trilha_error *error) {
@@ -229,6 +242,7 @@ node_job_run node_job_find(trilha_text name) {
       {"queryEvents", query_events},
       {"getEvent", get_event},
       {"replay", replay_events},
+      {"subjectId", subject_id},
       {"lastSequence", last_sequence},
       {"lastEventId", last_event_id},
       {"deadLetterStats", dead_letter_stats},

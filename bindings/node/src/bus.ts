@@ -141,19 +141,25 @@ export class EventBus {
     return event === null ? null : reviveEvent(event);
   }
 
-  /** Returns the events after a sequence number, redacted and in order. It stops at 100,000, with a warning. */
-  async replayDeSequence<T extends string = string>(deSequence: number | bigint, tipos?: readonly T[]): Promise<StoredEvent<T>[]> {
+  /** Returns the events after a sequence number, redacted and in order. It stops at 100,000, with a warning.
+   * With `colonia`, the sealed fields that this colony has a grant for are opened, and the replay is audited. */
+  async replayDeSequence<T extends string = string>(deSequence: number | bigint, tipos?: readonly T[], options?: { colonia?: string }): Promise<StoredEvent<T>[]> {
     if (deSequence === undefined || deSequence === null) throw invalidArgument('deSequence is required; 0 replays from the start');
     const events: EventoConsultado[] = [];
     const add = (part: unknown): void => {
       for (const event of part as unknown[]) events.push(reviveEvent(event));
     };
-    add(await this.#session.job('replay', { deSequence, tipos, limit: REPLAY_EVENTS_MAX }, add));
+    add(await this.#session.job('replay', { deSequence, tipos, colonia: options?.colonia, limit: REPLAY_EVENTS_MAX }, add));
     if (events.length === REPLAY_EVENTS_MAX) {
       this.#session.log({ level: 'warn', name: 'replay.ceiling', message: 'Teto de iterações do replay atingido',
         fields: { events: String(events.length), cursor: String(events[events.length - 1].sequence_number) } });
     }
     return events as StoredEvent<T>[];
+  }
+
+  /** Returns the `titular_id` by which a tombstone names this data subject. */
+  async subjectId(subject: string, tenantId?: string): Promise<string> {
+    return await this.#session.job('subjectId', { subject, tenantId }) as string;
   }
 
   /** Returns 0n for an empty log. */

@@ -10,7 +10,7 @@ import { RunningWorker } from './worker.js';
 
 export interface ConsumerOptions<T extends string = string> {
   colonia: string;
-  /** 1 to 64 event types. Their events arrive in sequence order, with redacted payloads. */
+  /** 1 to 64 event types. Their events arrive in sequence order, redacted except for the sealed fields that the colony may open. */
   tipos: readonly T[];
   /** Called with one event at a time. */
   handler?: (evento: StoredEvent<T>, delivery: Delivery) => unknown;
@@ -23,6 +23,8 @@ export interface ConsumerOptions<T extends string = string> {
   batchSize?: number;
   /** Where a new cursor starts: 'now' (default), 'start', or after a sequence number. Existing cursors stay. */
   from?: 'now' | 'start' | number | bigint;
+  /** An event that is not 'completo', even with its sealed fields, becomes a dead letter. Lasts until the bus is closed. */
+  requireFullPayload?: boolean;
   /** Lets a colony have several consumers, each with its own types and lease. */
   grupo?: string;
   /** With 'atomic', a handler that succeeds without `delivery.confirm()` has failed. Default: 'durable'. */
@@ -40,6 +42,7 @@ export interface ConsumerOptions<T extends string = string> {
 const CONSUMER_OPTIONS: OptionNames<ConsumerOptions> = {
   colonia: true,
   tipos: true,
+  requireFullPayload: true,
   handler: true,
   batchHandler: true,
   batchSize: true,

@@ -63,7 +63,7 @@ export interface EventoConsultado<P = Payload, T extends string = string> extend
   payload: P;
   criado_em: string;
   /** Whether `payload` is complete or redacted. Trilha always sets it. */
-  payload_estado?: 'completo' | 'redigido';
+  payload_estado?: 'completo' | 'redigido' | 'apagado';
   aggregate_sequence?: bigint;
 }
 

@@ -213,6 +213,27 @@ test('a new consumer misses nothing that is published after consume() resolves, 
 });
 
 if (onPostgres) {
+  test('a colony with a grant gets sealed fields, and one that requires them without a grant gets a dead letter', async (t) => {
+    const sealed = { 'x-redacao': { selar: { titular: '/who' } } };
+    const types = [{ tipo: 'demand', versao: '1.0.0', schema: { type: 'object', properties: { who: sealed, text: sealed } } }];
+    const { bus, store } = await freshBus(t, { types });
+    await sql(store, "INSERT INTO core.sealed_grant (colonia, tipo, granted_by, reason) VALUES ('D-4', 'demand', 'test', 'test')");
+    const payload = { who: 'ana', text: 'no light' };
+    await bus.publicar({ tipo: 'demand', origem: 'D-1', payload });
+    const seen: unknown[] = [];
+    for (const colonia of ['D-4', 'D-5']) {
+      const consumer = await bus.consume({ colonia, tipos: ['demand'], from: 'start', once: true, requireFullPayload: true,
+        handler: (event) => seen.push([colonia, event.payload_estado, event.payload]) });
+      await consumer.done;
+    }
+    assert.deepEqual(seen, [['D-4', 'completo', payload]]);
+    assert.match((await bus.obterPendentesDLQ('D-5'))[0].mensagem_erro, /SEALED_GRANT_MISSING/);
+    assert.deepEqual((await bus.replayDeSequence(0))[0].payload, {});
+    assert.deepEqual((await bus.replayDeSequence(0, undefined, { colonia: 'D-4' }))[0].payload, payload);
+    const keys = await sql(store, 'SELECT subject_id FROM core.subject_key ORDER BY 1');
+    assert.equal(await bus.subjectId('ana'), keys[1].subject_id);
+  });
+
   test('an effect and the cursor commit or roll back together', async (t) => {
     const { bus, store } = await freshBus(t);
     await sql(store, 'CREATE TABLE effect (n int)');
