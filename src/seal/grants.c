@@ -13,7 +13,8 @@ static void add_pair(trilha_buffer *pairs, trilha_text colonia, trilha_text tipo
 /* An absent `tipo` matches every pair of the colony. */
 static bool has_pair(const trilha_buffer *pairs, trilha_text colonia, trilha_text tipo) {
   for (size_t at = 0; at < pairs->size;) {
-    const trilha_text first = trilha_text_of(pairs->data + at), second = trilha_text_of(first.data + first.size + 1);
+    const trilha_text first = {pairs->data + at, strlen(pairs->data + at)};
+    const trilha_text second = {first.data + first.size + 1, strlen(first.data + first.size + 1)};
     if (trilha_text_equal(first, colonia) && (tipo.data == NULL || trilha_text_equal(second, tipo))) return true;
     at += first.size + second.size + 2;
   }
