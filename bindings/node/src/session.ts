@@ -31,6 +31,8 @@ export interface Receiver {
 interface Publishing {
   resolve(outcome: EventoConsultado | Promise<never>): void;
   eventId: string;
+  /** How many handlers in a row caused it. */
+  depth: number;
   /** Its key in `publishers`, if it has one. */
   contextKey: string | undefined;
 }
@@ -162,7 +164,9 @@ export class Session implements Acknowledger {
       const tokens = [...this.#publishing.keys()];
       if (!(await waitFor(() => !tokens.some((token) => this.#publishing.has(token))))) return;
       const ids = this.#dispatcher.unfinished(depth);
-      if (ids.length === 0 || !(await waitFor(() => !ids.some((id) => this.#dispatcher.has(id))))) return;
+      // A handler may have finished since the last poll, and left only its publish.
+      if (ids.length === 0 && ![...this.#publishing.values()].some((publishing) => publishing.depth > depth)) return;
+      if (!(await waitFor(() => !ids.some((id) => this.#dispatcher.has(id))))) return;
     }
   }
 
@@ -197,7 +201,8 @@ export class Session implements Acknowledger {
       const token = ++this.#lastToken;
       check(this.#addon.publish(this.#opened(), token, this.#rareMembers(dto), tipo, optionalText('origem', dto.origem),
         payload, eventId, version, optionalText('correlacao_id', dto.correlacao_id)));
-      this.#publishing.set(token, { resolve, eventId, contextKey: this.#keepContext(dto.tipo, eventId) });
+      const depth = ((deliveries.getStore() as RunningDelivery | undefined)?.depth ?? -1) + 1;
+      this.#publishing.set(token, { resolve, eventId, depth, contextKey: this.#keepContext(dto.tipo, eventId) });
     });
   }
 
