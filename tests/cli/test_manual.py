@@ -8,7 +8,8 @@ from program import ROOT, Folder, run, tap
 
 MAN = ROOT / "man"
 # Where a command's options are described; the rest is in trilha.1.
-PAGES = {"kafka": "trilha-kafka", "init": "trilha-init", "publish": "trilha-publish", "events": "trilha-events", "registry": "trilha-registry",
+PAGES = {"archive": "trilha-archive", "log": "trilha-archive", "subject": "trilha-subject",
+         "kafka": "trilha-kafka", "init": "trilha-init", "publish": "trilha-publish", "events": "trilha-events", "registry": "trilha-registry",
          "keyring": "trilha-keyring", "schema": "trilha-schema", "consume": "trilha-consume",
          "console": "trilha-console", "status": "trilha-doctor", "doctor": "trilha-doctor", "consumers": "trilha-consumers", "guarantees": "trilha-consumers", "dlq": "trilha-dlq", "outbox": "trilha-outbox", "worker": "trilha-outbox", "inbox": "trilha-outbox", "service": "trilha-outbox", "purge": "trilha-outbox", "source": "trilha-outbox",
          "audit": "trilha-audit", "restore": "trilha-restore", "errors": "trilha-errors", "serve": "trilha-serve", "config": "trilha-serve", "token": "trilha-serve"}
