@@ -72,9 +72,11 @@ void trilha_doctor_each_outbox(const trilha_doctor_options *options,
                                void (*visit)(void *user, const trilha_doctor_outbox *outbox), void *user) {
   size_t count = 0;
   const trilha_config_source *sources = trilha_config_outboxes(options->config, &count);
-  for (const trilha_config_source *s = sources; s < sources + count; s++)
+  for (size_t i = 0; i < count; i++) {
+    const trilha_config_source *s = &sources[i];
     if (options->only_source == NULL || trilha_text_is(s->name, options->only_source))
       visit(user, &(trilha_doctor_outbox){s->name.data, s->store.data, s->schema.data, s});
+  }
   discovery found = {.options = options, .visit = visit, .user = user};
   trilha_error unreachable = {0}; /* the log's checks report it */
   if (count == 0 && trilha_restore_parts(options->store_url, on_part, &found, &unreachable) != TRILHA_OK) return;

@@ -11,7 +11,7 @@ typedef struct reader {
 } reader;
 
 static char peek(const reader *r) {
-  return r->at < r->pattern.size ? r->pattern.data[r->at] : (char)0;
+  return (char)(r->at < r->pattern.size ? r->pattern.data[r->at] : 0);
 }
 
 static void skip_past(reader *r, char end) {

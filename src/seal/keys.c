@@ -221,7 +221,7 @@ static trilha_status fetch_or_create(trilha_sealer *sealer, trilha_aead *aead, t
   TRILHA_BUFFER_SCOPED batch = {0}, rows = {0};
   trilha_store *store = NULL;
   trilha_status status = trilha_sealer_key_store(sealer, &store, err);
-  qsort((void *)keys, count, sizeof *keys, compare_wanted);
+  qsort((void *)keys, count, sizeof(void *), compare_wanted);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (i == 0 || compare_subjects(&keys[i - 1]->name, &keys[i]->name) != 0)
       status = trilha_key_batch_add_new(&batch, sealer->parts.keyring, aead, &keys[i]->name, err);
