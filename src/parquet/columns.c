@@ -41,7 +41,7 @@ trilha_text trilha_parquet_value(const trilha_parquet_column *column, const tril
   return column->optional && base[column->present_at] == 0 ? (trilha_text){0} : value;
 }
 
-bool trilha_parquet_rows_equal(const trilha_event_row *a, const trilha_event_row *b) {
+__attribute__((nonnull)) bool trilha_parquet_rows_equal(const trilha_event_row *a, const trilha_event_row *b) {
   for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++) {
     trilha_text x = trilha_parquet_value(&trilha_parquet_columns[i], a);
     trilha_text y = trilha_parquet_value(&trilha_parquet_columns[i], b);

@@ -111,7 +111,7 @@ static side step_to(side s, const trilha_schema_field *step, bool *ret_exact) {
   for (const trilha_schema_field *f = children_of(s); f != NULL && !*ret_exact; f = f->next) {
     if (f->is_item != step->is_item) continue;
     *ret_exact = f->index == step->index && (f->name.data == NULL) == (step->name.data == NULL) &&
-                 trilha_text_equal(f->name, step->name);
+                 trilha_text_compare(f->name, step->name) == 0;
     if (*ret_exact || (f->name.data == NULL && f->index == SIZE_MAX)) next = (side){f, false, next.looped};
   }
   return next;

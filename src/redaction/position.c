@@ -87,7 +87,7 @@ trilha_position *trilha_position_step(trilha_positions *p, trilha_position *from
   if (from == NULL || !begin(p)) return NULL;
   index = name.data != NULL ? SIZE_MAX : index < from->prefix ? index : from->prefix;
   for (trilha_position *child = from->children; child != NULL; child = child->next)
-    if (child->index == index && trilha_text_equal(child->name, name)) return child;
+    if (child->index == index && trilha_text_compare(child->name, name) == 0) return child;
   for (size_t i = 0; i < from->count; i++) {
     if (name.data == NULL)
       add_item(p, from->outlines[i], index);

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import re
 import subprocess
 import sys
 import uuid
@@ -58,9 +59,14 @@ def test_consumers_and_dead_letters_cross_the_archive():
         s.log.consume("behind", *ALL_TYPES)
         for name in TYPES:
             s.log.run("consumers", "repair", "--colony", "behind", "--type", name, "--after", "5", "--reason", "test")
-        listed = [s.log.run(*words, "--json").out for words in (("consumers", "list"), ("dlq", "list"))]
+
+        def listed():  # a lag in seconds grows with the clock, so only whether there is one is compared
+            return [re.sub(r'"lag_seconds":[1-9]\d*', '"lag_seconds":1', s.log.run(*words, "--json").out)
+                    for words in (("consumers", "list"), ("dlq", "list"))]
+
+        before = listed()
         s.log.archive()
-        assert [s.log.run(*words, "--json").out for words in (("consumers", "list"), ("dlq", "list"))] == listed
+        assert listed() == before, (listed(), before)
         assert s.log.consume("behind", *ALL_TYPES) == everything[5:]
         assert s.log.consume("late", *ALL_TYPES, handler=fails_on_third) == everything
         for colony in ("early", "late"):
