@@ -69,7 +69,7 @@ struct trilha_consumer {
   size_t move_count;    /* events in them */
   unsigned char (*resolved)[16]; /* their ids: dead letters to resolve */
   bool closes_letters;           /* among the successes is one that had failed before: the gauge changes */
-  trilha_deadline flush_at;      /* the first move from then on waits for the disk */
+  trilha_deadline flush_at;      /* the first move from then on is flushed */
   bool advanced;                 /* the running handler moved the cursor in its own transaction */
 };
 
