@@ -32,6 +32,7 @@ bench_growth = executable('growth', 'growth.c', 'growth_outbox.c', 'judge.c',
 bench_archive = executable('archive', 'archive.c', 'judge.c', dependencies : [dep_trilha_static, dep_base])
 bench_curl_posts = executable('curl_posts', 'curl_posts.c', 'judge.c', dependencies : [dep_base, dep_curl])
 bench_deliver = executable('deliver', 'deliver.c', dependencies : [dep_bus, dep_threads])
+bench_partitions = executable('partitions', 'partitions.c', 'judge.c', dependencies : [dep_trilha_static, dep_base, dep_pq])
 bench_serve_direct = executable('serve_direct', 'serve_direct.c', dependencies : [dep_base, dep_sqlite, dep_pq])
 if bench_sets.length() > 0
   benchmark('json_read', bench_json_read, args : bench_documents, timeout : 600)
@@ -75,6 +76,8 @@ benchmark('console', record, timeout : 1800, depends : exe_trilha, suite : 'larg
   args : [results / 'console.json', files('against-postgres'), '--counting', files('console'), exe_trilha])
 benchmark('growth', record, timeout : 10800, depends : bench_growth, suite : 'large',
   args : [results / 'growth.json', files('growth'), bench_growth, '--largest', '10000000'])
+benchmark('partitions', record, timeout : 600, depends : bench_partitions,
+  args : [results / 'partitions.json', files('against-postgres'), '--counting', bench_partitions])
 # Beside programs of others: `make bench-peers` installs them and runs this suite.
 benchmark('peers', record, timeout : 3000, depends : bench_outbox, suite : 'peers',
   args : [results / 'peers.json', files('against-postgres'), files('against-peers'), bench_outbox])

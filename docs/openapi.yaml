@@ -2160,6 +2160,7 @@ components:
             additionalProperties: false
             properties:
               name: {type: string}
+              month: {type: string, pattern: '^[0-9]{4}-[0-9]{2}$', description: 'for which it was opened; absent for the spare'}
               bounds: {type: string}
               bytes: {type: integer}
               estimated_events: {type: [integer, 'null']}

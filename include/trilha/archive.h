@@ -103,6 +103,7 @@ typedef struct trilha_log_partition_size {
   size_t size;
   trilha_text name, bounds;
   int64_t bytes, estimated_events; /**< -1 events: not analysed yet */
+  trilha_text month;               /**< YYYY-MM for which it was opened; absent for the spare */
 } trilha_log_partition_size;
 
 typedef trilha_status (*trilha_log_partition_size_visit)(void *user, const trilha_log_partition_size *partition);

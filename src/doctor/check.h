@@ -38,6 +38,9 @@ void trilha_doctor_end(trilha_doctor *d);
  * of it can be made. */
 bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_error *error);
 
+/* partitions.c */
+void trilha_doctor_partitions(trilha_doctor *d);
+
 /* kafka.c: of the installation, and of the log. */
 void trilha_doctor_kafka(trilha_doctor *d);
 void trilha_doctor_set_aside(trilha_doctor *d);

@@ -19,6 +19,7 @@ static const check installation_checks[] = {
 };
 
 static const check log_checks[] = {
+    {"partitions", trilha_doctor_partitions},
     {"rights", trilha_doctor_rights},
     {"restore", trilha_doctor_restore},
     {"counters", trilha_doctor_counters},

@@ -70,7 +70,8 @@ typedef struct partition_list {
 
 static trilha_status visit_partition(void *user, const trilha_archive_value *c, trilha_error *err) {
   const partition_list *list = user;
-  const trilha_log_partition_size partition = {sizeof partition, c[0].text, c[1].text, c[2].number, c[3].number};
+  const trilha_log_partition_size partition = {sizeof partition, c[0].text,   c[1].text,
+                                               c[2].number,      c[3].number, c[4].text};
   trilha_status status = list->visit(list->user, &partition);
   return status == TRILHA_OK ? status : trilha_error_set(err, status, "ARCHIVE_STOPPED", "the visitor ended the call");
 }

@@ -35,6 +35,7 @@ void trilha_view_archive_part(trilha_buffer *out, const trilha_archive_part *par
 
 void trilha_view_log_partition_size(trilha_buffer *out, const trilha_log_partition_size *partition) {
   trilha_view_text(out, "name", partition->name);
+  if (partition->month.size > 0) trilha_view_text(out, "month", partition->month);
   trilha_view_text(out, "bounds", partition->bounds);
   trilha_view_number(out, "bytes", partition->bytes);
   add_unless_negative(out, "estimated_events", partition->estimated_events);

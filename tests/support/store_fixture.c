@@ -122,6 +122,14 @@ static void drop_template(void) {
   PQfinish(connection);
 }
 
+static void partition(const char *url) {
+  PGconn *connection = server(url);
+  run_sql(connection,
+          "DO $$ BEGIN WHILE (core.partition_convert(1000)).step <> 'done' LOOP END LOOP; "
+          "PERFORM core.partition_maintain(); END $$");
+  PQfinish(connection);
+}
+
 static void make_template(const char *base) {
   char url[512];
   trilha_error err = {0};
@@ -132,6 +140,7 @@ static void make_template(const char *base) {
   url_of_database(base, template.name, url, sizeof url);
   if (trilha_migrate(&(trilha_options){.store_url = url}, false, NULL, NULL, &err) != TRILHA_OK)
     fail_msg("migrate: %s: %s", err.code, err.text);
+  if (getenv("TRILHA_TEST_PARTITIONED") != NULL) partition(url);
   snprintf(template.base, sizeof template.base, "%s", base);
   /* Registered after the first connection, so that it runs before OpenSSL's own exit handler. */
   if (template.owner == 0) atexit(drop_template);

@@ -106,7 +106,8 @@ SELECT (SELECT coalesce(sum(pg_catalog.pg_total_relation_size(t.relid)), pg_cata
     pg_catalog.pg_total_relation_size('core.archived_event'), -1::int8;
 
 -- name: log_partitions
--- Name, bounds, bytes and estimated rows (-1: never analysed) of each partition. No locks.
-SELECT c.relname::text, pg_catalog.pg_get_expr(c.relpartbound, c.oid), pg_catalog.pg_total_relation_size(c.oid), c.reltuples::int8
+-- Name, bounds, bytes, estimated rows (-1: never analysed) and month of each partition. No locks.
+SELECT c.relname::text, pg_catalog.pg_get_expr(c.relpartbound, c.oid), pg_catalog.pg_total_relation_size(c.oid), c.reltuples::int8,
+    (SELECT pg_catalog.to_char(p.month, 'YYYY-MM') FROM core.event_log_partition p WHERE 'event_log_' || p.id = c.relname)
 FROM pg_catalog.pg_inherits i JOIN pg_catalog.pg_class c ON c.oid = i.inhrelid WHERE i.inhparent = 'core.event_log'::regclass
 ORDER BY pg_catalog.length(c.relname), c.relname;

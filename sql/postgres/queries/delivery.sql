@@ -29,7 +29,7 @@ told AS (INSERT INTO core.audit_log (entity, entity_id, change_type, action, use
 SELECT d.id, d.event_id, d.sequence_number, e.tipo, d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, t.tentativas,
     t.ultima_tentativa, t.status, d.criado_em, d.resolvido_em, t.token
 FROM t
-JOIN core.dead_letter_queue d ON d.id = t.id CROSS JOIN LATERAL (SELECT p.tipo FROM core.event_position p WHERE p.event_id = d.event_id LIMIT 1) e
+JOIN core.dead_letter_queue d ON d.id = t.id CROSS JOIN LATERAL (SELECT p.tipo FROM core.event_position_of(d.event_id) p LIMIT 1) e
 ORDER BY d.sequence_number;
 
 -- name: dead_letter_settle
@@ -58,7 +58,7 @@ SELECT core.dead_letter_reopen($1::int8, $2::text, $3::text, $4::text, $5::text,
 -- values ask for: planned anew.
 SELECT d.id, d.event_id, d.sequence_number, e.tipo, d.colonia, d.handler_nome, d.mensagem_erro, d.pilha_erro, d.tentativas,
     d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
-FROM core.dead_letter_queue d CROSS JOIN LATERAL (SELECT p.tipo FROM core.event_position p WHERE p.event_id = d.event_id LIMIT 1) e
+FROM core.dead_letter_queue d CROSS JOIN LATERAL (SELECT p.tipo FROM core.event_position_of(d.event_id) p LIMIT 1) e
 WHERE d.id > $1::int8 AND ($3::int8 = 0 OR d.id = $3) AND ($4::text IS NULL OR d.colonia = $4) AND ($5::text IS NULL OR e.tipo = $5)
     AND ($6::text IS NULL OR d.status = $6) AND ($7::uuid IS NULL OR d.event_id = $7)
 ORDER BY d.id LIMIT $2::int8;

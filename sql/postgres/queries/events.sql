@@ -44,7 +44,7 @@ SELECT pg_catalog.pg_logical_emit_message(true, 'trilha', '');
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
     e.traceparent, e.tracestate, e.digest, e.sealed
-FROM core.event_log e WHERE e.event_id = ANY ($1::uuid[]);
+FROM core.events_with_ids($1::uuid[]) e;
 
 -- name: events_last
 -- No locks. Index: event_log_pkey, its right end.
@@ -55,7 +55,7 @@ SELECT e.sequence_number, e.event_id FROM core.event_log e ORDER BY e.sequence_n
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
     e.traceparent, e.tracestate, e.digest, e.sealed
-FROM core.event_log e WHERE e.sequence_number > $1::int8 ORDER BY e.sequence_number LIMIT $2::int8;
+FROM core.events_after($1::int8, $2::int8) e;
 
 -- name: events_after_of_types
 -- $1 after, $2 limit, $3 types. No locks. Index: event_log_tipo_sequence_idx, one descent per type, then event_log_pkey.

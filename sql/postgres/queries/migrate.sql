@@ -114,4 +114,10 @@ FROM (VALUES ('event_log', 'event_log_append_only'), ('event_log', 'event_log_tu
 WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_trigger t
     JOIN pg_catalog.pg_class c ON c.oid = t.tgrelid AND c.relname = w.of_table
         AND c.relnamespace = pg_catalog.to_regnamespace('core')
-    WHERE t.tgname = w.name AND t.tgenabled = 'A');
+    WHERE t.tgname = w.name AND t.tgenabled = 'A')
+UNION ALL
+SELECT 'trigger ' || w.name || ' of partition ' || i.inhrelid::pg_catalog.regclass::text || ' is missing or not ENABLE ALWAYS'
+FROM pg_catalog.pg_class c JOIN pg_catalog.pg_inherits i ON i.inhparent = c.oid,
+    (VALUES ('event_log_append_only'), ('event_log_turn'), ('event_log_key')) AS w(name)
+WHERE c.relname = 'event_log' AND c.relnamespace = pg_catalog.to_regnamespace('core') AND c.relkind = 'p'
+    AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger t WHERE t.tgrelid = i.inhrelid AND t.tgname = w.name::name AND t.tgenabled = 'A');

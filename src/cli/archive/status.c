@@ -2,6 +2,7 @@
 #include "cli/archive/settings.h"
 #include "cli/core/record.h"
 #include "view/archive.h"
+#include "view/partition.h"
 
 /* clang-format off */
 #define SAY_DATABASE    "database    %s, events %lld to %lld, the oldest stored at %s\n", "banco       %s, eventos %lld a %lld, o mais antigo gravado em %s\n"
@@ -29,6 +30,9 @@ static trilha_status print_json(trilha_cli *cli, trilha *handle, const trilha_lo
   trilha_buffer_add_char(&json, '[');
   trilha_status status = trilha_log_partition_sizes(handle, add_partition, &json, error);
   trilha_buffer_add_char(&json, ']');
+  trilha_partition_state state = {.size = sizeof state};
+  if (status == TRILHA_OK) status = trilha_log_get_partition_state(handle, &state, error);
+  trilha_view_partition_state(&json, &state);
   trilha_view_close(&json);
   if (status == TRILHA_OK) trilha_cli_put_record(cli, &json);
   return status;
@@ -39,6 +43,8 @@ static trilha_status print_partition(void *user, const trilha_log_partition_size
   char size[TRILHA_CLI_BYTES_SIZE];
   trilha_cli_tell(cli, SAY_PARTITION, trilha_cli_format_bytes(partition->bytes, size));
   trilha_cli_put_safe(&cli->out, partition->name);
+  if (partition->month.size > 0) trilha_cli_puts(&cli->out, ", ");
+  if (partition->month.size > 0) trilha_cli_put_safe(&cli->out, partition->month);
   if (partition->estimated_events >= 0) trilha_cli_tell(cli, SAY_ESTIMATE, (long long)partition->estimated_events);
   trilha_cli_puts(&cli->out, "\n");
   return TRILHA_OK;

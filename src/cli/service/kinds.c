@@ -9,6 +9,7 @@
   X(kafka) \
   X(purge) \
   X(archive) \
+  X(partitions) \
   /* end */
 
 #define TRANSPORTS(X) \

@@ -66,6 +66,7 @@ static const failure_kind kinds[] = {
     {"TL022", TRILHA_CONFLICT, "IMPORT_ORDER", NULL},
     {"TL030", TRILHA_CONFLICT, "RESTORE_IN_PROGRESS", NULL},
     {"TL031", TRILHA_UNAVAILABLE, "SEQUENCE_BEHIND", "a sequence is behind its table: see `trilha restore status`"},
+    {"TL040", TRILHA_CONFLICT, "PARTITION_OBSTACLE", NULL},
     {"XX", TRILHA_CORRUPT, "STORE_CORRUPT", NULL},
 };
 
@@ -83,7 +84,7 @@ static const char *field(const PGresult *result, int code) {
 /* These keys come from sequences, so a repeated one is no fault of the row. */
 static bool is_sequence_behind(const PGresult *result) {
   const char *constraint = field(result, PG_DIAG_CONSTRAINT_NAME);
-  return strcmp(constraint, "event_log_pkey") == 0 ||
+  return (strncmp(constraint, "event_log_", 10) == 0 && strstr(constraint, "_pkey") != NULL) ||
          strcmp(constraint, "outbox_sequence_behind_run_trilha_restore_acknowledge") == 0;
 }
 

@@ -35,6 +35,8 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261225120100_subject_keys.sql',
     '../../../sql/postgres/migrations/20261225130000_kafka.sql',
     '../../../sql/postgres/migrations/20261225140000_archive.sql',
+    '../../../sql/postgres/migrations/20261226110000_partitions.sql',
+    '../../../sql/postgres/migrations/20261226110100_partition_conversion.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -92,7 +94,7 @@ postgres_inspect_queries = custom_target('postgres_inspect_queries', output : ['
   input : files('../../../sql/postgres/queries/inspect.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_inspect', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 postgres_archive_queries = custom_target('postgres_archive_queries', output : ['postgres_archive_queries.c', 'postgres_archive_queries.h'],
-  input : files('../../../sql/postgres/queries/archive.sql'),
+  input : files('../../../sql/postgres/queries/archive.sql', '../../../sql/postgres/queries/partition.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_archive', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_kafka_queries = custom_target('postgres_kafka_queries', output : ['postgres_kafka_queries.c', 'postgres_kafka_queries.h'],

@@ -86,7 +86,7 @@ sqlite_inspect_queries = custom_target('sqlite_inspect_queries', output : ['sqli
   input : files('../../../sql/sqlite/queries/inspect.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_inspect', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 sqlite_archive_queries = custom_target('sqlite_archive_queries', output : ['sqlite_archive_queries.c', 'sqlite_archive_queries.h'],
-  input : files('../../../sql/sqlite/queries/archive.sql'),
+  input : files('../../../sql/sqlite/queries/archive.sql', '../../../sql/sqlite/queries/partition.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_archive', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_kafka_queries = custom_target('sqlite_kafka_queries', output : ['sqlite_kafka_queries.c', 'sqlite_kafka_queries.h'],
