@@ -17,7 +17,7 @@ FIRST_ID = uuid.UUID(int=1)
 def test_a_dry_run_names_both_consequences_and_changes_nothing():
     with Scene((2,)) as s:
         out = s.log.run("log", "partition").out
-        assert "Sequence numbers jump" in out and "ON CONFLICT (event_id)" in out and "--yes" in out
+        assert "Sequence numbers jump" in out and "conflict target" in out and "--yes" in out
         assert "no partitions" in s.log.run("log", "maintain").out
         assert status(s.log)["layout"] == "plain" and findings(s.log) == []
         lite = Log(s.folder, "sqlite:lite.db")

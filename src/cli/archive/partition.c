@@ -9,13 +9,13 @@
   "Converting the log to monthly partitions cannot be undone, and has two consequences:\n" \
   "  1. Sequence numbers jump by a billion or more at the start of each month. Nothing may\n" \
   "     count events by subtracting them, or keep them in 32 bits.\n" \
-  "  2. PostgreSQL refuses ON CONFLICT (event_id) on core.event_log. A plain INSERT\n" \
-  "     still works, and a repeated id is still SQLSTATE 23505.\n", \
+  "  2. Your own SQL can no longer skip a repeated id with an upsert: event_id stops being a\n" \
+  "     conflict target. A plain INSERT still works, and a repeated id is still SQLSTATE 23505.\n", \
   "Converter o registro em partições mensais não pode ser desfeito e tem duas consequências:\n" \
   "  1. Os números de sequência saltam um bilhão ou mais no início de cada mês. Nada pode\n" \
   "     contar eventos subtraindo-os, nem guardá-los em 32 bits.\n" \
-  "  2. O PostgreSQL recusa ON CONFLICT (event_id) em core.event_log. Um INSERT simples\n" \
-  "     continua funcionando, e um id repetido continua sendo SQLSTATE 23505.\n"
+  "  2. Seu próprio SQL não pode mais ignorar um id repetido com um upsert: event_id deixa de ser alvo\n" \
+  "     de conflito. Um INSERT simples continua funcionando, e um id repetido continua sendo SQLSTATE 23505.\n"
 #define SAY_DRY_RUN   "Nothing was changed. Add --yes to convert; publishers and consumers can keep running.\n", \
                       "Nada foi alterado. Acrescente --yes para converter; publicadores e consumidores podem continuar rodando.\n"
 #define SAY_STATE     "the log is partitioned: %lld partitions, open for %s\n", "o registro está particionado: %lld partições, aberto para %s\n"
@@ -151,9 +151,9 @@ const trilha_cli_verb trilha_cli_verb_log_partition =
    .name = "partition",
    .summary = {"convert a PostgreSQL log to monthly partitions", "converter um registro PostgreSQL em partições mensais"},
    .explains = {"The log stays in use, and its table is not rewritten. The command needs the log's owner, and is safe to interrupt and to repeat. "
-                "Afterwards sequence numbers jump at each month's start, and ON CONFLICT (event_id) stops working in plain SQL.",
+                "Afterwards sequence numbers jump at each month's start, and event_id stops being a conflict target in your own SQL.",
                 "O registro continua em uso e sua tabela não é reescrita. O comando exige o dono do registro e pode ser interrompido e repetido. "
-                "Depois os números de sequência saltam no início de cada mês, e ON CONFLICT (event_id) deixa de funcionar em SQL puro."},
+                "Depois os números de sequência saltam no início de cada mês, e event_id deixa de ser alvo de conflito no seu próprio SQL."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = partition_options,
