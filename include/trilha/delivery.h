@@ -246,7 +246,7 @@ TRILHA_API trilha_status trilha_handlers_list(trilha *handle, trilha_handler_gua
 typedef struct trilha_consumer_state {
   const char *colonia, *grupo, *tipo, *holder; /**< holder NULL: nobody */
   const char *state; /**< "catching-up", "live", "behind", "stopped", "cursor-lost", "cursor-ahead", "cursor-diverged",
-                        "subscription", "pausing", "paused" */
+                        "subscription", "pausing", "paused", "held" (by a restore) */
   int64_t last_sequence, lag_events, lag_seconds; /**< lag_events counted up to 10,000; both lags -1: unknown */
   const char *updated_at;
 } trilha_consumer_state;

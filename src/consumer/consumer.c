@@ -165,6 +165,7 @@ static const char *state_of(const trilha_consumer_row *row, int64_t lag_seconds)
   if (row->problem != TRILHA_CURSOR_FITS) return problems[row->problem];
   if (is_subscription(row->grupo)) return "subscription";
   if (!row->live) return "stopped";
+  if (trilha_text_is(row->holder, "trilha restore")) return "held"; /* `trilha restore begin` takes every lease */
   if (row->lag_events == 0) return "live";
   return row->lag_events >= BEHIND_EVENTS || lag_seconds >= BEHIND_SECONDS ? "behind" : "catching-up";
 }

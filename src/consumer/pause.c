@@ -43,7 +43,7 @@ typedef struct consumer_list {
   size_t count;
 } consumer_list;
 
-/* A cursor that needs repair keeps that state, which is the more urgent one. */
+/* A cursor that needs repair, or that a restore holds, keeps that state, which is the more urgent one. */
 static trilha_status describe(void *user, const trilha_cell *row, trilha_error *err) {
   const consumer_list *list = user;
   const char *at = trilha_arena_copy(list->arena, row[1].text), *by = trilha_arena_copy(list->arena, row[2].text);
@@ -55,7 +55,8 @@ static trilha_status describe(void *user, const trilha_cell *row, trilha_error *
     details->paused_at = at;
     details->paused_by = by;
     details->pause_reason = reason;
-    if (!details->needs_repair) list->items[i].state = list->items[i].holder == NULL ? "paused" : "pausing";
+    if (details->needs_repair || strcmp(list->items[i].state, "held") == 0) continue;
+    list->items[i].state = list->items[i].holder == NULL ? "paused" : "pausing";
   }
   return TRILHA_OK;
 }

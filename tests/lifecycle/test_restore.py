@@ -237,6 +237,7 @@ def test_a_restored_log_numbers_above_every_cursor_and_holds_its_consumers():
         wait_until(lambda: "trilha restore finish" in (scene.folder.path / "consumer.log").read_text(), "the consumer waits for the restore")
         listed = first.run("consumers", "list")
         assert " held " in listed.out and "trilha restore finish" in listed.err, listed
+        assert {row["state"] for row in parsed(first.run("consumers", "list", "--json").out)} == {"held"}
         [number] = first.publish(1)
         assert [int(event["sequence_number"]) for event in parsed(first.run("events", "replay", "--after", str(cursor)).out)] == [number]
         assert (scene.folder.path / "seen").read_text().count("\n") == 2

@@ -123,6 +123,7 @@ static trilha_cli_words state_words(const char *state) {
                {"catching-up", {SAY_STATE_CATCHING_UP}},
                {"behind", {SAY_STATE_BEHIND}},
                {"stopped", {SAY_STATE_STOPPED}},
+               {"held", {SAY_STATE_HELD}},
                {"pausing", {"pausing", "pausando"}},
                {"paused", {"paused", "pausado"}},
                {"cursor-lost", {SAY_STATE_LOST}},
@@ -139,11 +140,6 @@ static void add_number(trilha_cli_table *table, int64_t number) {
   char text[24];
   snprintf(text, sizeof text, "%lld", (long long)number);
   trilha_cli_table_add(table, trilha_text_of(number < 0 ? NULL : text));
-}
-
-/* `trilha restore begin` takes every lease under this name. */
-static bool is_held_by_restore(const trilha_consumer_state *state) {
-  return state->holder != NULL && strcmp(state->holder, "trilha restore") == 0 && strcmp(state->state, "stopped") != 0;
 }
 
 static void states_table(trilha_cli *cli, const trilha_consumer_states *states) {
@@ -165,10 +161,8 @@ static void states_table(trilha_cli *cli, const trilha_consumer_states *states) 
     add_number(&table, details->is_subscription ? -1 : state->last_sequence);
     add_number(&table, state->lag_events);
     add_number(&table, state->lag_seconds);
-    bool held = !details->needs_repair && !details->is_subscription && is_held_by_restore(state);
-    any_held = any_held || held;
-    trilha_cli_words words = held ? (trilha_cli_words){SAY_STATE_HELD} : state_words(state->state);
-    trilha_cli_table_add(&table, trilha_text_of(trilha_cli_choose(cli, words)));
+    any_held = any_held || strcmp(state->state, "held") == 0;
+    trilha_cli_table_add(&table, trilha_text_of(trilha_cli_choose(cli, state_words(state->state))));
     trilha_cli_table_add(&table, trilha_text_of(state->holder));
     add_number(&table, details->running_sequence == 0 ? -1 : details->running_seconds);
   }
