@@ -549,7 +549,7 @@ def test_one_verb_lists_what_every_handler_guarantees():
         for words in (("install",), ("route", "*", "erp"), ("route", "*", "log")):
             assert store.run("outbox", *words, "--store", url, "--schema", "billing").status == 0
         assert store.run("worker", "run", "--store", url, "--schema", "billing", "--destination", "erp", "--once", "--exec", "true").status == 0
-        for words in (("--schema", "billing"), ("--all-sources", "--config", "sources.yaml")):
+        for words in (("--schema", "billing"), ("--all-sources", "--config", "sources.yaml"), ("--source", "billing", "--config", "sources.yaml")):
             store.write("sources.yaml", f"store: '{url}'\nsources: [{{name: billing, store: '{url}', schema: billing}}]\n")
             consumer, erp, log = guarantees(store, "--store", url, *words)
             assert consumer == row
@@ -559,6 +559,7 @@ def test_one_verb_lists_what_every_handler_guarantees():
             table = store.run("guarantees", "--store", url, *words).out.splitlines()
             assert table[0].split() == ["HANDLER", "OF", "TIPO", "GUARANTEE", "BECAUSE", "DECLARED_BY", "SINCE"] and "billing/erp" in table[2], table
         assert store.run("guarantees", "--config", "sources.yaml").status == 2
+        assert "SOURCE_NOT_FOUND" in store.run("guarantees", "--source", "typo", "--config", "sources.yaml").err
         # What cannot be asked is told, and the list is not taken for whole.
         store.write("sources.yaml", f"store: '{url}'\nsources: [{{name: away, store: 'sqlite:{store.path}/nowhere/x.db'}}]\n")
         partly = store.run("guarantees", "--store", url, "--all-sources", "--config", "sources.yaml", "--json")

@@ -5,6 +5,7 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
+#include "cli/outbox/sources.h"
 #include "cli/serve/serve_internal.h"
 #include "config/config.h"
 #include "trilha/delivery.h"
@@ -131,14 +132,22 @@ static trilha_status list_outbox(const trilha_outbox_options *where, listing *l,
   return status;
 }
 
+static bool wants_sources(const trilha_cli_args *args) {
+  return trilha_cli_has(args, "source") || trilha_cli_has(args, "all-sources");
+}
+
 /* The exit status. A source that cannot be read is told, and the list is not taken for whole. */
 static int list_sources(trilha_cli *cli, const trilha_cli_args *args, listing *l) {
+  const trilha_text wanted = trilha_cli_text(args, "source");
   trilha_config *config = NULL;
   size_t count = 0;
   int status = trilha_cli_load_config(cli, args, &config);
   if (status != TRILHA_EXIT_OK) return status;
+  if (wanted.data != NULL && trilha_config_outbox(config, wanted) == NULL)
+    status = trilha_cli_source_unknown(cli, wanted.data);
   const trilha_config_source *all = trilha_config_outboxes(config, &count);
   for (size_t i = 0; i < count; i++) {
+    if (wanted.data != NULL && !trilha_text_equal(all[i].name, wanted)) continue;
     const trilha_outbox_options where = {
         .url = all[i].store.data, .schema = all[i].schema.data, .diagnostics = trilha_cli_options(cli).diagnostics};
     trilha_error error = {0};
@@ -161,15 +170,17 @@ static int list_all(trilha_cli *cli, const trilha_cli_args *args, trilha *handle
     status = list_outbox(&where, l, &error);
   }
   if (status != TRILHA_OK) return trilha_cli_fail(cli, &error);
-  return trilha_cli_has(args, "all-sources") ? list_sources(cli, args, l) : TRILHA_EXIT_OK;
+  return wants_sources(args) ? list_sources(cli, args, l) : TRILHA_EXIT_OK;
 }
 
 static int trilha_cli_run_guarantees(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const headings[] = {"HANDLER", "OF", "TIPO", "GUARANTEE", "BECAUSE", "DECLARED_BY", "SINCE"};
   trilha *handle = NULL;
   listing l = {.source = {0}};
-  if (trilha_cli_has(args, "config") && !trilha_cli_has(args, "all-sources"))
-    return trilha_cli_usage(cli, SAY_CONFIG_WITHOUT_ALL);
+  if (trilha_cli_has(args, "config") && !wants_sources(args) && !trilha_cli_has(args, "schema"))
+    return trilha_cli_usage(cli, SAY_CONFIG_WITHOUT_SOURCE);
+  if (trilha_cli_has(args, "source") && trilha_cli_has(args, "all-sources"))
+    return trilha_cli_usage(cli, SAY_SOURCE_NOT_WITH, "all-sources");
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
   trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
@@ -201,6 +212,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_guarantees =
 static const trilha_cli_option guarantees_options[] = {
     {"schema", 'S', TRILHA_CLI_TEXT, false, 0, "NAME",
      {"also the outbox of this schema, or of this prefix, in the store's own database", "também o outbox deste schema, ou deste prefixo, no próprio banco do armazenamento"}},
+    {"source", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"also this source of the configuration", "também esta fonte da configuração"}},
     {"all-sources", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"also every outbox that the configuration registers", "também todo outbox que a configuração registra"}},
     {"config", 'c', TRILHA_CLI_FILE, false, 0, "FILE",
      {"the configuration; default: trilha.yaml, if it is there", "a configuração; padrão: trilha.yaml, se existir"}},
@@ -209,10 +221,10 @@ static const trilha_cli_option guarantees_options[] = {
 const trilha_cli_verb trilha_cli_verb_guarantees =
   {.name = "guarantees",
    .summary = {"what each handler of events or messages guarantees", "o que garante cada um que trata eventos ou mensagens"},
-   .explains = {"Lists each handler's delivery guarantee. A consumer is durable (at least once), or atomic if it moves its cursor in the effect's transaction. A subscription is best effort: undelivered events are lost when its process ends. With --schema or --all-sources, outbox destinations are listed too.",
+   .explains = {"Lists each handler's delivery guarantee. A consumer is durable (at least once), or atomic if it moves its cursor in the effect's transaction. A subscription is best effort: undelivered events are lost when its process ends. With --schema, --source or --all-sources, outbox destinations are listed too.",
                 "Lista todos que tratam algo, com o que prometem. Consumidores são durable, ao menos uma vez, e uma repetição tem o id do evento; ou declaram atomic: "
                 "o cursor avança na transação do efeito, uma vez. Inscrições de um processo em execução são best effort: o que ele não tinha entregue se perde quando "
-                "termina. Relays, com --schema ou --all-sources, o dizem de cada destino, como mostra `trilha outbox guarantees`."},
+                "termina. Relays, com --schema, --source ou --all-sources, o dizem de cada destino, como mostra `trilha outbox guarantees`."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = guarantees_options,

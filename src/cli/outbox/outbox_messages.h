@@ -78,7 +78,6 @@
 #define SAY_SOURCE_NOT_WITH                                                           \
   "--source and --all-sources take this setting from the configuration: remove --%s", \
       "--source e --all-sources dizem onde e como: sem --%s, por favor"
-#define SAY_CONFIG_WITHOUT_ALL "--config is for --all-sources", "--config é para --all-sources"
 #define SAY_CONFIG_WITHOUT_SOURCE \
   "--config is for --source NAME or --all-sources", "--config é para --source NAME ou --all-sources"
 #define SAY_NO_SOURCE_SERVES \
