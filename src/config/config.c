@@ -372,6 +372,7 @@ trilha_config *trilha_config_retain(trilha_config *config) {
 
 void trilha_config_free(trilha_config *config) {
   if (config == NULL || config->more_owners-- > 0) return;
+  trilha_config_free(config->sources_owner);
   trilha_arena_done(&config->arena);
   free(config);
 }

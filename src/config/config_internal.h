@@ -31,6 +31,7 @@ struct trilha_config {
   trilha_config_value values[TRILHA_SETTING_COUNT];
   trilha_config_source *sources;
   size_t source_count;
+  trilha_config *sources_owner; /* see trilha_config_adopt_sources() */
   const trilha_config_node *root;
   trilha_config_destination *destinations;
   size_t destination_count;

@@ -109,5 +109,12 @@ const trilha_config_consumer *trilha_config_consumers(const trilha_config *confi
 }
 
 const trilha_config_node *trilha_config_source_node(const trilha_config *config, const trilha_config_source *source) {
+  if (config->sources_owner != NULL) config = config->sources_owner;
   return &trilha_config_section(config, "sources")->children[source - config->sources];
+}
+
+void trilha_config_adopt_sources(trilha_config *config, trilha_config *take_other) {
+  config->sources_owner = take_other;
+  config->sources = take_other->sources;
+  config->source_count = take_other->source_count;
 }

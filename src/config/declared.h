@@ -31,5 +31,7 @@ bool trilha_config_destination_serves(const trilha_config_destination *destinati
 const trilha_config_consumer *trilha_config_consumers(const trilha_config *config, size_t *ret_count);
 /* The source's entry in the file. */
 const trilha_config_node *trilha_config_source_node(const trilha_config *config, const trilha_config_source *source);
+/* Gives a configuration that has no sources those of another. Call it before other threads read `config`. */
+void trilha_config_adopt_sources(trilha_config *config, trilha_config *take_other);
 
 #endif

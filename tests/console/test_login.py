@@ -50,8 +50,10 @@ class Browser:
 
 
 @contextlib.contextmanager
-def local_console(*words):
+def local_console(*words, config=None):
     with Store() as store:
+        if config:
+            store.write("trilha.yaml", config)
         assert store.run("outbox", "install", "--schema", "my_billing").status == 0
         process = store.start("console", *words, stderr="console.log")
         try:
@@ -108,6 +110,14 @@ def test_the_link_works_once_and_shows_the_outboxes_of_the_store():
         assert second.call(origin + "/console/logout", "", Origin=origin).status == 204
         second.cookies = cookies
         assert second.call(origin + "/api/events").status == 401 and first.call(origin + "/api/events").status == 200
+
+
+def test_a_file_without_sources_keeps_its_other_sections():
+    with local_console(config="archive: {to: cold}\n") as (_, _, link, origin):
+        browser = Browser()
+        browser.follow(link)
+        assert browser.call(origin + "/api/v1/me").json()["sources"] == ["my-billing"]
+        assert "archive" in {finding["check"] for finding in browser.call(origin + "/api/v1/findings").json()["findings"]}
 
 
 def test_another_site_or_host_name_cannot_use_the_session():

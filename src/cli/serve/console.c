@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "cli/serve/serve_internal.h"
+#include "config/declared.h"
 #include "console/console.h"
 #include "doctor/doctor.h"
 #include "serve/serve.h"
@@ -28,12 +29,12 @@ static void add_source(void *user, const trilha_doctor_outbox *outbox) {
   trilha_view_close(user);
 }
 
-/* If no source is configured and the store holds outboxes, replaces the configuration by one with these sources. */
-static trilha_status find_sources(trilha_config **config, trilha_error *error) {
-  const trilha_doctor_options where = {.config = *config,
-                                       .store_url = trilha_config_text(*config, TRILHA_SETTING_STORE).data};
+/* If no source is configured and the store holds outboxes, adds these as sources. */
+static trilha_status find_sources(trilha_config *config, trilha_error *error) {
+  const trilha_doctor_options where = {.config = config,
+                                       .store_url = trilha_config_text(config, TRILHA_SETTING_STORE).data};
   size_t count = 0;
-  trilha_config_outboxes(*config, &count);
+  trilha_config_outboxes(config, &count);
   if (count > 0) return TRILHA_OK;
   TRILHA_BUFFER_SCOPED found;
   trilha_buffer_init(&found, 0);
@@ -42,16 +43,11 @@ static trilha_status find_sources(trilha_config **config, trilha_error *error) {
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   trilha_buffer_add_format(&json, "{\"sources\":[%s]}", trilha_buffer_text(&found).data);
-  trilha_config_sources sources = {
-      .yaml = trilha_buffer_text(&json), .path = "the store's outboxes", .environment = getenv};
-  sources.flags[TRILHA_SETTING_STORE] = where.store_url;
-  sources.flags[TRILHA_SETTING_KEYRING] = trilha_config_text(*config, TRILHA_SETTING_KEYRING).data;
-  trilha_config *completed = NULL;
-  trilha_status status = trilha_config_load(&sources, &completed, error);
-  if (status != TRILHA_OK) return status;
-  trilha_config_free(*config);
-  *config = completed;
-  return TRILHA_OK;
+  const trilha_config_sources sources = {.yaml = trilha_buffer_text(&json), .path = "the store's outboxes"};
+  trilha_config *discovered = NULL;
+  trilha_status status = trilha_config_load(&sources, &discovered, error);
+  if (status == TRILHA_OK) trilha_config_adopt_sources(config, discovered);
+  return status;
 }
 
 /* --- running -------------------------------------------------------------------------------------------------- */
@@ -90,18 +86,18 @@ static void wait_for_end(trilha_cli *cli, trilha_serve *server, int signals) {
   }
 }
 
-static int serve_console(trilha_cli *cli, const trilha_cli_args *args, trilha_config **config, int signals) {
+static int serve_console(trilha_cli *cli, const trilha_cli_args *args, trilha_config *config, int signals) {
   trilha_options options = trilha_cli_options(cli);
   const trilha_serve_local local = {cli->user, (unsigned)trilha_cli_number(args, "port", 0),
                                     trilha_cli_has(args, "read-only")};
   trilha_serve_options serving = {.diagnostics = options.diagnostics, .local = &local};
   trilha_serve *server = NULL;
   trilha_error error = {0};
-  options.store_url = trilha_config_text(*config, TRILHA_SETTING_STORE).data;
-  if (options.keyring == NULL) options.keyring = trilha_config_text(*config, TRILHA_SETTING_KEYRING).data;
+  options.store_url = trilha_config_text(config, TRILHA_SETTING_STORE).data;
+  if (options.keyring == NULL) options.keyring = trilha_config_text(config, TRILHA_SETTING_KEYRING).data;
   trilha_status status = trilha_open(&options, &serving.handle, &error);
   if (status == TRILHA_OK) status = find_sources(config, &error);
-  serving.config = *config;
+  serving.config = config;
   if (status == TRILHA_OK) status = trilha_serve_start(&serving, &server, &error);
   int code = status == TRILHA_OK ? TRILHA_EXIT_FAILED : trilha_cli_fail(cli, &error);
   if (status == TRILHA_OK && print_link(cli, server)) {
@@ -129,7 +125,7 @@ static int run_console(trilha_cli *cli, const trilha_cli_args *args) {
     return trilha_cli_fail(cli, &error);
   }
   int status = trilha_cli_load_config(cli, args, &config);
-  if (status == TRILHA_EXIT_OK) status = serve_console(cli, args, &config, signals);
+  if (status == TRILHA_EXIT_OK) status = serve_console(cli, args, config, signals);
   trilha_config_free(config);
   close(signals);
   return status;
