@@ -220,8 +220,8 @@ paths:
       operationId: listFindings
       summary: The quick checks of `trilha doctor`; for tokens for all tenants
       description: >-
-        Outboxes are checked only for tokens with the role of serve.access.sources_role. Texts are in Portuguese if
-        Accept-Language begins with pt.
+        Outboxes are checked only for tokens with the role of serve.access.sources_role. Lanes are left out: the
+        route `blocked` reports them. Texts are in Portuguese if Accept-Language begins with pt.
       responses:
         '200':
           description: One finding or more for each check
@@ -1365,7 +1365,7 @@ components:
               colonia: {type: string}
               grupo: {type: [string, 'null']}
               tipo: {type: string}
-              state: {enum: [catching-up, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, subscription, pausing, paused]}
+              state: {enum: [catching-up, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, subscription, pausing, paused, held]}
               holder: {type: [string, 'null']}
               last_sequence: {$ref: '#/components/schemas/Sequence'}
               lag_events: {type: [integer, 'null'], minimum: 0}
@@ -1650,6 +1650,7 @@ components:
       additionalProperties: false
       properties:
         destination: {type: string, minLength: 1, maxLength: 255}
+        reason: {type: string, minLength: 1, maxLength: 2000, description: For the audit trail}
     OutboxProbed:
       type: object
       required: [destination, asked]

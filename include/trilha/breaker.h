@@ -35,9 +35,14 @@ TRILHA_API trilha_status trilha_outbox_breakers(trilha_outbox *outbox, trilha_ou
  *
  * Call it after repairing a destination, to avoid waiting for the next probe. It also ends the backoff of the
  * destination's lanes. *ret_asked (may be NULL) is false, and nothing changes, if no send has failed since the
- * destination last accepted a message.
+ * destination last accepted a message. Otherwise `user` and `reason` (optional) go to the outbox's audit trail.
  *
- * Returns NOT_FOUND (DESTINATION_UNKNOWN) for a name that no route ever had. Not thread-safe on one handle. */
+ * Returns NOT_FOUND (DESTINATION_UNKNOWN) for a name that no route ever had, and USAGE (REASON_MISSING) without a user.
+ * Not thread-safe on one handle. */
+TRILHA_API trilha_status trilha_outbox_probe_as(trilha_outbox *outbox, trilha_text destination, trilha_text user,
+                                                trilha_text reason, bool *ret_asked,
+                                                trilha_error *error) TRILHA_MUST_USE;
+/** Calls trilha_outbox_probe_as() as the user "application", without a reason. */
 TRILHA_API trilha_status trilha_outbox_probe(trilha_outbox *outbox, trilha_text destination, bool *ret_asked,
                                              trilha_error *error) TRILHA_MUST_USE;
 

@@ -34,6 +34,7 @@ typedef struct trilha_doctor_options {
   int64_t old_transaction_s; /* from this age on a transaction is reported; negative: 300 */
   bool portuguese;
   bool may_name_places; /* otherwise an error of a store is reported by its code, without host or path */
+  bool without_lanes;   /* leave out what reads the head of every lane, for a caller that shows the lanes itself */
   bool quick;           /* leave out the checks whose cost grows with the data or the catalogue */
   void (*visit)(void *user, const trilha_finding *finding);
   void *user;

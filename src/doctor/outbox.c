@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "config/declared.h"
 #include "doctor/check.h"
+#include "trilha/pause.h"
 
 enum { LATE_S = 300, DESTINATION_SIZE = 64 };
 
@@ -73,11 +74,19 @@ static trilha_status check_served(void *user, const trilha_outbox_standing *stan
     trilha_doctor_fix_option(d, "destination", standing->destination);
     trilha_buffer_add_string(&d->fix, " --webhook URL");
   }
-  trilha_doctor_report(d, lanes > 0 ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-                       "no worker delivers to %.*s; lanes waiting: %lld",
-                       "nenhum worker entrega para %.*s; filas esperando: %lld", TEXT_ARGUMENTS(standing->destination),
-                       (long long)lanes);
+  if (d->options->without_lanes)
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "no worker delivers to %.*s", "nenhum worker entrega para %.*s",
+                         TEXT_ARGUMENTS(standing->destination));
+  else
+    trilha_doctor_report(d, lanes > 0 ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+                         "no worker delivers to %.*s; lanes waiting: %lld",
+                         "nenhum worker entrega para %.*s; filas esperando: %lld",
+                         TEXT_ARGUMENTS(standing->destination), (long long)lanes);
   return TRILHA_OK;
+}
+
+static trilha_status check_destination(void *user, const trilha_outbox_destination *destination) {
+  return check_served(user, &(trilha_outbox_standing){.destination = destination->destination});
 }
 
 void trilha_doctor_workers(trilha_doctor *d) {
@@ -87,7 +96,9 @@ void trilha_doctor_workers(trilha_doctor *d) {
   trilha_buffer_init(&s.served, 0);
   trilha_buffer_init(&s.known, 0);
   trilha_status status = trilha_outbox_workers(d->outbox, note_worker, &s, &error);
-  if (status == TRILHA_OK) status = trilha_outbox_status(d->outbox, check_served, &s, &error);
+  if (status == TRILHA_OK)
+    status = d->options->without_lanes ? trilha_outbox_destinations(d->outbox, check_destination, &s, &error)
+                                       : trilha_outbox_status(d->outbox, check_served, &s, &error);
   if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
   for (size_t i = 0; status == TRILHA_OK && source != NULL && i < source->destination_count; i++) {
     if (lists(trilha_buffer_text(&s.known), source->destinations[i])) continue;
@@ -172,6 +183,10 @@ static trilha_status report_dead(void *user, const trilha_outbox_lane *lane) {
 }
 
 void trilha_doctor_lanes(trilha_doctor *d) {
+  if (d->options->without_lanes) {
+    d->reported++;
+    return;
+  }
   dead_lanes dead = {.d = d};
   trilha_error error = {0};
   trilha_status status = trilha_outbox_status(d->outbox, check_standing, &dead, &error);

@@ -2,7 +2,9 @@
 #include "trilha/breaker.h"
 
 #include "base/clock.h"
+#include "base/error.h"
 #include "outbox/outbox.h"
+#include "store/operator.h"
 
 typedef struct breaker_visitor {
   trilha_outbox_breaker_visit visit;
@@ -39,12 +41,26 @@ trilha_status trilha_outbox_breakers(trilha_outbox *outbox, trilha_outbox_breake
   return outbox->store->op->breakers(outbox->store, visit_stored, &visitor, error);
 }
 
+trilha_status trilha_outbox_probe_as(trilha_outbox *outbox, trilha_text destination, trilha_text user,
+                                     trilha_text reason, bool *ret_asked, trilha_error *error) {
+  if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
+  if (reason.size == 0) reason = TRILHA_TEXT("no reason given");
+  const trilha_value values[] = {trilha_value_text(destination), trilha_value_text(user), trilha_value_text(reason)};
+  int64_t asked = -1;
+  const trilha_statement_call call = {TRILHA_STATEMENT_destination_probe, values, sizeof values / sizeof values[0],
+                                      trilha_cells_first_number, &asked};
+  trilha_status status = trilha_outbox_check_destination(destination, error);
+  if (status == TRILHA_OK) status = trilha_outbox_check_who(user, reason, error);
+  if (status == TRILHA_OK) status = trilha_statement_on_outbox(outbox->store, &call, error);
+  if (status != TRILHA_OK) return status;
+  if (asked < 0)
+    return trilha_error_set(error, TRILHA_NOT_FOUND, "DESTINATION_UNKNOWN",
+                            "this outbox has no such destination; `trilha outbox routes` lists them");
+  if (ret_asked != NULL) *ret_asked = asked > 0;
+  return TRILHA_OK;
+}
+
 trilha_status trilha_outbox_probe(trilha_outbox *outbox, trilha_text destination, bool *ret_asked,
                                   trilha_error *error) {
-  bool asked = false;
-  if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
-  trilha_status status = trilha_outbox_check_destination(destination, error);
-  if (status == TRILHA_OK) status = outbox->store->op->breaker_probe(outbox->store, destination, &asked, error);
-  if (status == TRILHA_OK && ret_asked != NULL) *ret_asked = asked;
-  return status;
+  return trilha_outbox_probe_as(outbox, destination, TRILHA_TEXT("application"), (trilha_text){0}, ret_asked, error);
 }

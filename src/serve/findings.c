@@ -21,6 +21,7 @@ static void run_doctor(trilha_call *call, bool portuguese) {
                                          .old_transaction_s = -1,
                                          .portuguese = portuguese,
                                          .quick = true,
+                                         .without_lanes = true,
                                          .visit = add_finding,
                                          .user = out};
   trilha_buffer_add_string(out, "{\"findings\":[");

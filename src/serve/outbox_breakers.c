@@ -3,6 +3,7 @@
 #include "view/breaker.h"
 
 enum { DESTINATION_CHARS = 255 };
+enum { DESTINATION, REASON, MEMBERS };
 
 static trilha_status add_breaker(void *user, const trilha_outbox_breaker *breaker) {
   trilha_buffer *out = user;
@@ -23,17 +24,19 @@ void trilha_api_outbox_breakers(trilha_call *call) {
 }
 
 static trilha_status probe(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
-  const trilha_member *destination = user;
+  const trilha_member *m = user;
   bool asked = false;
-  trilha_status status = trilha_outbox_probe(outbox, destination->text, &asked, error);
-  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_probe, destination->text, asked);
+  trilha_status status = trilha_outbox_probe_as(
+      outbox, m[DESTINATION].text, trilha_text_of(call->caller.identity.subject), m[REASON].text, &asked, error);
+  if (status == TRILHA_OK) TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_probe, m[DESTINATION].text, asked);
   return status;
 }
 
 void trilha_api_outbox_probe(trilha_call *call) {
-  trilha_member destination = {.name = "destination", .needed = true, .chars_max = DESTINATION_CHARS};
+  trilha_member m[MEMBERS] = {[DESTINATION] = {.name = "destination", .needed = true, .chars_max = DESTINATION_CHARS},
+                              [REASON] = {.name = "reason"}};
   trilha_json_document *document = NULL;
   if (!trilha_api_no_parameters(call) || !trilha_api_all_tenants(call)) return;
-  if (trilha_api_body(call, &destination, 1, &document)) trilha_api_with_outbox(call, probe, &destination);
+  if (trilha_api_body(call, m, MEMBERS, &document)) trilha_api_with_outbox(call, probe, m);
   trilha_json_document_free(document);
 }

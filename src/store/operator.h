@@ -37,6 +37,7 @@
   X(attempts, false, "tnwttt") /* message: one row of NULLs if it has none */ \
   X(destinations, false, "twtt") \
   X(destination_set_paused, true, "n") /* destination, paused, user, reason: changed; no row: unknown destination */ \
+  X(destination_probe, true, "n") /* destination, user, reason: it was failing; no row: unknown destination */ \
   X(blocked, false, "tttnwt") /* tenant, limit */ \
   X(tenants, false, "ttnnnn") /* tenant, limit */ \
   X(aggregate_id, false, "n") /* tenant, type, key */ \

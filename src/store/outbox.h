@@ -241,9 +241,6 @@ typedef struct trilha_outbox_operations {
                             trilha_error *err);
   trilha_status (*breaker_store)(trilha_outbox_store *store, trilha_text destination, trilha_breaker_change *change,
                                  trilha_error *err);
-  /* *ret_failing false: there is nothing to probe. NOT_FOUND (DESTINATION_UNKNOWN). */
-  trilha_status (*breaker_probe)(trilha_outbox_store *store, trilha_text destination, bool *ret_failing,
-                                 trilha_error *err);
 
   /* Hints between processes that something may be due (docs/adr/0028-a-hint-after-the-commit.md). All three are NULL
    * where a store has none. */

@@ -160,6 +160,8 @@ def outbox_actions(scene):
     yield "trilha.outbox-destination.paused", command(scene, "outbox", "pause", *at[1:])
     yield "trilha.outbox-destination.resumed", command(scene, "outbox", "resume", *at[1:])
     scene.say("43")
+    scene.verb("worker", "run", "--destination", "erp", "--once", "--exec", "sh", "-c", "exit 75")
+    yield "trilha.outbox-destination.probed", command(scene, "outbox", "probe", *at[1:])
     scene.verb("worker", "run", "--destination", "erp", "--once", "--stdout")
     yield "trilha.outbox-message.purged", command(scene, "purge", "run", "--messages", "0s", "--restore", "0s", *REASON, *OUTBOX)
     scene.accept()

@@ -39,7 +39,3 @@ FROM {{p}}outbox_breakers() b;
 -- $1 destination, $2 the version that was read, $3 to $12 the state, $13 revive since, $14 wake.
 SELECT {{p}}outbox_breaker_store({{p}}outbox_destination_number($1::text), $2::int8, $3::timestamptz, $4::int8, $5::int8, $6::timestamptz, $7::int8,
     $8::timestamptz, $9::timestamptz, $10::bool, $11::text, $12::text, $13::timestamptz, $14::bool);
-
--- name: breaker_probe
--- $1 destination.
-SELECT {{p}}outbox_breaker_probe($1::text);

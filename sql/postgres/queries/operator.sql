@@ -123,6 +123,10 @@ FROM {{p}}outbox_destinations() f;
 -- The function's migration names its locks and index.
 SELECT {{p}}outbox_set_paused($1::text, $2::int8 <> 0, $3::text, $4::text)::int::int8;
 
+-- name: destination_probe
+-- The function's migration names its locks and index.
+SELECT {{p}}outbox_probe($1::text, $2::text, $3::text)::int::int8;
+
 -- name: blocked
 -- The function's migration names its locks and index.
 SELECT f.destination, f.state, f.code, f.lanes, f.since, f.error_text

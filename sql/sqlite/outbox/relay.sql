@@ -111,11 +111,6 @@ WHERE version = ?2;
 UPDATE {{p}}outbox_lane SET state = 'R', attempts = max(attempts - 1, 0), due_us = ?2
 WHERE destination = ?1 AND state = 'X' AND error_code = ?3 AND failed_us >= ?4;
 
--- name: breaker_probe
--- ?1 destination, ?2 now_us. No row: nothing has failed since the destination last accepted a message.
-UPDATE {{p}}outbox_breaker SET probe_us = CASE WHEN probe_us IS NOT NULL THEN ?2 END, retry_us = NULL, requested = 1, version = version + 1
-WHERE destination = ?1 AND failing_since_us IS NOT NULL;
-
 -- name: lanes_wake
 -- ?1 destination, ?2 now_us. Ends the backoff of its lanes. Index: outbox_lane_soonest.
 UPDATE {{p}}outbox_lane SET due_us = ?2 WHERE destination = ?1 AND state <> 'X' AND state <> 'L' AND due_us > ?2 AND due_us < 253402214400000000;

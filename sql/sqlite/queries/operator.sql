@@ -140,6 +140,17 @@ SELECT changes() FROM {{p}}outbox_destination d WHERE d.name = ?1;
 INSERT OR IGNORE INTO {{p}}outbox_pause SELECT d.destination, ?20, ?3, ?4 FROM {{p}}outbox_destination d WHERE d.name = ?1 AND ?2;
 DELETE FROM {{p}}outbox_pause WHERE NOT ?2 AND destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1);
 
+-- name: destination_probe
+-- Needs the write transaction. Index: the primary keys, and outbox_lane_soonest to end the lanes' backoff.
+UPDATE {{p}}outbox_breaker SET probe_us = CASE WHEN probe_us IS NOT NULL THEN ?20 END, retry_us = NULL, requested = 1, version = version + 1
+WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND failing_since_us IS NOT NULL;
+INSERT INTO {{p}}outbox_upkeep (at_us, action, subject, user_name, reason) SELECT ?20, 'trilha.outbox-destination.probed', ?1, ?2, ?3 WHERE changes() = 1;
+SELECT changes() FROM {{p}}outbox_destination d WHERE d.name = ?1;
+UPDATE {{p}}outbox_lane SET due_us = ?20
+WHERE destination = (SELECT d.destination FROM {{p}}outbox_destination d JOIN {{p}}outbox_breaker b ON b.destination = d.destination
+        WHERE d.name = ?1 AND b.failing_since_us IS NOT NULL)
+    AND state <> 'X' AND state <> 'L' AND due_us > ?20 AND due_us < 253402214400000000;
+
 -- name: blocked
 -- No locks. Reads every lane. held: as in status.
 WITH hold (destination, name, code) AS MATERIALIZED (

@@ -75,7 +75,9 @@ static int run_breakers(trilha_cli *cli, const trilha_cli_args *args) {
 static trilha_status probe(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   trilha_text destination = trilha_cli_text(args, "destination");
   bool asked = false;
-  trilha_status status = trilha_outbox_probe(outbox, destination, &asked, error);
+  char name[256];
+  trilha_status status = trilha_outbox_probe_as(outbox, destination, trilha_cli_user(name, sizeof name),
+                                                trilha_cli_text(args, "reason"), &asked, error);
   if (status != TRILHA_OK) return status;
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_probe, destination, asked);
@@ -112,7 +114,8 @@ const trilha_cli_verb trilha_cli_verb_outbox_breakers =
    .run = run_breakers};
 
 static const trilha_cli_option probe_options[] = {
-    SCHEMA, DESTINATION("the destination to probe (required)", "o destino a sondar (obrigatória)"), TRILHA_CLI_OPTIONS_END};
+    SCHEMA, DESTINATION("the destination to probe (required)", "o destino a sondar (obrigatória)"),
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"the reason, for the audit trail", "o motivo, para a auditoria"}}, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_probe =
   {.noun = "outbox",

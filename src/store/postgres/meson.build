@@ -87,6 +87,8 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261225110000_outbox_attempts.sql',
     '../../../sql/postgres/outbox/20261225110100_outbox_pause.sql',
     '../../../sql/postgres/outbox/20261225110200_outbox_browse.sql',
+    '../../../sql/postgres/outbox/20261226130000_outbox_probe.sql',
+    '../../../sql/postgres/outbox/20261226130100_outbox_tenants_plan.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

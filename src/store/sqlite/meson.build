@@ -79,6 +79,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261225030100_outbox_restore.sql',
     '../../../sql/sqlite/outbox/20261225110000_outbox_attempts.sql',
     '../../../sql/sqlite/outbox/20261225110100_outbox_pause.sql',
+    '../../../sql/sqlite/outbox/20261226130000_outbox_probe.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -60,15 +60,3 @@ trilha_status trilha_pg_outbox_breaker_store(trilha_outbox_store *store, trilha_
   change->revived = change->stored ? trilha_pg_get_i64(r, 0, 0) : 0;
   return status;
 }
-
-trilha_status trilha_pg_outbox_breaker_probe(trilha_outbox_store *store, trilha_text destination, bool *ret_failing,
-                                             trilha_error *err) {
-  TRILHA_PG_PARAMETERS_SCOPED p;
-  TRILHA_PG_RESULT_SCOPED *r = NULL;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_text(&p, destination);
-  trilha_status status =
-      trilha_pg_outbox_call(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_breaker_probe, &p, &r, err);
-  if (status == TRILHA_OK) *ret_failing = trilha_pg_get_bool(r, 0, 0);
-  return status;
-}

@@ -158,7 +158,6 @@ static const trilha_outbox_operations operations = {.texts_are_utf8 = true, /* a
                                                     .settle = trilha_pg_outbox_settle,
                                                     .breakers = trilha_pg_outbox_breakers,
                                                     .breaker_store = trilha_pg_outbox_breaker_store,
-                                                    .breaker_probe = trilha_pg_outbox_breaker_probe,
                                                     .hint = trilha_pg_outbox_hint,
                                                     .listen = trilha_pg_outbox_listen,
                                                     .hinted = trilha_pg_outbox_hinted,

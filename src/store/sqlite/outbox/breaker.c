@@ -35,13 +35,13 @@ trilha_status trilha_sqlite_outbox_breakers(trilha_outbox_store *store, trilha_s
 
 /* Runs a statement whose parameters are the destination and the time. */
 static trilha_status run_for(trilha_sqlite_connection *c, const char *prefix, const char *query, int64_t destination,
-                             int *ret_changes, trilha_error *err) {
+                             trilha_error *err) {
   TRILHA_SQLITE_SCOPED *s = NULL;
   trilha_status status = trilha_sqlite_outbox_prepare(c, prefix, query, &s, err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(s, 1, destination);
   sqlite3_bind_int64(s, 2, trilha_clock_wall_us());
-  return trilha_sqlite_outbox_run(c, s, ret_changes, err);
+  return trilha_sqlite_outbox_run(c, s, NULL, err);
 }
 
 static trilha_status revive(trilha_sqlite_connection *c, const char *prefix, int64_t destination,
@@ -76,7 +76,7 @@ static trilha_status store_in(trilha_sqlite_connection *c, const char *prefix, i
   change->stored = status == TRILHA_OK && changes == 1;
   if (change->stored && change->revive_since_us != 0) status = revive(c, prefix, destination, change, err);
   if (status == TRILHA_OK && change->stored && change->wake)
-    status = run_for(c, prefix, trilha_sql_sqlite_outbox_lanes_wake, destination, NULL, err);
+    status = run_for(c, prefix, trilha_sql_sqlite_outbox_lanes_wake, destination, err);
   return status;
 }
 
@@ -89,22 +89,5 @@ trilha_status trilha_sqlite_outbox_breaker_store(trilha_outbox_store *store, tri
   if (status != TRILHA_OK) return status;
   status = trilha_sqlite_outbox_destination(c, o->prefix, destination, &number, err);
   if (status == TRILHA_OK) status = store_in(c, o->prefix, number, change, err);
-  return trilha_sqlite_outbox_end(o, status, err);
-}
-
-trilha_status trilha_sqlite_outbox_breaker_probe(trilha_outbox_store *store, trilha_text destination, bool *ret_failing,
-                                                 trilha_error *err) {
-  trilha_sqlite_outbox *o = trilha_sqlite_outbox_of(store);
-  trilha_sqlite_connection *c = NULL;
-  int64_t number = 0;
-  int changes = 0;
-  trilha_status status = trilha_sqlite_outbox_begin(o, &c, err);
-  if (status != TRILHA_OK) return status;
-  status = trilha_sqlite_outbox_destination(c, o->prefix, destination, &number, err);
-  if (status == TRILHA_OK)
-    status = run_for(c, o->prefix, trilha_sql_sqlite_outbox_breaker_probe, number, &changes, err);
-  if (status == TRILHA_OK && changes == 1)
-    status = run_for(c, o->prefix, trilha_sql_sqlite_outbox_lanes_wake, number, NULL, err);
-  *ret_failing = changes == 1;
   return trilha_sqlite_outbox_end(o, status, err);
 }

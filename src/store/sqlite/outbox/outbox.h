@@ -81,8 +81,6 @@ trilha_status trilha_sqlite_outbox_breakers(trilha_outbox_store *store, trilha_s
                                             trilha_error *err);
 trilha_status trilha_sqlite_outbox_breaker_store(trilha_outbox_store *store, trilha_text destination,
                                                  trilha_breaker_change *change, trilha_error *err);
-trilha_status trilha_sqlite_outbox_breaker_probe(trilha_outbox_store *store, trilha_text destination, bool *ret_failing,
-                                                 trilha_error *err);
 
 /* outbox_relay.c */
 trilha_status trilha_sqlite_outbox_claim(trilha_outbox_store *store, const trilha_claim *claim, trilha_arena *arena,

@@ -1,0 +1,27 @@
+-- outbox_upkeep records probes.
+ALTER TABLE {{p}}outbox_upkeep DROP CONSTRAINT outbox_upkeep_action_known,
+    ADD CONSTRAINT outbox_upkeep_action_known CHECK (action IN ('trilha.outbox-worker.drained', 'trilha.outbox-message.purged',
+        'trilha.inbox-message.purged', 'trilha.outbox-path.held', 'trilha.outbox-path.taken', 'trilha.outbox-message.imported',
+        'trilha.outbox-destination.paused', 'trilha.outbox-destination.resumed', 'trilha.outbox-destination.probed'));
+
+-- Asks for a probe now, also before a time that the destination named. False: nothing has failed since it last accepted a message, and nothing was
+-- written. Locks the breaker's row, then the lanes in backoff.
+CREATE FUNCTION {{p}}outbox_probe(p_destination text, p_user text, p_reason text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    d smallint := {{p}}outbox_destination_number(p_destination);
+BEGIN
+    UPDATE {{p}}outbox_breaker b SET probe_at = CASE WHEN b.probe_at IS NOT NULL THEN clock_timestamp() END, retry_at = NULL, requested = true,
+        version = b.version + 1
+    WHERE b.destination = d AND b.failing_since IS NOT NULL;
+    IF NOT FOUND THEN RETURN false; END IF;
+    INSERT INTO {{p}}outbox_upkeep (action, subject, user_name, reason) VALUES ('trilha.outbox-destination.probed', p_destination, p_user, p_reason);
+    PERFORM {{p}}outbox_lanes_wake(d);
+    RETURN true;
+END
+$$;
+
+CREATE OR REPLACE FUNCTION {{p}}outbox_breaker_probe(p_destination text) RETURNS boolean
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT {{p}}outbox_probe(p_destination, session_user::text, 'no reason given')
+$$;
