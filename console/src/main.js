@@ -4,7 +4,7 @@
 /** @import { Resource } from './core/api.js' */
 import { logActions } from './actions/log.js';
 import { outboxActions } from './actions/outbox.js';
-import { ApiError, ONCE, V1, get, isLoading, post, refreshAll, refreshDue, tracking, transientError, use } from './core/api.js';
+import { ApiError, ONCE, V1, get, isLoading, post, refreshAll, refreshDue, tracking, transientError, use, useLoaded } from './core/api.js';
 import { closeDialog, defineActions, dialogView, openDialog, restoreDraft, saveDraft } from './core/dialog.js';
 import { href, redraw, screenName, state, stored, toast } from './core/state.js';
 import { button, card, code, e, empty, facts, failure, h, heading, loaded } from './core/view.js';
@@ -62,13 +62,21 @@ function loginFailureText() {
   }
 }
 
+/** "link" under `trilha console`, otherwise "oidc". */
+async function loginMethod() {
+  const response = await fetch('/console/login-method').catch(() => undefined);
+  if (!response?.ok) throw new ApiError(response?.status ?? 0);
+  return (await response.text()).trim();
+}
+
 function loginPrompt() {
+  const method = useLoaded('login method', loginMethod, ONCE);
   const onClick = () => {
     stored('sessionStorage', 'route', location.hash);
     saveDraft();
   };
-  return [h('a.button.primary', { href: '/console/login', onClick }, t('Log in', 'Entrar')),
-    e('small', t('Using ', 'Usa '), code('trilha console'), t('? Press Enter in its terminal and open the new link.', '? Tecle Enter no terminal dele e abra o novo link.'))];
+  if (method.data === 'link') return e('p', t('Press Enter in the terminal of ', 'Tecle Enter no terminal do '), code('trilha console'), t(' and open the new link.', ' e abra o novo link.'));
+  return (method.data || method.error) && h('a.button.primary', { href: '/console/login', onClick }, t('Log in', 'Entrar'));
 }
 
 const loginEnded = () => state.loggedOut && h('div.banner.warn', { role: 'alert' },

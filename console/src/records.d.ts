@@ -118,7 +118,7 @@ export interface OutboxCorrected {
 }
 export interface Consumer {
   colonia: string; grupo: string | null; tipo: string;
-  state: 'catching-up' | 'live' | 'behind' | 'stopped' | 'cursor-lost' | 'cursor-ahead' | 'cursor-diverged' | 'subscription' | 'pausing' | 'paused';
+  state: 'catching-up' | 'live' | 'behind' | 'stopped' | 'cursor-lost' | 'cursor-ahead' | 'cursor-diverged' | 'subscription' | 'pausing' | 'paused' | 'held';
   holder: string | null; last_sequence: string; lag_events: number | null; lag_seconds: number | null; resume_after?: string;
   running_sequence?: string; running_seconds?: number; paused_at?: string; paused_by?: string; pause_reason?: string; updated_at: string;
 }

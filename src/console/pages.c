@@ -102,6 +102,8 @@ static void route(trilha_console *console, const trilha_http_request *request, t
     trilha_console_redirect(answer, PREFIX);
   else if (trilha_text_is(path, PREFIX "login"))
     (console->local ? login_with_code : trilha_console_oidc_begin)(console, request, answer);
+  else if (trilha_text_is(path, PREFIX "login-method"))
+    say(answer, 200, console->local ? "link" : "oidc");
   else if (trilha_text_is(path, PREFIX "callback") && !console->local)
     trilha_console_oidc_finish(console, request, answer);
   else

@@ -1,5 +1,6 @@
 // The console's pages in headless Chromium, on both stores: pages.mjs PROGRAM [POSTGRES_URL ADMIN_URL]. Prints TAP.
-// With TRILHA_SCREENSHOTS=FOLDER it also saves every screen: light, dark, and on a phone.
+// With TRILHA_SCREENSHOTS=FOLDER it also saves every screen: light, dark, on a phone, and in Portuguese.
+// With TRILHA_ALL_CASES=1 the cases that test the pages more than the store run on PostgreSQL too.
 import assert from 'node:assert/strict';
 import { readFileSync, readdirSync, rmSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
@@ -7,6 +8,7 @@ import { CORRELATION, Site, TIMEOUT_MS, launchBrowser, psql, show, until } from 
 
 const [program, postgresUrl, adminUrl] = process.argv.slice(2);
 const HOSTILE = `=1+1<img src=x onerror=alert(1)>"'&#/?%\u202eé`, BIG = '12345678901234567891';
+const BULK_LANES = 1010, PAGE_AND_MORE = 55;
 const source = new URL('../../console/src/', import.meta.url);
 const browser = await launchBrowser();
 
@@ -18,26 +20,47 @@ const refresh = (page, text) => until(async () => {
   await page.getByText(text).first().waitFor({ timeout: 300 }).catch(() => {});
 });
 
+/** Submits the dialog, and waits for `result` in a notification that came since, or on the page. */
 async function confirm(page, label, reason, result) {
   await page.getByLabel('Reason').fill(reason);
+  await page.evaluate(() => (globalThis.toasts = []));
   await button(page.locator('dialog'), label).click();
-  await see(page, result);
+  await until(() => page.evaluate((text) => !document.querySelector('dialog [aria-busy=true]') &&
+    [...globalThis.toasts, ...[...document.querySelectorAll('main, dialog')].map((part) => part.textContent)].some((seen) => seen.includes(text)), result));
 }
 
-/** A logged-in page. Script errors, policy violations, alerts and requests to other origins go to `site.offences`. */
-async function logIn(site, name, options) {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: 'en', ...options }), page = await context.newPage();
-  context.setDefaultTimeout(Number(process.env.TRILHA_TIMEOUT_MS ?? TIMEOUT_MS));
+/** Script errors, policy violations, alerts and requests to other origins go to `site.offences`. */
+async function newPage(site) {
+  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: 'en' }), page = await context.newPage();
+  context.setDefaultTimeout(TIMEOUT_MS);
   page.on('pageerror', (error) => site.offences.push(error.stack));
   page.on('dialog', (dialog) => site.offences.push('alert') && dialog.dismiss());
   page.on('console', (line) => /Content Security|Trusted/i.test(line.text()) && site.offences.push(line.text()));
-  page.on('request', (request) => [site.origin, site.issuer].includes(new URL(request.url()).origin) || site.offences.push(request.url()));
+  page.on('request', (request) => [site.origin, site.issuer, site.localOrigin].includes(new URL(request.url()).origin) || site.offences.push(request.url()));
+  // A notification disappears by the clock, so a slow test could miss it.
+  await page.addInitScript(() => new MutationObserver((changes) => changes.some(({ target }) => (target.closest ? target : target.parentElement)?.closest('.toasts')) &&
+    globalThis.toasts?.push(document.querySelector('.toasts').textContent)).observe(document, { subtree: true, childList: true, characterData: true }));
+  return page;
+}
+
+async function logIn(site, name) {
+  const page = await newPage(site);
   await page.goto(`${site.origin}/console/#/types`);
   await page.locator('a.primary').click();
   await page.getByLabel('login').fill(name);
   await button(page, 'Log in').click();
   await page.locator('main[data-route="#/types"], main.login .failure').waitFor();
   return page;
+}
+
+const capture = (page, name) => process.env.TRILHA_SCREENSHOTS && page.screenshot({ path: `${process.env.TRILHA_SCREENSHOTS}/${name}.png` });
+
+/** Follows a link to another page of the list, and returns its rows without their times. */
+async function turnPage(page, label) {
+  const link = page.getByRole('link', { name: label, exact: true }), target = await link.getAttribute('href');
+  await link.click();
+  await page.locator(`main[aria-busy=false][data-route="${target}"]`).waitFor();
+  return page.locator('.card:has(footer) tbody tr').evaluateAll((rows) => rows.map((row) => row.textContent.replace(/\d+ (s|min)( ago)?/g, '')));
 }
 
 /** Fills every screen, with `text` wherever a user's text can go. Returns each route and whether it shows that text. */
@@ -86,7 +109,7 @@ const cases = {
     await button(page, 'Preview').click();
     await page.locator('ins').waitFor();
     assert.deepEqual(await page.locator('del, ins').allTextContents(), ['-   "note": "refused"', '+   "note": "fine"']);
-    if (process.env.TRILHA_SCREENSHOTS) await page.screenshot({ path: `${process.env.TRILHA_SCREENSHOTS}/dialog.png` });
+    await capture(page, 'correct');
     await button(page, 'Save and send').click();
     await see(page, 'Nothing is waiting');
     const [first, second] = site.read('erp.got').split('\n');
@@ -154,6 +177,47 @@ const cases = {
     await see(page.locator('pre'), `"n": ${BIG}`);
   },
 
+  async one_message_is_retried_or_discarded_and_one_dead_letter_is_retried(site, page) {
+    const dropped = site.enqueue('acme', 'one', '{"note": "refused, dropped"}');
+    site.enqueue('acme', 'one', '{"note": "refused, kept"}');
+    site.publish('{"n": 8, "note": "refused"}');
+    await show(page, `message?id=${dropped}`);
+    await refresh(page, /^Dead$/);
+    await button(page, 'Discard').click();
+    await page.getByLabel('What the destination has').fill('nothing');
+    await capture(page, 'discard');
+    await confirm(page, 'Discard', 'a duplicate', 'Message discarded.');
+    await page.getByRole('row', { name: /discarded.*a duplicate.*nothing/ }).waitFor();
+    await show(page, 'dead-letters');
+    await refresh(page, /^#2$/);
+    await show(page, 'lane?tenant=acme&aggregate_type=invoice&aggregate_key=one');
+    await refresh(page, /^Dead$/);
+    site.write('fixed', '');
+    await button(page, 'Retry').click();
+    await confirm(page, 'Retry', 'receiver fixed', 'Queued for delivery.');
+    await refresh(page, 'Nothing is waiting');
+    assert.ok(site.read('erp.got').includes('refused, kept') && !site.read('erp.got').includes('dropped'));
+    await show(page, 'dead-letter?id=2');
+    await button(page, 'Retry').click();
+    await confirm(page, 'Retry', 'handler fixed', 'Resolved: 1.');
+    await see(page.locator('.badge'), 'Resolved');
+    rmSync(`${site.folder}/fixed`);
+  },
+
+  async a_probe_asks_for_a_reason_and_is_audited(site, page) {
+    site.write('down', '');
+    for (const key of 'pqrst') site.enqueue('acme', key, '{}');
+    await show(page, 'workers');
+    await refresh(page, 'Breaker open');
+    await button(page, 'Probe now').click();
+    await capture(page, 'probe');
+    await confirm(page, 'Probe', 'is it back', 'Probe requested.');
+    await show(page, 'audit');
+    await page.getByRole('row', { name: /ana@example.com.*probed.*erp.*is it back/ }).waitFor();
+    rmSync(`${site.folder}/down`);
+    await until(() => site.run('outbox probe --destination erp'.split(' ')) && site.run('outbox lanes --json'.split(' ')) === '');
+  },
+
   async hostile_text_stays_text_on_every_screen_and_in_exports(site, page) {
     const routes = await fill(site, page, HOSTILE);
     const unmasked = HOSTILE.split(' onerror')[0]; // the server masks the rest in error texts
@@ -185,12 +249,15 @@ const cases = {
   },
 
   async a_viewer_has_no_actions_and_a_tenant_sees_only_its_own(site) {
-    const viewer = await logIn(site, 'vera', { locale: 'pt-BR' });
+    const viewer = await logIn(site, 'vera');
+    await viewer.getByLabel('Language').selectOption('pt-BR');
     for (const route of ['dead-letters', 'consumers', 'workers', 'lanes']) {
       await show(viewer, route);
       assert.deepEqual((await viewer.locator('main button').allTextContents()).filter((text) => !['Filtrar', 'Exportar CSV'].includes(text)), []);
     }
     await see(viewer, 'Bloqueios por causa');
+    await show(viewer, '');
+    await see(viewer.locator('.card', { hasText: 'Verificações' }), 'eventos que ledger');
     await viewer.context().close();
     const tenant = await logIn(site, 'tito');
     assert.deepEqual(await tenant.locator('nav a').allTextContents(), ['Overview', 'Lanes', 'Messages', 'Tenants', 'Inbox', 'Types']);
@@ -202,6 +269,85 @@ const cases = {
     await tenant.context().close();
   },
 
+  async every_long_list_has_a_second_page(site, page) {
+    site.addRows(BULK_LANES, PAGE_AND_MORE);
+    for (const route of ['lanes?view=all', 'lane?tenant=bulk&aggregate_type=order&aggregate_key=1', 'messages', 'events', 'dead-letters', 'inbox', 'inbox?view=accepted', 'audit?view=log']) {
+      await show(page, route);
+      const second = await turnPage(page, 'Next page'), first = await turnPage(page, 'First page');
+      assert.deepEqual([first.length, second.length > 0, second.filter((row) => first.includes(row))], [50, true, []], route);
+    }
+    await show(page, 'lanes');
+    assert.deepEqual([...new Set(await page.locator('.card:has(footer) .badge').allTextContents())], ['Dead']);
+  },
+
+  async a_bulk_action_goes_on_past_the_limit_of_one_request(site, page) {
+    await show(page, 'lanes?destination=crm');
+    await button(page, 'Retry all').click();
+    await see(page, 'the head of 1,010 lanes');
+    await capture(page, 'bulk');
+    await confirm(page, 'Retry', 'receiver fixed', 'Retried: 1,010.');
+    await see(page, 'No lane is blocked.');
+    await show(page, 'audit');
+    assert.equal((await turnPage(page, 'Next page')).length, 50);
+    if (!process.env.TRILHA_ALL_CASES) return;
+    site.blockLanes();
+    await show(page, 'lanes?destination=crm');
+    await button(page, 'Discard all').click();
+    await see(page, 'the head of 1,010 lanes');
+    await page.getByLabel('without checking').check();
+    await confirm(page, 'Discard', 'test data', 'Discarded: 1,010.');
+    await see(page, 'No lane is blocked.');
+  },
+
+  async a_jump_of_the_sequence_is_no_traffic(_, page) {
+    assert.deepEqual(await page.evaluate(async (module) => (await import(module)).rate({ times: [0, 5, 10, 15].map((s) => new Date(s * 1000).toISOString()),
+      series: [{ name: 'last_sequence', of: null, values: [10, 20, 1e9 + 1, 1e9 + 16] }] }, 'last_sequence'), '/console/core/plot.js'), [null, 2, null, 3]);
+  },
+
+  async a_worker_is_drained(site, page) {
+    await show(page, 'workers');
+    await button(page, 'Drain').click();
+    await confirm(page, 'Drain', 'new host', 'The worker is draining.');
+    await refresh(page, process.env.TRILHA_ALL_CASES ? 'No worker is running' : /ana@example.com: new host|No worker is running/);
+    await show(page, 'audit');
+    await page.getByRole('row', { name: /drained.*new host/ }).waitFor();
+  },
+
+  async a_failed_login_says_why(site) {
+    const page = await logIn(site, 'stranger');
+    await see(page, 'Your account has no role');
+    await capture(page, 'login');
+    const started = await page.request.get(`${site.origin}/console/login`, { maxRedirects: 0 });
+    await page.goto(`${site.origin}/console/callback?error=access_denied&state=${new URL(started.headers().location).searchParams.get('state')}`);
+    await see(page, 'The identity provider refused');
+    await page.goto(`${site.origin}/console/callback?code=old&state=old`);
+    await see(page, 'took too long');
+    await page.context().close();
+  },
+
+  async trilha_console_shows_every_screen_until_the_logout(site) {
+    const link = await site.startLocalConsole(), page = await newPage(site);
+    await page.goto(link);
+    await page.locator('nav').waitFor();
+    const routes = await page.locator('nav a').evaluateAll((links) => links.map((one) => one.hash.slice(2)));
+    assert.equal(routes.length, 11);
+    for (const route of routes) {
+      await show(page, route);
+      assert.deepEqual(await page.locator('.failure, .banner').allTextContents(), [], route);
+    }
+    await show(page, 'consumers');
+    await button(page, 'Pause').click();
+    await confirm(page, 'Pause', 'from my terminal', 'Colony paused.');
+    await button(page, 'Log out').click();
+    await see(page.locator('main.login'), 'Press Enter');
+    assert.equal(await page.getByRole('link', { name: 'Log in' }).count(), 0);
+    assert.equal((await page.request.get(`${site.localOrigin}/api/v1/me`)).status(), 401);
+    await page.goto(link);
+    await see(page, 'This link was already used');
+    await capture(page, 'login-local');
+    await page.context().close();
+  },
+
   async an_unreachable_database_is_named_and_the_page_recovers(site, page) {
     const name = psql(site.url, 'SELECT current_database()').trim();
     await show(page, 'dead-letters');
@@ -210,7 +356,7 @@ const cases = {
       await refresh(page, 'The database is unavailable.');
       await see(page.locator('.stale'), 'ledger');
       await show(page, '');
-      assert.equal(await page.getByText('Nothing is stuck').count(), 0);
+      await see(page.locator('.verdict'), /Cannot tell|is unavailable/);
     } finally {
       psql(adminUrl, `ALTER DATABASE "${name}" ALLOW_CONNECTIONS true`);
     }
@@ -225,17 +371,21 @@ const cases = {
   },
 };
 
-const ONLY_ON = { a_viewer_has_no_actions_and_a_tenant_sees_only_its_own: 'sqlite', an_unreachable_database_is_named_and_the_page_recovers: 'postgresql' };
+const ONLY_ON = { an_unreachable_database_is_named_and_the_page_recovers: 'postgresql' };
+for (const name of process.env.TRILHA_ALL_CASES ? [] : Object.keys(cases))
+  if (/^(a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(name)) ONLY_ON[name] = 'sqlite';
 
-async function screenshots(site, page, folder) {
+async function screenshots(site, page) {
   const routes = await fill(site, page, 'northwind');
   await page.locator('.toast').waitFor({ state: 'detached' });
-  for (const [variant, width, colorScheme] of [['light', 1280, 'light'], ['dark', 1280, 'dark'], ['phone', 390, 'light']]) {
-    await page.setViewportSize({ width, height: 800 });
+  for (const [variant, width, colorScheme, language] of [['dark', 1280, 'dark', 'en'], ['pt', 1280, 'light', 'pt-BR'], ['phone', 390, 'light', 'pt-BR'], ['light', 1280, 'light', 'en']]) {
+    await page.setViewportSize({ width: 1280, height: 800 });
+    await page.locator('.preferences select').first().selectOption(language);
+    await page.setViewportSize({ width, height: width < 1280 ? 1400 : 800 });
     await page.emulateMedia({ colorScheme });
     for (const [i, route] of Object.keys(routes).entries()) {
       await show(page, route);
-      await page.screenshot({ path: `${folder}/${variant}-${String(i).padStart(2, '0')}.png` });
+      await capture(page, `${variant}-${String(i).padStart(2, '0')}`);
     }
   }
 }
@@ -270,8 +420,8 @@ for (const url of postgresUrl ? [undefined, postgresUrl] : [undefined]) {
     for (const [name, run] of Object.entries(cases)) {
       if ((ONLY_ON[name] ?? store) !== store) continue;
       if (process.env.TRILHA_SCREENSHOTS && name.startsWith('hostile')) {
-        await screenshots(site, page, process.env.TRILHA_SCREENSHOTS);
-        break;
+        await screenshots(site, page);
+        continue;
       }
       if (await report(`${name} ${store}`, () => run(site, page).then(() => assert.deepEqual(site.offences, [])))) continue;
       console.log([...site.offences, await page.locator('body').innerText()].join('\n').replace(/\n+/g, ' | ').replace(/^/, '# '));

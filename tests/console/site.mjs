@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-export const TIMEOUT_MS = 120_000; // liveness only
+export const TIMEOUT_MS = Number(process.env.TRILHA_TIMEOUT_MS ?? 120_000); // liveness only
 export const CORRELATION = 'a8767a61-82e6-4978-b826-563ee88b6727';
 
 export function launchBrowser() {
@@ -32,7 +32,8 @@ async function firstLine(child, pattern) {
 
 const quoted = (text) => `'${text.replaceAll("'", "''")}'`;
 
-/** The destination `erp` refuses a payload that has "refused", and the colony `ledger` fails on it, until a file `fixed` exists. Both print the file `error`. */
+/** The destination `erp` refuses a payload that has "refused", and the colony `ledger` fails on it, until a file `fixed` exists. Both print the file `error`.
+ * While a file `down` exists, every call fails as a transient error. */
 export class Site {
   constructor(program, postgresUrl) {
     this.program = program;
@@ -70,6 +71,40 @@ export class Site {
     this.sql(`SELECT billing.inbox_accept(${values})`, `BEGIN IMMEDIATE; INSERT INTO billing_inbox_accept VALUES (${values}); DELETE FROM billing_inbox_answer; COMMIT`);
   }
 
+  /** Adds `lanes` dead lanes to the destination `crm`, which has no worker, and `rows` rows to every other list. */
+  addRows(lanes, rows) {
+    const numbers = (last) => `(WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${last}) SELECT i FROM n) n`;
+    const uuid = `'00000000-0000-7000-8000-000000000' || (100 + i)`, id = this.postgres ? `(${uuid})::uuid` : uuid;
+    const message = `'bulk', 'order', '' || CASE WHEN i > ${lanes} THEN 1 ELSE i END, 'order.placed', '1.0.0', '{}', 'shop', '${CORRELATION}'`;
+    const accepted = (digit) => `'bulk', 'stock', ${id}, '${digit.repeat(64)}'`;
+    const log = `INSERT INTO core.event_log (event_id, tipo, origem, correlacao_id, payload) SELECT ${id}, 'order.placed', 'shop', ${id}, '{}' FROM ${numbers(rows)};
+      INSERT INTO core.dead_letter_queue (event_id, sequence_number, colonia, handler_nome, mensagem_erro)
+        SELECT event_id, sequence_number, 'stock', 'handler', 'no such item' FROM core.event_log WHERE origem = 'shop';
+      INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name) SELECT 'order', 'order-' || i, 'Updated', 'shop.order.changed', 'ana' FROM ${numbers(rows)};`;
+    this.run('outbox route order.* crm'.split(' '));
+    this.sql(`${log} SELECT count(*) FROM ${numbers(lanes + rows)}, billing.outbox_enqueue(${message}::uuid);
+      ${['a', 'b'].map((digit) => `SELECT billing.inbox_accept(${accepted(digit)}) FROM ${numbers(rows)};`).join('')}`,
+    `BEGIN IMMEDIATE; ${log.replaceAll('core.', 'core_')} INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin,
+      correlation_id) SELECT ${message} FROM ${numbers(lanes + rows)};
+      ${['a', 'b'].map((digit) => `INSERT INTO billing_inbox_accept SELECT ${accepted(digit)} FROM ${numbers(rows)}; DELETE FROM billing_inbox_answer;`).join('')} COMMIT`);
+    this.blockLanes();
+  }
+
+  blockLanes() {
+    const update = (table, failed) => `UPDATE ${table} SET state = 'X', attempts = 1, error_code = 'REFUSED', error_text = 'no such customer', ${failed} WHERE tenant_id = 'bulk'`;
+    this.sql(update('billing.outbox_lane', "failed_at = now() - interval '1 hour'"), update('billing_outbox_lane', "failed_us = (unixepoch() - 3600) * 1000000"));
+  }
+
+  /** Runs `trilha console` on the same store, with a file that has no sources. Returns its link. */
+  async startLocalConsole() {
+    this.write('local.yaml', `store: '${this.url}'`);
+    const child = spawn(this.program, ['console', '--config', 'local.yaml'], { ...this.options, stdio: ['ignore', 'pipe', 'ignore'] });
+    this.children.push(child);
+    const link = await firstLine(child, /^(http:\S+)$/);
+    this.localOrigin = new URL(link).origin;
+    return link;
+  }
+
   publish(payload, ...words) {
     return JSON.parse(this.run(['publish', '--json', '--type', 'invoice.issued', '--origin', 'billing', ...words], payload)).event_id;
   }
@@ -87,7 +122,7 @@ ${more}`);
   }
 
   async start(description) {
-    this.write('handle', 'body=$(cat)\ncase $body in *refused*) test -e fixed || { cat error >&2; exit 65; } ;; esac\nprintf "%s\\n" "$body" >> "$1"\n');
+    this.write('handle', 'body=$(cat)\ntest -e down && exit 75\ncase $body in *refused*) test -e fixed || { cat error >&2; exit 65; } ;; esac\nprintf "%s\\n" "$body" >> "$1"\n');
     this.write('error', 'customer 4711 has no tax id');
     this.write('type.json', JSON.stringify({ tipo: 'invoice.issued', versao: '1.0.0', descricao: description, status: 'ativo', schema: { type: 'object', properties: {
       n: { type: 'number', 'x-redacao': 'manter' }, note: { type: 'string', 'x-redacao': 'manter' }, customer: { type: 'string', 'x-redacao': 'remover' } } } }));

@@ -172,8 +172,7 @@ export const outboxActions = {
     title: t(`Probe ${v.destination} now`, `Testar ${v.destination} agora`),
     text: t('A worker sends one message. If it is accepted, the circuit breaker closes.', 'Um worker envia uma mensagem. Se ela for aceita, o circuito fecha.'),
     confirm: t('Probe', 'Testar'),
-    noReason: true,
-    run: () => post(outbox(v.source, 'probe'), { destination: v.destination }).then(() => t('Probe requested.', 'Teste solicitado.')),
+    run: () => post(outbox(v.source, 'probe'), { destination: v.destination, reason: v.reason }).then(() => t('Probe requested.', 'Teste solicitado.')),
   }),
   drain: (v) => ({
     title: t('Drain this worker', 'Encerrar este worker'),

@@ -47,7 +47,7 @@ export const outbox = (source, ...parts) => `${V1}/outbox/${[source, ...parts].m
 async function request(url, options) {
   let response, text;
   try {
-    response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS), ...options });
+    response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS), ...options, headers: { 'Accept-Language': state.language, ...options?.headers } });
     text = await response.text();
   } catch {
     throw new ApiError(0);

@@ -15,7 +15,6 @@ import { t } from './words.js';
  * @property {string} [confirm] the button's label; without it the dialog only shows something
  * @property {boolean} [danger]
  * @property {Field[]} [fields]
- * @property {boolean} [noReason]
  * @property {() => Promise<Preview>} [preview] runs at once, or after the fields are filled in if `previewsFields`
  * @property {boolean} [previewsFields]
  * @property {() => Promise<string | { next: string, values: Values }>} [run] returns the result's text, or the dialog that follows
@@ -129,7 +128,7 @@ export function dialogView(loginNotice) {
       h('h2', { id: 'dialog-title' }, action.title), e('div.text', action.text),
       (action.fields ?? []).map((field) => control(dialog, action, field)),
       dialog.preview && h('div.preview', { role: 'status' }, dialog.preview.body),
-      action.confirm && !action.noReason && control(dialog, action, reason),
+      action.confirm && control(dialog, action, reason),
       loginNotice || (dialog.error && failure(dialog.error)),
       dialog.error?.status === 0 && e('p.muted', t('The action may have been carried out. Check before you repeat it.', 'A ação pode ter sido executada. Confira antes de repetir.')),
       e('div.tools', button(action.confirm ? t('Cancel', 'Cancelar') : t('Close', 'Fechar'), closeDialog),

@@ -54,6 +54,9 @@ export function heading(title, subtitle, ...tools) {
 /** @param {Children} title @param {Children} body @param {Children[]} tools */
 export const card = (title, body, ...tools) => e('section.card', title && e('header', e('h2', title), e('div.tools', ...tools)), body);
 
+/** Links that set the route's `view`. @param {string[][]} options the first is the default */
+export const tabs = (...options) => e('div.segments', options.map(([view, label]) => h('a', { href: here({ view }), 'aria-current': view === (query().view ?? '') }, label)));
+
 /** Pairs without a value are left out. @param {[string, Children][]} pairs */
 export const facts = (...pairs) => e('dl.facts', pairs.map(([name, value]) => (value || value === 0) && e('div', e('dt', name), e('dd', value))));
 

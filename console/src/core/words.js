@@ -28,8 +28,8 @@ export function duration(seconds) {
   const s = Math.max(0, Math.floor(seconds));
   if (s < 60) return `${s} s`;
   if (s < 3600) return `${Math.floor(s / 60)} min`;
-  if (s < 86400) return `${Math.floor(s / 3600)} h ${Math.floor((s % 3600) / 60)} min`;
-  return `${number(Math.floor(s / 86400))} d ${Math.floor((s % 86400) / 3600)} h`;
+  if (s < 86400) return `${Math.floor(s / 3600)} h ${Math.floor((s % 3600) / 60)} min`.replace(' 0 min', '');
+  return `${number(Math.floor(s / 86400))} d ${Math.floor((s % 86400) / 3600)} h`.replace(' 0 h', '');
 }
 
 /** @param {string | null | undefined} time */
@@ -66,6 +66,7 @@ export const STATES = new Map(Object.entries({
   'cursor-diverged': ['Cursor diverged', 'Cursor divergente', 'bad'],
   subscription: ['Subscription', 'Assinatura', ''],
   consumer: ['Durable consumer', 'Consumidor durável', ''],
+  restoring: ['Held for a restore', 'Retido para restauração', 'warn'],
   pausing: ['Pausing', 'Pausando', 'warn'],
   paused: ['Paused', 'Pausado', 'warn'],
   running: ['Running', 'Em execução', 'good'],
@@ -79,7 +80,7 @@ export const STATES = new Map(Object.entries({
   Received: ['Received', 'Recebida', 'info'],
   Applied: ['Applied', 'Aplicada', 'good'],
   Refused: ['Refused', 'Recusada', 'bad'],
-  Unknown: ['Unknown to it', 'Desconhecida', 'warn'],
+  Unknown: ['Unknown there', 'Desconhecida no destino', 'warn'],
   Conflict: ['Conflict', 'Em conflito', 'bad'],
   problem: ['Problem', 'Problema', 'bad'],
   warning: ['Warning', 'Aviso', 'warn'],

@@ -54,5 +54,5 @@ export function deadLetter() {
       [t('Event', 'Evento'), link(href('event', { id: row.event_id }), `${row.tipo} #${row.sequence_number}`)], [t('Attempts', 'Tentativas'), row.tentativas],
       [t('First failure', 'Primeira falha'), exactly(row.criado_em)], [t('Last attempt', 'Última tentativa'), exactly(row.ultima_tentativa)], [t('Resolved', 'Resolvida'), exactly(row.resolvido_em)])),
     card(t('Error', 'Erro'), h('pre', { tabIndex: 0 }, row.mensagem_erro)),
-    row.pilha_erro && card('Stack trace', h('pre', { tabIndex: 0 }, row.pilha_erro), copyButton(row.pilha_erro))])];
+    row.pilha_erro && row.pilha_erro.trim() !== row.mensagem_erro.trim() && card('Stack trace', h('pre', { tabIndex: 0 }, row.pilha_erro), copyButton(row.pilha_erro))])];
 }

@@ -4,7 +4,7 @@
 import { ONCE, PAGE_ROWS, outbox, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { currentSource, currentTenant, href, pick, query } from '../core/state.js';
-import { badge, card, code, e, empty, facts, filters, heading, link, list, loaded, note, shortId, stateColumn, stateOptions, table, when } from '../core/view.js';
+import { badge, card, code, e, empty, facts, filters, heading, link, list, loaded, note, shortId, stateColumn, stateOptions, table, tabs, when } from '../core/view.js';
 import { age, heldBecause, messages, t } from '../core/words.js';
 import { laneHref, messageList, repairButtons, scope, tenantFilter } from './messages.js';
 
@@ -25,12 +25,12 @@ function groupButtons(source, group) {
 }
 
 export function laneList() {
-  const source = currentSource(), tenant = currentTenant(), wanted = query();
+  const source = currentSource(), tenant = currentTenant(), wanted = query(), paged = wanted.view === 'all';
   /** @type {Resource<Page<BlockedGroup>>} */
   const groups = use(outbox(source, 'blocked'), { tenant }, 3000);
   // Listing all tenants' lanes writes an audit row, so it is repeated only when the dead lanes change.
   /** @type {Resource<Page<OutboxLane>>} */
-  const page = use(outbox(source, 'lanes'), { tenant, ...pick('destination', 'status', 'code'), apos: wanted.apos ?? 0, limite: PAGE_ROWS }, tenant ? 3000 : ONCE,
+  const page = use(outbox(source, 'lanes'), { tenant, ...pick('destination', 'status', 'code'), apos: paged ? wanted.apos ?? 0 : null, limite: PAGE_ROWS }, tenant ? 3000 : ONCE,
     groups.data?.linhas.map((group) => `${group.destination} ${group.code} ${group.state === 'dead' && group.lanes}`).join());
   return [
     heading(t('Lanes', 'Filas'), t('A lane delivers one aggregate’s messages in order. A dead head blocks all behind it.',
@@ -46,7 +46,7 @@ export function laneList() {
       ], t('No lane is blocked.', 'Nenhuma fila bloqueada.'), (group) => `${group.destination} ${group.state} ${group.code}`))),
     filters(...tenantFilter(), { name: 'destination', label: t('Destination', 'Destino') }, { name: 'code', label: t('Error code', 'Código do erro') },
       { name: 'status', label: t('State', 'Estado'), options: [['', t('Any', 'Todos')], ...stateOptions('DeadLettered', 'Failed', 'Dispatching', 'Pending')] }),
-    card(t('Lanes with work, dead ones first', 'Filas com mensagens, as mortas primeiro'), list(page, [
+    card(t('Lanes with work', 'Filas com mensagens'), list(page, [
       { title: t('Aggregate', 'Agregado'), value: (lane) => `${lane.aggregate_type}/${lane.aggregate_key}`, show: (lane) => link(laneHref(source, lane), `${lane.aggregate_type} / ${lane.aggregate_key}`) },
       { title: 'Tenant', value: (lane) => lane.tenant_id },
       { title: t('Destination', 'Destino'), value: (lane) => lane.destination },
@@ -55,7 +55,8 @@ export function laneList() {
       { title: t('Error', 'Erro'), kind: 'wide', value: (lane) => lane.held ?? lane.error_text, show: (lane) => e('div.clamp', code(lane.held) || lane.error_text || '–') },
       { title: t('Behind', 'À espera'), kind: 'number', value: (lane) => lane.behind },
       { title: t('Head’s age', 'Idade'), kind: 'tight', value: (lane) => lane.head_at, show: (lane) => age(lane.head_at) },
-    ], t('No lane has work.', 'Nenhuma fila tem mensagens.'), (lane) => lane.place))];
+    ], t('No lane has work.', 'Nenhuma fila tem mensagens.'), (lane) => lane.place),
+    tabs(['', t(`The ${PAGE_ROWS} most urgent`, `As ${PAGE_ROWS} mais urgentes`)], ['all', t('All', 'Todas')]))];
 }
 
 /** @param {string} source @param {OutboxLane} lane */
@@ -63,7 +64,7 @@ function laneCard(source, lane) {
   const { destination, message_id: id, tenant_id: tenant, aggregate_type, aggregate_key } = lane;
   /** @type {Resource<Page<OutboxMessageSummary>> | false} */
   const behind = lane.behind > 0 && use(outbox(source, 'messages'), { tenant, aggregate_type, aggregate_key, destination, apos: query().apos ?? lane.head_sequence, limite: PAGE_ROWS });
-  return card([`→ ${destination} `, badge(laneState(lane))], [
+  return card([`${t('Destination', 'Destino')} ${destination} `, badge(laneState(lane))], [
     (lane.error_code || lane.held) && e(`p.callout.${lane.status === 'DeadLettered' ? 'bad' : 'warn'}`, code(lane.held ?? lane.error_code), ' ', lane.held ? heldBecause(lane.held) : lane.error_text),
     facts([t('Head', 'Primeira mensagem'), id && link(href('message', { source, id }), `${lane.message_type} #${lane.head_sequence} `, shortId(id))],
       [t('Waiting for', 'Esperando há'), age(lane.head_at)], [t('Attempts', 'Tentativas'), lane.attempts], [t('Last failure', 'Última falha'), lane.failed_at && when(lane.failed_at)],

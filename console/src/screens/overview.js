@@ -19,7 +19,7 @@ const logGauges = () => use(`${V1}/gauges`, { points: points() });
 /** @param {string} source @returns {Resource<OutboxGauges>} */
 const sourceGauges = (source) => use(outbox(source, 'gauges'), { points: points() });
 /** @returns {Resource<{ findings: Finding[] }>} */
-const findings = () => use(`${V1}/findings`, {}, 30_000);
+const findings = () => use(`${V1}/findings`, {}, 30_000, state.language);
 
 /** @param {string} source @param {string} [tenant] @returns {Check} */
 function blockedLanes(source, tenant) {
@@ -65,8 +65,8 @@ function logIssues() {
     issues.push({ tone: 'bad', title: `${deadLetters(group.count)}: ${group.colonia}`, why: group.error, since: group.first_at, href: href('dead-letters', { colonia: group.colonia, error: group.error }) });
   for (const one of consumers.data?.linhas ?? []) {
     const tone = STATES.get(one.state)?.[2];
-    if (tone === 'bad' || (tone === 'warn' && (one.lag_events || one.paused_at)))
-      issues.push({ tone, title: `${stateName(one.state)}: ${one.colonia} (${one.tipo})`, since: one.paused_at, href: href('consumers'),
+    if (tone === 'bad' || (tone === 'warn' && (one.lag_events || one.paused_at || one.state === 'held')))
+      issues.push({ tone, title: `${stateName(one.state === 'held' ? 'restoring' : one.state)}: ${one.colonia} (${one.tipo})`, since: one.paused_at, href: href('consumers'),
         why: one.pause_reason ?? `${events(one.lag_events ?? 0)} ${t('waiting', 'à espera')}` });
   }
   return { resources: [gauges, groups, consumers], issues };

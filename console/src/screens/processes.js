@@ -22,7 +22,7 @@ export function consumers() {
   return [heading(t('Consumers', 'Consumidores'), t('How far each colony has read the log.', 'Até onde cada colônia leu o log.')), card(null, list(page, [
     { title: t('Colony', 'Colônia'), value: (row) => row.colonia, show: (row) => [e('strong', row.colonia), row.grupo !== row.tipo && note(row.grupo)] },
     { title: t('Type', 'Tipo'), value: (row) => row.tipo, show: (row) => (isPartition(row.tipo) ? code(row.tipo) : link(href('types', { tipo: row.tipo }), row.tipo)) },
-    { title: t('State', 'Estado'), value: (row) => row.state, show: (row) => [badge(row.state), note(row.paused_by && `${row.paused_by}: ${row.pause_reason}`),
+    { title: t('State', 'Estado'), value: (row) => row.state, show: (row) => [badge(row.state === 'held' ? 'restoring' : row.state), note(row.paused_by && `${row.paused_by}: ${row.pause_reason}`),
       note(row.running_sequence && `#${row.running_sequence}: ${duration(row.running_seconds)}`)] },
     { title: 'Cursor', kind: 'number', value: (row) => row.last_sequence, show: (row) => row.last_sequence },
     { title: t('Lag', 'Atraso'), kind: 'number', value: (row) => row.lag_events, show: (row) => [number(row.lag_events), Boolean(row.lag_events) && note(duration(row.lag_seconds))] },

@@ -2,15 +2,12 @@
 /** @import { AuditRow, InboxConflict, InboxEntry, OutboxTenant, Page } from '../records.js' */
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, PAGE_ROWS, V1, outbox, use, useSearch } from '../core/api.js';
-import { currentSource, currentTenant, here, href, pick, query, state } from '../core/state.js';
-import { card, code, e, filters, h, heading, jsonBlock, link, list, note, timeColumn, when } from '../core/view.js';
+import { currentSource, currentTenant, href, pick, query, state } from '../core/state.js';
+import { card, code, e, filters, h, heading, jsonBlock, link, list, note, tabs, timeColumn, when } from '../core/view.js';
 import { number, t } from '../core/words.js';
 import { operationList, scope, tenantFilter } from './messages.js';
 
 const TENANT_ROWS = 200;
-
-/** @param {string[][]} options the first is the default */
-const tabs = (...options) => e('div.segments', options.map(([view, label]) => h('a', { href: here({ view }), 'aria-current': view === (query().view ?? '') }, label)));
 
 export function inbox() {
   const source = currentSource(), accepted = query().view === 'accepted';

@@ -42,7 +42,7 @@ function fields({ explanation = {} }) {
   if (explanation.error) return e('p.failure', explanation.error.text, ' ', code(explanation.error.code));
   return [explanation.warnings?.map((warning) => e('p.callout.warn', code(warning.pointer), ' ', reason(warning.reason))), table(explanation.fields ?? [], [
     { title: t('Field', 'Campo'), show: (field) => code(field.pointer || '/') },
-    { title: t('In the log', 'No log'), show: (field) => [field.same_as !== undefined && [t('like ', 'como '), code(field.same_as || '/')], field.outcomes?.map((outcome) => e('div',
+    { title: t('In the log', 'No log'), kind: 'wide', show: (field) => [field.same_as !== undefined && [t('like ', 'como '), code(field.same_as || '/')], field.outcomes?.map((outcome) => e('div',
       badge(outcome.stored), ' ', e('span.muted', [reason(outcome.reason), outcome.types?.join(', '), outcome.places !== undefined && t(`${outcome.places} places`, `${outcome.places} casas`),
         outcome.sealed_for && t(`sealed for ${outcome.sealed_for}`, `selado para ${outcome.sealed_for}`)].filter(Boolean).join(' · '))))] },
   ], t('The schema names no fields.', 'O schema não define campos.'))];
