@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { openBus } from '../../bindings/node/dist/src/index.js';
 
-const { Client } = createRequire(new URL('../../bindings/node/', import.meta.url))('pg');
+export const { Client } = createRequire(new URL('../../bindings/node/', import.meta.url))('pg');
 const keep = (type) => ({ type, 'x-redacao': 'manter' });
 const types = [{ tipo: 'bench', versao: '1.0.0', schema: { type: 'object', properties: { at: keep('number'), text: keep('string') } } }];
 
