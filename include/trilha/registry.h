@@ -1,9 +1,9 @@
 /** @file
  * Reviews of type versions: what they store, and whether they are compatible with earlier ones. Nothing is written.
  *
- * Both functions return a JSON array with one object for each version, in order; free it with trilha_free().
- * docs/reference/registry-review.md describes the objects. The object of a version that registration would refuse has
- * the member "error". The versions may refer to each other. Thread-safe. */
+ * trilha_registry_explain() and trilha_registry_check() return a JSON array with one object for each version, in order;
+ * free it with trilha_free(). docs/reference/registry-review.md describes the objects. The object of a version that
+ * registration would refuse has the member "error". The versions may refer to each other. Thread-safe. */
 #ifndef TRILHA_REGISTRY_H
 #define TRILHA_REGISTRY_H
 
@@ -29,6 +29,15 @@ TRILHA_API trilha_status trilha_registry_explain(trilha *handle, const trilha_ty
  */
 TRILHA_API trilha_status trilha_registry_check(trilha *handle, const trilha_type_version *versions, size_t count,
                                                char **ret_json, trilha_error *error) TRILHA_MUST_USE;
+
+/** Returns a TypeScript module that declares the versions' payloads, as published and as stored, for the npm package.
+ *
+ * `handle` and `versions` are as for trilha_registry_explain(). Free *ret_text with trilha_free(). The same versions
+ * give the same text in any order.
+ *
+ * Returns TRILHA_OK, USAGE, NO_MEMORY, an error of the store, or the error of the first version that is refused. */
+TRILHA_API trilha_status trilha_registry_typescript(trilha *handle, const trilha_type_version *versions, size_t count,
+                                                    char **ret_text, trilha_error *error) TRILHA_MUST_USE;
 
 #ifdef __cplusplus
 }

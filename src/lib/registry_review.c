@@ -2,6 +2,7 @@
 #include "base/error.h"
 #include "lib/handle.h"
 #include "registry/review.h"
+#include "registry/typescript.h"
 #include "trilha/registry.h"
 
 static trilha_status review(trilha *handle, const trilha_type_version *versions, size_t count, bool compare,
@@ -27,4 +28,17 @@ trilha_status trilha_registry_explain(trilha *handle, const trilha_type_version 
 trilha_status trilha_registry_check(trilha *handle, const trilha_type_version *versions, size_t count, char **ret_json,
                                     trilha_error *error) {
   return review(handle, versions, count, true, (trilha_text){NULL, 0}, ret_json, error);
+}
+
+trilha_status trilha_registry_typescript(trilha *handle, const trilha_type_version *versions, size_t count,
+                                         char **ret_text, trilha_error *error) {
+  trilha_status status = handle == NULL ? TRILHA_OK : trilha_handle_check(handle, error);
+  if (status != TRILHA_OK) return status;
+  if (ret_text == NULL || (versions == NULL && count != 0))
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "versions and ret_text must not be NULL");
+  TRILHA_BUFFER_SCOPED text = {0};
+  status = trilha_registry_write_typescript(handle == NULL ? NULL : handle->registry, versions, count, &text, error);
+  if (status != TRILHA_OK) return status;
+  *ret_text = trilha_buffer_take(&text, NULL);
+  return *ret_text == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
 }

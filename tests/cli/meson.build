@@ -11,7 +11,7 @@ foreach store : ['sqlite', 'postgresql']
   test('cli_shortcuts_' + store, python, args : [files('test_shortcuts.py'), exe_trilha], protocol : 'tap',
     suite : store == 'sqlite' ? ['cli'] : ['cli', 'plain'], env : ['TRILHA_TEST_STORE=' + store], depends : exe_trilha, timeout : 300)
 endforeach
-foreach name : ['rules', 'rules_random', 'generators']
+foreach name : ['rules', 'rules_random', 'generators', 'typescript']
   test('cli_' + name, python, args : [files('test_' + name + '.py'), exe_trilha], protocol : 'tap',
-    suite : ['cli'] + (name == 'generators' ? ['processes'] : []), depends : exe_trilha, timeout : 600)
+    suite : ['cli'] + (name in ['generators', 'typescript'] ? ['processes'] : []), depends : exe_trilha, timeout : 600)
 endforeach

@@ -108,6 +108,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(registry_list) \
   X(registry_show) \
   X(registry_deprecate) \
+  X(registry_typescript) \
   X(schema_validate) \
   X(keyring_add) \
   X(keyring_list) \
