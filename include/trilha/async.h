@@ -100,6 +100,9 @@ typedef struct trilha_async_item {
   int64_t attempt;                 /**< from 1 */
   unsigned depth;                  /**< how many handlers in a row caused this event */
   const char *traceparent;         /**< as trilha_delivery_traceparent(); may be NULL */
+  /** Of a subscription's delivery: the token of the trilha_async_publish() that stored the event, whose completion is
+   * still to be taken. 0 for a redelivery and for an event that was published in another way. */
+  uint64_t publish_token;
 } trilha_async_item;
 
 /** Returns the descriptor that is readable while items wait. Only poll it: never read or close it.

@@ -156,8 +156,8 @@ static CURL *swap_idle(trilha_archive *a, CURL *curl) {
 static trilha_status transfer(trilha_archive *a, exchange *e, trilha_error *err) {
   if (*e->settings->access_key_id == '\0' || *e->settings->secret_access_key == '\0')
     return trilha_archive_fail(e->object, TRILHA_DENIED, "ARCHIVE_DENIED",
-                               "no credentials; set archive.s3.access_key_id and secret_access_key in trilha.yaml, or "
-                               "call trilha_archive_configure()",
+                               "no credentials; set archive.s3.access_key_id and secret_access_key in trilha.yaml, "
+                               "call trilha_archive_configure(), or give Node's openBus() the option `archive`",
                                err);
   if (!trilha_archive_s3_location_valid(e->object->location) || !is_key(e->object->file))
     return trilha_archive_fail(e->object, TRILHA_CORRUPT, "ARCHIVE_DAMAGED", "the catalogue has an invalid key", err);

@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -60,6 +61,15 @@ static size_t or_default(size_t value, size_t fallback) {
   return value == 0 ? fallback : value;
 }
 
+static const bool *map_unforked(void) {
+  bool *page = mmap(NULL, sizeof *page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (page == MAP_FAILED) return NULL;
+  *page = true;
+  if (madvise(page, sizeof *page, MADV_WIPEONFORK) == 0) return page;
+  munmap(page, sizeof *page);
+  return NULL;
+}
+
 trilha_status trilha_async_new(const trilha_async_options *options, const trilha_diagnostics *sink,
                                trilha_async **ret_async, trilha_error *err) {
   trilha_async *async = calloc(1, sizeof *async);
@@ -72,6 +82,7 @@ trilha_status trilha_async_new(const trilha_async_options *options, const trilha
                              .level = options->level};
   async->sink = options->diagnostics ? (trilha_diagnostics){trilha_async_emit, async} : *sink;
   async->opened_by = getpid();
+  async->unforked = map_unforked();
   async->deadline_ns = INT64_MAX;
   pthread_mutex_init(&async->mutex, NULL);
   pthread_condattr_t monotonic;
@@ -145,6 +156,7 @@ void trilha_async_free(trilha_async *take_async) {
   if (async->fd >= 0) close(async->fd);
   for (size_t i = 0; i < CONDITIONS; i++) pthread_cond_destroy(condition_at(async, i));
   pthread_mutex_destroy(&async->mutex);
+  if (async->unforked != NULL) munmap((void *)(uintptr_t)async->unforked, sizeof *async->unforked);
   free(async);
 }
 

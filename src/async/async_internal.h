@@ -25,7 +25,8 @@ typedef struct trilha_async_node {
   trilha_async_item item; /* first */
   struct trilha_async_node *next;
   void (*release)(struct trilha_async_node *take_node);
-  void *owner; /* the publish or delivery that contains this node */
+  void *owner;             /* the publish or delivery that contains this node */
+  uint64_t publish_number; /* from 1, in call order: of a completion, and of the deliveries of its event; else 0 */
 } trilha_async_node;
 
 /* What is delivered, shared by the deliveries of one event. Immutable once it is shared. */
@@ -122,15 +123,17 @@ typedef struct trilha_async_task {
 
 typedef struct trilha_async_publish_queue {
   struct trilha_async_request *first, *last;
+  uint64_t accepted;   /* so far */
   size_t queued;       /* in that list */
   size_t uncompleted;  /* queued or in a writer's batch */
   size_t count, bytes; /* until their completion is taken */
   bool preparing, committing;
   pthread_t committer;
-  size_t expected;                /* how many the next commit waits for */
-  int64_t gather_until_ns;        /* and until when */
-  size_t wake_at;                 /* the preparer sleeps until so many are queued; 0: it is awake */
-  pthread_cond_t arrived, vacant; /* for the preparer; for the other writer */
+  const struct trilha_async_request *unannounced; /* the rest of the batch that is being committed */
+  size_t expected;                                /* how many the next commit waits for */
+  int64_t gather_until_ns;                        /* and until when */
+  size_t wake_at;                                 /* the preparer sleeps until so many are queued; 0: it is awake */
+  pthread_cond_t arrived, vacant;                 /* for the preparer; for the other writer */
   struct trilha_async_writer {
     trilha_async *async;
     trilha_publish_batch *batch;
@@ -146,6 +149,7 @@ struct trilha_async {
   trilha_reprocessor parts;
   trilha_service *service;
   pid_t opened_by;
+  const bool *unforked; /* a page that fork() clears in the child, which saves a system call; NULL: there is none */
   pthread_mutex_t mutex;
 
   /* Items. */
@@ -194,7 +198,7 @@ static inline trilha_status trilha_async_check(const trilha_async *async, bool a
     trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "%s must not be NULL", async == NULL ? "async" : what);
     return TRILHA_USAGE;
   }
-  if (async->opened_by == getpid()) return TRILHA_OK;
+  if (async->unforked != NULL ? *async->unforked : async->opened_by == getpid()) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_USAGE, "HANDLE_FORKED",
                           "this handle was opened before fork(); open a new one in the child process");
 }
@@ -210,6 +214,8 @@ trilha_text trilha_async_pack(char **at, trilha_text text);
 /* --- items.c: locked, except the sink --- */
 
 void trilha_async_post(trilha_async *async, trilha_async_node *take_node);
+/* `at` is the link to a waiting item. */
+void trilha_async_post_before(trilha_async *async, trilha_async_node **at, trilha_async_node *take_node);
 /* Makes the descriptor readable if items wait. Call it after posting. */
 void trilha_async_wake(trilha_async *async);
 /* The same, and releases the mutex first, so that the woken thread does not block on it. For the hot paths. */
@@ -222,6 +228,8 @@ void *trilha_async_write(void *writer);
 /* Locked. */
 void trilha_async_publish_taken(trilha_async *async, const trilha_async_node *node);
 void trilha_async_cancel_publishes(trilha_async *async);
+/* The future completion of the publish that stored this row, or NULL. Ask for rows in sequence order. */
+const trilha_async_node *trilha_async_publish_of(trilha_async *async, const trilha_event_row *row);
 
 /* --- deliveries.c --- */
 

@@ -12,6 +12,13 @@ void trilha_async_post(trilha_async *async, trilha_async_node *take_node) {
   async->items++;
 }
 
+void trilha_async_post_before(trilha_async *async, trilha_async_node **at, trilha_async_node *take_node) {
+  take_node->item.size = sizeof take_node->item;
+  take_node->next = *at;
+  *at = take_node;
+  async->items++;
+}
+
 void trilha_async_wake(trilha_async *async) {
   if (async->first != NULL && !async->signalled) async->signalled = eventfd_write(async->fd, 1) == 0;
 }

@@ -98,6 +98,7 @@ trilha_status trilha_async_publish(trilha_async *async, const trilha_publication
   if (status == TRILHA_OK) {
     *(q->last == NULL ? &q->first : &q->last->next) = r;
     q->last = r;
+    r->node.publish_number = ++q->accepted;
     q->queued++;
     q->uncompleted++;
     q->count++;
@@ -116,6 +117,15 @@ void trilha_async_publish_taken(trilha_async *async, const trilha_async_node *no
   const request *r = node->owner;
   async->publishes.count--;
   async->publishes.bytes -= r->bytes;
+}
+
+/* A stored row borrows its publication's payload, so the address identifies the request. */
+const trilha_async_node *trilha_async_publish_of(trilha_async *async, const trilha_event_row *row) {
+  const request *r = async->publishes.unannounced;
+  while (r != NULL && r->publication.payload.data != row->payload.data) r = r->next;
+  if (r == NULL) return NULL;
+  async->publishes.unannounced = r->next;
+  return &r->node;
 }
 
 /* --- cancelling: locked ------------------------------------------------------------------------------------------ */
@@ -218,18 +228,33 @@ static void expect_callers(trilha_async_publish_queue *q, int64_t began_ns) {
   q->gather_until_ns = now_ns + (patience_ns < GATHER_NS_MAX ? patience_ns : GATHER_NS_MAX);
 }
 
+/* Puts each completion right behind its event's deliveries. A caller that takes a few items at a time then answers its
+ * first publishers, and they publish again, while the rest of the batch waits. */
+static void complete_batch(trilha_async *async, const staged *s) {
+  request *r = s->first;
+  for (trilha_async_node **at = &async->first; r != s->last && *at != NULL; at = &(*at)->next) {
+    if ((*at)->publish_number <= r->node.publish_number || (*at)->item.kind != TRILHA_ASYNC_DELIVERY) continue;
+    async->publishes.uncompleted--;
+    trilha_async_post_before(async, at, &r->node);
+    r = r->next;
+  }
+  for (; r != NULL; r = r->next) complete(async, r);
+}
+
 static void commit(const struct trilha_async_writer *writer, const staged *s) {
   trilha_async *async = writer->async;
   trilha_async_publish_queue *q = &async->publishes;
   const int64_t began_ns = trilha_clock_monotonic_ns();
   q->committing = true;
   q->committer = pthread_self();
+  q->unannounced = s->first;
   pthread_mutex_unlock(&async->mutex);
   trilha_publish_batch_commit(writer->batch);
   pthread_mutex_lock(&async->mutex);
   q->committing = false;
+  q->unannounced = NULL;
   expect_callers(q, began_ns);
-  for (request *r = s->first; r != NULL; r = r->next) complete(async, r);
+  complete_batch(async, s);
   if (q->uncompleted > 0) pthread_cond_signal(&q->arrived);
   trilha_async_progress(async);
   trilha_async_unlock_and_wake(async);

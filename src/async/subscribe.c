@@ -156,9 +156,9 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
 }
 
 /* Locked. Offers the event to each of the colony's handlers of its type, or to none when out of memory. Returns the
- * last delivery, or NULL. */
+ * last delivery, or NULL. `publish` may be NULL. */
 static trilha_async_delivery *offer_to(trilha_async *async, trilha_async_queue *queue, trilha_async_content *content,
-                                       int64_t attempt_number) {
+                                       int64_t attempt_number, const trilha_async_node *publish) {
   const trilha_text tipo = trilha_text_of(content->events->tipo);
   const unsigned timeout_ms = trilha_bus_timeout_ms(async->parts.bus, queue->colonia);
   trilha_async_delivery *first = NULL, *last = NULL;
@@ -179,6 +179,8 @@ static trilha_async_delivery *offer_to(trilha_async *async, trilha_async_queue *
     const trilha_attempt attempt = attempt_of(d);
     trilha_bus_call_begin(async->parts.bus, &attempt, &d->span, d->traceparent);
     d->node.item.traceparent = d->traceparent[0] != '\0' ? d->traceparent : content->events->traceparent;
+    d->node.item.publish_token = publish == NULL ? 0 : publish->item.token;
+    d->node.publish_number = publish == NULL ? 0 : publish->publish_number;
     d->next = NULL;
     d->finish = finish;
     d->queue = queue;
@@ -222,9 +224,10 @@ static void committed(void *user, const trilha_event_row *row, trilha_text store
   if (!heard) return;
   trilha_async_content *content = content_of_row(row, stored_payload, depth);
   pthread_mutex_lock(&async->mutex);
+  const trilha_async_node *publish = trilha_async_publish_of(async, row);
   for (trilha_async_queue *queue = async->queues; queue != NULL; queue = queue->next)
     if (next_of_type(queue->subscriptions, row->tipo) != NULL)
-      dropped += content == NULL || async->closed || offer_to(async, queue, content, 1) == NULL;
+      dropped += content == NULL || async->closed || offer_to(async, queue, content, 1, publish) == NULL;
   /* A writer wakes the caller once, when it has posted the completions too. */
   if (!async->publishes.committing || !pthread_equal(async->publishes.committer, pthread_self()))
     trilha_async_wake(async);
@@ -255,7 +258,7 @@ static trilha_status deliver_now(void *user, trilha_text colonia, const trilha_e
     status = trilha_error_set(err, TRILHA_NOT_FOUND, "LISTENER_NOT_FOUND",
                               "no subscription of this colony to this type exists in this process");
   } else {
-    trilha_async_delivery *last = offer_to(async, queue, content, attempt);
+    trilha_async_delivery *last = offer_to(async, queue, content, attempt, NULL);
     if (last == NULL) {
       status = trilha_error_no_memory(err);
     } else {

@@ -134,5 +134,6 @@ def test_pyarrow_and_duckdb_read_the_files():
                          if (event["tipo"], event.get("tenant_id")) == ("pedido.raro", "acme") and event["timestamp"] >= "2024-01-10"] != []
 
 
-with servers:
-    tap.run(globals())
+if __name__ == "__main__":
+    with servers:
+        tap.run(globals())

@@ -44,6 +44,31 @@ static void a_publisher_does_not_wait_and_one_call_acknowledges_a_run(void **sta
   assert_string_equal(next_delivery(l)->colonia, "D-5");
 }
 
+static void each_completion_follows_the_deliveries_that_carry_its_token(void **state) {
+  enum { PUBLISHES = 200, ITEMS = 3 * PUBLISHES };
+  loop *l = loop_open(state, NULL);
+  loop_subscribe(l, "teste.a", "D-4", 0);
+  loop_subscribe(l, "teste.a", "D-5", 1);
+  publish_number(trilha_async_handle(l->async), "teste.a", 0);
+  for (int i = 0; i < 2; i++) assert_int_equal(next_delivery(l)->publish_token, 0);
+  const trilha_publication p = {
+      .tipo = TRILHA_TEXT("teste.a"), .origem = TRILHA_TEXT("D-1"), .payload = TRILHA_TEXT("{\"n\":1}")};
+  for (uint64_t token = 1; token <= PUBLISHES; token++) CHECKED(trilha_async_publish(l->async, &p, NULL, token, error));
+  /* Taking during a commit could separate its deliveries from their completions. */
+  const trilha_deadline deadline = trilha_deadline_in_ms(PATIENCE_MS);
+  while (loop_counts(l).items < ITEMS && !trilha_deadline_passed(deadline)) usleep(1000);
+  const trilha_async_item *first = trilha_async_take(l->async, 0);
+  uint64_t count = 0;
+  for (const trilha_async_item *item = first; item != NULL; item = item->next) {
+    if (item->kind == TRILHA_ASYNC_DIAGNOSTIC) continue;
+    assert_int_equal(item->kind, count % 3 == 2 ? TRILHA_ASYNC_PUBLISHED : TRILHA_ASYNC_DELIVERY);
+    assert_int_equal(count % 3 == 2 ? item->token : item->publish_token, count / 3 + 1);
+    count++;
+  }
+  trilha_async_items_free(first);
+  assert_int_equal(count, ITEMS);
+}
+
 typedef struct retry {
   trilha *handle;
   trilha_reprocessed done;
@@ -286,6 +311,7 @@ int main(void) {
   if (trilha_fixture_skips()) return 0;
   const struct CMUnitTest tests[] = {
       LOOP_TEST(a_publisher_does_not_wait_and_one_call_acknowledges_a_run),
+      LOOP_TEST(each_completion_follows_the_deliveries_that_carry_its_token),
       LOOP_TEST(a_failure_is_one_masked_dead_letter_that_any_process_can_reprocess),
       LOOP_TEST(a_handler_publishes_to_its_own_colony_up_to_the_nesting_limit),
       LOOP_TEST(a_handler_past_its_limit_is_abandoned_and_the_next_one_runs),

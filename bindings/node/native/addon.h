@@ -105,6 +105,7 @@ napi_value node_take_messages(napi_env env, napi_callback_info info);
 /* --- open.c, calls.c: the jobs ----------------------------------------------------------------------------------- */
 
 trilha_status node_job_open(node_job *job, trilha_error *error);
+trilha_status node_job_configure_archive(node_job *job, trilha_error *error);
 trilha_status node_job_close(node_job *job, trilha_error *error);
 trilha_status node_job_register_types(node_job *job, trilha_error *error);
 /* NULL when there is no job of that name. */

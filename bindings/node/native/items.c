@@ -1,47 +1,34 @@
 /* Hands the items of trilha_async_take() to JavaScript, one call for each. */
 #include "addon.h"
 
-/* The event loop gets a turn after this many. */
-enum { TURN_ITEMS = 1024 };
+/* The event loop gets a turn after this many. Publishers that were answered then publish again, so the writer and the
+ * database work while JavaScript goes through the rest of a large batch. */
+enum { TURN_ITEMS = 128 };
 
 /* The arguments of ItemSink in src/native.ts. */
-enum { KIND, TOKEN, JSON, ERROR, DELIVERY, QUEUE, ATTEMPT, DEPTH, TRACEPARENT, SLOT, ARGUMENTS };
+enum { KIND, TOKEN, JSON, ERROR, DELIVERY, QUEUE, ATTEMPT, DEPTH, TRACEPARENT, PUBLISH, ARGUMENTS };
 
-/* A live event comes once for each subscriber and once for its publisher, and decoding and parsing it is the largest
- * cost in JavaScript. So only its first item of a batch has JSON, which JavaScript keeps in the item's slot. */
 typedef struct conversion {
   napi_env env;
-  const trilha_event *slots[TURN_ITEMS];
+  uint64_t described; /* the token of the publish whose event JavaScript got last */
 } conversion;
 
-static bool same_string(const char *a, const char *b) {
-  return a == b || (a != NULL && b != NULL && strcmp(a, b) == 0);
-}
-
-/* A redelivery can bring any content under a stored event's id, so every member is compared. */
-static bool same_event(const trilha_event *a, const trilha_event *b) {
-  if (a == b) return true;
-  return a != NULL && a->sequence_number == b->sequence_number && a->payload_estado == b->payload_estado &&
-         a->aggregate_sequence == b->aggregate_sequence && same_string(a->event_id, b->event_id) &&
-         same_string(a->tipo, b->tipo) && same_string(a->versao_schema, b->versao_schema) &&
-         same_string(a->timestamp, b->timestamp) && same_string(a->origem, b->origem) &&
-         same_string(a->correlacao_id, b->correlacao_id) && same_string(a->criado_em, b->criado_em) &&
-         same_string(a->tenant_id, b->tenant_id) && same_string(a->company_id, b->company_id) &&
-         same_string(a->aggregate_type, b->aggregate_type) && same_string(a->aggregate_key, b->aggregate_key) &&
-         same_string(a->causation_id, b->causation_id) && same_string(a->traceparent, b->traceparent) &&
-         same_string(a->tracestate, b->tracestate) &&
-         trilha_text_equal((trilha_text){a->payload, a->payload_size}, (trilha_text){b->payload, b->payload_size});
-}
-
-static trilha_status convert_event(conversion *c, const trilha_event *event, napi_value *values, trilha_error *error) {
-  size_t slot = (uint64_t)event->sequence_number % TURN_ITEMS;
-  values[SLOT] = node_number_value(c->env, (double)slot);
-  if (same_event(c->slots[slot], event)) return TRILHA_OK;
+/* With a `publish_token`, JavaScript has the payload already. It then gets the rest of the event, with a null payload,
+ * and only with the first of the event's items in a row. */
+static trilha_status convert_event(conversion *c, const trilha_event *event, uint64_t publish_token, napi_value *values,
+                                   trilha_error *error) {
+  trilha_event shown = *event;
+  if (publish_token != 0) {
+    values[PUBLISH] = node_number_value(c->env, (double)publish_token);
+    if (publish_token == c->described) return TRILHA_OK;
+    shown.payload = "null";
+    shown.payload_size = strlen(shown.payload);
+  }
   char *json = NULL;
   size_t size = 0;
-  trilha_status status = trilha_event_to_json(event, &json, &size, error);
+  trilha_status status = trilha_event_to_json(&shown, &json, &size, error);
   if (status != TRILHA_OK) return status;
-  c->slots[slot] = event;
+  c->described = publish_token;
   values[JSON] = node_text_value(c->env, (trilha_text){json, size});
   trilha_free(json);
   return TRILHA_OK;
@@ -50,7 +37,7 @@ static trilha_status convert_event(conversion *c, const trilha_event *event, nap
 /* Only subscriptions have a queue. A consumer's events are an array, and an envelope is an object. */
 static trilha_status convert_delivery(conversion *c, const trilha_async_item *item, napi_value *values,
                                       trilha_error *error) {
-  if (item->queue != 0) return convert_event(c, item->events, values, error);
+  if (item->queue != 0) return convert_event(c, item->events, item->publish_token, values, error);
   char *json = NULL;
   size_t size = 0;
   trilha_status status = item->envelope != NULL
@@ -85,7 +72,7 @@ static void convert(conversion *c, const trilha_async_item *item, napi_value *va
   if (item->kind == TRILHA_ASYNC_PUBLISHED && item->result->status != TRILHA_OK) {
     values[ERROR] = node_error_value(env, &item->result->error, item->result);
   } else if (item->kind == TRILHA_ASYNC_PUBLISHED) {
-    status = convert_event(c, item->result->event, values, &error);
+    status = convert_event(c, item->result->event, item->result->duplicate ? 0 : item->token, values, &error);
   } else if (item->kind == TRILHA_ASYNC_DELIVERY) {
     status = convert_delivery(c, item, values, &error);
     values[ATTEMPT] = node_number_value(env, (double)item->attempt);

@@ -3,6 +3,7 @@
 
 #include "addon.h"
 #include "cli/log/registry_files.h"
+#include "trilha/archive.h"
 
 /* The environment comes with the arguments: a worker thread has its own, and getenv() races with process.env. */
 static const char *variable(void *user, const char *name) {
@@ -49,6 +50,22 @@ trilha_status node_job_open(node_job *job, trilha_error *error) {
   if (status == TRILHA_OK) status = trilha_async_open(&options, &async_options, &async, error);
   job->session->async = async;
   return status;
+}
+
+trilha_status node_job_configure_archive(node_job *job, trilha_error *error) {
+  node_arguments *arguments = &job->arguments;
+  const trilha_archive_options options = {
+      .size = sizeof options,
+      .location = node_string(arguments, "location"),
+      .endpoint = node_string(arguments, "endpoint"),
+      .region = node_string(arguments, "region"),
+      .access_key_id = node_string(arguments, "accessKeyId"),
+      .secret_access_key = node_string(arguments, "secretAccessKey"),
+      .session_token = node_string(arguments, "sessionToken"),
+      .ca_file = node_string(arguments, "caFile"),
+  };
+  if (arguments->error.status != TRILHA_OK) return trilha_error_copy(error, &arguments->error);
+  return trilha_archive_configure(job->handle, &options, error);
 }
 
 trilha_status node_job_close(node_job *job, trilha_error *error) {

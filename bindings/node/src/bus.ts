@@ -9,7 +9,7 @@ import {
 import { TrilhaError, invalidArgument } from './errors.js';
 import { KafkaSubscriptions } from './kafka.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
-import type { BusOptions, TypeSource } from './options.js';
+import { ARCHIVE_OPTIONS, type ArchiveOptions, type BusOptions, type TypeSource } from './options.js';
 import { serializePayload } from './payload.js';
 import { type InstallOutboxOptions, type Relay, type RelayOptions, RunningRelay, installOutbox } from './relay.js';
 import { Session } from './session.js';
@@ -113,15 +113,14 @@ export class EventBus {
       if (!this.bootstrapping) queueMicrotask(() => void this.startKafka().catch(() => undefined));
       return;
     }
-    const { publishers, subscribedTypes } = this.#session;
     this.#session.register('subscribe', { tipo, colonia, name: handlerName(manipulador) }, {
       read(parsed) {
         const event = parsed as EventoConsultado;
         return { handler: manipulador, value: event, colonia, eventId: event.event_id, correlationId: event.correlacao_id,
-          tracestate: event.tracestate, publisher: publishers.get(event.event_id) };
+          tracestate: event.tracestate };
       },
     });
-    subscribedTypes.add(tipo);
+    this.#session.subscribedTypes.add(tipo);
   }
 
   /** Returns one page of the log, in sequence order. */
@@ -243,6 +242,12 @@ export class EventBus {
   /** Registers event types, all or none, as the option `types` does. */
   async registerTypes(types: TypeSource): Promise<void> {
     await this.#session.job('registerTypes', await typeArguments(types));
+  }
+
+  /** Replaces the option `archive`, for example with renewed credentials. */
+  async configureArchive(options: ArchiveOptions): Promise<void> {
+    refuseUnknownOptions('configureArchive', options, ARCHIVE_OPTIONS);
+    await this.#session.job('configureArchive', options);
   }
 
   /** Gives one colony's handlers a time limit of their own; 0: none. */

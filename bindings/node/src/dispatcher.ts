@@ -3,6 +3,7 @@ import type { AsyncResource } from 'node:async_hooks';
 import { type Delivery, type Query, deliveries } from './delivery.js';
 import type { TrilhaError } from './errors.js';
 import type { Arguments } from './native.js';
+import { PendingTable } from './pending.js';
 import { withTrace } from './tracing.js';
 
 export type Handler = (subject: never, delivery: Delivery) => unknown;
@@ -20,8 +21,6 @@ export interface Subject {
   eventId: string | null;
   correlationId: string | null;
   tracestate?: string;
-  /** The asynchronous context of the publisher, in which a subscriber runs. */
-  publisher?: AsyncResource;
 }
 
 export class RunningDelivery implements Delivery {
@@ -83,6 +82,8 @@ interface Task {
   id: number;
   subject: Subject;
   delivery: RunningDelivery;
+  /** The asynchronous context of the publisher, in which a subscriber runs. */
+  publisher: AsyncResource | undefined;
   queue: Queue | undefined;
   next: Task | undefined;
   abandoned: boolean;
@@ -93,6 +94,7 @@ interface Queue {
   first: Task | undefined;
   last: Task | undefined;
   running: Task | undefined;
+  closed: boolean;
 }
 
 const CAUSES_MAX = 4;
@@ -129,20 +131,20 @@ function invoke({ subject, delivery }: Task): unknown {
 export class Dispatcher {
   readonly #owner: Acknowledger;
   readonly #queues = new Map<number, Queue>();
-  readonly #tasks = new Map<number, Task>();
+  readonly #tasks = new PendingTable<Task>();
 
   constructor(owner: Acknowledger) {
     this.#owner = owner;
   }
 
   /** Deliveries with the same queue number run one at a time; those with 0 start at once. */
-  add(id: number, queueNumber: number, subject: Subject, delivery: RunningDelivery): void {
+  add(id: number, queueNumber: number, subject: Subject, delivery: RunningDelivery, publisher?: AsyncResource): void {
     let queue = this.#queues.get(queueNumber);
     if (queue === undefined && queueNumber !== 0) {
-      this.#queues.set(queueNumber, (queue = { first: undefined, last: undefined, running: undefined }));
+      this.#queues.set(queueNumber, (queue = { first: undefined, last: undefined, running: undefined, closed: false }));
     }
-    const task: Task = { id, subject, delivery, queue, next: undefined, abandoned: false };
-    this.#tasks.set(id, task);
+    const task: Task = { id, subject, delivery, publisher, queue, next: undefined, abandoned: false };
+    this.#tasks.add(task);
     if (queue === undefined) return this.#start(task);
     if (queue.last === undefined) queue.first = task;
     else queue.last.next = task;
@@ -151,12 +153,12 @@ export class Dispatcher {
   }
 
   has(id: number): boolean {
-    return this.#tasks.has(id);
+    return this.#tasks.get(id) !== undefined;
   }
 
   /** The ids of the deliveries whose events were caused by at least `depth` handlers in a row. */
   unfinished(depth: number): number[] {
-    return [...this.#tasks.values()].filter(({ delivery }) => delivery.depth >= depth).map(({ id }) => id);
+    return this.#tasks.values().filter(({ delivery }) => delivery.depth >= depth).map(({ id }) => id);
   }
 
   abandon(id: number, reason: TrilhaError): void {
@@ -165,14 +167,16 @@ export class Dispatcher {
     this.#tasks.delete(id);
     task.abandoned = true;
     task.delivery.abort(reason);
-    if (task.queue?.running !== task) return;
+    if (task.queue === undefined) return;
+    // A shutdown abandons the deliveries behind this one too, but says so only in later items.
+    task.queue.closed ||= reason.code === 'ASYNC_CLOSED';
+    if (task.queue.running !== task) return;
     task.queue.running = undefined;
-    // A shutdown abandons the deliveries behind this one in the same batch of items: they must not start.
     queueMicrotask(() => this.#advance(task.queue as Queue));
   }
 
   #advance(queue: Queue): void {
-    while (queue.running === undefined && queue.first !== undefined) {
+    while (queue.running === undefined && queue.first !== undefined && !queue.closed) {
       const task = queue.first;
       queue.first = task.next;
       task.next = undefined;
@@ -189,7 +193,7 @@ export class Dispatcher {
   #start(task: Task): void {
     let failure: Arguments | undefined;
     try {
-      const { publisher } = task.subject;
+      const { publisher } = task;
       const result = publisher === undefined ? invoke(task) : publisher.runInAsyncScope(invoke, undefined, task);
       if (typeof (result as PromiseLike<unknown> | undefined)?.then === 'function') {
         Promise.resolve(result).then(() => this.#settled(task), (thrown) => this.#settled(task, failureOf(thrown)));

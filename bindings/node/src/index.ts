@@ -8,6 +8,6 @@ export type {
 } from './dto.js';
 export { type ErrorDetails, type ErrorKind, type PayloadError, TrilhaError } from './errors.js';
 export type { KafkaSettings } from './kafka.js';
-export type { BusOptions, Diagnostic, LogLevel, TypeSource } from './options.js';
+export type { ArchiveOptions, BusOptions, Diagnostic, LogLevel, TypeSource } from './options.js';
 export type { InstallOutboxOptions, OutboxEnvelope, OutboxHandler, OutboxLocation, Relay, RelayOptions } from './relay.js';
 export type { Worker } from './worker.js';

@@ -13,7 +13,7 @@ export const enum ItemKind { Published = 1, Delivery, Abandoned, Diagnostic, End
 
 /** An item with a `slot` and no `json` has the same event as the last item of this batch with that slot. */
 export type ItemSink = (kind: ItemKind, token: number, json: string | undefined, error: Failure | undefined, delivery: number,
-  queue: number, attempt: number, depth: number, traceparent: string | undefined, slot: number | undefined) => void;
+  queue: number, attempt: number, depth: number, traceparent: string | undefined, publishToken: number | undefined) => void;
 
 export interface Counts { publishes: number; deliveries: number; items: number; refused: number }
 

@@ -18,6 +18,26 @@ export interface Diagnostic {
 /** A folder or file of type versions (JSON or YAML), or a list of folders, files and type versions. */
 export type TypeSource = string | URL | readonly (string | URL | TypeVersion)[];
 
+/** Access to the archive of old events. Only a bucket, or an archive that was moved, needs it. */
+export interface ArchiveOptions {
+  /** A folder or 's3://BUCKET/PREFIX' in which to look for a file that is not where it was written. */
+  location?: string;
+  /** Of an S3-compatible server, such as 'https://minio.example:9000'. Default: Amazon S3. */
+  endpoint?: string;
+  /** Default: 'us-east-1'. */
+  region?: string;
+  accessKeyId?: string;
+  secretAccessKey?: string;
+  sessionToken?: string;
+  /** PEM certificates to trust. Default: the system's. */
+  caFile?: string;
+}
+
+/** @internal */
+export const ARCHIVE_OPTIONS: OptionNames<ArchiveOptions> = {
+  location: true, endpoint: true, region: true, accessKeyId: true, secretAccessKey: true, sessionToken: true, caFile: true,
+};
+
 export interface BusOptions {
   /** 'sqlite:PATH' or 'postgresql://…'. Default: 'sqlite:trilha.db'. */
   store?: string;
@@ -57,6 +77,8 @@ export interface BusOptions {
   logLevel?: LogLevel;
   /** Kafka between services. Default: the same as JSON in the variable TRILHA_KAFKA, or none. */
   kafka?: KafkaSettings;
+  /** Credentials for an archive in a bucket. `AWS_*` variables are not read. */
+  archive?: ArchiveOptions;
   /** Acknowledge a publish before it is on disk. For tests only. */
   unsafeNoFsync?: boolean;
 }
@@ -81,6 +103,7 @@ const BUS_OPTIONS: OptionNames<BusOptions> = {
   logger: true,
   logLevel: true,
   kafka: true,
+  archive: true,
   unsafeNoFsync: true,
 };
 
@@ -96,6 +119,7 @@ export function checkMilliseconds(name: string, value: number): number {
 /** @internal Checks the options and returns those that the addon reads. */
 export function openArguments(options: BusOptions): object {
   refuseUnknownOptions('openBus', options, BUS_OPTIONS);
+  refuseUnknownOptions('archive', options.archive ?? {}, ARCHIVE_OPTIONS);
   const level = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
   if (level < 0) throw invalidArgument(`logLevel must be one of ${LOG_LEVELS.join(', ')}`);
   if (typeof (options.logger ?? Function) !== 'function') throw invalidArgument('logger must be a function');
@@ -110,6 +134,7 @@ export function openArguments(options: BusOptions): object {
     ...(fromVariable ? { keyring: undefined, keys: fromVariable } : {}),
     types: undefined,
     kafka: undefined,
+    archive: undefined,
     TRILHA_KAFKA: kafkaSettings(options.kafka),
     logger: undefined,
     level,

@@ -41,6 +41,43 @@ export function serializePayload(payload: unknown, what: () => string): string {
   }
 }
 
+const PLAIN_DEPTH_MAX = 64;
+const NOT_PLAIN = Symbol('not plain');
+
+/** Copies a value that a round trip through JSON would not change, except for undefined members and -0. */
+function copyPlain(value: unknown, depth: number): unknown {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;
+  if (typeof value === 'number') return Number.isFinite(value) ? value + 0 : NOT_PLAIN;
+  if (typeof value !== 'object' || depth > PLAIN_DEPTH_MAX || 'toJSON' in value) return NOT_PLAIN;
+  if (Array.isArray(value)) {
+    const items: unknown[] = [];
+    for (let i = 0; i < value.length; i++) {
+      if ((items[i] = copyPlain(value[i], depth + 1)) === NOT_PLAIN) return NOT_PLAIN;
+    }
+    return items;
+  }
+  if (Object.getPrototypeOf(value) !== Object.prototype) return NOT_PLAIN;
+  const copy: Record<string, unknown> = {};
+  for (const name of Object.keys(value)) {
+    const member = (value as Record<string, unknown>)[name];
+    if (member === undefined) continue;
+    if (name === '__proto__' || (copy[name] = copyPlain(member, depth + 1)) === NOT_PLAIN) return NOT_PLAIN;
+  }
+  return copy;
+}
+
+/** Returns a payload's JSON as serializePayload() does, and the value that parsing this JSON would give. */
+export function snapshotPayload(payload: unknown, what: () => string): { json: string; value: unknown } {
+  try {
+    const value = copyPlain(payload, 0);
+    if (value !== NOT_PLAIN) return { json: JSON.stringify(value), value };
+  } catch {
+    // serializePayload() finds the reason.
+  }
+  const json = serializePayload(payload, what);
+  return { json, value: JSON.parse(json) };
+}
+
 /** Copies the objects and arrays of a parsed value and shares its strings, which is much faster than parsing again. */
 export function copyJson(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;

@@ -4,13 +4,14 @@ import { randomUUID } from 'node:crypto';
 import * as timers from 'node:timers';
 import { deliveries } from './delivery.js';
 import { type Acknowledger, Dispatcher, RunningDelivery, type Subject } from './dispatcher.js';
-import { type EventoConsultado, type PublicarEventoDto, reviveEvent } from './dto.js';
+import { type EventoConsultado, type Payload, type PublicarEventoDto, reviveEvent } from './dto.js';
 import { TrilhaError, closedError, invalidArgument, parseError } from './errors.js';
 import { Jobs } from './jobs.js';
 import { type KafkaSettings, kafkaSettings } from './kafka.js';
 import { type Addon, type Arguments, type Counts, type Handle, ItemKind, type ItemSink, check, loadAddon, toArguments } from './native.js';
 import { type BusOptions, type Diagnostic, LOG_LEVELS, checkMilliseconds, formatDiagnostic, openArguments } from './options.js';
-import { copyJson, serializePayload } from './payload.js';
+import { copyJson, snapshotPayload } from './payload.js';
+import { PendingTable } from './pending.js';
 import { activeTrace } from './tracing.js';
 import { typeArguments } from './type-files.js';
 
@@ -29,12 +30,26 @@ export interface Receiver {
 }
 
 interface Publishing {
+  /** Its token. */
+  id: number;
   resolve(outcome: EventoConsultado | Promise<never>): void;
   eventId: string;
   /** How many handlers in a row caused it. */
   depth: number;
-  /** Its key in `publishers`, if it has one. */
-  contextKey: string | undefined;
+  /** The publisher's asynchronous context, if the type has subscribers. */
+  context: AsyncResource | undefined;
+  /** As it was at the call. The publisher gets this object back, and each handler a copy. */
+  payload: unknown;
+  event: EventoConsultado | undefined;
+}
+
+/** `json` is the stored event without its payload. It comes with the event's first item. */
+function eventOf(publishing: Publishing, json: string | undefined): EventoConsultado {
+  if (publishing.event === undefined) {
+    publishing.event = reviveEvent(JSON.parse(json as string));
+    publishing.event.payload = publishing.payload as Payload;
+  }
+  return publishing.event;
 }
 
 function optionalText(name: string, value: unknown): string | undefined {
@@ -55,8 +70,6 @@ function logToConsole(diagnostic: Diagnostic): void {
 }
 
 export class Session implements Acknowledger {
-  /** The contexts of unfinished publishes, by event id. */
-  readonly publishers = new Map<string, AsyncResource>();
   readonly subscribedTypes = new Set<string>();
   readonly shutdownTimeoutMs: number;
   readonly #store: string;
@@ -65,10 +78,8 @@ export class Session implements Acknowledger {
   readonly #handle: Handle;
   readonly #jobs: Jobs;
   readonly #dispatcher = new Dispatcher(this);
-  readonly #publishing = new Map<number, Publishing>();
+  readonly #publishing = new PendingTable<Publishing>();
   readonly #receivers = new Map<number, Receiver>();
-  /** The live events of the batch that is being taken. Handlers get copies; publishers resume after the batch. */
-  readonly #slots = new Map<number, EventoConsultado>();
   readonly #logger: (diagnostic: Diagnostic) => void;
   readonly #logLevel: number;
   #lastToken = 0;
@@ -87,7 +98,6 @@ export class Session implements Acknowledger {
     this.#handle = check(this.#addon.create((items) => {
       if (!items) return this.#addon.takeMessages(this.#handle, this.#jobs.receive);
       this.#addon.takeItems(this.#handle, this.#receive);
-      this.#slots.clear();
     }));
     this.#jobs = new Jobs(this.#addon, this.#handle);
   }
@@ -110,6 +120,7 @@ export class Session implements Acknowledger {
     session.#open = true;
     try {
       session.setHandlerTimeout(undefined, options.handlerTimeoutMs ?? HANDLER_TIMEOUT_MS);
+      if (options.archive) await session.job('configureArchive', options.archive);
       if (types !== undefined) await session.job('registerTypes', { ...types, user: options.user });
     } catch (error) {
       await session.close();
@@ -161,11 +172,11 @@ export class Session implements Acknowledger {
    */
   async finishCurrentWork(waitFor: (condition: () => boolean) => Promise<boolean>): Promise<void> {
     for (let depth = 0; ; depth++) {
-      const tokens = [...this.#publishing.keys()];
-      if (!(await waitFor(() => !tokens.some((token) => this.#publishing.has(token))))) return;
+      const tokens = this.#publishing.values().map(({ id }) => id);
+      if (!(await waitFor(() => !tokens.some((token) => this.#publishing.get(token))))) return;
       const ids = this.#dispatcher.unfinished(depth);
       // A handler may have finished since the last poll, and left only its publish.
-      if (ids.length === 0 && ![...this.#publishing.values()].some((publishing) => publishing.depth > depth)) return;
+      if (ids.length === 0 && !this.#publishing.values().some((publishing) => publishing.depth > depth)) return;
       if (!(await waitFor(() => !ids.some((id) => this.#dispatcher.has(id))))) return;
     }
   }
@@ -195,23 +206,16 @@ export class Session implements Acknowledger {
       if (typeof dto !== 'object' || dto === null) throw invalidArgument('publicar takes an object with tipo, origem and payload');
       const tipo = optionalText('tipo', dto.tipo);
       const version = optionalText('versao_schema', dto.versao_schema);
-      const payload = serializePayload(dto.payload, () => `${tipo}@${version ?? '1.0.0'}`);
-      // Made here and not in C: a delivery arrives before its publish completes, and finds the publisher by this id.
+      const { json, value: payload } = snapshotPayload(dto.payload, () => `${tipo}@${version ?? '1.0.0'}`);
+      // Made here and not in C, so that a refusal can name it.
       const eventId = optionalText('event_id', dto.event_id) ?? randomUUID();
-      const token = ++this.#lastToken;
-      check(this.#addon.publish(this.#opened(), token, this.#rareMembers(dto), tipo, optionalText('origem', dto.origem),
-        payload, eventId, version, optionalText('correlacao_id', dto.correlacao_id)));
+      const id = ++this.#lastToken;
+      check(this.#addon.publish(this.#opened(), id, this.#rareMembers(dto), tipo, optionalText('origem', dto.origem),
+        json, eventId, version, optionalText('correlacao_id', dto.correlacao_id)));
       const depth = ((deliveries.getStore() as RunningDelivery | undefined)?.depth ?? -1) + 1;
-      this.#publishing.set(token, { resolve, eventId, depth, contextKey: this.#keepContext(dto.tipo, eventId) });
+      const context = this.subscribedTypes.has(dto.tipo) ? new AsyncResource('TrilhaPublish') : undefined;
+      this.#publishing.add({ id, resolve, eventId, depth, context, payload, event: undefined });
     });
-  }
-
-  #keepContext(tipo: string, eventId: string): string | undefined {
-    if (!this.subscribedTypes.has(tipo)) return undefined;
-    const key = eventId.toLowerCase();
-    if (this.publishers.has(key)) return undefined;
-    this.publishers.set(key, new AsyncResource('TrilhaPublish'));
-    return key;
   }
 
   #rareMembers(dto: PublicarEventoDto): Arguments | undefined {
@@ -256,14 +260,16 @@ export class Session implements Acknowledger {
     return check(this.#addon.receipt(this.#opened(), delivery));
   }
 
-  readonly #receive: ItemSink = (kind, token, json, error, delivery, queue, attempt, depth, traceparent, slot) => {
+  readonly #receive: ItemSink = (kind, token, json, error, delivery, queue, attempt, depth, traceparent, publishToken) => {
     switch (kind) {
       case ItemKind.Published:
-        return this.#published(token, json, error, slot as number);
+        return this.#published(token, json, error, publishToken !== undefined);
       case ItemKind.Delivery: {
         this.#keepAlive();
-        const subject = this.#subjectOf(token, json, error, slot);
-        return this.#dispatcher.add(delivery, queue, subject, new RunningDelivery(this, delivery, subject, attempt, depth, traceparent));
+        const publishing = publishToken === undefined ? undefined : this.#publishing.get(publishToken);
+        const subject = this.#subjectOf(token, json, error, queue !== 0, publishing);
+        const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
+        return this.#dispatcher.add(delivery, queue, subject, running, publishing?.context);
       }
       case ItemKind.Abandoned:
         return this.#dispatcher.abandon(delivery, error === undefined ? closedError() : parseError(error));
@@ -278,24 +284,20 @@ export class Session implements Acknowledger {
     }
   };
 
-  #eventIn(slot: number, json: string | undefined): EventoConsultado {
-    if (json !== undefined) this.#slots.set(slot, reviveEvent(JSON.parse(json)));
-    return this.#slots.get(slot) as EventoConsultado;
-  }
-
-  #published(token: number, json: string | undefined, error: string | undefined, slot: number): void {
+  #published(token: number, json: string | undefined, error: string | undefined, stored: boolean): void {
     const publishing = this.#publishing.get(token) as Publishing;
     this.#publishing.delete(token);
-    if (publishing.contextKey !== undefined) this.publishers.delete(publishing.contextKey);
-    if (error === undefined) publishing.resolve(this.#eventIn(slot, json));
-    else publishing.resolve(refusal(error, publishing.eventId));
+    if (error !== undefined) publishing.resolve(refusal(error, publishing.eventId));
+    else publishing.resolve(stored ? eventOf(publishing, json) : reviveEvent(JSON.parse(json as string)));
   }
 
   /** A delivery that cannot be read fails in its turn: an acknowledgement also covers the earlier ones of its queue. */
-  #subjectOf(token: number, json: string | undefined, error: string | undefined, slot: number | undefined): Subject {
+  #subjectOf(token: number, json: string | undefined, error: string | undefined, live: boolean, publishing?: Publishing): Subject {
     try {
       if (error !== undefined) throw parseError(error);
-      const value: unknown = slot === undefined ? JSON.parse(json as string) : copyJson(this.#eventIn(slot, json));
+      let value: unknown;
+      if (publishing !== undefined) value = { ...eventOf(publishing, json), payload: copyJson(publishing.payload) };
+      else value = live ? reviveEvent(JSON.parse(json as string)) : JSON.parse(json as string);
       return (this.#receivers.get(token) as Receiver).read(value);
     } catch (thrown) {
       return { handler: () => Promise.reject(thrown), value: undefined, colonia: '', eventId: null, correlationId: null };

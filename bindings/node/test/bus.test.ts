@@ -157,6 +157,42 @@ test('values that JSON would change, and wrong arguments, are refused with the r
   assert.deepEqual(event, { ...event, ...members, timestamp: '1970-01-01T00:00:01Z', payload: { n: 1, secret: [null, {}, '1970-01-01T00:00:00.000Z'] } });
 });
 
+test('publisher and handlers each get the payload as JSON had it at the call', async (t) => {
+  const { bus } = await freshBus(t);
+  const seen: unknown[] = [];
+  for (const colonia of ['D-2', 'D-3']) {
+    bus.inscrever('a', colonia, ({ payload }) => {
+      seen.push(structuredClone(payload));
+      (payload.secret as unknown[]).push(colonia);
+    });
+  }
+  class Point { x = 1; }
+  for (const value of [-0, { absent: undefined, deep: [{ text: 'ação' }] }, new Point(), Object(5), { toJSON: () => 'text' }, JSON.parse('{"__proto__":{"a":1}}')]) {
+    const payload = { n: 1, secret: [value] }, expected = JSON.parse(JSON.stringify(payload));
+    const publishing = bus.publicar({ tipo: 'a', origem: 'D-1', payload });
+    payload.secret.push('later');
+    const event = await publishing;
+    assert.deepEqual([event.payload, ...seen.splice(0)], [expected, expected, expected]);
+    const duplicate = await bus.publicar({ tipo: 'a', origem: 'D-1', payload, event_id: event.event_id });
+    assert.deepEqual([duplicate.payload, duplicate.payload_estado, seen], [{ n: 1 }, 'redigido', []]);
+  }
+});
+
+if (!onPostgres) {
+  test('thousands of publishes and deliveries can be pending at once', async (t) => {
+    const { bus } = await freshBus(t);
+    const held = gate(), seen: unknown[] = [];
+    bus.inscrever('a', 'D-2', async (event) => {
+      await held.opened;
+      seen.push(event.payload.n);
+    });
+    const events = await Promise.all(range(4200).map((n) => publish(bus, 'a', n)));
+    held.open();
+    await settled(bus);
+    assert.deepEqual([events.map((event) => event.payload.n), seen], [range(4200), range(4200)]);
+  });
+}
+
 test('opening reads type files and keys, and names what is wrong', async (t) => {
   const folder = join(scratch, 'types');
   mkdirSync(join(folder, 'nested'), { recursive: true });
@@ -329,6 +365,15 @@ test('close() finishes queued publishes, their handlers and what those publish, 
   await assert.rejects(bus.obterMaiorSequence(), { code: 'ASYNC_CLOSED' });
   assert.equal((await bus.health()).status, 'down');
   assert.equal((await (await freshBus(t, { store })).bus.consultarEventos({ tipo: 'b' })).total, 20);
+});
+
+test('a handler does not start for a delivery that the deadline of close() has abandoned', async (t) => {
+  const { bus } = await freshBus(t);
+  let started = 0;
+  bus.inscrever('a', 'D-2', () => new Promise(() => started++));
+  await Promise.all(range(200).map((n) => publish(bus, 'a', n))); // more than one turn of the event loop takes
+  await bus.close(0);
+  assert.equal(started, 1);
 });
 
 test('at the deadline of close() unfinished deliveries become dead letters, and a consumer keeps its place', async (t) => {
