@@ -20,7 +20,7 @@ def reference(root, *options):
 def copy_of_the_sources():
     with tempfile.TemporaryDirectory(prefix="trilha-reference-") as folder:
         root = pathlib.Path(folder)
-        for part in ("src", "include", "sql", "docs"):
+        for part in ("src", "include", "sql", "docs", "bindings/node/src"):
             shutil.copytree(ROOT / part, root / part)
         yield root
 

@@ -92,9 +92,17 @@ for (const [name, open] of Object.entries(LIBRARIES)) describe(name, () => {
     assert.deepEqual(await stored(key), [1, 1]);
     await assert.rejects(watched(work(message(failing, { message_type: 'unrouted' }))), safeError('TRANSACTION_ABORTED'));
     assert.deepEqual(await stored(failing), [0, 0]);
-    const committed = await lib.own(work(message(own), true)).then(() => true, () => false);
-    assert.equal(committed, name !== 'prisma');
-    assert.deepEqual(await stored(own), committed ? [1, 1] : [0, 0]);
+    await lib.own(work(message(own)));
+    assert.deepEqual(await stored(own), [1, 1]);
+    if (name !== 'prisma') return;
+    await assert.rejects(lib.own(work(message(failing, { message_type: 'unrouted' }), true)), safeError('TRANSACTION_ABORTED'));
+    await assert.rejects(lib.own((tx) => work(message(failing))(tx).then(() => assert.fail('undone'))), /undone/);
+    assert.deepEqual(await stored(failing), [0, 0]);
+    await lib.own(async (tx) => {
+      await assert.rejects(lib.nested(tx, work(message(failing, { message_type: 'unrouted' }), true)), safeError('TRANSACTION_ABORTED'));
+      await work(message(failing))(tx);
+    });
+    assert.deepEqual(await stored(failing), [1, 1]);
   });
 
   test('the outer client and a finished transaction are refused', async () => {
@@ -122,7 +130,7 @@ for (const [name, open] of Object.entries(LIBRARIES)) describe(name, () => {
         await assert.rejects(outbox.enqueue(tx, message(key, wrong)), safeError(code));
       };
       await assert.rejects(watched(work), safeError('TRANSACTION_ABORTED'));
-      if (name === 'prisma') await assert.rejects(lib.own(work), /nested transaction is still active/);
+      if (name === 'prisma') await assert.rejects(lib.own(work), safeError('TRANSACTION_ABORTED'));
       assert.deepEqual(await stored(key), [0, 0]);
     }
   });

@@ -1,4 +1,4 @@
-"""The error codes that the C and SQL sources can report."""
+"""The error codes that the C, SQL and TypeScript sources can report."""
 import pathlib
 import re
 
@@ -13,6 +13,7 @@ NAMED = re.compile(rf'(?<!getenv\()"((?!TRILHA_|OTEL_){CODE}+)"')
 # In these, such literals are column headings or names of environment variables.
 OTHER_NAMES = ("src/cli/", "src/otlp/settings.c")
 IN_SQL = re.compile(rf"'({CODE}+)[:']")
+IN_TYPESCRIPT = re.compile(rf"(?:code: |\[)'((?!TRILHA_){CODE}+)'")
 # The first advice for a new code, by its status.
 ADVICE = {
     "INVALID": "Correct the input as the message says.",
@@ -42,6 +43,9 @@ def codes(root: pathlib.Path) -> dict[str, list[str]]:
                 found.setdefault(code, ["", ""])
     for path in (root / "sql").rglob("*.sql"):
         for code in IN_SQL.findall(path.read_text(encoding="utf-8")):
+            found.setdefault(code, ["", ""])
+    for path in (root / "bindings/node/src").rglob("*.ts"):
+        for code in IN_TYPESCRIPT.findall(path.read_text(encoding="utf-8")):
             found.setdefault(code, ["", ""])
     return found
 

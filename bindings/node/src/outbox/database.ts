@@ -30,13 +30,19 @@ export interface Connection {
   knownOpen: boolean;
   /** Starts the statement at once, even if nobody awaits it. */
   query(sql: string, values: Values): Promise<Row[]>;
-  /** Prisma only: the scopes of its open transaction and savepoints. */
-  prismaScopes?: unknown[];
+  /** Prisma only: who commits the transaction, and its id there. */
+  prisma?: { engine: PrismaEngine; id: string };
+}
+
+/** @internal The private object through which a PrismaClient begins and ends transactions and savepoints. */
+export interface PrismaEngine {
+  transaction(action: 'start' | 'commit' | 'rollback', headers: unknown, info?: { id?: string }): Promise<unknown>;
 }
 
 type Work = (tx: object) => Promise<unknown>;
 interface Shapes {
   $connect?: unknown;
+  _engine?: PrismaEngine;
   $queryRawUnsafe?(sql: string, ...values: Values): PromiseLike<Row[]>;
   $transaction?(work: Work, options: object): Promise<unknown>;
   createQueryBuilder?: unknown;
@@ -92,8 +98,9 @@ export function connectionOf(transaction: object): Connection {
   switch (libraryOf(tx)) {
     case 'prisma': {
       if (tx.$connect !== undefined) throw notInTransaction('the outer PrismaClient');
-      const state = (transaction as Record<symbol, { scopeState?: { stack?: unknown[] } } | undefined>)[PRISMA_SCOPE]?.scopeState;
-      return { key: state ?? tx, knownOpen: true, prismaScopes: state?.stack,
+      const { scopeState, txId: id } = (transaction as Record<symbol, { scopeState?: object; txId?: string } | undefined>)[PRISMA_SCOPE] ?? {};
+      const known = id !== undefined && typeof tx._engine?.transaction === 'function';
+      return { key: scopeState ?? tx, knownOpen: true, prisma: known ? { engine: tx._engine, id } : undefined,
         query: (sql, values) => start(tx.$queryRawUnsafe(sql, ...values)) };
     }
     case 'typeorm': {

@@ -3,7 +3,8 @@ import type { Delivery } from '../delivery.js';
 import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import {
-  type Connection, type Row, type TransactionOf, type TransactionOptions, type Values, begin, connectionOf, notInTransaction,
+  type Connection, type PrismaEngine, type Row, type TransactionOf, type TransactionOptions, type Values, begin, connectionOf,
+  notInTransaction,
 } from './database.js';
 import { databaseError, isDatabaseError } from './database-errors.js';
 
@@ -31,6 +32,7 @@ const LAST_CALLBACK = "SELECT pg_catalog.current_setting('trilha.after_commit', 
 const ADD_CALLBACK = `WITH earlier AS MATERIALIZED (${LAST_CALLBACK}) SELECT mark, pg_catalog.set_config('trilha.after_commit', $1::text, true) FROM earlier`;
 
 const watches = new WeakMap<object, Watch>();
+const newWatch = (): Watch => ({ pending: undefined, failure: undefined, callbacks: [], wakes: new Set() });
 const ignore = (): void => undefined;
 
 /** Queues `step` behind Trilha's other statements. transaction() reports a failure that nobody awaits. */
@@ -58,16 +60,41 @@ async function queryRow(what: string, connection: Connection, open: boolean, sql
   return rows[0];
 }
 
+type PrismaWatches = Map<string | undefined, { watch: Watch; connection: Connection }>;
+const prismaWatches = new WeakMap<PrismaEngine, PrismaWatches>();
+
 /**
  * Prisma's own $transaction() commits without waiting for a running statement, and takes the ROLLBACK with which
- * PostgreSQL answers the COMMIT of a failed transaction for success. But it rolls back and rejects while a nested
- * scope is open. So a statement holds one until it has succeeded.
+ * PostgreSQL answers the COMMIT of a failed transaction for success. It has no hook, so its engine's method is wrapped.
+ * A transaction in which Trilha has no running or failed statement passes straight through.
  */
-async function inPrismaScope<T>(scopes: unknown[], step: () => Promise<T>): Promise<T> {
-  const scope = Symbol('trilha');
-  scopes.push(scope);
-  const result = await step();
-  if (scopes.includes(scope)) scopes.splice(scopes.indexOf(scope), 1);
+function guardCommits(engine: PrismaEngine): PrismaWatches {
+  const watched: PrismaWatches = new Map();
+  const original = engine.transaction.bind(engine);
+  async function settle(action: 'commit' | 'rollback', id: string | undefined, watch: Watch, connection: Connection): Promise<void> {
+    while (watch.pending !== undefined) await watch.pending;
+    watched.delete(id);
+    if (action === 'commit' && watch.failure !== undefined) await checkBeforeCommit(connection, watch);
+  }
+  engine.transaction = (action, headers, info) => {
+    const found = watched.get(info?.id);
+    if (action === 'start' || found === undefined) return original(action, headers, info);
+    return settle(action, info?.id, found.watch, found.connection).then(() => original(action, headers, info));
+  };
+  prismaWatches.set(engine, watched);
+  return watched;
+}
+
+function enlistInPrisma<T>(connection: Connection, engine: PrismaEngine, id: string, step: () => Promise<T>): Promise<T> {
+  const watched = prismaWatches.get(engine) ?? guardCommits(engine);
+  const watch = watched.get(id)?.watch ?? newWatch();
+  watched.set(id, { watch, connection });
+  const result = enlist(watch, step);
+  void watch.pending?.then(() => {
+    // Nothing will commit or roll back a transaction that has ended.
+    const needed = watch.pending !== undefined || (watch.failure !== undefined && watch.failure.code !== 'NOT_IN_TRANSACTION');
+    if (!needed && watched.get(id)?.watch === watch) watched.delete(id);
+  });
   return result;
 }
 
@@ -80,9 +107,9 @@ export function statement(what: string, tx: object, sql: string, values: Values,
   const connection = connectionOf(tx);
   const watch = watches.get(connection.key);
   const step = (): Promise<Row> => queryRow(what, connection, connection.knownOpen || watch !== undefined, sql, values)
-    .catch((error) => Promise.reject(refusal ?? error));
+    .catch((error) => Promise.reject(error.code === 'NOT_IN_TRANSACTION' ? error : refusal ?? error));
   if (watch !== undefined) return enlist(watch, step);
-  return connection.prismaScopes === undefined ? step() : inPrismaScope(connection.prismaScopes, step);
+  return connection.prisma === undefined ? step() : enlistInPrisma(connection, connection.prisma.engine, connection.prisma.id, step);
 }
 
 /** @internal Returns false if transaction() did not begin `tx`. Otherwise `wake` runs after the commit. */
@@ -137,7 +164,7 @@ function warn(error: unknown): void {
 export async function transaction<D extends object, R>(db: D, work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   options: WatchedTransactionOptions = {}): Promise<R> {
   refuseUnknownOptions('transaction', options, OPTIONS);
-  const watch: Watch = { pending: undefined, failure: undefined, callbacks: [], wakes: new Set() };
+  const watch = newWatch();
   let callbacks: (() => unknown)[] = [];
   const committed = await begin(db, async (tx) => {
     const connection = connectionOf(tx);
