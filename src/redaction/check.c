@@ -53,6 +53,8 @@ typedef struct walk {
   size_t size, capacity;
   bool any_rule, needs_key, seals;
   bool is_new, unchecked; /* `unchecked` goes to the subschemas that are pushed */
+  bool any_checked_rule;  /* without one, release 0.1.0 refused the schema */
+  bool checks_everywhere; /* also in unchecked places */
 } walk;
 
 static trilha_status refuse(const walk *w, const trilha_json_value *at, const char *code, const char *why,
@@ -127,7 +129,8 @@ static bool describes_container(const trilha_json_value *schema) {
 static trilha_status check_rule(walk *w, const pending *at, const trilha_json_value *value, trilha_error *err) {
   uint8_t rule = trilha_rule_of(value);
   if (trilha_rule_subject(value).data != NULL) w->seals = w->needs_key = true;
-  if (at->unchecked && !w->is_new) {
+  w->any_checked_rule = w->any_checked_rule || !at->unchecked;
+  if (at->unchecked && !w->checks_everywhere) {
     w->any_rule = true;
     return TRILHA_OK;
   }
@@ -233,7 +236,9 @@ static bool resembles_keyword(trilha_text name) {
 /* Pushes the subschemas of draft-07 tuples and of OpenAPI components, and refuses a misspelt keyword. */
 static trilha_status check_other_keyword(walk *w, const pending *at, const trilha_json_value *name, trilha_error *err) {
   const trilha_json_value *schemas = trilha_json_member(name + 1, "schemas");
-  w->unchecked = true;
+  const trilha_json_value *items =
+      trilha_json_is(name, "additionalItems") ? trilha_json_member(at->schema, "items") : NULL;
+  w->unchecked = at->unchecked || items == NULL || items->type != TRILHA_JSON_ARRAY;
   if (trilha_json_is(name, "additionalItems")) return push(w, name + 1, at->dead, err);
   if (trilha_json_is(name, "components") && schemas != NULL)
     return push_below(w, keyword_of(TRILHA_TEXT("$defs")), schemas, NULL, err);
@@ -258,7 +263,7 @@ static trilha_status check_subschema(walk *w, pending at, trilha_error *err) {
     }
     w->unchecked = at.unchecked;
     status = push_below(w, keyword, value, at.dead, err);
-    if (status == TRILHA_OK && (w->is_new || !at.unchecked) && trilha_json_is(name, "properties"))
+    if (status == TRILHA_OK && (w->checks_everywhere || !at.unchecked) && trilha_json_is(name, "properties"))
       status = check_coordinates(w, value, err);
   }
   return status;
@@ -266,32 +271,38 @@ static trilha_status check_subschema(walk *w, pending at, trilha_error *err) {
 
 static trilha_status check_options(const walk *w, trilha_error *err) {
   trilha_type_options options;
+  /* Otherwise the keyword may be the author's own annotation, which gets a warning. */
+  if (!w->seals && !trilha_type_options_named(w->document->values)) return TRILHA_OK;
   trilha_status status = trilha_type_options_read(w->document->values, &options, err);
   if (status != TRILHA_OK || options.salt_subject.data == NULL || w->seals) return status;
   return trilha_error_set(err, TRILHA_INVALID, "SCHEMA_OPTION_INVALID",
                           "schema at \"/x-trilha\": hash_por_titular needs at least one field with the rule selar");
 }
 
-static trilha_status check(const trilha_json_document *schema, bool is_new, bool *ret_needs_key, trilha_error *err) {
-  walk w = {.document = schema, .is_new = is_new};
-  trilha_status status = push(&w, schema->values, NULL, err);
-  while (status == TRILHA_OK && w.size != 0) status = check_subschema(&w, w.stack[--w.size], err);
-  free(w.stack);
-  if (status == TRILHA_OK && is_new) status = check_options(&w, err);
+static trilha_status check(walk *w, trilha_error *err) {
+  trilha_status status = push(w, w->document->values, NULL, err);
+  while (status == TRILHA_OK && w->size != 0) status = check_subschema(w, w->stack[--w->size], err);
+  free(w->stack);
+  if (status == TRILHA_OK && w->is_new) status = check_options(w, err);
   if (status != TRILHA_OK) return status;
-  if (!w.any_rule)
+  if (!w->any_rule)
     return trilha_error_set(err, TRILHA_INVALID, "REDACTION_NO_RULES",
                             "the schema has no x-redacao rule: nothing of a payload would be stored; give its fields "
                             "rules, or say \"x-redacao\": \"manter\" at its root on purpose");
-  *ret_needs_key = w.needs_key;
   return TRILHA_OK;
 }
 
 trilha_status trilha_redaction_check(const trilha_json_document *schema, bool *ret_needs_key, trilha_error *err) {
-  return check(schema, false, ret_needs_key, err);
+  walk w = {.document = schema};
+  trilha_status status = check(&w, err);
+  if (status == TRILHA_OK) *ret_needs_key = w.needs_key;
+  return status;
 }
 
 trilha_status trilha_redaction_check_new(const trilha_json_document *schema, trilha_error *err) {
-  bool needs_key = false;
-  return check(schema, true, &needs_key, err);
+  walk w = {.document = schema, .is_new = true};
+  trilha_status status = check(&w, err);
+  if (status != TRILHA_OK || (w.any_checked_rule && !w.seals)) return status;
+  w = (walk){.document = schema, .is_new = true, .checks_everywhere = true};
+  return check(&w, err);
 }

@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "redaction/position.h"
 #include "redaction/redaction_internal.h"
+#include "redaction/sealing.h"
 
 /* One case of a container, with what its members inherit. */
 typedef struct scope {
@@ -378,12 +379,16 @@ static void check_text(explainer *e, const trilha_schema_field *root_field) {
         ((o->types & TRILHA_TYPES_NULL) == 0 || o->kw[KW_REF] != NULL || o->kw[KW_ALL_OF] != NULL ||
          o->kw[KW_ANY_OF] != NULL || o->kw[KW_ONE_OF] != NULL))
       warn_at(e, "nullable", nullable);
+    if (rule != NULL && o->id != SIZE_MAX && trilha_rule_of(rule) == TRILHA_RULE_NONE) warn_at(e, "malformed", rule);
     if (rule == NULL || trilha_rule_of(rule) == TRILHA_RULE_NONE || trilha_rule_of(rule) == TRILHA_RULE_REMOVE)
       continue;
     if (!library && !e->gave_up && (o->id == SIZE_MAX || !e->seen[o->id])) warn_at(e, "unreachable", rule);
     trilha_text subject = trilha_rule_subject(rule);
     if (!library && subject.data != NULL && !names_a_field(e, subject)) warn_at(e, "no_subject", rule);
   }
+  trilha_type_options options;
+  if (trilha_type_options_read(root, &options, NULL) != TRILHA_OK)
+    warn_at(e, "malformed", trilha_json_member(root, TRILHA_TYPE_OPTIONS_KEYWORD));
   const trilha_json_value *salted = trilha_json_member(trilha_json_member(root, "x-trilha"), "hash_por_titular");
   if (trilha_rule_is_pointer(salted) && !names_a_field(e, trilha_json_text(salted))) warn_at(e, "no_subject", salted);
 }

@@ -47,6 +47,13 @@ static const char *read_option(const trilha_json_value *name, trilha_type_option
   return "the options are validade_selados, hash_por_titular and compatibilidade";
 }
 
+bool trilha_type_options_named(const trilha_json_value *root) {
+  const trilha_json_value *options = trilha_json_member(root, TRILHA_TYPE_OPTIONS_KEYWORD);
+  return trilha_json_member(options, "validade_selados") != NULL ||
+         trilha_json_member(options, "hash_por_titular") != NULL ||
+         trilha_json_member(options, "compatibilidade") != NULL;
+}
+
 trilha_status trilha_type_options_read(const trilha_json_value *root, trilha_type_options *ret_options,
                                        trilha_error *err) {
   *ret_options = (trilha_type_options){0};

@@ -116,4 +116,7 @@ static inline bool trilha_rule_rounds(uint8_t rule) {
 trilha_text trilha_coordinate_partner(trilha_text name, size_t n);
 bool trilha_coordinate_names_equal(trilha_text a, trilha_text b);
 
+/* Whether x-trilha at the root of a schema names a known option. */
+bool trilha_type_options_named(const trilha_json_value *root);
+
 #endif

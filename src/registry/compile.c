@@ -178,6 +178,7 @@ trilha_status trilha_registry_entry_compile(trilha_registry *registry, trilha_re
     entry->type.seals = program->needs_key && trilha_redaction_seals(trilha_outline_root(program->schema));
     /* Malformed options are refused at registration; in an older version the keyword was free text. */
     (void)trilha_type_options_read(trilha_outline_root(program->schema), &entry->type.options, NULL);
+    if (!entry->type.seals) entry->type.options.salt_subject = (trilha_text){0};
     atomic_store_explicit(&entry->ready, true, memory_order_release);
   }
   pthread_mutex_unlock(&program->lock);

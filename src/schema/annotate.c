@@ -85,11 +85,12 @@ trilha_status trilha_schema_annotate(const trilha_schema *schema, const trilha_j
                                      const trilha_json_keys *keys, trilha_schema_scratch *scratch,
                                      trilha_annotation_found found, void *user, trilha_error *err) {
   schema_run run;
+  const schema_program *program = trilha_schema_plain_for(schema, document, keys, scratch);
   scratch->log_count = 0;
-  if (trilha_schema_run_start(&run, schema, &schema->plain, document, keys, scratch) == NULL) {
+  if (trilha_schema_run_start(&run, schema, program, document, keys, scratch) == NULL) {
     return trilha_error_no_memory(err);
   }
-  schema_result result = run_blocks(&run, schema->plain.root);
+  schema_result result = run_blocks(&run, program->root);
   if (run.no_memory || !reserve_listed(&run, document->count)) return trilha_error_no_memory(err);
   if (result == RESULT_UNDECIDED || run.steps < 0) {
     return trilha_error_set(err, TRILHA_LIMIT, "SCHEMA_UNDECIDED", "a limit ran out before the document was decided");

@@ -177,6 +177,8 @@ static void gather(schema_compiler *c, schema_builder *b) {
     schema_keyword keyword = keyword_of(c, b, key);
     if ((trilha_schema_keyword_vocabulary(keyword) & vocabularies) != 0) b->kw[keyword] = key + 1;
   }
+  c->has_branches = c->has_branches || b->kw[KW_ANY_OF] != NULL || b->kw[KW_ONE_OF] != NULL || b->kw[KW_NOT] != NULL ||
+                    b->kw[KW_IF] != NULL || b->kw[KW_CONTAINS] != NULL;
   bool assert_format = c->options->assert_format || (vocabularies & VOCABULARY_FORMAT_ASSERTION) != 0;
   if (!assert_format) b->kw[KW_FORMAT] = NULL;
   b->kw[KW_NONE] = NULL;
@@ -375,7 +377,7 @@ static void compile_block(schema_compiler *c, schema_work work) {
   else
     compile_object(c, &b);
   if (c->status == TRILHA_OK) finish_block(c, work.block, &b);
-  if (c->status == TRILHA_OK && c->plain) trilha_schema_outline_add(c, &b, work.block);
+  if (c->status == TRILHA_OK && c->plain && !c->ignore_nullable) trilha_schema_outline_add(c, &b, work.block);
 }
 
 /* --- $dynamicRef: every resource that declares the anchor is a possible target ------------------------------------ */
@@ -412,6 +414,13 @@ static void compile_program(schema_compiler *c, const trilha_json_value *root, b
     if (c->work_count == 0) find_dynamic_targets(c);
   }
   if (c->status == TRILHA_OK) trilha_schema_link(c, program);
+}
+
+static void compile_without_nullable(schema_compiler *c) {
+  c->ignore_nullable = true;
+  c->instr_count = 0;
+  compile_program(c, c->sources[0].values, false, &c->schema->standard_fast);
+  if (c->status == TRILHA_OK) compile_program(c, c->sources[0].values, true, &c->schema->standard_plain);
 }
 
 /* --- the call ------------------------------------------------------------------------------------------------- */
@@ -475,6 +484,7 @@ trilha_status trilha_schema_compile(const trilha_json_document *document, const 
   (void)trilha_schema_source_add(&c, document, base);
   if (c.status == TRILHA_OK) compile_program(&c, c.sources[0].values, false, &schema->fast);
   if (c.status == TRILHA_OK) compile_program(&c, c.sources[0].values, true, &schema->plain);
+  if (c.status == TRILHA_OK && c.has_nullable && c.has_branches) compile_without_nullable(&c);
   keep_patterns(&c);
   if (c.status == TRILHA_OK) finish(&c);
   trilha_arena_done(&c.passing);

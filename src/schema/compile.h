@@ -81,6 +81,8 @@ typedef struct schema_compiler {
   size_t dynamic_count, dynamic_capacity;
   schema_outline *outlines;
   size_t outline_count, outline_capacity;
+  bool has_nullable, has_branches; /* seen so far */
+  bool ignore_nullable;
   size_t instr_count;
   uint16_t *entry_of; /* by name, while one object is compiled */
   trilha_buffer uri;  /* for short use */

@@ -35,7 +35,10 @@ void trilha_schema_emit_types(schema_compiler *c, schema_builder *b) {
   } else {
     types = one_type(c, type);
   }
-  if (trilha_schema_is_nullable(b->value, c->resources[b->resource].vocabularies)) types |= TYPE_NULL;
+  if (!c->ignore_nullable && trilha_schema_is_nullable(b->value, c->resources[b->resource].vocabularies)) {
+    types |= TYPE_NULL;
+    c->has_nullable = true;
+  }
   if ((types & TYPE_NUMBER) != 0) types &= (uint8_t)~TYPE_INTEGER;
   if (c->plain) {
     trilha_schema_emit(c, b, OP_TYPE, KW_TYPE)->types = types;

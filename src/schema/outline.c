@@ -113,6 +113,7 @@ void trilha_outline_read(const trilha_schema *schema, size_t id, trilha_outline 
 
 trilha_verdict trilha_outline_validate(const trilha_schema *schema, const trilha_json_value *node,
                                        const trilha_json_document *document, trilha_schema_scratch *scratch) {
+  if (node == schema->root) return trilha_schema_validate(schema, document, NULL, scratch);
   size_t id = trilha_outline_find(schema, node);
   if (id == SIZE_MAX) return TRILHA_VERDICT_VALID;
   const schema_block *block = schema->outlines[id].block;

@@ -281,6 +281,9 @@ struct trilha_schema {
   trilha_json_keys *keys;
   uint32_t key_count;
   schema_program fast, plain;
+  /* The same without OpenAPI's `nullable`; the roots are NULL unless the keyword could change the branch that a valid
+   * document takes. These programs decide first, so `nullable` only admits more documents. */
+  schema_program standard_fast, standard_plain;
   const schema_resource_name *resources;
   trilha_pattern **patterns; /* to free */
   uint32_t pattern_count;
@@ -289,6 +292,10 @@ struct trilha_schema {
   const schema_outline *outlines; /* sorted by address of the subschema */
   size_t outline_count;
 };
+
+/* The plain program that applies to a document. */
+const schema_program *trilha_schema_plain_for(const trilha_schema *schema, const trilha_json_document *document,
+                                              const trilha_json_keys *keys, trilha_schema_scratch *scratch);
 
 /* Validates a document against one untracked block of the plain program. */
 trilha_verdict trilha_schema_run_block(const trilha_schema *schema, const schema_block *block,

@@ -202,13 +202,14 @@ trilha_status trilha_schema_report(const trilha_schema *schema, const trilha_jso
                                    const trilha_json_keys *keys, bool mask_names, trilha_schema_scratch *scratch,
                                    trilha_violations *ret_violations, trilha_error *err) {
   schema_run run;
+  const schema_program *program = trilha_schema_plain_for(schema, document, keys, scratch);
   scratch->draft_count = 0;
   trilha_buffer_clear(&scratch->texts);
-  if (trilha_schema_run_start(&run, schema, &schema->plain, document, keys, scratch) == NULL) {
+  if (trilha_schema_run_start(&run, schema, program, document, keys, scratch) == NULL) {
     return trilha_error_no_memory(err);
   }
   run.mask_names = mask_names;
-  schema_result result = run_blocks(&run, schema->plain.root);
+  schema_result result = run_blocks(&run, program->root);
   bool no_memory = run.no_memory || scratch->texts.failed == TRILHA_NO_MEMORY;
   if (no_memory || !finish_violations(scratch)) return trilha_error_no_memory(err);
   bool undecided = result == RESULT_UNDECIDED || run.steps < 0 || scratch->texts.failed != TRILHA_OK;

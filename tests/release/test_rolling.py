@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 
+import same_types
 import scenario
 from deployment import OUTBOX, TIMEOUT_S, Deployment, Server, records, tap, until
 from previous import Previous
@@ -182,6 +183,14 @@ def test_the_released_examples_run_on_this_library_without_being_rebuilt():
         with Deployment("sqlite", PROGRAM) as site:
             done = subprocess.run([example, site.url()], env=environment, capture_output=True, encoding="utf-8", timeout=TIMEOUT_S, check=False)
         assert (done.returncode, done.stdout) == (0, (previous().tree / f"examples/expected/{name}.txt").read_text(encoding="utf-8")), (name, done)
+
+
+def test_what_the_release_accepts_for_a_type_is_accepted_and_stored_alike():
+    same_types.compare(previous().program, PROGRAM)
+
+
+def test_the_release_refuses_a_type_that_seals_and_stores_no_sealed_value():
+    same_types.refuse_sealing(previous().program, PROGRAM)
 
 
 tap.run(globals())

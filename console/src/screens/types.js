@@ -27,6 +27,7 @@ const REASONS = new Map(Object.entries({
   too_complex: ['the schema is too complex to explain', 'o schema é complexo demais para explicar'],
   partly_readable: ['one branch protects it, and another keeps it readable', 'um ramo o protege e outro o mantém legível'],
   unreachable: ['this rule applies to no stored field', 'esta regra não vale para nenhum campo gravado'],
+  malformed: ['the rule or option is malformed', 'a regra ou opção está malformada'],
   no_subject: ['the subject pointer names no field', 'o ponteiro do titular não indica um campo'],
   nullable: ['nullable does not admit null here', 'nullable não admite null aqui'],
 }));
