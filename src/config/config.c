@@ -116,10 +116,11 @@ static trilha_status keep(loading *l, trilha_setting setting, const trilha_json_
     tell(l, &problem);
     return TRILHA_INVALID;
   }
-  if (setting == TRILHA_SETTING_STORE && origin == TRILHA_ORIGIN_FILE &&
+  if ((setting == TRILHA_SETTING_STORE || setting == TRILHA_SETTING_KEY_DATABASE) && origin == TRILHA_ORIGIN_FILE &&
       trilha_store_url_kind(trilha_json_text(value)) == TRILHA_STORE_KIND_UNKNOWN) {
+    const trilha_text pointer = trilha_text_of(setting == TRILHA_SETTING_STORE ? "/store" : "/key_database");
     tell(l,
-         &(trilha_config_problem){l->sources->path, 0, 0, TRILHA_TEXT("/store"),
+         &(trilha_config_problem){l->sources->path, 0, 0, pointer,
                                   TRILHA_TEXT("must be sqlite:PATH or postgresql://…; a variable is written ${NAME}")});
     return TRILHA_INVALID;
   }
@@ -430,7 +431,8 @@ void trilha_config_show_url(trilha_text url, trilha_buffer *out) {
 
 void trilha_config_show(const trilha_config *config, trilha_setting setting, trilha_buffer *out) {
   const trilha_config_value *value = &config->values[setting];
-  if (setting == TRILHA_SETTING_STORE || setting == TRILHA_SETTING_OTLP_ENDPOINT) {
+  if (setting == TRILHA_SETTING_STORE || setting == TRILHA_SETTING_KEY_DATABASE ||
+      setting == TRILHA_SETTING_OTLP_ENDPOINT) {
     trilha_config_show_url(value->text, out);
     return;
   }

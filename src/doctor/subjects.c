@@ -4,8 +4,9 @@
 
 static void check_ledger(trilha_doctor *d, const trilha_subject_keys_state *s) {
   if (s->ledger == NULL) {
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "no erasure ledger is configured: set TRILHA_ERASURE_LEDGER",
-                         "nenhum livro de apagamentos está configurado: defina TRILHA_ERASURE_LEDGER");
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "no erasure ledger is configured: set erasure_ledger in trilha.yaml",
+                         "nenhum livro de apagamentos está configurado: defina erasure_ledger em trilha.yaml");
   } else if (s->ledger_pending != 0) {
     trilha_doctor_fix(d, "subject reapply");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "erasures of the ledger that are not applied: %lld",
@@ -21,6 +22,10 @@ static void check_ledger(trilha_doctor *d, const trilha_subject_keys_state *s) {
 void trilha_doctor_subject_keys(trilha_doctor *d) {
   trilha_subject_keys_state s = {.size = sizeof s};
   trilha_options options = {.store_url = d->options->store_url, .keyring = d->options->keyring};
+  const trilha_sealing_options sealing = {
+      .size = sizeof sealing,
+      .key_database = trilha_config_text(d->options->config, TRILHA_SETTING_KEY_DATABASE).data,
+      .erasure_ledger = trilha_config_text(d->options->config, TRILHA_SETTING_ERASURE_LEDGER).data};
   trilha_error error = {0};
   trilha *log = NULL;
   /* The check of the keyring reports one that cannot be loaded. */
@@ -28,7 +33,8 @@ void trilha_doctor_subject_keys(trilha_doctor *d) {
     d->reported++;
     return;
   }
-  if (trilha_subject_keys_check(log, &s, &error) != TRILHA_OK) {
+  if (trilha_sealing_configure(log, &sealing, &error) != TRILHA_OK ||
+      trilha_subject_keys_check(log, &s, &error) != TRILHA_OK) {
     trilha_doctor_report_error(d, &error);
   } else if (!s.in_use) {
     d->reported++;

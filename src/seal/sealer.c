@@ -146,7 +146,7 @@ trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha
   if (create) status = read_binding(sealer->parts.log, name.id, &bound, err);
   if (status != TRILHA_OK || bound.size == 0 || strcmp(bound.data, name.id) == 0) return status;
   return trilha_error_set(err, TRILHA_USAGE, "KEY_DATABASE_MISMATCH",
-                          "the subject keys of this log are not in %s: set the key database (TRILHA_KEY_DATABASE) as "
+                          "the subject keys of this log are not in %s: set key_database (TRILHA_KEY_DATABASE) as "
                           "its other processes do, or restore it",
                           store->op->display_url(store));
 }

@@ -12,6 +12,7 @@
 #include "cli/core/pem_files.h"
 #include "cli/core/telemetry.h"
 #include "cli/serve/serve_internal.h"
+#include "cli/subject/settings.h"
 #include "input/input.h"
 
 static void add_styled(trilha_buffer *line, const trilha_cli *cli, const char *code) {
@@ -75,6 +76,11 @@ int trilha_cli_open(trilha_cli *cli, trilha **ret_handle) {
   trilha_options options = trilha_cli_options(cli);
   trilha_status status = trilha_cli_open_with_telemetry(&options, config, ret_handle, &error);
   trilha_config_free(config); /* opening copied what it keeps */
+  if (status == TRILHA_OK && trilha_cli_load_sealing(cli, *ret_handle, &error) != TRILHA_OK) {
+    trilha_close(*ret_handle);
+    *ret_handle = NULL;
+    return trilha_cli_fail(cli, &error);
+  }
   if (status == TRILHA_OK) trilha_cli_archive_offer(cli, *ret_handle);
   if (status == TRILHA_OK) return TRILHA_EXIT_OK;
   code = trilha_cli_fail(cli, &error);

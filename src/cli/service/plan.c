@@ -10,6 +10,7 @@
 #include "cli/archive/settings.h"
 #include "cli/core/telemetry.h"
 #include "cli/kafka/settings.h"
+#include "cli/subject/settings.h"
 
 enum { FIELDS_MAX = 32 };
 
@@ -39,6 +40,7 @@ trilha_status trilha_part_open_log(const trilha_part *part, trilha **ret_handle,
                                   .user = part->user,
                                   .diagnostics = part->diagnostics};
   trilha_status status = trilha_cli_open_with_telemetry(&options, part->config, ret_handle, error);
+  if (status == TRILHA_OK) status = trilha_cli_use_sealing(*ret_handle, part->config, error);
   if (status == TRILHA_OK) status = trilha_cli_use_kafka(*ret_handle, part->config, error);
   return status == TRILHA_OK ? trilha_archive_apply_settings(*ret_handle, part->config, NULL, error) : status;
 }
@@ -90,6 +92,8 @@ static void take_digest(trilha_planned_part *planned) {
   mix_node(planned->digest, trilha_config_section(part->config, "telemetry"));
   mix_node(planned->digest, trilha_config_section(part->config, "kafka"));
   mix(planned->digest, trilha_config_text(part->config, TRILHA_SETTING_KEYRING));
+  mix(planned->digest, trilha_config_text(part->config, TRILHA_SETTING_KEY_DATABASE));
+  mix(planned->digest, trilha_config_text(part->config, TRILHA_SETTING_ERASURE_LEDGER));
   mix(planned->digest, trilha_config_text(part->config, TRILHA_SETTING_SERVE_MIGRATE));
 }
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "cli/subject/settings.h"
 #include "cli/subject/subject.h"
 
 /* clang-format off */
@@ -115,6 +116,7 @@ trilha_status trilha_cli_subject_restored(trilha_cli *cli, trilha *log, trilha_t
   review r = {cli, log, reason, revoke_grants, error};
   int64_t count = 0;
   trilha_status status = name_ledger(cli, log, error);
+  if (status == TRILHA_OK) status = trilha_cli_load_sealing(cli, log, error);
   if (status == TRILHA_OK) status = trilha_erasures_reapply(log, (trilha_text){0}, &count, error);
   if (count != 0) trilha_cli_say(cli, SAY_REAPPLIED, (long long)count);
   return status == TRILHA_OK ? trilha_sealed_grants_list(log, review_grant, &r, error) : status;

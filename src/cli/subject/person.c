@@ -167,9 +167,9 @@ const trilha_cli_verb trilha_cli_verb_subject_erase =
    .name = "erase",
    .summary = {"make a person's sealed data unreadable for good", "tornar os dados selados de uma pessoa ilegíveis para sempre"},
    .explains = {"Records the erasure in the ledger, destroys the subject's key, waits a second for running processes, and appends the event "
-                "trilha.titular_apagado. After a failure, run it again. The ledger is $TRILHA_ERASURE_LEDGER, or the keyring's file name with '.erasures'. Audited.",
+                "trilha.titular_apagado. After a failure, run it again. The ledger is the setting erasure_ledger, or the keyring's file name with '.erasures'. Audited.",
                 "Anota o apagamento no livro, destrói a chave do titular, espera um segundo pelos processos em execução e acrescenta o evento "
-                "trilha.titular_apagado. Após uma falha, execute de novo. O livro é $TRILHA_ERASURE_LEDGER, ou o nome do arquivo de chaves com '.erasures'. Auditado."},
+                "trilha.titular_apagado. Após uma falha, execute de novo. O livro é o ajuste erasure_ledger, ou o nome do arquivo de chaves com '.erasures'. Auditado."},
    ONE_SUBJECT,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = erase_options,

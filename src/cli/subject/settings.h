@@ -1,0 +1,15 @@
+/* cli/subject/settings: gives a handle the configured key database and erasure ledger. Room: cli. */
+#ifndef TRILHA_CLI_SUBJECT_SETTINGS_H
+#define TRILHA_CLI_SUBJECT_SETTINGS_H
+
+#include "cli/core/cli_internal.h"
+#include "config/config.h"
+
+/* Applies the settings that a loaded configuration has. */
+trilha_status trilha_cli_use_sealing(trilha *handle, const trilha_config *config, trilha_error *error) TRILHA_MUST_USE;
+
+/* Reads them from the configuration file, for a subcommand that takes a keyring. A mistake in either is an error:
+ * falling back to the default would put keys or an erasure in the wrong place. */
+trilha_status trilha_cli_load_sealing(const trilha_cli *cli, trilha *handle, trilha_error *error) TRILHA_MUST_USE;
+
+#endif
