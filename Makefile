@@ -110,8 +110,8 @@ restore-drill: build ## back up under load, destroy, restore and reconcile on bo
 memory: ## the Nth allocation fails, for every public call and every N, on both stores (half an hour)
 	@TRILHA_TEST_THOROUGH=1 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=10 memory-calls-sqlite memory-calls-postgresql
 
-canaries: ## a million sealed values on both stores: none is readable in a file, the WAL or a log line
-	@TRILHA_CANARIES=1000002 TRILHA_TEST=canary tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=20 seal-sqlite seal-postgresql
+canaries: ## a million sealed values on both stores: none is readable in a file, a dump, a log line, a metric or a span
+	@TRILHA_CANARIES=1000002 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=20 seal-canaries-sqlite seal-canaries-postgresql
 
 volume: ## a million events published and consumed, ten thousand types, on both stores: memory and descriptors stay flat
 	@TRILHA_VOLUME_EVENTS=1000000 TRILHA_VOLUME_TYPES=10000 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=20 \

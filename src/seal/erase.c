@@ -37,9 +37,10 @@ static trilha_status fault(trilha_error *err) {
 
 static trilha_status need_ledger(const trilha_sealer *sealer, trilha_error *err) {
   if (sealer->ledger != NULL) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_USAGE, "ERASURE_LEDGER_MISSING",
-                          "no erasure ledger is configured, so a restore would undo erasures: set "
-                          "TRILHA_ERASURE_LEDGER to its file, or give the keyring file that it lies beside");
+  return trilha_error_set(
+      err, TRILHA_USAGE, "ERASURE_LEDGER_MISSING",
+      "no erasure ledger is configured, so a restore would undo erasures: set "
+      "erasure_ledger (TRILHA_ERASURE_LEDGER) to its file, or give the keyring file that it lies beside");
 }
 
 /* --- what is left to do ------------------------------------------------------------------------------------ */
@@ -155,6 +156,13 @@ static trilha_status complete(worklist *w, trilha_subject_request request, const
   return status;
 }
 
+/* A ledger entry cannot be taken back, so a role that may not destroy keys is refused before it writes one. */
+static trilha_status check_rights(trilha_store *keys, trilha_error *err) {
+  const trilha_subject_call nothing = {
+      .query = TRILHA_KEYS_REWRAP, .parameters = {TRILHA_TEXT("[]")}, .parameter_count = 1};
+  return keys->op->subjects(keys, &nothing, err);
+}
+
 /* Writes the subject's keys into the ledger. One that another host erased, with another ledger, is added too. */
 static trilha_status record(worklist *w, const trilha_subject_request *request, const trilha_buffer *rows,
                             trilha_error *err) {
@@ -195,9 +203,11 @@ trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_re
     for (size_t i = 0; i < TRILHA_ITEM_COUNT(trilha_key_row, &rows); i++)
       w.pending += TRILHA_ITEMS(trilha_key_row, &rows)[i].erased_at[0] == '\0';
   } else {
-    status = record(&w, request, &rows, err);
+    status = check_rights(w.keys, err);
+    if (status == TRILHA_OK) status = record(&w, request, &rows, err);
     if (status == TRILHA_OK) status = complete(&w, *request, "trilha.subject.erased", err);
   }
+  if (status == TRILHA_DENIED) trilha_error_while(err, "erasing, which needs the duties operator and writer");
   ret_erasure->already_erased = w.pending == 0;
   return status;
 }

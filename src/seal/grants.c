@@ -119,6 +119,7 @@ trilha_status trilha_sealer_grant(trilha_sealer *sealer, const trilha_sealed_gra
   trilha_status status = trilha_audit_row_build(&entry, &arena, &row, err);
   if (status == TRILHA_OK && revoke) status = check_granted(sealer, grant, err);
   if (status == TRILHA_OK) status = sealer->parts.log->op->subjects(sealer->parts.log, &call, err);
+  if (status == TRILHA_DENIED) trilha_error_while(err, "changing a grant, which needs the duty operator");
   pthread_mutex_lock(&sealer->mutex);
   sealer->grants_checked_ns = 0; /* this handle sees its own change at once */
   pthread_mutex_unlock(&sealer->mutex);

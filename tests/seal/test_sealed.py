@@ -1,7 +1,6 @@
 # seal: sealed fields, grants, erasure, restore and key rotation, through the command line.
 import base64
 import json
-import os
 import pathlib
 import sys
 import threading
@@ -9,9 +8,8 @@ import uuid
 
 sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "lifecycle"))
 from scene import parsed, wait_until  # noqa: E402
-from test_restore import KIND, Scene, tap  # noqa: E402
+from test_restore import Scene, tap  # noqa: E402
 
-CANARIES = int(os.environ.get("TRILHA_CANARIES", "3000"))
 TOMBSTONE = "trilha.titular_apagado"
 KEEP = {"x-redacao": "manter"}
 
@@ -299,39 +297,6 @@ def test_rotation_resumes_and_frees_the_old_root_key():
         assert log.db.number("SELECT count(*) FROM {core}audit_log WHERE action = 'trilha.rotation.started'") == 2
         keys.write_text(newest)
         assert log.opened() == [("completo", p) for p in payloads] and log.run("subject", "id", "p1").out == subject
-
-
-def files_of(log):
-    """Table files and WAL."""
-    if KIND == "sqlite":
-        log.run("backup", "copy.db")
-        return [*log.folder.path.glob("app.db*"), log.folder.path / "copy.db"]
-    log.db.sql("CHECKPOINT")
-    [(data, oid)] = log.db.sql("SELECT current_setting('data_directory'), oid FROM pg_database WHERE datname = current_database()")
-    return [p for folder in (f"base/{oid}", "pg_wal") for p in pathlib.Path(data, folder).iterdir() if p.is_file()]
-
-
-def test_no_canary_reaches_a_file_or_a_log_line():
-    with Scene() as scene:
-        log = Log(scene)
-        canary, control = (f"{name}{uuid.uuid4().hex[:8]}" for name in ("canary", "control"))
-        count = CANARIES // 3
-        for start in range(0, count, 20000):
-            numbers = range(start, min(start + 20000, count))
-            lines = "".join(json.dumps({"tipo": "demand", "origem": "test", "payload": {
-                "who": f"{canary}-{n // 2}", "text": f"{canary} {n}", "address": {"at": canary}, "kind": control}}) + "\n" for n in numbers)
-            assert canary not in log.run("publish", "--ndjson", "--verbose", stdin=lines).err
-        log.erase(f"{canary}-0")
-        replayed = log.run("events", "replay", "--colony", "open", "--verbose")
-        assert replayed.out.count(canary) == 3 * (count - 2) and canary not in replayed.err
-        seen = set()
-        for path in [*files_of(log), log.folder.path / "keys.erasures"]:
-            try:
-                content = path.read_bytes()
-            except FileNotFoundError:  # a WAL segment was recycled
-                continue
-            seen |= {word for word in (canary, control) if word.encode() in content}
-        assert seen == {control}
 
 
 if __name__ == "__main__":
