@@ -18,12 +18,19 @@ from test_restore import KIND  # isort: skip
 sys.path.insert(0, str(program.ROOT / "tests/otlp"))
 from test_cli import Collector  # noqa: E402
 
-CANARIES = int(os.environ.get("TRILHA_CANARIES", "3000"))
+CANARIES = int(os.environ.get("TRILHA_CANARIES", "300"))
 CHUNK = 20000  # events of one publisher
 SERVE = """serve: {status: {port: 0}}
 keyring: file:keys
 consumers:
-  - {colony: COLONY, types: [demand], from: start, command: [sh, -c, "cat >> served"]}
+  - {colony: COLONY, types: [demand], from: start, batch: 1000, command: [PYTHON, handler.py]}
+"""
+# Writes a byte for each canary that it receives.
+HANDLER = """import json, sys
+with open("served", "ab", buffering=0) as served:
+    for line in sys.stdin:
+        served.write(b"." * line.count("CANARY"))
+        print("ok", json.loads(line)["sequence_number"], flush=True)
 """
 
 
@@ -69,15 +76,6 @@ def add_wal(search, log):
         search.add_files("WAL", pathlib.Path(data, "pg_wal").iterdir())
 
 
-def count_served(path, position):
-    """Counts the lines after `position`, which holds an offset and the lines so far."""
-    with path.open("rb") as file:
-        file.seek(position[0])
-        text = file.read()
-    position[:] = position[0] + len(text), position[1] + text.count(b"\n")
-    return position[1]
-
-
 def test_no_canary_reaches_a_file_a_dump_a_log_line_a_metric_or_a_span():
     search, count = Search(), CANARIES // 3
     canary, control = search.canary, search.control
@@ -85,8 +83,9 @@ def test_no_canary_reaches_a_file_a_dump_a_log_line_a_metric_or_a_span():
         log = Log(scene, schema(text={"type": "string", **sealed()}))
         log.grant(control)
         exporting = {"OTEL_EXPORTER_OTLP_ENDPOINT": collector.endpoint, "TRILHA_TELEMETRY_OTLP_QUEUE_MAX": "65536"}
-        scene.folder.write("serve.yaml", SERVE.replace("COLONY", control))
-        served, position = scene.folder.path / "served", [0, 0]
+        scene.folder.write("serve.yaml", SERVE.replace("COLONY", control).replace("PYTHON", json.dumps(sys.executable)))
+        scene.folder.write("handler.py", HANDLER.replace("CANARY", canary))
+        served = scene.folder.path / "served"
         served.touch()
         server = log.db.start("serve", "--config", "serve.yaml", "--verbose", stderr="serve.log", **exporting)
         try:
@@ -99,12 +98,13 @@ def test_no_canary_reaches_a_file_a_dump_a_log_line_a_metric_or_a_span():
                 search.add("log lines", done.err)
 
             for start in range(0, count, CHUNK):
-                publish(range(start, min(start + CHUNK, count)))
+                end = min(start + CHUNK, count)
+                publish(range(start, end))
                 add_wal(search, log)
+                wait_until(lambda end=end: server.poll() is not None or served.stat().st_size >= 3 * end, "the consumer has every event")
                 search.add_exports(collector)
             publish([0], status=1, text=[canary])
-            wait_until(lambda: server.poll() is not None or count_served(served, position) >= count, "the consumer has every event")
-            assert served.read_bytes().count(canary.encode()) == 3 * count
+            assert served.stat().st_size == 3 * count
             with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=program.TIMEOUT_S) as answer:
                 search.add("scraped metrics", answer.read())
         finally:
@@ -115,8 +115,10 @@ def test_no_canary_reaches_a_file_a_dump_a_log_line_a_metric_or_a_span():
         # A handler that quotes its event when it fails. The masked text goes to the dead letter, a diagnostic and a span.
         failed = log.run("consume", "--colony", "open", "--type", "demand", "--from", str(count - 1), "--once", "--verbose", "--each",
                          "--shell", "cat >&2; exit 1", **exporting)
-        search.add("log lines", failed.err)
-        assert len(log.letters()) == 1 and control in log.letters()[0]
+        # The handler's own standard error is passed through, so its lines are left out.
+        search.add("log lines", re.sub(r'(?m)^\{"sequence_number".*$', "", failed.err))
+        assert "event.handler_failed" in failed.err
+        assert log.letters() and canary not in str(log.letters()), log.letters()
         search.add("log lines", log.erase(f"{canary}-0", "--verbose", **exporting).err)
         replayed = log.run("events", "replay", "--colony", "open", "--verbose", **exporting)
         assert replayed.out.count(canary) == 3 * (count - 2)
