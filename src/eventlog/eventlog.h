@@ -72,10 +72,6 @@ void trilha_eventlog_replayed_free(trilha_replayed *replayed);
 trilha_status trilha_eventlog_stream(trilha_eventlog *log, const trilha_stream_options *options,
                                      trilha_event_handler handler, void *user, int64_t *ret_cursor,
                                      trilha_error *err) TRILHA_MUST_USE;
-/* The same; before each call of the handler, *current_sealed is set to that event's sealed values. */
-trilha_status trilha_eventlog_stream_sealed(trilha_eventlog *log, const trilha_stream_options *options,
-                                            trilha_event_handler handler, void *user, trilha_text *current_sealed,
-                                            int64_t *ret_cursor, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_eventlog_last(trilha_eventlog *log, int64_t *ret_sequence, char ret_event_id[37], bool *ret_any,
                                    trilha_error *err) TRILHA_MUST_USE;
 

@@ -11,6 +11,7 @@
 #include "eventlog/eventlog_internal.h"
 #include "eventlog/outage.h"
 #include "eventlog/read_ahead.h"
+#include "eventlog/sealed_stream.h"
 #include "store/delivery.h"
 
 enum { STREAM_PAGE_ROWS = 500, AHEAD_PAGE_ROWS = 1000, STREAM_WAIT_MS = 250 };
@@ -19,8 +20,9 @@ typedef struct page {
   trilha_arena arena;
   trilha_event *events;
   size_t count, bytes;
-  bool full;                            /* stopped early because of its bytes */
-  trilha_text *sealed, *current_sealed; /* of each event, and the caller's place for it; both NULL: not wanted */
+  bool full;                   /* stopped early because of its bytes */
+  trilha_text *sealed;         /* of each event; NULL: not wanted */
+  trilha_sealed_page *exposed; /* the caller's; NULL with `sealed` */
 } page;
 
 /* Tells the store to stop: the page has enough. Never leaves this file. */
@@ -71,11 +73,24 @@ static bool ends_before(const trilha_stream_options *options, int64_t sequence) 
   return asked_to_stop(options) || (options->until != 0 && sequence > options->until);
 }
 
+trilha_text trilha_sealed_page_at(const trilha_sealed_page *exposed, size_t index) {
+  trilha_event_row row;
+  if (exposed->all != NULL) return exposed->all[index];
+  exposed->store->op->answer_row(exposed->answer, index, &row);
+  return row.sealed;
+}
+
+static void expose(const page *p, size_t index, trilha_text sealed) {
+  p->exposed->index = index;
+  p->exposed->current = sealed;
+}
+
 /* Hands out a page; the cursor follows event by event. */
 static trilha_status deliver(const page *p, const trilha_stream_options *options, trilha_event_handler handler,
                              void *user, int64_t *cursor, trilha_error *err) {
+  if (p->sealed != NULL) *p->exposed = (trilha_sealed_page){.count = p->count, .all = p->sealed};
   for (size_t i = 0; i < p->count && !ends_before(options, p->events[i].sequence_number); i++) {
-    if (p->sealed != NULL) *p->current_sealed = p->sealed[i];
+    if (p->sealed != NULL) expose(p, i, p->sealed[i]);
     trilha_status status = handler(user, &p->events[i], err);
     if (status != TRILHA_OK) return status;
     *cursor = p->events[i].sequence_number;
@@ -88,12 +103,14 @@ static trilha_status deliver_answer(const trilha_read_ahead *ahead, const trilha
                                     trilha_event_handler handler, void *user, page *p, int64_t *cursor,
                                     trilha_error *err) {
   trilha_status status = TRILHA_OK;
+  if (p->sealed != NULL)
+    *p->exposed = (trilha_sealed_page){.count = answer->count, .store = ahead->store, .answer = answer};
   for (size_t i = 0; status == TRILHA_OK && i < answer->count; i++) {
     trilha_event_row row;
     trilha_event event;
     ahead->store->op->answer_row(answer, i, &row);
     if (ends_before(ahead->options, row.sequence_number)) break;
-    if (p->sealed != NULL) *p->current_sealed = row.sealed;
+    if (p->sealed != NULL) expose(p, i, row.sealed);
     trilha_arena_reset(&p->arena);
     status = trilha_event_from_row(&p->arena, &row, TRILHA_PAYLOAD_REDIGIDO, &event, err);
     if (status == TRILHA_OK) status = handler(user, &event, err);
@@ -166,14 +183,14 @@ trilha_status trilha_eventlog_stream(trilha_eventlog *log, const trilha_stream_o
 }
 
 trilha_status trilha_eventlog_stream_sealed(trilha_eventlog *log, const trilha_stream_options *options,
-                                            trilha_event_handler handler, void *user, trilha_text *current_sealed,
+                                            trilha_event_handler handler, void *user, trilha_sealed_page *exposed,
                                             int64_t *ret_cursor, trilha_error *err) {
   int64_t cursor = options->after;
   if (ret_cursor != NULL) *ret_cursor = cursor;
   trilha_status status = trilha_replay_check(cursor, options->types, options->type_count, err);
   if (status != TRILHA_OK) return status;
   trilha_text sealed[STREAM_PAGE_ROWS];
-  page p = {.sealed = current_sealed == NULL ? NULL : sealed, .current_sealed = current_sealed};
+  page p = {.sealed = exposed == NULL ? NULL : sealed, .exposed = exposed};
   p.events = calloc(STREAM_PAGE_ROWS, sizeof *p.events);
   if (p.events == NULL) return trilha_error_no_memory(err);
   trilha_error own = {0}; /* a page cut by its size clears the error: never the caller's earlier one */

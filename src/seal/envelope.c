@@ -115,7 +115,7 @@ trilha_status trilha_sealed_write_end(const trilha_envelope_cursor *cursor, tril
 /* --- reading ----------------------------------------------------------------------------------------------- */
 
 /* trilha_base64_decode() branches on each character, which on ciphertext costs more than the decryption. */
-static bool decode(const unsigned char *in, size_t size, unsigned char *out, size_t *ret_size) {
+bool trilha_seal_decode(const unsigned char *in, size_t size, unsigned char *out, size_t *ret_size) {
   /* For '-' to 'z': the digit's value plus one, or 0. */
   static const unsigned char values[256] = {
       ['-'] = 63, 0,  0,  53, 54, 55, 56, 57, 58, 59, 60, 61, 62, 0,  0,  0,  0,  0,  0,  0,  1,  2,  3,  4,  5,  6,
@@ -146,7 +146,8 @@ trilha_status trilha_sealed_read_begin(trilha_seal_scratch *scratch, trilha_text
   trilha_buffer_clear(bytes);
   if (!trilha_buffer_reserve(bytes, sealed.size)) return trilha_buffer_check(bytes, err);
   unsigned char *at = (unsigned char *)bytes->data;
-  if (!decode((const unsigned char *)sealed.data + PREFIX_SIZE, sealed.size - PREFIX_SIZE, at, &bytes->size) ||
+  if (!trilha_seal_decode((const unsigned char *)sealed.data + PREFIX_SIZE, sealed.size - PREFIX_SIZE, at,
+                          &bytes->size) ||
       bytes->size < ENVELOPE_HEAD || at[0] > LOSSLESS)
     return trilha_sealed_invalid(err);
   ret_cursor->lossless = at[0] == LOSSLESS;

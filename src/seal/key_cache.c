@@ -1,23 +1,23 @@
 /* seal/key_cache: a set-associative cache of subject keys. Subject ids are keyed hashes, so their first bytes choose
- * the set, and nobody can aim at one. */
+ * the set, and nobody can aim at one. The table starts small, so that a few keys stay in the CPU's caches. */
 #include <stdlib.h>
 
 #include "seal/seal_internal.h"
 
-enum { WAYS = 8 };
+enum { WAYS = 8, FIRST_SETS = 64 };
 
-static size_t set_count(const trilha_key_cache *cache) {
+static size_t sets_max(const trilha_key_cache *cache) {
   return cache->capacity < WAYS ? 1 : cache->capacity / WAYS;
 }
 
 static trilha_subject_key *set_of(const trilha_key_cache *cache, const trilha_key_name *name) {
   uint64_t hash;
   memcpy(&hash, name->subject, sizeof hash);
-  return &cache->slots[hash % set_count(cache) * WAYS];
+  return &cache->slots[hash % cache->sets * WAYS];
 }
 
 bool trilha_key_cache_get(const trilha_key_cache *cache, trilha_subject_key *key, bool any_live) {
-  if (cache->slots == NULL) return false;
+  if (cache->sets == 0) return false;
   const trilha_subject_key *set = set_of(cache, &key->name);
   for (size_t i = 0; i < WAYS && set[i].state != TRILHA_KEY_MISSING; i++) {
     if (memcmp(set[i].name.subject, key->name.subject, sizeof key->name.subject) != 0) continue;
@@ -28,24 +28,38 @@ bool trilha_key_cache_get(const trilha_key_cache *cache, trilha_subject_key *key
   return false;
 }
 
+/* The key's own slot or a free one; NULL when its set is full. */
+static trilha_subject_key *slot_for(const trilha_key_cache *cache, const trilha_key_name *name) {
+  trilha_subject_key *set = set_of(cache, name);
+  for (size_t i = 0; i < WAYS; i++)
+    if (set[i].state == TRILHA_KEY_MISSING || trilha_key_name_equal(&set[i].name, name)) return &set[i];
+  return NULL;
+}
+
+static void store(trilha_key_cache *cache, const trilha_subject_key *key) {
+  trilha_subject_key *slot = slot_for(cache, &key->name);
+  *(slot != NULL ? slot : &set_of(cache, &key->name)[cache->next_victim++ % WAYS]) = *key;
+}
+
+/* Without memory the table stays as it is. */
+static void grow(trilha_key_cache *cache) {
+  trilha_key_cache larger = {.capacity = cache->capacity, .sets = cache->sets == 0 ? FIRST_SETS : 2 * cache->sets};
+  if (larger.sets > sets_max(cache)) larger.sets = sets_max(cache);
+  larger.slots = calloc(larger.sets * WAYS, sizeof *larger.slots);
+  if (larger.slots == NULL) return;
+  for (size_t i = 0; i < cache->sets * WAYS; i++)
+    if (cache->slots[i].state != TRILHA_KEY_MISSING) store(&larger, &cache->slots[i]);
+  trilha_key_cache_clear(cache);
+  *cache = larger;
+}
+
 void trilha_key_cache_put(trilha_key_cache *cache, const trilha_subject_key *key) {
-  if (cache->slots == NULL) cache->slots = calloc(set_count(cache) * WAYS, sizeof *cache->slots);
-  if (cache->slots == NULL) return;
-  trilha_subject_key *set = set_of(cache, &key->name);
-  size_t at = 0;
-  while (at < WAYS && set[at].state != TRILHA_KEY_MISSING && !trilha_key_name_equal(&set[at].name, &key->name)) at++;
-  if (at == WAYS) at = cache->next_victim++ % WAYS;
-  if (set[at].state == TRILHA_KEY_MISSING) cache->used++;
-  set[at] = *key;
+  if (cache->sets == 0 || (cache->sets < sets_max(cache) && slot_for(cache, &key->name) == NULL)) grow(cache);
+  if (cache->sets != 0) store(cache, key);
 }
 
 void trilha_key_cache_clear(trilha_key_cache *cache) {
-  /* Only slots in use are written, so that the pages of a nearly empty cache stay unallocated. */
-  for (size_t i = 0; cache->used != 0; i++) {
-    if (cache->slots[i].state == TRILHA_KEY_MISSING) continue;
-    explicit_bzero(&cache->slots[i], sizeof cache->slots[i]);
-    cache->used--;
-  }
+  if (cache->slots != NULL) explicit_bzero(cache->slots, cache->sets * WAYS * sizeof *cache->slots);
   free(cache->slots);
-  cache->slots = NULL;
+  *cache = (trilha_key_cache){.capacity = cache->capacity};
 }

@@ -21,13 +21,15 @@ trilha_key_name_text trilha_key_name_format(const trilha_key_name *name) {
 
 static bool parse_hex(trilha_text text, unsigned char *out, size_t size) {
   if (text.size != 2 * size) return false;
+  unsigned valid = 1;
   for (size_t i = 0; i < text.size; i++) {
-    const char c = text.data[i];
-    if (!(c >= '0' && c <= '9') && !(c >= 'a' && c <= 'f')) return false;
-    const unsigned digit = (unsigned)(c <= '9' ? c - '0' : c - 'a' + 10);
+    const unsigned c = (unsigned char)text.data[i];
+    /* Without branches, which random digits would defeat. */
+    valid &= (unsigned)(c - '0' < 10) | (unsigned)(c - 'a' < 6);
+    const unsigned digit = (c & 15) + 9 * (c >> 6);
     out[i / 2] = (unsigned char)(i % 2 == 0 ? digit << 4 : out[i / 2] | digit);
   }
-  return true;
+  return valid != 0;
 }
 
 bool trilha_key_name_parse(trilha_text subject, trilha_text id, trilha_key_name *ret_name) {
@@ -133,7 +135,8 @@ trilha_status trilha_key_unwrap(const trilha_keyring *keyring, trilha_aead *aead
   if (row->erased_at[0] != '\0') return TRILHA_OK;
   const unsigned char *root = trilha_keyring_wrapping_key(keyring, trilha_text_of(row->kid));
   ret_key->state = root == NULL ? TRILHA_KEY_NO_ROOT : TRILHA_KEY_DAMAGED;
-  if (root == NULL || !trilha_base64_decode(trilha_text_of(row->wrapped), wrapped, &size) || size != WRAPPED_SIZE)
+  if (root == NULL || !trilha_seal_decode((const unsigned char *)row->wrapped, strlen(row->wrapped), wrapped, &size) ||
+      size != WRAPPED_SIZE)
     return TRILHA_OK;
   const trilha_aead_message message = wrapping(root, &row->name, wrapped);
   trilha_status status = trilha_aead_decrypt(aead, &message);

@@ -188,13 +188,48 @@ trilha_status trilha_keys_subject(trilha_sealer *sealer, trilha_text spelled, bo
 
 /* --- a key to open with ------------------------------------------------------------------------------------ */
 
-trilha_status trilha_keys_get(trilha_sealer *sealer, trilha_aead *aead, trilha_subject_key *key, trilha_error *err) {
-  trilha_status status = lock_with_index(sealer, false, err);
+trilha_status trilha_keys_load(trilha_sealer *sealer, trilha_aead *aead, trilha_key_name *names, size_t count,
+                               trilha_error *err) {
+  TRILHA_BUFFER_SCOPED batch = {0}, rows = {0};
+  trilha_subject_key key;
+  trilha_store *store = NULL;
+  qsort(names, count, sizeof *names, compare_names);
+  trilha_status status = lock_fresh(sealer, err);
   if (status != TRILHA_OK) return status;
   const uint64_t generation = sealer->generation;
-  const bool cached = trilha_key_cache_get(&sealer->cache, key, false);
+  for (size_t i = 0; i < count; i++) {
+    key.name = names[i];
+    if ((i != 0 && trilha_key_name_equal(&names[i - 1], &names[i])) ||
+        trilha_key_cache_get(&sealer->cache, &key, false))
+      continue;
+    trilha_buffer_add_format(&batch, "%c[\"%s\"]", batch.size == 0 ? '[' : ',',
+                             trilha_key_name_format(&names[i]).subject);
+  }
   pthread_mutex_unlock(&sealer->mutex);
-  if (cached) return TRILHA_OK;
+  status = trilha_sealer_key_store(sealer, &store, err);
+  if (status == TRILHA_OK && (batch.size != 0 || batch.failed != TRILHA_OK))
+    status = trilha_key_batch_run(store, TRILHA_KEYS_LIVE, &batch, &rows, err);
+  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_ITEM_COUNT(trilha_key_row, &rows); i++)
+    status = admit(sealer, aead, &TRILHA_ITEMS(const trilha_key_row, &rows)[i], generation, &key, err);
+  explicit_bzero(&key, sizeof key);
+  return status;
+}
+
+trilha_status trilha_keys_get(trilha_sealer *sealer, trilha_aead *aead, trilha_sealed_page *page,
+                              trilha_subject_key *key, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  uint64_t generation = 0;
+  for (;;) {
+    status = lock_with_index(sealer, false, err);
+    if (status != TRILHA_OK) return status;
+    generation = sealer->generation;
+    const bool cached = trilha_key_cache_get(&sealer->cache, key, false);
+    pthread_mutex_unlock(&sealer->mutex);
+    if (cached) return TRILHA_OK;
+    if (page == NULL || page->marked) break;
+    status = trilha_keys_prefetch(sealer, page, err);
+    if (status != TRILHA_OK) return status;
+  }
   TRILHA_BUFFER_SCOPED rows = {0};
   trilha_store *store = NULL;
   status = trilha_sealer_key_store(sealer, &store, err);

@@ -21,13 +21,13 @@ static trilha_status add_values(trilha_buffer *values, const trilha_section *sec
 }
 
 trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
-                                  const trilha_event *event, const trilha_section *section,
+                                  const trilha_event *event, const trilha_section *section, trilha_sealed_page *page,
                                   trilha_section_state *ret_state, trilha_error *err) {
   const trilha_binding binding = {trilha_text_of(event->event_id), trilha_text_of(event->tipo),
                                   trilha_text_of(event->tenant_id)};
   trilha_subject_key key = {.name = section->key};
   *ret_state = TRILHA_SECTION_ERASED;
-  trilha_status status = trilha_keys_get(sealer, &cursor->scratch->aead, &key, err);
+  trilha_status status = trilha_keys_get(sealer, &cursor->scratch->aead, page, &key, err);
   if (status != TRILHA_OK || key.state == TRILHA_KEY_ERASED || key.state == TRILHA_KEY_IN_LEDGER) return status;
   if (key.state != TRILHA_KEY_LIVE) return trilha_key_refuse(&key, err);
   /* Decrypted first, so that an altered expiry is refused and not believed. */
@@ -68,8 +68,8 @@ static trilha_status put_back(const trilha_opening *o, trilha_event *event, tril
   return event->payload == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
-static trilha_status open_event(trilha_sealer *sealer, const trilha_opening *o, trilha_event *event, shortfall *ret_why,
-                                trilha_error *err) {
+static trilha_status open_event(trilha_sealer *sealer, const trilha_opening *o, trilha_sealed_page *page,
+                                trilha_event *event, shortfall *ret_why, trilha_error *err) {
   trilha_envelope_cursor cursor;
   bool allowed = false;
   *ret_why = NOT_SEALED;
@@ -88,7 +88,7 @@ static trilha_status open_event(trilha_sealer *sealer, const trilha_opening *o, 
     trilha_section section;
     trilha_section_state state = TRILHA_SECTION_OPEN;
     status = trilha_sealed_read(&cursor, &section, err);
-    if (status == TRILHA_OK) status = trilha_section_open(sealer, &cursor, event, &section, &state, err);
+    if (status == TRILHA_OK) status = trilha_section_open(sealer, &cursor, event, &section, page, &state, err);
     if (state == TRILHA_SECTION_ERASED) *ret_why = ERASED;
     if (state == TRILHA_SECTION_EXPIRED && *ret_why != ERASED) *ret_why = EXPIRED;
   }
@@ -101,7 +101,7 @@ trilha_status trilha_sealer_open(trilha_sealer *sealer, trilha_opening *o, trilh
   trilha_event opened = *event;
   shortfall why = NONE;
   if (o->refusal.status != TRILHA_OK) trilha_error_clear(&o->refusal);
-  if (open_event(sealer, o, &opened, &why, &o->refusal) != TRILHA_OK)
+  if (open_event(sealer, o, NULL, &opened, &why, &o->refusal) != TRILHA_OK)
     return trilha_is_event_fault(&o->refusal) ? TRILHA_OK : trilha_error_copy(err, &o->refusal);
   if (why != NONE && trilha_sealer_requires_full(sealer, o->colonia, trilha_text_of(event->tipo))) {
     refuse_partial(why, &o->refusal);
@@ -116,6 +116,7 @@ trilha_status trilha_sealer_open(trilha_sealer *sealer, trilha_opening *o, trilh
 typedef struct replay {
   trilha_sealer *sealer;
   trilha_opening opening;
+  trilha_sealed_page page;
   trilha_event_handler handler;
   void *user;
 } replay;
@@ -125,7 +126,8 @@ static trilha_status replay_event(void *user, const trilha_event *event, trilha_
   replay *r = user;
   trilha_event opened = *event;
   shortfall why = NONE;
-  trilha_status status = open_event(r->sealer, &r->opening, &opened, &why, err);
+  r->opening.sealed = r->page.current;
+  trilha_status status = open_event(r->sealer, &r->opening, &r->page, &opened, &why, err);
   if (status != TRILHA_OK) {
     trilha_error_while(err, "opening event %lld", (long long)event->sequence_number);
     return status;
@@ -153,6 +155,5 @@ trilha_status trilha_sealer_replay(trilha_sealer *sealer, trilha_text colonia, t
   if (status == TRILHA_OK) status = trilha_sealer_need_keyring(sealer, err);
   if (status == TRILHA_OK) status = trilha_sealer_audit(sealer, &entry, err);
   if (status != TRILHA_OK) return status;
-  return trilha_eventlog_stream_sealed(sealer->parts.eventlog, options, replay_event, &r, &r.opening.sealed, ret_cursor,
-                                       err);
+  return trilha_eventlog_stream_sealed(sealer->parts.eventlog, options, replay_event, &r, &r.page, ret_cursor, err);
 }

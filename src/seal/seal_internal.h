@@ -7,6 +7,7 @@
 
 #include "base/error.h"
 #include "base/hash.h"
+#include "eventlog/sealed_stream.h"
 #include "redaction/subjects.h"
 #include "seal/seal.h"
 #include "store/subjects.h"
@@ -74,7 +75,7 @@ trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_keyring *k
 /* The same for a new random key of a subject. */
 trilha_status trilha_key_batch_add_new(trilha_buffer *batch, const trilha_keyring *keyring, trilha_aead *aead,
                                        const trilha_key_name *subject, trilha_error *err) TRILHA_MUST_USE;
-/* Finishes the array and runs TRILHA_KEYS_ENSURE or TRILHA_KEYS_REWRAP on it. */
+/* Finishes the array and runs TRILHA_KEYS_LIVE, TRILHA_KEYS_ENSURE or TRILHA_KEYS_REWRAP on it. */
 trilha_status trilha_key_batch_run(trilha_store *store, trilha_subject_query query, trilha_buffer *batch,
                                    trilha_buffer *rows, trilha_error *err) TRILHA_MUST_USE;
 /* Fails only without memory; ret_key->state has the result. */
@@ -84,10 +85,10 @@ trilha_status trilha_key_unwrap(const trilha_keyring *keyring, trilha_aead *aead
 trilha_status trilha_key_refuse(const trilha_subject_key *key, trilha_error *err);
 trilha_status trilha_seal_random(void *out, size_t size, trilha_error *err) TRILHA_MUST_USE;
 
-/* key_cache.c: a fixed number of live and erased keys. Zero-initialise and set `capacity`; not thread-safe. */
+/* key_cache.c: a bounded number of live and erased keys. Zero-initialise and set `capacity`; not thread-safe. */
 typedef struct trilha_key_cache {
-  trilha_subject_key *slots; /* allocated with the first key */
-  size_t capacity, used;
+  trilha_subject_key *slots; /* allocated with the first key, and doubled up to the capacity */
+  size_t capacity, sets;
   unsigned next_victim;
 } trilha_key_cache;
 /* Fills in the key of that name or, with `any_live`, the live key of its subject. */
@@ -156,9 +157,14 @@ trilha_status trilha_keys_subject(trilha_sealer *sealer, trilha_text spelled, bo
 /* Replaces the content of `out` with that spelling. */
 trilha_status trilha_subject_spell(trilha_text tenant_id, const trilha_json_value *subject, trilha_buffer *out,
                                    trilha_error *err) TRILHA_MUST_USE;
-/* Fetches the key that key->name names. */
-trilha_status trilha_keys_get(trilha_sealer *sealer, trilha_aead *aead, trilha_subject_key *key,
-                              trilha_error *err) TRILHA_MUST_USE;
+/* Caches those of the named keys that are live, with one query. Reorders the array. */
+trilha_status trilha_keys_load(trilha_sealer *sealer, trilha_aead *aead, trilha_key_name *names, size_t count,
+                               trilha_error *err) TRILHA_MUST_USE;
+/* prefetch.c: the same for the rest of a page, which it marks. */
+trilha_status trilha_keys_prefetch(trilha_sealer *sealer, trilha_sealed_page *page, trilha_error *err) TRILHA_MUST_USE;
+/* Fetches the key that key->name names. The first cache miss in a page, which may be NULL, prefetches the page. */
+trilha_status trilha_keys_get(trilha_sealer *sealer, trilha_aead *aead, trilha_sealed_page *page,
+                              trilha_subject_key *key, trilha_error *err) TRILHA_MUST_USE;
 /* Fetches or creates the live key of each one's subject. Reorders the array. */
 trilha_status trilha_keys_ensure(trilha_sealer *sealer, trilha_aead *aead, trilha_subject_key **keys, size_t count,
                                  trilha_error *err) TRILHA_MUST_USE;
@@ -219,6 +225,8 @@ trilha_status trilha_sealed_read(trilha_envelope_cursor *cursor, trilha_section 
 trilha_status trilha_sealed_decrypt(const trilha_envelope_cursor *cursor, const trilha_binding *binding,
                                     const trilha_section *section, const unsigned char *secret,
                                     trilha_error *err) TRILHA_MUST_USE;
+/* Decodes base64url without padding. */
+bool trilha_seal_decode(const unsigned char *in, size_t size, unsigned char *out, size_t *ret_size);
 trilha_status trilha_sealed_invalid(trilha_error *err);
 
 /* --- merge.c and open.c ------------------------------------------------------------------------------------ */
@@ -238,7 +246,7 @@ typedef enum trilha_section_state {
 
 /* Opens the section that was read last and adds its values to scratch->values. */
 trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
-                                  const trilha_event *event, const trilha_section *section,
+                                  const trilha_event *event, const trilha_section *section, trilha_sealed_page *page,
                                   trilha_section_state *ret_state, trilha_error *err) TRILHA_MUST_USE;
 /* Whether an error of opening concerns one event, and not the process. */
 bool trilha_is_event_fault(const trilha_error *error);

@@ -55,7 +55,7 @@ typedef struct report {
   bool with_values;
   trilha_subject_event_visit visit;
   void *user;
-  trilha_text sealed; /* of the event that is being visited */
+  trilha_sealed_page page;
   trilha_seal_scratch scratch;
   trilha_buffer pointers;
 } report;
@@ -69,7 +69,7 @@ static trilha_status report_section(report *r, const trilha_envelope_cursor *cur
   trilha_section_state state = TRILHA_SECTION_OPEN;
   trilha_error own = {0};
   trilha_buffer_clear(&r->scratch.values);
-  trilha_status status = trilha_section_open(r->sealer, cursor, stored, section, &state, &own);
+  trilha_status status = trilha_section_open(r->sealer, cursor, stored, section, NULL, &state, &own);
   if (status == TRILHA_OK && r->with_values && r->scratch.values.size != 0) {
     status = trilha_sealed_merge(&r->scratch, (trilha_text){stored->payload, stored->payload_size}, &own);
     if (status == TRILHA_OK) {
@@ -99,11 +99,11 @@ static trilha_status report_event(void *user, const trilha_event *event, trilha_
   report *r = user;
   trilha_envelope_cursor cursor;
   trilha_section section;
-  if (r->sealed.data == NULL) return TRILHA_OK;
+  if (r->page.current.data == NULL) return TRILHA_OK;
   if (strcmp(event->tipo, TRILHA_TOMBSTONE_TYPE) == 0 && strstr(event->payload, r->name.subject) != NULL)
     return r->visit(
         r->user, &(trilha_subject_event){.size = sizeof(trilha_subject_event), .event = event, .state = "tombstone"});
-  trilha_status status = trilha_sealed_read_begin(&r->scratch, r->sealed, &cursor, NULL);
+  trilha_status status = trilha_sealed_read_begin(&r->scratch, r->page.current, &cursor, NULL);
   while (status == TRILHA_OK && cursor.done < cursor.count) {
     status = trilha_sealed_read(&cursor, &section, NULL);
     if (status == TRILHA_OK && memcmp(section.key.subject, r->subject.subject, sizeof r->subject.subject) == 0)
@@ -124,7 +124,7 @@ trilha_status trilha_sealer_report(trilha_sealer *sealer, const trilha_subject_r
   status = trilha_subject_audit(sealer, request, &r.subject, "Accessed",
                                 r.with_values ? "trilha.subject.exported" : "trilha.subject.reported", err);
   if (status == TRILHA_OK)
-    status = trilha_eventlog_stream_sealed(sealer->parts.eventlog, &everything, report_event, &r, &r.sealed, NULL, err);
+    status = trilha_eventlog_stream_sealed(sealer->parts.eventlog, &everything, report_event, &r, &r.page, NULL, err);
   trilha_seal_scratch_done(&r.scratch);
   trilha_buffer_done(&r.pointers);
   return status;

@@ -13,6 +13,7 @@ enum { TRILHA_SUBJECT_TEXTS_MAX = 6 }; /* parameters or columns of one statement
  * [subject_id, key_id, kid, wrapped]. */
 typedef enum trilha_subject_query {
   TRILHA_KEYS_OF_SUBJECT, /* subject_id -> key rows */
+  TRILHA_KEYS_LIVE,       /* JSON array of [subject_id] -> the live key row of each subject that has one */
   TRILHA_KEYS_STATE,      /* subject_id, key_id -> erasure epoch, that key's key_id or NULL */
   TRILHA_KEYS_STALE,      /* kid, after subject_id, limit -> live key rows wrapped by another root key, in order */
   TRILHA_KEYS_COUNT,      /* -> kid (NULL: erased), count; without the index key */

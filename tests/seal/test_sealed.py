@@ -278,6 +278,17 @@ def test_a_running_publisher_and_reader_see_an_erasure_when_it_returns():
         assert states == sorted(states) and len(states) == len(sent)  # erased, and then under the new key
 
 
+def test_a_replay_opens_several_pages_of_new_keys_around_erased_ones():
+    with Scene() as scene:
+        log = Log(scene)
+        payloads = [{"people": [{"id": f"p{n}"}, {"id": f"p{n // 2}"}]} for n in range(700)]
+        log.publish(*payloads)
+        log.erase("p600")
+        expected = [("completo", p) for p in payloads]
+        expected[600] = ("apagado", {"people": [{}, {"id": "p300"}]})
+        assert log.opened() == expected
+
+
 def test_rotation_resumes_and_frees_the_old_root_key():
     with Scene() as scene:
         log = Log(scene)

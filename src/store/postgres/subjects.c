@@ -8,6 +8,7 @@ enum { BEGIN_STEPS = 3 };
 /* The rows are those of the last statement. */
 static const char *const statements[TRILHA_SUBJECT_QUERIES][2] = {
     [TRILHA_KEYS_OF_SUBJECT] = {trilha_sql_postgres_keys_of_subject},
+    [TRILHA_KEYS_LIVE] = {trilha_sql_postgres_keys_live},
     [TRILHA_KEYS_STATE] = {trilha_sql_postgres_keys_state},
     [TRILHA_KEYS_STALE] = {trilha_sql_postgres_keys_stale},
     [TRILHA_KEYS_COUNT] = {trilha_sql_postgres_keys_count},

@@ -6,6 +6,7 @@
 
 static const char *const statements[TRILHA_SUBJECT_QUERIES][2] = {
     [TRILHA_KEYS_OF_SUBJECT] = {trilha_sql_sqlite_subjects_keys_of_subject},
+    [TRILHA_KEYS_LIVE] = {trilha_sql_sqlite_subjects_keys_live},
     [TRILHA_KEYS_STATE] = {trilha_sql_sqlite_subjects_keys_state},
     [TRILHA_KEYS_STALE] = {trilha_sql_sqlite_subjects_keys_stale},
     [TRILHA_KEYS_COUNT] = {trilha_sql_sqlite_subjects_keys_count},
