@@ -30,6 +30,7 @@ endif
 bench_growth = executable('growth', 'growth.c', 'growth_outbox.c', 'judge.c',
   dependencies : [dep_schema, dep_sqlite, dep_trilha_static, dep_base, dep_threads, dep_pq, cc.find_library('m', required : false)])
 bench_archive = executable('archive', 'archive.c', 'judge.c', dependencies : [dep_trilha_static, dep_base])
+bench_sealed = executable('sealed', 'sealed.c', 'judge.c', dependencies : [dep_trilha_static, dep_base])
 bench_curl_posts = executable('curl_posts', 'curl_posts.c', 'judge.c', dependencies : [dep_base, dep_curl])
 bench_deliver = executable('deliver', 'deliver.c', dependencies : [dep_bus, dep_threads])
 bench_partitions = executable('partitions', 'partitions.c', 'judge.c', dependencies : [dep_trilha_static, dep_base, dep_pq])
@@ -68,6 +69,8 @@ benchmark('footprint', record, timeout : 300, depends : exe_trilha,
 # `make bench-large`: millions of rows, or long waits. Each has a results file of its own, which `make bench` leaves alone.
 benchmark('replay', record, timeout : 1800, depends : bench_postgres_publish, suite : 'large',
   args : [results / 'replay.json', files('against-postgres'), bench_postgres_publish, 'replay'])
+benchmark('sealed', record, timeout : 1800, depends : bench_sealed, suite : 'large',
+  args : [results / 'sealed.json', files('against-postgres'), bench_sealed])
 benchmark('outbox_large', record, timeout : 1800, depends : bench_outbox, suite : 'large',
   args : [results / 'outbox_large.json', files('against-postgres'), bench_outbox, 'extremes', 'hot', 'first', 'idle', 'tenants', 'snapshot'])
 benchmark('claims', record, timeout : 7200, depends : bench_outbox, suite : 'large',
