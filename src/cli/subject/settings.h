@@ -1,4 +1,4 @@
-/* cli/subject/settings: gives a handle the configured key database and erasure ledger. Room: cli. */
+/* cli/settings: gives a handle the configured key database and erasure ledger. Room: cli. */
 #ifndef TRILHA_CLI_SUBJECT_SETTINGS_H
 #define TRILHA_CLI_SUBJECT_SETTINGS_H
 
