@@ -250,6 +250,7 @@ static size_t room_in(trilha_relay_round *round, bool *ret_requested) {
   if (room == 0 || transport->capacity == NULL) return room;
   int64_t again_ms = 0;
   size_t most = transport->capacity(transport->user, &again_ms);
+  round->wide = most >= TRILHA_RELAY_WIDE_CAPACITY && most != SIZE_MAX; /* which only means "not held" */
   *ret_requested = most == 0 && trilha_relay_probe_is_requested(round);
   if (*ret_requested) return 1;
   most = most > round->waiting.count ? most - round->waiting.count : 0;

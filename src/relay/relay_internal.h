@@ -25,6 +25,8 @@ enum {
   TRILHA_RELAY_BATCH_FIRST = 16,          /* messages of a call of send_batch, until its pace is known */
   TRILHA_RELAY_BATCH_TIME_SHARE = 4,      /* and then as many as take this part of the time-out */
   TRILHA_RELAY_FRESH_MS = 1000, /* a message that waited for less is not of a backlog: somebody may look at the clock */
+  TRILHA_RELAY_WIDE_CAPACITY = 4096, /* a transport with this much room is a broker: it gains from large batches */
+  TRILHA_RELAY_WIDE_PATIENCE = 10,   /* so during a backlog it gets this multiple of SETTLE_AFTER_MS and QUICK_MS */
   TRILHA_RELAY_ERROR_TEXT_BYTES_MAX = 1000
 };
 
@@ -154,6 +156,7 @@ struct trilha_relay_round {
   char barren_from[1024]; /* … beginning behind this tenant */
   bool dry;               /* a whole round of tenants gave nothing, each looked at from its first lane */
   trilha_claim_gate gate; /* as last known; while it is shut, only a probe is sent */
+  bool wide;              /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
   bool resumed;           /* the first claim of the run is over */
   bool probes_any;        /* no lane that never failed is due, so the next probe may be any lane */
   int64_t accepted_ns;    /* when the destination last accepted a message */

@@ -16,9 +16,18 @@ int64_t trilha_relay_backoff_ms(const trilha_relay_options *options, int64_t fai
   return (int64_t)(random % (ceiling + 1));
 }
 
+/* A broker answers partition by partition. Settling each answer by itself would make every later claim as small. The
+ * longer wait stays well within the lease's margin. */
+static int64_t settle_after_ms(const trilha_sending *lane) {
+  const int64_t longer_ms = (int64_t)TRILHA_RELAY_SETTLE_AFTER_MS * TRILHA_RELAY_WIDE_PATIENCE;
+  const bool waits = lane->round->wide && !lane->group->fresh;
+  return waits && lane->round->worker->relay->options.margin_ms >= 4 * longer_ms ? longer_ms
+                                                                                 : TRILHA_RELAY_SETTLE_AFTER_MS;
+}
+
 void trilha_relay_finish(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
-  if (round->finished.count == 0) round->settle_by = trilha_deadline_in_ms(TRILHA_RELAY_SETTLE_AFTER_MS);
+  if (round->finished.count == 0) round->settle_by = trilha_deadline_in_ms(settle_after_ms(lane));
   trilha_relay_put(&round->finished, lane);
 }
 

@@ -23,7 +23,8 @@ unsigned trilha_relay_quota_to_tell(trilha_relay *relay) {
 
 void trilha_relay_window_judge(trilha_relay_round *round, const trilha_relay_group *group) {
   if (!round->worker->relay->lanes_grow || group->window != round->window) return;
-  bool quick = trilha_clock_monotonic_ns() - group->begun_ns <= TRILHA_RELAY_QUICK_MS * INT64_C(1000000);
+  const int64_t quick_ms = (int64_t)TRILHA_RELAY_QUICK_MS * (round->wide ? TRILHA_RELAY_WIDE_PATIENCE : 1);
+  bool quick = trilha_clock_monotonic_ns() - group->begun_ns <= quick_ms * INT64_C(1000000);
   if (group->fresh) {
     round->window = TRILHA_RELAY_LANES_FIRST;
     round->small_until = trilha_deadline_in_ms(TRILHA_RELAY_FRESH_MS);

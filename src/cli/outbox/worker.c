@@ -76,7 +76,8 @@ static int take_windows(trilha_cli *cli, const trilha_cli_args *args, trilha_rel
   } numbers[] = {
       {"timeout", SECONDS_MAX, 1000, &o->timeout_ms},     {"lease", SECONDS_MAX, 1000, &o->lease_ms},
       {"backoff", SECONDS_MAX, 1000, &o->backoff_max_ms}, {"attempts", COUNT_MAX, 1, &o->attempts_max},
-      {"quota", COUNT_MAX, 1, &o->tenant_quota},          {"weight", TRILHA_RELAY_WORKERS_MAX, 1, &o->workers}};
+      {"quota", COUNT_MAX, 1, &o->tenant_quota},          {"weight", TRILHA_RELAY_WORKERS_MAX, 1, &o->workers},
+      {"batch", TRILHA_RELAY_LANES_MAX, 1, &o->lanes}};
   int status = TRILHA_EXIT_OK;
   for (size_t i = 0; status == TRILHA_EXIT_OK && i < sizeof numbers / sizeof numbers[0]; i++)
     status = take_number(cli, args, numbers[i].name, numbers[i].max, numbers[i].scale, numbers[i].value);
@@ -284,6 +285,9 @@ static const trilha_cli_option worker_options[] = {
     {"quota", 0, TRILHA_CLI_NUMBER, false, 1, "N",
      {"most lanes of one tenant in flight; default 8, and more while a backlog lasts",
       "máximo de faixas de um inquilino em voo; padrão 8, e mais enquanto houver acúmulo"}},
+    {"batch", 0, TRILHA_CLI_NUMBER, false, 1, "N",
+     {"lanes that one thread has in flight, at most 256; default 16, and more while a backlog lasts",
+      "faixas que uma thread tem em voo, no máximo 256; padrão 16, e mais enquanto houver acúmulo"}},
     {"weight", 0, TRILHA_CLI_NUMBER, false, 1, "N",
      {"worker threads, each with its own connection; default 1", "threads que tomam faixas, cada uma com uma conexão; padrão 1"}},
     {"service", 0, TRILHA_CLI_TEXT, false, 0, "CREDENTIAL",
