@@ -56,7 +56,7 @@ typedef struct trilha_kafka_operations {
                            trilha_error *err);
   /* The same in the caller's open transaction (PGconn * or sqlite3 *). Also refused if an id is recorded already. */
   trilha_status (*advance_in)(trilha_store *store, void *connection, const trilha_kafka_move *move, trilha_error *err);
-  /* For each id, whether the colony has handled it or has a dead letter for it. */
+  /* For each of the distinct ids, whether the colony has handled it or has a dead letter for it. */
   trilha_status (*seen)(trilha_store *store, trilha_text colonia, const unsigned char (*ids)[16], size_t count,
                         bool *ret_seen, trilha_error *err);
   trilha_status (*set_aside)(trilha_store *store, const trilha_kafka_set_aside *record, trilha_error *err);

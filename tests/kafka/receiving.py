@@ -4,6 +4,7 @@ import os
 import signal
 import subprocess
 import sys
+import uuid
 
 from cluster import KEEP, ROOT, SCHEMA, TIMEOUT_S, TYPE, Service, Topic, consume, in_order, tap, until
 
@@ -221,3 +222,25 @@ def test_nodes_subscriptions_and_consumers_are_fed_by_configuration_alone():
     if done.stdout.startswith("1..0 # SKIP"):
         tap.skip(done.stdout[12:].strip())
     assert done.returncode == 0 and "# pass 3" in done.stdout, done.stdout + done.stderr
+
+
+def test_a_backlog_that_is_read_ahead_keeps_order_and_drops_repeats_in_the_next_run_and_in_later_ones():
+    """Runs have 1,000 records. Each block of 700 comes twice, and the first again at the end."""
+    topic, ids = Topic(1), [str(uuid.uuid4()) for _ in range(2100)]
+    numbers = [n for first in (0, 0, 700, 700, 1400, 1400, 0) for n in range(first, first + 700)]
+    events = ({"specversion": "1.0", "id": ids[n], "source": "kcat", "type": TYPE, "payloadstate": "redigido", "subject": "k", "aggregatetype": "pedido",
+               "sequence": n + 1, "data": {"pedido": str(n)}} for n in numbers)
+    with Service(topic.settings(consume={}), postgres=True) as s:
+        topic.kcat("-P", "-H", "content-type=application/cloudevents+json", stdin="".join(json.dumps(event) + "\n" for event in events))
+        s.ok(*consume("--from", "start", "--once", "--batch", "1000"))
+        assert s.orders() == [str(n) for n in range(2100)] and s.sql("SELECT count(*) FROM core.kafka_inbox") == [("2100",)]
+
+
+def test_a_batch_of_ids_with_a_repeat_is_stored_whole_unless_its_effect_is_atomic():
+    with Service(Topic(1).settings(), postgres=True) as s:
+        def advance(to, first, strict):
+            ids = f"ARRAY(SELECT md5(n::text)::uuid FROM generate_series({first}, {first} + 49) n)"
+            return s.sql(f"SELECT coalesce(core.kafka_advance('stock', '', 't', 0, 1, {to}, {to}, 0, 0, false, false, {ids}, {strict}), -1)")[0][0]
+        s.sql("SELECT core.kafka_claim('stock', '', 't', 0, 1, 'member')")
+        assert [advance(50, 1, True), advance(100, 41, False)] == ["50", "100"] and s.sql("SELECT count(*) FROM core.kafka_inbox") == [("90",)]
+        assert advance(150, 90, True) == "-1"

@@ -168,3 +168,13 @@ def test_the_forwarder_sends_each_type_to_its_topic_and_moves_each_cursor():
         s.ok("kafka", "forward", "--once")
         assert [[row["headers"]["ce_logsequence"] for row in topic.records()] for topic in (orders, notes)] == [["1", "4"], ["2"]]
         assert cursor(s) == 4 + 2
+
+
+def test_a_payload_of_one_mebibyte_passes_a_topic_that_trilha_created():
+    topic, order = Topic(1), "x" * ((1 << 20) - len('{"pedido": ""}'))
+    with Service(topic.settings(consume={}), schema=SCHEMA) as s:
+        s.install_outbox()
+        s.enqueue([("k", {"pedido": order})])
+        s.ok(*WORKER, "--once")
+        s.ok(*consume("--from", "start", "--once"))
+        assert not s.lanes() and s.orders() == [order]

@@ -68,7 +68,7 @@ bool trilha_kafka_commit(trilha_kafka_feed *f, bool wait) {
 
 void trilha_kafka_give_up(trilha_kafka_feed *f) {
   trilha_error error = {0}; /* a partition that stays claimed only looks like a crash to its next holder */
-  for (size_t i = 0; i < f->held_count; i++) rd_kafka_message_destroy(f->held[i].message);
+  for (size_t i = 0; i < f->held_count; i++) trilha_kafka_held_done(&f->held[i]);
   for (size_t i = 0; i < f->assigned_count && (error.status == TRILHA_OK || error.status == TRILHA_CONFLICT); i++) {
     trilha_error_clear(&error);
     f->assigned[i].at.release = f->assigned[i].crashed_attempt == 0;
@@ -77,7 +77,7 @@ void trilha_kafka_give_up(trilha_kafka_feed *f) {
   if (f->client.failure.status == TRILHA_OK) trilha_kafka_commit(f, false);
   free(f->assigned);
   f->assigned = NULL;
-  f->held_count = f->assigned_count = 0;
+  f->held_count = f->assigned_count = f->ahead->count = 0;
   f->has_assignment = false;
 }
 

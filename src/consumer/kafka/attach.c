@@ -58,6 +58,8 @@ trilha_status trilha_kafka_attach(trilha_consumer *c, trilha_text json, trilha_e
   c->feed->settings = settings;
   c->feed->op = c->store->delivery->kafka;
   c->feed->topics = topics;
+  c->feed->run = &c->feed->runs[0];
+  c->feed->ahead = &c->feed->runs[1];
   c->feed->run_size = TRILHA_KAFKA_RUN_RECORDS;
   if (settings->consume_start.given) {
     c->options.from = settings->consume_start.from;
@@ -71,6 +73,8 @@ void trilha_kafka_detach(trilha_consumer *c) {
   trilha_kafka_forwarder_free(c->forwarder);
   if (c->feed == NULL) return;
   trilha_arena_done(&c->feed->arena);
+  trilha_arena_done(&c->feed->runs[0].arena);
+  trilha_arena_done(&c->feed->runs[1].arena);
   trilha_kafka_settings_free(c->feed->settings);
   free(c->feed);
 }

@@ -30,7 +30,7 @@ static void pass(trilha_kafka_move *at, const trilha_kafka_item *item) {
 
 static trilha_kafka_move move_after(const call *now) {
   trilha_kafka_move move = now->a->at;
-  pass(&move, &now->f->items[now->last]);
+  pass(&move, &now->f->run->items[now->last]);
   move.handled = (const unsigned char(*)[16])now->f->ids;
   move.handled_count = now->f->id_count + now->count;
   return move;
@@ -80,7 +80,7 @@ static trilha_status fence(const call *now, bool *ret_committed, trilha_error *e
   int64_t stored = -1;
   const trilha_status status = now->f->op->advance(now->f->c->store, &probe, &stored, err);
   if (status == TRILHA_OK) now->a->at.token++;
-  *ret_committed = stored >= now->f->items[now->last].next_offset;
+  *ret_committed = stored >= now->f->run->items[now->last].next_offset;
   return status;
 }
 
@@ -124,7 +124,7 @@ static trilha_status open_events(call *now, trilha_outcome *outcome, trilha_erro
   trilha_status status = TRILHA_OK;
   trilha_arena_reset(&c->opener.arena);
   for (size_t i = now->first; i <= now->last && status == TRILHA_OK && outcome->message.size == 0; i++) {
-    const trilha_kafka_item *item = &now->f->items[i];
+    const trilha_kafka_item *item = &now->f->run->items[i];
     if (item->kind == TRILHA_KAFKA_PASS) continue;
     status = trilha_opener_open(&c->opener, c->bus, c->options.colonia, item->row.sealed, event++, outcome, err);
   }
@@ -153,7 +153,7 @@ static trilha_status run_handler(call *now, trilha_outcome *outcome, trilha_erro
     return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "the delivery was cancelled by a shutdown");
   if (!outcome->success) return TRILHA_OK;
   bool committed = false;
-  if (now->advanced) status = is_recorded(now->f, &now->f->items[now->last], &committed, err);
+  if (now->advanced) status = is_recorded(now->f, &now->f->run->items[now->last], &committed, err);
   if (now->advanced && !committed)
     fail(outcome, "the handler succeeded, but the transaction that confirms the delivery was not committed");
   if (!now->advanced && c->options.guarantee == TRILHA_GUARANTEE_ATOMIC)
@@ -164,7 +164,7 @@ static trilha_status run_handler(call *now, trilha_outcome *outcome, trilha_erro
 static trilha_status succeed(const call *now, trilha_error *err) {
   trilha_kafka_feed *f = now->f;
   const trilha_consumer_options *o = &f->c->options;
-  pass(&now->a->at, &f->items[now->last]);
+  pass(&now->a->at, &f->run->items[now->last]);
   f->id_count += now->count;
   if (now->advanced) {
     f->id_count = 0;
@@ -178,7 +178,7 @@ static trilha_status succeed(const call *now, trilha_error *err) {
 
 static trilha_status settle_failure(const call *now, const trilha_outcome *outcome, int64_t attempts,
                                     trilha_error *err) {
-  const trilha_kafka_item *item = &now->f->items[now->last];
+  const trilha_kafka_item *item = &now->f->run->items[now->last];
   bool elsewhere = false; /* a copy in another partition succeeded meanwhile */
   trilha_status status = now->f->settings->deduplicate_s == 0 ? TRILHA_OK : is_recorded(now->f, item, &elsewhere, err);
   if (status == TRILHA_OK && !elsewhere) status = dead_letter(now->f, item, now->events, outcome, attempts, err);
@@ -226,8 +226,8 @@ static trilha_status gather(call *now, size_t most, trilha_error *err) {
   trilha_kafka_feed *f = now->f;
   now->events = trilha_arena_alloc(&f->arena, most * sizeof *now->events);
   trilha_status status = now->events == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
-  for (size_t i = now->first; status == TRILHA_OK && i < f->item_count && now->count < most; i++) {
-    const trilha_kafka_item *item = &f->items[i];
+  for (size_t i = now->first; status == TRILHA_OK && i < f->run->count && now->count < most; i++) {
+    const trilha_kafka_item *item = &f->run->items[i];
     if (item->kind == TRILHA_KAFKA_INVALID) break;
     if (item->kind == TRILHA_KAFKA_PASS) continue;
     memcpy(f->ids[f->id_count + now->count], item->row.event_id, sizeof item->row.event_id);
@@ -262,7 +262,7 @@ static trilha_status set_aside(trilha_kafka_feed *f, const trilha_kafka_assigned
 /* Moves *next past what it has settled. Items before *alone_until belong to a batch that failed. */
 static trilha_status step(trilha_kafka_feed *f, trilha_kafka_assigned *a, size_t *next, size_t *alone_until,
                           trilha_error *err) {
-  const trilha_kafka_item *item = &f->items[*next];
+  const trilha_kafka_item *item = &f->run->items[*next];
   if (item->kind != TRILHA_KAFKA_EVENT) {
     const trilha_status status = item->kind == TRILHA_KAFKA_INVALID ? set_aside(f, a, item, err) : TRILHA_OK;
     if (status != TRILHA_OK) return status;
@@ -287,10 +287,10 @@ trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned 
   const trilha_deadline end = trilha_deadline_in_ms(SLICE_MS);
   trilha_status status = TRILHA_OK;
   size_t next = 0, alone_until = 0;
-  while (status == TRILHA_OK && next < f->item_count && !trilha_consumer_must_end(f->c) &&
+  while (status == TRILHA_OK && next < f->run->count && !trilha_consumer_must_end(f->c) &&
          (next == 0 || next < alone_until || !trilha_deadline_passed(end)))
     status = step(f, a, &next, &alone_until, err);
-  if (next < f->item_count || f->item_count == f->run_size)
+  if (next < f->run->count || f->run->count == f->run_size)
     f->run_size = 2 * next + RUN_LEAST < TRILHA_KAFKA_RUN_RECORDS ? 2 * next + RUN_LEAST : TRILHA_KAFKA_RUN_RECORDS;
   *ret_passed = next;
   if (f->id_count == 0) return status;

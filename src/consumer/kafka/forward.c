@@ -8,9 +8,10 @@
 #include "base/uuid.h"
 #include "bus/import.h"
 #include "consumer/kafka/kafka_internal.h"
+#include "consumer/kafka/log_reader.h"
 #include "transport/kafka/link.h"
 
-enum { PAGE_ROWS = 1000, PAGES = 16, PAGE_BYTES = 2 << 20, HEADERS_BYTES_MOST = 16384 };
+enum { PAGE_ROWS = TRILHA_KAFKA_PAGE_ROWS, PAGES = 16, HEADERS_BYTES_MOST = 16384 };
 enum { ACK_WAIT_MS = 5, STALL_MS = 30000, DRAIN_MS = 2000, STORE_EVERY_MS = 100, CHECK_EVERY_MS = 1000 };
 
 typedef struct page page;
@@ -21,7 +22,7 @@ typedef struct ticket {
 
 struct page {
   ticket tickets[PAGE_ROWS];
-  size_t rows, bytes, unacknowledged;
+  size_t rows, unacknowledged;
   int64_t last[TRILHA_CONSUMER_TYPES_MAX]; /* of each type; 0: the page has none */
   unsigned char last_id[16];
   bool alone; /* one record that the broker may refuse: nothing else is in flight, or a gap could open */
@@ -31,6 +32,7 @@ typedef struct trilha_kafka_forwarder {
   trilha_consumer *c;
   trilha_kafka_settings *settings;
   trilha_kafka_link link;
+  trilha_kafka_log_reader reader;
   page pages[PAGES]; /* a ring */
   size_t oldest, open;
   bool must_drain; /* the next record must travel alone */
@@ -85,50 +87,40 @@ static page *page_at(forwarder *w, size_t index) {
 }
 
 /* CANCELLED ends the page before this row. An event that came from Kafka is not sent back. */
-static trilha_status take_row(void *user, const trilha_due_row *due, trilha_error *err) {
-  forwarder *w = user;
-  const trilha_event_row *row = due->event;
+static trilha_status take_row(forwarder *w, const trilha_event_row *row, size_t type, trilha_error *err) {
   page *p = page_at(w, w->open);
-  const size_t bytes = row->payload.size + row->sealed.size;
-  const bool large = bytes + HEADERS_BYTES_MOST >= w->link.batch_bytes;
+  const bool large = row->payload.size + row->sealed.size + HEADERS_BYTES_MOST >= w->link.batch_bytes;
   w->must_drain = large && (w->open > 0 || p->rows > 0);
-  if (w->must_drain || p->alone || p->bytes > PAGE_BYTES) return TRILHA_CANCELLED;
+  if (w->must_drain || p->alone) return TRILHA_CANCELLED;
   if (!trilha_is_imported(row)) {
     p->tickets[p->rows].of = p;
     const trilha_status status = send_row(w, row, &p->tickets[p->rows], err);
     if (status != TRILHA_OK) return status;
     p->unacknowledged++;
   }
-  size_t type = 0;
-  while (type + 1 < w->c->options.type_count && !trilha_text_equal(w->c->types[type], row->tipo)) type++;
   p->last[type] = w->c->positions[type].last_sequence = row->sequence_number;
   memcpy(p->last_id, row->event_id, sizeof p->last_id);
   p->alone = large;
-  p->bytes += bytes;
   p->rows++;
   return TRILHA_OK;
 }
 
 /* *ret_idle: the log has nothing more. */
 static trilha_status send_page(forwarder *w, bool *ret_idle, trilha_error *err) {
-  trilha_consumer *c = w->c;
-  const size_t types = c->options.type_count;
   page *p = page_at(w, w->open);
-  trilha_cursor from[TRILHA_CONSUMER_TYPES_MAX];
-  int64_t scanned_to[TRILHA_CONSUMER_TYPES_MAX] = {0};
+  trilha_kafka_log_page *read = NULL;
   trilha_error own = {0};
-  p->rows = p->bytes = p->unacknowledged = 0;
+  p->rows = p->unacknowledged = 0;
   p->alone = false;
   memset(p->last, 0, sizeof p->last);
-  memcpy(from, c->positions, types * sizeof *from);
-  const trilha_status status =
-      c->store->delivery->events_due(c->store, c->options.colonia, from, types, &c->mark, PAGE_ROWS,
-                                     trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), take_row, w, scanned_to, &own);
+  trilha_status status = trilha_kafka_log_read(&w->reader, &read, err);
+  if (status != TRILHA_OK) return status;
+  while (read->next < read->count &&
+         (status = take_row(w, &read->rows[read->next], read->types[read->next], &own)) == TRILHA_OK)
+    read->next++;
   if (w->open == 0) w->stalled_at = trilha_deadline_in_ms(STALL_MS);
   if (p->rows > 0) w->open++;
-  *ret_idle = status == TRILHA_OK && p->rows == 0;
-  for (size_t i = 0; *ret_idle && i < types; i++)
-    if (scanned_to[i] > c->positions[i].last_sequence) c->positions[i].last_sequence = scanned_to[i];
+  *ret_idle = read->count == 0;
   const bool cut = status == TRILHA_CANCELLED || strcmp(own.code, "KAFKA_QUEUE_FULL") == 0;
   return status == TRILHA_OK || cut ? TRILHA_OK : trilha_error_copy(err, &own);
 }
@@ -146,9 +138,11 @@ static void retire_pages(forwarder *w) {
   }
 }
 
+/* Records linger only while there are more to send: waiting flushes them. */
 static trilha_status collect_reports(forwarder *w, int wait_ms, trilha_error *err) {
   trilha_error failure = {0};
-  trilha_status status = trilha_kafka_link_poll(&w->link, wait_ms, &failure);
+  if (wait_ms > 0) trilha_kafka_link_flush(&w->link, wait_ms);
+  trilha_status status = trilha_kafka_link_poll(&w->link, 0, &failure);
   retire_pages(w);
   if (w->refusal.status != TRILHA_OK) return trilha_error_copy(err, &w->refusal);
   if (status != TRILHA_OK || w->open == 0 || !trilha_deadline_passed(w->stalled_at))
@@ -200,7 +194,9 @@ trilha_status trilha_kafka_forward(trilha_consumer *c, trilha_error *err) {
   if (status == TRILHA_OK) status = trilha_consumer_begin_turn(c, err);
   if (status == TRILHA_OK) status = trilha_kafka_link_connect(&w->link, err);
   if (status != TRILHA_OK) return status;
+  trilha_kafka_log_reader_init(&w->reader, c);
   status = copy_log(w, err);
+  trilha_kafka_log_reader_done(&w->reader);
   for (const trilha_deadline end = trilha_deadline_in_ms(DRAIN_MS); w->open > 0 && !trilha_deadline_passed(end);)
     if (collect_reports(w, ACK_WAIT_MS, NULL) != TRILHA_OK) break;
   trilha_kafka_link_disconnect(&w->link);

@@ -10,8 +10,10 @@
 #include "consumer/kafka.h"
 #include "store/kafka.h"
 #include "transport/kafka/client.h"
+#include "transport/kafka/record.h"
 
 enum { TRILHA_KAFKA_RUN_RECORDS = TRILHA_CONSUMER_BATCH_MAX, TRILHA_KAFKA_GROUP_SIZE = 1024 };
+enum { TRILHA_KAFKA_HELD_RECORDS = 2 * TRILHA_KAFKA_RUN_RECORDS }; /* a run and the next one */
 
 /* A partition that is assigned to this member. */
 typedef struct trilha_kafka_assigned {
@@ -26,6 +28,7 @@ typedef struct trilha_kafka_assigned {
 typedef struct trilha_kafka_held {
   rd_kafka_message_t *message; /* a record, or the end of its partition */
   trilha_kafka_assigned *from;
+  trilha_kafka_headers *headers; /* NULL until the record is first read */
 } trilha_kafka_held;
 
 typedef enum trilha_kafka_kind {
@@ -42,6 +45,14 @@ typedef struct trilha_kafka_item {
   trilha_event_row row;
 } trilha_kafka_item;
 
+/* The first held records of one partition. */
+typedef struct trilha_kafka_run {
+  trilha_kafka_assigned *from;
+  trilha_arena arena;
+  trilha_kafka_item items[TRILHA_KAFKA_RUN_RECORDS];
+  size_t count;
+} trilha_kafka_run;
+
 typedef struct trilha_kafka_feed {
   trilha_consumer *c;
   trilha_kafka_settings *settings;
@@ -54,14 +65,18 @@ typedef struct trilha_kafka_feed {
   bool has_assignment;
   trilha_kafka_assigned *assigned;
   size_t assigned_count;
-  trilha_kafka_held held[TRILHA_KAFKA_RUN_RECORDS + 1]; /* polled and not yet passed, oldest first */
+  trilha_kafka_held held[TRILHA_KAFKA_HELD_RECORDS + 1]; /* polled and not yet passed, oldest first */
   size_t held_count;
 
-  /* The run: held records of one partition. */
-  trilha_arena arena;
-  trilha_kafka_item items[TRILHA_KAFKA_RUN_RECORDS];
-  size_t item_count;
-  size_t run_size; /* most items: about what the handler gets through in one time slice */
+  trilha_kafka_run runs[2];
+  trilha_kafka_run *run;   /* is being delivered */
+  trilha_kafka_run *ahead; /* is read meanwhile, and follows if all of `run` is passed; count 0: there is none */
+  pthread_t reader;
+  bool reading_ahead;
+  trilha_deadline ahead_expires;
+
+  trilha_arena arena; /* for one delivery of a run, or one assignment */
+  size_t run_size;    /* most items: about what the handler gets through in one time slice */
   unsigned char ids[TRILHA_KAFKA_RUN_RECORDS][16]; /* of successes that are not stored yet */
   size_t id_count;
 } trilha_kafka_feed;
@@ -85,8 +100,14 @@ trilha_status trilha_kafka_store(trilha_kafka_feed *f, trilha_kafka_assigned *a,
 /* Commits the stored positions to Kafka too, for its tools. Returns whether that is known to have succeeded. */
 bool trilha_kafka_commit(trilha_kafka_feed *f, bool wait);
 
-/* read.c: makes the run from the held records of one partition. */
-trilha_status trilha_kafka_read_run(trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_error *err);
+/* read.c */
+/* Makes the run for the partition of the oldest held record. */
+trilha_status trilha_kafka_read_run(trilha_kafka_feed *f, trilha_error *err);
+/* During a backlog, another thread reads the next run between these two calls. Leave the held records and the run
+ * unchanged meanwhile. `passed` counts the run's passed items. */
+void trilha_kafka_read_ahead_begin(trilha_kafka_feed *f);
+void trilha_kafka_read_ahead_end(trilha_kafka_feed *f, size_t passed);
+void trilha_kafka_held_done(trilha_kafka_held *held);
 
 /* dispatch.c: delivers the run's first items, at least one and for a short time, and stores the position. */
 trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned *a, size_t *ret_passed,

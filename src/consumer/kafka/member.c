@@ -168,10 +168,10 @@ static trilha_status poll_records(trilha_kafka_feed *f, trilha_error *err) {
     if (failed) trilha_kafka_fail(message->err, "reading from a topic", &f->client.failure);
     bytes += message->len;
     if (from != NULL)
-      f->held[f->held_count++] = (trilha_kafka_held){message, from};
+      f->held[f->held_count++] = (trilha_kafka_held){.message = message, .from = from};
     else
       rd_kafka_message_destroy(message);
-  } while (f->held_count < TRILHA_KAFKA_RUN_RECORDS && bytes < HELD_BYTES && f->client.failure.status == TRILHA_OK);
+  } while (f->held_count < TRILHA_KAFKA_HELD_RECORDS && bytes < HELD_BYTES && f->client.failure.status == TRILHA_OK);
   return trilha_error_copy(err, &f->client.failure);
 }
 
@@ -186,15 +186,18 @@ static trilha_status deliver_run(trilha_kafka_feed *f, trilha_error *err) {
   trilha_kafka_assigned *a = f->held[0].from;
   size_t passed = 0, kept = 0;
   note_end(f, a);
-  trilha_status status = trilha_kafka_read_run(f, a, err);
-  if (status == TRILHA_OK) status = trilha_kafka_dispatch(f, a, &passed, err);
+  trilha_status status = trilha_kafka_read_run(f, err);
+  if (status != TRILHA_OK) return status;
+  trilha_kafka_read_ahead_begin(f);
+  status = trilha_kafka_dispatch(f, a, &passed, err);
+  trilha_kafka_read_ahead_end(f, passed);
   for (size_t i = 0; i < f->held_count; i++) {
     if (f->held[i].from != a || passed == 0) {
       f->held[kept++] = f->held[i];
       continue;
     }
     a->reached_end |= f->held[i].message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
-    rd_kafka_message_destroy(f->held[i].message);
+    trilha_kafka_held_done(&f->held[i]);
     passed--;
   }
   f->held_count = kept;

@@ -1,10 +1,14 @@
 /* consumer/kafka/read: turns the held records of one partition into event rows, and marks those that must not reach
  * the handler: other types, repeats and invalid records. */
+#include <stdlib.h>
+
 #include "base/error.h"
 #include "base/hash.h"
 #include "bus/import.h"
 #include "consumer/kafka/kafka_internal.h"
-#include "transport/kafka/record.h"
+
+/* A run that is read ahead rests on the registry and the handled ids of that moment, so it is kept only briefly. */
+enum { AHEAD_LEAST = 100, AHEAD_KEPT_MS = 500 };
 
 /* 0 for anything but a positive number: another producer may use these attributes in its own way. */
 static int64_t number_in(trilha_text text) {
@@ -28,8 +32,8 @@ static bool is_printable(trilha_text text) {
   return true;
 }
 
-static trilha_status to_row(trilha_kafka_feed *f, const trilha_kafka_record *record, trilha_kafka_item *item,
-                            trilha_error *err) {
+static trilha_status to_row(const trilha_kafka_feed *f, trilha_arena *arena, const trilha_kafka_record *record,
+                            trilha_kafka_item *item, trilha_error *err) {
   const trilha_text *field = record->fields;
   const bool redacted = trilha_text_is(field[TRILHA_CE_PAYLOAD_STATE], "redigido");
   const bool traced = trilha_trace_parse(field[TRILHA_CE_TRACEPARENT], NULL); /* W3C: ignore an invalid one */
@@ -52,7 +56,7 @@ static trilha_status to_row(trilha_kafka_feed *f, const trilha_kafka_record *rec
   if (!is_printable(field[TRILHA_CE_SEALED]))
     return trilha_error_set(err, TRILHA_INVALID, "KAFKA_RECORD_INVALID", "the trilha-sealed header is not ASCII text");
   trilha_event_row *row = &item->row;
-  const trilha_status status = trilha_bus_import(f->c->bus, &publication, redacted, &f->arena, row, err);
+  const trilha_status status = trilha_bus_import(f->c->bus, &publication, redacted, arena, row, err);
   if (status != TRILHA_OK) return status;
   if (redacted) row->sealed = field[TRILHA_CE_SEALED];
   row->sequence_number = number_in(field[TRILHA_CE_LOG_SEQUENCE]);
@@ -69,65 +73,118 @@ static bool is_before_start(const trilha_consumer *c, const trilha_kafka_record 
 }
 
 /* `scratch` holds no error before and after. */
-static trilha_status read_item(trilha_kafka_feed *f, const rd_kafka_message_t *message, trilha_kafka_item *item,
+static trilha_status read_item(const trilha_kafka_feed *f, trilha_kafka_held *held, trilha_kafka_run *run,
                                trilha_error *scratch, trilha_error *err) {
+  const rd_kafka_message_t *message = held->message;
+  trilha_kafka_item *item = &run->items[run->count++];
   const bool is_record = message->err == RD_KAFKA_RESP_ERR_NO_ERROR;
   const int64_t written_ms = is_record ? rd_kafka_message_timestamp(message, NULL) : 0;
   *item = (trilha_kafka_item){.offset = message->offset,
                               .next_offset = message->offset + is_record,
                               .record_us = written_ms > 0 && written_ms < INT64_C(1) << 47 ? written_ms * 1000 : 0};
   if (!is_record) return TRILHA_OK;
+  if (held->headers == NULL) held->headers = trilha_kafka_detach_headers(held->message);
+  if (held->headers == NULL) return trilha_error_no_memory(err);
   trilha_kafka_record record;
-  trilha_status status = trilha_kafka_read(message, &f->arena, &record, scratch);
+  trilha_status status = trilha_kafka_read(message, held->headers, &run->arena, &record, scratch);
   const trilha_text type = record.fields[TRILHA_CE_TYPE];
   if ((type.size == 0 || is_wanted(f->c, type)) && !is_before_start(f->c, &record)) {
-    if (status == TRILHA_OK) status = to_row(f, &record, item, scratch);
+    if (status == TRILHA_OK) status = to_row(f, &run->arena, &record, item, scratch);
     item->kind = status == TRILHA_OK ? TRILHA_KAFKA_EVENT : TRILHA_KAFKA_INVALID;
   }
   if (status == TRILHA_OK) return TRILHA_OK;
   if (status != TRILHA_INVALID && status != TRILHA_NOT_FOUND && status != TRILHA_LIMIT)
     return trilha_error_copy(err, scratch);
-  item->code = trilha_arena_copy(&f->arena, trilha_text_of(scratch->code));
-  item->reason = trilha_arena_copy(&f->arena, trilha_text_of(scratch->text));
+  item->code = trilha_arena_copy(&run->arena, trilha_text_of(scratch->code));
+  item->reason = trilha_arena_copy(&run->arena, trilha_text_of(scratch->text));
   trilha_error_clear(scratch);
   return item->code != NULL && item->reason != NULL ? TRILHA_OK : trilha_error_no_memory(err);
 }
 
-static void drop_repeats_within_run(trilha_kafka_feed *f) {
-  enum { SLOTS = 4096 };
-  uint16_t slots[SLOTS] = {0}; /* an item's index plus 1 */
-  for (size_t i = 0; i < f->item_count; i++) {
-    const unsigned char *id = f->items[i].row.event_id;
-    if (f->items[i].kind != TRILHA_KAFKA_EVENT) continue;
-    size_t at = trilha_hash_bytes(id, 16, 0) % SLOTS;
-    while (slots[at] != 0 && memcmp(f->items[slots[at] - 1].row.event_id, id, 16) != 0) at = (at + 1) % SLOTS;
-    if (slots[at] != 0)
-      f->items[i].kind = TRILHA_KAFKA_PASS;
-    else
-      slots[at] = (uint16_t)(i + 1);
-  }
+enum { ID_SLOTS = 4 * TRILHA_KAFKA_RUN_RECORDS + 1 };
+
+/* Returns whether the id was not in the set. */
+static bool add_id(const unsigned char *set[ID_SLOTS], const unsigned char *id) {
+  size_t at = trilha_hash_bytes(id, 16, 0) % ID_SLOTS;
+  while (set[at] != NULL && memcmp(set[at], id, 16) != 0) at = (at + 1) % ID_SLOTS;
+  const bool absent = set[at] == NULL;
+  set[at] = id;
+  return absent;
 }
 
-static trilha_status drop_repeats(trilha_kafka_feed *f, trilha_error *err) {
+/* The ids of `before`, if there is one, may not be in the store yet. */
+static trilha_status drop_repeats(const trilha_kafka_feed *f, trilha_kafka_run *run, const trilha_kafka_run *before,
+                                  trilha_error *err) {
+  const unsigned char *set[ID_SLOTS] = {NULL};
+  unsigned char ids[TRILHA_KAFKA_RUN_RECORDS][16];
   bool seen[TRILHA_KAFKA_RUN_RECORDS];
   size_t count = 0;
-  drop_repeats_within_run(f);
-  for (size_t i = 0; i < f->item_count; i++)
-    if (f->items[i].kind == TRILHA_KAFKA_EVENT) memcpy(f->ids[count++], f->items[i].row.event_id, 16);
+  for (size_t i = 0; before != NULL && i < before->count; i++)
+    if (before->items[i].kind == TRILHA_KAFKA_EVENT) add_id(set, before->items[i].row.event_id);
+  for (size_t i = 0; i < run->count; i++) {
+    trilha_kafka_item *item = &run->items[i];
+    if (item->kind == TRILHA_KAFKA_EVENT && !add_id(set, item->row.event_id)) item->kind = TRILHA_KAFKA_PASS;
+    if (item->kind == TRILHA_KAFKA_EVENT) memcpy(ids[count++], item->row.event_id, sizeof *ids);
+  }
   if (count == 0) return TRILHA_OK;
   const trilha_status status =
-      f->op->seen(f->c->store, f->c->options.colonia, (const unsigned char(*)[16])f->ids, count, seen, err);
+      f->op->seen(f->c->store, f->c->options.colonia, (const unsigned char(*)[16])ids, count, seen, err);
   for (size_t i = 0, k = 0; status == TRILHA_OK && k < count; i++)
-    if (f->items[i].kind == TRILHA_KAFKA_EVENT && seen[k++]) f->items[i].kind = TRILHA_KAFKA_PASS;
+    if (run->items[i].kind == TRILHA_KAFKA_EVENT && seen[k++]) run->items[i].kind = TRILHA_KAFKA_PASS;
   return status;
 }
 
-trilha_status trilha_kafka_read_run(trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_error *err) {
+/* Reads as if the records of `before`, if there is one, were no longer held. */
+static trilha_status fill(trilha_kafka_feed *f, trilha_kafka_run *run, size_t most, const trilha_kafka_run *before,
+                          trilha_error *err) {
   trilha_error scratch = {0};
   trilha_status status = TRILHA_OK;
+  size_t skipped = 0;
+  trilha_arena_reset(&run->arena);
+  run->from = NULL;
+  run->count = 0;
+  for (size_t i = 0; status == TRILHA_OK && i < f->held_count && run->count < most; i++) {
+    trilha_kafka_held *held = &f->held[i];
+    if (before != NULL && held->from == before->from && skipped++ < before->count) continue;
+    if (run->from == NULL) run->from = held->from;
+    if (held->from == run->from) status = read_item(f, held, run, &scratch, err);
+  }
+  return status == TRILHA_OK && f->settings->deduplicate_s != 0 ? drop_repeats(f, run, before, err) : status;
+}
+
+trilha_status trilha_kafka_read_run(trilha_kafka_feed *f, trilha_error *err) {
+  trilha_kafka_run *ahead = f->ahead;
+  const bool ready = ahead->count > 0 && !trilha_deadline_passed(f->ahead_expires);
+  if (ready) {
+    f->ahead = f->run;
+    f->run = ahead;
+  }
+  f->ahead->count = 0;
   trilha_arena_reset(&f->arena);
-  f->item_count = 0;
-  for (size_t i = 0; status == TRILHA_OK && i < f->held_count && f->item_count < f->run_size; i++)
-    if (f->held[i].from == a) status = read_item(f, f->held[i].message, &f->items[f->item_count++], &scratch, err);
-  return status == TRILHA_OK && f->settings->deduplicate_s != 0 ? drop_repeats(f, err) : status;
+  return ready ? TRILHA_OK : fill(f, f->run, f->run_size, NULL, err);
+}
+
+/* After an error the run is read again in its turn, which reports the error if it lasts. */
+static void *fill_ahead(void *user) {
+  trilha_kafka_feed *f = user;
+  trilha_error error = {0};
+  if (fill(f, f->ahead, TRILHA_KAFKA_RUN_RECORDS, f->run, &error) != TRILHA_OK) f->ahead->count = 0;
+  return NULL;
+}
+
+void trilha_kafka_read_ahead_begin(trilha_kafka_feed *f) {
+  if (f->run_size < TRILHA_KAFKA_RUN_RECORDS || f->held_count < f->run->count + AHEAD_LEAST) return;
+  f->ahead_expires = trilha_deadline_in_ms(AHEAD_KEPT_MS);
+  f->reading_ahead = pthread_create(&f->reader, NULL, fill_ahead, f) == 0;
+}
+
+void trilha_kafka_read_ahead_end(trilha_kafka_feed *f, size_t passed) {
+  if (f->reading_ahead) pthread_join(f->reader, NULL);
+  f->reading_ahead = false;
+  if (passed < f->run->count) f->ahead->count = 0;
+}
+
+void trilha_kafka_held_done(trilha_kafka_held *held) {
+  rd_kafka_message_destroy(held->message);
+  free(held->headers);
 }

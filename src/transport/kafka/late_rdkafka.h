@@ -20,7 +20,7 @@
   F(rd_kafka_consumer_poll) F(rd_kafka_destroy) F(rd_kafka_err2str) F(rd_kafka_event_destroy) \
   F(rd_kafka_event_error) F(rd_kafka_event_error_string) F(rd_kafka_fatal_error) F(rd_kafka_flush) \
   F(rd_kafka_get_watermark_offsets) F(rd_kafka_header_add) F(rd_kafka_header_get_all) F(rd_kafka_headers_destroy) \
-  F(rd_kafka_headers_new) F(rd_kafka_message_destroy) F(rd_kafka_message_timestamp) F(rd_kafka_message_headers) \
+  F(rd_kafka_headers_new) F(rd_kafka_message_destroy) F(rd_kafka_message_timestamp) F(rd_kafka_message_detach_headers) \
   F(rd_kafka_metadata) F(rd_kafka_metadata_destroy) F(rd_kafka_msg_partitioner_murmur2) F(rd_kafka_new) \
   F(rd_kafka_offsets_for_times) F(rd_kafka_poll) F(rd_kafka_poll_set_consumer) F(rd_kafka_producev) \
   F(rd_kafka_purge) F(rd_kafka_queue_destroy) F(rd_kafka_queue_new) F(rd_kafka_queue_poll) F(rd_kafka_subscribe) \
@@ -84,7 +84,7 @@ const trilha_rdkafka *trilha_rdkafka_functions(void);
 #define rd_kafka_headers_new                  (trilha_rdkafka_functions()->rd_kafka_headers_new)
 #define rd_kafka_message_destroy              (trilha_rdkafka_functions()->rd_kafka_message_destroy)
 #define rd_kafka_message_timestamp            (trilha_rdkafka_functions()->rd_kafka_message_timestamp)
-#define rd_kafka_message_headers              (trilha_rdkafka_functions()->rd_kafka_message_headers)
+#define rd_kafka_message_detach_headers       (trilha_rdkafka_functions()->rd_kafka_message_detach_headers)
 #define rd_kafka_metadata                     (trilha_rdkafka_functions()->rd_kafka_metadata)
 #define rd_kafka_metadata_destroy             (trilha_rdkafka_functions()->rd_kafka_metadata_destroy)
 #define rd_kafka_msg_partitioner_murmur2      (trilha_rdkafka_functions()->rd_kafka_msg_partitioner_murmur2)

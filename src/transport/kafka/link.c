@@ -19,6 +19,7 @@ static void on_report(rd_kafka_t *rk, const rd_kafka_message_t *message, void *o
   trilha_kafka_link *link = ((trilha_kafka_client *)opaque)->owner;
   trilha_kafka_ticket *ticket = message->_private;
   trilha_error *failure = &link->client.failure;
+  link->reported = true;
   if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
     link->report(link->user, ticket, NULL);
     return;
@@ -73,7 +74,7 @@ trilha_status trilha_kafka_link_connect(trilha_kafka_link *link, trilha_error *e
                                   "enable.idempotence", "true",
                                   "enable.gapless.guarantee", link->gapless ? "true" : "false",
                                   "message.timeout.ms", "0",
-                                  "linger.ms", link->gapless ? "2" : "0.5",
+                                  "linger.ms", link->gapless ? "20" : "0.5", /* the forwarder flushes */
                                   "batch.size", batch,
                                   "message.max.bytes", "16777216", /* the broker decides */
                                   NULL};
@@ -90,8 +91,22 @@ trilha_status trilha_kafka_link_connect(trilha_kafka_link *link, trilha_error *e
     if (link->topics[i] == NULL) status = trilha_error_no_memory(err);
   }
   link->check_at = trilha_deadline_in_ms(0);
+  link->reported = false;
   if (status != TRILHA_OK) trilha_kafka_link_disconnect(link);
   return status;
+}
+
+/* By the recorded count, so that no key moves between a change of the topic and the next check. */
+static int32_t partition_of(const trilha_kafka_link *link, int topic, const char *key, size_t size) {
+  return rd_kafka_msg_partitioner_murmur2(NULL, key, size, (int32_t)link->partitions[topic], NULL, NULL);
+}
+
+int32_t trilha_kafka_link_partition(trilha_kafka_link *link, const trilha_kafka_record *record) {
+  const int topic = trilha_kafka_topic_of(link->client.settings, record->fields[TRILHA_CE_TYPE]);
+  trilha_buffer *key = &link->scratch;
+  trilha_buffer_clear(key);
+  trilha_kafka_write_key(key, record);
+  return topic < 0 || key->failed != TRILHA_OK ? 0 : partition_of(link, topic, key->data, key->size);
 }
 
 trilha_status trilha_kafka_link_send(trilha_kafka_link *link, const trilha_kafka_record *record,
@@ -108,9 +123,7 @@ trilha_status trilha_kafka_link_send(trilha_kafka_link *link, const trilha_kafka
     rd_kafka_headers_destroy(headers);
     return trilha_error_no_memory(err);
   }
-  /* By the recorded count, so that no key moves between a change of the topic and the next check. */
-  const int32_t partition =
-      rd_kafka_msg_partitioner_murmur2(NULL, scratch->data, key_size, (int32_t)link->partitions[topic], NULL, NULL);
+  const int32_t partition = partition_of(link, topic, scratch->data, key_size);
   const rd_kafka_resp_err_t code =
       rd_kafka_producev(link->client.rk, RD_KAFKA_VTYPE_RKT, link->topics[topic], RD_KAFKA_VTYPE_PARTITION, partition,
                         RD_KAFKA_VTYPE_MSGFLAGS, RD_KAFKA_MSG_F_COPY, RD_KAFKA_VTYPE_KEY, scratch->data, key_size,
@@ -140,9 +153,15 @@ static void check_topics(trilha_kafka_link *link) {
 
 trilha_status trilha_kafka_link_poll(trilha_kafka_link *link, int wait_ms, trilha_error *err) {
   if (trilha_deadline_passed(link->check_at)) check_topics(link);
-  if (rd_kafka_poll(link->client.rk, wait_ms) > 0 && TRILHA_FAULT("kafka.producer.fatal"))
+  rd_kafka_poll(link->client.rk, wait_ms);
+  if (link->reported && TRILHA_FAULT("kafka.producer.fatal"))
     trilha_kafka_fail(RD_KAFKA_RESP_ERR__FATAL, "writing to a topic", &link->client.failure);
+  link->reported = false;
   return trilha_error_copy(err, &link->client.failure);
+}
+
+void trilha_kafka_link_flush(trilha_kafka_link *link, int wait_ms) {
+  (void)rd_kafka_flush(link->client.rk, wait_ms);
 }
 
 void trilha_kafka_link_disconnect(trilha_kafka_link *link) {

@@ -1,22 +1,30 @@
 /* transport/kafka/producer: the outbox's transport to Kafka.
  *
- * The relay has one message of a lane in flight, so a refusal leaves no gap. A thread of the producer's own delivers
- * the reports, watches the deadlines and reconnects. The destination is held while there is no connection. */
+ * The relay has one message of a lane in flight, so a refusal leaves no gap. A thread of the producer's own sends,
+ * delivers the reports, watches the deadlines and reconnects. The destination is held while there is no connection.
+ *
+ * librdkafka makes one request for each partition, and a request costs the broker far more than a record. Messages are
+ * therefore gathered while others are unacknowledged, and then sent partition by partition. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "transport/kafka/link.h"
 
 enum { IN_FLIGHT_MOST = 16384, POLL_MS = 50, PAUSE_FIRST_MS = 100, PAUSE_MOST_MS = 5000, ASK_AGAIN_MS = 100 };
+enum { GATHER_MS = 15, GATHER_POLL_MS = 1, BUCKETS = 256 };
 
 typedef struct pending {
   trilha_kafka_ticket ticket; /* first */
   trilha_sending *sending;
   trilha_deadline deadline;
   struct pending *previous, *next;
+  trilha_kafka_record record; /* borrows the envelope's texts and the following */
+  char sequence[TRILHA_KAFKA_DIGITS_SIZE], previous_sequence[TRILHA_KAFKA_DIGITS_SIZE];
+  char revision[TRILHA_KAFKA_DIGITS_SIZE];
 } pending;
 
 struct trilha_kafka_producer {
@@ -27,12 +35,15 @@ struct trilha_kafka_producer {
   _Atomic(const char *) holding; /* why nothing is taken; NULL: connected. Set under `mutex` */
   _Atomic size_t in_flight;
 
-  pthread_mutex_t mutex; /* guards sending on `link`, and what follows */
-  trilha_kafka_link link;
-  pending open; /* the head of a circular list */
+  pthread_mutex_t mutex; /* guards this group */
+  pthread_cond_t arrived;
+  pending *gathered; /* not sent yet, newest first */
+  trilha_deadline send_by;
   trilha_error outage;
 
-  int64_t pause_ms; /* of the thread: before its next attempt to connect */
+  trilha_kafka_link link; /* this group is the thread's */
+  pending open;           /* the head of a circular list: sent and not reported */
+  int64_t pause_ms;       /* before the next attempt to connect */
   bool outage_logged;
 };
 
@@ -54,27 +65,34 @@ static void hold(trilha_kafka_producer *p, const trilha_error *why) {
   p->outage_logged = true;
 }
 
+static void finish(trilha_kafka_producer *p, pending *take_sent, const trilha_send_result *result) {
+  atomic_fetch_sub(&p->in_flight, 1);
+  trilha_sending_done(take_sent->sending, result);
+  free(take_sent);
+}
+
+/* For a message that Kafka never saw. */
+static trilha_send_result refusal_for(const trilha_error *why) {
+  const bool held = why->status == TRILHA_UNAVAILABLE || why->status == TRILHA_LIMIT;
+  return (trilha_send_result){.status = why->status, .error = *why, .held = held};
+}
+
 static void on_report(void *user, trilha_kafka_ticket *ticket, const trilha_error *error) {
   trilha_kafka_producer *p = user;
   pending *sent = (pending *)ticket;
-  trilha_send_result result;
-  memset(&result, 0, sizeof result);
-  if (error == NULL) {
-    p->pause_ms = 0;
-  } else if (error->status == TRILHA_INVALID) {
-    result.status = trilha_error_copy(&result.error, error);
-  } else {
-    hold(p, error);
-    result.held = !trilha_deadline_passed(sent->deadline);
-    result.status = trilha_error_copy(&result.error, error);
-  }
-  pthread_mutex_lock(&p->mutex);
+  static const trilha_send_result accepted = {.status = TRILHA_OK};
   sent->previous->next = sent->next;
   sent->next->previous = sent->previous;
-  pthread_mutex_unlock(&p->mutex);
-  atomic_fetch_sub(&p->in_flight, 1);
-  trilha_sending_done(sent->sending, &result);
-  free(sent);
+  if (error == NULL) {
+    p->pause_ms = 0;
+    finish(p, sent, &accepted);
+    return;
+  }
+  const bool refused = error->status == TRILHA_INVALID;
+  if (!refused) hold(p, error);
+  const trilha_send_result result = {
+      .status = error->status, .error = *error, .held = !refused && !trilha_deadline_passed(sent->deadline)};
+  finish(p, sent, &result);
 }
 
 static trilha_status connect_link(trilha_kafka_producer *p, trilha_error *err) {
@@ -91,19 +109,81 @@ static trilha_status connect_link(trilha_kafka_producer *p, trilha_error *err) {
 static void check_deadlines(trilha_kafka_producer *p) {
   const int64_t now_ns = trilha_clock_monotonic_ns();
   bool late = false;
-  pthread_mutex_lock(&p->mutex);
   for (const pending *sent = p->open.next; sent != &p->open && !late; sent = sent->next)
     late = sent->deadline.monotonic_ns <= now_ns;
-  pthread_mutex_unlock(&p->mutex);
   if (late)
     trilha_error_set(&p->link.client.failure, TRILHA_UNAVAILABLE, "KAFKA_TIMEOUT",
                      "Kafka did not acknowledge a message in time; it may be stored, and will be sent again");
 }
 
+static bool has_open(const trilha_kafka_producer *p) {
+  return p->open.next != &p->open;
+}
+
+/* With nothing unacknowledged, waits up to POLL_MS for a message and takes it at once. */
+static pending *take_gathered(trilha_kafka_producer *p) {
+  const int64_t end_ns = trilha_deadline_in_ms(POLL_MS).monotonic_ns;
+  const struct timespec end = {.tv_sec = (time_t)(end_ns / 1000000000), .tv_nsec = (long)(end_ns % 1000000000)};
+  pending *taken = NULL;
+  pthread_mutex_lock(&p->mutex);
+  for (int waited = 0; waited == 0 && p->gathered == NULL && !has_open(p);)
+    waited = pthread_cond_timedwait(&p->arrived, &p->mutex, &end);
+  if (!has_open(p) || trilha_deadline_passed(p->send_by)) {
+    taken = p->gathered;
+    p->gathered = NULL;
+  }
+  pthread_mutex_unlock(&p->mutex);
+  return taken;
+}
+
+static void send_one(trilha_kafka_producer *p, pending *take_sent) {
+  trilha_error error = {0};
+  if (trilha_kafka_link_send(&p->link, &take_sent->record, &take_sent->ticket, &error) != TRILHA_OK) {
+    const trilha_send_result refusal = refusal_for(&error);
+    finish(p, take_sent, &refusal);
+    return;
+  }
+  take_sent->next = &p->open;
+  take_sent->previous = p->open.previous;
+  take_sent->previous->next = p->open.previous = take_sent;
+}
+
+static void send_by_partition(trilha_kafka_producer *p, pending *take_list) {
+  pending *buckets[BUCKETS] = {NULL}, *next = NULL;
+  for (pending *one = take_list; one != NULL; one = next) {
+    pending **bucket = &buckets[trilha_kafka_link_partition(&p->link, &one->record) % BUCKETS];
+    next = one->next;
+    one->next = *bucket;
+    *bucket = one;
+  }
+  for (size_t i = 0; i < BUCKETS; i++)
+    for (pending *one = buckets[i]; one != NULL; one = next) {
+      next = one->next;
+      send_one(p, one);
+    }
+}
+
+/* Answers every message, sent or not. None is added meanwhile: the destination is held, or the producer ends. */
+static void disconnect(trilha_kafka_producer *p, trilha_error *why) {
+  trilha_error_set(why, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE", "the Kafka producer was closed");
+  const trilha_send_result refusal = refusal_for(why);
+  pthread_mutex_lock(&p->mutex);
+  pending *unsent = p->gathered;
+  p->gathered = NULL;
+  pthread_mutex_unlock(&p->mutex);
+  for (pending *next = NULL; unsent != NULL; unsent = next) {
+    next = unsent->next;
+    finish(p, unsent, &refusal);
+  }
+  trilha_kafka_link_disconnect(&p->link);
+}
+
 /* Returns when the link has failed or the producer ends. */
 static void serve(trilha_kafka_producer *p, trilha_error *err) {
   trilha_deadline check_at = trilha_deadline_in_ms(POLL_MS);
-  while (!atomic_load(&p->ending) && trilha_kafka_link_poll(&p->link, POLL_MS, err) == TRILHA_OK) {
+  while (!atomic_load(&p->ending) &&
+         trilha_kafka_link_poll(&p->link, has_open(p) ? GATHER_POLL_MS : 0, err) == TRILHA_OK) {
+    send_by_partition(p, take_gathered(p));
     if (!trilha_deadline_passed(check_at)) continue;
     check_at = trilha_deadline_in_ms(POLL_MS);
     check_deadlines(p);
@@ -116,19 +196,18 @@ static void *run(void *user) {
     trilha_error error = {0};
     if (p->link.client.rk != NULL || connect_link(p, &error) == TRILHA_OK) serve(p, &error);
     if (error.status != TRILHA_OK) hold(p, &error);
-    trilha_kafka_link_disconnect(&p->link);
+    disconnect(p, &error);
     const trilha_deadline again = trilha_deadline_in_ms(p->pause_ms);
     p->pause_ms = p->pause_ms * 2 + PAUSE_FIRST_MS < PAUSE_MOST_MS ? p->pause_ms * 2 + PAUSE_FIRST_MS : PAUSE_MOST_MS;
     while (!atomic_load(&p->ending) && !trilha_deadline_passed(again))
       trilha_clock_sleep_ms(trilha_deadline_left_ms(again, POLL_MS));
   }
-  trilha_kafka_link_disconnect(&p->link);
+  disconnect(p, &(trilha_error){0});
   return NULL;
 }
 
-static trilha_status queue(trilha_kafka_producer *p, const trilha_envelope *e, pending *sent, trilha_error *err) {
-  char sequence[TRILHA_KAFKA_DIGITS_SIZE], previous[TRILHA_KAFKA_DIGITS_SIZE], revision[TRILHA_KAFKA_DIGITS_SIZE];
-  const trilha_kafka_record record = {
+static void describe(pending *sent, const trilha_envelope *e) {
+  sent->record = (trilha_kafka_record){
       .fields = {[TRILHA_CE_ID] = e->message_id,
                  [TRILHA_CE_SOURCE] = e->origin,
                  [TRILHA_CE_TYPE] = e->message_type,
@@ -136,41 +215,49 @@ static trilha_status queue(trilha_kafka_producer *p, const trilha_envelope *e, p
                  [TRILHA_CE_VERSION] = e->version,
                  [TRILHA_CE_SUBJECT] = e->aggregate_key,
                  [TRILHA_CE_AGGREGATE_TYPE] = e->aggregate_type,
-                 [TRILHA_CE_SEQUENCE] = trilha_kafka_digits(e->aggregate_sequence, sequence),
-                 [TRILHA_CE_PREVIOUS_SEQUENCE] = trilha_kafka_digits(e->previous_sequence, previous),
-                 [TRILHA_CE_REVISION] = trilha_kafka_digits(e->revision, revision),
+                 [TRILHA_CE_SEQUENCE] = trilha_kafka_digits(e->aggregate_sequence, sent->sequence),
+                 [TRILHA_CE_PREVIOUS_SEQUENCE] = trilha_kafka_digits(e->previous_sequence, sent->previous_sequence),
+                 [TRILHA_CE_REVISION] = trilha_kafka_digits(e->revision, sent->revision),
                  [TRILHA_CE_CORRELATION] = e->correlation_id,
                  [TRILHA_CE_CAUSATION] = e->causation_id,
                  [TRILHA_CE_TENANT] = e->tenant_id,
                  [TRILHA_CE_COMPANY] = e->company_id,
                  [TRILHA_CE_TRACEPARENT] = e->traceparent},
       .payload = e->payload};
+}
+
+/* False: the destination is held, `err` says why, and `sent` stays the caller's. */
+static bool gather(trilha_kafka_producer *p, pending *sent, trilha_error *err) {
   pthread_mutex_lock(&p->mutex);
-  const trilha_status status = atomic_load(&p->holding) != NULL
-                                   ? trilha_error_copy(err, &p->outage)
-                                   : trilha_kafka_link_send(&p->link, &record, &sent->ticket, err);
-  if (status == TRILHA_OK) {
-    sent->next = &p->open;
-    sent->previous = p->open.previous;
-    sent->previous->next = p->open.previous = sent;
+  const bool held = atomic_load(&p->holding) != NULL, first = !held && p->gathered == NULL;
+  if (first) p->send_by = trilha_deadline_in_ms(GATHER_MS);
+  if (held) {
+    trilha_error_copy(err, &p->outage);
+  } else {
+    sent->next = p->gathered;
+    p->gathered = sent;
     atomic_fetch_add(&p->in_flight, 1);
   }
+  if (first) pthread_cond_signal(&p->arrived);
   pthread_mutex_unlock(&p->mutex);
-  return status;
+  return !held;
 }
 
 static void begin(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
   /* The deadline leaves time to notice it and to disconnect. */
   const unsigned margin_ms = envelope->timeout_ms / 2 < 1000 ? envelope->timeout_ms / 2 : 1000;
-  trilha_send_result result = {0};
+  trilha_error error = {0};
   pending *sent = malloc(sizeof *sent);
-  if (sent != NULL)
+  if (sent == NULL) {
+    trilha_error_no_memory(&error);
+  } else {
     *sent = (pending){.sending = sending, .deadline = trilha_deadline_in_ms(envelope->timeout_ms - margin_ms)};
-  result.status = sent == NULL ? trilha_error_no_memory(&result.error) : queue(user, envelope, sent, &result.error);
-  if (result.status == TRILHA_OK) return;
-  free(sent);
-  result.held = result.status == TRILHA_UNAVAILABLE || result.status == TRILHA_LIMIT;
-  trilha_sending_done(sending, &result);
+    describe(sent, envelope);
+    if (gather(user, sent, &error)) return;
+    free(sent);
+  }
+  const trilha_send_result refusal = refusal_for(&error);
+  trilha_sending_done(sending, &refusal);
 }
 
 static size_t capacity(void *user, int64_t *ret_again_ms) {
@@ -196,6 +283,7 @@ trilha_transport trilha_kafka_transport(trilha_kafka_producer *producer, trilha_
 
 static void release(trilha_kafka_producer *p) {
   trilha_kafka_link_disconnect(&p->link);
+  pthread_cond_destroy(&p->arrived);
   pthread_mutex_destroy(&p->mutex);
   trilha_kafka_settings_free(p->settings);
   free(p);
@@ -218,6 +306,11 @@ trilha_status trilha_kafka_producer_new(trilha_text settings, const trilha_diagn
   if (ret_producer == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "ret_producer is NULL");
   trilha_kafka_producer *p = calloc(1, sizeof *p);
   if (p == NULL) return trilha_error_no_memory(error);
+  pthread_condattr_t monotonic;
+  pthread_condattr_init(&monotonic);
+  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+  pthread_cond_init(&p->arrived, &monotonic);
+  pthread_condattr_destroy(&monotonic);
   pthread_mutex_init(&p->mutex, NULL);
   p->open.next = p->open.previous = &p->open;
   if (diagnostics != NULL) p->diagnostics = *diagnostics;

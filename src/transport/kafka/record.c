@@ -40,15 +40,18 @@ trilha_text trilha_kafka_digits(int64_t number, char out[TRILHA_KAFKA_DIGITS_SIZ
   return (trilha_text){at, (size_t)(end - at)};
 }
 
+static bool is_unreserved(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '.' ||
+         c == '_' || c == '~';
+}
+
 /* Percent-encodes all but the unreserved characters of a URI. */
 static void add_encoded(trilha_buffer *out, trilha_text text) {
-  for (size_t i = 0; i < text.size; i++) {
-    const char c = text.data[i];
-    if ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '.' ||
-        c == '_' || c == '~')
-      trilha_buffer_add_char(out, c);
-    else
-      trilha_buffer_add_format(out, "%%%02X", (unsigned char)c);
+  for (size_t at = 0; at < text.size; at++) {
+    const size_t start = at;
+    while (at < text.size && is_unreserved(text.data[at])) at++;
+    trilha_buffer_add_text(out, (trilha_text){text.data + start, at - start});
+    if (at < text.size) trilha_buffer_add_format(out, "%%%02X", (unsigned char)text.data[at]);
   }
 }
 
@@ -103,21 +106,39 @@ static bool begins_with(trilha_text text, const char *prefix) {
   return text.data != NULL && text.size >= size && memcmp(text.data, prefix, size) == 0;
 }
 
-static void read_headers(const rd_kafka_message_t *message, trilha_kafka_record *record) {
-  rd_kafka_headers_t *headers = NULL;
+static void find_fields(const rd_kafka_headers_t *headers, trilha_text fields[TRILHA_CE_FIELDS]) {
   const char *name = NULL;
   const void *value = NULL;
   size_t size = 0;
-  if (rd_kafka_message_headers(message, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR) return;
   int field = 0; /* the search goes on from the last match, because our own records have them in this order */
   for (size_t i = 0; rd_kafka_header_get_all(headers, i, &name, &value, &size) == RD_KAFKA_RESP_ERR_NO_ERROR; i++) {
-    const trilha_text given = trilha_text_of(strcmp(name, "ce_traceparent") == 0 ? name + 3 : name);
-    for (int tried = 0; tried < TRILHA_CE_FIELDS; tried++, field = (field + 1) % TRILHA_CE_FIELDS) {
+    trilha_text given = trilha_text_of(name);
+    if (trilha_text_equal(given, TRILHA_TEXT("ce_traceparent"))) given = names[TRILHA_CE_TRACEPARENT];
+    for (int tried = 0; tried < TRILHA_CE_FIELDS; tried++, field = field + 1 == TRILHA_CE_FIELDS ? 0 : field + 1) {
       if (!trilha_text_equal(given, names[field])) continue;
-      record->fields[field] = (trilha_text){value, size};
+      fields[field] = (trilha_text){value, size};
       break;
     }
   }
+}
+
+trilha_kafka_headers *trilha_kafka_detach_headers(rd_kafka_message_t *message) {
+  rd_kafka_headers_t *headers = NULL;
+  trilha_text fields[TRILHA_CE_FIELDS] = {0};
+  size_t size = 0;
+  const bool any = rd_kafka_message_detach_headers(message, &headers) == RD_KAFKA_RESP_ERR_NO_ERROR;
+  if (any) find_fields(headers, fields);
+  for (int i = 0; i < TRILHA_CE_FIELDS; i++) size += fields[i].size + 1;
+  trilha_kafka_headers *copy = malloc(sizeof *copy + size);
+  for (size_t i = 0, at = 0; copy != NULL && i < TRILHA_CE_FIELDS; i++) {
+    copy->fields[i] = (trilha_text){0};
+    if (fields[i].data == NULL) continue;
+    copy->fields[i] = (trilha_text){memcpy(copy->bytes + at, fields[i].data, fields[i].size), fields[i].size};
+    at += fields[i].size;
+    copy->bytes[at++] = '\0';
+  }
+  if (any) rd_kafka_headers_destroy(headers);
+  return copy;
 }
 
 static void free_document(void *document) {
@@ -173,11 +194,11 @@ static trilha_text version_in(trilha_text schema) {
   return (trilha_text){schema.data + start, schema.size - start};
 }
 
-trilha_status trilha_kafka_read(const rd_kafka_message_t *message, trilha_arena *arena, trilha_kafka_record *record,
-                                trilha_error *err) {
+trilha_status trilha_kafka_read(const rd_kafka_message_t *message, const trilha_kafka_headers *headers,
+                                trilha_arena *arena, trilha_kafka_record *record, trilha_error *err) {
   *record = (trilha_kafka_record){.payload = {message->payload, message->len}};
   trilha_text *f = record->fields;
-  read_headers(message, record);
+  memcpy(f, headers->fields, sizeof headers->fields);
   if (message->payload == NULL) return invalid("the record has no value", err);
   if (begins_with(f[TRILHA_CE_CONTENT_TYPE], "application/cloudevents")) {
     const trilha_status status = read_structured(arena, record, err);

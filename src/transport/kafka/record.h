@@ -47,9 +47,20 @@ void trilha_kafka_write_key(trilha_buffer *out, const trilha_kafka_record *recor
 rd_kafka_headers_t *trilha_kafka_write_headers(const trilha_kafka_record *record, trilha_buffer *scratch,
                                                size_t *ret_size);
 
-/* Reads binary or structured mode; texts live in the message or the arena. INVALID (KAFKA_RECORD_INVALID): it is not
- * a CloudEvent with JSON data. The type is set even then, if the record has one. No error quotes the record. */
-trilha_status trilha_kafka_read(const rd_kafka_message_t *message, trilha_arena *arena, trilha_kafka_record *record,
-                                trilha_error *err) TRILHA_MUST_USE;
+/* The known headers of a message, in one block that free() releases. */
+typedef struct trilha_kafka_headers {
+  trilha_text fields[TRILHA_CE_FIELDS];
+  char bytes[];
+} trilha_kafka_headers;
+
+/* Call it once for a message; NULL: no memory. librdkafka allocates each header by itself, which is cheap only if they
+ * are freed before the next message's are read. */
+trilha_kafka_headers *trilha_kafka_detach_headers(rd_kafka_message_t *message);
+
+/* Reads binary or structured mode; texts live in the message, its headers or the arena. INVALID (KAFKA_RECORD_INVALID):
+ * it is not a CloudEvent with JSON data. The type is set even then, if the record has one. No error quotes the record.
+ */
+trilha_status trilha_kafka_read(const rd_kafka_message_t *message, const trilha_kafka_headers *headers,
+                                trilha_arena *arena, trilha_kafka_record *record, trilha_error *err) TRILHA_MUST_USE;
 
 #endif
