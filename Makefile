@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory canaries volume requests handover restore-drill node-package example-nestjs install uninstall deb clean fresh
+.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory canaries volume requests handover restore-drill node-package example-nestjs demo-kafka install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -96,7 +96,9 @@ fault: ## the fault suite in its long form (SEED=N draws the same again): kills,
 
 fault-kafka: ## 100,000 messages through three brokers, while brokers, workers and consumers are killed and paused
 	@tools/install-deps build test
-	@tools/run-tests build-test --setup=-Dfault_points=true --build-only
+	@tools/install-tools kafka
+	@test -f build-test/build.ninja || meson setup build-test -Dfault_points=true >/dev/null
+	@ninja -C build-test --quiet trilha tests/kafka/kafka_member
 	@$(if $(SEED),TRILHA_FAULT_SEED=$(SEED)) tools/private-postgres run "$$(mktemp -u)" --no-fsync -- \
 	  python3 tests/kafka/fault.py build-test/trilha $(CURDIR)/build-test/tests/kafka/kafka_member
 
@@ -160,6 +162,13 @@ example-nestjs: node-package ## build examples/nestjs and run it on a temporary 
 	@tools/install-tools orm
 	@PATH=$$(tools/install-node --find):$$PATH && examples/nestjs/build $(BUILD)/trilha-node.tgz && tools/private-postgres run "$$(mktemp -u)" -- \
 	  sh -c 'cd examples/nestjs && DATABASE_URL=$$TRILHA_TEST_POSTGRES_URL node dist/src/main.js'
+
+demo-kafka: ## run the colonies of examples/nestjs as separate services, with a temporary Kafka broker between them
+	@tools/install-deps build test
+	@tools/install-tools orm kafka
+	@$(MAKE) --no-print-directory build
+	@PATH=$$(tools/install-node --find):$$PATH && $(MAKE) --no-print-directory node-package >/dev/null && \
+	  examples/nestjs/build $(BUILD)/trilha-node.tgz && examples/nestjs/demo-kafka $(BUILD)/trilha
 
 install: build ## install to PREFIX (/usr/local)
 	@meson configure $(BUILD) --prefix=$(abspath $(PREFIX)) >/dev/null && meson install -C $(BUILD)

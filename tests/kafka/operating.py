@@ -1,10 +1,13 @@
-"""Kafka in `trilha serve`, `status` and `doctor`."""
+"""Kafka in `trilha serve`, `status`, `doctor` and the console."""
 import json
+import shutil
 import socket
+import subprocess
 import sys
 import urllib.request
 
-from cluster import SCHEMA, TYPE, Service, Topic, cluster, consume, parsed, until
+from cluster import ROOT, SCHEMA, TIMEOUT_S, TYPE, Service, Topic, cluster, consume, parsed, tap, until
+from program import read_lines
 
 
 def free_port():
@@ -88,3 +91,23 @@ def test_a_paused_colony_leaves_its_group_and_resumes_where_it_was():
         s.ok("consumers", "resume", "--colony", "stock", "--reason", "test")
         until(lambda: s.orders() == ["A"], s.log)
         s.stop(consumer)
+
+
+def test_the_console_shows_each_partitions_lag():
+    if not shutil.which("node") or not (ROOT / "tools/node/node_modules/playwright-core").exists():
+        tap.skip("needs node and playwright-core (tools/install-tools test)")
+    topic = Topic(3)
+    with Service(topic.settings(consume={})) as s:
+        topic.write({"pedido": "handled"}, partition=1)
+        s.ok(*consume("--from", "start", "--once"))
+        for partition in (1, 2, 2):
+            topic.write({"pedido": "waits"}, partition=partition)
+        s.ok("kafka", "lag")
+        link = read_lines(s.spawn("console"), 1)[0].decode()
+        shown = subprocess.run(["node", ROOT / "tests/kafka/console.mjs", link], capture_output=True, text=True, timeout=3 * TIMEOUT_S, check=False)
+        assert shown.returncode == 0, shown.stderr
+        headings, *rows = parsed(shown.stdout)
+        rows = [dict(zip((heading.strip().lower() for heading in headings), row, strict=True)) for row in rows]
+        assert [[row[name].split()[0] for name in ("colony", "type", "cursor", "lag")] for row in rows] == \
+            [["stock", f"kafka:{topic.name}/{number}", cursor, lag] for number, cursor, lag in ((0, "0", "0"), (1, "1", "1"), (2, "0", "2"))], shown.stdout
+        assert "Pause" in shown.stdout and "Move cursor" not in shown.stdout
