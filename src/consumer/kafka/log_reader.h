@@ -1,4 +1,4 @@
-/* consumer/kafka/log_reader: reads the forwarder's types, one page ahead during a backlog. Room: consumer.
+/* consumer/log_reader: reads the forwarder's types, one page ahead during a backlog. Room: consumer.
  *
  * One owner. The thread that reads ahead touches only the spare page, `after` and `mark`. */
 #ifndef TRILHA_CONSUMER_KAFKA_LOG_READER_H
