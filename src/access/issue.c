@@ -37,7 +37,7 @@ trilha_status trilha_token_key_make(const char *path, trilha_error *err) {
   if (key == NULL || secret == NULL || open_part == NULL ||
       PEM_write_bio_PrivateKey(secret, key, NULL, NULL, 0, NULL, NULL) != 1 ||
       PEM_write_bio_PUBKEY(open_part, key) != 1)
-    status = trilha_error_set(err, TRILHA_INTERNAL, "KEY_INVALID", "OpenSSL made no key");
+    status = trilha_error_set(err, TRILHA_INTERNAL, "KEY_INVALID", "OpenSSL could not generate a key");
   if (status == TRILHA_OK) status = write_new(path, 0600, secret, err);
   if (status == TRILHA_OK) status = write_new(beside, 0644, open_part, err);
   BIO_free(secret);
@@ -142,7 +142,7 @@ trilha_status trilha_token_issue(const char *path, const trilha_token_claims *cl
   trilha_status status = trilha_buffer_check(&json, err);
   if (status == TRILHA_OK) status = trilha_buffer_check(out, err);
   if (status == TRILHA_OK && !sign(key, (trilha_text){out->data + from, out->size - from}, signature))
-    status = trilha_error_set(err, TRILHA_INTERNAL, "KEY_INVALID", "OpenSSL did not sign");
+    status = trilha_error_set(err, TRILHA_INTERNAL, "KEY_INVALID", "OpenSSL could not sign the token");
   if (status == TRILHA_OK) {
     trilha_buffer_add_char(out, '.');
     add_part(out, signature, sizeof signature);

@@ -133,7 +133,7 @@ static trilha_status add_pem(trilha_keys *keys, trilha_text text, const char *na
       key_done(&key);
   }
   BIO_free(bio);
-  if (status == TRILHA_OK && found == 0) status = invalid(err, name, "no PEM public key, JWK or JWKS is in it");
+  if (status == TRILHA_OK && found == 0) status = invalid(err, name, "it contains no PEM public key, JWK or JWKS");
   return status;
 }
 
@@ -263,13 +263,14 @@ static trilha_status fill(const trilha_json_value *jwk, bool in_set, trilha_key 
   if (algorithm != NULL)
     key->algorithms = algorithm->type == TRILHA_JSON_STRING ? trilha_algorithm_of(trilha_json_text(algorithm)) : 0;
   if (kid.data != NULL && (key->kid = strndup(kid.data, kid.size)) == NULL) return trilha_error_no_memory(err);
-  if (kid.data != NULL && strlen(key->kid) != kid.size) return invalid(err, name, "kid holds U+0000");
+  if (kid.data != NULL && strlen(key->kid) != kid.size) return invalid(err, name, "kid contains U+0000");
   if (trilha_text_is(type, "oct")) {
-    if (in_set) return invalid(err, name, "a set of keys never holds a shared secret (kty oct)");
+    if (in_set) return invalid(err, name, "a key set (JWKS) must not contain a shared secret (kty oct)");
     return secret_of(jwk, key, name, err);
   }
   if (trilha_json_member(jwk, "d") != NULL)
-    return trilha_error_set(err, TRILHA_INVALID, "KEY_PRIVATE", "%s holds a private key (d); take it out", name);
+    return trilha_error_set(err, TRILHA_INVALID, "KEY_PRIVATE", "%s contains a private key (member d); remove it",
+                            name);
   key->public_key = trilha_text_is(type, "RSA")  ? rsa_of(jwk)
                     : trilha_text_is(type, "EC") ? ec_of(jwk)
                                                  : ed25519_of(jwk);
@@ -359,7 +360,7 @@ trilha_status trilha_key_file_read(const char *path, trilha_buffer *ret_text, bo
   struct stat about;
   if (fd < 0 || fstat(fd, &about) != 0 || !S_ISREG(about.st_mode)) {
     trilha_status status = fd >= 0 && errno == 0
-                               ? trilha_error_set(err, TRILHA_IO, "KEY_FILE", "%s is no regular file", path)
+                               ? trilha_error_set(err, TRILHA_IO, "KEY_FILE", "%s is not a regular file", path)
                                : trilha_error_set_errno(err, TRILHA_IO, "KEY_FILE", errno, "cannot open %s", path);
     if (fd >= 0) close(fd);
     return status;

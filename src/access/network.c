@@ -103,10 +103,11 @@ trilha_status trilha_networks_new(const trilha_text *list, size_t count, trilha_
     if (network_parse(list[made->count], &made->items[made->count])) continue;
     size_t number = made->count + 1;
     free(made);
-    return trilha_error_set(err, TRILHA_INVALID, "NETWORK_INVALID",
-                            "entry %zu is neither an address nor a network such as 10.0.0.0/8 or 2001:db8::/32 (bits "
-                            "behind the prefix must be zero)",
-                            number);
+    return trilha_error_set(
+        err, TRILHA_INVALID, "NETWORK_INVALID",
+        "entry %zu is neither an address nor a network such as 10.0.0.0/8 or 2001:db8::/32 (the host "
+        "bits must be zero)",
+        number);
   }
   *ret_networks = made;
   return TRILHA_OK;

@@ -38,7 +38,7 @@ trilha_status trilha_rate_new(int64_t per_minute, int64_t burst, trilha_rate **r
   if (rate == NULL) return trilha_error_no_memory(err);
   if (!trilha_random_bytes(&rate->seed, sizeof rate->seed)) {
     give_back(rate);
-    return trilha_error_set(err, TRILHA_INTERNAL, "RANDOM_UNAVAILABLE", "the system gives no random bytes");
+    return trilha_error_set(err, TRILHA_INTERNAL, "RANDOM_UNAVAILABLE", "the system's random source failed");
   }
   pthread_mutex_init(&rate->mutex, NULL);
   rate->interval_ns = MINUTE_NS / per_minute;

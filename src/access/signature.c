@@ -19,7 +19,7 @@ static trilha_status read_secret(const char *secret, trilha_hmac_key **ret_key, 
   explicit_bzero(bytes, sizeof bytes);
   if (!ok)
     return trilha_error_set(err, TRILHA_USAGE, "WEBHOOK_SECRET",
-                            "a webhook's secret is whsec_ followed by %d to %d bytes in base64",
+                            "a webhook secret must be whsec_ followed by %d to %d bytes in base64",
                             TRILHA_WEBHOOK_SECRET_BYTES_MIN, TRILHA_WEBHOOK_SECRET_BYTES_MAX);
   return *ret_key == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
 }

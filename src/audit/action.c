@@ -72,7 +72,7 @@ static bool segment_valid(trilha_text segment) {
 
 static trilha_status refuse(trilha_error *err, const char *why) {
   return trilha_error_set(err, TRILHA_INVALID, "AUDIT_ACTION_INVALID",
-                          "an action is {module}.{aggregate}.{past-verb}: %s", why);
+                          "an action must have the form {module}.{aggregate}.{past-verb}: %s", why);
 }
 
 trilha_status trilha_audit_action_check(trilha_text action, trilha_error *err) {
@@ -87,7 +87,8 @@ trilha_status trilha_audit_action_check(trilha_text action, trilha_error *err) {
   }
   if (count != SEGMENTS) return refuse(err, "fewer than three segments");
   for (size_t i = 0; i < SEGMENTS; i++)
-    if (!segment_valid(segments[i])) return refuse(err, "a segment is a letter a-z, then a-z, 0-9 and '-'");
+    if (!segment_valid(segments[i]))
+      return refuse(err, "a segment must start with a-z and contain only a-z, 0-9 and '-'");
   if (!past_tense(segments[SEGMENTS - 1])) return refuse(err, "the verb is not in the past tense");
   return TRILHA_OK;
 }

@@ -30,15 +30,16 @@ static trilha_status check(const trilha_audit_entry *entry, trilha_error *err) {
   trilha_status status = trilha_audit_action_check(entry->action, err);
   if (status != TRILHA_OK) return status;
   if (entry->entity.size == 0 || entry->entity_id.size == 0 || !change_type_valid(entry->change_type))
-    return trilha_error_set(err, TRILHA_INVALID, "AUDIT_ENTRY_INVALID",
-                            "an audit entry names entity, id and change type (Created, Updated, Deleted, Accessed)");
+    return trilha_error_set(
+        err, TRILHA_INVALID, "AUDIT_ENTRY_INVALID",
+        "an audit entry requires an entity, an id and a change type (Created, Updated, Deleted, Accessed)");
   bool fine =
       storable(entry->entity) && storable(entry->entity_id) && (entry->user.data == NULL || storable(entry->user));
   for (size_t i = 0; fine && i < entry->pair_count; i++)
     fine = entry->pairs[i].value.data == NULL || storable(entry->pairs[i].value);
   if (!fine)
     return trilha_error_set(err, TRILHA_INVALID, "AUDIT_ENTRY_INVALID",
-                            "texts of an audit entry are UTF-8 without U+0000");
+                            "the texts of an audit entry must be UTF-8 without U+0000");
   return TRILHA_OK;
 }
 

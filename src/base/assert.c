@@ -25,7 +25,7 @@ void trilha_assert_failed(const char *expression, const char *file, int line) {
     digits[--at] = (char)('0' + value % 10);
     value /= 10;
   } while (value != 0 && at > 0);
-  say("trilha: a fault of Trilha itself, please report it: ");
+  say("trilha: internal error, please report it: ");
   say(file);
   say(":");
   say(digits + at);

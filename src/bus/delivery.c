@@ -213,7 +213,7 @@ static int64_t look_at_clock(const struct trilha_delivery *delivery) {
 
 static void explain(trilha_outcome *outcome, trilha_status status) {
   if (outcome->message.size != 0) return;
-  trilha_buffer_add_format(&outcome->message, "the handler returned \"%s\" without saying why",
+  trilha_buffer_add_format(&outcome->message, "the handler returned \"%s\" without an error message",
                            trilha_status_name(status));
   capture_stack(&outcome->stack, 0);
 }

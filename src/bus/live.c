@@ -436,7 +436,7 @@ static trilha_status begin_turn(trilha_live *live, trilha_text colonia, trilha_t
   trilha_mailbox *m = audience->mailbox;
   if (nesting->depth > TRILHA_NESTED_PUBLISH_MAX) /* a handler that redelivers to itself would end with the stack */
     return trilha_error_set(err, TRILHA_LIMIT, "NESTED_TOO_DEEP",
-                            "handlers redelivered inside handlers %d times over: is a handler calling itself?",
+                            "redeliveries are nested %d deep: check whether a handler redelivers its own event",
                             TRILHA_NESTED_PUBLISH_MAX);
   if (m->busy && nesting->nested && !pthread_equal(m->runner, pthread_self())) /* two would wait for each other */
     return trilha_error_set(

@@ -81,7 +81,7 @@ static void say_refused(const trilha_bus *bus, const trilha_preparation *p) {
   }
   trilha_fields_string(&fields, "code", p->result->error.code);
   trilha_fields_i64(&fields, "payload_errors", (int64_t)p->result->payload_error_count);
-  trilha_emit(&bus->diagnostics, TRILHA_WARNING, "event.refused", "a publication was refused", &fields);
+  trilha_emit(&bus->diagnostics, TRILHA_WARNING, "event.refused", "an event was rejected", &fields);
 }
 
 static void add_event(trilha_fields *fields, const trilha_event *event) {
@@ -261,9 +261,10 @@ static trilha_status fail_all(trilha_publish_result *results, size_t count, cons
 
 trilha_status trilha_bus_check_depth(unsigned depth, trilha_error *err) {
   if (depth <= TRILHA_NESTED_PUBLISH_MAX) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_LIMIT, "NESTED_TOO_DEEP",
-                          "handlers caused events that caused handlers %d times over: is a handler answering itself?",
-                          TRILHA_NESTED_PUBLISH_MAX);
+  return trilha_error_set(
+      err, TRILHA_LIMIT, "NESTED_TOO_DEEP",
+      "handlers are nested %d deep: check whether a handler publishes the type that it subscribes to",
+      TRILHA_NESTED_PUBLISH_MAX);
 }
 
 static trilha_status publish(trilha_bus *bus, const trilha_publication *publications, size_t count,

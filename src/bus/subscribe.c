@@ -164,7 +164,7 @@ void trilha_bus_warn_of_many(const trilha_bus *bus, trilha_text tipo, size_t cou
   trilha_fields_text(&fields, "tipo", tipo);
   trilha_fields_i64(&fields, "listeners", (int64_t)count);
   trilha_emit(&bus->diagnostics, TRILHA_WARNING, "subscription.many_listeners",
-              "a type has more than 30 listeners: is something subscribing again and again?", &fields);
+              "a type has more than 30 subscriptions: check for a subscription leak", &fields);
 }
 
 trilha_status trilha_bus_subscribe(trilha_bus *bus, const trilha_subscription *s, int64_t *ret_id, trilha_error *err) {

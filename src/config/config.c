@@ -57,7 +57,7 @@ static trilha_text text_of(const trilha_json_document *rules, const trilha_viola
     if (allowed.data != NULL) return allowed;
   }
   return trilha_text_is(v->keyword, "additionalProperties") || trilha_text_is(v->keyword, "false schema")
-             ? TRILHA_TEXT("is no setting")
+             ? TRILHA_TEXT("is not a known setting")
              : v->text;
 }
 
@@ -112,7 +112,7 @@ static trilha_status keep(loading *l, trilha_setting setting, const trilha_json_
                           trilha_setting_origin origin) {
   if (!is_plain(value)) {
     trilha_config_problem problem = {
-        trilha_setting_name(setting), 0, 0, {NULL, 0}, TRILHA_TEXT("must be written with digits alone")};
+        trilha_setting_name(setting), 0, 0, {NULL, 0}, TRILHA_TEXT("must be a whole number written with digits only")};
     tell(l, &problem);
     return TRILHA_INVALID;
   }

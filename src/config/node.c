@@ -45,8 +45,8 @@ static trilha_status add_member(builder *b, const trilha_json_value *key, const 
   if (status != TRILHA_OK) return status;
   /* JSON Schema also accepts 1e3 and 1.0 as integers. */
   if (trilha_json_is(trilha_json_member(rules, "type"), "integer") && (value->flags & TRILHA_JSON_SMALL) == 0)
-    return trilha_error_set(b->err, TRILHA_INVALID, "CONFIG_INVALID", "%s must be written with digits alone",
-                            member->name);
+    return trilha_error_set(b->err, TRILHA_INVALID, "CONFIG_INVALID",
+                            "%s must be a whole number written with digits only", member->name);
   return build(b, value, rules, member);
 }
 

@@ -64,8 +64,8 @@ static trilha_status take_numbers(const trilha_json_value *rules, const trilha_j
   for (size_t i = 0; i < NUMBER_COUNT; i++) {
     const trilha_json_value *value = value_of(rules, source, numbers[i].name);
     if (value == NULL || (value->flags & TRILHA_JSON_SMALL) == 0) /* 1e3 and 1.0 are integers to the schema */
-      return trilha_error_set(err, TRILHA_INVALID, "CONFIG_INVALID", "%s must be written with digits alone",
-                              numbers[i].name);
+      return trilha_error_set(err, TRILHA_INVALID, "CONFIG_INVALID",
+                              "%s must be a whole number written with digits only", numbers[i].name);
     int64_t number = trilha_json_small(value);
     memcpy((char *)out + numbers[i].place, &number, sizeof number);
   }
@@ -105,7 +105,7 @@ static trilha_status take_callbacks(trilha_config *config, const trilha_json_val
     if (status != TRILHA_OK) return status;
     for (size_t k = 0; k < i; k++)
       if (trilha_text_equal(callbacks[k].destination, callbacks[i].destination))
-        return trilha_error_set(err, TRILHA_INVALID, "CALLBACK_TWICE", "the callbacks of %s name %s twice",
+        return trilha_error_set(err, TRILHA_INVALID, "CALLBACK_TWICE", "the callbacks of %s list %s twice",
                                 out->name.data, callbacks[i].destination.data);
   }
   out->callback_count = list->size;
@@ -124,7 +124,7 @@ static trilha_status take_one(trilha_config *config, const trilha_json_value *ru
   if (status == TRILHA_OK) status = take_callbacks(config, value_of(rules, source, "callbacks"), out, err);
   if (status != TRILHA_OK) return status;
   if (trilha_config_outbox(config, out->name) != NULL)
-    return trilha_error_set(err, TRILHA_INVALID, "SOURCE_TWICE", "the source %s is there twice", out->name.data);
+    return trilha_error_set(err, TRILHA_INVALID, "SOURCE_TWICE", "the source %s is declared twice", out->name.data);
   config->source_count++;
   return TRILHA_OK;
 }

@@ -157,7 +157,7 @@ static trilha_status write_key(conversion *c, trilha_text text, bool plain) {
   trilha_json_pointer_add(&c->path, text);
   if (plain && text.size == 0) return invalid(c, "YAML_KEY", "a key is missing");
   if (plain && trilha_text_is(text, "<<"))
-    return invalid(c, "YAML_KEY", "merge keys are no part of YAML 1.2: write the fields out");
+    return invalid(c, "YAML_KEY", "YAML 1.2 has no merge keys (<<): write the fields out");
   trilha_status status = remember_key(c, text);
   if (status != TRILHA_OK) return status;
   if (f->items++ != 0) trilha_buffer_add_char(c->out, ',');
@@ -242,7 +242,8 @@ static bool kind_under_tag(trilha_text tag, trilha_text text, bool plain, trilha
 }
 
 static trilha_status write_scalar(conversion *c, trilha_text text, trilha_yaml_kind kind) {
-  if (kind == TRILHA_YAML_NO_JSON) return invalid(c, "YAML_NUMBER", "JSON has no infinity and no NaN");
+  if (kind == TRILHA_YAML_NO_JSON)
+    return invalid(c, "YAML_NUMBER", "infinity and NaN are not allowed, because JSON has neither");
   if (kind == TRILHA_YAML_STRING)
     trilha_json_write_string(c->out, text);
   else if (!trilha_yaml_write_plain(c->out, text, kind))
@@ -253,12 +254,14 @@ static trilha_status write_scalar(conversion *c, trilha_text text, trilha_yaml_k
 static trilha_status take_scalar(conversion *c, struct fy_event *event) {
   trilha_text text = text_of(event->scalar.value), tag = text_of(event->scalar.tag);
   bool plain = fy_token_scalar_style(event->scalar.value) == FYSS_PLAIN;
-  if (!trilha_utf8_valid(text.data, text.size)) return invalid(c, "YAML_UTF8", "an escape makes what is not UTF-8");
+  if (!trilha_utf8_valid(text.data, text.size))
+    return invalid(c, "YAML_UTF8", "an escape sequence gives invalid UTF-8");
   if (c->depth == 0 && plain && text.size == 0 && tag.data == NULL) return TRILHA_OK; /* an empty document */
   size_t number = 0;
   if (at_key(c)) {
-    if (event->scalar.anchor != NULL) return invalid(c, "YAML_KEY", "a key has no anchor here");
-    if (tag.data != NULL && !trilha_text_is(tag, TAG_PREFIX "str")) return invalid(c, "YAML_TAG", "a key is a string");
+    if (event->scalar.anchor != NULL) return invalid(c, "YAML_KEY", "anchors on keys are not supported");
+    if (tag.data != NULL && !trilha_text_is(tag, TAG_PREFIX "str"))
+      return invalid(c, "YAML_TAG", "a key must be a string");
     return write_key(c, text, plain && tag.data == NULL);
   }
   trilha_status status = begin_value(c);
@@ -266,14 +269,14 @@ static trilha_status take_scalar(conversion *c, struct fy_event *event) {
   if (status != TRILHA_OK) return status;
   trilha_yaml_kind kind;
   if (!kind_under_tag(tag, text, plain, &kind))
-    return invalid(c, "YAML_TAG", "this tag is not of the core schema, or the value is not of its kind");
+    return invalid(c, "YAML_TAG", "this tag is not in the YAML core schema, or does not match the value");
   status = write_scalar(c, text, kind);
   end_anchor(c, number);
   return status;
 }
 
 static trilha_status take_alias(conversion *c, struct fy_event *event) {
-  if (at_key(c)) return invalid(c, "YAML_KEY", "a key is a scalar, written out");
+  if (at_key(c)) return invalid(c, "YAML_KEY", "a key must be a scalar, not an alias");
   trilha_status status = begin_value(c);
   if (status != TRILHA_OK) return status;
   trilha_text name = text_of(event->alias.anchor);
@@ -281,9 +284,9 @@ static trilha_status take_alias(conversion *c, struct fy_event *event) {
   while (i != 0 &&
          !trilha_text_equal((trilha_text){c->names.data + c->anchors[i - 1].name, c->anchors[i - 1].name_size}, name))
     i--;
-  if (i == 0) return invalid(c, "YAML_ALIAS", "this alias names no anchor before it");
+  if (i == 0) return invalid(c, "YAML_ALIAS", "this alias refers to no earlier anchor");
   const anchor *a = &c->anchors[i - 1];
-  if (a->end == 0) return invalid(c, "YAML_ALIAS", "this alias stands inside the node it names");
+  if (a->end == 0) return invalid(c, "YAML_ALIAS", "this alias refers to the node that contains it");
   size_t size = a->end - a->start;
   /* Room first: the run that is copied lies in the buffer that may move. */
   if (c->out->size - c->out_start + size <= TRILHA_YAML_JSON_BYTES_MAX && trilha_buffer_reserve(c->out, size))
@@ -296,13 +299,13 @@ static trilha_status take_alias(conversion *c, struct fy_event *event) {
 static trilha_status open_collection(conversion *c, bool mapping, struct fy_token *anchor_token,
                                      struct fy_token *tag_token) {
   trilha_text tag = text_of(tag_token);
-  if (at_key(c)) return invalid(c, "YAML_KEY", "a key is a scalar");
+  if (at_key(c)) return invalid(c, "YAML_KEY", "a key must be a scalar");
   trilha_status status = begin_value(c);
   size_t number = 0;
   if (status == TRILHA_OK) status = add_anchor(c, anchor_token, &number);
   if (status != TRILHA_OK) return status;
   if (tag.data != NULL && !trilha_text_is(tag, mapping ? TAG_PREFIX "map" : TAG_PREFIX "seq"))
-    return invalid(c, "YAML_TAG", "this tag is not of the core schema");
+    return invalid(c, "YAML_TAG", "this tag is not in the YAML core schema");
   if (c->depth == TRILHA_YAML_DEPTH_MAX)
     return refuse(c, TRILHA_LIMIT, "YAML_DEPTH", "more than 255 nested collections");
   c->frames[c->depth++] =
@@ -429,7 +432,7 @@ static trilha_status convert(conversion *c, trilha_text yaml, struct fy_diag *di
 /* What the reader would take in silence: invalid UTF-8, and control characters that YAML does not allow. */
 static trilha_status check_bytes(conversion *c, trilha_text yaml) {
   if (yaml.size > TRILHA_YAML_BYTES_MAX)
-    return trilha_error_set(c->err, TRILHA_LIMIT, "YAML_SIZE", "a YAML file has at most 4 MiB");
+    return trilha_error_set(c->err, TRILHA_LIMIT, "YAML_SIZE", "a YAML file may have at most 4 MiB");
   if (!trilha_utf8_valid(yaml.data, yaml.size))
     return trilha_error_set(c->err, TRILHA_INVALID, "YAML_UTF8", "the file is not UTF-8");
   c->line = c->column = 1;

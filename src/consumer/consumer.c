@@ -27,21 +27,22 @@ static trilha_status check(const trilha_consumer_options *o, trilha_error *err) 
   if (o->grupo.size != 0 && !is_name(o->grupo, TRILHA_COLONIA_CHARS_MAX))
     return bad_option(err, "grupo must have at most 100 characters");
   if ((o->handler == NULL) == (o->batch_handler == NULL))
-    return bad_option(err, "a consumer has a handler or a batch_handler, one of them");
+    return bad_option(err, "set exactly one of handler and batch_handler");
   if (o->type_count == 0 || o->type_count > TRILHA_CONSUMER_TYPES_MAX || o->types == NULL)
-    return bad_option(err, "a consumer has 1 to 64 types");
+    return bad_option(err, "a consumer needs 1 to 64 types");
   for (size_t i = 0; i < o->type_count; i++) {
     if (!is_name(o->types[i], TRILHA_TIPO_CHARS_MAX)) return bad_option(err, "a type must have 1 to 255 characters");
     for (size_t k = 0; k < i; k++)
-      if (trilha_text_equal(o->types[i], o->types[k])) return bad_option(err, "a type is named twice");
+      if (trilha_text_equal(o->types[i], o->types[k])) return bad_option(err, "a type is listed twice");
   }
   if (o->from == TRILHA_FROM_SEQUENCE && o->from_sequence < 1)
     return bad_option(err, "the sequence to start from must be 1 or more");
   if (o->lease_ms != 0 && o->lease_ms < TRILHA_CONSUMER_LEASE_LEAST_MS)
     return bad_option(err, "the lease must be 1000 ms or more");
   if (o->guarantee != TRILHA_GUARANTEE_UNDECLARED && !trilha_guarantee_is_declared(o->guarantee, o->because))
-    return bad_option(err, "the guarantee is atomic, durable, or best effort with the reason in because");
-  if (o->batch_max > TRILHA_CONSUMER_BATCH_MAX) return bad_option(err, "a batch has at most 1000 events");
+    return bad_option(err,
+                      "guarantee must be atomic, durable or best effort; best effort also needs a reason in `because`");
+  if (o->batch_max > TRILHA_CONSUMER_BATCH_MAX) return bad_option(err, "a batch may have at most 1000 events");
   return TRILHA_OK;
 }
 
@@ -274,7 +275,7 @@ static trilha_status tell_guarantee(void *user, const trilha_handler_row *row, t
     h.handler = TRILHA_TEXT("subscription");
     h.grupo = (trilha_text){0};
     h.guarantee = trilha_text_of(trilha_guarantee_name(TRILHA_GUARANTEE_BEST_EFFORT));
-    h.because = TRILHA_TEXT("what its process had not delivered is lost when that ends");
+    h.because = TRILHA_TEXT("events that were not yet delivered are lost when the process ends");
     h.holder = (trilha_text){row->grupo.data + mark, row->grupo.size - mark};
   }
   return l->visit(l->user, &h);

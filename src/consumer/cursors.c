@@ -25,7 +25,7 @@ static trilha_status report(const trilha_consumer *c, const trilha_cursor *curso
     const char *code, *text;
   } problems[] = {[TRILHA_CURSOR_LOST] = {"CURSOR_LOST", "was deleted"},
                   [TRILHA_CURSOR_AHEAD] = {"CURSOR_AHEAD", "is beyond the end of the log"},
-                  [TRILHA_CURSOR_DIVERGED] = {"CURSOR_DIVERGED", "is above events that it never saw"}};
+                  [TRILHA_CURSOR_DIVERGED] = {"CURSOR_DIVERGED", "is past events that it never saw"}};
   trilha_error own = {0};
   trilha_error_set(&own, TRILHA_CORRUPT, problems[cursor->problem].code,
                    "the cursor of %.*s (at %lld) %s, so events would be skipped; to resume after event %lld, run: "
@@ -37,7 +37,7 @@ static trilha_status report(const trilha_consumer *c, const trilha_cursor *curso
   add_cursor(&fields, c, cursor);
   trilha_fields_error(&fields, &own);
   trilha_emit(&c->diagnostics, TRILHA_ERROR, "consumer.cursor_invalid",
-              "a cursor was lost or does not fit the log; the consumer stops", &fields);
+              "a cursor is missing or inconsistent with the log; the consumer stops", &fields);
   return trilha_error_copy(err, &own);
 }
 
@@ -62,7 +62,7 @@ static void warn_of_lost_cursors(const trilha_consumer *c) {
     trilha_fields fields = {0};
     add_cursor(&fields, c, &c->positions[i]);
     trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.cursor_reseeded",
-                "a cursor was deleted; it begins again at the position that the consumer was started with", &fields);
+                "a cursor was deleted; it restarts at the consumer's configured start position", &fields);
   }
 }
 

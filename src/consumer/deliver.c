@@ -70,7 +70,7 @@ trilha_status trilha_consumer_store_moves(trilha_consumer *c, trilha_error *err)
 static trilha_status note_move(trilha_consumer *c, const trilha_event *event, trilha_error *err) {
   size_t type = trilha_consumer_type(c, event->tipo);
   if (!trilha_uuid_parse(trilha_text_of(event->event_id), c->resolved[c->move_count]))
-    return trilha_error_set(err, TRILHA_CORRUPT, "UUID_INVALID", "a stored event id is no UUID");
+    return trilha_error_set(err, TRILHA_CORRUPT, "UUID_INVALID", "a stored event id is not a UUID");
   c->moves[type] = (trilha_cursor){.tipo = c->types[type], .last_sequence = event->sequence_number};
   c->move_count++;
   return TRILHA_OK;

@@ -38,7 +38,8 @@ trilha_status trilha_heartbeat_start(trilha_heartbeat *h, int64_t every_ms, bool
   if (failed == 0) return TRILHA_OK;
   pthread_cond_destroy(&h->wake);
   pthread_mutex_destroy(&h->mutex);
-  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the lease's thread could not be started");
+  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed,
+                                "the lease's heartbeat thread could not be started");
 }
 
 void trilha_heartbeat_stop(trilha_heartbeat *h) {

@@ -205,7 +205,7 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
       restore_logged = said = true;
     }
     if (!said) {
-      trilha_emit(&c->diagnostics, TRILHA_INFO, "consumer.standing_by", "another process consumes for this colony",
+      trilha_emit(&c->diagnostics, TRILHA_INFO, "consumer.standing_by", "another process holds this colony's lease",
                   &fields);
       said = true;
     }
@@ -279,8 +279,8 @@ static void say_retry(const trilha_consumer *c, const trilha_error *error) {
   trilha_fields fields = {0};
   trilha_fields_text(&fields, "colonia", c->options.colonia);
   trilha_fields_error(&fields, error);
-  trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.retrying", "the consumer lost its footing and begins again",
-              &fields);
+  trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.retrying",
+              "the consumer hit an error and restarts from its stored cursor", &fields);
 }
 
 static bool passes_by_itself(const trilha_error *error) {

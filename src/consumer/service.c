@@ -39,7 +39,7 @@ static void say(const trilha_service *s, const watched *w, const trilha_error *e
   trilha_fields_string(&fields, "colonia", w->colonia);
   trilha_fields_error(&fields, error);
   trilha_emit(s->r.diagnostics, TRILHA_WARNING, "subscription.service_failed",
-              "requests to run dead letters again cannot be answered here for the moment", &fields);
+              "this consumer cannot serve reprocess requests for the moment", &fields);
 }
 
 /* --- one colony -------------------------------------------------------------------------------------------- */

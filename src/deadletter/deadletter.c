@@ -75,7 +75,7 @@ static trilha_status scrub(const trilha_failed_delivery *failed, scrubbed *s, tr
                               &words, err);
   if (status != TRILHA_OK) return status;
   trilha_scrub(&s->message, failed->message, words, TRILHA_FAILURE_MESSAGE_MAX);
-  if (s->message.size == 0) trilha_buffer_add_string(&s->message, "the handler failed without saying why");
+  if (s->message.size == 0) trilha_buffer_add_string(&s->message, "the handler failed without an error message");
   if (failed->stack.size != 0) trilha_scrub(&s->stack, failed->stack, words, TRILHA_FAILURE_STACK_MAX);
   put_handler(&s->handler, failed->handler_nome);
   trilha_masked_words_free(words);
@@ -319,7 +319,7 @@ trilha_status trilha_deadletter_reopen(trilha_deadletter *d, int64_t id, trilha_
   trilha_buffer_init(&entity, 0);
   if (reason.size == 0 || !trilha_utf8_valid(reason.data, reason.size))
     return trilha_error_set(err, TRILHA_USAGE, "REASON_MISSING",
-                            "say why, in UTF-8: the reason goes to the audit trail");
+                            "a reason is required, in UTF-8; it goes to the audit trail");
   trilha_buffer_add_string(&metadata, "{\"reason\":");
   trilha_json_write_string(&metadata, reason);
   trilha_buffer_add_char(&metadata, '}');

@@ -37,7 +37,8 @@ void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const ch
 void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error) {
   if (error->status == TRILHA_DENIED && strcmp(error->sqlstate, "42501") == 0) {
     trilha_buffer_clear(&d->fix);
-    trilha_doctor_report(d, TRILHA_FINDING_SKIPPED, "this role may not look; run the doctor as the owner",
+    trilha_doctor_report(d, TRILHA_FINDING_SKIPPED,
+                         "this role lacks the privilege for this check; run `trilha doctor` as the owner",
                          "este papel não pode consultar; execute o doctor como o dono");
     return;
   }

@@ -80,7 +80,7 @@ static trilha_status check_served(void *user, const trilha_outbox_standing *stan
   else
     trilha_doctor_report(d, lanes > 0 ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
                          "no worker delivers to %.*s; lanes waiting: %lld",
-                         "nenhum worker entrega para %.*s; filas esperando: %lld",
+                         "nenhum worker entrega para %.*s; faixas esperando: %lld",
                          TEXT_ARGUMENTS(standing->destination), (long long)lanes);
   return TRILHA_OK;
 }
@@ -131,15 +131,15 @@ static void check_held(trilha_doctor *d, const trilha_outbox_standing *standing)
   trilha_doctor_fix_option(d, "destination", standing->destination);
   if (outage && !paused)
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "%.*s keeps failing; lanes held: %lld. `trilha outbox breakers` shows the error. They drain "
-                         "once the destination is repaired, and a probe ends the wait",
-                         "%.*s continua falhando; filas retidas: %lld. `trilha outbox breakers` mostra o erro. Elas "
-                         "escoam quando o destino for reparado, e uma sondagem encerra a espera",
+                         "%.*s keeps failing; lanes held: %lld. `trilha outbox breakers` shows the error. Repair the "
+                         "destination; a probe then resumes delivery",
+                         "%.*s continua falhando; faixas retidas: %lld. `trilha outbox breakers` mostra o erro. "
+                         "Repare o destino; uma sondagem então retoma a entrega",
                          TEXT_ARGUMENTS(standing->destination), (long long)standing->held);
   else
     trilha_doctor_report(d, paused ? TRILHA_FINDING_WARNING : TRILHA_FINDING_PROBLEM,
                          "lanes to %.*s that are held and not sent: %lld (%.*s)",
-                         "filas para %.*s retidas e não enviadas: %lld (%.*s)", TEXT_ARGUMENTS(standing->destination),
+                         "faixas para %.*s retidas e não enviadas: %lld (%.*s)", TEXT_ARGUMENTS(standing->destination),
                          (long long)standing->held, TEXT_ARGUMENTS(standing->held_because));
 }
 
@@ -175,8 +175,8 @@ static trilha_status report_dead(void *user, const trilha_outbox_lane *lane) {
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                        "lanes to %.*s that a dead letter blocks: %lld. The oldest failed with %.*s. Fix the cause and "
                        "retry, or correct or discard the message",
-                       "filas para %.*s bloqueadas por uma dead letter: %lld. A mais antiga falhou com %.*s. Corrija a "
-                       "causa e tente de novo, ou corrija ou descarte a mensagem",
+                       "faixas para %.*s bloqueadas por uma dead letter: %lld. A mais antiga falhou com %.*s. "
+                       "Corrija a causa e tente de novo, ou corrija ou descarte a mensagem",
                        TEXT_ARGUMENTS(lane->destination), (long long)dead->counts[dead->current],
                        TEXT_ARGUMENTS(lane->error_code));
   return TRILHA_OK;

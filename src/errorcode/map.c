@@ -85,10 +85,10 @@ static bool is_code(const char *code) {
 static trilha_status judge(const trilha_error_map *map, const trilha_error_mapping *mapping, trilha_error *err) {
   if (!is_code(mapping->code) || mapping->status < LEAST || mapping->status > MOST)
     return trilha_error_set(err, TRILHA_INVALID, "ERROR_MAPPING_INVALID",
-                            "a mapping has a code of upper-case letters, digits and _, and a status of 400 to 599");
+                            "a mapping needs a code of upper-case letters, digits and _, and a status from 400 to 599");
   if (mapping->because == NULL || mapping->because[strspn(mapping->because, " \t\n")] == '\0')
     return trilha_error_set(err, TRILHA_INVALID, "ERROR_MAPPING_INVALID",
-                            "the mapping of %s does not say because of what", mapping->code);
+                            "the mapping of %s needs a reason in `because`", mapping->code);
   if (exact(map, trilha_text_of(mapping->code)) != NULL)
     return trilha_error_set(err, TRILHA_CONFLICT, "ERROR_MAPPING_CONFLICT", "%s is mapped already", mapping->code);
   if (map->count == TRILHA_ERROR_MAPPINGS_MAX)

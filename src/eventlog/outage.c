@@ -20,7 +20,7 @@ bool trilha_eventlog_waits_out(const trilha_eventlog *log, const trilha_stream_o
                                bool *in_outage, trilha_error *err) {
   if (status == TRILHA_OK && *in_outage) {
     *in_outage = false;
-    trilha_emit(&log->diagnostics, TRILHA_INFO, "stream.resumed", "the store answers again", NULL);
+    trilha_emit(&log->diagnostics, TRILHA_INFO, "stream.resumed", "the store is reachable again", NULL);
   }
   if (status == TRILHA_OK || !options->follow || !is_transient(err)) return false;
   if (!*in_outage) {

@@ -62,19 +62,19 @@ static CURLcode set_up(CURL *curl, exchange *e, struct curl_slist *headers) {
 static trilha_status judge(CURL *curl, const exchange *e, CURLcode code, trilha_error *err) {
   long status = 0;
   if (e->too_large)
-    return trilha_error_set(err, TRILHA_INVALID, "FETCH_TOO_LARGE", "the answer has more than %zu bytes",
+    return trilha_error_set(err, TRILHA_INVALID, "FETCH_TOO_LARGE", "the response has more than %zu bytes",
                             e->request->answer_bytes_max);
   /* It also says that the protocol is unknown when the answer is no HTTP. */
   long connected = 0;
   curl_easy_getinfo(curl, CURLINFO_NUM_CONNECTS, &connected);
   if ((code == CURLE_UNSUPPORTED_PROTOCOL && connected == 0) || code == CURLE_URL_MALFORMAT)
-    return trilha_error_set(err, TRILHA_INVALID, "FETCH_URL", "the URL is not one that may be asked (%s)",
+    return trilha_error_set(err, TRILHA_INVALID, "FETCH_URL", "the URL is not allowed (%s)",
                             e->request->https_only ? "https only" : "http or https only");
   if (code != CURLE_OK)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FETCH_FAILED", "no answer: %s", curl_easy_strerror(code));
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
   if (status < 200 || status > 299)
-    return trilha_error_set(err, TRILHA_INVALID, "FETCH_STATUS", "the answer's status is %ld, not 2xx%s", status,
+    return trilha_error_set(err, TRILHA_INVALID, "FETCH_STATUS", "the response has status %ld, not 2xx%s", status,
                             status >= 300 && status < 400 ? ": redirects are not followed" : "");
   return trilha_buffer_check(e->body, err);
 }

@@ -48,7 +48,7 @@ trilha_status trilha_http_listen(trilha_http_server *server, trilha_error *err) 
     v6->sin6_port = htons((uint16_t)server->options.port);
   } else {
     return trilha_error_set(err, TRILHA_INVALID, "ADDRESS_INVALID",
-                            "the %s listener's address is no IPv4 or IPv6 address", server->options.name);
+                            "the %s listener's address is not an IPv4 or IPv6 address", server->options.name);
   }
   int one = 1;
   server->listener = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

@@ -107,12 +107,12 @@ trilha_status trilha_http_loop_start(trilha_http_engine *engine, trilha_error *e
   const char *name = engine->server->options.name;
   engine->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (engine->wake < 0)
-    return trilha_error_set_errno(err, TRILHA_IO, "LISTEN_FAILED", errno, "the %s listener does not start", name);
+    return trilha_error_set_errno(err, TRILHA_IO, "LISTEN_FAILED", errno, "the %s listener could not start", name);
   int failed = pthread_create(&engine->thread, NULL, run, engine);
   engine->loop_runs = failed == 0;
   return failed == 0
              ? TRILHA_OK
-             : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the %s listener does not start", name);
+             : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the %s listener could not start", name);
 }
 
 void trilha_http_loop_stop(trilha_http_engine *engine) {

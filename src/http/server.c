@@ -237,7 +237,7 @@ static trilha_status engine_new(trilha_http_server *s, const trilha_http_certifi
     if (status == TRILHA_OK) status = fingerprint(pair, engine->fingerprint, err);
   }
   if (status == TRILHA_OK && (engine->daemon = start_daemon(engine, pair)) == NULL)
-    status = trilha_error_set_errno(err, TRILHA_IO, "LISTEN_FAILED", errno, "the %s listener does not start",
+    status = trilha_error_set_errno(err, TRILHA_IO, "LISTEN_FAILED", errno, "the %s listener could not start",
                                     s->options.name);
   if (status == TRILHA_OK) status = trilha_http_loop_start(engine, err);
   if (status == TRILHA_OK)
@@ -323,15 +323,15 @@ static trilha_status start(trilha_http_server *s, const trilha_http_certificate 
   if (status != TRILHA_OK) return status;
   s->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (s->wake < 0)
-    return trilha_error_set_errno(err, TRILHA_IO, "LISTEN_FAILED", errno, "the %s listener does not start",
+    return trilha_error_set_errno(err, TRILHA_IO, "LISTEN_FAILED", errno, "the %s listener could not start",
                                   s->options.name);
   status = trilha_http_workers_start(s, err);
   if (status != TRILHA_OK) return status;
   int failed = pthread_create(&s->acceptor, NULL, trilha_http_accept_loop, s);
   s->acceptor_runs = failed == 0;
   return failed == 0 ? TRILHA_OK
-                     : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the %s listener does not start",
-                                              s->options.name);
+                     : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed,
+                                              "the %s listener could not start", s->options.name);
 }
 
 trilha_status trilha_http_start(const trilha_http_options *options, trilha_http_server **ret_server,

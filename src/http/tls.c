@@ -34,5 +34,7 @@ trilha_status trilha_http_tls_check(const trilha_http_certificate *certificate, 
   code = gnutls_certificate_set_x509_key_mem(pair, &chain, &key, GNUTLS_X509_FMT_PEM);
   if (code >= 0) code = expiry_of(pair, ret_expires_s);
   gnutls_certificate_free_credentials(pair);
-  return code < 0 ? invalid(err, name, "certificate and key cannot be used together", code) : TRILHA_OK;
+  return code < 0
+             ? invalid(err, name, "the certificate and the key cannot be loaded: check that they belong together", code)
+             : TRILHA_OK;
 }

@@ -39,7 +39,7 @@ static int32_t hex4(const char *p) {
 }
 
 static char *bad_escape(trilha_json_run *run, const char *p) {
-  return trilha_json_run_unexpected(run, p, "this is not one of JSON's escapes");
+  return trilha_json_run_unexpected(run, p, "invalid escape sequence");
 }
 
 /* \uXXXX, or a pair of them for a code point above U+FFFF. */
@@ -51,7 +51,7 @@ static char *unescape_unicode(trilha_json_run *run, char *p, char **to, unsigned
   if (point >= 0xD800 && point <= 0xDFFF) {
     int32_t low = point <= 0xDBFF && end[0] == '\\' && end[1] == 'u' ? hex4(end + 2) : -1;
     if (low < 0xDC00 || low > 0xDFFF)
-      return trilha_json_run_fault(run, p, TRILHA_INVALID, "JSON_SURROGATE", "an escaped surrogate has no partner");
+      return trilha_json_run_fault(run, p, TRILHA_INVALID, "JSON_SURROGATE", "an escaped surrogate is unpaired");
     point = 0x10000 + ((point - 0xD800) << 10) + ((uint32_t)low - 0xDC00);
     end += 6;
   }

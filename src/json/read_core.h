@@ -235,7 +235,7 @@ void TRILHA_JSON_CORE(trilha_json_run *run) {
   if (p != NULL) {
     p = skip_spaces(p);
     if (p != run->text + run->size)
-      trilha_json_run_fault(run, p, TRILHA_INVALID, "JSON_SYNTAX", "nothing may follow the value");
+      trilha_json_run_fault(run, p, TRILHA_INVALID, "JSON_SYNTAX", "unexpected text after the value");
   }
   if (TRILHA_JSON_LIKELY(valid)) return;
   size_t offset = trilha_json_utf8_fault(run->input, run->size);

@@ -57,7 +57,7 @@ trilha_status trilha_events_query(trilha *handle, const trilha_events_filter *fi
   static const trilha_events_filter everything = {0};
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
-  if (ret_page == NULL) return missing(error, "the place for the page");
+  if (ret_page == NULL) return missing(error, "the output pointer");
   return trilha_eventlog_query(handle->log, filter == NULL ? &everything : filter, ret_page, error);
 }
 
@@ -75,7 +75,7 @@ void trilha_events_page_free(trilha_events_page *page) {
 trilha_status trilha_event_get(trilha *handle, trilha_text event_id, trilha_event **ret_event, trilha_error *error) {
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
-  if (ret_event == NULL) return missing(error, "the place for the event");
+  if (ret_event == NULL) return missing(error, "the output pointer");
   return trilha_eventlog_get(handle->log, event_id, ret_event, error);
 }
 
@@ -84,7 +84,7 @@ void trilha_event_free(trilha_event *event) {
 }
 
 trilha_status trilha_event_to_json(const trilha_event *event, char **ret_json, size_t *ret_size, trilha_error *error) {
-  if (event == NULL || ret_json == NULL) return missing(error, "the event and the place for its JSON");
+  if (event == NULL || ret_json == NULL) return missing(error, "the event and the output pointer");
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   trilha_event_write_json(&json, event);
@@ -102,8 +102,7 @@ trilha_status trilha_replay(trilha *handle, int64_t after, const trilha_text *ty
                             trilha_replayed **ret_replayed, trilha_error *error) {
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
-  if (ret_replayed == NULL || (types == NULL && type_count != 0))
-    return missing(error, "types and the place for events");
+  if (ret_replayed == NULL || (types == NULL && type_count != 0)) return missing(error, "types and the output pointer");
   return trilha_eventlog_replay(handle->log, after, types, type_count, ret_replayed, error);
 }
 
@@ -125,7 +124,7 @@ trilha_status trilha_last_sequence(trilha *handle, int64_t *ret_sequence, trilha
   bool any;
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
-  if (ret_sequence == NULL) return missing(error, "the place for the sequence");
+  if (ret_sequence == NULL) return missing(error, "the output pointer");
   return trilha_eventlog_last(handle->log, ret_sequence, id, &any, error);
 }
 
@@ -135,7 +134,7 @@ trilha_status trilha_last_event_id(trilha *handle, char *out, trilha_error *erro
   char id[37];
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
-  if (out == NULL) return missing(error, "the place for the id");
+  if (out == NULL) return missing(error, "the output pointer");
   status = trilha_eventlog_last(handle->log, &sequence, id, &any, error);
   if (status != TRILHA_OK) return status;
   if (!any) return trilha_error_set(error, TRILHA_NOT_FOUND, "LOG_EMPTY", "the event log is empty");
@@ -165,6 +164,6 @@ trilha_status trilha_registry_list(trilha *handle, trilha_text tipo, trilha_regi
                                    trilha_error *error) {
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
-  if (ret_types == NULL) return missing(error, "the place for the types");
+  if (ret_types == NULL) return missing(error, "the output pointer");
   return trilha_registry_list_types(handle->registry, tipo, ret_types, error);
 }

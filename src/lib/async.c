@@ -14,8 +14,7 @@ trilha_status trilha_async_open(const trilha_options *options, const trilha_asyn
   if (ret_async == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "ret_async must not be NULL");
   trilha_status status = trilha_sized_read(&own, sizeof own, async_options, "trilha_async_options", error);
   if (status == TRILHA_OK && own.keys.data != NULL && with_sink.keyring != NULL)
-    status =
-        trilha_error_set(error, TRILHA_USAGE, "KEYRING_SOURCE", "give either a keyring's source or keys, not both");
+    status = trilha_error_set(error, TRILHA_USAGE, "KEYRING_SOURCE", "give either a keyring source or keys, not both");
   if (status == TRILHA_OK) status = trilha_async_new(&own, &with_sink.diagnostics, &async, error);
   if (status != TRILHA_OK) return status;
   with_sink.diagnostics = trilha_async_diagnostics(async);

@@ -23,7 +23,7 @@ trilha_status trilha_audit_list(trilha *handle, const trilha_audit_filter *filte
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
   if (ret_records == NULL)
-    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "the place for the entries must not be NULL");
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "the output pointer must not be NULL");
   return trilha_audit_trail_read(handle->store, filter == NULL ? &everything : filter, ret_records, error);
 }
 

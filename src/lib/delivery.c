@@ -65,7 +65,7 @@ trilha_status trilha_redeliver(trilha *handle, trilha_text tipo, trilha_text col
   trilha_status status = check(handle, event != NULL && tipo.data != NULL && colonia.data != NULL, "the event", error);
   if (status != TRILHA_OK) return status;
   if (!trilha_text_is(tipo, event->tipo))
-    return trilha_error_set(error, TRILHA_USAGE, "TYPE_MISMATCH", "the event is of another type");
+    return trilha_error_set(error, TRILHA_USAGE, "TYPE_MISMATCH", "the event has a different type");
   status = redeliver_audit(handle, colonia, event, error);
   if (status != TRILHA_OK) return status;
   trilha_reprocessor r = reprocessor(handle);
@@ -77,7 +77,7 @@ trilha_status trilha_redeliver(trilha *handle, trilha_text tipo, trilha_text col
 trilha_status trilha_dead_letters_query(trilha *handle, const trilha_dead_letters_filter *filter,
                                         trilha_dead_letters **ret_letters, trilha_error *error) {
   static const trilha_dead_letters_filter everything = {0};
-  trilha_status status = check(handle, ret_letters != NULL, "the place for dead letters", error);
+  trilha_status status = check(handle, ret_letters != NULL, "the output pointer", error);
   if (status != TRILHA_OK) return status;
   return trilha_deadletter_query(handle->deadletter, filter == NULL ? &everything : filter, ret_letters, error);
 }
@@ -95,7 +95,7 @@ void trilha_dead_letters_free(trilha_dead_letters *letters) {
 
 trilha_status trilha_dead_letter_stats(trilha *handle, trilha_dead_letter_statistics **ret_statistics,
                                        trilha_error *error) {
-  trilha_status status = check(handle, ret_statistics != NULL, "the place for statistics", error);
+  trilha_status status = check(handle, ret_statistics != NULL, "the output pointer", error);
   return status == TRILHA_OK ? trilha_deadletter_stats(handle->deadletter, ret_statistics, error) : status;
 }
 
@@ -130,7 +130,7 @@ trilha_status trilha_reprocess_for(trilha *handle, trilha_text colonia, trilha_t
                                    const trilha_audit_pair *pairs, size_t pair_count, unsigned wait_ms,
                                    trilha_reprocessed *ret_reprocessed, trilha_error *error) {
   trilha_status status =
-      check(handle, colonia.data != NULL && ret_reprocessed != NULL, "the colony and the place for the answer", error);
+      check(handle, colonia.data != NULL && ret_reprocessed != NULL, "the colony and the output pointer", error);
   if (status != TRILHA_OK) return status;
   TRILHA_ARENA_SCOPED arena = {0};
   trilha_audit_row audit;
@@ -145,7 +145,7 @@ trilha_status trilha_reprocess_with(trilha *handle, trilha_text colonia, const i
                                     trilha_text handler_nome, trilha_handler handler, void *user,
                                     trilha_reprocessed *ret_reprocessed, trilha_error *error) {
   bool arguments = colonia.data != NULL && handler != NULL && ret_reprocessed != NULL && (ids != NULL || id_count == 0);
-  trilha_status status = check(handle, arguments, "the colony, the handler and the place for the answer", error);
+  trilha_status status = check(handle, arguments, "the colony, the handler and the output pointer", error);
   if (status != TRILHA_OK) return status;
   TRILHA_ARENA_SCOPED arena = {0};
   trilha_audit_row audit;
@@ -205,7 +205,7 @@ trilha_status trilha_handler_timeouts(trilha *handle, trilha_timeout_counts *ret
 trilha_status trilha_consumer_new(trilha *handle, const trilha_consumer_options *options,
                                   trilha_consumer **ret_consumer, trilha_error *error) {
   trilha_status status =
-      check(handle, options != NULL && ret_consumer != NULL, "options and the place for the consumer", error);
+      check(handle, options != NULL && ret_consumer != NULL, "options and the output pointer", error);
   if (status != TRILHA_OK) return status;
   trilha_consumer *consumer = NULL;
   status = trilha_consumer_create(handle->bus, handle->store, handle->deadletter, &handle->diagnostics, options,
@@ -227,7 +227,7 @@ void trilha_consumer_free(trilha_consumer *consumer) {
 
 trilha_status trilha_consumers_list(trilha *handle, trilha_text colonia, trilha_consumer_states **ret_states,
                                     trilha_error *error) {
-  trilha_status status = check(handle, ret_states != NULL, "the place for the consumers", error);
+  trilha_status status = check(handle, ret_states != NULL, "the output pointer", error);
   return status == TRILHA_OK ? trilha_consumer_states_list(handle->store, colonia, ret_states, error) : status;
 }
 

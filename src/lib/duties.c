@@ -13,10 +13,10 @@ static trilha_status check_duty(const char *duty, bool outbox, trilha_error *err
   static const char *const of_outbox[] = {"producer", "relay", "consumer", "operator", NULL};
   for (const char *const *known = outbox ? of_outbox : of_log; duty != NULL && *known != NULL; known++)
     if (strcmp(duty, *known) == 0) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_USAGE, "DUTY_UNKNOWN", "%s",
-                          outbox ? "a duty in an outbox is producer, relay, consumer or operator"
-                                 : "a duty in the log is writer, operator or reader; an outbox's duties are given with "
-                                   "`trilha outbox grant`");
+  return trilha_error_set(
+      err, TRILHA_USAGE, "DUTY_UNKNOWN", "%s",
+      outbox ? "an outbox duty must be producer, relay, consumer or operator"
+             : "a log duty must be writer, operator or reader; grant outbox duties with `trilha outbox grant`");
 }
 
 static trilha_status set_duty(const trilha_duty_options *given, bool revoke, trilha_error *err) {

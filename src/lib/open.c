@@ -127,7 +127,8 @@ trilha_status trilha_handle_open(const trilha_options *options, trilha_text keys
   static const trilha_options defaults = {0};
   if (options == NULL) options = &defaults;
   if (ret_handle == NULL)
-    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "trilha_open needs a place for the handle");
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
+                            "trilha_open needs an output pointer for the handle");
   if (options->create) {
     trilha_status status = create_if_empty(options, error);
     if (status != TRILHA_OK) return status;
@@ -184,7 +185,8 @@ trilha_status trilha_migrate(const trilha_options *options, bool dry_run, trilha
 trilha_status trilha_migrations_sql(const char *kind, char **ret_sql, trilha_error *error) {
   const trilha_adapter *adapter = trilha_adapter_find(trilha_text_of(kind));
   if (adapter == NULL || ret_sql == NULL)
-    return trilha_error_set(error, TRILHA_USAGE, "STORE_KIND_INVALID", "the kind of store is sqlite or postgresql");
+    return trilha_error_set(error, TRILHA_USAGE, "STORE_KIND_INVALID",
+                            "the kind of store must be sqlite or postgresql");
   TRILHA_BUFFER_SCOPED sql;
   trilha_buffer_init(&sql, 0);
   trilha_status status = adapter->migrations_sql(&sql, error);

@@ -69,8 +69,7 @@ static trilha_status open_store(const trilha_outbox_options *options, trilha_out
 
 trilha_status trilha_outbox_open(const trilha_outbox_options *options, trilha_outbox **ret_outbox,
                                  trilha_error *error) {
-  if (options == NULL || ret_outbox == NULL)
-    return trilha_outbox_missing(error, "options and the place for the outbox");
+  if (options == NULL || ret_outbox == NULL) return trilha_outbox_missing(error, "options and the output pointer");
   trilha_outbox *outbox = calloc(1, sizeof *outbox);
   if (outbox == NULL) return trilha_error_no_memory(error);
   trilha_status status = open_store(options, &outbox->store, error);
@@ -84,12 +83,13 @@ trilha_status trilha_outbox_open(const trilha_outbox_options *options, trilha_ou
 trilha_status trilha_outbox_install_sql(const char *kind, const char *schema, char **ret_sql, trilha_error *error) {
   int adapter = find_adapter(kind, false);
   if (adapter < 0 || ret_sql == NULL)
-    return trilha_error_set(error, TRILHA_USAGE, "STORE_KIND_INVALID", "the kind of store is sqlite or postgresql");
+    return trilha_error_set(error, TRILHA_USAGE, "STORE_KIND_INVALID",
+                            "the kind of store must be sqlite or postgresql");
   trilha_status status = schema == NULL ? TRILHA_OK : trilha_outbox_schema_check(schema, error);
   if (status != TRILHA_OK) return status;
   if (schema == NULL && adapters[adapter].open == trilha_postgres_outbox_open)
     return trilha_error_set(error, TRILHA_USAGE, "SCHEMA_MISSING",
-                            "on PostgreSQL an outbox is in a schema: name the producer's");
+                            "on PostgreSQL the outbox's schema is required: give the producer's schema");
   TRILHA_BUFFER_SCOPED sql;
   trilha_buffer_init(&sql, 0);
   status = adapters[adapter].sql(schema, &sql, error);
@@ -155,7 +155,7 @@ trilha_status trilha_inbox_finish_sqlite(struct sqlite3 *connection, const char 
 
 trilha_status trilha_relay_new(const trilha_relay_options *options, trilha_relay **ret_relay, trilha_error *error) {
   if (options == NULL || ret_relay == NULL || (options->transports == NULL && options->transport_count != 0))
-    return trilha_outbox_missing(error, "options, their transports and the place for the relay");
+    return trilha_outbox_missing(error, "options, their transports and the output pointer");
   int adapter = find_adapter(options->outbox.url, true);
   return trilha_relay_make(options, open_store, adapter < 0 ? SCAN_MS_POSTGRES : adapters[adapter].scan_ms, ret_relay,
                            error);
@@ -196,13 +196,12 @@ static trilha_status open_reaction(const trilha_outbox_options *options, trilha_
 trilha_status trilha_reaction_new(const trilha_reaction_options *options, trilha_reaction **ret_reaction,
                                   trilha_error *error) {
   int adapter;
-  if (options == NULL || ret_reaction == NULL)
-    return trilha_outbox_missing(error, "options and the place for the reaction");
+  if (options == NULL || ret_reaction == NULL) return trilha_outbox_missing(error, "options and the output pointer");
   trilha_status status = check_place(&options->inbox, &adapter, error);
   if (status != TRILHA_OK) return status;
   if (options->inbox.schema == NULL && adapters[adapter].react == trilha_postgres_reaction_open)
     return trilha_error_set(error, TRILHA_USAGE, "SCHEMA_MISSING",
-                            "on PostgreSQL an inbox is in a schema: name the consumer's");
+                            "on PostgreSQL the inbox's schema is required: give the consumer's schema");
   return trilha_reaction_make(options, open_reaction, adapters[adapter].reactions, ret_reaction, error);
 }
 

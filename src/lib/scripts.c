@@ -49,7 +49,7 @@ static trilha_status find_source(selection *s, trilha_error *err) {
   bool postgres = adapter->open == trilha_postgres_open;
   if (postgres && o->outbox && o->schema == NULL)
     return trilha_error_set(err, TRILHA_USAGE, "SCHEMA_MISSING",
-                            "on PostgreSQL an outbox is in a schema: name the producer's");
+                            "on PostgreSQL the outbox's schema is required: give the producer's schema");
   s->source = postgres    ? trilha_postgres_script_source(o->outbox)
               : o->outbox ? trilha_sqlite_outbox_script_source()
                           : trilha_sqlite_script_source();

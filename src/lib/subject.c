@@ -99,7 +99,7 @@ trilha_status trilha_replay_stream_as(trilha *handle, trilha_text colonia, const
 
 trilha_status trilha_subject_id(trilha *handle, trilha_text tenant_id, trilha_text subject,
                                 char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *error) {
-  trilha_status status = check(handle, out != NULL, "the place for the id", error);
+  trilha_status status = check(handle, out != NULL, "the output pointer", error);
   if (status == TRILHA_OK) status = check_subject(tenant_id, subject, error);
   return status == TRILHA_OK ? trilha_sealer_subject_id(handle->sealer, tenant_id, subject, out, error) : status;
 }
@@ -158,7 +158,7 @@ trilha_status trilha_subject_keys_rotate(trilha *handle, trilha_rotation_progres
 
 trilha_status trilha_subject_keys_check(trilha *handle, trilha_subject_keys_state *ret_state, trilha_error *error) {
   trilha_subject_keys_state state = {.size = sizeof state};
-  trilha_status status = check(handle, ret_state != NULL, "the place for the state", error);
+  trilha_status status = check(handle, ret_state != NULL, "the output pointer", error);
   if (status == TRILHA_OK) status = trilha_sealer_check(handle->sealer, &state, error);
   if (status != TRILHA_OK) return status;
   return trilha_sized_write(ret_state, &state, sizeof state, "trilha_subject_keys_state", error);

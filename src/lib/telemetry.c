@@ -20,10 +20,10 @@ trilha_status trilha_otlp_count(trilha *handle, trilha_otlp_counts *ret_counts, 
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
   if (ret_counts == NULL)
-    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "the place for the counts must not be NULL");
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "the output pointer must not be NULL");
   if (handle->otlp == NULL)
     return trilha_error_set(error, TRILHA_UNSUPPORTED, "OTLP_OFF",
-                            "this handle exports nothing: open it with options.otlp.endpoint");
+                            "telemetry is not enabled on this handle: open it with options.otlp.endpoint");
   trilha_otlp_counted(handle->otlp, ret_counts);
   return TRILHA_OK;
 }

@@ -10,7 +10,7 @@ static trilha_status check(const void *connection, const trilha_unit_of_work_opt
                            trilha_unit_of_work *const *ret_unit, trilha_error *error) {
   if (connection != NULL && options != NULL && options->handler != NULL && ret_unit != NULL) return TRILHA_OK;
   return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
-                          "the connection, a handler of events and the place for the unit must not be NULL");
+                          "the connection, the event handler and the output pointer must not be NULL");
 }
 
 trilha_status trilha_unit_of_work_open_postgres(struct pg_conn *connection, const trilha_unit_of_work_options *options,

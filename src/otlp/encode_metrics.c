@@ -59,14 +59,14 @@ static void end_metric(writer *w) {
 
 static void write_publish(writer *w, const trilha_measurements *m) {
   static const char *const outcomes[TRILHA_PUBLISH_OUTCOMES] = {"stored", "duplicate", "refused", "failed"};
-  begin_histogram(w, "trilha.publish.duration", "Publications by what became of them");
+  begin_histogram(w, "trilha.publish.duration", "Publish calls by outcome");
   for (size_t i = 0; i < TRILHA_PUBLISH_OUTCOMES; i++)
     write_durations(w, (trilha_text){0}, outcomes[i], &m->publish[i]);
   end_metric(w);
 }
 
 static void write_process(writer *w, const trilha_measurements *m) {
-  begin_histogram(w, "trilha.process.duration", "Calls of handlers");
+  begin_histogram(w, "trilha.process.duration", "Handler calls");
   for (size_t i = 0; i <= TRILHA_MEASURED_COLONIES_MAX; i++) {
     const trilha_measured_colony *colony = &m->colonies[i];
     trilha_text name = colony->name[0] == '\0' ? TRILHA_TEXT("_other") : trilha_text_of(colony->name);
@@ -90,10 +90,10 @@ static void write_count(writer *w, const char *outcome, uint64_t value) {
 }
 
 static void write_sums(writer *w, const trilha_measurements *m, int64_t spans_sent) {
-  begin_sum(w, "trilha.publish.duplicates", "{event}", "Publications whose id was there already");
+  begin_sum(w, "trilha.publish.duplicates", "{event}", "Published events whose id was already stored");
   write_count(w, NULL, m->publish[TRILHA_PUBLISH_DUPLICATE].count);
   end_metric(w);
-  begin_sum(w, "trilha.publish.divergences", "{event}", "Duplicates with other content than the stored event");
+  begin_sum(w, "trilha.publish.divergences", "{event}", "Duplicates whose content differs from the stored event");
   write_count(w, NULL, m->divergences);
   end_metric(w);
   begin_sum(w, "trilha.redaction.drops", "{value}", "Values without a rule, which were not stored");

@@ -56,14 +56,15 @@ static void say_failed(trilha_otlp *o, const trilha_error *error) {
   o->away = true;
   trilha_fields fields = {0};
   trilha_fields_error(&fields, error);
-  trilha_emit(o->diagnostics, TRILHA_WARNING, "otlp.export_failed",
-              "the collector of spans and metrics did not take them", &fields);
+  trilha_emit(o->diagnostics, TRILHA_WARNING, "otlp.export_failed", "the telemetry collector did not accept an export",
+              &fields);
 }
 
 static void say_back(trilha_otlp *o) {
   if (!o->away) return;
   o->away = false;
-  trilha_emit(o->diagnostics, TRILHA_INFO, "otlp.export_restored", "the collector takes spans and metrics again", NULL);
+  trilha_emit(o->diagnostics, TRILHA_INFO, "otlp.export_restored", "the telemetry collector accepts exports again",
+              NULL);
 }
 
 /* What the protocol says may be repeated; no answer at all is one of them. */

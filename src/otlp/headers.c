@@ -10,7 +10,7 @@
 
 static trilha_status bad(trilha_error *err) { /* the text may hold a secret: none of it is repeated */
   return trilha_error_set(err, TRILHA_USAGE, "OTLP_HEADERS",
-                          "headers are given as name=value,name=value with percent-encoded values, at most %d of them",
+                          "headers must be name=value,name=value with percent-encoded values, at most %d of them",
                           TRILHA_OTLP_HEADERS_MAX);
 }
 

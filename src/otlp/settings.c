@@ -109,7 +109,7 @@ static char *url_of(reading *r, const char *signal, const char *path) {
   static const char why[] = "it must be an http:// or https:// URL without a query, such as http://127.0.0.1:4318";
   variable own = get(r, "EXPORTER_OTLP_", signal, "ENDPOINT"), common = get(r, "EXPORTER_OTLP_", "", "ENDPOINT");
   if (own.value != NULL && is_url(own.value, "#")) return copy(r, own.value);
-  if (own.value != NULL) ignore(r, own.name, "it must be a whole http:// or https:// URL, with its path");
+  if (own.value != NULL) ignore(r, own.name, "it must be a complete http:// or https:// URL, including the path");
   if (common.value != NULL && is_url(common.value, "?#")) return join(r, common.value, path);
   if (common.value != NULL) ignore(r, common.name, why);
   if (r->options->endpoint == NULL) return NULL;
@@ -227,7 +227,7 @@ static void take_rest(reading *r, trilha_otlp_settings *s) {
   const trilha_otlp_options *o = r->options;
   int64_t interval_ms = or_default(o->interval_ms, INTERVAL_MS), queue = or_default(o->queue_max, QUEUE);
   if (queue > TRILHA_SPAN_QUEUE_MAX) {
-    refuse_option(r, "telemetry.otlp.queue_max", "OTLP_QUEUE", "at most 65536 spans may wait");
+    refuse_option(r, "telemetry.otlp.queue_max", "OTLP_QUEUE", "the span queue holds at most 65536 spans");
     queue = QUEUE;
   }
   s->queue_max = (size_t)number(r, get(r, "BSP_MAX_QUEUE_SIZE", "", ""), TRILHA_SPAN_QUEUE_MAX, queue);

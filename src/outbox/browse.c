@@ -128,7 +128,7 @@ trilha_status trilha_outbox_lanes_of(trilha_outbox *outbox, trilha_text tenant_i
                                      trilha_error *error) {
   if (outbox == NULL || visit == NULL || tenant_id.data == NULL || aggregate_type.data == NULL ||
       aggregate_key.data == NULL)
-    return trilha_outbox_missing(error, "the outbox, the aggregate's three names and the visitor");
+    return trilha_outbox_missing(error, "the outbox, tenant, aggregate type, aggregate key and visitor");
   lane_visitor visitor = {visit, user, 0};
   trilha_status status = find_aggregate(outbox, tenant_id, aggregate_type, aggregate_key, &visitor.aggregate_id, error);
   if (status != TRILHA_OK || visitor.aggregate_id == 0) return status;

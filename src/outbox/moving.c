@@ -21,8 +21,9 @@ static trilha_status check_path(const trilha_outbox_path *path, trilha_error *er
   if (status != TRILHA_OK) return status;
   size_t characters = path->holder.data == NULL ? 0 : trilha_utf8_length(path->holder.data, path->holder.size);
   if (characters == 0 || characters > HOLDER_CHARACTERS_MAX)
-    status = trilha_error_set(error, TRILHA_INVALID, "HOLDER_INVALID",
-                              "the other dispatcher needs a name of at most %d characters", HOLDER_CHARACTERS_MAX);
+    status =
+        trilha_error_set(error, TRILHA_INVALID, "HOLDER_INVALID",
+                         "the other dispatcher (holder) needs a name of at most %d characters", HOLDER_CHARACTERS_MAX);
   return status;
 }
 
@@ -70,12 +71,12 @@ static trilha_status refuse(trilha_error *error, const trilha_violations *found)
       trilha_buffer_add_string(&text,
                                "must be 1 to 63 lower-case letters (a-z), digits and hyphens, starting with a letter");
     else
-      trilha_buffer_add_text(&text, unknown ? TRILHA_TEXT("is not known here") : v->text);
+      trilha_buffer_add_text(&text, unknown ? TRILHA_TEXT("is not a known member") : v->text);
   }
   trilha_status status = trilha_buffer_check(&text, error);
   if (status != TRILHA_OK) return status;
   return trilha_error_set(error, TRILHA_INVALID, "IMPORT_MAPPING", "%s",
-                          text.size > 0 ? text.data : "the mapping is not as docs/outbox-import.schema.json says");
+                          text.size > 0 ? text.data : "the mapping is invalid (see docs/outbox-import.schema.json)");
 }
 
 static trilha_status run_schema(const trilha_schema *schema, const trilha_json_document *mapping, trilha_error *error) {
@@ -207,7 +208,7 @@ static trilha_status check_options(const trilha_import_options *o, trilha_error 
     return trilha_error_set(error, TRILHA_USAGE, "IMPORT_OPTIONS", "batch must be from 0 to %d, not %lld",
                             TRILHA_IMPORT_BATCH_MAX, (long long)o->batch);
   if (o->mapping.size > TRILHA_IMPORT_MAPPING_MAX)
-    return trilha_error_set(error, TRILHA_LIMIT, "IMPORT_MAPPING", "a mapping has at most %d bytes",
+    return trilha_error_set(error, TRILHA_LIMIT, "IMPORT_MAPPING", "a mapping may have at most %d bytes",
                             TRILHA_IMPORT_MAPPING_MAX);
   return o->dry_run ? TRILHA_OK : trilha_outbox_check_who(o->user, o->reason, error);
 }
@@ -217,7 +218,7 @@ trilha_status trilha_outbox_import(trilha_outbox *outbox, const trilha_import_op
                                    trilha_error *error) {
   trilha_imported done = {0};
   if (outbox == NULL || options == NULL || ret_imported == NULL)
-    return trilha_outbox_missing(error, "the outbox, the options and the place for the answer");
+    return trilha_outbox_missing(error, "the outbox, the options and the output pointer");
   *ret_imported = done;
   trilha_json_document *document = NULL;
   trilha_json_limits limits = TRILHA_JSON_LIMITS;

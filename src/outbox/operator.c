@@ -13,15 +13,14 @@ enum { LANES_DEFAULT = 100 };
 
 trilha_status trilha_outbox_read_id(trilha_text text, unsigned char id[16], trilha_error *error) {
   if (trilha_uuid_parse(text, id)) return TRILHA_OK;
-  return trilha_error_set(error, TRILHA_INVALID, "MESSAGE_ID_INVALID", "a message id is a UUID");
+  return trilha_error_set(error, TRILHA_INVALID, "MESSAGE_ID_INVALID", "the message id must be a UUID");
 }
 
 /* `absent` stands for no time. */
 static trilha_status read_time(trilha_text text, int64_t absent, int64_t *ret_us, trilha_error *error) {
   *ret_us = absent;
   if (text.data == NULL || trilha_timestamp_parse(text, ret_us)) return TRILHA_OK;
-  return trilha_error_set(error, TRILHA_INVALID, "TIMESTAMP_INVALID",
-                          "a time is written as ISO-8601 with Z or an offset");
+  return trilha_error_set(error, TRILHA_INVALID, "TIMESTAMP_INVALID", "a time must be ISO-8601 with Z or an offset");
 }
 
 /* The upper bound of a selection, which may also be a date or a duration. */
@@ -52,7 +51,7 @@ static trilha_status check_state(trilha_text status, trilha_error *error) {
   for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
     if (trilha_text_is(status, states[i])) return TRILHA_OK;
   return trilha_error_set(error, TRILHA_USAGE, "STATUS_UNKNOWN",
-                          "the head of a lane is Pending, Dispatching, Failed or DeadLettered");
+                          "status must be Pending, Dispatching, Failed or DeadLettered");
 }
 
 trilha_status trilha_outbox_lanes(trilha_outbox *outbox, const trilha_outbox_lanes_filter *filter,
@@ -96,8 +95,7 @@ trilha_status trilha_outbox_reveal(trilha_outbox *outbox, trilha_text message_id
                                    trilha_text reason, char **ret_payload, int64_t *ret_revision, trilha_error *error) {
   unsigned char id[16];
   int64_t shown = 0;
-  if (outbox == NULL || ret_payload == NULL)
-    return trilha_outbox_missing(error, "the outbox and the place for the content");
+  if (outbox == NULL || ret_payload == NULL) return trilha_outbox_missing(error, "the outbox and the output pointer");
   trilha_status status = trilha_outbox_check_who(user, reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_read_id(message_id, id, error);
   if (status == TRILHA_OK)
@@ -182,7 +180,7 @@ static trilha_status operate_each(trilha_outbox *outbox, const selected *s, tril
 static trilha_status check_all(const trilha_outbox *outbox, const trilha_outbox_lanes_filter *selection,
                                const trilha_outbox_operation *operation, trilha_error *error) {
   if (outbox == NULL || selection == NULL || operation == NULL)
-    return trilha_outbox_missing(error, "the outbox, the selection, the operation and the place for the tally");
+    return trilha_outbox_missing(error, "the outbox, the selection, the operation and the output pointer");
   trilha_status status = trilha_outbox_check_who(operation->user, operation->reason, error);
   return status == TRILHA_OK ? trilha_outbox_check_destination(selection->destination, error) : status;
 }
@@ -236,8 +234,7 @@ static trilha_status parse(trilha_text text, const char *whose, trilha_json_docu
   trilha_status status = trilha_json_parse(text, &limits, ret, NULL, &own);
   if (status == TRILHA_OK || status == TRILHA_NO_MEMORY)
     return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(error, &own);
-  return trilha_error_set(error, TRILHA_INVALID, "MESSAGE_REFUSED", "%s is no JSON that can be compared: %s", whose,
-                          own.text);
+  return trilha_error_set(error, TRILHA_INVALID, "MESSAGE_REFUSED", "%s is not valid JSON: %s", whose, own.text);
 }
 
 /* malloc; CONTENT_SAME when nothing differs. */
@@ -247,12 +244,12 @@ static trilha_status differ(const char *before, trilha_text after, char **ret_di
   size_t count = 0;
   trilha_buffer_init(&diff, 0);
   trilha_status status = parse(after, "the payload", &b, error);
-  if (status == TRILHA_OK) status = parse(trilha_text_of(before), "the content that is there", &a, error);
+  if (status == TRILHA_OK) status = parse(trilha_text_of(before), "the stored payload", &a, error);
   if (status == TRILHA_OK) status = trilha_json_diff(a, b, &diff, &count, error);
   trilha_json_document_free(a);
   trilha_json_document_free(b);
   if (status == TRILHA_OK && count == 0 && trilha_text_is(after, before))
-    return trilha_error_set(error, TRILHA_CONFLICT, "CONTENT_SAME", "the message has this content already");
+    return trilha_error_set(error, TRILHA_CONFLICT, "CONTENT_SAME", "the message already has this payload");
   if (status != TRILHA_OK) return status;
   *ret_diff = trilha_buffer_take(&diff, NULL);
   return *ret_diff == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
@@ -268,7 +265,7 @@ static trilha_status correct(trilha_outbox *outbox, const unsigned char id[16], 
   if (correction.revision == 0) correction.revision = last;
   if (correction.revision != last)
     status = trilha_error_set(error, TRILHA_CONFLICT, "REVISION_CHANGED",
-                              "the message has a newer revision: read it, then correct that one");
+                              "the message has a newer revision: read it, then correct that revision");
   if (status == TRILHA_OK) status = differ(before, correction.payload, &ret->diff, error);
   free(before);
   ret->revision = last + 1;
@@ -281,7 +278,7 @@ trilha_status trilha_outbox_correct(trilha_outbox *outbox, const trilha_outbox_c
   unsigned char id[16];
   trilha_outbox_corrected corrected = {0};
   if (outbox == NULL || correction == NULL || ret_corrected == NULL)
-    return trilha_outbox_missing(error, "the outbox, the correction and the place for the answer");
+    return trilha_outbox_missing(error, "the outbox, the correction and the output pointer");
   trilha_status status = trilha_outbox_check_who(correction->user, correction->reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_read_id(correction->message_id, id, error);
   if (status == TRILHA_OK) status = correct(outbox, id, *correction, &corrected, error);
@@ -312,9 +309,10 @@ static trilha_status check_receipt(const trilha_outbox_receipt *receipt, trilha_
   static const char *const sources[] = {"operator", "query", "callback"};
   if (!is_one_of(receipt->fact, facts, sizeof facts / sizeof facts[0]))
     return trilha_error_set(error, TRILHA_USAGE, "FACT_UNKNOWN",
-                            "a destination states Received, Applied, Refused, Unknown or Conflict");
+                            "a receipt must be Received, Applied, Refused, Unknown or Conflict");
   if (!is_one_of(receipt->source, sources, sizeof sources / sizeof sources[0]))
-    return trilha_error_set(error, TRILHA_USAGE, "SOURCE_UNKNOWN", "a fact comes by operator, query or callback");
+    return trilha_error_set(error, TRILHA_USAGE, "SOURCE_UNKNOWN",
+                            "a receipt's source must be operator, query or callback");
   if (receipt->user.size == 0)
     return trilha_error_set(error, TRILHA_USAGE, "USER_MISSING", "the user who records the receipt is required");
   return trilha_outbox_check_destination(receipt->destination, error);

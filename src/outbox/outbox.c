@@ -36,7 +36,8 @@ trilha_status trilha_outbox_grant(trilha_outbox *outbox, trilha_text role, trilh
   if (outbox == NULL || role.size == 0) return trilha_outbox_missing(error, "the outbox and the role");
   for (size_t i = 0; i < sizeof duties / sizeof duties[0]; i++)
     if (trilha_text_is(duty, duties[i])) return outbox->store->op->grant(outbox->store, role, duty, error);
-  return trilha_error_set(error, TRILHA_USAGE, "DUTY_UNKNOWN", "a duty is producer, relay, consumer or operator");
+  return trilha_error_set(error, TRILHA_USAGE, "DUTY_UNKNOWN",
+                          "the duty must be producer, relay, consumer or operator");
 }
 
 trilha_status trilha_outbox_check_pattern(trilha_text pattern, trilha_error *error) {
@@ -45,7 +46,7 @@ trilha_status trilha_outbox_check_pattern(trilha_text pattern, trilha_error *err
       (star == NULL || star == pattern.data + pattern.size - 1))
     return TRILHA_OK;
   return trilha_error_set(error, TRILHA_INVALID, "PATTERN_INVALID",
-                          "a type pattern is a type, the beginning of one followed by *, or *");
+                          "a type pattern must be a type, a prefix followed by *, or *");
 }
 
 trilha_status trilha_outbox_check_destination(trilha_text name, trilha_error *error) {
@@ -57,7 +58,7 @@ trilha_status trilha_outbox_check_destination(trilha_text name, trilha_error *er
   if (ok) return TRILHA_OK;
   return trilha_error_set(
       error, TRILHA_INVALID, "DESTINATION_INVALID",
-      "a destination is named by lower-case letters, digits and hyphens, at most %d, and begins with a letter",
+      "a destination name must start with a letter and have at most %d lower-case letters, digits and hyphens",
       DESTINATION_BYTES_MAX);
 }
 
@@ -87,18 +88,19 @@ trilha_status trilha_outbox_routes(trilha_outbox *outbox, trilha_outbox_route_vi
 trilha_status trilha_outbox_check_call(const void *connection, const char *schema, bool schema_needed, bool arguments,
                                        trilha_error *error) {
   if (connection == NULL || !arguments || (schema_needed && schema == NULL))
-    return trilha_outbox_missing(error, schema_needed ? "connection, schema, message and the place for the answer"
-                                                      : "handle, message and the place for the answer");
+    return trilha_outbox_missing(error, schema_needed ? "connection, schema, message and the output pointer"
+                                                      : "handle, message and the output pointer");
   return schema == NULL ? TRILHA_OK : trilha_outbox_schema_check(schema, error);
 }
 
 trilha_status trilha_outbox_check_inbox(const trilha_inbox_message *m, trilha_error *error) {
   if (m->tenant_id.size == 0 || m->consumer.size == 0)
-    return trilha_error_set(error, TRILHA_INVALID, "MESSAGE_REFUSED", "tenant_id and consumer are needed");
+    return trilha_error_set(error, TRILHA_INVALID, "MESSAGE_REFUSED", "tenant_id and consumer are required");
   bool ordered = m->aggregate_type.data != NULL;
   if (ordered && (m->aggregate_key.size == 0 || m->aggregate_sequence < 1 || m->previous_sequence < 0 ||
                   m->previous_sequence >= m->aggregate_sequence))
     return trilha_error_set(error, TRILHA_INVALID, "MESSAGE_REFUSED",
-                            "in order, a message needs aggregate_key, its sequence from 1, and a smaller previous one");
+                            "ordered acceptance requires aggregate_key, an aggregate_sequence of 1 or more, and a "
+                            "smaller previous_sequence");
   return TRILHA_OK;
 }

@@ -14,16 +14,16 @@ static bool is_name(trilha_text text, bool needed) {
 static trilha_status check_key(const trilha_service_grant *key, trilha_error *error) {
   bool explicit_type = key->operation.size > 0 && memchr(key->operation.data, '*', key->operation.size) == NULL;
   if (key->credential.size == 0 || key->credential.size > TRILHA_OUTBOX_CREDENTIAL_BYTES_MAX)
-    return trilha_error_set(error, TRILHA_INVALID, "GRANT_INVALID", "a service credential has 1 to %d bytes",
+    return trilha_error_set(error, TRILHA_INVALID, "GRANT_INVALID", "a service credential must have 1 to %d bytes",
                             TRILHA_OUTBOX_CREDENTIAL_BYTES_MAX);
   if (!is_name(key->tenant_id, true) || !is_name(key->company_id, false))
-    return trilha_error_set(error, TRILHA_INVALID, "GRANT_INVALID",
-                            "a grant names one tenant, and one company where its messages name one: each of 1 to %d "
-                            "characters",
-                            SERVICE_CHARACTERS_MAX);
+    return trilha_error_set(
+        error, TRILHA_INVALID, "GRANT_INVALID",
+        "a grant requires a tenant, and a company if the messages have one; each must have 1 to %d characters",
+        SERVICE_CHARACTERS_MAX);
   if (!explicit_type || !is_name(key->operation, true))
     return trilha_error_set(error, TRILHA_INVALID, "GRANT_INVALID",
-                            "an operation is one message type of 1 to %d characters, without *: grants are explicit",
+                            "the operation must be one message type of 1 to %d characters; wildcards are not allowed",
                             SERVICE_CHARACTERS_MAX);
   return trilha_outbox_check_destination(key->destination, error);
 }

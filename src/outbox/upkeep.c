@@ -56,8 +56,7 @@ trilha_status trilha_inbox_conflicts(trilha_outbox *outbox, const trilha_inbox_f
 
 trilha_status trilha_outbox_duties_of_caller(trilha_outbox *outbox, trilha_outbox_duties *ret_duties,
                                              trilha_error *error) {
-  if (outbox == NULL || ret_duties == NULL)
-    return trilha_outbox_missing(error, "the outbox and the place for the duties");
+  if (outbox == NULL || ret_duties == NULL) return trilha_outbox_missing(error, "the outbox and the output pointer");
   return outbox->store->op->duties(outbox->store, ret_duties, error);
 }
 
@@ -143,7 +142,7 @@ static trilha_status check_ranges(const trilha_purge_options *o, trilha_error *e
     return refuse_range(error, "batch", o->batch, 0, TRILHA_PURGE_BATCH_MAX);
   if (o->messages_ms < 0 && o->inbox_ms < 0)
     return trilha_error_set(error, TRILHA_USAGE, "PURGE_OPTIONS",
-                            "say what goes: messages, rows of the inbox, or both, each by its age");
+                            "give a retention period for messages, for inbox rows, or for both");
   return TRILHA_OK;
 }
 
@@ -152,16 +151,17 @@ static trilha_status check_ranges(const trilha_purge_options *o, trilha_error *e
 static trilha_status check_windows(const trilha_purge_options *o, trilha_error *error) {
   int64_t needed = o->retry_ms + o->restore_ms;
   if (o->inbox_ms >= 0 && o->inbox_ms < needed)
-    return trilha_error_set(error, TRILHA_USAGE, "WINDOW_INVALID",
-                            "the inbox must keep (%lld ms) at least the retry window (%lld ms) plus the restore window "
-                            "(%lld ms): %lld ms; else a late repeat would be taken for new",
-                            (long long)o->inbox_ms, (long long)o->retry_ms, (long long)o->restore_ms,
-                            (long long)needed);
+    return trilha_error_set(
+        error, TRILHA_USAGE, "WINDOW_INVALID",
+        "the inbox retention (%lld ms) must be at least the retry window (%lld ms) plus the restore "
+        "window (%lld ms), that is %lld ms; otherwise a late duplicate would pass as new",
+        (long long)o->inbox_ms, (long long)o->retry_ms, (long long)o->restore_ms, (long long)needed);
   if (o->messages_ms >= 0 && o->messages_ms < o->restore_ms)
-    return trilha_error_set(error, TRILHA_USAGE, "WINDOW_INVALID",
-                            "settled messages must be kept (%lld ms) at least for the restore window (%lld ms): a "
-                            "restored consumer may need them again",
-                            (long long)o->messages_ms, (long long)o->restore_ms);
+    return trilha_error_set(
+        error, TRILHA_USAGE, "WINDOW_INVALID",
+        "the retention of settled messages (%lld ms) must be at least the restore window (%lld ms): "
+        "a restored consumer may need them again",
+        (long long)o->messages_ms, (long long)o->restore_ms);
   return TRILHA_OK;
 }
 
@@ -214,7 +214,7 @@ trilha_status trilha_outbox_purge(trilha_outbox *outbox, const trilha_purge_opti
                                   trilha_purge_progress progress, void *user, trilha_purged *ret_purged,
                                   trilha_error *error) {
   if (outbox == NULL || options == NULL || ret_purged == NULL)
-    return trilha_outbox_missing(error, "the outbox, the options and the place for the answer");
+    return trilha_outbox_missing(error, "the outbox, the options and the output pointer");
   purge p = {.options = options, .progress = progress, .user = user};
   *ret_purged = p.done;
   trilha_status status = trilha_purge_check(options, error);

@@ -135,14 +135,14 @@ static trilha_status check_rule(walk *w, const pending *at, const trilha_json_va
     return TRILHA_OK;
   }
   if (rule == TRILHA_RULE_NONE)
-    return refuse(
-        w, value, "REDACTION_RULE_UNKNOWN",
-        "x-redacao is \"manter\", \"hash\", \"remover\", {\"arredondar\": 0 to 15}, {\"manter\": \"tudo\"} or "
-        "{\"selar\": {\"titular\": \"/pointer\"}}, which may have \"hash\": true or \"arredondar\" beside it",
-        err);
+    return refuse(w, value, "REDACTION_RULE_UNKNOWN",
+                  "x-redacao must be \"manter\", \"hash\", \"remover\", {\"arredondar\": 0 to 15}, "
+                  "{\"manter\": \"tudo\"} or {\"selar\": {\"titular\": \"/pointer\"}}, which may have "
+                  "\"hash\": true or \"arredondar\" beside it",
+                  err);
   if (at->dead != NULL)
     return refuse(w, value, "REDACTION_RULE_PLACE",
-                  "a rule below not, if, propertyNames or contentSchema never applies", err);
+                  "a rule under not, if, propertyNames or contentSchema never applies: move it to the field", err);
   w->any_rule = true;
   if (rule == TRILHA_RULE_HASH) w->needs_key = true;
   bool root = at->schema == w->document->values;
@@ -196,7 +196,7 @@ static trilha_status check_coordinates(const walk *w, const trilha_json_value *p
     if (partner == NULL) continue;
     if (!pair_allowed(rule_through_references(w, at + 1), rule_through_references(w, partner)))
       return refuse(w, at + 1, "REDACTION_COORDINATES",
-                    "latitude and longitude are rounded to the same places, or both removed", err);
+                    "latitude and longitude must be rounded to the same number of decimals, or both removed", err);
   }
   return TRILHA_OK;
 }
@@ -286,9 +286,10 @@ static trilha_status check(walk *w, trilha_error *err) {
   if (status == TRILHA_OK && w->is_new) status = check_options(w, err);
   if (status != TRILHA_OK) return status;
   if (!w->any_rule)
-    return trilha_error_set(err, TRILHA_INVALID, "REDACTION_NO_RULES",
-                            "the schema has no x-redacao rule: nothing of a payload would be stored; give its fields "
-                            "rules, or say \"x-redacao\": \"manter\" at its root on purpose");
+    return trilha_error_set(
+        err, TRILHA_INVALID, "REDACTION_NO_RULES",
+        "the schema has no x-redacao rule, so nothing of a payload would be stored; give its fields "
+        "rules, or put \"x-redacao\": \"manter\" at its root to keep everything");
   return TRILHA_OK;
 }
 

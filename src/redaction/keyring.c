@@ -86,9 +86,9 @@ static trilha_status add_line(trilha_keyring *keyring, trilha_text line, size_t 
   if (colon == NULL) return bad_line(err, number, "not of the form kid:base64");
   trilha_text kid = {line.data, (size_t)(colon - line.data)};
   trilha_text encoded = trimmed((trilha_text){colon + 1, line.size - kid.size - 1});
-  if (!trilha_kid_valid(kid)) return bad_line(err, number, "a kid has 1 to 16 characters of a-z, 0-9 and '-'");
+  if (!trilha_kid_valid(kid)) return bad_line(err, number, "a kid must have 1 to 16 characters of a-z, 0-9 and '-'");
   if (keyring->count == TRILHA_KEYRING_KEYS_MAX) return bad_line(err, number, "more than 64 keys");
-  if (trilha_keyring_find(keyring, kid) != NULL) return bad_line(err, number, "this kid was given before");
+  if (trilha_keyring_find(keyring, kid) != NULL) return bad_line(err, number, "this kid is used twice");
   /* Decoding needs size * 3 / 4 + 1 bytes, so the encoded size is bounded first. */
   unsigned char root[TRILHA_ROOT_KEY_SIZE_MAX + 4];
   size_t root_size = 0;
@@ -163,7 +163,7 @@ static trilha_status read_path(const char *path, bool check_mode, trilha_buffer 
 static trilha_status read_environment(const char *name, trilha_buffer *out, trilha_error *err) {
   const char *value = getenv(name);
   if (value == NULL)
-    return trilha_error_set(err, TRILHA_NOT_FOUND, "KEYRING_NOT_FOUND", "the environment has no variable %s", name);
+    return trilha_error_set(err, TRILHA_NOT_FOUND, "KEYRING_NOT_FOUND", "the environment variable %s is not set", name);
   trilha_buffer_add_string(out, value);
   return trilha_buffer_check(out, err);
 }
@@ -173,7 +173,7 @@ static trilha_status read_environment(const char *name, trilha_buffer *out, tril
 static trilha_status read_credential(const char *name, trilha_buffer *out, trilha_error *err) {
   const char *directory = getenv("CREDENTIALS_DIRECTORY");
   if (strchr(name, '/') != NULL || strcmp(name, "..") == 0 || strcmp(name, ".") == 0)
-    return trilha_error_set(err, TRILHA_USAGE, "KEYRING_SOURCE", "a credential's name holds no '/'");
+    return trilha_error_set(err, TRILHA_USAGE, "KEYRING_SOURCE", "a credential name must not contain '/'");
   if (directory == NULL)
     return trilha_error_set(err, TRILHA_NOT_FOUND, "KEYRING_NOT_FOUND",
                             "CREDENTIALS_DIRECTORY is not set: the service manager gave no credential %s", name);
@@ -187,7 +187,7 @@ static trilha_status read_source(const char *source, trilha_buffer *out, trilha_
   const char *colon = strchr(source, ':');
   if (colon == NULL || colon[1] == '\0')
     return trilha_error_set(err, TRILHA_USAGE, "KEYRING_SOURCE",
-                            "a keyring is given as file:PATH, env:NAME or credential:NAME");
+                            "a keyring must be given as file:PATH, env:NAME or credential:NAME");
   trilha_text scheme = {source, (size_t)(colon - source)};
   if (trilha_text_is(scheme, "file")) return read_path(colon + 1, true, out, err);
   if (trilha_text_is(scheme, "env")) {
@@ -196,12 +196,12 @@ static trilha_status read_source(const char *source, trilha_buffer *out, trilha_
   }
   if (trilha_text_is(scheme, "credential")) return read_credential(colon + 1, out, err);
   return trilha_error_set(err, TRILHA_USAGE, "KEYRING_SOURCE",
-                          "a keyring is given as file:PATH, env:NAME or credential:NAME");
+                          "a keyring must be given as file:PATH, env:NAME or credential:NAME");
 }
 
 trilha_status trilha_keyring_load(trilha_text source, trilha_keyring **ret_keyring, trilha_error *err) {
   if (source.size == 0 || trilha_text_find(source, '\0') != NULL)
-    return trilha_error_set(err, TRILHA_USAGE, "KEYRING_SOURCE", "the keyring's source is empty or holds U+0000");
+    return trilha_error_set(err, TRILHA_USAGE, "KEYRING_SOURCE", "the keyring source is empty or contains U+0000");
   TRILHA_BUFFER_SCOPED terminated = {0};
   trilha_buffer_add_text(&terminated, source);
   trilha_status status = trilha_buffer_check(&terminated, err);

@@ -40,7 +40,8 @@ static trilha_status open_locked(const char *path, int *ret_fd, trilha_error *er
       return io_error(err, "lock", path);
     }
   }
-  return trilha_error_set(err, TRILHA_UNAVAILABLE, "KEYRING_BUSY", "keyring %s is being changed by others", path);
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "KEYRING_BUSY", "another process is changing keyring %s; try again",
+                          path);
 }
 
 /* The whole new content: what was there, its last line ended, and the new key. */
@@ -51,7 +52,7 @@ static trilha_status new_content(int fd, const char *path, trilha_text kid, tril
   if (content->size != 0 && content->data[content->size - 1] != '\n') trilha_buffer_add_char(content, '\n');
   unsigned char root[TRILHA_ROOT_KEY_SIZE_MIN];
   if (!trilha_random_bytes(root, sizeof root))
-    return trilha_error_set(err, TRILHA_IO, "RANDOM_FAILED", "the system gave no random bytes");
+    return trilha_error_set(err, TRILHA_IO, "RANDOM_FAILED", "the system's random source failed");
   char encoded[TRILHA_ROOT_KEY_SIZE_MIN * 4 / 3 + 3];
   size_t size = trilha_base64url(root, sizeof root, encoded);
   trilha_buffer_add_text(content, kid);
@@ -125,9 +126,9 @@ static trilha_status replace(const char *path, int old_fd, trilha_text content, 
 
 static trilha_status check_arguments(trilha_text path, trilha_text kid, trilha_buffer *terminated, trilha_error *err) {
   if (path.size == 0 || trilha_text_find(path, '\0') != NULL)
-    return trilha_error_set(err, TRILHA_USAGE, "KEYRING_SOURCE", "the keyring's path is empty or holds U+0000");
+    return trilha_error_set(err, TRILHA_USAGE, "KEYRING_SOURCE", "the keyring's path is empty or contains U+0000");
   if (!trilha_kid_valid(kid))
-    return trilha_error_set(err, TRILHA_USAGE, "KEYRING_KID", "a kid has 1 to 16 characters of a-z, 0-9 and '-'");
+    return trilha_error_set(err, TRILHA_USAGE, "KEYRING_KID", "a kid must have 1 to 16 characters of a-z, 0-9 and '-'");
   trilha_buffer_add_text(terminated, path);
   return trilha_buffer_check(terminated, err);
 }

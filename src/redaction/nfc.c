@@ -62,7 +62,8 @@ trilha_status trilha_nfc_append(trilha_text text, trilha_buffer *points, trilha_
     room = (size_t)count;
   }
   if (count >= 0) count = utf8proc_reencode((utf8proc_int32_t *)(void *)points->data, count, options);
-  if (count < 0) return trilha_error_set(err, TRILHA_INTERNAL, "NFC_FAILED", "a text could not be brought to NFC");
+  if (count < 0)
+    return trilha_error_set(err, TRILHA_INTERNAL, "NFC_FAILED", "a text could not be normalized to Unicode NFC");
   trilha_buffer_append(out, points->data, (size_t)count);
   return TRILHA_OK;
 }

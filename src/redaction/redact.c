@@ -254,7 +254,7 @@ static trilha_status write_hashed(redaction *r, size_t at, size_t key, const tri
   }
   if (request->keyring == NULL)
     return trilha_error_set(err, TRILHA_INVALID, "REDACTION_KEY_MISSING",
-                            "a rule says hash and no redaction key was given: open with a keyring");
+                            "a field has the rule hash, but no keyring was given: open with a keyring");
   unsigned char bytes[TRILHA_SUBJECT_SALT_SIZE];
   trilha_text salt = {NULL, 0};
   trilha_status status = TRILHA_OK;

@@ -86,7 +86,7 @@ static trilha_status add_leaf(trilha_token_work *work, const trilha_json_value *
     case TRILHA_JSON_OBJECT:
       break;
   }
-  TRILHA_ASSERT(!"a container is no leaf");
+  TRILHA_ASSERT(!"an object or array cannot be hashed");
   return TRILHA_INTERNAL;
 }
 

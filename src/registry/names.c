@@ -21,7 +21,7 @@ trilha_status trilha_registry_check_tipo(trilha_text tipo, trilha_error *err) {
   else if (trilha_utf8_length(tipo.data, tipo.size) > TRILHA_REGISTRY_TIPO_MAX)
     why = "has more than 255 characters";
   else if (has_control(tipo))
-    why = "holds a control character";
+    why = "contains a control character";
   if (why == NULL) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_INVALID, "EVENT_TYPE_NAME_INVALID", "tipo %s", why);
 }

@@ -111,12 +111,13 @@ static trilha_status check_words(const trilha_type_version *v, trilha_error *err
   if (status == TRILHA_OK) status = trilha_registry_check_versao(v->versao, err);
   if (status != TRILHA_OK) return status;
   if (v->status.data != NULL && !trilha_text_is(v->status, "ativo") && !trilha_text_is(v->status, "deprecated"))
-    return trilha_error_set(err, TRILHA_INVALID, "EVENT_TYPE_STATUS_INVALID", "status is \"ativo\" or \"deprecated\"");
+    return trilha_error_set(err, TRILHA_INVALID, "EVENT_TYPE_STATUS_INVALID",
+                            "status must be \"ativo\" or \"deprecated\"");
   if (v->descricao.data != NULL &&
       (!trilha_utf8_valid(v->descricao.data, v->descricao.size) || trilha_text_find(v->descricao, '\0') != NULL ||
        trilha_utf8_length(v->descricao.data, v->descricao.size) > TRILHA_REGISTRY_DESCRICAO_MAX))
     return trilha_error_set(err, TRILHA_INVALID, "EVENT_TYPE_DESCRIPTION_INVALID",
-                            "descricao is UTF-8 without U+0000 of at most %d characters",
+                            "descricao must be UTF-8 without U+0000, of at most %d characters",
                             TRILHA_REGISTRY_DESCRICAO_MAX);
   return TRILHA_OK;
 }

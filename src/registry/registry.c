@@ -62,7 +62,7 @@ static void tell_refreshed(const trilha_registry *r, const trilha_registry_snaps
   trilha_fields fields = {.count = 0};
   trilha_fields_i64(&fields, "revision", snapshot->revision);
   trilha_fields_i64(&fields, "versions", (int64_t)snapshot->count);
-  trilha_emit(&r->diagnostics, TRILHA_DEBUG, "registry.refreshed", "the registry was read anew", &fields);
+  trilha_emit(&r->diagnostics, TRILHA_DEBUG, "registry.refreshed", "the registry was reloaded", &fields);
 }
 
 /* Without the lock, by the one thread that set `refreshing`: only that one replaces the snapshot, so reading it is

@@ -95,7 +95,7 @@ static void tell_split(const trilha_sending *first) {
   trilha_fields_i64(&fields, "messages", (int64_t)first->batch->count);
   trilha_fields_text(&fields, "code", trilha_text_of(first->result.error.code));
   trilha_emit(&first->round->worker->relay->options.outbox.diagnostics, TRILHA_INFO, "relay.batch_split",
-              "a batch was not accepted as a whole: its messages are sent one by one", &fields);
+              "a batch was rejected: its messages are sent one by one", &fields);
 }
 
 /* A batch has the time-out of one message. One that failed may have ended early, and allows no more than before. */

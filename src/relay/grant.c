@@ -18,9 +18,10 @@ static int shown(trilha_text text) {
 
 static trilha_status refuse(const trilha_service_grant *asked, const trilha_service_answer *answer, trilha_error *err) {
   if (answer->credential[0] == '\0')
-    return trilha_error_set(err, TRILHA_INVALID, "SERVICE_FORBIDDEN",
-                            "this outbox asks for a service credential and the worker has none: start it with one, "
-                            "then `trilha outbox retry --code SERVICE_FORBIDDEN`");
+    return trilha_error_set(
+        err, TRILHA_INVALID, "SERVICE_FORBIDDEN",
+        "this outbox requires a service credential and the worker has none: start it with one, then "
+        "`trilha outbox retry --code SERVICE_FORBIDDEN`");
   if (!answer->proven)
     return trilha_error_set(err, TRILHA_INVALID, "SERVICE_UNPROVEN",
                             "the worker's login is neither the service credential %s nor a member of it: give it the "

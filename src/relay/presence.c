@@ -15,16 +15,15 @@ static void tell_failure(trilha_relay *relay, const trilha_error *why) {
   trilha_fields fields = {0};
   if (atomic_exchange(&relay->unheard, true)) return; /* told once, until it is heard again */
   trilha_fields_error(&fields, why);
-  trilha_emit(
-      &relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.unregistered",
-      "the relay cannot say in the outbox that it is there: it delivers, but operators neither see nor drain it",
-      &fields);
+  trilha_emit(&relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.unregistered",
+              "the worker cannot write its heartbeat: it keeps delivering, but operators cannot list or drain it",
+              &fields);
 }
 
 static void begin_drain(trilha_relay *relay) {
   if (atomic_exchange(&relay->draining, true)) return;
   trilha_emit(&relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.drain",
-              "an operator asks this worker to drain: it finishes what it holds and ends", NULL);
+              "an operator asked this worker to drain: it finishes its claimed lanes and exits", NULL);
   trilha_relay_ring(relay);
 }
 

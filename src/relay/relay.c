@@ -46,19 +46,20 @@ static trilha_status check_counts(const trilha_relay_options *o, trilha_error *e
                               counts[i].max, counts[i].value);
   size_t credential = o->credential == NULL ? 1 : strlen(o->credential);
   if (credential == 0 || credential > TRILHA_OUTBOX_CREDENTIAL_BYTES_MAX)
-    return trilha_error_set(err, TRILHA_USAGE, "RELAY_OPTIONS", "a service credential has 1 to %d bytes",
+    return trilha_error_set(err, TRILHA_USAGE, "RELAY_OPTIONS", "a service credential must have 1 to %d bytes",
                             TRILHA_OUTBOX_CREDENTIAL_BYTES_MAX);
   for (size_t i = 0; i < o->transport_count; i++)
     if (o->transports[i].destination.size == 0 || (o->transports[i].send == NULL) == (o->transports[i].begin == NULL) ||
         o->transports[i].at_once > TRILHA_TRANSPORT_AT_ONCE_MAX)
-      return trilha_error_set(err, TRILHA_USAGE, "RELAY_OPTIONS",
-                              "each transport needs a destination, one of send and begin, and at most %d sends at once",
-                              TRILHA_TRANSPORT_AT_ONCE_MAX);
+      return trilha_error_set(
+          err, TRILHA_USAGE, "RELAY_OPTIONS",
+          "each transport needs a destination, exactly one of send and begin, and a concurrency of at most %d",
+          TRILHA_TRANSPORT_AT_ONCE_MAX);
   for (size_t i = 0; i < o->transport_count; i++)
     if (o->transports[i].send_batch != NULL &&
         (o->transports[i].send == NULL || o->transports[i].batch_max > TRILHA_TRANSPORT_BATCH_MAX))
       return trilha_error_set(err, TRILHA_USAGE, "RELAY_OPTIONS",
-                              "send_batch needs send beside it, and a batch_max of at most %d",
+                              "send_batch requires send as well, and a batch_max of at most %d",
                               TRILHA_TRANSPORT_BATCH_MAX);
   return TRILHA_OK;
 }
@@ -71,18 +72,19 @@ static trilha_status check_windows(const trilha_relay_options *o, trilha_error *
   if ((int64_t)o->lease_ms <= send)
     return trilha_error_set(
         err, TRILHA_USAGE, "WINDOW_INVALID",
-        "the lease (%u ms) must exceed the time-out of a send (%u ms) and the margin (%u ms): more than %lld ms",
+        "the lease (%u ms) must exceed the send timeout (%u ms) plus the margin (%u ms): more than %lld ms",
         o->lease_ms, o->timeout_ms, o->margin_ms, (long long)send);
   if (o->backoff_max_ms < o->backoff_ms)
     return trilha_error_set(err, TRILHA_USAGE, "WINDOW_INVALID",
-                            "the longest pause (%u ms) must not be below the first (%u ms)", o->backoff_max_ms,
-                            o->backoff_ms);
+                            "the maximum backoff (%u ms) must not be below the initial backoff (%u ms)",
+                            o->backoff_max_ms, o->backoff_ms);
   if (o->inbox_retention_ms > 0 && o->inbox_retention_ms < repeats)
-    return trilha_error_set(err, TRILHA_USAGE, "WINDOW_INVALID",
-                            "the inbox's retention (%lld ms) must be at least attempts (%u) times the longest pause "
-                            "(%u ms) plus the restore window (%lld ms): %lld ms",
-                            (long long)o->inbox_retention_ms, o->attempts_max, o->backoff_max_ms,
-                            (long long)o->restore_window_ms, (long long)repeats);
+    return trilha_error_set(
+        err, TRILHA_USAGE, "WINDOW_INVALID",
+        "the inbox retention (%lld ms) must be at least attempts (%u) times the maximum backoff (%u "
+        "ms) plus the restore window (%lld ms): %lld ms",
+        (long long)o->inbox_retention_ms, o->attempts_max, o->backoff_max_ms, (long long)o->restore_window_ms,
+        (long long)repeats);
   return TRILHA_OK;
 }
 
@@ -103,11 +105,10 @@ static trilha_status check_guarantees(const trilha_relay_options *o, trilha_erro
     const trilha_transport *t = &o->transports[i];
     const trilha_text because = t->because == NULL ? (trilha_text){0} : trilha_text_of(t->because);
     if (trilha_guarantee_is_declared(t->guarantee, because)) continue;
-    return trilha_error_set(
-        err, TRILHA_USAGE, "GUARANTEE_INVALID",
-        "the transport to %.*s says no guarantee: set trilha_transport.guarantee to atomic, durable, "
-        "or best effort with the reason in .because",
-        (int)t->destination.size, t->destination.data);
+    return trilha_error_set(err, TRILHA_USAGE, "GUARANTEE_INVALID",
+                            "the transport to %.*s declares no guarantee: set trilha_transport.guarantee to atomic, "
+                            "durable, or best effort with the reason in .because",
+                            (int)t->destination.size, t->destination.data);
   }
   return TRILHA_OK;
 }
@@ -245,7 +246,7 @@ static trilha_status make_workers(trilha_relay *relay, trilha_error *err) {
     workers[i].wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (workers[i].wake_fd < 0 && status == TRILHA_OK)
       status = trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "RELAY_WAKE", errno,
-                                      "the system gives no event descriptor for a worker");
+                                      "cannot create an eventfd for a worker: raise the limit on open files");
   }
   pthread_mutex_lock(&relay->lock);
   relay->workers = workers;
@@ -277,7 +278,7 @@ static void run_threads(trilha_relay *relay) {
     started++;
   if (started < relay->options.workers)
     trilha_emit(&relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.threads",
-                "fewer workers run than were asked for: the system gives no more threads", NULL);
+                "fewer workers run than configured: no more threads could be started", NULL);
   run_worker(&relay->workers[0]); /* the caller's thread is the first */
   for (unsigned i = 1; i < started; i++) pthread_join(threads[i], NULL);
 }

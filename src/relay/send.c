@@ -164,11 +164,10 @@ static void put_aside(trilha_sending *lane) {
     trilha_fields fields = {0};
     trilha_fields_text(&fields, "holder", row->held_by);
     trilha_fields_text(&fields, "type", row->message_type);
-    trilha_emit(
-        &relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.path_held",
-        "another dispatcher still delivers a type of this outbox: lanes that begin with one are put aside until "
-        "it is taken over",
-        &fields);
+    trilha_emit(&relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.path_held",
+                "another dispatcher still delivers a type of this outbox: lanes that start with that type "
+                "are held until `trilha outbox take`",
+                &fields);
   }
   trilha_relay_finish(lane);
 }

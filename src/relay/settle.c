@@ -74,10 +74,8 @@ static void count_lost_outcome(trilha_relay_round *round, const trilha_lane_outc
   trilha_fields fields;
   fields_of(round, o, &fields);
   atomic_fetch_add(&relay->leases_lost, 1);
-  trilha_emit(
-      &relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.lease_lost",
-      "a lane's lease was somebody else's by the time it was to be renewed or confirmed: its messages are sent again",
-      &fields);
+  trilha_emit(&relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.lease_lost",
+              "a lane's lease was lost before it was renewed or settled: its messages will be sent again", &fields);
 }
 
 void trilha_relay_count_lost(trilha_relay_round *round, const trilha_sending *lane) {

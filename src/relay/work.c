@@ -188,7 +188,7 @@ static void wait_for_store(trilha_relay_worker *w, const trilha_error *why) {
   trilha_fields_error(&fields, why);
   if (trilha_relay_outage_is_told(&w->outage, why->code))
     trilha_emit(&w->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.store_away",
-                "the outbox's database cannot be used now; the relay waits for it", &fields);
+                "the outbox's database is unavailable; the relay keeps retrying", &fields);
   if (!trilha_relay_stops(w->relay)) sleep_until(w, trilha_deadline_in_ms(TRILHA_RELAY_STORE_PAUSE_MS), -1);
   look_now(w);
 }
@@ -197,7 +197,7 @@ void trilha_relay_store_answered(trilha_relay_worker *worker) {
   if (worker->outage.tries == 0 || worker->outage.with_lanes) return;
   worker->outage.tries = 0;
   trilha_emit(&worker->relay->options.outbox.diagnostics, TRILHA_INFO, "relay.store_back",
-              "the outbox's database answers again", NULL);
+              "the outbox's database is reachable again", NULL);
 }
 
 /* Lanes that were abandoned and have not come again went to others: no settlement of them will end the outage. */

@@ -93,7 +93,8 @@ trilha_status trilha_schema_annotate(const trilha_schema *schema, const trilha_j
   schema_result result = run_blocks(&run, program->root);
   if (run.no_memory || !reserve_listed(&run, document->count)) return trilha_error_no_memory(err);
   if (result == RESULT_UNDECIDED || run.steps < 0) {
-    return trilha_error_set(err, TRILHA_LIMIT, "SCHEMA_UNDECIDED", "a limit ran out before the document was decided");
+    return trilha_error_set(err, TRILHA_LIMIT, "SCHEMA_UNDECIDED",
+                            "validation exceeded its work limit: simplify the schema or the document");
   }
   if (result == RESULT_FAIL) {
     return trilha_error_set(err, TRILHA_INVALID, "SCHEMA_MISMATCH", "the document is not valid under its schema");

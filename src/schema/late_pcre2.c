@@ -7,7 +7,7 @@ static const char *const names[] = {TRILHA_PCRE2(TRILHA_LATE_NAME)};
 
 static const trilha_late_library library = {.file = TRILHA_PCRE2_FILE,
                                             .package = "libpcre2-8-0",
-                                            .needed_for = "patterns that are no simple automata",
+                                            .needed_for = "patterns that need backtracking",
                                             .names = names,
                                             .count = sizeof names / sizeof *names};
 

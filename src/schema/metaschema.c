@@ -54,7 +54,7 @@ static trilha_status explain(const trilha_schema *metaschema, const trilha_json_
   if (status != TRILHA_OK) return status;
   if (violations.verdict == TRILHA_VERDICT_UNDECIDED || violations.count == 0) {
     return trilha_error_set(err, TRILHA_LIMIT, "SCHEMA_UNDECIDED",
-                            "the metaschema could not be decided within its limits");
+                            "validation against the metaschema exceeded its work limit");
   }
   const trilha_violation *first = &violations.items[0];
   const trilha_json_value *at = trilha_json_pointer_find(document->values, first->instance_pointer);

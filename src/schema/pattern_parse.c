@@ -31,7 +31,7 @@ typedef struct parser {
 
 static trilha_status refuse(parser *p, const char *why) {
   return trilha_error_set(p->err, TRILHA_INVALID, "SCHEMA_PATTERN",
-                          "the pattern is not a regular expression of ECMA-262 with the flag \"u\": %s, at byte %zu",
+                          "the pattern is not a valid ECMA-262 regular expression with the flag \"u\": %s, at byte %zu",
                           why, p->at);
 }
 
@@ -140,7 +140,7 @@ static trilha_status read_unicode_escape(parser *p, uint32_t *ret_code_point) {
 static trilha_status read_character_escape(parser *p, uint32_t *ret_code_point) {
   static const char from[] = "tnvfr", to[] = "\t\n\v\f\r";
   char c = look(p, 0);
-  if (at_end(p)) return refuse(p, "a backslash stands at the end");
+  if (at_end(p)) return refuse(p, "the pattern ends with a backslash");
   const char *control = c == '\0' ? NULL : strchr(from, c);
   if (control != NULL) {
     p->at++;
@@ -160,7 +160,7 @@ static trilha_status read_character_escape(parser *p, uint32_t *ret_code_point) 
     p->at++;
     *ret_code_point = 0;
   } else if (is_letter(c) || is_digit(c)) {
-    return refuse(p, "there is no such escape");
+    return refuse(p, "unknown escape sequence");
   } else {
     *ret_code_point = trilha_utf8_next(p->text, p->size, &p->at);
   }
@@ -175,7 +175,7 @@ static trilha_status add_property(parser *p, trilha_class *class, bool negated) 
   trilha_property property;
   if (brace == NULL) return refuse(p, "\\p needs a property in braces");
   if (!trilha_property_find((trilha_text){from + 1, (size_t)(brace - from - 1)}, &property))
-    return refuse(p, "there is no such Unicode property");
+    return refuse(p, "unknown Unicode property");
   if (*p->properties == 0)
     return trilha_error_set(p->err, TRILHA_LIMIT, "SCHEMA_PATTERN_LIMIT",
                             "the schema's patterns name too many Unicode properties");
@@ -231,7 +231,7 @@ static void add_to_class(parser *p, trilha_class *class, uint32_t low, uint32_t 
 /* ClassAtom; what is a class by itself has been added. */
 static trilha_status read_class_atom(parser *p, trilha_class *class, uint32_t *ret_code_point, bool *ret_is_class) {
   *ret_is_class = false;
-  if (at_end(p)) return refuse(p, "a class is not closed");
+  if (at_end(p)) return refuse(p, "a character class is not closed");
   if (!take(p, "\\")) {
     *ret_code_point = trilha_utf8_next(p->text, p->size, &p->at);
     return TRILHA_OK;
@@ -258,7 +258,7 @@ static trilha_status read_class_range(parser *p, trilha_class *class) {
   status = read_class_atom(p, class, &high, &high_is_class);
   if (status != TRILHA_OK) return status;
   if (low_is_class || high_is_class) return refuse(p, "a class escape cannot be the end of a range");
-  if (low > high) return refuse(p, "a range runs backwards");
+  if (low > high) return refuse(p, "a range is out of order");
   add_to_class(p, class, low, high);
   return TRILHA_OK;
 }
@@ -290,12 +290,12 @@ static trilha_status read_group_name(parser *p, trilha_text *ret_name) {
     if (at_end(p)) return refuse(p, "a group name is not closed");
     if (take(p, "\\")) {
       trilha_status status =
-          take(p, "u") ? read_unicode_escape(p, &code_point) : refuse(p, "a group name is no identifier");
+          take(p, "u") ? read_unicode_escape(p, &code_point) : refuse(p, "a group name is not an identifier");
       if (status != TRILHA_OK) return status;
     } else {
       code_point = trilha_utf8_next(p->text, p->size, &p->at);
     }
-    if (!trilha_property_is_identifier(code_point, size == 0)) return refuse(p, "a group name is no identifier");
+    if (!trilha_property_is_identifier(code_point, size == 0)) return refuse(p, "a group name is not an identifier");
     size += trilha_utf8_put(name + size, code_point);
   }
   if (size == 0) return refuse(p, "a group name is empty");
@@ -375,8 +375,8 @@ static trilha_status read_quantifier(parser *p) {
   if (c == '+') min = 1;
   if (c == '?') max = 1;
   if (c == '{' && !read_braces(p, &min, &max)) return refuse(p, "'{' begins no quantifier; as a character it is \\{");
-  if (!p->quantifiable) return refuse(p, "there is nothing that a quantifier could repeat");
-  if (min > max) return refuse(p, "the bounds of a quantifier run backwards");
+  if (!p->quantifiable) return refuse(p, "a quantifier has nothing to repeat");
+  if (min > max) return refuse(p, "the bounds of a quantifier are out of order");
   trilha_item *item = &p->items.list[p->items.count - 1];
   item->min = min;
   item->max = max;
@@ -479,7 +479,7 @@ static trilha_status read_term(parser *p) {
       return read_quantifier(p);
     case '}':
     case ']':
-      return refuse(p, "'}' and ']' as characters are \\} and \\]");
+      return refuse(p, "write a literal '}' or ']' as \\} or \\]");
     case '\\':
       p->at++;
       return read_escape(p);
@@ -499,7 +499,7 @@ static trilha_status resolve_names(parser *p) {
   if (p->groups.count > 1) qsort(p->groups.list, p->groups.count, sizeof *p->groups.list, compare_names);
   for (size_t i = 1; i < p->groups.count; i++)
     if (trilha_text_equal(p->groups.list[i - 1].name, p->groups.list[i].name))
-      return refuse(p, "two groups have one name");
+      return refuse(p, "two groups have the same name");
   for (size_t i = 0; i < p->references.count; i++) {
     const group_name *found = p->groups.count == 0 ? NULL
                                                    : bsearch(&p->references.list[i], p->groups.list, p->groups.count,

@@ -142,14 +142,14 @@ schema_target trilha_schema_resolve_reference(schema_compiler *c, const trilha_j
   }
   schema_target target = resource == UINT32_MAX || c->status != TRILHA_OK ? none : find_fragment(c, resource, fragment);
   if (target.value == NULL) {
-    trilha_schema_refuse(c, TRILHA_INVALID, "SCHEMA_REF_UNRESOLVED", reference, "the reference leads nowhere");
+    trilha_schema_refuse(c, TRILHA_INVALID, "SCHEMA_REF_UNRESOLVED", reference, "the reference cannot be resolved");
     return none;
   }
   adopt(c, &target);
   target.resource = trilha_schema_resource_of(c, target.value);
   if (target.resource == UINT32_MAX) {
     trilha_schema_refuse(c, TRILHA_INVALID, "SCHEMA_INVALID", reference,
-                         "the reference leads to something that is no schema");
+                         "the reference points to a value that is not a schema");
     target.value = NULL;
   }
   return target;

@@ -65,7 +65,7 @@ static unsigned vocabularies_of(schema_compiler *c, const trilha_json_value *met
     unsigned bit = trilha_schema_vocabulary_find(trilha_json_text(key));
     if (bit == 0 && key[1].type == TRILHA_JSON_TRUE) {
       trilha_schema_refuse(c, TRILHA_INVALID, "SCHEMA_VOCABULARY", at,
-                           "its metaschema requires a vocabulary that is unknown here");
+                           "its metaschema requires an unsupported vocabulary");
     }
     bits |= bit;
   }
@@ -232,7 +232,7 @@ static const trilha_json_value *copy_values(schema_compiler *c, const trilha_jso
 
 uint32_t trilha_schema_source_add(schema_compiler *c, const trilha_json_document *document, trilha_text uri) {
   if (document->text_size > TRILHA_SCHEMA_BYTES_MAX) {
-    trilha_schema_refuse(c, TRILHA_LIMIT, "SCHEMA_TOO_LARGE", NULL, "a schema has at most %zu bytes",
+    trilha_schema_refuse(c, TRILHA_LIMIT, "SCHEMA_TOO_LARGE", NULL, "a schema may have at most %zu bytes",
                          TRILHA_SCHEMA_BYTES_MAX);
     return 0;
   }

@@ -106,7 +106,7 @@ void trilha_answer_error(trilha_call *call, const trilha_error *error) {
   unsigned status = status_of(call->serve->errors, error);
   const char *detail = status < 500 ? error->text : NULL; /* the text of a server error may name hosts and paths */
   if (strcmp(error->code, "OUTBOX_NOT_INSTALLED") == 0)
-    detail = "this source has no outbox of this version: run `trilha outbox install` on its database and schema";
+    detail = "this source's outbox is missing or outdated: run `trilha outbox install` on its database and schema";
   trilha_answer_problem(call->answer, status, error->code, detail);
   if (status == 503) trilha_http_answer_header_add(call->answer, "Retry-After", "1");
 }

@@ -23,7 +23,7 @@ static bool refuse(trilha_call *call, const char *name, const char *why) {
 
 static bool refuse_text(trilha_call *call, const trilha_member *member, size_t most) {
   char why[64];
-  snprintf(why, sizeof why, "must be a text of 1 to %zu characters", most);
+  snprintf(why, sizeof why, "must be a string of 1 to %zu characters", most);
   return refuse(call, member->name, why);
 }
 
@@ -38,7 +38,7 @@ static bool take(trilha_call *call, const trilha_json_value *value, trilha_membe
       return true;
     case TRILHA_MEMBER_NUMBER:
       if (value->type != TRILHA_JSON_NUMBER || (value->flags & TRILHA_JSON_SMALL) == 0 || trilha_json_small(value) < 1)
-        return refuse(call, member->name, "must be a whole number from 1");
+        return refuse(call, member->name, "must be a whole number of 1 or more");
       member->number = trilha_json_small(value);
       return true;
     default:
@@ -59,11 +59,11 @@ static bool take_all(trilha_call *call, const trilha_json_value *root, trilha_me
   const trilha_json_value *key = root + 1;
   for (size_t i = 0; i < root->size; i++, key = trilha_json_next(key + 1)) {
     trilha_member *member = find(members, count, trilha_json_text(key));
-    if (member == NULL) return refuse(call, "the body", "has a member that this route does not know");
+    if (member == NULL) return refuse(call, "the body", "has an unknown member");
     if (!take(call, key + 1, member)) return false;
   }
   for (size_t i = 0; i < count; i++)
-    if (members[i].needed && !members[i].given) return refuse(call, members[i].name, "is needed in the body");
+    if (members[i].needed && !members[i].given) return refuse(call, members[i].name, "is required in the body");
   return true;
 }
 
@@ -71,12 +71,13 @@ bool trilha_api_body(trilha_call *call, trilha_member *members, size_t count, tr
   trilha_text body = call->request->body;
   const trilha_json_limits limits = {body.size + 1, DEPTH_MOST, NUMBER_SIZE_MOST};
   if (!is_json(call->request)) {
-    trilha_answer_problem(call->answer, 415, "CONTENT_TYPE_UNSUPPORTED", "the body is application/json");
+    trilha_answer_problem(call->answer, 415, "CONTENT_TYPE_UNSUPPORTED",
+                          "the body's Content-Type must be application/json");
     return false;
   }
   if (trilha_json_parse(body, &limits, ret_document, NULL, NULL) != TRILHA_OK ||
       trilha_json_check_storable(*ret_document, body, NULL, NULL) != TRILHA_OK ||
       (*ret_document)->values->type != TRILHA_JSON_OBJECT)
-    return refuse(call, "the body", "must be one JSON object in which no name stands twice");
+    return refuse(call, "the body", "must be one JSON object without duplicate names");
   return take_all(call, (*ret_document)->values, members, count);
 }

@@ -33,8 +33,8 @@ static trilha_status read_secrets(const char *path, trilha_signer *signer, trilh
   trilha_status status = trilha_signer_read(path, &text, err);
   size_t count = status == TRILHA_OK ? trilha_signer_words(text.data, words) : 0;
   if (status == TRILHA_OK && count == 0)
-    status = trilha_error_set(err, TRILHA_INVALID, "WEBHOOK_SECRET", "%s holds no secret: without one nobody can sign",
-                              path);
+    status = trilha_error_set(err, TRILHA_INVALID, "WEBHOOK_SECRET",
+                              "%s contains no secret: add one, so that callbacks can be verified", path);
   if (status == TRILHA_OK) status = trilha_signer_init(signer, words, count, err);
   if (text.data != NULL) explicit_bzero(text.data, text.capacity);
   return status;
@@ -151,7 +151,7 @@ static trilha_status record(trilha_call *call, trilha_outbox *outbox, void *user
                                          .user = call->operands[1],
                                          .note = m[NOTE].text};
   if (!trilha_text_is(receipt.fact, "Received") && !trilha_text_is(receipt.fact, "Applied"))
-    return trilha_error_set(error, TRILHA_USAGE, "FACT_UNKNOWN", "a callback states Received or Applied");
+    return trilha_error_set(error, TRILHA_USAGE, "FACT_UNKNOWN", "a callback must report Received or Applied");
   trilha_status status = trilha_outbox_record(outbox, &receipt, &is_new, error);
   if (status == TRILHA_OK)
     trilha_buffer_add_format(&call->answer->body, "{\"recorded\":%s}", is_new ? "true" : "false");

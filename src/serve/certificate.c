@@ -7,7 +7,7 @@ static trilha_status read_pem(const trilha_config *config, trilha_setting settin
   const char *path = trilha_config_text(config, setting).data;
   trilha_status status = trilha_key_file_read(path, out, ret_private, err);
   if (status == TRILHA_OK && memchr(out->data, '\0', out->size) != NULL)
-    status = trilha_error_set(err, TRILHA_INVALID, "CERTIFICATE_INVALID", "%s is no PEM file", path);
+    status = trilha_error_set(err, TRILHA_INVALID, "CERTIFICATE_INVALID", "%s is not a PEM file", path);
   if (status == TRILHA_OK && out->size > TRILHA_KEY_FILE_MAX)
     status = trilha_error_set(err, TRILHA_LIMIT, "KEY_FILE_TOO_LARGE", "%s has more than %d bytes", path,
                               TRILHA_KEY_FILE_MAX);
@@ -26,7 +26,7 @@ trilha_status trilha_certificate_read(const trilha_config *config, trilha_certif
   if (!chain && !key) return TRILHA_OK;
   if (!chain || !key)
     return trilha_error_set(err, TRILHA_INVALID, "CERTIFICATE_INCOMPLETE",
-                            "serve.api.certificate and serve.api.certificate_key are given together or not at all");
+                            "set both serve.api.certificate and serve.api.certificate_key, or neither");
   bool chain_is_private, key_is_private;
   trilha_status status = read_pem(config, TRILHA_SETTING_API_CERTIFICATE, &files->chain, &chain_is_private, err);
   if (status == TRILHA_OK)

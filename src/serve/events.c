@@ -81,7 +81,7 @@ void trilha_api_events(trilha_call *call) {
   if (!trilha_api_parameters(call, p, COUNT, &memory)) return;
   if (p[APOS].given && p[DESLOCAMENTO].given) {
     trilha_answer_problem(call->answer, 400, "PARAMETER_INVALID",
-                          "apos and deslocamento are two ways to page: give one");
+                          "apos and deslocamento are two kinds of pagination: give only one");
     return;
   }
   int64_t from = p[SEQUENCE_INICIO].number;
@@ -123,7 +123,8 @@ void trilha_api_event(trilha_call *call) {
 void trilha_api_trace(trilha_call *call) {
   if (!trilha_api_no_parameters(call)) return;
   if (call->operands[0].size == 0) {
-    trilha_answer_problem(call->answer, 400, "UUID_INVALID", "a trace wants a correlation id: /api/events/trace/UUID");
+    trilha_answer_problem(call->answer, 400, "UUID_INVALID",
+                          "a trace requires a correlation id: /api/events/trace/UUID");
     return;
   }
   trilha_events_filter filter = {.correlacao_id = call->operands[0], .limite = TRACE_MOST};

@@ -23,9 +23,8 @@ static trilha_status keys_of(const trilha_config *config, trilha_keys **ret_keys
   bool fetched = trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_URL).data != NULL;
   if (count == 0 && !fetched && trilha_config_section(config, "console") == NULL)
     return trilha_error_set(err, TRILHA_INVALID, "ACCESS_KEYS_MISSING",
-                            "serve.access.keys names no file and serve.access.jwks_url is not set: without a key "
-                            "nobody can be let in, and the API does not "
-                            "start (trilha token issue makes one for local development)");
+                            "the API needs a key to verify tokens: set serve.access.keys or serve.access.jwks_url (for "
+                            "local development, trilha token issue creates a key)");
   trilha_status status = trilha_keys_new(ret_keys, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     status = trilha_keys_add_file(*ret_keys, paths[i].data, err);

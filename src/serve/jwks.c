@@ -36,7 +36,7 @@ static void say(const trilha_jwks *j, trilha_status status, size_t count, const 
   } else {
     trilha_fields_error(&fields, error);
     trilha_emit(j->diagnostics, TRILHA_WARNING, "serve.jwks_failed",
-                "the identity provider's keys could not be read: the earlier ones stay", &fields);
+                "the identity provider's keys could not be fetched: the previous keys stay in use", &fields);
   }
 }
 

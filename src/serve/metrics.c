@@ -127,7 +127,7 @@ static void seconds(trilha_buffer *out, uint64_t us) {
  */
 
 static void write_answers(trilha_serve *serve, trilha_buffer *out) {
-  trilha_metrics_head(out, "trilha_http_requests_total", "counter", "Requests of the API that were answered.");
+  trilha_metrics_head(out, "trilha_http_requests_total", "counter", "API requests answered.");
   for (trilha_route r = 0; r < TRILHA_ROUTE_COUNT; r++)
     for (size_t s = 0; s < TRILHA_SERVE_STATUSES; s++) {
       uint64_t count = atomic_load(&serve->counters.answers[r][s]);
@@ -143,7 +143,7 @@ static void write_answers(trilha_serve *serve, trilha_buffer *out) {
 
 static void write_durations(trilha_serve *serve, trilha_buffer *out) {
   static const char name[] = "trilha_http_request_duration_seconds";
-  trilha_metrics_head(out, name, "histogram", "Time from a whole request to its answer.");
+  trilha_metrics_head(out, name, "histogram", "Time from receiving a complete request to its response.");
   for (trilha_route r = 0; r < TRILHA_ROUTE_COUNT; r++) {
     uint64_t below = 0;
     for (size_t b = 0; b < TRILHA_SERVE_BUCKETS; b++) {
@@ -163,7 +163,7 @@ static void write_durations(trilha_serve *serve, trilha_buffer *out) {
 static void write_refusals(trilha_serve *serve, trilha_buffer *out) {
   static const char *const names[TRILHA_REFUSAL_COUNT] = {"",     "address",   "rate",  "token",
                                                           "role", "signature", "origin"};
-  trilha_metrics_head(out, "trilha_access_refused_total", "counter", "Requests refused before any route, by reason.");
+  trilha_metrics_head(out, "trilha_access_refused_total", "counter", "Requests rejected before routing, by reason.");
   for (size_t i = 1; i < TRILHA_REFUSAL_COUNT; i++)
     trilha_buffer_add_format(out, "trilha_access_refused_total{reason=\"%s\"} %llu\n", names[i],
                              (unsigned long long)atomic_load(&serve->counters.refusals[i]));
@@ -182,7 +182,7 @@ static void write_refusals(trilha_serve *serve, trilha_buffer *out) {
   int64_t expires_s = trilha_http_certificate_expires_s(serve->api);
   if (expires_s == 0) return;
   trilha_metrics_head(out, "trilha_certificate_expiry_timestamp_seconds", "gauge",
-                      "When the API's certificate ends, in Unix time.");
+                      "When the API's certificate expires, in Unix time.");
   trilha_buffer_add_format(out, "trilha_certificate_expiry_timestamp_seconds %lld\n", (long long)expires_s);
 }
 
@@ -229,8 +229,8 @@ static void write_store(trilha_serve *serve, trilha_buffer *out) {
   trilha_sample *sample = &serve->sample;
   pthread_mutex_lock(&sample->mutex);
   bool up = trilha_sample_is_up(sample);
-  one(out, "trilha_store_up", "gauge", "Whether the store answered lately.", up ? 1 : 0);
-  one(out, "trilha_audit_writable", "gauge", "Whether the audit trail took its last row.",
+  one(out, "trilha_store_up", "gauge", "Whether the last check of the store succeeded.", up ? 1 : 0);
+  one(out, "trilha_audit_writable", "gauge", "Whether the last write to the audit trail succeeded.",
       sample->trail_code[0] == '\0' ? 1 : 0);
   if (up) {
     trilha_serve_restore_write_metrics(&sample->restore, out);
@@ -244,14 +244,14 @@ static void write_store(trilha_serve *serve, trilha_buffer *out) {
     }
     one(out, "trilha_dead_letters_alert", "gauge", "Whether open dead letters reached dead_letters.alert_at.",
         sample->pending_total >= serve->alert_at ? 1 : 0);
-    write_consumers(sample->consumers, "trilha_consumer_cursor_sequence", "Sequence up to which a consumer is done.",
+    write_consumers(sample->consumers, "trilha_consumer_cursor_sequence", "Sequence number of a consumer's cursor.",
                     cursor, out);
-    write_consumers(sample->consumers, "trilha_consumer_lag_events", "Events due to a consumer, counted up to 10000.",
+    write_consumers(sample->consumers, "trilha_consumer_lag_events", "Consumer lag in events, counted up to 10000.",
                     lag_events, out);
-    write_consumers(sample->consumers, "trilha_consumer_lag_seconds", "Age of the oldest event due to a consumer.",
-                    lag_seconds, out);
-    write_consumers(sample->consumers, "trilha_consumer_cursor_valid", "Whether the cursor exists and fits the log.",
-                    cursor_valid, out);
+    write_consumers(sample->consumers, "trilha_consumer_lag_seconds",
+                    "Age of the oldest event that a consumer has not handled.", lag_seconds, out);
+    write_consumers(sample->consumers, "trilha_consumer_cursor_valid",
+                    "Whether the cursor exists and is consistent with the log.", cursor_valid, out);
     write_consumers(sample->consumers, "trilha_consumer_handler_running_seconds",
                     "How long the current handler call has been running.", running_seconds, out);
   }
@@ -259,7 +259,7 @@ static void write_store(trilha_serve *serve, trilha_buffer *out) {
 }
 
 void trilha_metrics_write(trilha_serve *serve, trilha_buffer *out) {
-  trilha_metrics_head(out, "trilha_build_info", "gauge", "The version that runs.");
+  trilha_metrics_head(out, "trilha_build_info", "gauge", "The running version.");
   trilha_buffer_add_string(out, "trilha_build_info{");
   trilha_metrics_label(out, "version", trilha_version());
   trilha_buffer_add_string(out, "} 1\n");

@@ -108,13 +108,13 @@ void trilha_api_letter(trilha_call *call) {
     filter.id = c >= '0' && c <= '9' && i < 18 && filter.id >= 0 ? filter.id * 10 + (c - '0') : -1;
   }
   if (filter.id <= 0) {
-    trilha_answer_problem(call->answer, 400, "ID_INVALID", "a dead letter has a number from 1");
+    trilha_answer_problem(call->answer, 400, "ID_INVALID", "a dead letter's id must be a number of 1 or more");
     return;
   }
   trilha_dead_letters *letters = letters_of(call, &filter);
   if (letters == NULL) return;
   if (letters->count == 0) {
-    trilha_answer_problem(call->answer, 404, "DEAD_LETTER_NOT_FOUND", "there is no dead letter of this number");
+    trilha_answer_problem(call->answer, 404, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
   } else {
     TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_dead_letter, &letters->items[0]);
     trilha_answer_json(call);

@@ -143,8 +143,7 @@ static void act_on_many(trilha_call *call, size_t count, trilha_outbox_work work
   if (!trilha_api_no_parameters(call)) return;
   bool read = trilha_api_body(call, all.m, count, &document);
   if (read && !all.m[MANY_CODE].given && !all.m[MANY_BEFORE].given) {
-    trilha_answer_problem(call->answer, 400, "REQUEST_INVALID",
-                          "which of the dead heads is said with code, before or both");
+    trilha_answer_problem(call->answer, 400, "REQUEST_INVALID", "select the dead letters with code, before or both");
     read = false;
   }
   if (read && trilha_api_tenant(call, &all.m[MANY_TENANT].text, NULL)) {

@@ -167,7 +167,7 @@ trilha_status trilha_outboxes_start(const trilha_config *config, trilha_outboxes
     return TRILHA_OK;
   }
   trilha_outboxes_stop(all);
-  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the outboxes cannot be watched");
+  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the outboxes cannot be monitored");
 }
 
 static void end_thread(trilha_outboxes *all) {
@@ -216,7 +216,7 @@ trilha_status trilha_outboxes_replace(trilha_outboxes *all, const trilha_config 
   int failed = pthread_create(&all->thread, NULL, watch, all);
   all->runs = failed == 0;
   if (failed == 0) return TRILHA_OK;
-  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the outboxes cannot be watched");
+  return trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the outboxes cannot be monitored");
 }
 
 void trilha_outboxes_stop(trilha_outboxes *all) {
@@ -282,28 +282,28 @@ static const metric METRICS[] = {
     {"head_age_us", "trilha_outbox_head_age_seconds", "gauge", "destination",
      "Age of the oldest message at the head of a lane.", true},
     {"backlog", "trilha_outbox_backlog_messages", "gauge", "destination",
-     "Messages from the heads of lanes on, at most: those of other destinations of an aggregate count too.", false},
+     "Upper bound of the undelivered messages: an aggregate's messages for other destinations count too.", false},
     {"ready", "trilha_outbox_lanes_ready", "gauge", "destination", "Lanes that wait for a worker.", false},
     {"waiting", "trilha_outbox_lanes_waiting", "gauge", "destination",
      "Lanes whose head failed and waits for its next attempt.", false},
     {"held", "trilha_outbox_lanes_held", "gauge", "destination",
-     "Lanes that nobody sends now; trilha outbox status gives the reason.", false},
+     "Lanes that are held; trilha outbox status gives the reason.", false},
     {"breaker_open", "trilha_outbox_breaker_open", "gauge", "destination",
      "Whether the destination's circuit breaker is open.", false},
     {"leased", "trilha_outbox_lanes_leased", "gauge", "destination", "Lanes under a live lease.", false},
     {"expired", "trilha_outbox_leases_expired", "gauge", "destination",
-     "Lanes whose lease ran out and that nobody has taken over yet.", false},
+     "Lanes whose lease has expired and that no worker has claimed since.", false},
     {"dead", "trilha_outbox_lanes_dead", "gauge", "destination", "Lanes that a dead letter blocks.", false},
     {"behind_dead", "trilha_outbox_messages_behind_dead", "gauge", "destination",
-     "Messages that wait behind dead letters, at most: those of other destinations count too.", false},
+     "Upper bound of the messages behind dead letters: those for other destinations count too.", false},
     {"tenants_at_quota", "trilha_outbox_tenants_at_quota", "gauge", "destination",
-     "Tenants that have all the lanes in flight that one may have, while more of theirs are due.", false},
+     "Tenants that are at their quota of lanes in flight and have more lanes due.", false},
     {"tenant_quota", "trilha_outbox_tenant_quota", "gauge", "destination",
-     "Most lanes of one tenant in flight: the smallest quota of the workers that take lanes.", false},
+     "Quota of lanes in flight for one tenant: the smallest among the active workers.", false},
     {"tenant_at_quota", "trilha_outbox_tenant_at_quota_lanes", "gauge", "destination",
-     "Lanes in flight of a tenant that has all that one may have, while more of its are due.", false, .tenants = true},
+     "Lanes in flight of a tenant that is at its quota and has more lanes due.", false, .tenants = true},
     {"tenant", "trilha_outbox_tenant_lanes", "gauge", "tenant",
-     "Lanes with messages, dead ones too, of the tenants with the most.", false, .tenants = true},
+     "Non-empty lanes, dead ones included, of the tenants that have the most.", false, .tenants = true},
     {"sent", "trilha_outbox_sent_total", "counter", NULL,
      "Messages that destinations accepted, as reported by workers.", false},
     {"failed", "trilha_outbox_attempts_failed_total", "counter", NULL, "Attempts that failed, as reported by workers.",
@@ -311,20 +311,20 @@ static const metric METRICS[] = {
     {"dead_letters", "trilha_outbox_dead_letters_total", "counter", NULL,
      "Messages that were dead-lettered, as reported by workers.", false},
     {"fenced", "trilha_outbox_leases_fenced_total", "counter", NULL,
-     "Leases that were somebody else's when a worker wanted to go on or confirm.", false},
+     "Leases that a worker had lost when it tried to renew or settle them.", false},
     {"restore_in_progress", "trilha_outbox_restore_in_progress", "gauge", NULL,
      "Whether the outbox is between restore begin and finish.", false},
     {"database_changed", "trilha_outbox_database_changed", "gauge", NULL,
      "Whether the outbox's database has another identity than recorded, or a sequence behind its table.", false},
     {"workers", "trilha_outbox_workers", "gauge", NULL, "Workers with a recent heartbeat.", false},
     {"workers_silent", "trilha_outbox_workers_silent", "gauge", NULL,
-     "Workers that ended without a word or cannot reach the database, of the last day.", false},
+     "Workers of the last day whose heartbeat stopped without a clean exit.", false},
     {"inbox_duplicates", "trilha_inbox_duplicates", "gauge", NULL,
-     "Repeats with the same content that the inbox keeps, counted up to 10000.", false},
+     "Duplicates with the same content recorded in the inbox, counted up to 10000.", false},
     {"inbox_conflicts", "trilha_inbox_conflicts", "gauge", NULL,
-     "Repeats with other content that the inbox keeps, counted up to 10000.", false},
+     "Duplicates with different content recorded in the inbox, counted up to 10000.", false},
     {"applied_us", "trilha_outbox_time_to_applied_seconds", "gauge", NULL,
-     "Median of the last 1000 times from the enqueue to what the destination states as applied.", true},
+     "Median time from enqueue to the Applied receipt, over the last 1000 receipts.", true},
     {"transaction_us", "trilha_outbox_oldest_transaction_seconds", "gauge", NULL,
      "Age of the oldest open transaction of the producer's database.", true},
 };
@@ -366,7 +366,7 @@ static void write_up(const trilha_outboxes *all, trilha_buffer *out) {
 /* An outbox that cannot be reached has no numbers: a gauge that says 0 then would hide what waits. */
 void trilha_outboxes_write_metrics(trilha_outboxes *all, trilha_buffer *out) {
   if (all != NULL) pthread_mutex_lock(&all->mutex);
-  trilha_metrics_head(out, "trilha_outbox_up", "gauge", "Whether a registered outbox answered lately.");
+  trilha_metrics_head(out, "trilha_outbox_up", "gauge", "Whether the last check of a registered outbox succeeded.");
   if (all != NULL) write_up(all, out);
   for (size_t i = 0; i < sizeof METRICS / sizeof METRICS[0]; i++) {
     const metric *m = &METRICS[i];

@@ -34,7 +34,7 @@ static bool decode(trilha_text text, trilha_buffer *memory, trilha_text *ret_tex
 }
 
 bool trilha_api_no_parameters(trilha_call *call) {
-  return call->request->query.size == 0 || refuse(call, "this route knows no parameters");
+  return call->request->query.size == 0 || refuse(call, "this route takes no query parameters");
 }
 
 bool trilha_api_parameters(trilha_call *call, trilha_parameter *parameters, size_t count, trilha_buffer *memory) {
@@ -45,12 +45,12 @@ bool trilha_api_parameters(trilha_call *call, trilha_parameter *parameters, size
     if (!decode(name, memory, &name) || !decode(value, memory, &value))
       return refuse(call, "the query is not percent-encoded UTF-8");
     trilha_parameter *p = find(parameters, count, name);
-    if (p == NULL) return refuse(call, "the query has a parameter that this route does not know");
+    if (p == NULL) return refuse(call, "the query has an unknown parameter");
     if (p->given) return refuse(call, "a parameter was given twice");
     p->given = true;
     p->text = value;
     if (p->is_number && (!number_of(value, &p->number) || p->number < p->least))
-      return refuse(call, "a parameter that wants a whole number has another value, or one that is too small");
+      return refuse(call, "a numeric parameter is not a whole number, or is too small");
   }
   return true;
 }

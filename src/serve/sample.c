@@ -173,7 +173,7 @@ trilha_status trilha_sample_start(trilha_sample *sample, trilha *handle, trilha_
   int failed = pthread_create(&sample->thread, NULL, sample_loop, sample);
   sample->runs = failed == 0;
   return failed == 0 ? TRILHA_OK
-                     : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the store cannot be watched");
+                     : trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "the store cannot be monitored");
 }
 
 void trilha_sample_stop(trilha_sample *sample) {

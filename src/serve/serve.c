@@ -99,7 +99,7 @@ static void say_started(trilha_serve *serve) {
   if (!serve->without_api) trilha_fields_i64(&fields, "api_port", trilha_http_port(serve->api));
   trilha_fields_i64(&fields, "status_port", trilha_http_port(serve->status));
   if (!serve->without_api) trilha_fields_i64(&fields, "keys", (int64_t)trilha_keys_count(serve->gate.rules->keys));
-  trilha_emit(&serve->diagnostics, TRILHA_INFO, "serve.started", "the server listens", &fields);
+  trilha_emit(&serve->diagnostics, TRILHA_INFO, "serve.started", "the server is listening", &fields);
 }
 
 trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_serve **ret_serve, trilha_error *err) {
@@ -158,7 +158,7 @@ static trilha_status renewal_prepare(trilha_serve *serve, trilha_config *config,
   bool had = trilha_http_certificate_expires_s(serve->api) != 0;
   if (status == TRILHA_OK && had != (files.pair.chain != NULL))
     status = trilha_error_set(err, TRILHA_INVALID, "CERTIFICATE_SWITCHED",
-                              "a listener does not change between TLS and plain HTTP while it runs: restart it");
+                              "switching a listener between TLS and plain HTTP needs a restart");
   if (status == TRILHA_OK && had) status = trilha_http_renewal_prepare(serve->api, &files.pair, &r->engine, err);
   trilha_certificate_done(&files);
   return status;

@@ -145,7 +145,8 @@ static trilha_status enter(trilha_sources *all, trilha_text name, trilha_outbox 
     return trilha_error_set(err, TRILHA_NOT_FOUND, "SOURCE_NOT_FOUND", "no outbox is registered by this name");
   *ret_outbox = NULL;
   if (!reserve(all, s, ret_outbox))
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "OUTBOX_BUSY", "other requests wait for outboxes already");
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "OUTBOX_BUSY",
+                            "too many requests are waiting for outboxes; retry later");
   return TRILHA_OK;
 }
 

@@ -116,10 +116,12 @@ static void check_grants(const trilha_source_check *c, trilha_outbox *outbox) {
                              "this role may neither deliver nor operate: `trilha outbox grant ROLE --duty relay`, "
                              "or --duty operator, as the owner of the schema");
   else if (duties.writers[0] != '\0')
-    trilha_buffer_add_format(&text, "may write the tables past their functions: %s: run `trilha outbox install`",
-                             duties.writers);
+    trilha_buffer_add_format(
+        &text, "can write the tables directly, bypassing their functions: %s: run `trilha outbox install`",
+        duties.writers);
   else if (duties.superuser)
-    trilha_buffer_add_string(&text, "this role is a superuser, which no grant binds: name another in the store's URL");
+    trilha_buffer_add_string(&text,
+                             "this role is a superuser, which no grant limits: use another role in the store's URL");
   c->tell(c->user, "grants", trilha_buffer_text(&text));
 }
 

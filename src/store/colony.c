@@ -26,8 +26,7 @@ trilha_status trilha_colony_schema_name(trilha_text colonia, char out[TRILHA_COL
   out[n] = '\0';
   ok = ok && n > 0 && out[0] >= 'a' && out[0] <= 'z' && !belongs_to_others(out);
   if (ok) return TRILHA_OK;
-  return trilha_error_set(
-      err, TRILHA_INVALID, "COLONY_NAME",
-      "a colony that consumes needs a name of ASCII letters, digits, hyphens and underscores, such as "
-      "D-4, that begins with a letter and is not a name of the database's own");
+  return trilha_error_set(err, TRILHA_INVALID, "COLONY_NAME",
+                          "a colony name must start with a letter, contain only ASCII letters, digits, hyphens and "
+                          "underscores (such as D-4), and not be a reserved schema name");
 }

@@ -17,11 +17,10 @@ trilha_status trilha_outbox_schema_check(const char *schema, trilha_error *err) 
       (is_public ||
        (trilha_colony_schema_name(trilha_text_of(schema), same, NULL) == TRILHA_OK && strcmp(schema, same) == 0)))
     return TRILHA_OK;
-  return trilha_error_set(
-      err, TRILHA_USAGE, "SCHEMA_INVALID_NAME",
-      "the producer's schema must be lower-case letters, digits and underscores, at most %d, begin with a letter, "
-      "and not be one of the database's or Trilha's own",
-      TRILHA_OUTBOX_SCHEMA_BYTES_MAX);
+  return trilha_error_set(err, TRILHA_USAGE, "SCHEMA_INVALID_NAME",
+                          "the schema name must start with a letter, have at most %d lower-case letters, digits and "
+                          "underscores, and not be reserved by the database or Trilha",
+                          TRILHA_OUTBOX_SCHEMA_BYTES_MAX);
 }
 
 void trilha_outbox_sql(trilha_buffer *out, const char *sql, const char *prefix) {

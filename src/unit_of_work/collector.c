@@ -13,14 +13,14 @@ static trilha_status check(const trilha_collector *c, const trilha_post_commit_e
       c->bytes + size <= TRILHA_UNIT_OF_WORK_BYTES_MAX)
     return TRILHA_OK;
   return trilha_error_set(err, TRILHA_LIMIT, "UNIT_OF_WORK_FULL",
-                          "at most %d events and %d bytes wait for one commit: commit in smaller transactions",
+                          "at most %d events and %d bytes can wait for one commit: use smaller transactions",
                           TRILHA_UNIT_OF_WORK_EVENTS_MAX, TRILHA_UNIT_OF_WORK_BYTES_MAX);
 }
 
 static trilha_status name(trilha_text id, char out[TRILHA_UUID_TEXT_SIZE], trilha_error *err) {
   unsigned char bytes[16];
   if (id.data == NULL && !trilha_uuid_v7(bytes, trilha_clock_wall_us()))
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "RANDOM_UNAVAILABLE", "the system gives no random bytes");
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "RANDOM_UNAVAILABLE", "the system's random source failed");
   if (id.data != NULL && !trilha_uuid_parse(id, bytes))
     return trilha_error_set(err, TRILHA_INVALID, "EVENT_REFUSED", "event_id must be a UUID");
   trilha_uuid_format(bytes, out);

@@ -63,7 +63,7 @@ size_t trilha_unit_of_work_report(trilha_unit_of_work *u, const char *reason) {
   for (trilha_raised *raised = trilha_collector_take(&u->raised), *after; raised != NULL; raised = after) {
     trilha_post_commit_event event = trilha_raised_event(raised);
     after = raised->next;
-    tell(u, &event, "unit_of_work.undelivered", "an event was not delivered: its transaction's end is not known",
+    tell(u, &event, "unit_of_work.undelivered", "an event was not delivered: its transaction's outcome is unknown",
          "reason", reason);
     if (u->options.undelivered != NULL) u->options.undelivered(u->options.user, &event, reason);
     free(raised);

@@ -34,8 +34,8 @@ static void end_early(trilha_unit_of_work *u, trilha_unit_of_work_outcome outcom
 
 static void ended_elsewhere(trilha_unit_of_work *u) {
   trilha_error_set(&u->over, TRILHA_USAGE, "TRANSACTION_ENDED",
-                   "the transaction was ended with SQL of the caller's own: commit and roll back through the unit, "
-                   "which cannot know what became of it otherwise");
+                   "the caller ended the transaction with its own SQL, so the outcome is unknown: commit and "
+                   "roll back through the unit of work");
   end_early(u, TRILHA_UNIT_OF_WORK_UNKNOWN);
 }
 
@@ -52,14 +52,14 @@ static void look(trilha_unit_of_work *u) {
         return;
       }
       trilha_error_set(&u->over, TRILHA_INVALID, "TRANSACTION_FAILED",
-                       "the transaction was rolled back, by the database after an error or with SQL of the caller's "
-                       "own: repeat the whole");
+                       "the transaction was rolled back, by the database after an error or by the caller's own SQL: "
+                       "retry the whole transaction");
       end_early(u, TRILHA_UNIT_OF_WORK_ROLLED_BACK);
       return;
     case TRILHA_UNIT_LOST:
       trilha_error_set(&u->over, TRILHA_UNAVAILABLE, "STORE_UNREACHABLE",
-                       "the connection was lost before the commit, which rolls the transaction back: repeat the whole "
-                       "on a new connection, with a new unit");
+                       "the connection was lost before the commit, so the transaction was rolled back: retry it on "
+                       "a new connection, with a new unit of work");
       end_early(u, TRILHA_UNIT_OF_WORK_ROLLED_BACK);
       return;
     case TRILHA_UNIT_CLOSED:
@@ -79,7 +79,7 @@ static trilha_status check_inside(trilha_unit_of_work *u, trilha_error *err) {
   if (u->over.status == TRILHA_OK) look(u);
   if (u->over.status == TRILHA_OK && u->store->op->state(u->store) == TRILHA_UNIT_BUSY)
     return trilha_error_set(err, TRILHA_USAGE, "CONNECTION_BUSY",
-                            "the connection has a command under way: read its results to the end first");
+                            "the connection has a command in progress: read all its results first");
   return TRILHA_OK;
 }
 
@@ -89,11 +89,11 @@ static trilha_status check_hope(const trilha_unit_of_work *u, trilha_error *err)
     return trilha_error_set(err, TRILHA_CANCELLED, "CANCELLED", "the transaction was cancelled: roll it back");
   if (trilha_deadline_passed(u->deadline))
     return trilha_error_set(err, TRILHA_TIMEOUT, "DEADLINE_PASSED",
-                            "the transaction's time has passed: roll it back, or repeat it with a longer one");
+                            "the transaction timed out: roll it back, and retry with a longer timeout");
   if (u->doomed)
     return trilha_error_set(err, TRILHA_INVALID, "TRANSACTION_DOOMED",
-                            "a call inside the transaction was rolled back or failed: the whole can only be rolled "
-                            "back; a part that may fail belongs behind a savepoint");
+                            "a nested call failed or rolled back, so the transaction can only be rolled back; use a "
+                            "savepoint for a part that may fail");
   return TRILHA_OK;
 }
 
@@ -122,7 +122,7 @@ static trilha_status check_idle(const trilha_unit_of_work *u, trilha_unit_state 
       return failed_before(err);
     case TRILHA_UNIT_BUSY:
       return trilha_error_set(err, TRILHA_USAGE, "CONNECTION_BUSY",
-                              "the connection has a command under way: read its results to the end first");
+                              "the connection has a command in progress: read all its results first");
     case TRILHA_UNIT_LOST:
       return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNREACHABLE",
                               "the connection is lost or was reset: close the unit and open one on a new connection");
@@ -150,7 +150,7 @@ static trilha_status join(trilha_unit_of_work *u, unsigned timeout_ms, trilha_er
   if (status != TRILHA_OK) return status;
   if (u->depth > TRILHA_UNIT_OF_WORK_NESTED_MAX)
     return trilha_error_set(err, TRILHA_LIMIT, "UNIT_OF_WORK_NESTED",
-                            "%d calls have joined one transaction: one of them joins again and again",
+                            "%d nested calls have joined one transaction: check for endless recursion",
                             TRILHA_UNIT_OF_WORK_NESTED_MAX);
   if (timeout_ms > 0) u->deadline = trilha_deadline_earlier(u->deadline, trilha_deadline_in_ms(timeout_ms));
   u->depth++;
@@ -206,8 +206,8 @@ static trilha_status make_room(trilha_unit_of_work *u, trilha_error *err) {
 trilha_status trilha_unit_of_work_savepoint(trilha_unit_of_work *u, int64_t *ret_savepoint, trilha_error *err) {
   trilha_status status = check_work(u, err);
   if (status == TRILHA_OK && ret_savepoint == NULL)
-    status =
-        trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "there must be a place for the savepoint's number");
+    status = trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING",
+                              "the output pointer for the savepoint must not be NULL");
   if (status == TRILHA_OK) status = make_room(u, err);
   if (status != TRILHA_OK) return status;
   int64_t number = ++u->last_savepoint;
@@ -225,9 +225,10 @@ static trilha_status find_savepoint(const trilha_unit_of_work *u, int64_t number
       *ret_at = i - 1;
       return TRILHA_OK;
     }
-  return trilha_error_set(err, TRILHA_USAGE, "SAVEPOINT_UNKNOWN",
-                          "this call has no open savepoint %lld: it was released, undone, or made by a call outside",
-                          (long long)number);
+  return trilha_error_set(
+      err, TRILHA_USAGE, "SAVEPOINT_UNKNOWN",
+      "this call has no open savepoint %lld: it was released, rolled back, or created by an outer call",
+      (long long)number);
 }
 
 trilha_status trilha_unit_of_work_rollback_to(trilha_unit_of_work *u, int64_t savepoint, trilha_error *err) {
@@ -275,7 +276,7 @@ trilha_status trilha_unit_of_work_raise(trilha_unit_of_work *u, const trilha_pos
   unsigned cascade = u->handling ? u->cascade + 1 : 0;
   if (cascade > TRILHA_UNIT_OF_WORK_CASCADE_MAX)
     return trilha_error_set(err, TRILHA_LIMIT, "UNIT_OF_WORK_CASCADE",
-                            "handlers raised events %d times in a row: they feed each other",
+                            "handlers raised events %d times in a row: check for a cycle between them",
                             TRILHA_UNIT_OF_WORK_CASCADE_MAX);
   status = trilha_collector_make(&u->raised, event, &raised, err);
   if (status != TRILHA_OK) return status;
@@ -296,7 +297,7 @@ trilha_status trilha_unit_of_work_enqueue(trilha_unit_of_work *u, const char *sc
   if (status != TRILHA_OK) return status;
   if (message == NULL || ret_enqueued == NULL || (schema == NULL && u->store->op->schema_needed))
     return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING",
-                            "message, the place for the answer and, on PostgreSQL, the schema must not be NULL");
+                            "message, the output pointer and, on PostgreSQL, the schema must not be NULL");
   if (schema != NULL) status = trilha_outbox_schema_check(schema, err);
   return status == TRILHA_OK ? u->store->op->enqueue(u->store, schema, message, ret_enqueued, err) : status;
 }
@@ -348,7 +349,7 @@ static trilha_status conclude(trilha_unit_of_work *u, trilha_status status, tril
       break;
     case TRILHA_UNIT_OF_WORK_UNKNOWN:
       result->undone += u->undone;
-      result->undelivered += trilha_unit_of_work_report(u, "the answer to its commit was lost");
+      result->undelivered += trilha_unit_of_work_report(u, "the reply to its COMMIT was lost");
       forget(u);
       break;
     case TRILHA_UNIT_OF_WORK_JOINED:
@@ -433,7 +434,8 @@ trilha_status trilha_unit_of_work_run(trilha_unit_of_work *u, unsigned timeout_m
                                       void *user, trilha_unit_of_work_result *ret_result, trilha_error *err) {
   trilha_unit_of_work_result untold, *result = ret_result == NULL ? &untold : ret_result;
   *result = (trilha_unit_of_work_result){0};
-  if (work == NULL) return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "there must be something to run");
+  if (work == NULL)
+    return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "the function to run must not be NULL");
   trilha_status status = trilha_unit_of_work_begin(u, timeout_ms, err);
   if (status != TRILHA_OK) return status;
   status = work(user, u, err);

@@ -88,7 +88,7 @@ static void failed_assertion_says_where_and_aborts(void **state) {
   assert_int_equal(waitpid(child, &status, 0), child);
   assert_true(WIFSIGNALED(status));
   assert_int_equal(WTERMSIG(status), SIGABRT);
-  assert_string_equal(said, "trilha: a fault of Trilha itself, please report it: room/file.c:1203: 1 == 2\n");
+  assert_string_equal(said, "trilha: internal error, please report it: room/file.c:1203: 1 == 2\n");
 }
 
 int main(void) {

@@ -153,7 +153,7 @@ def test_event_is_one_line_of_json_and_its_payload_is_redigido():
 def test_every_way_to_break_the_protocol_fails_its_event_alone_and_the_next_gets_a_new_child():
     wanted = {"refuse": "the order is refused", "die": "no answer: the command ended with status 7",
               "babble": 'the command answered neither "ok 4" nor "error 4 TEXT" but "hello"',
-              "other": 'the command answered for another event than 5: "ok 999999"',
+              "other": 'the command answered for an event other than 5: "ok 999999"',
               "long": "the command answered with more than 65536 bytes"}
     for store in stores():
         fill(store, "good", *wanted, "good")
@@ -281,20 +281,20 @@ def test_command_is_a_vector_up_to_two_dashes_and_is_never_read_by_a_shell():
 
 
 def test_wrong_command_lines_are_refused_before_the_store_is_touched():
-    cases = {("consume", "--type", "x", "--exec", "cat"): "option --colony is needed",
-             ("consume", "--colony", "D-4", "--exec", "cat"): "option --type is needed",
+    cases = {("consume", "--type", "x", "--exec", "cat"): "option --colony is required",
+             ("consume", "--colony", "D-4", "--exec", "cat"): "option --type is required",
              CONSUME: "--exec PROGRAM",
              (*CONSUME, "--exec"): "option --exec needs a value",
-             (*CONSUME, "--exec="): "as words of their own",
+             (*CONSUME, "--exec="): "as separate words",
              (*CONSUME, "--shell", "x", "--exec", "cat"): "cannot be given together",
-             (*CONSUME, "--from", "0", "--exec", "cat"): "--from wants start, end or a sequence number",
-             (*CONSUME, "--from", "yesterday", "--exec", "cat"): "--from wants start, end",
-             (*CONSUME, "--timeout", "0", "--exec", "cat"): "--timeout wants at least 1",
-             (*CONSUME, "--batch", "1001", "--exec", "cat"): "--batch wants at most 1000",
-             ("dlq", "reprocess"): "option --colony is needed",
+             (*CONSUME, "--from", "0", "--exec", "cat"): "--from must be start, end or a sequence number",
+             (*CONSUME, "--from", "yesterday", "--exec", "cat"): "--from must be start, end",
+             (*CONSUME, "--timeout", "0", "--exec", "cat"): "--timeout must be at least 1",
+             (*CONSUME, "--batch", "1001", "--exec", "cat"): "--batch must be at most 1000",
+             ("dlq", "reprocess"): "option --colony is required",
              ("dlq", "reprocess", "--colony", "D-4", "--id", "1"): "option --id needs --exec",
              ("dlq", "reprocess", "--colony", "D-4", "--wait", "1", "--exec", "cat"): "cannot be given together",
-             ("dlq", "retry", "1"): "option --reason is needed",
+             ("dlq", "retry", "1"): "option --reason is required",
              ("dlq", "show"): "something is missing: ID"}
     for words, reason in cases.items():
         outcome = run(*words)
@@ -324,7 +324,7 @@ def test_program_that_vanishes_ends_the_consumer_instead_of_failing_the_whole_lo
 def test_type_that_is_not_registered_is_told_and_waited_for():
     with Store() as store:
         outcome = store.run("consume", "--colony", "D-4", "--type", "pedido.criad", "--type", TYPE, "--once", "--exec", "true")
-        assert outcome.status == 0 and "pedido.criad is not registered (yet)" in outcome.err, outcome
+        assert outcome.status == 0 and "pedido.criad is not registered, so" in outcome.err, outcome
         assert f"{TYPE} is not" not in outcome.err, outcome
 
 
@@ -570,7 +570,7 @@ def test_messages_are_portuguese_under_a_portuguese_locale():
     with Store() as store:
         outcome = store.run("dlq", "reprocess", "--colony", "D-4", LC_ALL="pt_BR.UTF-8")
         assert "nenhum consumidor vivo" in outcome.out
-        assert "diga o que trata os eventos" in store.run(*CONSUME, LC_ALL="pt_BR.UTF-8").err
+        assert "falta o handler" in store.run(*CONSUME, LC_ALL="pt_BR.UTF-8").err
         assert "redigido" in store.run("consume", "--help", LC_ALL="pt_BR.UTF-8").out
         assert "redigido" in store.run("consume", "--help").out
 

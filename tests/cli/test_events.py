@@ -48,7 +48,7 @@ def test_list_pages_and_lowers_a_limit_above_500():
 
 
 def test_wrong_numbers_are_usage_errors():
-    for value, reason in (("0", "wants at least 1"), ("-1", "whole number"), ("x", "whole number"), ("1.5", "whole number"),
+    for value, reason in (("0", "must be at least 1"), ("-1", "whole number"), ("x", "whole number"), ("1.5", "whole number"),
                           ("99999999999999999999", "whole number"), ("", "whole number")):
         outcome = run("events", "list", f"--limit={value}")
         assert outcome.status == 2 and reason in outcome.err, (value, outcome)

@@ -77,73 +77,73 @@ MISTAKES = [
     ([*PUBLISH, "--store", LOCAL], '{"n":1}', 4, "Connection refused", "role and password in --store, and that the server runs"),
     (["init", "--store", LOCAL], "", 4, "Connection refused", "check the host, port, database, role and password in --store"),
     # What is published.
-    (PUBLISH, '{"n":1', 3, "line 1, column 7: the text ends too early", "correct the text at that place"),
-    (PUBLISH, "", 3, "the text is empty", "must be one whole JSON value"),
+    (PUBLISH, '{"n":1', 3, "line 1, column 7: the text ends too early", "correct the text at that position"),
+    (PUBLISH, "", 3, "the text is empty", "must be one complete JSON value"),
     (PUBLISH, "[1]", 3, "Payload deve ser um objeto", "must be a JSON object"),
     (PUBLISH, '{"n":"1"}', 3, "Payload inválido para a.b@1.0.0", "/n  must be of type number"),
-    (PUBLISH, '{"n":1,"c":"x"}', 3, "no redaction key was given", "make a keyring with 'trilha keyring add FILE'"),
+    (PUBLISH, '{"n":1,"c":"x"}', 3, "no keyring was given", "make a keyring with 'trilha keyring add FILE'"),
     (["publish", "--type", "no.type", "--origin", "x"], '{"n":1}', 3, "Tipo de evento não registrado", "register it with 'trilha registry apply FILE'"),
-    ([*PUBLISH, "--schema-version", "9.0.0"], '{"n":1}', 3, "Tipo de evento não registrado", "'trilha registry list' shows what there is"),
-    (["publish", "--type", "a.b"], '{"n":1}', 2, "option --origin is needed", "see 'trilha publish --help'"),
+    ([*PUBLISH, "--schema-version", "9.0.0"], '{"n":1}', 3, "Tipo de evento não registrado", "'trilha registry list' shows the registered types"),
+    (["publish", "--type", "a.b"], '{"n":1}', 2, "option --origin is required", "see 'trilha publish --help'"),
     ([*PUBLISH, "--event-id", "7"], '{"n":1}', 3, "must be a UUID", "such as " + UUID),
     ([*PUBLISH, "--timestamp", "yesterday"], '{"n":1}', 3, "must be an ISO-8601 date and time", "such as 2026-06-15T10:30:00Z"),
-    ([*PUBLISH, "nofile.json"], "", 1, "cannot open nofile.json", "check the name and its permissions"),
-    ([*PUBLISH, "payload.json"], "", 3, "the text ends too early", "correct the text at that place"),
+    ([*PUBLISH, "nofile.json"], "", 1, "cannot open nofile.json", "check the path and its permissions"),
+    ([*PUBLISH, "payload.json"], "", 3, "the text ends too early", "correct the text at that position"),
     (["publish", "--ndjson", "unknown.ndjson"], "", 1, "line 1: unknown member", "'trilha publish --help' lists the members of a request"),
     # Keys.
     ([*PUBLISH, "--keyring", "file:nokeys.txt"], '{"n":1,"c":"x"}', 4, "there is no keyring", "make a keyring with 'trilha keyring add FILE'"),
-    ([*PUBLISH, "--keyring", "open.keyring"], '{"n":1,"c":"x"}', 2, "a keyring is given as file:PATH", "write 'file:' before the path"),
+    ([*PUBLISH, "--keyring", "open.keyring"], '{"n":1,"c":"x"}', 2, "a keyring must be given as file:PATH", "write 'file:' before the path"),
     ([*PUBLISH, "--keyring", "file:open.keyring"], '{"n":1,"c":"x"}', 4, "may be read or written by others", "chmod 600"),
-    (["keyring", "add", "new.keyring", "--kid", "K 1"], "", 2, "a kid has", "1 to 16 characters of a-z, 0-9 and '-'"),
-    (["keyring", "add", "/proc/keyring"], "", 1, "keyring", "check the name and its permissions"),
+    (["keyring", "add", "new.keyring", "--kid", "K 1"], "", 2, "a kid must have", "1 to 16 characters of a-z, 0-9 and '-'"),
+    (["keyring", "add", "/proc/keyring"], "", 1, "keyring", "check the path and its permissions"),
     # Types.
-    (["registry", "apply", "nofile.yaml"], "", 1, "cannot open nofile.yaml", "names count from the folder you are in"),
+    (["registry", "apply", "nofile.yaml"], "", 1, "cannot open nofile.yaml", "a relative path starts at the current folder"),
     (["registry", "apply", "folder"], "", 1, "below folder", "no .json, .yaml or .yml file"),
-    (["registry", "apply"], "", 2, "something is missing: PATH", "see 'trilha registry apply --help'"),
+    (["registry", "apply"], "", 2, "missing argument: PATH", "see 'trilha registry apply --help'"),
     (["registry", "apply", "broken.yaml"], "", 3, "broken.yaml, line 2, column 1", "without a closing bracket"),
-    (["registry", "apply", "broken.json"], "", 3, "broken.json, line 1, column 15", "correct the text at that place"),
+    (["registry", "apply", "broken.json"], "", 3, "broken.json, line 1, column 15", "correct the text at that position"),
     (["registry", "apply", "rule.yaml"], "", 3, "/properties/n/x-redacao", '"hash"'),
     (["registry", "apply", "norule.yaml"], "", 3, "REDACTION_NO_RULES", "x-redacao"),
     (["registry", "apply", "schema.yaml"], "", 3, "/properties/n/type", "one of"),
     (["registry", "apply", "changed.yaml"], "", 1, "a published version is immutable", "register the change under a higher versao"),
-    (["registry", "show", "no.type"], "", 1, "no.type is not registered", "'trilha registry list' shows what there is"),
-    (["registry", "deprecate", "a.b", "9.9.9"], "", 1, "not registered", "'trilha registry list' shows what there is"),
+    (["registry", "show", "no.type"], "", 1, "no.type is not registered", "'trilha registry list' shows the registered types"),
+    (["registry", "deprecate", "a.b", "9.9.9"], "", 1, "not registered", "'trilha registry list' shows the registered types"),
     # Reading.
     (["events", "show", "1"], "", 2, "event_id must be a UUID", "such as " + UUID),
-    (["events", "show", UUID], "", 1, "Evento não encontrado", "'trilha events list' shows what there is"),
-    (["events", "list", "--limit", "many"], "", 2, "wants a whole number", "see 'trilha events list --help'"),
+    (["events", "show", UUID], "", 1, "Evento não encontrado", "'trilha events list' lists the events"),
+    (["events", "list", "--limit", "many"], "", 2, "must be a whole number", "see 'trilha events list --help'"),
     (["audit", "list", "--from", "yesterday"], "", 2, "--from 'yesterday' must be", "2026-06-15"),
     # Delivery.
-    (["consume", "--colony", "D-4", "--type", "a.b", "--once"], "", 2, "say what handles the events", "--exec PROGRAM"),
-    (["consume", "--colony", "D-4", "--once", "--exec", "cat"], "", 2, "option --type is needed", "see 'trilha consume --help'"),
+    (["consume", "--colony", "D-4", "--type", "a.b", "--once"], "", 2, "a handler is required", "--exec PROGRAM"),
+    (["consume", "--colony", "D-4", "--once", "--exec", "cat"], "", 2, "option --type is required", "see 'trilha consume --help'"),
     (["consume", "--colony", "D-4", "--type", "a.b", "--once", "--exec", "./nohandler"], "", 1, "there is no such program", "such as ./handler"),
     (["consume", "--colony", "D-4", "--type", "a.b", "--once", "--exec", "./plain.txt"], "", 1, "cannot run ./plain.txt", "may be executed"),
     (["dlq", "reprocess", "--colony", "D-9"], "", 1, "no live listener", "start the colony's consumer, or give the handler here with --exec"),
-    (["dlq", "show", "7"], "", 1, "there is no dead letter 7", "'trilha dlq list' shows what there is"),
-    (["dlq", "show", "seven"], "", 2, "is not the number of a dead letter", "see 'trilha dlq show --help'"),
-    (["dlq", "retry", "7"], "", 2, "option --reason is needed", "see 'trilha dlq retry --help'"),
+    (["dlq", "show", "7"], "", 1, "there is no dead letter 7", "'trilha dlq list' lists the dead letters"),
+    (["dlq", "show", "seven"], "", 2, "is not a dead letter id", "see 'trilha dlq show --help'"),
+    (["dlq", "retry", "7"], "", 2, "option --reason is required", "see 'trilha dlq retry --help'"),
     # The outbox.
     (["outbox", "lanes"], "", 1, "has no outbox", "run `trilha outbox install`"),
     (["worker", "run", "--destination", "erp", "--once", "--stdout"], "", 1, "has no outbox", "run `trilha outbox install`"),
-    (["outbox", "route", "invoice.*"], "", 2, "something is missing", "see 'trilha outbox route --help'"),
+    (["outbox", "route", "invoice.*"], "", 2, "missing argument", "see 'trilha outbox route --help'"),
     (["outbox", "retry", UUID, "--schema", "billing", "--destination", "epr", "--reason", "x"], "", 1, "no such destination",
-     "'trilha outbox routes' lists those it has"),
+     "'trilha outbox routes' lists the destinations"),
     (["outbox", "show", UUID, "--schema", "billing"], "", 1, "no message with this id", "'trilha outbox lanes' shows the ids"),
-    (["outbox", "show", "7", "--schema", "billing"], "", 3, "a message id is a UUID", "'trilha outbox lanes' shows the ids"),
-    (["dlq", "list"], "", 0, "no dead letters", "an outbox's: 'trilha outbox lanes --status DeadLettered'"),
+    (["outbox", "show", "7", "--schema", "billing"], "", 3, "the message id must be a UUID", "'trilha outbox lanes' shows the ids"),
+    (["dlq", "list"], "", 0, "no dead letters", "for an outbox, see 'trilha outbox lanes --status DeadLettered'"),
     # Configuration.
     (["config", "check", "--config", "bad/trilha.yaml"], "", 3, "bad/trilha.yaml:1:20", "/serve/api/prt is no setting"),
-    (["serve", "--config", "nowhere.yaml"], "", 1, "cannot open nowhere.yaml", "check the name and its permissions"),
-    (["serve", "--config", "nokeys/trilha.yaml"], "", 3, "names no file", "trilha token issue makes one"),
-    (["token", "issue"], "", 2, "something is missing: FILE", "see 'trilha token issue --help'"),
+    (["serve", "--config", "nowhere.yaml"], "", 1, "cannot open nowhere.yaml", "check the path and its permissions"),
+    (["serve", "--config", "nokeys/trilha.yaml"], "", 3, "needs a key to verify tokens", "trilha token issue creates a key"),
+    (["token", "issue"], "", 2, "missing argument: FILE", "see 'trilha token issue --help'"),
     # Words.
     (["publsh"], "", 2, "unknown command 'publsh'", "did you mean 'trilha publish'?"),
     (["events", "lst"], "", 2, "has no command 'lst'", "did you mean 'trilha events list'?"),
     (["events", "list", "--limt", "3"], "", 2, "unknown option '--limt'", "did you mean '--limit'?"),
     (["help", "nothing"], "", 2, "unknown command 'nothing'", "--help"),
-    (["completion", "tcsh"], "", 2, "no completion for 'tcsh'", "bash, zsh and fish are known"),
-    (["schema", "validate", "payload.json"], "", 2, "option --schema is needed", "see 'trilha schema validate --help'"),
-    (["schema", "validate", "-S", "noschema.json", "payload.json"], "", 2, "cannot open noschema.json", "check the name and its permissions"),
+    (["completion", "tcsh"], "", 2, "no completion for 'tcsh'", "choose bash, zsh or fish"),
+    (["schema", "validate", "payload.json"], "", 2, "option --schema is required", "see 'trilha schema validate --help'"),
+    (["schema", "validate", "-S", "noschema.json", "payload.json"], "", 2, "cannot open noschema.json", "check the path and its permissions"),
 ]
 
 
@@ -220,8 +220,8 @@ def test_somebody_without_permission_is_told_what_lacks_it():
             tap.skip("the program's own folder is closed to others")
         for (status, shown), happened, advice in zip(found, (
                 "cannot open secret.json", "cannot create the database", "the database cannot be written", "cannot open keyring"), (
-                "check the name and its permissions", "its folder must be writable", "check the permissions of the file",
-                "check the name and its permissions")):
+                "check the path and its permissions", "its folder must be writable", "check the permissions of the file",
+                "check the path and its permissions")):
             assert status in (1, 4) and happened in shown and advice in shown, shown
 
 
@@ -232,7 +232,7 @@ def test_a_database_that_another_program_holds_is_named_as_the_reason():
         holder = sqlite3.connect(store.path / "trilha.db", isolation_level=None)
         holder.execute("BEGIN IMMEDIATE")
         try:
-            wrong = judge(store.run(*PUBLISH, stdin='{"n":1}'), PUBLISH, 4, "another program held the database until the deadline",
+            wrong = judge(store.run(*PUBLISH, stdin='{"n":1}'), PUBLISH, 4, "timed out waiting for another program's lock",
                           "nothing was stored; try again")
             assert wrong is None and store.run("events", "list").status == 0, wrong
         finally:
@@ -249,7 +249,7 @@ def test_mistakes_on_postgresql_are_answered_too():
         cases = [
             (["events", "list", "--store", database.url], 4, "there is no Trilha schema", "run `trilha init`"),
             (["events", "list", "--store", absent], 4, "does not exist", "check the host, port, database, role and password in --store"),
-            (["outbox", "install", "--store", database.url], 2, "an outbox is in a schema", "give --schema NAME")]
+            (["outbox", "install", "--store", database.url], 2, "the outbox's schema is required", "give --schema NAME")]
         if stranger != database.url:
             cases.append((["events", "list", "--store", stranger], 4, "nobody_" + name, "check the host, port, database, role and password in --store"))
         wrong = [answer for answer in (judge(store.run(*words), words, *rest) for words, *rest in cases) if answer]

@@ -47,7 +47,7 @@ def test_a_backlog_moves_over_by_hold_import_and_take():
         lanes = parsed(moving.outbox("billing", "lanes", "--json").out)
         assert {(lane["error_code"], lane["attempts"]) for lane in lanes} == {("PATH_HELD", 0)} and "trilha outbox take" in lanes[0]["error_text"], lanes
         taken = moving.outbox("billing", "take", "nota.*", "--reason", "off")
-        assert taken.status == 0 and "put aside: 3" in taken.out, taken
+        assert taken.status == 0 and "lanes released: 3" in taken.out, taken
         sent = parsed(moving.worker("--stdout").out)
         for key in ("k0", "k1", "k2"):
             mine = [m for m in sent if m["aggregate_key"] == key]

@@ -177,7 +177,7 @@ def test_what_a_destination_says_is_kept_apart_from_its_acknowledgement():
         assert shown()["status"] == "Dispatched" and shown()["dispatched_at"] and shown()["applied_at"] is None
         words = ("applied", message, "--destination", "erp", "--operation", "OP-7")
         assert producer.outbox(*words, "--at", "2026-11-30T10:00:00Z").status == 0
-        assert "was known" in producer.outbox(*words, "--at", "2027-01-01T00:00:00Z").out
+        assert "was already recorded" in producer.outbox(*words, "--at", "2027-01-01T00:00:00Z").out
         assert shown()["applied_at"].startswith("2026-11-30T10:00:00") and shown()["received_at"] is None
         assert producer.outbox("applied", message, "--destination", "erp", "--received").status == 0
         assert producer.outbox("reconcile", message, "--destination", "erp", "--says", "Conflict", "--note", "other total").status == 0
@@ -287,7 +287,7 @@ def test_a_closed_outbox_sends_only_what_a_service_may_dispatch():
         assert len(parsed(producer.work("erp", "--stdout", "--service", "billing-relay").out)) == 1
         producer.say()
         assert service(producer, "revoke").out == "billing-relay may no longer dispatch invoice.issued\n"
-        assert service(producer, "revoke").out == "it stood so already: nothing was changed\n"
+        assert service(producer, "revoke").out == "the grant was already in this state: nothing was changed\n"
         assert producer.work("erp", "--stdout", "--service", "billing-relay").out == ""
         assert producer.work("erp", "--stdout").out == ""
 

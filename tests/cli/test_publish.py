@@ -134,9 +134,9 @@ def test_what_no_store_keeps_is_placed_without_a_name_that_the_schema_does_not_l
 
 def test_missing_type_and_origin_are_usage_errors():
     with Store() as store:
-        assert "option --type is needed" in store.run("publish", "--origin", "x", stdin="{}").err
+        assert "option --type is required" in store.run("publish", "--origin", "x", stdin="{}").err
         outcome = store.run("publish", "--type", "x.y", stdin="{}")
-        assert outcome.status == 2 and "option --origin is needed" in outcome.err
+        assert outcome.status == 2 and "option --origin is required" in outcome.err
 
 
 def test_no_store_yet_says_trilha_init_and_ends_with_4():
@@ -198,7 +198,7 @@ def test_dry_run_says_what_would_be_stored_and_stores_nothing():
     with Store() as store:
         outcome = store.publish({"pedido": "P-1", "cliente": "Maria"}, "--dry-run")
         assert outcome.status == 0, outcome
-        assert outcome.out == 'pedido.criado@1.0.0 would be accepted; stored would be {"pedido":"P-1"}\n', outcome
+        assert outcome.out == 'pedido.criado@1.0.0 would be accepted and stored as {"pedido":"P-1"}\n', outcome
         result = json.loads(store.publish({"pedido": "P-1", "cliente": "Maria"}, "--dry-run", "--json").out)
         assert result["dry_run"] is True and result["event"]["payload"] == {"pedido": "P-1"}
         assert store.publish({"total": -1}, "--dry-run").status == 3

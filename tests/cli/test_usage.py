@@ -94,7 +94,7 @@ def test_shared_option_that_a_command_has_no_use_for_is_refused():
 
 def test_operand_too_many_is_refused():
     outcome = run("version", "now")
-    assert outcome.status == 2 and "one argument too many: 'now'" in outcome.err
+    assert outcome.status == 2 and "unexpected argument 'now'" in outcome.err
 
 
 def test_double_dash_ends_the_options():

@@ -241,7 +241,7 @@ def test_an_answer_that_is_no_http_is_named():
     with Producer() as producer, Receiver(lambda peer, _: peer.sendall(b"no HTTP\r\n\r\n")) as peer:
         producer.say()
         producer.work(peer.url, "--attempts", "1")
-        assert producer.lane()["error_text"] == "the receiver's answer is no HTTP"
+        assert producer.lane()["error_text"] == "the receiver's response is not HTTP"
 
 
 def test_a_message_with_more_attempts_than_are_allowed_by_now_says_so():

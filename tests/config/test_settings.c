@@ -191,7 +191,7 @@ static void a_name_that_is_no_setting_is_refused_where_it_stands(void **state) {
   heard h = refused("serve:\n  api:\n    prot: 8080\n");
   assert_int_equal(h.line, 3);
   assert_string_equal(h.pointer, "/serve/api/prot");
-  assert_string_equal(h.text, "is no setting");
+  assert_string_equal(h.text, "is not a known setting");
 }
 
 static void several_mistakes_are_told_at_once(void **state) {

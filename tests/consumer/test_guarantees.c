@@ -324,7 +324,7 @@ static void R37_a_subscription_is_listed_as_best_effort_while_its_process_has_it
   assert_string_equal(l.rows[0].colonia, "D-9");
   assert_string_equal(l.rows[0].tipo, "teste.a");
   assert_string_equal(l.rows[0].guarantee, "best effort");
-  assert_non_null(strstr(l.rows[0].because, "is lost"));
+  assert_non_null(strstr(l.rows[0].because, "are lost"));
   assert_true(l.rows[0].running && !l.rows[0].grouped && strncmp(l.rows[0].holder, "live", 4) != 0);
   CHECKED(trilha_unsubscribe(other, id, error));
   (void)wait_for(handle, 0);

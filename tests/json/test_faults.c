@@ -46,15 +46,15 @@ static void syntax_faults_say_what_was_expected_and_where(void **state) {
       {"[1,", "JSON_SYNTAX", 3, 1, 4, "the text ends too early"},
       {"{\"a", "JSON_SYNTAX", 3, 1, 4, "the text ends too early"},
       {"{\"a\":", "JSON_SYNTAX", 5, 1, 6, "the text ends too early"},
-      {"1 2", "JSON_SYNTAX", 2, 1, 3, "nothing may follow the value"},
-      {"{}}", "JSON_SYNTAX", 2, 1, 3, "nothing may follow the value"},
+      {"1 2", "JSON_SYNTAX", 2, 1, 3, "unexpected text after the value"},
+      {"{}}", "JSON_SYNTAX", 2, 1, 3, "unexpected text after the value"},
       {"nul", "JSON_SYNTAX", 0, 1, 1, "a value was expected"},
       {"falsy", "JSON_SYNTAX", 0, 1, 1, "a value was expected"},
-      {"truex", "JSON_SYNTAX", 4, 1, 5, "nothing may follow the value"},
+      {"truex", "JSON_SYNTAX", 4, 1, 5, "unexpected text after the value"},
       {"[\"a\tb\"]", "JSON_SYNTAX", 3, 1, 4, "a control character inside a string must be escaped"},
       {"[\"\n\"]", "JSON_SYNTAX", 2, 1, 3, "a control character inside a string must be escaped"},
-      {"[\"a\\x\"]", "JSON_SYNTAX", 3, 1, 4, "this is not one of JSON's escapes"},
-      {"[\"a\\u12g4\"]", "JSON_SYNTAX", 3, 1, 4, "this is not one of JSON's escapes"},
+      {"[\"a\\x\"]", "JSON_SYNTAX", 3, 1, 4, "invalid escape sequence"},
+      {"[\"a\\u12g4\"]", "JSON_SYNTAX", 3, 1, 4, "invalid escape sequence"},
       {"-", "JSON_SYNTAX", 1, 1, 2, "the text ends too early"},
       {"[-x]", "JSON_SYNTAX", 2, 1, 3, "a digit was expected"},
       {"[01]", "JSON_SYNTAX", 2, 1, 3, "',' or ']' was expected"},
@@ -76,7 +76,7 @@ static void nul_bytes_are_faults_and_do_not_end_the_text(void **state) {
   static const fault_case string = {
       "a NUL in a string", "JSON_SYNTAX", 3, 1, 4, "a control character inside a string must be escaped"};
   check_fault(&string, (trilha_text){"[\"a\0b\"]", 7}, NULL, TRILHA_INVALID);
-  static const fault_case after = {"a NUL after the value", "JSON_SYNTAX", 1, 1, 2, "nothing may follow the value"};
+  static const fault_case after = {"a NUL after the value", "JSON_SYNTAX", 1, 1, 2, "unexpected text after the value"};
   check_fault(&after, (trilha_text){"1\0", 2}, NULL, TRILHA_INVALID);
 }
 
@@ -102,7 +102,7 @@ static void surrogates_without_a_partner_are_refused(void **state) {
                                       "[\"\\ud83dx\"]",   "[\"\\ud83d\\ud83d\"]", "[\"\\uDFFF\"]",
                                       "[\"\\ud83d\\n\"]", "[\"\\ud83d\\u12\"]"};
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-    fault_case c = {texts[i], "JSON_SURROGATE", 2, 1, 3, "an escaped surrogate has no partner"};
+    fault_case c = {texts[i], "JSON_SURROGATE", 2, 1, 3, "an escaped surrogate is unpaired"};
     check_fault(&c, trilha_text_of(texts[i]), NULL, TRILHA_INVALID);
   }
 }

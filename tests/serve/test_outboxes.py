@@ -52,11 +52,11 @@ def test_a_tenant_at_its_quota_is_told_and_tenants_are_named_to_operators_alone(
             assert len([gauge for gauge in billing["gauges"] if gauge["name"] == "tenant"]) == 100
             assert {"name": "tenants_rest", "of": None, "value": 3} in billing["gauges"]
             told = status_of(server, outbox)
-            assert "acme holds its quota of erp: 1 lanes in flight, of 1 that one tenant may have" in told.err, told
+            assert "acme is at its quota for erp: 1 lanes in flight of 1 allowed for one tenant" in told.err, told
             row = json.loads(status_of(server, outbox, "--json").out)
             assert row["at_quota"] == [{"tenant_id": "acme", "leased": 1, "quota": 1}], row
             told = status_of(server, outbox, "--tenants")
-            assert "3 tenants more have lanes with messages" in told.err and len(told.out.splitlines()) == 101, told
+            assert "3 more tenants have lanes with messages" in told.err and len(told.out.splitlines()) == 101, told
 
         at_its_quota(server, outbox, check)
         assert json.loads(status_of(server, outbox, "--json").out)["at_quota"] == []

@@ -192,7 +192,7 @@ def test_a_start_without_a_whole_and_private_pair_is_refused():
         server.settings["api"] = ", certificate: api.crt"
         server.configure()
         outcome = server.store.run("serve", "--config", "trilha.yaml")
-        assert outcome.status != 0 and "given together" in outcome.err, outcome
+        assert outcome.status != 0 and "or neither" in outcome.err, outcome
         server.settings["api"] = ""
         server.configure()
         server.start()

@@ -208,7 +208,7 @@ static const trilha_cli_option consume_options[] = {
      false,
      0,
      "COLONY",
-     {"the consumer's name, such as billing; it owns the cursors (required)", "a colônia que consome, p. ex. D-4 (obrigatório)"}},
+     {"the consumer's name, such as billing; it owns the cursors (required)", "o nome do consumidor, como billing; os cursores pertencem a ele (obrigatório)"}},
     {"type",
      't',
      TRILHA_CLI_TEXT,
@@ -216,14 +216,14 @@ static const trilha_cli_option consume_options[] = {
      0,
      "TYPE",
      {"a type to consume (required); may be repeated",
-      "um tipo a consumir (obrigatório); pode ser dada várias vezes"}},
+      "um tipo a consumir (obrigatório); pode ser repetida"}},
     {"group",
      'g',
      TRILHA_CLI_TEXT,
      false,
      0,
      "NAME",
-     {"run these types as a separate group, with its own lease", "uma parte dos tipos da colônia com detentor próprio"}},
+     {"run these types as a separate group, with its own lease", "executar estes tipos como um grupo separado, com lease próprio"}},
     HANDLER_OPTIONS,
     REQUIRE_FULL_OPTION,
     {"from",
@@ -240,14 +240,14 @@ static const trilha_cli_option consume_options[] = {
      false,
      1,
      "N",
-     {"events for each cursor commit; default 1", "sucessos que dividem um avanço do cursor; padrão 1"}},
+     {"events for each cursor commit; default 1", "eventos por gravação do cursor; padrão 1"}},
     {"once",
      0,
      TRILHA_CLI_FLAG,
      false,
      0,
      NULL,
-     {"exit at the end of the log", "terminar quando não houver mais nada"}},
+     {"exit at the end of the log", "sair ao chegar ao fim do log"}},
     {"lease",
      0,
      TRILHA_CLI_NUMBER,
@@ -255,7 +255,7 @@ static const trilha_cli_option consume_options[] = {
      1,
      "SECONDS",
      {"lease duration: how soon a standby takes over after a crash; default 15",
-      "após quanto outro processo assume o lugar de um que morreu; padrão 15"}},
+      "duração do lease: em quanto tempo outro processo assume após uma queda; padrão 15"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
@@ -263,27 +263,27 @@ const trilha_cli_verb trilha_cli_verb_consume =
   {.name = "consume",
    .summary = {"handle events with a program, durably", "tratar eventos com um programa, de forma durável"},
    .explains = {"Runs a durable consumer. Each event of the given types goes to CMD in log order, with its payload redacted (`redigido`), and with its sealed fields if the colony has a grant (trilha subject grant). A success advances the cursor; a failure becomes a dead letter (trilha dlq).\n\nCMD is started once. It reads one JSON event from each line and answers 'ok SEQUENCE' or 'error SEQUENCE TEXT'. Any other answer, an exit, or silence for --timeout fails the event, and CMD is restarted for the next one. With --each, CMD is started for every event instead.\n\nOne process of a colony (or of its --group) consumes at a time; others stand by. SIGTERM and Ctrl-C finish the running event and exit with 0. After a crash, the event or batch in flight may come again.",
-                "Executa um consumidor durável: cada evento dos tipos vai para CMD, na ordem do registro, e o cursor "
-                "da colônia avança sobre o que teve sucesso. O que falhou vai para a DLQ (trilha dlq). O payload é "
-                "`redigido`: o que a redação deixou dele, mais os campos selados se a colônia tem permissão (trilha subject grant).\n\nCMD é iniciado uma vez. Ele lê um evento por linha "
-                "(JSON) e responde a cada um com uma linha 'ok SEQUENCIA' ou 'error SEQUENCIA TEXTO'. Outra "
-                "resposta, nenhuma dentro de --timeout ou o seu fim faz o evento falhar e encerra CMD; o próximo "
-                "evento o inicia de novo. Com --each ele é iniciado para cada evento.\n\nSó um processo de uma "
-                "colônia (ou do seu --group) consome por vez; outros ficam de prontidão e assumem. SIGTERM e Ctrl-C "
-                "terminam o evento em curso, guardam o cursor e saem com 0. Após uma queda o evento em curso pode "
-                "vir de novo, e nada mais."},
+                "Executa um consumidor durável. Cada evento dos tipos indicados vai para CMD na ordem do "
+                "log, com o payload sem dados pessoais (`redigido`) e, se a colônia tiver permissão (trilha "
+                "subject grant), com os campos selados. Um sucesso avança o cursor; uma falha vira dead "
+                "letter (trilha dlq).\n\nCMD é iniciado uma vez. Ele lê um evento JSON por linha e responde "
+                "'ok SEQUENCIA' ou 'error SEQUENCIA TEXTO'. Se responder outra coisa, terminar ou ficar em "
+                "silêncio por --timeout, o evento falha e CMD é reiniciado para o próximo. Com --each, CMD é "
+                "iniciado a cada evento.\n\nSó um processo da colônia (ou do seu --group) consome por vez; "
+                "os outros ficam em espera. SIGTERM e Ctrl-C concluem o evento em curso e saem com 0. Após "
+                "uma queda, o evento ou lote em curso pode vir de novo."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
    .options = consume_options,
    .examples = {{"trilha consume --colony D-4 --type demanda.recebida --exec python3 handler.py",
                  {"a long-lived program that answers each event",
-                  "um programa que fica vivo e responde a cada evento"}},
+                  "um programa de longa duração que responde a cada evento"}},
                 {"trilha consume --colony D-4 --type demanda.recebida --each --timeout 5 --exec ./handle",
                  {"a process for each event", "um processo para cada evento"}},
                 {"trilha consume --colony D-4 --type demanda.recebida --each --shell 'jq .payload >> out.jsonl'",
-                 {"a line of shell", "uma linha de shell"}},
+                 {"a shell command", "um comando de shell"}},
                 {"trilha consume --colony D-4 --type demanda.recebida --from start --once --exec ./handler",
-                 {"the whole log once, then leave", "o registro inteiro uma vez, e sair"}}},
+                 {"process the whole log once, then exit", "processar o log inteiro uma vez e sair"}}},
    .run = trilha_cli_run_consume};
 
 static const trilha_cli_option consumers_options[] = {
@@ -294,13 +294,14 @@ static const trilha_cli_option consumers_options[] = {
 const trilha_cli_verb trilha_cli_verb_consumers_list =
   {.noun = "consumers",
    .name = "list",
-   .summary = {"list cursors with their lag and lease holder", "cursores, o atraso e quem os detém"},
-   .explains = {"Lists every cursor of every durable consumer: the last sequence it passed, how many events (counted "
-                "up to 10,000) and seconds it lags, its state, the process that holds it, and for how many "
-                "seconds its handler has been running. A plain subscription is listed while its handler runs for long.",
-                "Lista cada cursor de cada consumidor durável: a última sequência que passou, quantos eventos "
-                "(contados até 10.000) e segundos está atrasado, o seu estado, o processo que o detém e há quantos "
-                "segundos o seu manipulador está rodando. Uma assinatura simples aparece enquanto o seu demora."},
+   .summary = {"list cursors with their lag and lease holder", "listar os cursores, com atraso e dono do lease"},
+   .explains = {"Lists every cursor of every durable consumer: its position, its lag in events (counted up "
+                "to 10,000) and in seconds, its state, the process that holds its lease, and how long its "
+                "handler has been running. A subscription appears only while one of its handler calls is "
+                "slow.",
+                "Lista cada cursor de cada consumidor durável: a posição, o atraso em eventos (contados até "
+                "10.000) e em segundos, o estado, o processo que detém o lease e há quanto tempo o handler "
+                "está rodando. Uma assinatura só aparece enquanto uma chamada do seu handler demora."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = consumers_options,

@@ -23,27 +23,26 @@
        false,                                                                                                         \
        0,                                                                                                             \
        "LINE",                                                                                                        \
-       {"the same as a line for /bin/sh", "o mesmo como uma linha para /bin/sh"}},                                    \
+       {"like --exec, but a command line for /bin/sh", "como --exec, mas uma linha de comando para /bin/sh"}},                                    \
       {"each",                                                                                                        \
        'e',                                                                                                           \
        TRILHA_CLI_FLAG,                                                                                               \
        false,                                                                                                         \
        0,                                                                                                             \
        NULL,                                                                                                          \
-       {"a process for each event: event on standard input, exit status decides, standard error is the error",        \
-        "um processo para cada evento: evento na entrada padrão, o código de saída decide, a saída de erro é o " \
-        "erro"}},                                                                                                     \
+       {"start a process for each event: it reads the event on standard input and succeeds with exit status 0",        \
+        "iniciar um processo por evento: ele lê o evento na entrada padrão e indica sucesso com código de saída 0"}},                                                                                                     \
       {"timeout",                                                                                                     \
        0,                                                                                                             \
        TRILHA_CLI_NUMBER,                                                                                             \
        false,                                                                                                         \
        1,                                                                                                             \
        "SECONDS",                                                                                                     \
-       {"how long one event may take; default 30", "quanto um evento pode demorar; padrão 30"}},                      \
+       {"timeout for one event; default 30", "tempo limite de um evento; padrão 30"}},                      \
   {                                                                                                                   \
     "name", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {                                                                   \
       "the handler's name in a dead letter; default: the program's",                                                  \
-          "nome do manipulador na DLQ; padrão: o do programa"                                                        \
+          "nome do handler na DLQ; padrão: o do programa"                                                        \
     }                                                                                                                 \
   }
 /* clang-format on */

@@ -227,9 +227,9 @@ static int trilha_cli_run_dlq_retry(trilha_cli *cli, const trilha_cli_args *args
 const trilha_cli_verb trilha_cli_verb_dlq_stats =
   {.noun = "dlq",
    .name = "stats",
-   .summary = {"open dead letters by colony", "entradas abertas da DLQ por colônia"},
+   .summary = {"count open dead letters by colony", "contar as dead letters abertas por colônia"},
    .explains = {"Counts the dead letters that are pendente or retrying.",
-                "Conta as entradas da DLQ que estão pendente ou retrying."},
+                "Conta as dead letters com status pendente ou retrying."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .examples = {{"trilha dlq stats", {"is anything stuck?", "há algo parado?"}}},
@@ -253,32 +253,32 @@ static const trilha_cli_option dlq_list_options[] = {
      false,
      1,
      "N",
-     {"most rows; default 100, at most 500", "máximo de linhas; padrão 100, no máximo 500"}},
+     {"maximum number of rows; default 100, at most 500", "máximo de linhas; padrão 100, no máximo 500"}},
     {"after",
      'a',
      TRILHA_CLI_NUMBER,
      false,
      0,
      "ID",
-     {"only larger ids: the next page", "só ids maiores: a próxima página"}},
+     {"next page: pass the id of the last row", "próxima página: informe o id da última linha"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
 const trilha_cli_verb trilha_cli_verb_dlq_list =
   {.noun = "dlq",
    .name = "list",
-   .summary = {"list failed deliveries", "entregas que falharam"},
+   .summary = {"list failed deliveries", "listar as entregas que falharam"},
    .explains =
        {"Lists dead letters of the event log by id, open and closed ones; those of an outbox are in `trilha "
         "outbox lanes`. Filters combine with AND. With --json: one object a line, with the names of the "
         "table's columns.",
-        "Lista as entradas da DLQ do registro de eventos pelo id, abertas e fechadas; as de um outbox estão em "
-        "`trilha outbox lanes`. Os filtros se combinam com E. Com --json: um objeto por linha, com os nomes "
-        "das colunas da tabela."},
+        "Lista as entradas da DLQ do log de eventos pelo id, abertas e fechadas; as de um outbox "
+        "estão em `trilha outbox lanes`. Os filtros se combinam com E. Com --json: um objeto por "
+        "linha, com os nomes das colunas da tabela."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = dlq_list_options,
-   .examples = {{"trilha dlq list --status pendente", {"what waits for a repair", "o que espera por um conserto"}},
+   .examples = {{"trilha dlq list --status pendente", {"those that wait to be reprocessed", "as que aguardam reprocessamento"}},
                 {"trilha dlq list --colony D-4 --json | jq -r .mensagem_erro",
                  {"why they failed", "por que falharam"}}},
    .run = trilha_cli_run_dlq_list};
@@ -286,9 +286,9 @@ const trilha_cli_verb trilha_cli_verb_dlq_list =
 const trilha_cli_verb trilha_cli_verb_dlq_show =
   {.noun = "dlq",
    .name = "show",
-   .summary = {"show one dead letter", "uma entrada da DLQ, por inteiro"},
-   .explains = {"Shows one dead letter with the whole message and the stack.",
-                "Mostra uma entrada da DLQ com a mensagem inteira e a pilha."},
+   .summary = {"show one dead letter", "mostrar uma dead letter"},
+   .explains = {"Shows one dead letter with its full error message and stack trace.",
+                "Mostra uma dead letter com a mensagem de erro completa e o stack trace."},
    .operands = "ID",
    .operands_min = 1,
    .operands_max = 1,
@@ -303,24 +303,24 @@ static const trilha_cli_option dlq_retry_options[] = {
      false,
      0,
      "TEXT",
-     {"the reason, for the audit trail (required)", "por quê, para a trilha de auditoria (obrigatório)"}},
+     {"the reason, for the audit trail (required)", "o motivo, para a trilha de auditoria (obrigatório)"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
 const trilha_cli_verb trilha_cli_verb_dlq_retry =
   {.noun = "dlq",
    .name = "retry",
-   .summary = {"reopen a dead letter that has used all its attempts", "dar outra chance a uma entrada desistida"},
-   .explains = {"Makes a failed_permanent dead letter pendente again, so that the next reprocess tries it. Who and "
-                "why go to the audit trail.",
-                "Torna pendente de novo uma entrada failed_permanent, para que o próximo reprocess a tente. Quem e "
-                "por quê vão para a trilha de auditoria."},
+   .summary = {"reopen a dead letter that has used all its attempts", "reabrir uma dead letter que esgotou as tentativas"},
+   .explains = {"Sets a failed_permanent dead letter back to pendente, so that the next reprocess tries it. "
+                "User and reason are audited.",
+                "Devolve uma dead letter failed_permanent ao status pendente, para que o próximo reprocess a "
+                "tente. Usuário e motivo são auditados."},
    .operands = "ID",
    .operands_min = 1,
    .operands_max = 1,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = dlq_retry_options,
    .examples = {{"trilha dlq retry 7 --reason 'address service is back'",
-                 {"after a repair outside", "após um conserto do lado de fora"}}},
+                 {"after fixing the cause", "depois de corrigir a causa"}}},
    .run = trilha_cli_run_dlq_retry};
 /* clang-format on */

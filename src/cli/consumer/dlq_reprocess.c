@@ -217,7 +217,7 @@ static const trilha_cli_option dlq_reprocess_options[] = {
      true,
      1,
      "ID",
-     {"only this one; may be given several times", "só esta; pode ser dada várias vezes"}},
+     {"only this dead letter; may be repeated", "só esta dead letter; pode ser repetida"}},
     {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"only of this type", "só deste tipo"}},
     {"event-id", 0, TRILHA_CLI_TEXT, false, 0, "UUID", {"only of this event", "só deste evento"}},
     {"wait",
@@ -236,17 +236,17 @@ const trilha_cli_verb trilha_cli_verb_dlq_reprocess =
    .name = "reprocess",
    .summary = {"try failed deliveries again", "tentar de novo as entregas que falharam"},
    .explains = {"Runs a colony's pending (pendente) dead letters again. By default the colony's running consumer does the work, and the command waits for its answer. With --exec or --shell, the given program does, as in 'trilha consume'. The cursor does not move, and concurrent runs never share a dead letter. The exit status is 1 if a delivery failed again, no consumer was running or the wait timed out.",
-                "Executa de novo as entradas pendente de uma colônia. Sem --exec quem o faz é o consumidor em "
-                "execução da própria colônia e o comando espera a resposta; com --exec ou --shell é o programa dado "
-                "aqui, como em 'trilha consume'. O cursor não é tocado. Código de saída 0 quando nada falhou e nada "
-                "ficou por falta de consumidor ou de tempo, senão 1. Dois destes ao mesmo tempo nunca tentam uma "
-                "entrada duas vezes."},
+                "Reprocessa as dead letters pendentes de uma colônia. Por padrão, o consumidor em execução "
+                "da colônia faz o trabalho, e o comando espera a resposta. Com --exec ou --shell, quem o faz "
+                "é o programa indicado, como em 'trilha consume'. O cursor não se move, e execuções "
+                "simultâneas nunca pegam a mesma dead letter. O código de saída é 1 se uma entrega falhou de "
+                "novo, se não havia consumidor ou se a espera expirou."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = dlq_reprocess_options,
    .examples = {{"trilha dlq reprocess --colony D-4", {"by the running consumer", "pelo consumidor em execução"}},
                 {"trilha dlq reprocess --colony D-4 --exec python3 handler.py",
-                 {"by a repaired handler, here and now", "por um manipulador consertado, aqui e agora"}},
+                 {"with a fixed handler, in this process", "com um handler corrigido, neste processo"}},
                 {"trilha dlq reprocess --colony D-4 --dry-run --type demanda.recebida",
                  {"which ones would be tried?", "quais seriam tentadas?"}}},
    .run = trilha_cli_run_dlq_reprocess};

@@ -214,12 +214,12 @@ static trilha_status judge(trilha_cli_exec *exec, int64_t sequence, trilha_deliv
   trilha_text text = {0}, line = trilha_cli_child_line(&exec->child);
   verdict said = read_answer(line, sequence, &text);
   if (said == SAID_OK || said == SAID_ERROR) {
-    trilha_text empty = TRILHA_TEXT("the command answered error without saying why");
+    trilha_text empty = TRILHA_TEXT("the command answered error without a message");
     trilha_status status = said == SAID_OK ? TRILHA_OK : fail(exec, delivery, text.size == 0 ? empty : text);
     trilha_cli_child_line_done(&exec->child);
     return status;
   }
-  trilha_buffer_add_format(&reason, "the command answered for another event than %lld: \"", (long long)sequence);
+  trilha_buffer_add_format(&reason, "the command answered for an event other than %lld: \"", (long long)sequence);
   if (said == SAID_WRONG) {
     trilha_buffer_clear(&reason);
     trilha_buffer_add_format(&reason, "the command answered neither \"ok %lld\" nor \"error %lld TEXT\" but \"",

@@ -198,15 +198,16 @@ static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPT
 const trilha_cli_verb trilha_cli_verb_outbox_guarantees =
   {.noun = "outbox",
    .name = "guarantees",
-   .summary = {"what each destination's handler guarantees", "o que garante quem atende cada destino"},
+   .summary = {"list each destination's delivery guarantee", "listar a garantia de entrega de cada destino"},
    .explains = {"Lists the delivery guarantee of each destination's transport. Atomic: the effect commits with an inbox row, so it happens once. Durable: at least once; the destination can detect a duplicate by its id. Best effort: an effect may be repeated or lost, for the reason shown.",
-                "Lista cada destino com o que o relay que o atende disse de quem recebe. Atomic: o efeito é confirmado junto com a aceitação de um inbox, uma "
-                "vez. Durable: ao menos uma vez, e uma repetição tem o id pelo qual o destino a reconhece. Best effort: uma repetição pode ter efeito de novo, "
-                "ou o aceito pode se perder; com o motivo."},
+                "Lista a garantia de entrega do transporte de cada destino. Atomic: o efeito é confirmado "
+                "junto com uma linha do inbox, e por isso acontece uma vez. Durable: ao menos uma vez; o "
+                "destino reconhece uma duplicata pelo id. Best effort: um efeito pode se repetir ou se "
+                "perder, pelo motivo mostrado."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = outbox_schema_options,
-   .examples = {{"trilha outbox guarantees --schema billing", {"for example before a restore", "antes de uma restauração, digamos"}}},
+   .examples = {{"trilha outbox guarantees --schema billing", {"for example before a restore", "por exemplo, antes de uma restauração"}}},
    .run = trilha_cli_run_outbox_guarantees};
 
 static const trilha_cli_option guarantees_options[] = {
@@ -215,21 +216,22 @@ static const trilha_cli_option guarantees_options[] = {
     {"source", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"also this source of the configuration", "também esta fonte da configuração"}},
     {"all-sources", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"also every outbox that the configuration registers", "também todo outbox que a configuração registra"}},
     {"config", 'c', TRILHA_CLI_FILE, false, 0, "FILE",
-     {"the configuration; default: trilha.yaml, if it is there", "a configuração; padrão: trilha.yaml, se existir"}},
+     {"the configuration file; default: trilha.yaml, if it exists", "a configuração; padrão: trilha.yaml, se existir"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_guarantees =
   {.name = "guarantees",
-   .summary = {"what each handler of events or messages guarantees", "o que garante cada um que trata eventos ou mensagens"},
+   .summary = {"list each handler's delivery guarantee", "listar a garantia de entrega de cada handler"},
    .explains = {"Lists each handler's delivery guarantee. A consumer is durable (at least once), or atomic if it moves its cursor in the effect's transaction. A subscription is best effort: undelivered events are lost when its process ends. With --schema, --source or --all-sources, outbox destinations are listed too.",
-                "Lista todos que tratam algo, com o que prometem. Consumidores são durable, ao menos uma vez, e uma repetição tem o id do evento; ou declaram atomic: "
-                "o cursor avança na transação do efeito, uma vez. Inscrições de um processo em execução são best effort: o que ele não tinha entregue se perde quando "
-                "termina. Relays, com --schema, --source ou --all-sources, o dizem de cada destino, como mostra `trilha outbox guarantees`."},
+                "Lista a garantia de entrega de cada handler. Um consumidor é durable (ao menos uma vez), ou "
+                "atomic se avança o cursor na transação do efeito. Uma assinatura é best effort: os eventos "
+                "não entregues se perdem quando o processo termina. Com --schema, --source ou --all-sources, lista "
+                "também os destinos dos outboxes."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = guarantees_options,
    .examples = {{"trilha guarantees", {"who handles this store's events", "quem trata os eventos deste armazenamento"}},
                 {"trilha guarantees --all-sources --json | jq 'select(.guarantee == \"best effort\")'",
-                 {"what a crash may lose, of registered outboxes, too", "o que uma queda pode perder, também de outboxes registrados"}}},
+                 {"what a crash may lose, including registered outboxes", "o que uma queda pode perder, incluindo os outboxes registrados"}}},
    .run = trilha_cli_run_guarantees};
 /* clang-format on */

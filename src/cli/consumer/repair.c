@@ -106,15 +106,15 @@ static const trilha_cli_option repair_options[] = {
 const trilha_cli_verb trilha_cli_verb_consumers_repair =
   {.noun = "consumers",
    .name = "repair",
-   .summary = {"reposition cursors that do not fit the log", "reposicionar cursores que não batem com o registro"},
+   .summary = {"reposition cursors that do not fit the log", "reposicionar cursores que não batem com o log"},
    .explains = {"Moves each cursor of the colony that was lost, is ahead of the log or has diverged from it to the "
                 "newest event that its consumer can have seen. With both --type and --after it moves that cursor "
                 "even if nothing is wrong with it. Every move is audited. A running consumer continues from the "
                 "new position.",
-                "Move cada cursor da colônia que foi perdido, está à frente do registro ou divergiu dele para o "
-                "evento mais novo que o seu consumidor pode ter visto. Com --type e --after juntos, move esse "
-                "cursor mesmo que nada esteja errado com ele. Cada mudança é auditada. Um consumidor em execução "
-                "continua da nova posição."},
+                "Move cada cursor da colônia que foi perdido, está à frente do log ou divergiu dele para o "
+                "evento mais novo que o seu consumidor pode ter visto. Com --type e --after juntos, move "
+                "esse cursor mesmo que nada esteja errado com ele. Cada mudança é auditada. Um consumidor em "
+                "execução continua da nova posição."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = repair_options,

@@ -22,17 +22,18 @@
 #define SAY_OPTION_TWICE        "option --%s was given twice", "a opção --%s foi dada duas vezes"
 #define SAY_OPTION_IS_A_FLAG    "option --%s takes no value", "a opção --%s não recebe valor"
 #define SAY_OPTION_NEEDS_VALUE  "option --%s needs a value: %s", "a opção --%s precisa de um valor: %s"
-#define SAY_OPTION_NOT_FOR_VERB "option --%s has no use here", "a opção --%s não se aplica aqui"
-#define SAY_COMMAND_AS_WORDS                                                        \
-  "option --%s takes a program and its arguments as words of their own, without =", \
+#define SAY_OPTION_NOT_FOR_VERB "option --%s does not apply here", "a opção --%s não se aplica aqui"
+#define SAY_COMMAND_AS_WORDS                                                    \
+  "option --%s takes a program and its arguments as separate words, without =", \
       "a opção --%s recebe um programa e seus argumentos como palavras separadas, sem ="
-#define SAY_NOT_A_NUMBER     "option --%s wants a whole number, not '%s'", "a opção --%s pede um número inteiro, não '%s'"
-#define SAY_NUMBER_TOO_SMALL "option --%s wants at least %d", "a opção --%s pede no mínimo %d"
-#define SAY_NUMBER_TOO_LARGE "option --%s wants at most %d", "a opção --%s pede no máximo %d"
-#define SAY_OPERAND_MISSING  "something is missing: %s", "falta algo: %s"
-#define SAY_OPERAND_TOO_MANY "one argument too many: '%s'", "um argumento a mais: '%s'"
+#define SAY_NOT_A_NUMBER \
+  "option --%s must be a whole number, not '%s'", "a opção --%s deve ser um número inteiro, não '%s'"
+#define SAY_NUMBER_TOO_SMALL "option --%s must be at least %d", "a opção --%s deve ser no mínimo %d"
+#define SAY_NUMBER_TOO_LARGE "option --%s must be at most %d", "a opção --%s deve ser no máximo %d"
+#define SAY_OPERAND_MISSING  "missing argument: %s", "falta algo: %s"
+#define SAY_OPERAND_TOO_MANY "unexpected argument '%s'", "argumento inesperado: '%s'"
 #define SAY_UNKNOWN_SHELL \
-  "no completion for '%s': bash, zsh and fish are known", "não há autocompletar para '%s': só bash, zsh e fish"
+  "no completion for '%s': choose bash, zsh or fish", "não há autocompletar para '%s': só bash, zsh e fish"
 #define SAY_TRY_HELP "see '%s --help'", "veja '%s --help'"
 
 /* --- the program ------------------------------------------------------------------------------------------ */
@@ -49,9 +50,10 @@
   "exit status: 0 success, 1 the operation failed, 2 usage, 3 refused by validation, 4 store unavailable",        \
       "código de saída: 0 sucesso, 1 a operação falhou, 2 uso, 3 recusado pela validação, 4 armazenamento " \
       "indisponível"
-#define SAY_ENVIRONMENT                                                                                          \
-  "environment: TRILHA_STORE and TRILHA_KEYRING stand for --store and --keyring; NO_COLOR switches colours off", \
-      "ambiente: TRILHA_STORE e TRILHA_KEYRING valem por --store e --keyring; NO_COLOR desliga as cores"
+#define SAY_ENVIRONMENT                                                                      \
+  "environment: TRILHA_STORE and TRILHA_KEYRING are the defaults of --store and --keyring; " \
+  "NO_COLOR turns colours off",                                                              \
+      "ambiente: TRILHA_STORE e TRILHA_KEYRING são os padrões de --store e --keyring; NO_COLOR desliga as cores"
 #define SAY_MORE_HELP                                                                                  \
   "'trilha COMMAND --help' explains a command with examples; 'trilha demo' shows everything at work.", \
       "'trilha COMANDO --help' explica um comando com exemplos; 'trilha demo' mostra tudo funcionando."
@@ -67,9 +69,9 @@
   "give --store sqlite:PATH or postgresql://HOST/DATABASE", \
       "use --store sqlite:CAMINHO ou "                      \
       "postgresql://SERVIDOR/BANCO"
-#define REMEDY_REGISTER                                                                        \
-  "register it with 'trilha registry apply FILE'; 'trilha registry list' shows what there is", \
-      "registre-o com 'trilha registry apply ARQUIVO'; 'trilha registry list' mostra o que existe"
+#define REMEDY_REGISTER                                                                               \
+  "register it with 'trilha registry apply FILE'; 'trilha registry list' shows the registered types", \
+      "registre-o com 'trilha registry apply ARQUIVO'; 'trilha registry list' mostra os tipos registrados"
 #define REMEDY_DEPRECATED                                                     \
   "that version is deprecated; 'trilha registry list' shows the active ones", \
       "essa versão está obsoleta; 'trilha registry list' mostra as ativas"
@@ -78,8 +80,9 @@
   "make a keyring with 'trilha keyring add FILE' and give it with --keyring file:FILE or TRILHA_KEYRING", \
       "crie um chaveiro com 'trilha keyring add ARQUIVO' e informe-o com --keyring file:ARQUIVO ou TRILHA_KEYRING"
 #define REMEDY_RAISE_VERSION "register the change under a higher versao", "registre a mudança sob uma versao maior"
-#define REMEDY_REPEAT \
-  "publish it again under the same event id to find out", "publique de novo com o mesmo id de evento para saber"
+#define REMEDY_REPEAT                                                  \
+  "publish it again with the same event id; it is never stored twice", \
+      "publique de novo com o mesmo id de evento; ele nunca é gravado duas vezes"
 #define REMEDY_KEYRING_SOURCE                                             \
   "write 'file:' before the path, such as --keyring file:trilha.keyring", \
       "escreva 'file:' antes do caminho, como em --keyring file:trilha.keyring"
@@ -87,23 +90,23 @@
   "check the host, port, database, role and password in --store, and that the server runs", \
       "confira servidor, porta, banco, usuário e senha em --store e se o servidor está no ar"
 #define REMEDY_LATER "nothing was stored; try again", "nada foi gravado; tente de novo"
-#define REMEDY_PATH                                                             \
-  "check the name and its permissions; names count from the folder you are in", \
-      "confira o nome e as permissões; nomes contam a partir da pasta em que você está"
-#define REMEDY_JSON                                                  \
-  "correct the text at that place; it must be one whole JSON value", \
-      "corrija o texto nesse lugar; deve ser um valor JSON inteiro"
+#define REMEDY_PATH                                                                   \
+  "check the path and its permissions; a relative path starts at the current folder", \
+      "confira o caminho e as permissões; um caminho relativo parte da pasta atual"
+#define REMEDY_JSON                                                        \
+  "correct the text at that position; it must be one complete JSON value", \
+      "corrija o texto nessa posição; deve ser um único valor JSON completo"
 #define REMEDY_REQUEST \
   "'trilha publish --help' lists the members of a request", "'trilha publish --help' lista os membros de um pedido"
-#define REMEDY_FIND_EVENT                                                                \
-  "'trilha events list' shows what there is; look for it in another store with --store", \
-      "'trilha events list' mostra o que existe; procure em outro armazenamento com --store"
-#define REMEDY_FIND_LETTER "'trilha dlq list' shows what there is", "'trilha dlq list' mostra o que existe"
+#define REMEDY_FIND_EVENT                                                            \
+  "'trilha events list' lists the events; check that --store names the right store", \
+      "'trilha events list' lista os eventos; confira se --store indica o armazenamento certo"
+#define REMEDY_FIND_LETTER "'trilha dlq list' lists the dead letters", "'trilha dlq list' lista as dead letters"
 #define REMEDY_HANDLER                                                                  \
   "give a program on PATH, or the path of one that may be executed, such as ./handler", \
       "indique um programa do PATH, ou o caminho de um que possa ser executado, como ./handler"
-#define REMEDY_SCHEMA                                                     \
-  "give --schema NAME, the schema of the application whose outbox it is", \
+#define REMEDY_SCHEMA                                                    \
+  "give --schema NAME, the application schema that contains the outbox", \
       "informe --schema NOME, o schema da aplicação a que o outbox pertence"
 #define REMEDY_GRANT                                                                                                    \
   "PostgreSQL: have the owner run 'trilha grant ROLE --duty writer' (operator for trilha serve, reader to read "        \
@@ -111,27 +114,27 @@
       "PostgreSQL: peça ao dono que rode 'trilha grant ROLE --duty writer' (operator para o trilha serve, reader só " \
       "para ler); só o dono pode rodar init, grant e revoke; SQLite: confira as permissões do arquivo"
 #define REMEDY_DUTY                                                                                                   \
-  "PostgreSQL: have the schema's owner run 'trilha outbox grant ROLE --duty DUTY'; install and grant are the "        \
-  "owner's own; SQLite: check the file's permissions",                                                                \
+  "PostgreSQL: have the schema's owner run 'trilha outbox grant ROLE --duty DUTY'; only the "                         \
+  "owner may install and grant; SQLite: check the file's permissions",                                                \
       "PostgreSQL: peça ao dono do schema 'trilha outbox grant PAPEL --duty FUNÇÃO'; install e grant cabem só a " \
       "ele; SQLite: confira as permissões do arquivo"
-#define REMEDY_DESTINATION "'trilha outbox routes' lists those it has", "'trilha outbox routes' lista os que ele tem"
-#define REMEDY_FIND_MESSAGE                                                \
-  "'trilha outbox lanes' shows the ids of those that wait, in MESSAGE_ID", \
-      "'trilha outbox lanes' mostra os ids das que esperam, em MESSAGE_ID"
-#define REMEDY_RECONCILE                                                                                     \
-  "record what it answers with 'trilha outbox reconcile', or say it with --reconciliation TEXT; --override " \
-  "gives the message up without knowing",                                                                    \
-      "registre o que ele responde com 'trilha outbox reconcile', ou diga-o com --reconciliation TEXTO; "    \
-      "--override descarta a mensagem sem saber"
+#define REMEDY_DESTINATION "'trilha outbox routes' lists the destinations", "'trilha outbox routes' lista os destinos"
+#define REMEDY_FIND_MESSAGE                                                    \
+  "'trilha outbox lanes' shows the ids of waiting messages, under MESSAGE_ID", \
+      "'trilha outbox lanes' mostra os ids das mensagens em espera, em MESSAGE_ID"
+#define REMEDY_RECONCILE                                                                            \
+  "check the destination and record its answer with 'trilha outbox reconcile' or "                  \
+  "--reconciliation TEXT; --override discards the message unchecked",                               \
+      "consulte o destino e registre a resposta com 'trilha outbox reconcile' ou --reconciliation " \
+      "TEXTO; --override descarta a mensagem sem conferir"
 #define REMEDY_KEY_FILE                                                                                          \
-  "check the name and its permissions; for local development 'trilha token issue dev.pem' makes the keys of "    \
+  "check the path and its permissions; for local development 'trilha token issue dev.pem' makes the keys of "    \
   "tokens",                                                                                                      \
       "confira o nome e as permissões; para desenvolvimento local 'trilha token issue dev.pem' cria as chaves " \
       "dos tokens"
 #define REMEDY_OTHER_FILE "choose another file with --store", "escolha outro arquivo com --store"
-#define REMEDY_CORRUPT                                                                                           \
-  "copy the file away with its -wal, see what 'PRAGMA integrity_check' of sqlite3 says, and restore the backup", \
+#define REMEDY_CORRUPT                                                                                     \
+  "keep a copy of the file and its -wal, run 'PRAGMA integrity_check' in sqlite3, and restore the backup", \
       "guarde uma cópia do arquivo e do -wal, veja o que diz 'PRAGMA integrity_check' no sqlite3 e restaure o backup"
 #define REMEDY_COMPARE                                                                                               \
   "use the Trilha that made this store, or choose another with --store; 'trilha init --print-sql' prints what is "   \
@@ -144,7 +147,7 @@
 /* --- events ------------------------------------------------------------------------------------------------- */
 #define SAY_PAGE_FOOT      "%lld–%lld of %lld", "%lld–%lld de %lld"
 #define SAY_PAGE_NONE      "no event matches", "nenhum evento corresponde"
-#define SAY_PAGE_EMPTY     "no events here, of %lld that match", "nenhum evento aqui, de %lld que correspondem"
+#define SAY_PAGE_EMPTY     "this page is empty; %lld events match", "esta página está vazia; %lld eventos correspondem"
 #define SAY_EVENTS         "events", "eventos"
 #define SAY_STOPPED        "stopped as asked", "parado a pedido"
 #define SAY_CONTINUE_AFTER "continue with --after %lld", "continue com --after %lld"
@@ -163,16 +166,16 @@
 #define SAY_LINE          "line %lld: ", "linha %lld: "
 #define SAY_LINES         "lines", "linhas"
 #define SAY_PUBLISHED     "%s is on disk as sequence %lld, event %s", "%s está em disco com a sequência %lld, evento %s"
-#define SAY_WOULD_PUBLISH "%s@%s would be accepted; stored would be %s", "%s@%s seria aceito; seria gravado %s"
+#define SAY_WOULD_PUBLISH "%s@%s would be accepted and stored as %s", "%s@%s seria aceito e gravado como %s"
 #define SAY_CHECK_SUMMARY "%lld would be accepted, %lld refused", "%lld seriam aceitos, %lld recusados"
 #define SAY_REPEATED_SAME                                           \
   "already there as sequence %lld with the same content, event %s", \
       "já estava lá com a sequência %lld e o mesmo conteúdo, evento %s"
-#define SAY_REPEATED_DIFFERENT                                                             \
-  "already there as sequence %lld with OTHER content, which was kept as it was; event %s", \
-      "já estava lá com a sequência %lld e OUTRO conteúdo, mantido como estava; evento %s"
-#define SAY_REPEATED_UNKNOWN                                                                  \
-  "already there as sequence %lld; whether the content is the same cannot be told; event %s", \
+#define SAY_REPEATED_DIFFERENT                                                                  \
+  "already there as sequence %lld with OTHER content; the stored event is unchanged; event %s", \
+      "já estava lá com a sequência %lld e OUTRO conteúdo; o evento gravado não mudou; evento %s"
+#define SAY_REPEATED_UNKNOWN                                                   \
+  "already there as sequence %lld; the contents cannot be compared; event %s", \
       "já estava lá com a sequência %lld; não há como saber se o conteúdo é o mesmo; evento %s"
 #define SAY_STOPPED_AT_LINE "stopped at line %lld", "parado na linha %lld"
 #define SAY_PUBLISH_SUMMARY \
@@ -180,7 +183,7 @@
 #define SAY_READ_FAILED    "cannot read the input: %s", "não foi possível ler a entrada: %s"
 #define SAY_OPEN_FAILED    "cannot open %s: %s", "não foi possível abrir %s: %s"
 #define SAY_FILE_TWICE     "the file was given twice", "o arquivo foi dado duas vezes"
-#define SAY_OPTION_MISSING "option --%s is needed", "falta a opção --%s"
+#define SAY_OPTION_MISSING "option --%s is required", "falta a opção --%s"
 #define SAY_READING_TERMINAL \
   "reading the payload from the terminal; Ctrl-D ends it", "lendo o payload do terminal; Ctrl-D termina"
 
@@ -192,7 +195,7 @@
 #define SAY_TYPE_UNCHANGED    "unchanged", "sem mudança"
 #define SAY_TYPE_REFUSED      "refused", "recusado"
 #define SAY_NOTHING_REGISTERED \
-  "nothing was registered: it is all of them or none", "nada foi registrado: vão todos ou nenhum"
+  "nothing was registered: one invalid version rejects all", "nada foi registrado: uma versão inválida rejeita todas"
 #define SAY_NO_TYPES                                                   \
   "no type is registered yet; 'trilha registry apply FILE' adds some", \
       "nenhum tipo registrado ainda; 'trilha registry apply ARQUIVO' adiciona"
@@ -212,11 +215,12 @@
 /* --- keyring -------------------------------------------------------------------------------------------------- */
 #define SAY_KEY_ADDED     "key %s added to %s", "chave %s adicionada a %s"
 #define SAY_KEY_WOULD_ADD "key %s would be added to %s", "chave %s seria adicionada a %s"
-#define SAY_KEY_KEEP                                                                         \
-  "keep %s safe and backed up: without it no stored hash can be compared with a text again", \
-      "guarde %s bem e com cópia: sem ele nenhum hash gravado pode voltar a ser comparado com um texto"
-#define SAY_KEY_MADE                                               \
-  "made the keyring %s; to use it: export TRILHA_KEYRING=file:%s", \
+#define SAY_KEY_KEEP                                                                            \
+  "keep %s secret and backed up: without it, stored hashes can no longer be matched to values", \
+      "mantenha %s em segredo e com backup: sem ele, os hashes gravados não podem mais ser "   \
+      "comparados com valores"
+#define SAY_KEY_MADE                                                  \
+  "created the keyring %s; to use it: export TRILHA_KEYRING=file:%s", \
       "chaveiro %s criado; para usá-lo: export TRILHA_KEYRING=file:%s"
 #define SAY_KEY_NEWEST "  (newest: used for new events)", "  (mais nova: usada em eventos novos)"
 

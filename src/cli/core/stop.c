@@ -55,7 +55,7 @@ trilha_status trilha_cli_stop_watch(trilha_cli_stop *stop, trilha_cli_stop_end e
   int failed = stop->signals < 0 || stop->wake < 0 ? errno : pthread_create(&stop->thread, NULL, watch, stop);
   stop->running = failed == 0;
   if (failed == 0) return TRILHA_OK;
-  return trilha_error_set_errno(error, TRILHA_IO, "THREAD_FAILED", failed, "signals cannot be watched");
+  return trilha_error_set_errno(error, TRILHA_IO, "THREAD_FAILED", failed, "cannot install the signal handlers");
 }
 
 void trilha_cli_stop_done(trilha_cli_stop *stop) {

@@ -10,7 +10,7 @@ static int trilha_cli_run_version(trilha_cli *cli, const trilha_cli_args *args) 
 /* clang-format off */
 const trilha_cli_verb trilha_cli_verb_version =
   {.name = "version",
-   .summary = {"which version this is", "qual versão é esta"},
+   .summary = {"print the version", "mostrar a versão"},
    .explains = {"Prints the version of the program.", "Mostra a versão do programa."},
    .operands = "",
    .shared = TRILHA_CLI_JSON | TRILHA_CLI_TOP,

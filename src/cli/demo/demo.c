@@ -525,21 +525,21 @@ static const trilha_cli_option demo_options[] = {
      false,
      1,
      "N",
-     {"how many further events to make; default 300", "quantos outros eventos criar; padrão 300"}},
+     {"how many extra events to generate; default 300", "quantos outros eventos criar; padrão 300"}},
     {"seed", 0, TRILHA_CLI_NUMBER, false, 0, "N", {"seed of the generator; default 1", "semente do gerador; padrão 1"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
 const trilha_cli_verb trilha_cli_verb_demo =
   {.name = "demo",
-   .summary = {"the main job, shown step by step", "o trabalho principal, mostrado passo a passo"},
+   .summary = {"run a guided demonstration", "executar uma demonstração guiada"},
    .explains =
-       {"Works through the main job on an SQLite file in a fresh folder and explains each step: key, store, types, "
-        "publishing, a refusal, a repetition, a trace, a replay, what is in the file, and the outbox. It also checks "
-        "what it shows: exit status 1 if anything is not as promised.",
-        "Percorre o trabalho principal em um arquivo SQLite numa pasta nova e explica cada passo: chave, "
-        "armazenamento, tipos, publicação, uma recusa, uma repetição, um rastro, uma reprodução, o que está no "
-        "arquivo e o outbox. Também confere o que mostra: código de saída 1 se algo não for como prometido."},
+       {"Runs the event log and the outbox on an SQLite file in a new folder, and explains each "
+        "step: keys, types, publishing, validation, duplicates, tracing, replay, consumers and "
+        "delivery. It checks each result, and exits with 1 if one is wrong.",
+        "Executa o log de eventos e o outbox em um arquivo SQLite numa pasta nova e explica cada "
+        "passo: chaves, tipos, publicação, validação, duplicatas, rastreamento, replay, consumidores "
+        "e entrega. Confere cada resultado e sai com 1 se algum estiver errado."},
    .operands = "",
    .shared = TRILHA_CLI_JSON,
    .options = demo_options,

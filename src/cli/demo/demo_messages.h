@@ -13,116 +13,118 @@
       "os dois em um arquivo SQLite; cada passo mostra um comando para experimentar depois."
 
 #define DEMO_KEYRING_TITLE "A key for the hashes", "Uma chave para os hashes"
-#define DEMO_KEYRING                                                                                                       \
-  "Some personal texts are replaced by keyed hashes: the same text gives the same token, but nobody can find the "         \
-  "text "                                                                                                                  \
-  "without the key. The key lives in a file of its own, outside the database; the demo makes one.",                        \
-      "Alguns textos pessoais são trocados por hashes com chave: o mesmo texto dá o mesmo código, mas ninguém acha o " \
-      "texto sem a chave. A chave fica em um arquivo próprio, fora do banco; a demonstração cria uma."
+#define DEMO_KEYRING                                                                                  \
+  "Personal text can be replaced by a keyed hash: equal texts give equal tokens, and without "        \
+  "the key nobody can test a guess. The key is kept in a file outside the database; the demo "        \
+  "creates one.",                                                                                     \
+      "Um texto pessoal pode ser trocado por um hash com chave: textos iguais dão tokens iguais, e " \
+      "sem a chave ninguém consegue testar um palpite. A chave fica em um arquivo fora do banco; a " \
+      "demonstração cria uma."
 #define DEMO_INIT_TITLE "A store", "Um armazenamento"
-#define DEMO_INIT                                                                                          \
-  "The tables are made by numbered migrations; the database itself refuses to change or delete an event.", \
+#define DEMO_INIT                                                                                     \
+  "Numbered migrations create the tables. The database itself refuses to update or delete an event.", \
       "As tabelas são criadas por migrações numeradas; o próprio banco recusa alterar ou apagar um evento."
-#define DEMO_TYPES_TITLE "Types of events", "Tipos de eventos"
-#define DEMO_TYPES                                                                                                     \
-  "Nothing is published without a registered type: a JSON Schema that says what a payload looks like and, beside "     \
-  "each "                                                                                                              \
-  "field, what of it may be stored.",                                                                                  \
-      "Nada se publica sem um tipo registrado: um JSON Schema que diz como é um payload e, ao lado de cada campo, o " \
-      "que dele pode ser gravado."
+#define DEMO_TYPES_TITLE "Event types", "Tipos de eventos"
+#define DEMO_TYPES                                                                                   \
+  "Every event needs a registered type: a JSON Schema for the payload, with a rule on each "         \
+  "field that keeps, hashes, rounds or removes it.",                                                 \
+      "Todo evento precisa de um tipo registrado: um JSON Schema do payload, com uma regra em cada " \
+      "campo que o mantém, troca por hash, arredonda ou remove."
 #define DEMO_SEEDS_TITLE "Three events of one demand", "Três eventos de uma demanda"
-#define DEMO_SEEDS                                                                                                     \
-  "A citizen reports missing water; two other colonies normalize and categorize the demand. All three events carry "   \
-  "the same correlation id. When publish returns, the event is on disk.",                                              \
-      "Um cidadão informa falta d'água; duas outras colônias normalizam e categorizam a demanda. Os três eventos " \
-      "levam o mesmo id de correlação. Quando o publish retorna, o evento está em disco."
+#define DEMO_SEEDS                                                                                     \
+  "A citizen reports a water outage (a demand); two other modules, called colonies, normalize "        \
+  "and categorize it. All three events carry the same correlation id. When publish returns, "          \
+  "the event is on disk.",                                                                             \
+      "Um cidadão informa falta d'água (uma demanda); dois outros módulos, chamados colônias, a "  \
+      "normalizam e categorizam. Os três eventos levam o mesmo id de correlação. Quando o publish " \
+      "retorna, o evento está em disco."
 #define DEMO_MANY_TITLE "Many more", "Muitos mais"
-#define DEMO_MANY                                                                                                     \
-  "Further made-up demands, published in batches: events of one batch share a transaction, and each is still judged " \
-  "on its own.",                                                                                                      \
-      "Outras demandas inventadas, publicadas em lotes: os eventos de um lote dividem uma transação, e cada um é " \
-      "julgado por si."
+#define DEMO_MANY                                                                                      \
+  "More generated demands, published in batches: a batch shares one transaction, and each "            \
+  "event is validated separately.",                                                                    \
+      "Mais demandas geradas, publicadas em lotes: um lote usa uma só transação, e cada evento é " \
+      "validado separadamente."
 #define DEMO_MANY_DONE     "%zu events in %lld ms (%lld events/s)\n", "%zu eventos em %lld ms (%lld eventos/s)\n"
-#define DEMO_REFUSED_TITLE "A payload that is refused", "Um payload recusado"
-#define DEMO_REFUSED                                                                                                      \
-  "This one has an unknown channel, a latitude beyond the pole and no citizen. All errors are listed with their "         \
-  "place "                                                                                                                \
-  "and never with the value; nothing is written.",                                                                        \
-      "Este tem um canal desconhecido, uma latitude além do polo e nenhum cidadão. Todos os erros são listados com o " \
-      "lugar e nunca com o valor; nada é gravado."
+#define DEMO_REFUSED_TITLE "An invalid payload", "Um payload recusado"
+#define DEMO_REFUSED                                                                               \
+  "This payload has an unknown channel, a latitude out of range and no citizen. Each error "       \
+  "names its field, never the value. Nothing is stored.",                                          \
+      "Este payload tem um canal desconhecido, uma latitude fora do intervalo e nenhum cidadão. " \
+      "Cada erro indica o campo, nunca o valor. Nada é gravado."
 #define DEMO_SAME_TITLE "The same event again", "O mesmo evento outra vez"
-#define DEMO_SAME                                                                                                      \
-  "A publisher that got no answer simply repeats the event with its id: the stored record comes back and nothing is "  \
-  "stored twice.",                                                                                                     \
-      "Quem publicou e ficou sem resposta simplesmente repete o evento com o id: volta o que está gravado e nada é " \
-      "gravado duas vezes."
+#define DEMO_SAME                                                                                   \
+  "Publishing is idempotent: after a timeout, send the event again with the same id. The "          \
+  "stored event is returned, and nothing is stored twice.",                                         \
+      "Publicar é idempotente: após um timeout, envie o evento de novo com o mesmo id. O evento " \
+      "gravado é devolvido, e nada é gravado duas vezes."
 #define DEMO_OTHER_TITLE "The same id with other content", "O mesmo id com outro conteúdo"
-#define DEMO_OTHER                                                                             \
-  "The stored event stays as it is, and the publisher is told that this is not what it sent.", \
-      "O evento gravado fica como está, e quem publica fica sabendo que não é o que enviou."
+#define DEMO_OTHER                                                                      \
+  "The stored event does not change, and the result reports that the contents differ.", \
+      "O evento gravado não muda, e o resultado informa que os conteúdos diferem."
 #define DEMO_TRACE_TITLE "A trace", "Um rastro"
 #define DEMO_TRACE                                                                                             \
   "Everything that belongs to one demand, in the order of the log. The payload column shows what was stored.", \
-      "Tudo o que pertence a uma demanda, na ordem do registro. A coluna payload mostra o que foi gravado."
+      "Tudo o que pertence a uma demanda, na ordem do log. A coluna payload mostra o que foi gravado."
 #define DEMO_STORED_TITLE "What was stored of the first event", "O que foi gravado do primeiro evento"
-#define DEMO_STORED                                                                                                       \
-  "The text became a token, the citizen is gone, the coordinates were rounded to about a kilometre; whatever the "        \
-  "schema "                                                                                                               \
-  "does not name is dropped.",                                                                                            \
-      "O texto virou um código, o cidadão saiu, as coordenadas foram arredondadas para cerca de um quilômetro; o que " \
-      "o "                                                                                                                \
-      "schema não nomeia é descartado."
+#define DEMO_STORED                                                                               \
+  "The text became a hash token, the citizen's id was removed, and the coordinates were "         \
+  "rounded to about a kilometre. Fields without a rule are dropped.",                             \
+      "O texto virou um hash, o id do cidadão foi removido e as coordenadas foram arredondadas " \
+      "para cerca de um quilômetro. Campos sem regra são descartados."
 #define DEMO_SENT         "sent:", "enviado:"
 #define DEMO_STORED_AS    "stored:", "gravado:"
 #define DEMO_REPLAY_TITLE "A replay", "Uma reprodução"
-#define DEMO_REPLAY                                                                                                    \
-  "A consumer that was away reads everything after the last number it saw: in order, nothing skipped, nothing twice.", \
-      "Um consumidor que esteve ausente lê tudo após o último número que viu: em ordem, sem pular, sem repetir."
+#define DEMO_REPLAY                                                                                     \
+  "After downtime, a consumer reads everything after the last sequence number that it saw: in "         \
+  "order, without gaps or duplicates.",                                                                 \
+      "Após uma parada, o consumidor lê tudo o que veio depois do último número de sequência que " \
+      "viu: em ordem, sem lacunas nem duplicatas."
 #define DEMO_REPLAY_DONE                                            \
   "%lld events, sequence %lld to %lld, rising without a gap: %s\n", \
       "%lld eventos, sequência %lld a %lld, crescente e sem lacuna: %s\n"
 #define DEMO_YES           "yes", "sim"
 #define DEMO_NO            "NO", "NÃO"
-#define DEMO_DELIVER_TITLE "Two colonies consume, one of them badly", "Duas colônias consomem, uma delas mal"
-#define DEMO_DELIVER                                                                                                     \
-  "Each durable consumer follows the log from a cursor of its own. The handler of D-6 fails on one event: that "         \
-  "becomes "                                                                                                             \
-  "a dead letter, the rest goes on, and D-4 notices nothing.",                                                           \
-      "Cada consumidor durável segue o registro a partir do próprio cursor. O manipulador de D-6 falha em um evento: " \
-      "ele vira uma entrada da DLQ, o resto segue, e D-4 nada percebe."
+#define DEMO_DELIVER_TITLE "Two colonies consume, and one fails", "Duas colônias consomem, e uma falha"
+#define DEMO_DELIVER                                                                                 \
+  "Each durable consumer follows the log from its own cursor. The handler of D-6 fails on one "      \
+  "event, which becomes a dead letter. D-6 continues with the next event, and D-4 is not "           \
+  "affected.",                                                                                       \
+      "Cada consumidor durável segue o log a partir do próprio cursor. O handler de D-6 falha em " \
+      "um evento, que vira dead letter. D-6 continua no evento seguinte, e D-4 não é afetado."
 #define DEMO_DELIVER_DONE "%s: %lld handled, %lld failed\n", "%s: %lld tratados, %lld com falha\n"
 #define DEMO_REPAIR_TITLE "The repair", "O conserto"
-#define DEMO_REPAIR                                                                                                      \
-  "The handler is repaired and what failed is tried again. The cursor is not touched, and the dead letter stays as a "   \
-  "record that it happened.",                                                                                            \
-      "O manipulador é consertado e o que falhou é tentado de novo. O cursor não é tocado, e a entrada da DLQ fica " \
-      "como registro do que aconteceu."
-#define DEMO_RESUME_TITLE "A consumer that is killed", "Um consumidor que é morto"
-#define DEMO_RESUME                                                                                                     \
-  "A shell loop is the handler of D-8. Its consumer is killed in the middle and started again: it goes on where the "   \
-  "cursor stands, and at most the event in flight comes twice.",                                                        \
-      "Um laço de shell é o manipulador de D-8. Seu consumidor é morto no meio e iniciado de novo: ele continua de " \
-      "onde está o cursor, e no máximo o evento em curso vem duas vezes."
+#define DEMO_REPAIR                                                                                     \
+  "The handler is fixed and the dead letter is reprocessed. The cursor does not move, and the "         \
+  "dead letter is kept as resolved.",                                                                   \
+      "O handler é corrigido e a dead letter é reprocessada. O cursor não se move, e a dead letter " \
+      "fica guardada como resolvida."
+#define DEMO_RESUME_TITLE "A consumer that is killed", "Um consumidor que sofre um kill"
+#define DEMO_RESUME                                                                                     \
+  "The handler of D-8 is a shell loop. Its consumer is killed halfway and restarted. It "               \
+  "resumes at its cursor, and only the event in flight may come twice.",                                \
+      "O handler de D-8 é um laço de shell. O consumidor sofre um kill no meio e é reiniciado. Ele " \
+      "retoma do cursor, e só o evento em curso pode vir duas vezes."
 #define DEMO_RESUME_DONE                                          \
   "killed after %lld events; %lld of %lld arrived, %lld twice\n", \
       "morto após %lld eventos; chegaram %lld de %lld, %lld duas vezes\n"
 #define DEMO_SCAN_TITLE "What is in the file, and what is not", "O que está no arquivo, e o que não está"
-#define DEMO_SCAN                                                                                                       \
-  "Every name, telephone number, e-mail, CPF, address and text that was published above is now looked for in the "      \
-  "bytes "                                                                                                              \
-  "of the database and its log file, and so are the ids of the events, which must be there.",                           \
-      "Cada nome, telefone, e-mail, CPF, endereço e texto publicado acima é agora procurado nos bytes do banco e do " \
-      "seu "                                                                                                            \
-      "arquivo de log, e também os ids dos eventos, que têm de estar lá."
+#define DEMO_SCAN                                                                                   \
+  "The demo now searches the bytes of the database and its WAL for every name, telephone "          \
+  "number, e-mail, CPF, address and text published above. As a control it also searches for "       \
+  "the event ids, which must be found.",                                                            \
+      "A demonstração agora procura, nos bytes do banco e do WAL, cada nome, telefone, e-mail, "  \
+      "CPF, endereço e texto publicado acima. Como controle, procura também os ids dos eventos, " \
+      "que devem ser encontrados."
 #define DEMO_SCAN_PERSONAL "personal texts found: %zu of %zu\n", "textos pessoais encontrados: %zu de %zu\n"
 #define DEMO_SCAN_IDS      "event ids found:      %zu of %zu\n", "ids de eventos encontrados: %zu de %zu\n"
 #define DEMO_SCAN_BYTES    "bytes searched:       %llu\n", "bytes examinados: %llu\n"
-#define DEMO_FAILED                                           \
-  "the demo did not show what it promises; please report it", \
-      "a demonstração não mostrou o que promete; por favor, relate"
+#define DEMO_FAILED                                                      \
+  "a check of the demo failed; please report it",                        \
+      "uma verificação da demonstração falhou; por favor, relate o " \
+      "problema"
 #define DEMO_END          "Everything is in %s", "Tudo está em %s"
 #define DEMO_NEXT         "Try next:", "Para experimentar:"
-#define DEMO_NEXT_LIST    "the newest events of a kind", "eventos de um tipo"
+#define DEMO_NEXT_LIST    "events of one type", "eventos de um tipo"
 #define DEMO_NEXT_PUBLISH "publish the requests in a file", "publicar os pedidos de um arquivo"
 #define DEMO_NEXT_TAIL    "watch, while you publish in another terminal", "acompanhar, enquanto publica em outro terminal"
 #define DEMO_NEXT_TYPE    "read a type; copy it and make your own", "ler um tipo; copie-o e faça o seu"

@@ -126,10 +126,10 @@ static trilha_status deliver(trilha_demo *d, int64_t sent, int64_t dead, trilha_
 static trilha_status block(trilha_demo *d, trilha_error *error) {
   trilha_demo_begin(
       d, "blocked",
-      (trilha_cli_words){"A refused message blocks only its own lane", "Uma mensagem recusada bloqueia só a sua fila"},
+      (trilha_cli_words){"A refused message blocks only its own lane", "Uma mensagem recusada bloqueia só a sua faixa"},
       (trilha_cli_words){"A worker delivers each demand's messages in order: that queue is a lane. The "
                          "receiver refuses two messages, so demand-2 #2 has to wait.",
-                         "Um worker entrega em ordem as mensagens de cada demanda: essa é a sua fila (lane). O "
+                         "Um worker entrega em ordem as mensagens de cada demanda: essa fila é uma faixa (lane). O "
                          "receptor recusa duas mensagens, e demand-2 #2 precisa esperar."},
       "trilha outbox lanes");
   return deliver(d, 1, 2, error);
@@ -142,11 +142,11 @@ static trilha_status correct(trilha_demo *d, trilha_outbox *outbox, trilha_error
                                                .reason = TRILHA_TEXT("the team was missing")};
   trilha_outbox_corrected corrected = {0};
   trilha_demo_begin(
-      d, "corrected", (trilha_cli_words){"A correction repairs the lane", "Uma correção repara a fila"},
+      d, "corrected", (trilha_cli_words){"A correction repairs the lane", "Uma correção libera a faixa"},
       (trilha_cli_words){"An operator corrects the first message of demand-2 and gives a reason. The lane "
                          "drains in order. demand-3 stays blocked, for you to look at in the console.",
-                         "Um operador corrige a primeira mensagem de demand-2 e informa o motivo. A fila escoa "
-                         "em ordem. demand-3 continua bloqueada, para você ver no console."},
+                         "Um operador corrige a primeira mensagem de demand-2 e informa o motivo. A faixa escoa em "
+                         "ordem. demand-3 continua bloqueada, para você ver no console."},
       "trilha outbox show " BAD_ID " --revisions");
   trilha_status status = trilha_outbox_correct(outbox, &correction, &corrected, error);
   trilha_outbox_corrected_done(&corrected);

@@ -91,10 +91,10 @@ const trilha_cli_verb trilha_cli_verb_doctor =
                 "restores, workers, lanes, old transactions, disk and keys. It changes nothing. Each finding comes with "
                 "a command that fixes it. The exit status is 1 if there is a problem. --verbose also lists the checks "
                 "that passed.",
-                "Verifica a configuração e seus arquivos, conexões, versões, migrações, permissões, contadores, cursores, "
-                "restaurações, workers, filas, transações antigas, disco e chaves. Não altera nada. Cada achado vem com "
-                "um comando que o corrige. O código de saída é 1 se houver um problema. --verbose lista também as "
-                "verificações aprovadas."},
+                "Verifica a configuração e seus arquivos, conexões, versões, migrações, permissões, "
+                "contadores, cursores, restaurações, workers, faixas, transações antigas, disco e chaves. "
+                "Não altera nada. Cada achado vem com um comando que o corrige. O código de saída é 1 se "
+                "houver um problema. --verbose lista também as verificações aprovadas."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_WHOLE_CONFIG,
    .options = doctor_options,

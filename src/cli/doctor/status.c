@@ -122,9 +122,10 @@ const trilha_cli_verb trilha_cli_verb_status =
    .explains = {"Shows the end of the log, each colony's lag and dead letters, each destination's backlog and lanes, "
                 "and what is stuck. The worst rows come first; --json has all of them. The exit status is 4 if the log "
                 "cannot be opened, and otherwise 0: use 'trilha doctor' in scripts.",
-                "Mostra o fim do log, o atraso e as dead letters de cada colônia, o acúmulo e as filas de cada destino, "
-                "e o que está travado. As piores linhas vêm primeiro; --json traz todas. O código de saída é 4 se o log "
-                "não puder ser aberto, e 0 nos demais casos: use 'trilha doctor' em scripts."},
+                "Mostra o fim do log, o atraso e as dead letters de cada colônia, o backlog e as faixas de "
+                "cada destino, e o que está travado. As piores linhas vêm primeiro; --json traz todas. O "
+                "código de saída é 4 se o log não puder ser aberto, e 0 nos demais casos: use 'trilha "
+                "doctor' em scripts."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_WHOLE_CONFIG,
    .options = status_options,

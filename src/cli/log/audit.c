@@ -82,8 +82,8 @@ static int trilha_cli_run_audit_lint(trilha_cli *cli, const trilha_cli_args *arg
 /* clang-format off */
 static const trilha_cli_option audit_options[] = {
     {"action", 0, TRILHA_CLI_TEXT, false, 0, "ACTION", {"only this action", "só esta ação"}},
-    {"entity", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"only this entity type", "só desta espécie de coisa"}},
-    {"entity-id", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"only this entity id", "só desta coisa"}},
+    {"entity", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"only this entity type", "só deste tipo de entidade"}},
+    {"entity-id", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"only this entity id", "só da entidade com este id"}},
     {"from",
      0,
      TRILHA_CLI_TEXT,
@@ -113,12 +113,13 @@ static const trilha_cli_option audit_options[] = {
 const trilha_cli_verb trilha_cli_verb_audit_list =
   {.noun = "audit",
    .name = "list",
-   .summary = {"list the audit trail", "quem fez o quê, quando"},
-   .explains = {"Lists the audit trail, oldest first: registrations, deprecations, retries, reprocesses, explicit "
-                "starts of consumers. Filters combine with AND; --from and --to include their moment.",
-                "Lista a trilha de auditoria, da entrada mais antiga à mais nova: registros, depreciações, novas "
-                "tentativas, reprocessamentos, inícios explícitos de consumidores. Os filtros se combinam com E; "
-                "--from e --to incluem o seu momento."},
+   .summary = {"list the audit trail", "listar a trilha de auditoria"},
+   .explains = {"Lists the audit trail, oldest first: registrations, deprecations, retries, reprocessing, "
+                "cursor moves and other operator actions. Filters combine with AND; --from and --to are "
+                "inclusive.",
+                "Lista a trilha de auditoria, da entrada mais antiga à mais nova: registros de tipos, "
+                "depreciações, novas tentativas, reprocessamentos, mudanças de cursor e outras ações de "
+                "operadores. Os filtros se combinam com E; --from e --to são inclusivos."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = audit_options,
@@ -129,13 +130,13 @@ const trilha_cli_verb trilha_cli_verb_audit_list =
 const trilha_cli_verb trilha_cli_verb_audit_lint =
   {.noun = "audit",
    .name = "lint",
-   .summary = {"check the names of audit actions", "estas ações são do vocabulário?"},
-   .explains = {"Checks names of actions: {module}.{aggregate}.{past-verb}, three segments of a-z, 0-9 and -, each "
-                "beginning with a letter, at most 80 characters, the verb in the past tense. Exit status 3 when one "
-                "does not fit; for the build of a program that writes them.",
-                "Confere nomes de ações: {módulo}.{agregado}.{verbo-no-passado}, três segmentos de a-z, 0-9 e -, cada "
-                "um começando com letra, no máximo 80 caracteres, o verbo no passado (em inglês). Código de saída 3 "
-                "quando um não serve; para o build de um programa que as escreve."},
+   .summary = {"check the names of audit actions", "validar nomes de ações de auditoria"},
+   .explains = {"Checks that each name has the form {module}.{aggregate}.{past-verb}: three segments of a-z, "
+                "0-9 and -, each starting with a letter, at most 80 characters in all. The exit status is 3 "
+                "if a name is invalid, so a build can run it.",
+                "Confere se cada nome tem a forma {módulo}.{agregado}.{verbo-no-passado, em inglês}: três "
+                "segmentos de a-z, 0-9 e -, cada um começando com letra, com no máximo 80 caracteres ao "
+                "todo. O código de saída é 3 se um nome for inválido, para uso em builds."},
    .operands = "ACTION…",
    .operands_min = 1,
    .operands_max = TRILHA_CLI_OPERANDS_ANY,

@@ -71,9 +71,9 @@ const trilha_cli_verb trilha_cli_verb_backup =
    .explains = {"Copies one snapshot of the whole SQLite file (event log, outbox and the application's tables) while "
                 "writers continue. The copy is verified and fsynced before it gets its name. For PostgreSQL use "
                 "pg_basebackup.",
-                "Copia um snapshot de todo o arquivo SQLite (registro de eventos, outbox e tabelas da aplicação) "
-                "enquanto as escritas continuam. A cópia é verificada e gravada em disco antes de receber seu nome. "
-                "Para PostgreSQL use pg_basebackup."},
+                "Copia um snapshot de todo o arquivo SQLite (log de eventos, outbox e tabelas da aplicação) "
+                "enquanto as escritas continuam. A cópia é verificada e gravada em disco antes de receber "
+                "seu nome. Para PostgreSQL use pg_basebackup."},
    .operands = "DESTINATION",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,

@@ -47,18 +47,18 @@ static int run_outbox_revoke(trilha_cli *cli, const trilha_cli_args *args) {
 /* clang-format off */
 static const trilha_cli_option grant_options[] = {
     {"duty", 0, TRILHA_CLI_TEXT, false, 0, "DUTY",
-     {"writer, operator or reader (required)", "writer, operator ou reader (obrigatória)"}},
+     {"writer, operator or reader (required)", "writer, operator ou reader (obrigatório)"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_grant =
   {.name = "grant",
-   .summary = {"give a database role a duty in the log", "dar a um papel do banco uma função no registro"},
+   .summary = {"give a database role a duty in the log", "dar a um papel do banco uma função no log"},
    .explains = {"PostgreSQL: gives ROLE the privileges of one duty, in this database only. A writer publishes, registers "
                 "types and consumes; an operator reads everything and reprocesses dead letters; a reader only reads. "
                 "Run it as the owner of the log. It needs no CREATEROLE, and upgrades keep the duty.",
-                "PostgreSQL: dá a ROLE os privilégios de uma função, só neste banco. Um writer publica, registra tipos "
-                "e consome; um operator lê tudo e reprocessa cartas mortas; um reader só lê. Rode como o dono do "
-                "registro. Não exige CREATEROLE, e as atualizações mantêm a função."},
+                "PostgreSQL: dá a ROLE os privilégios de uma função, só neste banco. Um writer publica, "
+                "registra tipos e consome; um operator lê tudo e reprocessa dead letters; um reader só lê. "
+                "Rode como o dono do log. Não exige CREATEROLE, e as atualizações mantêm a função."},
    .operands = "ROLE",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,
@@ -76,7 +76,7 @@ static const trilha_cli_option revoke_options[] = {
 
 const trilha_cli_verb trilha_cli_verb_revoke =
   {.name = "revoke",
-   .summary = {"take a duty in the log from a database role", "tirar de um papel do banco uma função no registro"},
+   .summary = {"take a duty in the log from a database role", "tirar de um papel do banco uma função no log"},
    .explains = {"PostgreSQL: ROLE keeps only the privileges of its other duties in this database. ROLE may be one of the "
                 "cluster-wide roles trilha_writer, trilha_operator and trilha_reader, whose members then lose their "
                 "access here.",

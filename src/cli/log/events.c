@@ -108,7 +108,7 @@ static const trilha_cli_option list_options[] = {
      false,
      1,
      "N",
-     {"most rows; default 100, at most 500", "máximo de linhas; padrão 100, no máximo 500"}},
+     {"maximum number of rows; default 100, at most 500", "máximo de linhas; padrão 100, no máximo 500"}},
     {"offset", 0, TRILHA_CLI_NUMBER, false, 0, "N", {"rows to skip", "linhas a pular"}},
     TRILHA_CLI_OPTIONS_END,
 };
@@ -116,7 +116,7 @@ static const trilha_cli_option list_options[] = {
 const trilha_cli_verb trilha_cli_verb_events_list =
   {.noun = "events",
    .name = "list",
-   .summary = {"search the log", "pesquisar o registro"},
+   .summary = {"search the log", "pesquisar o log"},
    .explains = {"Lists events by sequence number. Filters combine with AND; both ends of a range belong to it. With "
                 "--json: one object {linhas, total, limite, deslocamento}.",
                 "Lista eventos pelo número de sequência. Os filtros se combinam com E; as duas pontas de um "

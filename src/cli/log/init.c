@@ -75,19 +75,20 @@ static const trilha_cli_option init_options[] = {
      false,
      0,
      NULL,
-     {"also a key, the demanda.* types and three seed events, to develop against",
-      "também uma chave, os tipos demanda.* e três eventos de exemplo, para desenvolver"}},
+     {"also create a key, the demanda.* types and three sample events, for development",
+      "criar também uma chave, os tipos demanda.* e três eventos de exemplo, para desenvolvimento"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
 const trilha_cli_verb trilha_cli_verb_init =
   {.name = "init",
    .summary = {"create or upgrade the store", "criar ou atualizar o armazenamento"},
-   .explains = {"Creates what Trilha needs in the store, or brings it up to this version: each migration runs once, "
-                "under a lock. On PostgreSQL it also repairs the privileges on Trilha's objects. Running it again does no harm.",
-                "Cria no armazenamento o que a Trilha precisa, ou o atualiza para esta versão: cada migração roda "
-                "uma vez, sob uma trava. No PostgreSQL também repara os privilégios sobre os objetos da Trilha. "
-                "Rodar de novo não faz mal."},
+   .explains = {"Creates Trilha's tables, or upgrades them to this version: each migration runs once, under "
+                "a lock. On PostgreSQL it also repairs the privileges on Trilha's objects. It is safe to run "
+                "again.",
+                "Cria as tabelas da Trilha, ou as atualiza para esta versão: cada migração roda uma vez, sob "
+                "um lock. No PostgreSQL também repara os privilégios sobre os objetos da Trilha. Pode ser "
+                "repetido com segurança."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = init_options,

@@ -112,10 +112,10 @@ const trilha_cli_verb trilha_cli_verb_keyring_add =
   {.noun = "keyring",
    .name = "add",
    .summary = {"add a fresh redaction key to a keyring file", "acrescentar uma chave de redação nova a um arquivo"},
-   .explains = {"Adds a fresh random key to the file, which is made with mode 0600 if it is not there. New events "
-                "use the newest key; tokens made with older ones stay recognisable.",
-                "Acrescenta uma chave aleatória nova ao arquivo, criado com modo 0600 se não existe. Eventos novos "
-                "usam a chave mais nova; os códigos feitos com as anteriores continuam reconhecíveis."},
+   .explains = {"Adds a random key to the file, and creates the file with mode 0600 if needed. New events "
+                "use the newest key; tokens made with older keys stay valid.",
+                "Acrescenta uma chave aleatória ao arquivo, e o cria com modo 0600 se preciso. Eventos novos "
+                "usam a chave mais nova; os tokens das anteriores continuam válidos."},
    .operands = "FILE",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,
@@ -130,7 +130,7 @@ const trilha_cli_verb trilha_cli_verb_keyring_add =
 const trilha_cli_verb trilha_cli_verb_keyring_list =
   {.noun = "keyring",
    .name = "list",
-   .summary = {"names of the keys of a keyring file", "nomes das chaves de um arquivo"},
+   .summary = {"list the key names of a keyring file", "listar os nomes das chaves de um arquivo"},
    .explains = {"Lists the names of the keys, oldest first; never the keys.",
                 "Lista os nomes das chaves, da mais antiga à mais nova; nunca as chaves."},
    .operands = "FILE",

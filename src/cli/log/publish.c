@@ -23,7 +23,7 @@ static const trilha_cli_option publish_options[] = {
      false,
      0,
      "ORIGIN",
-     {"name of the publishing module or service, such as shop (required)", "código da colônia que publica, p. ex. D-1a (obrigatório)"}},
+     {"name of the publishing module or service, such as shop (required)", "nome do módulo ou serviço que publica, como shop (obrigatório)"}},
     {"event-id",
      0,
      TRILHA_CLI_TEXT,
@@ -44,7 +44,7 @@ static const trilha_cli_option publish_options[] = {
      false,
      0,
      "UUID",
-     {"id shared by related events; default: the event's own id", "a que o evento pertence; padrão: o próprio id"}},
+     {"id shared by related events; default: the event's own id", "id comum a eventos relacionados; padrão: o id do próprio evento"}},
     {"timestamp",
      0,
      TRILHA_CLI_TEXT,
@@ -53,7 +53,7 @@ static const trilha_cli_option publish_options[] = {
      "TIME",
      {"when it happened: ISO 8601 with Z or offset, a date, or a duration ago such as 1h; default: now",
       "quando aconteceu: ISO 8601 com Z ou deslocamento, data, ou duração atrás, como 1h; padrão: agora"}},
-    {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"tenant it belongs to", "inquilino (tenant) a que pertence"}},
+    {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"tenant it belongs to", "tenant a que pertence"}},
     {"company", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"company it belongs to", "empresa a que pertence"}},
     {"aggregate-type",
      0,
@@ -61,21 +61,21 @@ static const trilha_cli_option publish_options[] = {
      false,
      0,
      "NAME",
-     {"type of the entity that the event is about", "espécie de coisa de que o evento trata"}},
+     {"type of the entity that the event is about", "tipo da entidade de que o evento trata"}},
     {"aggregate-key",
      0,
      TRILHA_CLI_TEXT,
      false,
      0,
      "KEY",
-     {"key of that entity", "de que coisa o evento trata"}},
+     {"key of that entity", "chave dessa entidade"}},
     {"aggregate-sequence",
      0,
      TRILHA_CLI_NUMBER,
      false,
      1,
      "N",
-     {"the event's sequence number within that entity", "número do evento entre os dessa coisa"}},
+     {"the event's sequence number within that entity", "número de sequência do evento nessa entidade"}},
     {"causation-id",
      0,
      TRILHA_CLI_TEXT,
@@ -213,12 +213,13 @@ const trilha_cli_verb trilha_cli_verb_publish =
                 "correlacao_id, tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, "
                 "causation_id, traceparent, tracestate. A bad line is reported with its number and the rest is still "
                 "published; one result line each; exit status 1 if any failed.",
-                "Confere o payload com o schema do seu tipo, redige-o conforme as regras do tipo e o acrescenta ao "
-                "registro. Quando o comando termina com 0 o evento está em disco.\n\nCom --ndjson cada linha é um "
-                "pedido inteiro: tipo, origem, payload e opcionalmente event_id, versao_schema, timestamp, "
-                "correlacao_id, tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, "
-                "causation_id, traceparent, tracestate. Uma linha ruim é relatada com seu número e o resto é "
-                "publicado; um resultado por linha; código de saída 1 se alguma falhou."},
+                "Confere o payload com o schema do seu tipo, redige-o conforme as regras do tipo e o "
+                "acrescenta ao log. Quando o comando termina com 0 o evento está em disco.\n\nCom --ndjson "
+                "cada linha é um pedido inteiro: tipo, origem, payload e opcionalmente event_id, "
+                "versao_schema, timestamp, correlacao_id, tenant_id, company_id, aggregate_type, "
+                "aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate. Uma linha ruim é "
+                "relatada com seu número e o resto é publicado; um resultado por linha; código de saída 1 se "
+                "alguma falhou."},
    .operands = "[FILE]",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_max = 1,
@@ -231,6 +232,6 @@ const trilha_cli_verb trilha_cli_verb_publish =
                 {"trilha publish --ndjson requests.ndjson --json",
                  {"a thousand requests, one result a line", "mil pedidos, um resultado por linha"}},
                 {"trilha publish --dry-run --type demanda.recebida --origin D-1a payload.json",
-                 {"validate it, and show what would be stored", "está certo, e o que seria gravado dele?"}}},
+                 {"validate it, and show what would be stored", "validar e mostrar o que seria gravado"}}},
    .run = trilha_cli_run_publish};
 /* clang-format on */

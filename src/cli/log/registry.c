@@ -230,14 +230,16 @@ const trilha_cli_verb trilha_cli_verb_registry_apply =
    .name = "apply",
    .summary = {"register types from files", "registrar tipos a partir de arquivos"},
    .explains =
-       {"Registers type versions from JSON or YAML files, or from all such files below a folder: each an object with "
-        "tipo, versao, descricao, status (ativo or deprecated) and schema (JSON Schema with x-redacao "
-        "rules), or a list of them. All are registered or none. A version that is there with the same content is "
-        "left alone; with other content it is refused, because a published version never changes.",
-        "Registra versões de tipos a partir de arquivos JSON ou YAML, ou de todos esses arquivos abaixo de uma "
-        "pasta: cada um com um objeto com tipo, versao, descricao, status (ativo ou deprecated) e schema (JSON "
-        "Schema com regras x-redacao), ou uma lista deles. Vão todos ou nenhum. Uma versão que já existe com "
-        "o mesmo conteúdo fica como está; com outro conteúdo é recusada, porque uma versão publicada nunca muda."},
+       {"Registers type versions from JSON or YAML files, or from all such files under a folder. A "
+        "file holds an object, or a list of objects, with tipo, versao, descricao, status (ativo or "
+        "deprecated) and schema (JSON Schema with x-redacao rules). Either all are registered or "
+        "none. Applying the same content again changes nothing. Different content under a registered "
+        "version is refused: use a new version.",
+        "Registra versões de tipos a partir de arquivos JSON ou YAML, ou de todos esses arquivos de "
+        "uma pasta. Um arquivo contém um objeto, ou uma lista de objetos, com tipo, versao, "
+        "descricao, status (ativo ou deprecated) e schema (JSON Schema com regras x-redacao). Ou "
+        "todas são registradas, ou nenhuma. Aplicar o mesmo conteúdo de novo não muda nada. Conteúdo "
+        "diferente numa versão já registrada é recusado: use uma versão nova."},
    .operands = "PATH…",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,
@@ -261,7 +263,7 @@ const trilha_cli_verb trilha_cli_verb_registry_list =
 const trilha_cli_verb trilha_cli_verb_registry_show =
   {.noun = "registry",
    .name = "show",
-   .summary = {"a type with its schema", "um tipo com seu schema"},
+   .summary = {"show a type with its schema", "mostrar um tipo com seu schema"},
    .explains = {"Shows the versions of a type, or one of them, with the schema.",
                 "Mostra as versões de um tipo, ou uma delas, com o schema."},
    .operands = "TYPE [VERSION]",
@@ -275,10 +277,10 @@ const trilha_cli_verb trilha_cli_verb_registry_deprecate =
   {.noun = "registry",
    .name = "deprecate",
    .summary = {"stop a type from being published", "impedir que um tipo seja publicado"},
-   .explains = {"Marks one version of a type, or all of them, as deprecated: it is no longer published, still read "
-                "and replayed.",
-                "Marca uma versão de um tipo, ou todas, como obsoleta (deprecated): não se publica mais, continua "
-                "sendo lida e reproduzida."},
+   .explains = {"Marks one version of a type, or all of them, as deprecated. It can no longer be published; "
+                "its stored events can still be read and replayed.",
+                "Marca uma versão de um tipo, ou todas, como obsoleta (deprecated). Ela não pode mais ser "
+                "publicada; seus eventos gravados continuam disponíveis para leitura e replay."},
    .operands = "TYPE [VERSION]",
    .operands_min = 1,
    .operands_max = 2,

@@ -9,11 +9,11 @@
 #include "cli/log/type_filter.h"
 #include "trilha/subject.h"
 
-#define SAY_AFTER_BEYOND_END                                                                                           \
-  "warning: --after %lld is beyond the end of the log, which is at %lld; check the number and the store, or whether "  \
-  "the log was restored",                                                                                              \
-      "aviso: --after %lld está além do fim do registro, que é %lld; confira o número e o armazenamento, ou se o " \
-      "registro foi restaurado"
+#define SAY_AFTER_BEYOND_END                                                                                          \
+  "warning: --after %lld is beyond the end of the log, which is at %lld; check the number and the store, or whether " \
+  "the log was restored",                                                                                             \
+      "aviso: --after %lld está além do fim do log, que é %lld; confira o número e o "                            \
+      "armazenamento, ou se o log foi restaurado"
 
 typedef struct flow {
   trilha_cli *cli;
@@ -29,7 +29,7 @@ static trilha_status on_event(void *user, const trilha_event *event, trilha_erro
   if (f->live) trilha_cli_flush(&f->cli->out);
   if (!f->cli->out.terminal) trilha_cli_progress_show(f->cli, f->count, (trilha_cli_words){SAY_EVENTS});
   if (f->status == TRILHA_EXIT_OK && f->cli->out.os_errno == 0) return TRILHA_OK;
-  return trilha_error_set(error, TRILHA_CANCELLED, "CANCELLED", "the output ended");
+  return trilha_error_set(error, TRILHA_CANCELLED, "CANCELLED", "the output was closed");
 }
 
 /* How a stream that ended says so. The reader's going away and a wish to stop are no failures of the store. */
@@ -184,13 +184,12 @@ static const trilha_cli_option replay_options[] = {
 const trilha_cli_verb trilha_cli_verb_events_replay =
   {.noun = "events",
    .name = "replay",
-   .summary = {"stream events in their order", "transmitir os eventos na sua ordem"},
-   .explains = {"Writes the events after a sequence number, in their order, one a line: JSON, except on a terminal "
-                "without --json. It needs no memory for the log's size and has no ceiling, unless --specified asks "
-                "for a bounded replay.",
-                "Escreve os eventos após um número de sequência, na sua ordem, um por linha: JSON, exceto em um "
-                "terminal sem --json. Não precisa de memória conforme o tamanho do registro e não tem teto, a não "
-                "ser que --specified peça um replay limitado."},
+   .summary = {"replay events in order", "reproduzir os eventos em ordem"},
+   .explains = {"Prints the events after a sequence number in order, one per line, as JSON (on a terminal, "
+                "only with --json). It streams, so the log may be of any size; --specified sets a bound.",
+                "Mostra em ordem os eventos após um número de sequência, um por linha, em JSON (em um "
+                "terminal, só com --json). Funciona em streaming, para um log de qualquer tamanho; "
+                "--specified impõe um limite."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = replay_options,
@@ -215,7 +214,7 @@ static const trilha_cli_option tail_options[] = {
      false,
      0,
      NULL,
-     {"start at the beginning of the log", "começar no início do registro"}},
+     {"start at the beginning of the log", "começar no início do log"}},
     {"type",
      't',
      TRILHA_CLI_TEXT,
@@ -229,11 +228,11 @@ static const trilha_cli_option tail_options[] = {
 const trilha_cli_verb trilha_cli_verb_events_tail =
   {.noun = "events",
    .name = "tail",
-   .summary = {"follow the log live", "acompanhar o registro ao vivo"},
-   .explains = {"Writes each new event as soon as it is in the log, whoever publishes it, one a line: JSON, except "
-                "on a terminal without --json. Ctrl-C ends it.",
-                "Escreve cada evento novo assim que ele está no registro, seja quem for que o publique, um por "
-                "linha: JSON, exceto em um terminal sem --json. Ctrl-C encerra."},
+   .summary = {"follow the log live", "acompanhar o log ao vivo"},
+   .explains = {"Prints each new event as soon as any process commits it, one per line, as JSON (on a "
+                "terminal, only with --json). Ctrl-C ends it.",
+                "Mostra cada evento novo assim que algum processo o grava, um por linha, em JSON (em um "
+                "terminal, só com --json). Ctrl-C encerra."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = tail_options,

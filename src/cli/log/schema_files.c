@@ -118,11 +118,13 @@ trilha_status trilha_cli_schema_files_add(trilha_cli_schema_files *files, trilha
   const char *equals = trilha_text_find(base_and_folder, '=');
   struct stat about;
   if (equals == NULL || equals == base_and_folder.data || equals[1] == '\0')
-    return trilha_error_set(error, TRILHA_USAGE, "REF_DIR", "--ref-dir wants BASE=DIR, not '%s'", base_and_folder.data);
+    return trilha_error_set(error, TRILHA_USAGE, "REF_DIR", "--ref-dir must be BASE=DIR, not '%s'",
+                            base_and_folder.data);
   trilha_text base = {base_and_folder.data, (size_t)(equals - base_and_folder.data)};
   if (stat(equals + 1, &about) != 0)
     return trilha_error_set_errno(error, TRILHA_USAGE, "REF_DIR", errno, "cannot open %s", equals + 1);
-  if (!S_ISDIR(about.st_mode)) return trilha_error_set(error, TRILHA_USAGE, "REF_DIR", "%s is no folder", equals + 1);
+  if (!S_ISDIR(about.st_mode))
+    return trilha_error_set(error, TRILHA_USAGE, "REF_DIR", "%s is not a folder", equals + 1);
   char *folder = strdup(equals + 1);
   trilha_status status = folder == NULL ? trilha_error_no_memory(error) : walk_folder(files, base, folder, error);
   free(folder);

@@ -168,8 +168,7 @@ static void validate_text(validation *v, place at, trilha_text text) {
     tell_violations(v, at, &found);
     return;
   }
-  (void)trilha_error_set(&error, TRILHA_LIMIT, "INSTANCE_UNDECIDED",
-                         "it could not be decided within the limits of a validation");
+  (void)trilha_error_set(&error, TRILHA_LIMIT, "INSTANCE_UNDECIDED", "validation exceeded its work limit");
   tell_error(v, at, &error, NULL);
 }
 
@@ -349,7 +348,7 @@ static const trilha_cli_option schema_validate_options[] = {
      0,
      NULL,
      {"validate `format`; by default it is only an annotation",
-      "recusar o que não é do seu `format`; padrão: formatos só descrevem"}},
+      "validar `format`; por padrão ele é só uma anotação"}},
     {"ref-dir",
      0,
      TRILHA_CLI_TEXT,
@@ -357,15 +356,15 @@ static const trilha_cli_option schema_validate_options[] = {
      0,
      "BASE=DIR",
      {"resolve $ref to the files under DIR, by BASE plus their path or by their $id; may be repeated",
-      "arquivos abaixo de DIR respondem por BASE seguido do seu caminho e pelo seu $id; pode ser repetida"}},
+      "resolver $ref com os arquivos de DIR, por BASE mais o caminho ou pelo $id; pode ser repetida"}},
     {"jsonl",
      0,
      TRILHA_CLI_FLAG,
      false,
      0,
      NULL,
-     {"every INSTANCE holds one JSON text a line, not only .jsonl and .ndjson files",
-      "toda INSTANCE tem um texto JSON por linha, não só arquivos .jsonl e .ndjson"}},
+     {"read every INSTANCE as one JSON document per line, whatever its extension",
+      "ler toda INSTANCE como um documento JSON por linha, seja qual for a extensão"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
@@ -374,22 +373,20 @@ const trilha_cli_verb trilha_cli_verb_schema_validate =
    .name = "validate",
    .summary = {"check JSON documents against a schema", "conferir documentos JSON com um schema"},
    .explains =
-       {"Checks documents against a JSON Schema 2020-12, without any store. Each one is valid, or every error is "
-        "listed with the place in the document, what is wrong, the keyword and the place in the schema; values are "
-        "never quoted. '-' is standard input; .jsonl and .ndjson files hold one document a line; .yaml and .yml "
-        "files "
-        "are taken too, schemas likewise. Nothing is ever "
-        "fetched: a $ref leads into the schema itself, to the metaschemas or below a --ref-dir. With --json each "
-        "document becomes one line, in the list output format of JSON Schema. Exit "
-        "status 0: all valid, 3: some are not, 2: wrong usage or no usable schema, 1: a file could not be read.",
-        "Confere documentos com um JSON Schema 2020-12, sem nenhum armazenamento. Cada um é válido, ou todo erro é "
-        "listado com o lugar no documento, o que está errado, a palavra-chave e o lugar no schema; valores nunca são "
-        "citados. '-' é a entrada padrão; arquivos .jsonl e .ndjson têm um documento por linha; arquivos .yaml e "
-        ".yml "
-        "também servem, inclusive como schema. Nada é buscado na "
-        "rede: um $ref leva ao próprio schema, aos metaschemas ou para baixo de um --ref-dir. Com --json cada "
-        "documento vira uma linha, no formato de lista do JSON Schema. Código de saída 0: "
-        "todos válidos, 3: algum não é, 2: uso errado ou schema inutilizável, 1: um arquivo não pôde ser lido."},
+       {"Validates documents against a JSON Schema 2020-12; no store is needed. Each error gives its "
+        "location in the document, the problem and the schema keyword, and never the value.\n\n'-' "
+        "is standard input. A .jsonl or .ndjson file has one document per line. Documents and "
+        "schemas may also be YAML. Nothing is fetched from the network: a $ref must point into the "
+        "schema, to a metaschema or under a --ref-dir. --json prints one line per document, in JSON "
+        "Schema's list output format.\n\nExit status 0: all valid, 3: some are not, 2: wrong usage "
+        "or no usable schema, 1: a file could not be read.",
+        "Valida documentos com um JSON Schema 2020-12; não precisa de banco. Cada erro traz a "
+        "posição no documento, o problema e a palavra-chave do schema, e nunca o valor.\n\n'-' é a "
+        "entrada padrão. Um arquivo .jsonl ou .ndjson tem um documento por linha. Documentos e "
+        "schemas também podem ser YAML. Nada é buscado na rede: um $ref deve apontar para o próprio "
+        "schema, para um metaschema ou para um --ref-dir. --json mostra uma linha por documento, no "
+        "formato de lista do JSON Schema.\n\nCódigo de saída 0: todos válidos, 3: algum não é, 2: "
+        "uso errado ou schema inutilizável, 1: um arquivo não pôde ser lido."},
    .operands = "INSTANCE…",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,
@@ -399,7 +396,7 @@ const trilha_cli_verb trilha_cli_verb_schema_validate =
    .examples =
        {{"trilha schema validate --schema pedido.schema.json pedido.json", {"one document", "um documento"}},
         {"trilha schema validate --schema pedido.schema.json --assert-format --json pedidos.jsonl",
-         {"a thousand of them, formats asserted, for a program", "mil deles, com formatos, para um programa"}},
+         {"many documents, with format validation and JSON output", "vários documentos, com validação de formatos e saída JSON"}},
         {"trilha schema validate --schema a.json --ref-dir https://example.org/schemas/=./schemas - < a-doc.json",
          {"references into a folder, the document from standard input",
           "referências a uma pasta, o documento da entrada padrão"}}},

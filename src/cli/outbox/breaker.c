@@ -102,11 +102,12 @@ static const trilha_cli_option breakers_options[] = {SCHEMA, TRILHA_CLI_OPTIONS_
 const trilha_cli_verb trilha_cli_verb_outbox_breakers =
   {.noun = "outbox",
    .name = "breakers",
-   .summary = {"show each destination's circuit breaker", "mostrar o disjuntor de cada destino"},
+   .summary = {"show each destination's circuit breaker", "mostrar o circuit breaker de cada destino"},
    .explains = {"Shows which destinations are failing, since when and why, and when the next probe is due. While a breaker is open, the destination's "
                 "lanes are held and the outage uses no attempts. The first probe that succeeds closes it.",
-                "Mostra quais destinos estão falhando, desde quando e por quê, e quando será a próxima sondagem. Com o disjuntor aberto, as faixas do "
-                "destino ficam retidas e a queda não gasta tentativas. A primeira sondagem bem-sucedida o fecha."},
+                "Mostra quais destinos estão falhando, desde quando e por quê, e quando será a próxima "
+                "sondagem. Com o circuit breaker aberto, as faixas do destino ficam retidas e a queda não "
+                "gasta tentativas. A primeira sondagem bem-sucedida o fecha."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = breakers_options,
@@ -114,7 +115,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_breakers =
    .run = run_breakers};
 
 static const trilha_cli_option probe_options[] = {
-    SCHEMA, DESTINATION("the destination to probe (required)", "o destino a sondar (obrigatória)"),
+    SCHEMA, DESTINATION("the destination to probe (required)", "o destino a sondar (obrigatório)"),
     {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"the reason, for the audit trail", "o motivo, para a auditoria"}}, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_probe =
@@ -123,8 +124,8 @@ const trilha_cli_verb trilha_cli_verb_outbox_probe =
    .summary = {"try a failing destination again now", "tentar agora um destino que está falhando"},
    .explains = {"Asks the running workers to send one message to the destination now, even before a time that it named with Retry-After. If it accepts "
                 "the message, its breaker closes and its lanes drain.",
-                "Pede aos workers em execução que enviem agora uma mensagem ao destino, mesmo antes do prazo que ele deu em Retry-After. Se ele a "
-                "aceitar, o disjuntor fecha e as faixas escoam."},
+                "Pede aos workers em execução que enviem agora uma mensagem ao destino, mesmo antes do prazo "
+                "que ele deu em Retry-After. Se ele a aceitar, o circuit breaker fecha e as faixas escoam."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = probe_options,

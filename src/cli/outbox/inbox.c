@@ -92,21 +92,22 @@ static int trilha_cli_run_inbox_conflicts(trilha_cli *cli, const trilha_cli_args
 /* clang-format off */
 static const trilha_cli_option inbox_options[] = {
     SCHEMA,
-    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"only of this tenant", "só deste inquilino"}},
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"only of this tenant", "só deste tenant"}},
     {"consumer", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"only of this consumer", "só deste consumidor"}},
     {"message", 0, TRILHA_CLI_TEXT, false, 0, "MESSAGE-ID", {"only this message", "só esta mensagem"}},
-    {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"most rows; default 100, at most 1000", "máximo de linhas; padrão 100, no máximo 1000"}},
+    {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"maximum number of rows; default 100, at most 1000", "máximo de linhas; padrão 100, no máximo 1000"}},
     {"after", 0, TRILHA_CLI_TEXT, false, 0, "PLACE",
-     {"next page: pass the `place` of the last row, shown by --json", "só o que vem depois da linha com este lugar, que --json mostra: a próxima página"}},
+     {"next page: pass the `place` of the last row, shown by --json", "próxima página: informe o `place` da última linha, que --json mostra"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_inbox_list =
   {.noun = "inbox",
    .name = "list",
-   .summary = {"list accepted messages and their duplicates", "o que consumidores aceitaram, e quantas vezes voltou"},
+   .summary = {"list accepted messages and their duplicates", "listar as mensagens aceitas e suas duplicatas"},
    .explains = {"Lists accepted messages, newest first, with their payload's digest and their counts of duplicates (same content) and conflicts (different content). Of a stored result, only the size is shown.",
-                "Lista mensagens aceitas, a última primeiro, com o resumo do conteúdo, quantas vezes cada uma voltou com o mesmo conteúdo (duplicates) e com "
-                "outro (conflicts). Do que seu efeito deu, só o tamanho: é dado do próprio consumidor."},
+                "Lista as mensagens aceitas, da mais nova à mais antiga, com o hash do payload e as "
+                "contagens de duplicatas (mesmo conteúdo) e conflitos (conteúdo diferente). De um resultado "
+                "gravado, mostra só o tamanho."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = inbox_options,
@@ -116,10 +117,11 @@ const trilha_cli_verb trilha_cli_verb_inbox_list =
 const trilha_cli_verb trilha_cli_verb_inbox_conflicts =
   {.noun = "inbox",
    .name = "conflicts",
-   .summary = {"list ids that came again with different content", "mensagens que voltaram com outro conteúdo"},
+   .summary = {"list ids that came again with different content", "listar os ids que voltaram com conteúdo diferente"},
    .explains = {"Lists messages that came again under a known id with different content, newest first, with both digests. A conflict is recorded only if the receiver commits the transaction that found it.",
-                "Lista o que veio sob uma chave conhecida com outro conteúdo, o último primeiro: os resumos do que foi aceito e do que veio. Fica guardado "
-                "quando a transação que o encontrou é confirmada."},
+                "Lista as mensagens que voltaram com um id conhecido e conteúdo diferente, da mais nova à "
+                "mais antiga, com os dois hashes. Um conflito só é registrado se o receptor confirmar a "
+                "transação que o encontrou."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = inbox_options,

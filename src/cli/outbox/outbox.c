@@ -500,10 +500,12 @@ const trilha_cli_verb trilha_cli_verb_outbox_install =
   {.noun = "outbox",
    .name = "install",
    .summary = {"create or upgrade a producer's outbox and inbox", "criar ou atualizar outbox e inbox de um produtor"},
-   .explains = {"Creates the tables, and on PostgreSQL the functions, in the producer's own schema, in one transaction. "
-                "Running it again does no harm. --store names the producer's database, which need hold no Trilha store.",
-                "Cria as tabelas, e no PostgreSQL as funções, no schema do próprio produtor, em uma transação. Rodar de "
-                "novo não faz mal. --store nomeia o banco do produtor, que não precisa ter uma Trilha."},
+   .explains = {"Creates the tables, and on PostgreSQL the functions, in the producer's own schema, in one "
+                "transaction. It is safe to run again. --store names the producer's database, which needs no "
+                "event log.",
+                "Cria as tabelas, e no PostgreSQL as funções, no schema do próprio produtor, em uma "
+                "transação. Pode ser repetido com segurança. --store indica o banco do produtor, que não "
+                "precisa ter um log de eventos."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = outbox_install_options,
@@ -516,17 +518,17 @@ const trilha_cli_verb trilha_cli_verb_outbox_install =
 static const trilha_cli_option outbox_grant_options[] = {
     SCHEMA,
     {"duty", 0, TRILHA_CLI_TEXT, false, 0, "DUTY",
-     {"producer, relay, consumer or operator (required)", "producer, relay, consumer ou operator (obrigatória)"}},
+     {"producer, relay, consumer or operator (required)", "producer, relay, consumer ou operator (obrigatório)"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_grant =
   {.noun = "outbox",
    .name = "grant",
-   .summary = {"grant a database role a duty in the outbox", "deixar um papel do banco cumprir uma função"},
+   .summary = {"grant a database role a duty in the outbox", "conceder a um papel do banco uma função no outbox"},
    .explains = {"PostgreSQL: grants ROLE the privileges of one duty. A producer enqueues. A relay delivers, and cannot enqueue. A consumer accepts messages into the inbox. An operator inspects, retries and discards. No duty gives direct access to a table.",
-                "PostgreSQL: dá a ROLE o que uma função exige e nada mais. Um producer enfileira; um relay retira e "
-                "conclui, e nunca enfileira; um consumer aceita no inbox; um operator olha, repete, descarta. Ninguém "
-                "ganha direito sobre uma tabela."},
+                "PostgreSQL: concede a ROLE os privilégios de uma função. Um producer enfileira. Um relay "
+                "entrega e não pode enfileirar. Um consumer aceita mensagens no inbox. Um operator "
+                "inspeciona, repete e descarta. Nenhuma função dá acesso direto a uma tabela."},
    .operands = "ROLE",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,
@@ -534,7 +536,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_grant =
    .shared = TRILHA_CLI_STORE,
    .options = outbox_grant_options,
    .examples = {{"trilha outbox grant billing_app --store postgresql://owner@localhost/app --schema billing --duty producer",
-                 {"the business program", "o programa de negócio"}}},
+                 {"let the application enqueue", "permitir que a aplicação enfileire"}}},
    .run = trilha_cli_run_outbox_grant};
 
 static const trilha_cli_option outbox_route_options[] = {
@@ -543,10 +545,10 @@ static const trilha_cli_option outbox_route_options[] = {
 const trilha_cli_verb trilha_cli_verb_outbox_route =
   {.noun = "outbox",
    .name = "route",
-   .summary = {"route message types to a destination", "dizer quais tipos vão para qual destino"},
+   .summary = {"route message types to a destination", "rotear tipos de mensagem para um destino"},
    .explains = {"PATTERN is a type, a prefix followed by *, or *. Enqueueing a type without a route fails. Messages that are already in the outbox keep their destinations.",
-                "PATTERN é um tipo, o começo de um seguido de *, ou *. Um tipo que nenhuma rota aceita é recusado ao "
-                "enfileirar. Mensagens que já estão no outbox mantêm seus destinos."},
+                "PATTERN é um tipo, um prefixo seguido de *, ou *. Enfileirar um tipo sem rota falha. As "
+                "mensagens que já estão no outbox mantêm seus destinos."},
    .operands = "PATTERN DESTINATION",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 2,
@@ -571,17 +573,18 @@ const trilha_cli_verb trilha_cli_verb_outbox_routes =
 
 static const trilha_cli_option outbox_status_options[] = {
     SCHEMA, {"tenants", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"count lanes by tenant instead, for the 100 largest", "em vez disso, faixas com mensagens de cada inquilino, as maiores primeiro, no máximo 100"}},
+     {"count lanes by tenant instead, for the 100 largest", "contar as faixas por tenant, para os 100 maiores"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_status =
   {.noun = "outbox",
    .name = "status",
-   .summary = {"count each destination's lanes by state", "como está cada destino"},
+   .summary = {"count each destination's lanes by state", "contar as faixas de cada destino por estado"},
    .explains = {"Counts each destination's lanes that are ready, waiting for a retry, held, being sent and dead, and shows the age of the oldest head. A lane is the queue of one aggregate's messages for one destination. Tenants that are at their quota are named.",
-                "Para cada destino: faixas prontas, à espera da próxima tentativa, em envio e mortas, e a cabeça mais "
-                "antiga. Uma faixa é um agregado com mensagens para ele. É nomeado o inquilino que ocupa toda a sua "
-                "cota de um destino enquanto outras faixas dele esperam."},
+                "Conta as faixas de cada destino que estão prontas, à espera de nova tentativa, retidas, em "
+                "envio e bloqueadas por dead letter, e mostra a idade da mensagem mais antiga no início de "
+                "uma faixa. Uma faixa (lane) é a fila das mensagens de um agregado para um destino. Indica "
+                "também os tenants que atingiram a cota."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = outbox_status_options,
@@ -589,27 +592,27 @@ const trilha_cli_verb trilha_cli_verb_outbox_status =
 
 static const trilha_cli_option outbox_lanes_options[] = {
     SCHEMA,
-    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"only of this tenant", "só deste inquilino"}},
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"only of this tenant", "só deste tenant"}},
     DESTINATION("only to this destination", "só para este destino"),
     {"status", 0, TRILHA_CLI_TEXT, false, 0, "STATUS",
-     {"only with a head that is Pending, Dispatching, Failed or DeadLettered", "só com a cabeça Pending, Dispatching, Failed ou DeadLettered"}},
+     {"only with a head that is Pending, Dispatching, Failed or DeadLettered", "só faixas cuja primeira mensagem está Pending, Dispatching, Failed ou DeadLettered"}},
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE",
-     {"only lanes that failed or are held with this error code", "só com este código, da última falha da cabeça ou do motivo da retenção"}},
+     {"only lanes that failed or are held with this error code", "só faixas que falharam ou estão retidas com este código de erro"}},
     {"wide", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one line for each lane, with all columns and whole ids", "uma linha por faixa, com todas as colunas e ids inteiros"}},
     {"after", 0, TRILHA_CLI_NUMBER, false, 0, "PLACE",
-     {"paginate: pass 0, then the `place` of the last row, shown by --json", "na ordem dos lugares, que --json mostra, as que vêm depois deste: a próxima página; 0 começa"}},
-    {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"most rows; default 100, at most 1000", "máximo de linhas; padrão 100, no máximo 1000"}},
+     {"paginate: pass 0, then the `place` of the last row, shown by --json", "paginar: informe 0 e depois o `place` da última linha, que --json mostra"}},
+    {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"maximum number of rows; default 100, at most 1000", "máximo de linhas; padrão 100, no máximo 1000"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_lanes =
   {.noun = "outbox",
    .name = "lanes",
-   .summary = {"list waiting lanes and their errors", "o que espera, e por quê"},
+   .summary = {"list waiting lanes and their errors", "listar as faixas em espera e seus erros"},
    .explains = {"Lists the lanes that have undelivered messages: dead ones first, then failing ones. A lane's first message, its head, blocks the rest. A dead head stays until you use `trilha outbox retry`, `correct` or `discard`. HELD gives the reason why a lane is paused, and the lines above the list say how to end each hold.",
-                "Lista faixas com trabalho: primeiro as mortas, depois as que falham. A cabeça de uma faixa bloqueia o "
-                "que está atrás; nada passa por uma cabeça morta, só uma repetição com sucesso (`trilha outbox retry`, "
-                "depois de `correct` se preciso) ou um descarte. HELD diz por que ninguém envia a faixa agora, como "
-                "seus workers disseram nos últimos 5 segundos; linhas acima da lista dizem como cada retenção termina."},
+                "Lista as faixas com mensagens não entregues: primeiro as bloqueadas por dead letter, depois "
+                "as que estão falhando. A primeira mensagem de uma faixa (head) bloqueia as demais. Uma dead "
+                "letter fica ali até você usar `trilha outbox retry`, `correct` ou `discard`. HELD dá o "
+                "motivo de uma faixa estar retida, e as linhas acima da lista dizem como liberá-la."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = outbox_lanes_options,
@@ -620,20 +623,21 @@ const trilha_cli_verb trilha_cli_verb_outbox_lanes =
 static const trilha_cli_option outbox_show_options[] = {
     SCHEMA,
     {"attempts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list only its failed attempts", "listar só as tentativas que falharam"}},
-    {"revisions", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its revisions, with user, reason and changed locations", "suas revisões, com quem, por quê e diff"}},
-    {"receipts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"what destinations say about it", "o que os destinos dizem sobre ela"}},
+    {"revisions", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its revisions, with user, reason and changed locations", "listar as revisões, com usuário, motivo e campos alterados"}},
+    {"receipts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its receipts from destinations", "listar os recibos dos destinos"}},
     {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"print its payload; needs --reason, and is audited", "seu payload; exige --reason, e a trilha o guarda"}},
+     {"print its payload; needs --reason, and is audited", "mostrar o payload; exige --reason e é auditado"}},
     REVISION("which revision to reveal; default the last", "qual revisão revelar; padrão a última"),
-    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal: the reason, for the audit trail", "com --reveal: por quê, para a trilha"}},
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal: the reason, for the audit trail", "com --reveal: o motivo, para a trilha de auditoria"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_show =
   {.noun = "outbox",
    .name = "show",
-   .summary = {"one message and its status for each destination", "uma mensagem e seu estado em cada destino"},
+   .summary = {"show a message and its status for each destination", "mostrar uma mensagem e seu estado em cada destino"},
    .explains = {"Shows a message, its status for each destination and its failed attempts. Of the payload, only the size and SHA-256 are shown.",
-                "Mostra tudo menos o payload, que é dado do próprio produtor: dele, tamanho e SHA-256."},
+                "Mostra uma mensagem, seu estado em cada destino e as tentativas que falharam. Do payload, "
+                "mostra só o tamanho e o SHA-256."},
    .operands = "MESSAGE-ID",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,

@@ -91,11 +91,10 @@ static trilha_status write_question(asking *a, trilha_text id, trilha_error *err
  */
 
 static trilha_status refuse(trilha_error *error, const char *what) {
-  return trilha_error_set(
-      error, TRILHA_INVALID, "ANSWER_INVALID",
-      "%s: the command answers one JSON object with \"says\": Received, Applied, Refused, Unknown or "
-      "Conflict, and perhaps \"at\", \"operation\" and \"note\"",
-      what);
+  return trilha_error_set(error, TRILHA_INVALID, "ANSWER_INVALID",
+                          "%s: the command must print one JSON object with \"says\": Received, Applied, Refused, "
+                          "Unknown or Conflict, and optionally \"at\", \"operation\" and \"note\"",
+                          what);
 }
 
 static trilha_status judge(const asking *a, trilha_cli_news news, int ended, trilha_error *error) {
@@ -134,7 +133,7 @@ static trilha_status record(asking *a, trilha_text id, const trilha_json_documen
                                          .source = TRILHA_TEXT("query"),
                                          .user = a->user,
                                          .note = trilha_json_member_string(root, "note")};
-  if (root->type != TRILHA_JSON_OBJECT || receipt.fact.data == NULL) return refuse(error, "it is not understood");
+  if (root->type != TRILHA_JSON_OBJECT || receipt.fact.data == NULL) return refuse(error, "the answer is invalid");
   trilha_status status = trilha_outbox_record(a->outbox, &receipt, &is_new, error);
   if (status != TRILHA_OK) return status;
   a->recorded += is_new ? 1 : 0;
@@ -150,7 +149,8 @@ static trilha_status take_answer(asking *a, trilha_text id, trilha_text said, tr
   trilha_json_limits limits = TRILHA_JSON_LIMITS;
   trilha_json_document *answer = NULL;
   trilha_error own = {0};
-  if (trilha_json_parse(said, &limits, &answer, NULL, &own) != TRILHA_OK) return refuse(error, "it is no JSON");
+  if (trilha_json_parse(said, &limits, &answer, NULL, &own) != TRILHA_OK)
+    return refuse(error, "the answer is not JSON");
   trilha_status status = record(a, id, answer, error);
   trilha_json_document_free(answer);
   return status;

@@ -158,24 +158,26 @@ static int trilha_cli_run_outbox_import(trilha_cli *cli, const trilha_cli_args *
 /* clang-format off */
 static const trilha_cli_option outbox_hold_options[] = {
     SCHEMA,
-    {"holder", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"a name for the other dispatcher (required)", "como se chama o outro despachante (obrigatória)"}},
+    {"holder", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"a name for the other dispatcher (required)", "um nome para o outro despachante (obrigatório)"}},
     REASON, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_hold =
   {.noun = "outbox",
    .name = "hold",
    .summary = {"leave types to another dispatcher", "deixar tipos com outro despachante"},
-   .explains = {"Says that another dispatcher delivers the types of PATTERN (a type, the beginning of one followed by *, or *). From now on this outbox "
-                "accepts none of them and its workers send none: two live paths would repeat an effect. 'trilha outbox take' ends it.",
-                "Diz que outro despachante entrega os tipos de PATTERN (um tipo, o começo de um seguido de *, ou *). A partir de agora este outbox não aceita "
-                "nenhum deles e seus workers não enviam nenhum: dois caminhos vivos repetiriam um efeito. 'trilha outbox take' o encerra."},
+   .explains = {"Records that another dispatcher delivers the types of PATTERN (a type, a prefix followed by "
+                "*, or *). This outbox then neither accepts nor sends them, so that no message is delivered "
+                "by both. 'trilha outbox take' ends the hold.",
+                "Registra que outro despachante entrega os tipos de PATTERN (um tipo, um prefixo seguido de "
+                "*, ou *). Este outbox deixa de aceitá-los e de enviá-los, para que nenhuma mensagem seja "
+                "entregue pelos dois. 'trilha outbox take' encerra a retenção."},
    .operands = "PATTERN",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,
    .operands_max = 1,
    .shared = TRILHA_CLI_STORE,
    .options = outbox_hold_options,
-   .examples = {{"trilha outbox hold 'invoice.*' --holder old-relay --schema billing --reason 'moving over'", {"before its backlog is imported", "antes de importar seu acúmulo"}}},
+   .examples = {{"trilha outbox hold 'invoice.*' --holder old-relay --schema billing --reason migration", {"before its backlog is imported", "antes de importar seu backlog"}}},
    .run = trilha_cli_run_outbox_hold};
 
 static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPTIONS_END};
@@ -183,7 +185,7 @@ static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPT
 const trilha_cli_verb trilha_cli_verb_outbox_paths =
   {.noun = "outbox",
    .name = "paths",
-   .summary = {"types that another dispatcher holds", "tipos que outro despachante detém"},
+   .summary = {"list the types that another dispatcher holds", "listar os tipos que outro despachante detém"},
    .explains = {"Lists the types that this outbox neither accepts nor sends, with who delivers them, since when and why.",
                 "Lista os tipos que este outbox não aceita nem envia, com quem os entrega, desde quando e por quê."},
    .operands = "",
@@ -194,18 +196,20 @@ const trilha_cli_verb trilha_cli_verb_outbox_paths =
 static const trilha_cli_option outbox_import_options[] = {
     SCHEMA, REASON, STEP_TIMEOUT,
     {"batch", 0, TRILHA_CLI_NUMBER, false, 1, "N",
-     {"rows of one transaction; default 500, at most 10000", "linhas de uma transação; padrão 500, no máximo 10000"}},
-    {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"apply the change; without it, this is a dry run", "fazê-lo; senão apenas se mostra"}},
+     {"rows per transaction; default 500, at most 10000", "linhas por transação; padrão 500, no máximo 10000"}},
+    {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"apply the change; without it, this is a dry run", "aplicar a mudança; sem esta opção, é só uma simulação"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_import =
   {.noun = "outbox",
    .name = "import",
-   .summary = {"copy another dispatcher's backlog, once", "copiar o acúmulo de outro despachante, uma vez"},
+   .summary = {"copy another dispatcher's backlog, once", "copiar o backlog de outro despachante, uma vez"},
    .explains = {"Copies another dispatcher's undelivered rows into the outbox, in order. FILE maps the columns, in YAML or JSON (see docs/guide/migrating.md). The table must be in the same database, and its types must be held with 'trilha outbox hold'. Without --yes the rows are only counted and checked. An interrupted import resumes when it is run again. Run it as the schema's owner.",
-                "Copia as linhas que FILE descreve (YAML ou JSON; docs/guide/migrating.md) de uma tabela do mesmo banco para o outbox, na sua ordem, com seus ids e "
-                "payloads, enquanto seu despachante detém o caminho dos seus tipos. Sem --yes apenas conta e confere. O que é interrompido ou morto continua "
-                "quando é rodado de novo, sem repetição nem lacuna. Como dono do schema."},
+                "Copia para o outbox, em ordem, as linhas não entregues de outro despachante. FILE mapeia as "
+                "colunas, em YAML ou JSON (veja docs/guide/migrating.md). A tabela deve estar no mesmo "
+                "banco, e seus tipos devem estar retidos com 'trilha outbox hold'. Sem --yes as linhas são "
+                "apenas contadas e conferidas. Uma importação interrompida continua quando é executada de "
+                "novo. Execute como dono do schema."},
    .operands = "FILE",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,
@@ -213,13 +217,13 @@ const trilha_cli_verb trilha_cli_verb_outbox_import =
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = outbox_import_options,
    .examples = {{"trilha outbox import old-outbox.yaml --schema billing", {"what would be copied", "o que seria copiado"}},
-                {"trilha outbox import old-outbox.yaml --schema billing --yes --reason 'moving over'", {"copy it", "copiá-lo"}}},
+                {"trilha outbox import old-outbox.yaml --schema billing --yes --reason migration", {"copy it", "copiá-lo"}}},
    .run = trilha_cli_run_outbox_import};
 
 static const trilha_cli_option outbox_take_options[] = {
     SCHEMA, REASON, STEP_TIMEOUT,
     {"override", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"even if the import is unfinished or the old table has changed", "embora seu acúmulo não esteja importado, ou tenha mudado desde então"}},
+     {"even if the import is unfinished or the old table has changed", "mesmo que a importação esteja inacabada ou a tabela antiga tenha mudado"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_take =
@@ -227,8 +231,9 @@ const trilha_cli_verb trilha_cli_verb_outbox_take =
    .name = "take",
    .summary = {"deliver types that another dispatcher held", "entregar tipos que outro despachante detinha"},
    .explains = {"Ends a hold: this outbox accepts and delivers the types of PATTERN again, and nothing more can be imported for them. Refused while an import is unfinished or the old table has changed. Run it as the schema's owner.",
-                "A partir de agora este outbox aceita e envia os tipos de PATTERN, e nada mais pode ser importado para eles. Recusado enquanto o acúmulo de quem "
-                "os detinha está sendo importado, ou se sua tabela mudou desde então. Faixas que estavam de lado seguem. Como dono do schema."},
+                "Encerra uma retenção: este outbox volta a aceitar e entregar os tipos de PATTERN, e nada "
+                "mais pode ser importado para eles. É recusado se houver uma importação inacabada ou se a "
+                "tabela antiga tiver mudado. Execute como dono do schema."},
    .operands = "PATTERN",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,

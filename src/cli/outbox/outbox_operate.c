@@ -302,15 +302,15 @@ static int trilha_cli_run_outbox_applied(trilha_cli *cli, const trilha_cli_args 
 
 /* clang-format off */
 static const trilha_cli_option outbox_retry_options[] = {
-    SCHEMA, DESTINATION("where it goes (required)", "para onde vai (obrigatória)"), REASON, SELECTION, TRILHA_CLI_OPTIONS_END};
+    SCHEMA, DESTINATION("the destination (required)", "o destino (obrigatório)"), REASON, SELECTION, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_retry =
   {.noun = "outbox",
    .name = "retry",
-   .summary = {"send a dead message again", "enviar de novo uma mensagem morta"},
+   .summary = {"send a dead letter again", "reenviar uma dead letter"},
    .explains = {"Sends a lane's dead head again under the same id, with its attempts reset. User and reason are audited.",
-                "Dá outra chance à mensagem morta na cabeça da sua faixa, com a mesma identidade e as tentativas "
-                "contadas de novo. Quem e por quê ficam guardados na mesma transação."},
+                "Reenvia a dead letter do início de uma faixa com o mesmo id e as tentativas zeradas. "
+                "Usuário e motivo são auditados."},
    .operands = "[MESSAGE-ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 0,
@@ -320,20 +320,21 @@ const trilha_cli_verb trilha_cli_verb_outbox_retry =
    .run = trilha_cli_run_outbox_retry};
 
 static const trilha_cli_option outbox_discard_options[] = {
-    SCHEMA, DESTINATION("for which destination (required)", "para qual destino (obrigatória)"), REASON,
+    SCHEMA, DESTINATION("for which destination (required)", "para qual destino (obrigatório)"), REASON,
     {"reconciliation", 0, TRILHA_CLI_TEXT, false, 0, "TEXT",
-     {"what the destination knows of the message; default: a receipt recorded since the failure", "o que o destino diz sobre ela; padrão: o registrado desde a falha"}},
+     {"what the destination knows of the message; default: a receipt recorded since the failure", "o que o destino sabe da mensagem; padrão: um recibo registrado após a falha"}},
     {"override", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"discard it without checking what the destination has", "descartar embora nada diga o que o destino sabe"}},
+     {"discard it without checking what the destination has", "descartar sem conferir o que o destino tem"}},
     SELECTION, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_discard =
   {.noun = "outbox",
    .name = "discard",
-   .summary = {"give up the message at the head of a lane", "descartar a mensagem na cabeça de uma faixa"},
+   .summary = {"discard the message at the head of a lane", "descartar a primeira mensagem de uma faixa"},
    .explains = {"Discards a lane's dead or waiting head for one destination, so that the messages behind it are delivered. First check what the destination knows of the message, and record that.",
-                "Descarta para um destino a mensagem morta ou em espera na cabeça da sua faixa, para que o que está atrás siga. "
-                "Olhe antes o destino e diga o que ele sabe da mensagem."},
+                "Descarta, para um destino, a primeira mensagem de uma faixa (dead letter ou em espera), "
+                "para que as seguintes sejam entregues. Antes, confira o que o destino sabe da mensagem e "
+                "registre isso."},
    .operands = "[MESSAGE-ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 0,
@@ -343,17 +344,18 @@ const trilha_cli_verb trilha_cli_verb_outbox_discard =
    .run = trilha_cli_run_outbox_discard};
 
 static const trilha_cli_option outbox_correct_options[] = {
-    SCHEMA, REASON, REVISION("the revision that you are correcting; refused if it is no longer the latest", "a revisão que foi vista: recusada se já houver outra"),
+    SCHEMA, REASON, REVISION("the revision that you are correcting; refused if it is no longer the latest", "a revisão que você está corrigindo; é recusado se ela já não for a última"),
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_correct =
   {.noun = "outbox",
    .name = "correct",
-   .summary = {"replace a message's payload, keeping its id and position", "dar outro conteúdo a uma mensagem, com seu id e no seu lugar"},
+   .summary = {"replace a message's payload, keeping its id and position", "trocar o payload de uma mensagem, mantendo id e posição"},
    .explains = {"Stores the JSON object in FILE (- is standard input) as the message's next revision, which is then sent. Earlier revisions are kept, with user, reason and changed locations. Refused while a worker is sending the message. Reading the old payload is audited, also with --dry-run.",
-                "Guarda o objeto JSON de FILE (- é a entrada padrão) como próxima revisão da mensagem; a última revisão é a que se envia. As anteriores "
-                "ficam, com quem, por quê e um diff sem valores. Recusado enquanto um worker tem a mensagem sob arrendamento. Olhar o conteúdo para "
-                "comparar fica na trilha, também com --dry-run."},
+                "Grava o objeto JSON de FILE (- é a entrada padrão) como a próxima revisão da mensagem, que "
+                "então é enviada. As revisões anteriores ficam guardadas, com usuário, motivo e campos "
+                "alterados. É recusado enquanto um worker envia a mensagem. A leitura do payload antigo é "
+                "auditada, mesmo com --dry-run."},
    .operands = "MESSAGE-ID FILE",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 2,
@@ -363,28 +365,30 @@ const trilha_cli_verb trilha_cli_verb_outbox_correct =
    .run = trilha_cli_run_outbox_correct};
 
 static const trilha_cli_option outbox_reconcile_options[] = {
-    SCHEMA, DESTINATION("which destination was asked (required)", "qual destino foi consultado (obrigatória)"),
+    SCHEMA, DESTINATION("which destination was asked (required)", "qual destino foi consultado (obrigatório)"),
     {"says", 0, TRILHA_CLI_TEXT, false, 0, "FACT",
      {"Received, Applied, Refused, Unknown or Conflict", "Received, Applied, Refused, Unknown ou Conflict"}},
     {"exec", 'x', TRILHA_CLI_COMMAND, false, 0, "CMD ARG…",
      {"or ask a program, which reads the message's ids as a JSON line and prints the answer as JSON; takes all arguments up to the end or to --",
-      "ou executar um programa que o consulta: tudo até o fim ou até --; uma linha JSON na entrada diz qual mensagem, uma "
-      "na saída o que o destino diz"}},
+      "ou consultar um programa, que lê os ids da mensagem numa linha JSON e responde em JSON; "
+      "recebe todos os argumentos até o fim ou até --"}},
     {"timeout", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS",
-     {"with --exec: for one answer; default 10, at most 3600", "com --exec: para uma resposta; padrão 10, no máximo 3600"}},
+     {"with --exec: timeout of one answer; default 10, at most 3600", "com --exec: tempo limite de uma resposta; padrão 10, no máximo 3600"}},
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE",
-     {"with --exec: all that are dead with this error code", "com --exec: todas as mortas com este código de erro"}},
+     {"with --exec: all dead letters with this error code", "com --exec: todas as dead letters com este código de erro"}},
     {"before", 0, TRILHA_CLI_TEXT, false, 0, "TIME",
-     {"with --exec: all that died before this ISO-8601 time", "com --exec: todas as que morreram antes deste momento ISO-8601"}},
+     {"with --exec: all dead letters from before this ISO-8601 time", "com --exec: todas as dead letters anteriores a este horário ISO-8601"}},
     STATED, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_reconcile =
   {.noun = "outbox",
    .name = "reconcile",
-   .summary = {"record what a destination says about a message", "registrar o que um destino, consultado, diz sobre uma mensagem"},
+   .summary = {"record what a destination says about a message", "registrar o que um destino diz sobre uma mensagem"},
    .explains = {"Records a receipt: Received, Applied, Refused, Unknown (the destination does not have the message) or Conflict (it has different content under this id). A discard needs a receipt from after the failure. With --exec, a program is asked about one message, or about all dead ones that --code and --before select.",
-                "Received, Applied, Refused, Unknown (não conhece a mensagem) ou Conflict (tem outro conteúdo sob este id). Um descarte se apoia no "
-                "que foi registrado depois da falha. --exec pergunta por uma mensagem, ou por todas as mortas de uma seleção, e registra cada resposta."},
+                "Registra um recibo: Received, Applied, Refused, Unknown (o destino não tem a mensagem) ou "
+                "Conflict (tem outro conteúdo com este id). Um descarte exige um recibo posterior à falha. "
+                "Com --exec, um programa é consultado sobre uma mensagem, ou sobre todas as dead letters que "
+                "--code e --before selecionam."},
    .operands = "[MESSAGE-ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 0,
@@ -396,8 +400,8 @@ const trilha_cli_verb trilha_cli_verb_outbox_reconcile =
    .run = trilha_cli_run_outbox_reconcile};
 
 static const trilha_cli_option outbox_applied_options[] = {
-    SCHEMA, DESTINATION("by which destination (required)", "por qual destino (obrigatória)"),
-    {"received", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"record only that it was received", "ele diz apenas tê-la recebido"}},
+    SCHEMA, DESTINATION("by which destination (required)", "por qual destino (obrigatório)"),
+    {"received", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"record only that it was received", "registrar apenas que foi recebida"}},
     STATED, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_applied =
@@ -405,8 +409,9 @@ const trilha_cli_verb trilha_cli_verb_outbox_applied =
    .name = "applied",
    .summary = {"record that a destination has applied a message", "registrar que um destino aplicou uma mensagem"},
    .explains = {"A successful send only shows that the destination accepted the bytes. This records that it has applied the message or, with --received, received it. Each is recorded once for a revision.",
-                "Que um destino aceitou uma mensagem diz que ele tem os bytes. Que a recebeu e que a aplicou são fatos dele, cada um guardado uma vez "
-                "por revisão, com o momento que ele declara."},
+                "Um envio bem-sucedido só mostra que o destino aceitou os bytes. Este comando registra que "
+                "ele aplicou a mensagem ou, com --received, que a recebeu. Cada fato é registrado uma vez "
+                "por revisão."},
    .operands = "MESSAGE-ID",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,

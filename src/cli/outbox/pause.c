@@ -38,7 +38,7 @@ static int run(trilha_cli *cli, const trilha_cli_args *args) {
 }
 
 /* clang-format off */
-static const trilha_cli_option options[] = {SCHEMA, DESTINATION("the destination (required)", "o destino (obrigatória)"), REASON, TRILHA_CLI_OPTIONS_END};
+static const trilha_cli_option options[] = {SCHEMA, DESTINATION("the destination (required)", "o destino (obrigatório)"), REASON, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_pause =
   {.noun = "outbox",

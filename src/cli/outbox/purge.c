@@ -149,10 +149,10 @@ static const trilha_cli_option purge_plan_options[] = {SCHEMA_ALONE, SOURCES, PU
 const trilha_cli_verb trilha_cli_verb_purge_plan =
   {.noun = "purge",
    .name = "plan",
-   .summary = {"count what a purge would delete", "o que uma limpeza de outbox e inbox removeria"},
+   .summary = {"count what a purge would delete", "contar o que uma limpeza removeria"},
    .explains = {"Counts the messages and inbox rows that 'trilha purge run' would delete, and changes nothing. --inbox must be at least --retry plus --restore, and --messages at least --restore.",
-                "Conta as mensagens concluídas e as linhas aceitas do inbox mais antigas que --messages e --inbox, como 'trilha purge run' as acharia, e não "
-                "muda nada. As janelas são conferidas: o inbox deve guardar ao menos --retry mais --restore, mensagens concluídas ao menos --restore."},
+                "Conta as mensagens e as linhas do inbox que 'trilha purge run' removeria, sem alterar nada. "
+                "--inbox deve ser no mínimo --retry mais --restore, e --messages no mínimo --restore."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = purge_plan_options,
@@ -166,10 +166,11 @@ const trilha_cli_verb trilha_cli_verb_purge_run =
    .name = "run",
    .summary = {"delete old settled messages and inbox rows", "remover mensagens concluídas e linhas antigas do inbox"},
    .explains = {"Deletes messages that were delivered or discarded longer ago than --messages, and inbox rows older than --inbox. Its short transactions block neither producers nor workers. A message is deleted only with all earlier ones of its aggregate. The audit trail, receipts and sequence numbers stay. Retention periods that would let a duplicate pass as new are refused. An interrupted purge can be run again.",
-                "Remove, em transações curtas que não atrasam produtores nem workers, mensagens que todo destino aceitou ou um operador descartou há mais tempo "
-                "que --messages, e linhas do inbox mais antigas que --inbox. Uma mensagem só sai com todas as anteriores do seu agregado. Trilha, revisões "
-                "sem seu conteúdo, recibos e as últimas sequências ficam. Recusado quando uma repetição ainda possível seria tomada por nova. Uma interrupção "
-                "a encerra entre duas transações; rodar de novo continua."},
+                "Remove as mensagens entregues ou descartadas há mais tempo que --messages e as linhas do "
+                "inbox mais antigas que --inbox. Suas transações curtas não bloqueiam produtores nem "
+                "workers. Uma mensagem só é removida com todas as anteriores do seu agregado. A trilha de "
+                "auditoria, os recibos e os números de sequência ficam. Prazos que deixariam uma duplicata "
+                "passar por nova são recusados. Uma limpeza interrompida pode ser executada de novo."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = purge_run_options,

@@ -14,7 +14,7 @@ trilha_status trilha_cli_relays_add(trilha_cli_relays *relays, const trilha_rela
   if (status == TRILHA_OK)
     relays->count++;
   else if (source != NULL)
-    trilha_error_while(error, "making the relay of the source %s", source);
+    trilha_error_while(error, "creating the relay of the source %s", source);
   return status;
 }
 
@@ -49,7 +49,8 @@ trilha_status trilha_cli_relays_run(trilha_cli_relays *relays, trilha_error *err
   for (size_t i = 0; i < relays->count; i++)
     if (relays->each[i].error.status != TRILHA_OK) return trilha_error_copy(error, &relays->each[i].error);
   if (failed == 0) return TRILHA_OK;
-  return trilha_error_set_errno(error, TRILHA_UNAVAILABLE, "THREAD_FAILED", failed, "a source's relay has no thread");
+  return trilha_error_set_errno(error, TRILHA_UNAVAILABLE, "THREAD_FAILED", failed,
+                                "a thread for a source's relay could not be started");
 }
 
 void trilha_cli_relays_count(const trilha_cli_relays *relays, trilha_relay_counts *ret_counts) {

@@ -91,23 +91,24 @@ static int trilha_cli_run_service_list(trilha_cli *cli, const trilha_cli_args *a
 
 /* clang-format off */
 static const trilha_cli_option service_options[] = {
-    SCHEMA, DESTINATION("to which destination (required)", "para qual destino (obrigatória)"),
-    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"of which tenant (required)", "de qual inquilino (obrigatória)"}},
+    SCHEMA, DESTINATION("to which destination (required)", "para qual destino (obrigatório)"),
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"of which tenant (required)", "de qual tenant (obrigatório)"}},
     {"company", 0, TRILHA_CLI_TEXT, false, 0, "COMPANY",
      {"of which company; default: messages that name none", "de qual empresa; padrão: mensagens que não nomeiam nenhuma"}},
-    {"operation", 0, TRILHA_CLI_TEXT, false, 0, "TYPE", {"the message type that is dispatched (required)", "o tipo de mensagem despachado (obrigatória)"}},
+    {"operation", 0, TRILHA_CLI_TEXT, false, 0, "TYPE", {"the message type that is dispatched (required)", "o tipo de mensagem despachado (obrigatório)"}},
     REASON, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_service_grant =
   {.noun = "service",
    .name = "grant",
-   .summary = {"allow a service credential to dispatch a message type", "deixar workers despachar um tipo de mensagem em nome de um serviço"},
+   .summary = {"allow a service credential to dispatch a message type", "permitir que uma credencial de serviço despache um tipo de mensagem"},
    .explains = {"Allows CREDENTIAL to dispatch one message type of one tenant and company to one destination. There are no wildcards. The first grant turns enforcement on permanently: a message without a grant then becomes a dead letter (SERVICE_FORBIDDEN). On PostgreSQL a credential is a database role that the worker's login is a member of, and only the outbox's owner may grant. On SQLite it is the name passed to 'worker run --service'. For database privileges, see 'outbox grant'.",
-                "CREDENTIAL pode despachar um tipo de mensagem de um inquilino, e de uma empresa quando as mensagens a nomeiam, para um destino: nada mais, e "
-                "não há curingas. Com a primeira concessão o outbox se fecha de vez: daí em diante uma mensagem sem concessão é morta "
-                "(SERVICE_FORBIDDEN) e nunca enviada. No PostgreSQL uma credencial é um papel do banco com que os workers entram ou de que são membros, "
-                "e só o dono do outbox concede; no SQLite é o nome de 'worker run --service'. Direitos no banco são outra coisa: 'outbox grant'. Quem e "
-                "por quê ficam guardados para sempre."},
+                "Permite que CREDENTIAL despache um tipo de mensagem de um tenant e empresa para um destino. "
+                "Não há curingas. A primeira concessão ativa o controle em definitivo: daí em diante, uma "
+                "mensagem sem concessão vira dead letter (SERVICE_FORBIDDEN). No PostgreSQL, a credencial é "
+                "um papel do banco do qual o login do worker é membro, e só o dono do outbox pode conceder. "
+                "No SQLite, é o nome passado a 'worker run --service'. Para privilégios no banco, veja "
+                "'outbox grant'."},
    .operands = "CREDENTIAL",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,
@@ -115,16 +116,17 @@ const trilha_cli_verb trilha_cli_verb_service_grant =
    .shared = TRILHA_CLI_STORE,
    .options = service_options,
    .examples = {{"trilha service grant billing_relay --schema billing --destination erp --tenant acme --operation invoice.issued --reason 'contract 7'",
-                 {"one type of one tenant", "um tipo de um inquilino"}}},
+                 {"one type of one tenant", "um tipo de um tenant"}}},
    .run = trilha_cli_run_service_grant};
 
 const trilha_cli_verb trilha_cli_verb_service_revoke =
   {.noun = "service",
    .name = "revoke",
-   .summary = {"revoke a service grant", "retirar essa concessão, a partir da próxima mensagem"},
+   .summary = {"revoke a service grant", "revogar uma concessão de serviço"},
    .explains = {"Revokes a grant, named as for 'service grant'. It applies to each worker's next message. After granting again, resume the dead letters with 'outbox retry --code SERVICE_FORBIDDEN'.",
-                "Retira o que 'service grant' deu, nomeado do mesmo modo. Workers em execução obedecem na próxima mensagem. O que morreu por falta de concessão "
-                "segue com 'outbox retry --code SERVICE_FORBIDDEN' depois de concedido de novo."},
+                "Revoga uma concessão, identificada como em 'service grant'. Vale a partir da próxima "
+                "mensagem de cada worker. Depois de conceder de novo, reenvie as dead letters com 'outbox "
+                "retry --code SERVICE_FORBIDDEN'."},
    .operands = "CREDENTIAL",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,
@@ -140,9 +142,10 @@ static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPT
 const trilha_cli_verb trilha_cli_verb_service_list =
   {.noun = "service",
    .name = "list",
-   .summary = {"list service grants", "o que workers podem despachar em nome de quem"},
+   .summary = {"list service grants", "listar as concessões de serviço"},
    .explains = {"Lists every grant with its state and its last change. While there is none, workers need no credential.",
-                "Lista cada concessão e como está, com quem a mudou por último e por quê. Enquanto não há nenhuma, workers despacham sem credencial."},
+                "Lista cada concessão com seu estado e sua última alteração. Enquanto não houver nenhuma, os "
+                "workers não precisam de credencial."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = outbox_schema_options,

@@ -126,7 +126,7 @@ static const trilha_cli_option serve_options[] = {
 const trilha_cli_verb trilha_cli_verb_source_list =
   {.noun = "source",
    .name = "list",
-   .summary = {"the outboxes that the configuration registers", "os outboxes que a configuração registra"},
+   .summary = {"list the outboxes that the configuration registers", "listar os outboxes que a configuração registra"},
    .explains = {"Lists the entries of 'sources' in the configuration, with their timeouts. Passwords are not shown.",
                 "Lista as entradas de 'sources' na configuração com seus prazos. Senhas não são mostradas."},
    .operands = "[SOURCE]",
@@ -140,11 +140,12 @@ const trilha_cli_verb trilha_cli_verb_source_list =
 const trilha_cli_verb trilha_cli_verb_source_check =
   {.noun = "source",
    .name = "check",
-   .summary = {"check the registered outboxes", "cada outbox registrado está como deve?"},
+   .summary = {"check the registered outboxes", "verificar os outboxes registrados"},
    .explains = {"Checks each entry of 'sources', or one: its timeouts and retention periods, the connection, the outbox's version, this role's duties, stray table privileges, and each destination's route. Each finding says how to fix it. The exit status is 1 if something is wrong.",
-                "Para cada entrada de 'sources', ou uma: se os prazos combinam (um arrendamento passa de tempo limite e margem, o inbox dura mais que "
-                "repetições e restaurações), o banco é alcançado, o outbox é desta versão, este papel pode entregar ou operar e ninguém escreve sem as funções, e "
-                "cada destino tem uma rota. Cada achado diz o que o resolve. Código de saída 1 quando algo está errado."},
+                "Verifica cada entrada de 'sources', ou uma delas: tempos limite e prazos de retenção, a "
+                "conexão, a versão do outbox, as funções deste papel, privilégios indevidos nas tabelas e a "
+                "rota de cada destino. Cada achado diz como corrigi-lo. O código de saída é 1 se algo "
+                "estiver errado."},
    .operands = "[SOURCE]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_max = 1,

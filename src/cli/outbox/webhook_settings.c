@@ -6,8 +6,8 @@
 #include "cli/core/messages.h"
 #include "cli/core/pem_files.h"
 
-#define SAY_STATUS_LIST                                                                        \
-  "--permanent-status wants statuses from 300 to 599, such as 400,404-406, or none; not '%s'", \
+#define SAY_STATUS_LIST                                                                          \
+  "--permanent-status must be statuses from 300 to 599, such as 400,404-406, or none; not '%s'", \
       "--permanent-status pede status de 300 a 599, como 400,404-406, ou none; não '%s'"
 #define SAY_PROXY_PASSWORD                                                                                            \
   "other users can read the command line: put a proxy URL with credentials in TRILHA_WEBHOOK_PROXY, not in --proxy",  \

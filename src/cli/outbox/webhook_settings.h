@@ -36,10 +36,12 @@ void trilha_cli_webhook_settings_done(trilha_cli_webhook_settings *settings);
      {"its private key; default: in the certificate's file", "sua chave privada; padrão: no arquivo do certificado"}}, \
     {"header", 0, TRILHA_CLI_TEXT, true, 0, "HEADER", \
      {"with --webhook: also send 'Name: value'; repeats; secret ones go in TRILHA_WEBHOOK_HEADERS, one a line", \
-      "com --webhook: enviar também 'Nome: valor'; repetível; os secretos vão em TRILHA_WEBHOOK_HEADERS, um por linha"}}, \
+      "com --webhook: enviar também 'Nome: valor'; pode ser repetida; os secretos vão em " \
+      "TRILHA_WEBHOOK_HEADERS, um por linha"}}, \
     {"permanent-status", 0, TRILHA_CLI_TEXT, false, 0, "LIST", \
      {"with --webhook: statuses that dead-letter a message at once, such as 400,404-406, or none; default 400,413,415,422", \
-      "com --webhook: status que matam a mensagem de imediato, como 400,404-406, ou none; padrão 400,413,415,422"}}, \
+      "com --webhook: status que geram dead letter de imediato, como 400,404-406, ou none; padrão " \
+      "400,413,415,422"}}, \
     {"id-per-revision", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
      {"with --webhook: a corrected message gets a new webhook-id, for receivers that drop repeats by it", \
       "com --webhook: uma mensagem corrigida ganha novo webhook-id, para receptores que descartam repetições por ele"}}

@@ -171,7 +171,7 @@ static int open_stdout(worker *w, const trilha_cli_args *args, const trilha_cli_
   out->transport.user = w;
   out->transport.at_once = 1;
   out->transport.guarantee = TRILHA_GUARANTEE_BEST_EFFORT;
-  out->transport.because = "who reads the lines is not asked whether it kept them";
+  out->transport.because = "the reader of standard output does not acknowledge lines";
   return TRILHA_EXIT_OK;
 }
 
@@ -252,73 +252,81 @@ static int trilha_cli_run_worker(trilha_cli *cli, const trilha_cli_args *args) {
 static const trilha_cli_option worker_options[] = {
     SCHEMA_ALONE,
     SOURCES,
-    DESTINATION("whose messages are sent (required)", "de quem são as mensagens enviadas (obrigatória)"),
-    {"bus", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"publish them into the event log", "publicá-las no registro de eventos"}},
+    DESTINATION("the destination to deliver to (required)", "o destino das entregas (obrigatório)"),
+    {"bus", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"publish them into the event log", "publicá-las no log de eventos"}},
     {"log", 0, TRILHA_CLI_TEXT, false, 0, "URL",
-     {"with --bus: the store of that log; default: the same as --store, with sources the configuration's store",
-      "com --bus: o armazenamento desse registro; padrão: o mesmo de --store, com fontes o store da configuração"}},
+     {"with --bus: the log's store; default: --store, or with sources the configuration's store",
+      "com --bus: o banco do log; padrão: --store ou, com fontes, o store da configuração"}},
     {"stdout", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"write each as a JSON line", "escrever cada uma como uma linha JSON"}},
     {"kafka", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"write each to its topic, by the configuration's section kafka", "gravar cada uma no seu tópico, pela seção kafka da configuração"}},
     {"webhook", 0, TRILHA_CLI_TEXT, false, 0, "URL",
      {"POST each as a CloudEvent; only 2xx accepts it", "enviar cada uma por POST como CloudEvent; só 2xx a aceita"}},
     {"secret-file", 0, TRILHA_CLI_TEXT, false, 0, "FILE",
-     {"with --webhook: whsec_ secrets that sign, newest first, in a file nobody else may read; or TRILHA_WEBHOOK_SECRETS; without either nothing is signed",
-      "com --webhook: segredos whsec_ que assinam, o mais novo primeiro, num arquivo que ninguém mais pode ler; ou TRILHA_WEBHOOK_SECRETS; sem nenhum dos dois nada é assinado"}},
+     {"with --webhook: a private file of whsec_ signing secrets, newest first; or "
+      "TRILHA_WEBHOOK_SECRETS; default: unsigned",
+      "com --webhook: arquivo privado com os segredos whsec_ de assinatura, o mais novo primeiro; "
+      "ou TRILHA_WEBHOOK_SECRETS; padrão: sem assinatura"}},
     {"structured", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"with --webhook: the event as one JSON object", "com --webhook: o evento como um objeto JSON"}},
+     {"with --webhook: use CloudEvents structured mode (one JSON object)", "com --webhook: usar o modo estruturado do CloudEvents (um objeto JSON)"}},
     {"allow-network", 0, TRILHA_CLI_TEXT, true, 0, "CIDR",
      {"with --webhook: allow this private or special network; may be repeated",
-      "com --webhook: pode ser alcançada embora seja privada ou semelhante; repetível"}},
+      "com --webhook: permitir esta rede privada ou especial; pode ser repetida"}},
     {"ca-file", 0, TRILHA_CLI_TEXT, false, 0, "FILE",
      {"with --webhook: certificates to trust instead of the system's", "com --webhook: certificados confiáveis em vez dos do sistema"}},
     TRILHA_CLI_WEBHOOK_OPTIONS,
     {"exec", 'x', TRILHA_CLI_COMMAND, false, 0, "CMD ARG…",
-     {"run a program for each, with the message as a JSON line on its input: everything up to the end or to --",
-      "executar um programa para cada uma, com a mensagem como linha JSON na sua entrada: tudo até o fim ou até --"}},
-    {"timeout", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS", {"timeout of one send; default 10", "de um envio; padrão 10"}},
+     {"run a program for each message, which it reads as a JSON line; takes all arguments up to "
+      "the end or to --",
+      "executar um programa por mensagem, que ele lê como linha JSON; recebe todos os argumentos "
+      "até o fim ou até --"}},
+    {"timeout", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS", {"timeout of one send; default 10", "tempo limite de um envio; padrão 10"}},
     {"lease", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS",
-     {"lease duration; default 30; must exceed --timeout by more than 5", "padrão 30; deve passar de --timeout em mais de 5"}},
-    {"attempts", 0, TRILHA_CLI_NUMBER, false, 1, "N", {"attempts before a message becomes a dead letter; default 10", "depois a mensagem é morta; padrão 10"}},
+     {"lease duration; default 30; must exceed --timeout by more than 5", "duração do lease; padrão 30; deve superar --timeout em mais de 5"}},
+    {"attempts", 0, TRILHA_CLI_NUMBER, false, 1, "N", {"attempts before a message becomes a dead letter; default 10", "tentativas antes de a mensagem virar dead letter; padrão 10"}},
     {"backoff", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS",
-     {"longest pause between attempts; default 300", "maior pausa entre tentativas; padrão 300"}},
+     {"maximum backoff between attempts; default 300", "backoff máximo entre tentativas; padrão 300"}},
     {"quota", 0, TRILHA_CLI_NUMBER, false, 1, "N",
-     {"most lanes of one tenant in flight; default 8, and more while a backlog lasts",
-      "máximo de faixas de um inquilino em voo; padrão 8, e mais enquanto houver acúmulo"}},
+     {"maximum lanes in flight for one tenant; default 8, and more while a backlog lasts",
+      "máximo de faixas em curso por tenant; padrão 8, e mais enquanto houver backlog"}},
     {"batch", 0, TRILHA_CLI_NUMBER, false, 1, "N",
      {"lanes that one thread has in flight, at most 256; default 16, and more while a backlog lasts",
-      "faixas que uma thread tem em voo, no máximo 256; padrão 16, e mais enquanto houver acúmulo"}},
+      "faixas que uma thread tem em curso, no máximo 256; padrão 16, e mais enquanto houver backlog"}},
     {"weight", 0, TRILHA_CLI_NUMBER, false, 1, "N",
-     {"worker threads, each with its own connection; default 1", "threads que tomam faixas, cada uma com uma conexão; padrão 1"}},
+     {"worker threads, each with its own connection; default 1", "threads do worker, cada uma com sua conexão; padrão 1"}},
     {"service", 0, TRILHA_CLI_TEXT, false, 0, "CREDENTIAL",
-     {"the credential for service grants; default on PostgreSQL: the login", "em nome de quem, onde o outbox exige concessão; padrão no PostgreSQL o login"}},
-    {"once", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"exit when nothing is due; failed messages wait for the next run", "terminar quando nada estiver vencido; o que falha espera a próxima execução"}},
+     {"the credential for service grants; default on PostgreSQL: the login", "a credencial para as concessões de serviço; padrão no PostgreSQL: o login"}},
+    {"once", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"exit when nothing is due; failed messages wait for the next run", "sair quando nada estiver pronto para envio; as mensagens que falharam esperam a próxima execução"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_worker_run =
   {.noun = "worker",
    .name = "run",
    .summary = {"deliver an outbox's messages to a destination", "entregar as mensagens de um outbox a um destino"},
-   .explains = {"Sends each message at least once, in order within its aggregate. A program of --exec accepts a message "
-                "by exit status 0 and refuses it for good by 65; anything else, and no end within --timeout, is tried "
-                "again after a pause. Exit status 69 or 75 means that the destination is down: its lanes are then held, and no message dies of it. "
-                "Its standard error is logged and the last line kept as the reason, with the payload's words masked. A webhook accepts by 2xx and refuses for good by 400, 413, 415 or 422; what "
-                "its URL resolves to must be public or in --allow-network; secrets and TRILHA_WEBHOOK_AUTHORIZATION "
-                "never stand in the command line. Any number of workers may share an outbox. The first SIGTERM lets "
-                "what is under way end.",
-                "Envia cada mensagem ao menos uma vez, em ordem dentro do seu agregado. Um programa de --exec aceita "
-                "uma mensagem com código de saída 0 e a recusa de vez com 65; qualquer outro, ou não terminar dentro "
-                "de --timeout, é tentado de novo após uma pausa. O código 69 ou 75 indica que o destino caiu: as faixas ficam retidas, e nenhuma mensagem morre por isso. "
-                "A saída de erros vai para o log e a última linha fica como motivo, com as palavras do payload mascaradas. Um webhook aceita com 2xx e recusa de vez com 400, 413, "
-                "415 ou 422; o endereço da URL deve ser público ou estar em --allow-network; segredos e "
-                "TRILHA_WEBHOOK_AUTHORIZATION nunca ficam na linha de comando. Vários workers podem dividir um outbox. O primeiro "
-                "SIGTERM deixa terminar o que está em andamento."},
+   .explains = {"Sends each message at least once, in order within its aggregate. Any number of workers may "
+                "share an outbox. The first SIGTERM waits for the sends in progress.\n\nWith --exec, exit "
+                "status 0 accepts a message and 65 makes it a dead letter. 69 or 75 means that the "
+                "destination is down: its lanes are held and no attempt is used. Any other status, or a "
+                "timeout, is retried with backoff. The last line of standard error is kept as the reason, "
+                "with the payload's words masked.\n\nWith --webhook, 2xx accepts a message, and 400, 413, "
+                "415 or 422 makes it a dead letter. The URL must resolve to a public address or one in "
+                "--allow-network. Secrets come from a file or the environment; TRILHA_WEBHOOK_AUTHORIZATION "
+                "sets the Authorization header.",
+                "Envia cada mensagem ao menos uma vez, em ordem dentro do seu agregado. Vários workers podem "
+                "dividir um outbox. O primeiro SIGTERM espera os envios em andamento.\n\nCom --exec, o "
+                "código de saída 0 aceita a mensagem e 65 a torna dead letter. 69 ou 75 indica que o destino "
+                "caiu: as faixas ficam retidas e nenhuma tentativa é gasta. Outro código, ou um timeout, "
+                "gera nova tentativa com backoff. A última linha da saída de erros fica como motivo, com as "
+                "palavras do payload mascaradas.\n\nCom --webhook, 2xx aceita a mensagem, e 400, 413, 415 ou "
+                "422 a torna dead letter. A URL deve resolver para um endereço público ou de "
+                "--allow-network. Os segredos vêm de um arquivo ou do ambiente; TRILHA_WEBHOOK_AUTHORIZATION "
+                "define o cabeçalho Authorization."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
    .options = worker_options,
-   .examples = {{"trilha worker run --schema billing --destination log --bus", {"into the event log", "para o registro de eventos"}},
+   .examples = {{"trilha worker run --schema billing --destination log --bus", {"into the event log", "para o log de eventos"}},
                 {"trilha worker run --schema billing --destination shop --webhook https://shop.example/hook --secret-file hook.secret",
-                 {"to somebody's server, signed", "para o servidor de alguém, assinadas"}},
+                 {"to somebody's server, signed", "para um webhook, com assinatura"}},
                 {"trilha worker run --schema billing --destination erp --exec ./send-to-erp",
                  {"by a program of yours", "por um programa seu"}}},
    .run = trilha_cli_run_worker};

@@ -62,15 +62,15 @@ static const trilha_cli_option outbox_schema_options[] = {SCHEMA, TRILHA_CLI_OPT
 const trilha_cli_verb trilha_cli_verb_worker_list =
   {.noun = "worker",
    .name = "list",
-   .summary = {"list an outbox's workers", "quem entrega as mensagens de um outbox"},
+   .summary = {"list an outbox's workers", "listar os workers de um outbox"},
    .explains = {"Lists the outbox's workers with their start time, last heartbeat, destinations and leases. A worker sends a heartbeat every 5 seconds. A silent one has died or lost the database, and its leases expire by themselves.",
-                "Lista os workers registrados no outbox: desde quando rodam, quando deram notícia pela última vez, o que entregam e quantas faixas têm em "
-                "mãos. Um worker dá notícia a cada 5 segundos; um silencioso terminou sem avisar ou não alcança o banco, e seus arrendamentos "
-                "expiram sozinhos."},
+                "Lista os workers do outbox com horário de início, último heartbeat, destinos e leases. Um "
+                "worker envia um heartbeat a cada 5 segundos. Um worker silencioso morreu ou perdeu o acesso "
+                "ao banco, e seus leases expiram sozinhos."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = outbox_schema_options,
-   .examples = {{"trilha worker list --schema billing", {"since when, and with how many leases", "desde quando, e com quantos arrendamentos"}}},
+   .examples = {{"trilha worker list --schema billing", {"since when, and with how many leases", "desde quando, e com quantos leases"}}},
    .run = trilha_cli_run_worker_list};
 
 static const trilha_cli_option worker_drain_options[] = {SCHEMA, REASON, TRILHA_CLI_OPTIONS_END};
@@ -78,10 +78,10 @@ static const trilha_cli_option worker_drain_options[] = {SCHEMA, REASON, TRILHA_
 const trilha_cli_verb trilha_cli_verb_worker_drain =
   {.noun = "worker",
    .name = "drain",
-   .summary = {"ask a worker to finish its lanes and exit", "fazer um worker terminar o que tem em mãos e encerrar"},
+   .summary = {"ask a worker to finish its lanes and exit", "pedir a um worker que conclua suas faixas e saia"},
    .explains = {"Asks a worker on any machine to claim no more lanes, finish its current ones and exit. It notices within 5 seconds. User and reason are audited.",
-                "Pede a um worker, onde quer que rode, que não pegue mais faixas, termine as que tem e encerre. Ele fica sabendo em até 5 segundos. Quem "
-                "pediu e por quê ficam na trilha."},
+                "Pede a um worker, em qualquer máquina, que não pegue mais faixas, conclua as atuais e saia. "
+                "Ele recebe o pedido em até 5 segundos. Usuário e motivo são auditados."},
    .operands = "WORKER",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 1,
@@ -89,6 +89,6 @@ const trilha_cli_verb trilha_cli_verb_worker_drain =
    .shared = TRILHA_CLI_STORE,
    .options = worker_drain_options,
    .examples = {{"trilha worker drain app1:4711:0badcafe --schema billing --reason 'new release'",
-                 {"before its machine is taken away", "antes de retirar a máquina"}}},
+                 {"before shutting its machine down", "antes de desligar a máquina"}}},
    .run = trilha_cli_run_worker_drain};
 /* clang-format on */

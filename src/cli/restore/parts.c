@@ -8,7 +8,7 @@
 
 #define SAY_PARTS_LEFT_OUT                                                                                  \
   "this database also holds the log or other outboxes, and they went back in time too: leave out --schema", \
-      "este banco também contém o registro ou outros outboxes, que também voltaram no tempo: omita --schema"
+      "este banco também contém o log ou outros outboxes, que também voltaram no tempo: omita --schema"
 
 typedef struct found_parts {
   bool log;

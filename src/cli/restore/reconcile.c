@@ -12,7 +12,7 @@
 
 /* clang-format off */
 #define SAY_ONE_WAY   "give exactly one of --inbox, --log, --received and --exec", "indique exatamente uma de --inbox, --log, --received e --exec"
-#define SAY_BAD_SINCE "--since is an ISO-8601 time with Z or an offset", "--since é um horário ISO-8601 com Z ou deslocamento"
+#define SAY_BAD_SINCE "--since must be an ISO-8601 time with Z or an offset", "--since deve ser um horário ISO-8601 com Z ou deslocamento"
 #define SAY_SUMMARY   "%lld unsettled, %lld missing from the outbox\n", "%lld pendentes, %lld ausentes do outbox\n"
 #define SAY_NO_LIST   "%lld unsettled; messages missing from the outbox cannot be listed this way\n", \
                       "%lld pendentes; mensagens ausentes do outbox não podem ser listadas deste modo\n"
@@ -359,12 +359,12 @@ static int run_reconcile(trilha_cli *cli, const trilha_cli_args *args) {
 /* clang-format off */
 static const trilha_cli_option reconcile_options[] = {
     SCHEMA,
-    DESTINATION("the destination to compare with (required)", "o destino a comparar (obrigatória)"),
+    DESTINATION("the destination to compare with (required)", "o destino a comparar (obrigatório)"),
     {"inbox", 0, TRILHA_CLI_TEXT, false, 0, "URL", {"read the destination's Trilha inbox in this database", "ler o inbox Trilha do destino neste banco"}},
     {"inbox-schema", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"with --inbox: its schema", "com --inbox: seu schema"}},
     {"consumer", 0, TRILHA_CLI_TEXT, false, 0, "NAME",
      {"with --inbox: the consumer's name there; default: the destination's", "com --inbox: o nome do consumidor ali; padrão: o do destino"}},
-    {"log", 0, TRILHA_CLI_TEXT, false, 0, "URL", {"the destination is the event log in this store", "o destino é o registro de eventos neste armazenamento"}},
+    {"log", 0, TRILHA_CLI_TEXT, false, 0, "URL", {"the destination is the event log in this store", "o destino é o log de eventos neste armazenamento"}},
     {"origin", 0, TRILHA_CLI_TEXT, false, 0, "NAME",
      {"with --log: the producer's origin; required to list missing messages", "com --log: a origem do produtor; necessária para listar mensagens ausentes"}},
     {"since", 0, TRILHA_CLI_TEXT, false, 0, "TIME",
@@ -375,7 +375,7 @@ static const trilha_cli_option reconcile_options[] = {
       "o que o destino recebeu: um id de mensagem por linha, opcionalmente com sua sequência no agregado"}},
     {"exec", 'x', TRILHA_CLI_COMMAND, false, 0, "CMD ARG…",
      {"ask a program about each message, as 'trilha outbox reconcile' does", "perguntar a um programa sobre cada mensagem, como faz 'trilha outbox reconcile'"}},
-    {"timeout", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS", {"with --exec: for one answer; default 10", "com --exec: para uma resposta; padrão 10"}},
+    {"timeout", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS", {"with --exec: timeout of one answer; default 10", "com --exec: tempo limite de uma resposta; padrão 10"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_restore_reconcile =

@@ -26,7 +26,7 @@
 #define SAY_CURSOR      "; see `trilha consumers repair`\n", "; veja `trilha consumers repair`\n"
 #define SAY_NOT_ASKED   "destination %.*s was not reconciled; its unsettled messages (%lld) are sent again all the same", \
                         "o destino %.*s não foi conciliado; suas mensagens pendentes (%lld) são reenviadas mesmo assim"
-#define SAY_GRANTS_WORD "--grants is confirm or revoke", "--grants é confirm ou revoke"
+#define SAY_GRANTS_WORD "--grants must be confirm or revoke", "--grants deve ser confirm ou revoke"
 /* clang-format on */
 
 /* --- showing a part ------------------------------------------------------------------------------------------- */
@@ -188,7 +188,7 @@ static int run_acknowledge(trilha_cli *cli, const trilha_cli_args *args) {
 
 /* clang-format off */
 #define ONE_OUTBOX {"schema", 'S', TRILHA_CLI_TEXT, false, 0, "NAME", \
-    {"only this outbox; default: the log and every outbox in the database", "só este outbox; padrão: o registro e todos os outboxes do banco"}}, SOURCE
+    {"only this outbox; default: the log and every outbox in the database", "só este outbox; padrão: o log e todos os outboxes do banco"}}, SOURCE
 
 static const trilha_cli_option status_options[] = {ONE_OUTBOX, TRILHA_CLI_OPTIONS_END};
 
@@ -198,8 +198,9 @@ const trilha_cli_verb trilha_cli_verb_restore_status =
    .summary = {"show whether the database was restored or moved", "mostrar se o banco foi restaurado ou movido"},
    .explains = {"Shows, for the log and each outbox, the restore in progress and what remains to be done. On PostgreSQL it also reports another server, "
                 "timeline or database than the recorded one, and sequences that are behind their tables. A copied file cannot be recognised.",
-                "Mostra, para o registro e cada outbox, a restauração em andamento e o que falta fazer. No PostgreSQL também informa um servidor, timeline "
-                "ou banco diferente do anotado, e sequências atrás de suas tabelas. Um arquivo copiado não pode ser reconhecido."},
+                "Mostra, para o log e cada outbox, a restauração em andamento e o que falta fazer. No "
+                "PostgreSQL também informa um servidor, timeline ou banco diferente do anotado, e sequências "
+                "atrás de suas tabelas. Um arquivo copiado não pode ser reconhecido."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = status_options,
@@ -225,7 +226,7 @@ const trilha_cli_verb trilha_cli_verb_restore_begin =
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = begin_options,
-   .examples = {{"trilha restore begin --reason 'disk failure'", {"the log and every outbox", "o registro e todos os outboxes"}}},
+   .examples = {{"trilha restore begin --reason 'disk failure'", {"the log and every outbox", "o log e todos os outboxes"}}},
    .run = run_begin};
 
 static const trilha_cli_option finish_options[] = {

@@ -281,7 +281,7 @@ static const trilha_cli_option check_options[] = {
 const trilha_cli_verb trilha_cli_verb_config_check =
   {.noun = "config",
    .name = "check",
-   .summary = {"validate the configuration", "a configuração está certa?"},
+   .summary = {"validate the configuration", "validar a configuração"},
    .explains = {"Reads the configuration as 'trilha serve' would and lists everything that is wrong, with line and column. It then opens the files that the configuration names, looks up its programs and validates each part. Secrets are never quoted. Exit status 3 when something is wrong. It connects to nothing: 'trilha source check' tests the outboxes.",
                 "Lê a configuração como 'trilha serve' leria e lista tudo o que está errado, com linha e coluna. Depois abre os arquivos que ela nomeia, procura seus programas e valida cada parte. Segredos nunca são citados. Código de saída 3 quando algo está errado. Não se conecta a nada: 'trilha source check' testa os outboxes."},
    .operands = "",
@@ -293,7 +293,7 @@ const trilha_cli_verb trilha_cli_verb_config_check =
 const trilha_cli_verb trilha_cli_verb_config_show =
   {.noun = "config",
    .name = "show",
-   .summary = {"every setting, its value and where it came from", "cada ajuste, seu valor e de onde veio"},
+   .summary = {"show every setting, its value and its source", "mostrar cada ajuste, seu valor e sua origem"},
    .explains = {"Lists every setting with its value, where that came from (default, file, environment, flag) and the "
                 "environment variable that sets it. Passwords are not shown.",
                 "Lista cada ajuste com seu valor, de onde ele veio (padrão, arquivo, ambiente, opção) e a variável de "

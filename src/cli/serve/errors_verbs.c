@@ -86,11 +86,13 @@ static int trilha_cli_run_errors_explain(trilha_cli *cli, const trilha_cli_args 
 const trilha_cli_verb trilha_cli_verb_errors_list =
   {.noun = "errors",
    .name = "list",
-   .summary = {"HTTP statuses of error codes, and why", "status HTTP dos códigos de erro, e por quê"},
-   .explains = {"Lists the rules that give an error code its HTTP status: exact mappings with their reason, then the "
-                "ten suffixes, then 400. The reason is never part of an answer.",
-                "Lista as regras que dão a um código de erro seu status HTTP: os mapeamentos exatos com sua razão, "
-                "depois os dez sufixos, depois 400. A razão nunca faz parte de uma resposta."},
+   .summary = {"list the HTTP statuses of error codes", "listar os status HTTP dos códigos de erro"},
+   .explains = {"Lists the rules that map an error code to an HTTP status, in the order in which they apply: "
+"exact codes with their reason, then ten suffixes, then the default 400. API responses never "
+"include the reason.",
+                "Lista as regras que associam um código de erro a um status HTTP, na ordem em que valem: "
+"códigos exatos com o motivo, depois dez sufixos, depois o padrão 400. As respostas da API "
+"nunca incluem o motivo."},
    .operands = "",
    .shared = TRILHA_CLI_JSON,
    .examples = {{"trilha errors list", {"the whole table", "a tabela inteira"}}},
@@ -99,7 +101,7 @@ const trilha_cli_verb trilha_cli_verb_errors_list =
 const trilha_cli_verb trilha_cli_verb_errors_explain =
   {.noun = "errors",
    .name = "explain",
-   .summary = {"one error code", "um código de erro"},
+   .summary = {"explain one error code", "explicar um código de erro"},
    .explains = {"Says which HTTP status a code has, by which rule and why, and what to do about it where that is known.",
                 "Diz qual status HTTP um código tem, por qual regra e por quê, e o que fazer quando se sabe."},
    .operands = "CODE",

@@ -53,7 +53,7 @@ static void begin_line(trilha_buffer *line, const char *level, const char *name,
 static void tell_lost(json_log *log) {
   TRILHA_BUFFER_SCOPED line;
   trilha_buffer_init(&line, 0);
-  begin_line(&line, "warning", "serve.log_lost", "lines before this one did not fit into the log");
+  begin_line(&line, "warning", "serve.log_lost", "earlier log lines were dropped because the log queue was full");
   trilha_buffer_add_format(&line, ",\"lines\":%lld}\n", (long long)log->lost);
   int64_t lost = log->lost;
   log->lost = 0;
@@ -191,7 +191,15 @@ const trilha_cli_verb trilha_cli_verb_serve =
   {.name = "serve",
    .summary = {"run everything that trilha.yaml declares", "executar tudo o que o trilha.yaml declara"},
    .explains = {"Runs the parts that the configuration declares: setup/SOURCE (outbox and routes), worker/SOURCE/DESTINATION, consumer/COLONY, purge/SOURCE and api. A part that fails is restarted with backoff, and the others go on. Several instances share the work. A second listener answers /livez, /readyz, /metrics and /statusz. Both listen on loopback by default.\n\nAn API request needs an allowed address and a bearer token (JWT); the API does not start without keys. No route publishes.\n\nSIGHUP applies a changed file, or refuses it and keeps the old one. SIGTERM waits for running requests, sends and handlers. Diagnostics are JSON lines on standard error. serve.alerts.command runs when an alert begins or ends; 'trilha config show' lists the settings.",
-                "Executa as partes que a configuração declara: setup/FONTE (outbox e rotas), worker/FONTE/DESTINO, consumer/COLÔNIA, purge/FONTE e api. Uma parte que falha é reiniciada após uma pausa crescente, e as outras continuam. Várias instâncias dividem o trabalho. Um segundo endereço responde /livez, /readyz, /metrics e /statusz. Ambos escutam no loopback por padrão.\n\nUm pedido à API precisa de um endereço permitido e de um token (JWT); sem chaves a API não inicia. Nenhuma rota publica.\n\nSIGHUP aplica um arquivo alterado, ou o recusa e mantém o antigo. SIGTERM espera pedidos, envios e manipuladores em andamento. Os diagnósticos são linhas JSON na saída de erros. serve.alerts.command roda quando um alerta começa ou termina; 'trilha config show' lista as configurações."},
+                "Executa as partes que a configuração declara: setup/FONTE (outbox e rotas), "
+                "worker/FONTE/DESTINO, consumer/COLÔNIA, purge/FONTE e api. Uma parte que falha é reiniciada "
+                "após uma pausa crescente, e as outras continuam. Várias instâncias dividem o trabalho. Um "
+                "segundo endereço responde /livez, /readyz, /metrics e /statusz. Ambos escutam no loopback "
+                "por padrão.\n\nUm pedido à API precisa de um endereço permitido e de um token (JWT); sem "
+                "chaves a API não inicia. Nenhuma rota publica.\n\nSIGHUP aplica um arquivo alterado, ou o "
+                "recusa e mantém o antigo. SIGTERM espera pedidos, envios e handlers em andamento. Os "
+                "diagnósticos são linhas JSON na saída de erros. serve.alerts.command roda quando um alerta "
+                "começa ou termina; 'trilha config show' lista as configurações."},
    .operands = "",
    .shared = TRILHA_CLI_WHOLE_CONFIG | TRILHA_CLI_STORE,
    .options = serve_options,

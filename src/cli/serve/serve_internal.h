@@ -5,11 +5,11 @@
 #include "cli/core/cli_internal.h"
 #include "config/config.h"
 
-#define CONFIG_OPTION                                                                                                 \
-  {                                                                                                                   \
-    "config", 'c', TRILHA_CLI_FILE, false, 0, "FILE", {                                                               \
-      "the configuration; default: trilha.yaml, if it is there", "a configuração; padrão: trilha.yaml, se existir" \
-    }                                                                                                                 \
+#define CONFIG_OPTION                                                                                                    \
+  {                                                                                                                      \
+    "config", 'c', TRILHA_CLI_FILE, false, 0, "FILE", {                                                                  \
+      "the configuration file; default: trilha.yaml, if it exists", "a configuração; padrão: trilha.yaml, se existir" \
+    }                                                                                                                    \
   }
 
 /* The file that --config names (default: what TRILHA_CONFIG names, else trilha.yaml, if it is there), the environment

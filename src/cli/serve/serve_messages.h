@@ -4,14 +4,15 @@
 
 #define SAY_CONFIG_PROBLEM_LINE "%s:%u:%u: %s %s", "%s:%u:%u: %s %s"
 #define SAY_CONFIG_PROBLEM      "%s: %s %s", "%s: %s %s"
-#define SAY_AUDIT_MORE          "more follow: --after %lld", "há mais: --after %lld"
+#define SAY_AUDIT_MORE          "next page: --after %lld", "próxima página: --after %lld"
 #define SAY_CONFIG_FINE         "the configuration is fine", "a configuração está correta"
 #define SAY_SERVING \
   "API on %s port %u, health and metrics on %s port %u", "API em %s porta %u, saúde e métricas em %s porta %u"
 #define SAY_SERVING_WITHOUT_API "no API; health and metrics on %s port %u", "sem API; saúde e métricas em %s porta %u"
-#define SAY_SERVE_STOPPING      "stopping: requests under way end first", "parando: os pedidos em andamento terminam antes"
-#define SAY_TOKEN_KEY_MADE                                                      \
-  "made %s (keep it private) and %s.pub; name the latter in serve.access.keys", \
+#define SAY_SERVE_STOPPING \
+  "stopping: waiting for requests in progress", "parando: aguardando as requisições em andamento"
+#define SAY_TOKEN_KEY_MADE                                                        \
+  "created %s (keep it private) and %s.pub; add the second to serve.access.keys", \
       "criados %s (guarde-o em segredo) e %s.pub; ponha o segundo em serve.access.keys"
 
 #endif

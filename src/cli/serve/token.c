@@ -107,7 +107,7 @@ static const trilha_cli_option token_options[] = {
      false,
      0,
      "NAME",
-     {"who it is for; default: your login", "para quem; padrão: seu login"}},
+     {"the token's subject; default: your login", "o subject do token; padrão: seu login"}},
     {"minutes",
      0,
      TRILHA_CLI_NUMBER,
@@ -121,7 +121,7 @@ static const trilha_cli_option token_options[] = {
      true,
      0,
      "ROLE",
-     {"a value for the claim role; may be repeated; default admin", "um do claim role; repetível; padrão admin"}},
+     {"a value for the claim role; may be repeated; default admin", "um valor do claim role; pode ser repetida; padrão admin"}},
     {"audience", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"the claim aud; default trilha", "o claim aud; padrão trilha"}},
     {"issuer", 0, TRILHA_CLI_TEXT, false, 0, "NAME", {"the claim iss; default: none", "o claim iss; padrão: nenhum"}},
     {"tenant",
@@ -131,21 +131,20 @@ static const trilha_cli_option token_options[] = {
      0,
      "TENANT",
      {"a value for the claim tenant, or * for all; may be repeated; default: none",
-      "um do claim tenant, * para todos; repetível; padrão: nenhum"}},
+      "um valor do claim tenant, ou * para todos; pode ser repetida; padrão: nenhum"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
 const trilha_cli_verb trilha_cli_verb_token_issue =
   {.noun = "token",
    .name = "issue",
-   .summary = {"a token for the API, for local development", "um token para a API, para desenvolver"},
-   .explains = {"Prints a token (ES256) that the API accepts, signed with the private key in FILE. A FILE that is not "
-                "there is made (mode 0600), with the public key beside it in FILE.pub. Written to the audit trail of "
-                "the store first. For local development: in production an identity provider issues tokens.",
-                "Mostra um token (ES256) que a API aceita, assinado com a chave privada em FILE. Um FILE que não "
-                "existe é criado (modo 0600), com a chave pública ao lado em FILE.pub. Antes, escreve na trilha de "
-                "auditoria do armazenamento. Para desenvolvimento local: em produção quem emite tokens é um provedor "
-                "de identidade."},
+   .summary = {"issue an API token for local development", "emitir um token da API para desenvolvimento local"},
+   .explains = {"Prints a token (ES256) for the API, signed with the private key in FILE. If FILE does not "
+                "exist, it is created with mode 0600, and its public key is written to FILE.pub. Issuing is "
+                "audited. In production, use an identity provider instead.",
+                "Mostra um token (ES256) para a API, assinado com a chave privada de FILE. Se FILE não "
+                "existir, é criado com modo 0600, e sua chave pública vai para FILE.pub. A emissão é "
+                "auditada. Em produção, use um provedor de identidade."},
    .operands = "FILE",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,

@@ -9,7 +9,7 @@
                             "apagaria o titular %s; isso não pode ser desfeito. Nada mudou: repita com --yes\n"
 #define SAY_SUBJECT_LEFT    "erasure does not reach kept fields, unsalted hashes, unpurged outbox payloads, consumers' copies or old backups of the keys", \
                             "o apagamento não alcança campos mantidos, hashes sem sal, payloads ainda no outbox, cópias dos consumidores nem backups antigos das chaves"
-#define SAY_SUBJECT_NO_EVENTS "the log has no event about this subject", "o registro não tem eventos sobre este titular"
+#define SAY_SUBJECT_NO_EVENTS "the log has no event about this subject", "o log não tem eventos sobre este titular"
 /* clang-format on */
 
 static const char *const reason_required[] = {"reason", NULL};
@@ -134,8 +134,9 @@ const trilha_cli_verb trilha_cli_verb_subject_report =
    .summary = {"list the events about a person", "listar os eventos sobre uma pessoa"},
    .explains = {"Lists every event with sealed fields or salted hashes of the subject: which fields, whether they are sealed, expired or erased, and the "
                 "payload that stays readable. Shows no sealed value. Reads the whole log. Audited.",
-                "Lista cada evento com campos selados ou hashes com sal do titular: quais campos, se estão selados, expirados ou apagados, e o payload "
-                "que continua legível. Não mostra nenhum valor selado. Lê o registro inteiro. Auditado."},
+                "Lista cada evento com campos selados ou hashes com sal do titular: quais campos, se estão "
+                "selados, expirados ou apagados, e o payload que continua legível. Não mostra nenhum valor "
+                "selado. Lê o log inteiro. Auditado."},
    ONE_SUBJECT,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = report_options,

@@ -344,8 +344,10 @@ static trilha_status judge_outcome(trilha_status status, trilha_pg_reach reach, 
   if (!ambiguous) return status;
   trilha_error cause = *err;
   trilha_error_clear(err);
-  trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
-                   "the answer to a commit was lost (%s): repeat with the same event_id to find out", cause.text);
+  trilha_error_set(
+      err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
+      "the reply to COMMIT was lost (%s), so the event may be stored: publish it again with the same event_id",
+      cause.text);
   memcpy(err->sqlstate, cause.sqlstate, sizeof err->sqlstate);
   return TRILHA_OUTCOME_UNKNOWN;
 }
@@ -354,7 +356,8 @@ static trilha_status judge_outcome(trilha_status status, trilha_pg_reach reach, 
 static trilha_status choose_manner(const trilha_pg_store *s, const trilha_pg_connection *c, trilha_deadline deadline,
                                    manner *m, trilha_error *err) {
   int64_t wait_ms = trilha_deadline_left_ms(deadline, s->lock_timeout_ms);
-  if (wait_ms == 0) return trilha_error_set(err, TRILHA_TIMEOUT, "STORE_TIMEOUT", "no time was left to append");
+  if (wait_ms == 0)
+    return trilha_error_set(err, TRILHA_TIMEOUT, "STORE_TIMEOUT", "the deadline passed before the append began");
   bool long_enough = wait_ms + TRILHA_PG_LOCK_SLACK_MS >= s->lock_timeout_ms;
   *m = (manner){.durable = s->durable, .flush_late = s->durable && !is_alone(s), .stay = !c->pooled && long_enough};
   if (!c->settled || !long_enough) m->lock_timeout_ms = m->stay ? s->lock_timeout_ms : wait_ms;

@@ -76,8 +76,7 @@ trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_p
     int ready = poll(&fd, 1, (int)trilha_deadline_left_ms(deadline, poll_ms_max));
     if (ready == 0 && trilha_deadline_passed(deadline)) {
       *ret_silent = true;
-      return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE",
-                              "PostgreSQL at %s did not answer a connection in time",
+      return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", "connecting to PostgreSQL at %s timed out",
                               PQhost(pg) == NULL ? "?" : PQhost(pg));
     }
     if (ready <= 0) continue;
@@ -101,7 +100,7 @@ trilha_status trilha_pg_greet(trilha_pg_connection *c, trilha_deadline deadline,
   if (!trilha_text_is(trilha_pg_get_text(greeting, 0, 1), "UTF8"))
     return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_ENCODING", "the database's encoding must be UTF8");
   if (trilha_pg_get_i64(greeting, 0, 2) < TRILHA_PG_VERSION_MIN)
-    return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_VERSION", "PostgreSQL 15 or later is needed");
+    return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_VERSION", "PostgreSQL 15 or later is required");
   return TRILHA_OK;
 }
 

@@ -10,7 +10,7 @@
 
 trilha_status trilha_pg_lease_lost(trilha_error *err) {
   return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST",
-                          "the lease was taken over or ended; nothing was changed under its token");
+                          "the lease has expired or was taken over; nothing was changed");
 }
 
 /* --- writing in one round trip --------------------------------------------------------------------------------- */
@@ -313,7 +313,7 @@ static trilha_status lease_acquire(trilha_store *store, trilha_lease *lease, con
   }
   trilha_text holder = trilha_pg_get_text(result, 0, 1);
   snprintf(ret_holder, 128, "%.*s", (int)holder.size, holder.size == 0 ? "" : holder.data);
-  return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_HELD", "%s consumes for this colony now", ret_holder);
+  return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_HELD", "%s holds this colony's lease now", ret_holder);
 }
 
 static trilha_status extend(trilha_store *store, const trilha_lease *lease, int64_t lease_ms, trilha_running running,

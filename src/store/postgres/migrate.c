@@ -33,11 +33,12 @@ static trilha_status read_book(const PGresult *book, migration_fate fates[MIGRAT
     if (i < 0)
       return trilha_error_set(
           err, TRILHA_UNSUPPORTED, "STORE_NEWER",
-          "the store holds migration %.*s, which this version of Trilha does not know: use a newer one", (int)name.size,
+          "the store has migration %.*s, which this version of Trilha does not know: use a newer one", (int)name.size,
           name.data);
     if (!trilha_text_is(trilha_pg_get_text(book, row, 1), trilha_sql_postgres_migrations[i].sha256))
       return trilha_error_set(err, TRILHA_CORRUPT, "MIGRATION_CHANGED",
-                              "migration %s was applied with another text than this version of Trilha holds",
+                              "migration %s was applied with different SQL than this version of Trilha has: use the "
+                              "release that migrated the database",
                               trilha_sql_postgres_migrations[i].name);
     fates[i] = PRESENT;
   }

@@ -218,7 +218,8 @@ static bool note_primary(trilha_pg_monitor *m, const trilha_pg_server *server) {
 trilha_status trilha_pg_monitor_add(trilha_pg_monitor *m, trilha_pg_connection *c, trilha_error *err) {
   int socket = fcntl(PQsocket(c->pg), F_DUPFD_CLOEXEC, 0);
   if (socket < 0)
-    return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", errno, "no file descriptor is left");
+    return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", errno,
+                                  "no file descriptor is left: raise the limit on open files");
   pthread_mutex_lock(&m->lock);
   int failed = m->running_in != 0 ? 0 : pthread_create(&m->thread, NULL, monitor_thread, m);
   bool moved = false;

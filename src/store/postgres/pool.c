@@ -40,7 +40,7 @@ static trilha_status take(trilha_pg_store *s, trilha_pg_connection *connections,
   if (c != NULL) c->busy = true;
   pthread_mutex_unlock(&s->lock);
   if (c == NULL)
-    return trilha_error_set(err, TRILHA_TIMEOUT, "STORE_BUSY", "every connection to the store was in use for too long");
+    return trilha_error_set(err, TRILHA_TIMEOUT, "STORE_BUSY", "timed out waiting for a free connection in the pool");
   uint64_t before = c->generation;
   trilha_status status = trilha_pg_connect(&s->target, c, deadline, err);
   if (c->generation != before) trilha_pg_forget_durable(s);

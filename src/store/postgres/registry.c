@@ -12,7 +12,7 @@ trilha_status trilha_pg_registry_revision(trilha_store *store, trilha_deadline d
   trilha_status status = trilha_pg_read(trilha_pg_of(store), &query, 1, deadline, &result, err);
   if (status != TRILHA_OK) return status;
   if (PQntuples(result) != 1)
-    return trilha_error_set(err, TRILHA_CORRUPT, "STORE_ALTERED", "core.registry_revision does not hold its one row");
+    return trilha_error_set(err, TRILHA_CORRUPT, "STORE_ALTERED", "core.registry_revision must have exactly one row");
   *ret_revision = trilha_pg_get_i64(result, 0, 0);
   return TRILHA_OK;
 }

@@ -38,14 +38,14 @@ static void tell_lost(trilha_pg_signals *g, const trilha_error *error) {
   trilha_fields_string(&fields, "store", g->s->display_url);
   trilha_fields_error(&fields, error);
   trilha_emit(&g->s->diagnostics, TRILHA_WARNING, "postgres.listener_lost",
-              "wake-ups from other processes are off; the scan interval holds", &fields);
+              "notifications from other processes are unavailable; falling back to polling", &fields);
 }
 
 static void tell_restored(trilha_pg_signals *g) {
   trilha_fields fields = {.count = 0};
   trilha_fields_string(&fields, "store", g->s->display_url);
-  trilha_emit(&g->s->diagnostics, TRILHA_INFO, "postgres.listener_restored", "wake-ups from other processes work again",
-              &fields);
+  trilha_emit(&g->s->diagnostics, TRILHA_INFO, "postgres.listener_restored",
+              "notifications from other processes work again", &fields);
 }
 
 static void heard(trilha_pg_signals *g, int64_t sequence) {
@@ -257,7 +257,7 @@ trilha_status trilha_pg_signals_new(trilha_pg_store *s, trilha_pg_signals **ret_
   if (g->wake_fd < 0) {
     int why = errno;
     free(g);
-    return trilha_error_set_errno(err, TRILHA_IO, "SYSTEM", why, "no event descriptor");
+    return trilha_error_set_errno(err, TRILHA_IO, "SYSTEM", why, "cannot create an eventfd");
   }
   pthread_condattr_t monotonic;
   pthread_condattr_init(&monotonic);

@@ -74,7 +74,7 @@ static trilha_status ask(trilha_pg_unit *u, const char *sql, const char *paramet
   if (status == TRILHA_TIMEOUT) {
     cut(u->pg);
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNREACHABLE",
-                            "PostgreSQL did not answer in time; the connection was cut");
+                            "PostgreSQL did not answer in time; the connection was closed");
   }
   ExecStatusType how = PQresultStatus(result);
   bool succeeded = how == PGRES_COMMAND_OK || how == PGRES_TUPLES_OK;
@@ -194,8 +194,8 @@ static trilha_status check_not_reset(trilha_pg_unit *u, const PGresult *result, 
     if (status != TRILHA_OK || number(held, 0) == 0) return status;
   }
   return trilha_error_set(err, TRILHA_USAGE, "UNIT_OF_WORK_RESET",
-                          "RESET ALL made the transaction forget its events, so it is not stored: reset settings by "
-                          "name, or between transactions");
+                          "RESET ALL erased the transaction's record of its events, so it was not committed: reset "
+                          "settings by name, or between transactions");
 }
 
 static trilha_status mark(trilha_unit_store *store, int64_t new_mark, int64_t *ret_before, bool *ret_same,
@@ -246,13 +246,14 @@ static trilha_status resolve(trilha_pg_unit *u, trilha_unit_of_work_outcome *ret
       return TRILHA_OK;
     case TRILHA_UNIT_OF_WORK_ROLLED_BACK:
       return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNREACHABLE",
-                              "the connection was lost at the commit, and the server says that nothing was stored: "
-                              "repeat the transaction");
+                              "the connection was lost during COMMIT, and the server reports that nothing was stored: "
+                              "retry the transaction");
     default:
-      return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "COMMIT_UNKNOWN",
-                              "the answer to the commit was lost, and it could not be found out whether the "
-                              "transaction was stored (%s): look, or repeat it where it can be repeated",
-                              why.text);
+      return trilha_error_set(
+          err, TRILHA_OUTCOME_UNKNOWN, "COMMIT_UNKNOWN",
+          "the reply to COMMIT was lost and the outcome is unknown (%s): check your data, or retry the "
+          "transaction if it is idempotent",
+          why.text);
   }
 }
 
@@ -306,7 +307,7 @@ static void close_unit(trilha_unit_store *store) {
 static trilha_status check_caller(const PGconn *pg, trilha_error *err) {
   if (PQinstanceData(pg, hear) != NULL)
     return trilha_error_set(err, TRILHA_CONFLICT, "UNIT_OF_WORK_EXISTS",
-                            "the connection has a unit of work: trilha_unit_of_work_of_postgres() gives it");
+                            "the connection already has a unit of work: get it with trilha_unit_of_work_of_postgres()");
   if (PQstatus(pg) != CONNECTION_OK)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNREACHABLE", "the caller's connection is not connected");
   if (PQisnonblocking(pg) || PQpipelineStatus(pg) != PQ_PIPELINE_OFF)
@@ -319,7 +320,7 @@ static trilha_status check_caller(const PGconn *pg, trilha_error *err) {
 static trilha_status attach(trilha_pg_unit *u, trilha_error *err) {
   unsigned char random[8];
   if (!trilha_random_bytes(random, sizeof random))
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "RANDOM_UNAVAILABLE", "the system gives no random bytes");
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "RANDOM_UNAVAILABLE", "the system's random source failed");
   trilha_hex(random, sizeof random, u->token);
   u->cancel = PQgetCancel(u->pg);
   if (u->cancel == NULL) return trilha_error_no_memory(err);

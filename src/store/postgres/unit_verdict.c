@@ -30,18 +30,18 @@ static trilha_status look(const trilha_pg_unit *u, trilha_pg_connection *c, tril
   if (status != TRILHA_OK) return status;
   if (trilha_pg_get_i64(r, 0, 0) != u->system_id || !trilha_text_is(trilha_pg_get_text(r, 0, 1), u->timeline))
     return trilha_error_set(err, TRILHA_CONFLICT, "STORE_REPLACED",
-                            "another server, or the same after a failover, answers there now");
+                            "a different server answers now, or there was a failover");
   trilha_text said = trilha_pg_get_text(r, 0, 2);
   /* A number that had not reached the disk is given out again after a crash. Then ours did not commit, so "aborted" is
    * true whoever is meant. */
   if (trilha_text_is(said, "committed") && trilha_pg_get_i64(r, 0, 3) != u->recovered_us)
     return trilha_error_set(err, TRILHA_CONFLICT, "STORE_REPLACED",
-                            "the server may have crashed since and given its number to another");
+                            "the server may have crashed since and reused the transaction id");
   if (trilha_text_is(said, "committed")) *ret_outcome = TRILHA_UNIT_OF_WORK_COMMITTED;
   if (trilha_text_is(said, "aborted")) *ret_outcome = TRILHA_UNIT_OF_WORK_ROLLED_BACK;
   if (said.data != NULL) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_NOT_FOUND, "TRANSACTION_FORGOTTEN",
-                          "the server does not know its number any more");
+                          "the server no longer knows the transaction id");
 }
 
 /* Until somebody knows: the server ends what a lost client left as soon as it notices. */
@@ -75,8 +75,8 @@ trilha_unit_of_work_outcome trilha_pg_unit_verdict(const trilha_pg_unit *u, tril
   trilha_unit_of_work_outcome outcome = TRILHA_UNIT_OF_WORK_UNKNOWN;
   if (*u->xid == '\0' || u->system_id == 0) {
     trilha_error_set(err, TRILHA_UNSUPPORTED, "TRANSACTION_UNNAMED", "%s",
-                     *u->xid == '\0' ? "it had written nothing, so it has no number"
-                                     : "the session may not ask which server it is on");
+                     *u->xid == '\0' ? "it had written nothing, so it has no transaction id"
+                                     : "the role may not read the server's identity");
     return outcome;
   }
   TRILHA_BUFFER_SCOPED parameters;

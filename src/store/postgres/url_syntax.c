@@ -272,7 +272,7 @@ static trilha_status split_pairs(trilha_text text, trilha_pg_pairs *pairs, trilh
 }
 
 trilha_status trilha_pg_url_split(trilha_text url, trilha_pg_pairs *pairs, trilha_error *err) {
-  if (trilha_text_find(url, '\0') != NULL) return trilha_pg_url_refuse(err, "it holds a NUL");
+  if (trilha_text_find(url, '\0') != NULL) return trilha_pg_url_refuse(err, "it contains a NUL");
   if (trilha_store_url_kind(url) != TRILHA_STORE_KIND_POSTGRES)
     return trilha_pg_url_refuse(err, "it must begin with postgresql://");
   url = trilha_store_url_trim(url);

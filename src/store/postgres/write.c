@@ -28,5 +28,5 @@ trilha_status trilha_pg_after_commit(trilha_status status, trilha_pg_reach reach
   if (reach == TRILHA_PG_ANSWERED && (err == NULL || strncmp(err->sqlstate, "57P", 3) != 0)) return status;
   trilha_error_clear(err);
   return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
-                          "the answer to a commit was lost: it may or may not have happened");
+                          "the reply to COMMIT was lost: the change may or may not be stored");
 }

@@ -98,7 +98,7 @@ static trilha_status create_temporary(backup *b, trilha_error *err) {
     return trilha_error_set_errno(err, TRILHA_NOT_FOUND, "STORE_CANNOT_OPEN", errno,
                                   "cannot back up '%s'; check the store's path", b->source->path);
   if (!trilha_random_bytes(random, sizeof random))
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "RANDOM_UNAVAILABLE", "the system gives no random bytes");
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "RANDOM_UNAVAILABLE", "the system's random source failed");
   trilha_hex(random, sizeof random, suffix);
   (void)snprintf(name, sizeof name, "%s.partial-%s", b->destination, suffix);
   b->fd = open(name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, (st.st_mode & 0666) | 0600);

@@ -68,7 +68,7 @@ static trilha_status require_wal(trilha_sqlite_connection *c, const char *query,
   const char *mode = rc == SQLITE_ROW ? (const char *)sqlite3_column_text(statement, 0) : NULL;
   trilha_status status = TRILHA_OK;
   if (rc != SQLITE_ROW)
-    status = trilha_sqlite_fail(c, rc, err, "turning the write-ahead log on");
+    status = trilha_sqlite_fail(c, rc, err, "enabling the write-ahead log");
   else if (mode == NULL || strcmp(mode, "wal") != 0)
     status =
         trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_WAL_UNSUPPORTED",

@@ -45,8 +45,8 @@ const char *trilha_sqlite_unfixed_version(void) {
 trilha_status trilha_sqlite_check_handle(sqlite3 *db, trilha_error *err) {
   if (!is_foreign(db)) return trilha_sqlite_check_version(err);
   return trilha_error_set(err, TRILHA_USAGE, "HANDLE_FOREIGN",
-                          "the handle is of another copy of SQLite than the one this program is linked to, as a "
-                          "language's own build brings one: use the SQL form there");
+                          "the connection belongs to another copy of SQLite than the one Trilha is linked to, such as "
+                          "a language's bundled one: use the SQL API on it instead");
 }
 
 /* --- the keeper: a virtual table, since sqlite3_close() disconnects those before it looks for statements -----------

@@ -127,14 +127,14 @@ static trilha_status acquire(trilha_sqlite_connection *c, trilha_lease *lease, t
   if (status != TRILHA_OK) return status;
   if (h.found && h.live && !trilha_text_is(lease->holder, h.name)) {
     snprintf(ret_holder, sizeof h.name, "%s", h.name);
-    return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_HELD", "%s consumes for this colony now", h.name);
+    return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_HELD", "%s holds this colony's lease now", h.name);
   }
   if (!is_live_group(lease)) {
     status = find_rival(c, lease, types, &m, ret_holder, err);
     if (status != TRILHA_OK) return status;
     if (ret_holder[0] != '\0')
-      return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_HELD", "%s consumes one of these types in another group",
-                              ret_holder);
+      return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_HELD",
+                              "%s already consumes one of these types in another group", ret_holder);
   }
   status = forget(c, lease->colonia, &m, err);
   if (status == TRILHA_OK) status = trilha_sqlite_fence(c, &lease->token, err);

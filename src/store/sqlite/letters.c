@@ -4,7 +4,7 @@
 
 static trilha_status lease_lost(trilha_error *err) {
   return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST",
-                          "the lease was taken over or ended; nothing was changed under its token");
+                          "the lease has expired or was taken over; nothing was changed");
 }
 
 /* --- recording a failure ------------------------------------------------------------------------------------ */

@@ -66,7 +66,7 @@ trilha_status trilha_sqlite_letter_read(sqlite3_stmt *s, trilha_arena *arena, tr
     status = trilha_sqlite_column_utf8(s, texts[i].column, arena,
                                        (trilha_text *)(void *)((char *)row + texts[i].offset), err);
   if (status == TRILHA_OK && !trilha_uuid_parse(id, row->event_id))
-    status = trilha_error_set(err, TRILHA_CORRUPT, "STORE_ROW_MALFORMED", "a dead letter's event id is no UUID");
+    status = trilha_error_set(err, TRILHA_CORRUPT, "STORE_ROW_MALFORMED", "a dead letter's event id is not a UUID");
   if (status == TRILHA_OK) status = read_time(s, 9, arena, &row->ultima_tentativa_us, err);
   if (status == TRILHA_OK) status = read_time(s, 11, arena, &row->criado_em_us, err);
   if (status == TRILHA_OK) status = read_time(s, 12, arena, &row->resolvido_em_us, err);

@@ -44,8 +44,8 @@ static trilha_status note_applied(schema_state *state, const char *name, const c
         name);
   if (strcmp(trilha_sql_sqlite_migrations[i].sha256, checksum) != 0)
     return trilha_error_set(err, TRILHA_CORRUPT, "MIGRATION_CHANGED",
-                            "migration '%s' was applied with other content than this program carries (checksum %.12s, "
-                            "expected %.12s); a released migration never changes",
+                            "migration '%s' was applied with different SQL than this version has (checksum %.12s, "
+                            "expected %.12s): use the release that migrated the database",
                             name, checksum, trilha_sql_sqlite_migrations[i].sha256);
   state->applied[i] = true;
   state->count++;
@@ -177,11 +177,10 @@ static trilha_status count_adoptable(trilha_sqlite_connection *c, int *ret_count
       return TRILHA_OK;
     }
   }
-  return trilha_error_set(
-      err, TRILHA_CONFLICT, "STORE_SCHEMA_DIFFERS",
-      "the database already has %s, and '%s' is not as the specified migrations make it (compare with "
-      "`trilha init --print-sql`); it was left as it is",
-      log_table, difference);
+  return trilha_error_set(err, TRILHA_CONFLICT, "STORE_SCHEMA_DIFFERS",
+                          "the database already has %s, and '%s' differs from what Trilha would create (compare with "
+                          "`trilha init --print-sql`); nothing was changed",
+                          log_table, difference);
 }
 
 /* --- migrating ------------------------------------------------------------------------------------------------ */

@@ -35,9 +35,9 @@ static trilha_status path_of_url(trilha_text url, trilha_buffer *path, trilha_er
   if (url.size < skip || memcmp(url.data, scheme, skip) != 0) return refuse_url(err, "this is not an sqlite: URL");
   trilha_text rest = {url.data + skip, url.size - skip};
   if (rest.size == 0) return refuse_url(err, "the URL names no file");
-  if (trilha_text_find(rest, '\0') != NULL) return refuse_url(err, "the path holds a NUL");
+  if (trilha_text_find(rest, '\0') != NULL) return refuse_url(err, "the path contains a NUL");
   if (trilha_text_is(rest, ":memory:"))
-    return refuse_url(err, "a database in memory is refused, for what was acknowledged must be on disk");
+    return refuse_url(err, "an in-memory database is not supported, because acknowledged events must be on disk");
   if (rest.size > 2 && rest.data[0] == '/' && rest.data[1] == '/' && rest.data[2] != '/')
     return refuse_url(err, "an sqlite: URL has no host part");
   trilha_buffer_add_text(path, rest);
@@ -86,7 +86,7 @@ static trilha_status check_file(const char *path, trilha_error *err) {
   struct stat st;
   if (stat(path, &st) != 0) {
     if (errno == ENOENT) return TRILHA_OK;
-    return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_CANNOT_OPEN", errno, "cannot look at '%s'", path);
+    return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_CANNOT_OPEN", errno, "cannot access '%s'", path);
   }
   if (S_ISDIR(st.st_mode))
     return trilha_error_set(err, TRILHA_USAGE, "STORE_URL_INVALID",
@@ -95,7 +95,7 @@ static trilha_status check_file(const char *path, trilha_error *err) {
     return trilha_error_set(err, TRILHA_USAGE, "STORE_URL_INVALID", "'%s' is not a regular file", path);
   if (access(path, R_OK) != 0)
     return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_DENIED", errno,
-                                  "'%s' cannot be read; its owner or group must let this user in", path);
+                                  "'%s' cannot be read: give this user permission on it", path);
   return TRILHA_OK;
 }
 
@@ -176,7 +176,7 @@ static void warn_of_network(const trilha_sqlite_store *s) {
   for (size_t i = 0; i < sizeof network / sizeof network[0]; i++)
     if (((unsigned long)fs.f_type & 0xffffffffUL) == network[i])
       trilha_emit(&s->diagnostics, TRILHA_WARNING, "sqlite.network_filesystem",
-                  "the database lies on a network file system: only processes of one host may use it", NULL);
+                  "the database is on a network file system: only processes of one host may use it", NULL);
 }
 
 /* Each name of a file gets its own WAL. */

@@ -20,7 +20,7 @@ static trilha_status waiter_init(trilha_sqlite_waiter *w, trilha_error *err) {
   int rc = pthread_condattr_init(&attributes);
   if (rc == 0) rc = pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
   if (rc == 0) rc = pthread_cond_init(&w->wake, &attributes);
-  if (rc != 0) return trilha_error_set_errno(err, TRILHA_INTERNAL, "THREADS", rc, "cannot prepare to wait");
+  if (rc != 0) return trilha_error_set_errno(err, TRILHA_INTERNAL, "THREADS", rc, "cannot create a condition variable");
   pthread_condattr_destroy(&attributes);
   return TRILHA_OK;
 }
@@ -79,7 +79,7 @@ trilha_status trilha_sqlite_turn_take(trilha_sqlite_store *s, trilha_deadline de
   pthread_cond_destroy(&w.wake);
   if (served) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_TIMEOUT, "STORE_BUSY",
-                          "other threads of this process were writing until the deadline; nothing was stored");
+                          "timed out waiting for other writer threads of this process; nothing was stored");
 }
 
 void trilha_sqlite_turn_give(trilha_sqlite_store *s) {
@@ -121,7 +121,7 @@ trilha_status trilha_sqlite_reader_take(trilha_sqlite_store *s, trilha_deadline 
   pthread_mutex_unlock(&s->mutex);
   pthread_cond_destroy(&w.wake);
   if (!served)
-    return trilha_error_set(err, TRILHA_TIMEOUT, "STORE_BUSY", "all %u read connections were in use until the deadline",
+    return trilha_error_set(err, TRILHA_TIMEOUT, "STORE_BUSY", "timed out waiting for one of the %u read connections",
                             s->readers_max);
   if (c == NULL) status = trilha_sqlite_connect(s->path, TRILHA_SQLITE_READ, deadline, &c, err);
   if (status != TRILHA_OK) {

@@ -111,10 +111,10 @@ typedef struct meaning {
 
 /* SQLITE_ERROR is told apart by its text in fail_of_statement(). */
 static const meaning meanings[] = {
-    {SQLITE_BUSY, TRILHA_TIMEOUT, "STORE_BUSY", "another program held the database until the deadline"},
-    {SQLITE_LOCKED, TRILHA_TIMEOUT, "STORE_BUSY", "another connection held the table"},
-    {SQLITE_PROTOCOL, TRILHA_TIMEOUT, "STORE_BUSY", "the database's lock could not be had until the deadline"},
-    {SQLITE_INTERRUPT, TRILHA_TIMEOUT, "DEADLINE_PASSED", "the deadline passed while the database worked"},
+    {SQLITE_BUSY, TRILHA_TIMEOUT, "STORE_BUSY", "timed out waiting for another program's lock on the database"},
+    {SQLITE_LOCKED, TRILHA_TIMEOUT, "STORE_BUSY", "another connection has locked the table"},
+    {SQLITE_PROTOCOL, TRILHA_TIMEOUT, "STORE_BUSY", "timed out waiting for the database's lock"},
+    {SQLITE_INTERRUPT, TRILHA_TIMEOUT, "DEADLINE_PASSED", "the statement timed out"},
     {SQLITE_FULL, TRILHA_UNAVAILABLE, "STORE_FULL", "the disk or the quota is full; free some space and try again"},
     {SQLITE_IOERR, TRILHA_UNAVAILABLE, "STORE_IO", "the file system failed; see the system's log"},
     {SQLITE_READONLY, TRILHA_DENIED, "STORE_READ_ONLY",
@@ -124,11 +124,11 @@ static const meaning meanings[] = {
     {SQLITE_CANTOPEN, TRILHA_UNAVAILABLE, "STORE_CANNOT_OPEN",
      "the database or its -wal or -shm file cannot be opened; check the permissions of file and folder"},
     {SQLITE_CORRUPT, TRILHA_CORRUPT, "STORE_CORRUPT",
-     "the database file is damaged; copy it away and look with PRAGMA integrity_check"},
+     "the database file is damaged; keep a copy of it and run PRAGMA integrity_check"},
     {SQLITE_NOTADB, TRILHA_CORRUPT, "STORE_NOT_A_DATABASE", "the file is not an SQLite database"},
     {SQLITE_CONSTRAINT, TRILHA_INVALID, "STORE_REFUSED", "the database refused a row"},
     {SQLITE_MISMATCH, TRILHA_INVALID, "STORE_REFUSED", "the database refused a value"},
-    {SQLITE_TOOBIG, TRILHA_LIMIT, "STORE_TOO_BIG", "a value is larger than SQLite keeps"},
+    {SQLITE_TOOBIG, TRILHA_LIMIT, "STORE_TOO_BIG", "a value exceeds SQLite's size limit"},
     {SQLITE_NOMEM, TRILHA_NO_MEMORY, "NO_MEMORY", "out of memory"},
     {SQLITE_SCHEMA, TRILHA_UNAVAILABLE, "STORE_SCHEMA_CHANGED", "the schema was being changed"},
     {SQLITE_NOLFS, TRILHA_UNSUPPORTED, "STORE_LIMIT", "the file system cannot hold so large a file"},
@@ -154,7 +154,7 @@ static trilha_status fail_of_statement(const char *said, trilha_error *err) {
                             "the database has no Trilha tables (%s): run `trilha init`", said);
   if (strstr(said, "no such") != NULL)
     return trilha_error_set(err, TRILHA_CORRUPT, "STORE_SCHEMA_DIFFERS",
-                            "the tables are not as the migrations made them: %s", said);
+                            "the tables were altered after their migration: %s", said);
   return trilha_error_set(err, TRILHA_INTERNAL, "STORE_STATEMENT_FAILED", "SQLite says: %s", said);
 }
 
@@ -270,6 +270,6 @@ trilha_status trilha_sqlite_column_utf8(sqlite3_stmt *statement, int column, tri
   if (trilha_utf8_valid(ret_text->data, ret_text->size) && trilha_text_find(*ret_text, '\0') == NULL) return TRILHA_OK;
   *ret_text = (trilha_text){0};
   return trilha_error_set(err, TRILHA_CORRUPT, "STORE_ROW_MALFORMED",
-                          "column %s of a stored row is no UTF-8 text without U+0000; Trilha did not write it",
+                          "column %s of a stored row is not UTF-8 text without U+0000; another program wrote it",
                           sqlite3_column_name(statement, column));
 }

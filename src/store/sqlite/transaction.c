@@ -139,8 +139,7 @@ static trilha_status commit(trilha_sqlite_store *s, trilha_error *err) {
     trilha_error cause = {0};
     trilha_sqlite_fail(c, rc, &cause, "committing");
     status = trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
-                              "it is not known whether the transaction was stored; repeat it under the same ids: %s",
-                              cause.text);
+                              "the commit's outcome is unknown; retry with the same ids: %s", cause.text);
     if (err != NULL) err->os_errno = cause.os_errno;
   }
   sqlite3_reset(statement);
@@ -179,8 +178,7 @@ trilha_status trilha_sqlite_read_begin(trilha_sqlite_store *s, trilha_deadline d
   trilha_status status = trilha_sqlite_check_process(s, err);
   if (status != TRILHA_OK) return status;
   if (trilha_deadline_passed(deadline))
-    return trilha_error_set(err, TRILHA_TIMEOUT, "DEADLINE_PASSED",
-                            "the deadline passed before the database was asked");
+    return trilha_error_set(err, TRILHA_TIMEOUT, "DEADLINE_PASSED", "the deadline passed before the query began");
   status = trilha_sqlite_check_file(s, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_connection *c = NULL;

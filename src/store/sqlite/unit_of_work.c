@@ -84,10 +84,10 @@ static trilha_status run(unit *u, const char *sql, const char *doing, trilha_err
 static trilha_status set_mark(unit *u, int64_t number, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *put = NULL;
   trilha_sqlite_connection c = {.db = u->db};
-  trilha_status status = run(u, trilha_sql_sqlite_unit_unit_table, "keeping what a transaction raised", err);
+  trilha_status status = run(u, trilha_sql_sqlite_unit_unit_table, "saving a transaction's events", err);
   if (status != TRILHA_OK) return status;
   int rc = sqlite3_prepare_v2(u->db, trilha_sql_sqlite_unit_unit_mark, -1, &put, NULL);
-  if (rc != SQLITE_OK) return fail(u, rc, "keeping what a transaction raised", err);
+  if (rc != SQLITE_OK) return fail(u, rc, "saving a transaction's events", err);
   trilha_sqlite_bind(put, 1, trilha_text_of(u->token));
   sqlite3_bind_int64(put, 2, number);
   return trilha_sqlite_execute(&c, put, err);
@@ -101,7 +101,7 @@ static trilha_status get_mark(unit *u, int64_t *ret_number, bool *ret_any, trilh
   *ret_any = false;
   int rc = sqlite3_prepare_v2(u->db, trilha_sql_sqlite_unit_unit_last_mark, -1, &look, NULL);
   if (rc == SQLITE_ERROR) return TRILHA_OK;
-  if (rc != SQLITE_OK) return fail(u, rc, "reading what a transaction raised", err);
+  if (rc != SQLITE_OK) return fail(u, rc, "reading a transaction's events", err);
   trilha_sqlite_bind(look, 1, trilha_text_of(u->token));
   return trilha_sqlite_value(&c, look, ret_number, ret_any, err);
 }
@@ -121,7 +121,7 @@ static bool is_same(unit *u, bool any) {
 static trilha_status take_note(unit *u, bool begun, trilha_error *err) {
   unsigned char random[16];
   if (!trilha_random_bytes(random, sizeof random))
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "RANDOM_UNAVAILABLE", "the system gives no random bytes");
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "RANDOM_UNAVAILABLE", "the system's random source failed");
   trilha_hex(random, sizeof random, u->token);
   u->begun = begun;
   trilha_status status = begun ? TRILHA_OK : run(u, trilha_sql_sqlite_unit_unit_table, "beginning a unit of work", err);
@@ -190,17 +190,16 @@ static trilha_status savepoint(trilha_unit_store *store, trilha_unit_savepoint_v
   int rc = sqlite3_exec(u->db, sql.data, NULL, NULL, NULL);
   if (rc == SQLITE_ERROR && verb != TRILHA_UNIT_SAVEPOINT)
     return trilha_error_set(err, TRILHA_USAGE, "SAVEPOINT_UNKNOWN",
-                            "the database has no such savepoint any more: it was ended with SQL of the caller's own");
+                            "the savepoint no longer exists: the caller ended it with its own SQL");
   return rc == SQLITE_OK ? TRILHA_OK : fail(u, rc, "using a savepoint", err);
 }
 
 static trilha_status unknown(unit *u, int rc, trilha_error *err) {
   trilha_error cause = {0};
   fail(u, rc, "committing", &cause);
-  trilha_error_set(
-      err, TRILHA_OUTCOME_UNKNOWN, "COMMIT_UNKNOWN",
-      "it is not known whether the transaction was stored; look, or repeat it where it can be repeated: %s",
-      cause.text);
+  trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "COMMIT_UNKNOWN",
+                   "the commit's outcome is unknown; check your data, or retry the transaction if it is idempotent: %s",
+                   cause.text);
   if (err != NULL) err->os_errno = cause.os_errno;
   return TRILHA_OUTCOME_UNKNOWN;
 }
@@ -293,7 +292,7 @@ trilha_status trilha_sqlite_unit_open(sqlite3 *db, trilha_unit_store **ret_store
   if (status != TRILHA_OK) return status;
   if (trilha_sqlite_unit_of(db) != NULL)
     return trilha_error_set(err, TRILHA_CONFLICT, "UNIT_OF_WORK_EXISTS",
-                            "the handle has a unit of work: trilha_unit_of_work_of_sqlite() gives it");
+                            "the handle already has a unit of work: get it with trilha_unit_of_work_of_sqlite()");
   unit *u = calloc(1, sizeof *u);
   if (u == NULL) return trilha_error_no_memory(err);
   u->port.op = &operations;

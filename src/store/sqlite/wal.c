@@ -20,15 +20,14 @@ static void say_checkpoint(const trilha_sqlite_store *s, int rc, int in_log, int
   trilha_fields_i64(&f, "wal_pages", in_log);
   trilha_fields_i64(&f, "copied_pages", copied);
   if (rc == SQLITE_OK || (rc & 0xff) == SQLITE_BUSY) {
-    trilha_emit(&s->diagnostics, TRILHA_DEBUG, "sqlite.checkpoint", "the write-ahead log was copied into the database",
-                &f);
+    trilha_emit(&s->diagnostics, TRILHA_DEBUG, "sqlite.checkpoint", "the write-ahead log was checkpointed", &f);
     return;
   }
   trilha_error error = {0};
-  trilha_sqlite_fail(s->writer, rc, &error, "copying the write-ahead log into the database");
+  trilha_sqlite_fail(s->writer, rc, &error, "checkpointing the write-ahead log");
   trilha_fields_error(&f, &error);
   trilha_emit(&s->diagnostics, TRILHA_WARNING, "sqlite.checkpoint_failed",
-              "the write-ahead log could not be copied into the database; what was committed is safe in it", &f);
+              "the checkpoint failed; committed data is safe in the write-ahead log", &f);
 }
 
 static void warn_when_large(trilha_sqlite_store *s) {

@@ -72,7 +72,7 @@ static trilha_status refuse_open(const char *path, int os_errno, trilha_error *e
                                   path);
   if (os_errno == ENOSPC || os_errno == EDQUOT)
     return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_FULL", os_errno,
-                                  "no room for the writers' lock file '%s'", path);
+                                  "no disk space for the writers' lock file '%s'", path);
   return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, "STORE_LOCK_FAILED", os_errno,
                                 "cannot open the writers' lock file '%s'", path);
 }
@@ -143,7 +143,7 @@ void trilha_writers_lock_close(trilha_writers_lock *take_lock) {
 
 static trilha_status refuse_turn(const trilha_writers_lock *lock, trilha_error *err) {
   return trilha_error_set(err, TRILHA_TIMEOUT, "STORE_BUSY",
-                          "other writers held '%s' until the deadline; nothing was stored", lock->path);
+                          "timed out waiting for the write lock '%s'; nothing was stored", lock->path);
 }
 
 static trilha_status fail_range(const trilha_writers_lock *lock, trilha_error *err) {
@@ -180,7 +180,7 @@ static trilha_status draw_ticket(trilha_writers_lock *lock, trilha_error *err) {
     if (errno != EAGAIN && errno != EACCES) return fail_range(lock, err);
   }
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_LOCK_FAILED",
-                          "the writers' lock file '%s' has no free ticket", lock->path);
+                          "the writers' lock file '%s' has no free slot: too many writers are waiting", lock->path);
 }
 
 static trilha_status take_ticket(trilha_writers_lock *lock, trilha_deadline deadline, trilha_error *err) {

@@ -57,7 +57,7 @@ static trilha_status judge(const trilha_exec_transport *w, trilha_text errors, t
                            trilha_error *error) {
   if (news == TRILHA_CHILD_ENDED && ended != -1 && WIFEXITED(ended) && WEXITSTATUS(ended) == 0) return TRILHA_OK;
   if (news == TRILHA_CHILD_LATE)
-    return trilha_error_set(error, TRILHA_TIMEOUT, "COMMAND_LATE", "the command did not end in time");
+    return trilha_error_set(error, TRILHA_TIMEOUT, "COMMAND_LATE", "the command timed out");
   TRILHA_BUFFER_SCOPED reason;
   trilha_buffer_init(&reason, 0);
   w->escape(&reason, last_line(errors));

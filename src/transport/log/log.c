@@ -65,7 +65,7 @@ trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, cons
   trilha_status status = trilha_bus_publish_enqueued(bus, &publication, e->enqueued_at_us, &result, &own);
   if (status == TRILHA_OK && result.duplicate && result.content == TRILHA_CONTENT_DIFFERENT)
     status = trilha_error_set(&own, TRILHA_CONFLICT, "EVENT_CONTENT_DIFFERS",
-                              "the log holds an event with this id and other content");
+                              "the log already has an event with this id and different content");
   tell_cause(&own, &result, error);
   trilha_publish_result_done(&result);
   return is_refusal(status) ? TRILHA_INVALID : status;

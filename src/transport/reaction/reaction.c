@@ -50,14 +50,14 @@ trilha_status trilha_reaction_result_at(trilha_reaction_call *call, size_t index
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "the call and its result must not be NULL");
   if (index >= call->count)
     return trilha_error_set(error, TRILHA_USAGE, "REACTION_RESULT",
-                            "the call has %zu messages, counted from 0: none is %zu", call->count, index);
+                            "the batch has %zu messages, so index %zu is out of range", call->count, index);
   return call->store->op->finish(call->store, &call->messages[index], result, error);
 }
 
 trilha_status trilha_reaction_result(trilha_reaction_call *call, trilha_text result, trilha_error *error) {
   if (call != NULL && call->of_batches)
     return trilha_error_set(error, TRILHA_USAGE, "REACTION_RESULT",
-                            "a handler of batches says whose result it is: trilha_reaction_result_at()");
+                            "a batch handler must set results with trilha_reaction_result_at()");
   return trilha_reaction_result_at(call, 0, result, error);
 }
 
@@ -130,7 +130,7 @@ static trilha_status handle_repeat(trilha_reaction *r, trilha_inbox_outcome outc
   atomic_fetch_add(outcome == TRILHA_INBOX_DUPLICATE ? &r->duplicates : &r->conflicts, 1);
   if (outcome == TRILHA_INBOX_DUPLICATE) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_CONFLICT, "INBOX_CONFLICT",
-                          "the inbox holds this message with other content, or another message with its aggregate "
+                          "the inbox has this message with different content, or another message with its aggregate "
                           "sequence (was the producer restored?): this one had no effect");
 }
 
@@ -141,10 +141,10 @@ static trilha_status obey(trilha_reaction *r, trilha_inbox_outcome outcome, tril
   call->store->op->abort(call->store);
   if (call->count > 1)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "INBOX_NOT_ALL_NEW",
-                            "a message of this batch came before, or comes before its time");
+                            "a message of this batch is a duplicate or out of order");
   atomic_fetch_add(&r->held, 1);
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "INBOX_HELD",
-                          "a message before this one of its aggregate has not been handled yet");
+                          "an earlier message of this aggregate has not been handled yet");
 }
 
 /* `messages`: room for `count`. */
@@ -181,7 +181,7 @@ static bool share_a_scope(const trilha_envelope *e, size_t count) {
 static trilha_status send_batch(void *user, const trilha_envelope *envelopes, size_t count, trilha_error *error) {
   if (count == 0 || !share_a_scope(envelopes, count))
     return trilha_error_set(error, TRILHA_USAGE, "REACTION_BATCH",
-                            "a batch is of messages of one destination, tenant, company and credential");
+                            "the messages of a batch must share destination, tenant, company and credential");
   trilha_inbox_message *messages = calloc(count, sizeof *messages);
   if (messages == NULL) return trilha_error_no_memory(error);
   trilha_status status = react_to(user, envelopes, messages, count, error);
@@ -242,20 +242,20 @@ static bool is_setting(const char *name) {
 static trilha_status check(const trilha_reaction_options *o, trilha_error *err) {
   size_t characters = o->consumer == NULL ? 1 : trilha_utf8_length(o->consumer, strlen(o->consumer));
   if ((o->react == NULL) == (o->react_batch == NULL))
-    return trilha_error_set(err, TRILHA_USAGE, "REACTION_OPTIONS", "one handler is needed: react or react_batch");
+    return trilha_error_set(err, TRILHA_USAGE, "REACTION_OPTIONS", "set exactly one of react and react_batch");
   if (o->batch_max > (o->react == NULL ? TRILHA_TRANSPORT_BATCH_MAX : 0))
-    return trilha_error_set(err, TRILHA_USAGE, "REACTION_OPTIONS", "batch_max is for react_batch, and at most %d",
-                            TRILHA_TRANSPORT_BATCH_MAX);
+    return trilha_error_set(err, TRILHA_USAGE, "REACTION_OPTIONS",
+                            "batch_max requires react_batch, and must be at most %d", TRILHA_TRANSPORT_BATCH_MAX);
   if (characters == 0 || characters > CONSUMER_CHARACTERS_MAX)
-    return trilha_error_set(err, TRILHA_USAGE, "REACTION_OPTIONS", "the consumer's name has 1 to %d characters",
+    return trilha_error_set(err, TRILHA_USAGE, "REACTION_OPTIONS", "the consumer's name must have 1 to %d characters",
                             CONSUMER_CHARACTERS_MAX);
   if (o->settings != NULL && !is_setting(o->settings))
-    return trilha_error_set(err, TRILHA_USAGE, "REACTION_OPTIONS",
-                            "the settings' names begin with lower-case letters, digits and _, at most %d, and no digit "
-                            "first",
-                            SETTINGS_BYTES_MAX);
+    return trilha_error_set(
+        err, TRILHA_USAGE, "REACTION_OPTIONS",
+        "the settings prefix must have at most %d lower-case letters, digits and _, and not start with a digit",
+        SETTINGS_BYTES_MAX);
   if (o->at_once > TRILHA_TRANSPORT_AT_ONCE_MAX)
-    return trilha_error_set(err, TRILHA_USAGE, "REACTION_OPTIONS", "at most %d messages are handled at once",
+    return trilha_error_set(err, TRILHA_USAGE, "REACTION_OPTIONS", "at most %d messages can be handled at once",
                             TRILHA_TRANSPORT_AT_ONCE_MAX);
   return TRILHA_OK;
 }

@@ -74,8 +74,9 @@ static const char *holding(void *user) {
 trilha_status trilha_timed_transport_new(trilha_transport *transport, unsigned timeout_ms,
                                          trilha_timed_transport **ret_timed, trilha_error *error) {
   if (transport == NULL || transport->send == NULL || transport->begin != NULL || ret_timed == NULL)
-    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
-                            "ret_timed and a transport with `send` are required; one with `begin` keeps its own time");
+    return trilha_error_set(
+        error, TRILHA_USAGE, "ARGUMENT_MISSING",
+        "ret_timed and a transport with `send` are required; one with `begin` must enforce its own timeout");
   trilha_timed_transport *t = calloc(1, sizeof *t);
   trilha_timed_pool *pool = t == NULL ? NULL : trilha_timed_pool_new();
   if (pool == NULL) {

@@ -31,15 +31,14 @@ static void inform_breaker(trilha_webhook *w, long answer, const trilha_send_res
   } else if (answer == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED) {
     if (trilha_breaker_refused(&w->breaker))
       tell(w, TRILHA_ERROR, "webhook.credentials",
-           "the receiver does not accept our credentials; its lanes are held, and one message at a time finds out "
-           "whether it does by now",
+           "the receiver rejects the credentials; its lanes are held, and one message at a time probes it",
            &result->error);
   } else if (result->status == TRILHA_OK || result->status == TRILHA_INVALID) {
     if (trilha_breaker_succeeded(&w->breaker))
-      tell(w, TRILHA_INFO, "webhook.breaker_closed", "the receiver answers again; its lanes go on", NULL);
+      tell(w, TRILHA_INFO, "webhook.breaker_closed", "the receiver accepts messages again; its lanes resume", NULL);
   } else if (trilha_breaker_failed(&w->breaker, result->retry_after_ms)) {
-    tell(w, TRILHA_WARNING, "webhook.breaker_open", "the receiver fails; its lanes are held for a while",
-         &result->error);
+    tell(w, TRILHA_WARNING, "webhook.breaker_open",
+         "the receiver keeps failing; its lanes are held until a probe succeeds", &result->error);
   }
 }
 
@@ -128,8 +127,8 @@ static bool is_ending(trilha_webhook *w) {
 static void end_all(trilha_webhook *w) {
   while (w->under_way != NULL) {
     trilha_webhook_request *r = w->under_way;
-    r->result.status =
-        trilha_error_set(&r->result.error, TRILHA_CANCELLED, "WEBHOOK_CLOSED", "the webhook was closed meanwhile");
+    r->result.status = trilha_error_set(&r->result.error, TRILHA_CANCELLED, "WEBHOOK_CLOSED",
+                                        "the webhook was closed during the send");
     forget(r);
     curl_multi_remove_handle(w->multi, r->handle->easy);
     end_request(r, false);
@@ -217,14 +216,14 @@ trilha_status trilha_webhook_drive_begin(trilha_webhook *w, trilha_error *err) {
   w->wake_fd = wanted.data.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (w->epoll_fd < 0 || w->wake_fd < 0 || epoll_ctl(w->epoll_fd, EPOLL_CTL_ADD, w->wake_fd, &wanted) != 0)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_DESCRIPTORS",
-                            "the process may open no more files: raise its limit");
+                            "too many open files: raise the process's limit");
   curl_multi_setopt(w->multi, CURLMOPT_SOCKETFUNCTION, watch);
   curl_multi_setopt(w->multi, CURLMOPT_SOCKETDATA, w);
   curl_multi_setopt(w->multi, CURLMOPT_TIMERFUNCTION, set_timer);
   curl_multi_setopt(w->multi, CURLMOPT_TIMERDATA, w);
   w->runs = pthread_create(&w->thread, NULL, drive, w) == 0;
   if (w->runs) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_THREAD", "the system gives no thread");
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_THREAD", "a thread could not be started");
 }
 
 void trilha_webhook_drive_end(trilha_webhook *w) {

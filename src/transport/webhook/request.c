@@ -231,20 +231,20 @@ void trilha_webhook_request_release(trilha_webhook_request *r) {
 static trilha_status judge_failure(const trilha_webhook_request *r, CURLcode ended, trilha_error *err) {
   if (r->address_refused)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_ADDRESS",
-                            "the address that the URL's host has is special (loopback, private or the like) and is not "
-                            "among the allowed networks");
+                            "the URL resolves to a loopback, private or other special address: add it to the allowed "
+                            "networks (--allow-network) if that is intended");
   if (r->header_too_long)
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_ANSWER", "the answer's headers exceed %d bytes",
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_ANSWER", "the response headers exceed %d bytes",
                             TRILHA_WEBHOOK_HEADER_BYTES_MAX);
   if (ended == CURLE_OPERATION_TIMEDOUT)
-    return trilha_error_set(err, TRILHA_TIMEOUT, "WEBHOOK_LATE", "no whole answer came in time");
+    return trilha_error_set(err, TRILHA_TIMEOUT, "WEBHOOK_LATE", "timed out waiting for a complete response");
   if (ended == CURLE_PEER_FAILED_VERIFICATION || ended == CURLE_SSL_CONNECT_ERROR ||
       ended == CURLE_SSL_CACERT_BADFILE || ended == CURLE_SSL_CERTPROBLEM ||
       strstr(r->reason, " alert ") != NULL /* TLS 1.3 refuses a client after the handshake */)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_TLS", "TLS: %s",
                             r->reason[0] != '\0' ? r->reason : curl_easy_strerror(ended));
   if (ended == CURLE_UNSUPPORTED_PROTOCOL) /* of the answer: the URL's was looked at when the webhook was made */
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_FAILED", "the receiver's answer is no HTTP");
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_FAILED", "the receiver's response is not HTTP");
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_FAILED", "%s", curl_easy_strerror(ended));
 }
 
@@ -258,17 +258,17 @@ static trilha_status judge_answer(long code, bool permanent, trilha_error *err) 
                             "the receiver answered %ld: a redirect is never followed", code);
   if (code == TRILHA_WEBHOOK_STATUS_GONE)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_GONE",
-                            "the receiver answered 410: it wants no more; its lanes are held");
+                            "the receiver answered 410 (Gone); its lanes are held");
   if (code == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_CREDENTIALS",
-                            "the receiver answered 401: it does not accept the authorization or signature it was "
-                            "given; its lanes are held until it does");
+                            "the receiver answered 401: it rejects the authorization or signature; its lanes are held "
+                            "until it accepts them");
   if (code == 403)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_FORBIDDEN",
-                            "the receiver answered 403: it forbids this message to whom the credentials name");
+                            "the receiver answered 403: these credentials may not send this message");
   if (code == 404)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_NOT_FOUND",
-                            "the receiver answered 404: nothing is at the path of the webhook's URL");
+                            "the receiver answered 404: check the path of the webhook's URL");
   /* The status tells the relay whether the receiver is down, or may have failed on this message. */
   bool down = code == 408 || code == 429 || code >= 502;
   return trilha_error_set(err, down ? TRILHA_UNAVAILABLE : TRILHA_IO, "WEBHOOK_STATUS", "the receiver answered %ld",

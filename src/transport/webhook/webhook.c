@@ -104,8 +104,9 @@ static bool is_one_line(const char *text) {
 
 static trilha_status check(const trilha_webhook_options *o, trilha_error *err) {
   if (o->url == NULL || !is_plain_http(o->url))
-    return trilha_error_set(err, TRILHA_USAGE, "WEBHOOK_URL",
-                            "a webhook's URL is http:// or https:// with a host, without user name and fragment");
+    return trilha_error_set(
+        err, TRILHA_USAGE, "WEBHOOK_URL",
+        "a webhook's URL must be http:// or https:// with a host, and without user name or fragment");
   if (o->authorization != NULL && !is_one_line(o->authorization))
     return trilha_error_set(err, TRILHA_USAGE, "WEBHOOK_SECRET", "the authorization must be one line of ASCII");
   return TRILHA_OK;
@@ -151,7 +152,7 @@ trilha_status trilha_webhook_new_with_settings(const trilha_webhook_options *opt
   trilha_webhook_settings own;
   if (options == NULL || ret_webhook == NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
-                            "the options and the place for the webhook are needed");
+                            "the options and the output pointer must not be NULL");
   trilha_status status = trilha_sized_read(&own, sizeof own, settings, "trilha_webhook_settings", error);
   if (status == TRILHA_OK) status = trilha_curl_load(error);
   if (status == TRILHA_OK) status = check(options, error);

@@ -68,7 +68,7 @@ trilha_status trilha_envelope_to_json(const trilha_envelope *envelope, char **re
                                       trilha_error *error) {
   if (envelope == NULL || ret_json == NULL)
     return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
-                            "the envelope and the place for its JSON must not be NULL");
+                            "the envelope and the output pointer must not be NULL");
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
   trilha_envelope_write_json(&json, envelope);

@@ -100,7 +100,7 @@ static trilha_status refuse(trilha_status status, trilha_error *own, trilha_erro
 trilha_status trilha_event_mapper_apply(const trilha_event_mapper *mapper, const trilha_envelope *envelope,
                                         trilha_wire *wire, trilha_error *err) {
   if (envelope == NULL || wire == NULL)
-    return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "the envelope and the wire are needed");
+    return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "the envelope and the wire must not be NULL");
   bool named = mapper != NULL && mapper->map != NULL;
   trilha_buffer_clear(&wire->text);
   wire->count = 0;

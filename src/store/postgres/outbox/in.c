@@ -15,7 +15,8 @@ static trilha_status check_caller(const PGconn *pg, trilha_error *err) {
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNREACHABLE", "the caller's connection is not connected");
   if (PQtransactionStatus(pg) == PQTRANS_INTRANS) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_USAGE, "NO_TRANSACTION",
-                          "the connection has no open transaction that works: BEGIN before the fact this belongs to");
+                          "the connection has no open transaction, or it has failed: call this inside the transaction "
+                          "that writes your data");
 }
 
 /* A message id that is taken violates the one unique constraint that a caller can. */

@@ -59,9 +59,11 @@ static trilha_status read_book(outbox_installation *m, trilha_error *err) {
           "the schema %s holds outbox migration %.*s, which this version of Trilha does not know: use a newer one",
           m->o->schema, (int)name.size, name.data);
     if (!trilha_text_is(trilha_pg_get_text(book, row, 1), trilha_sql_postgres_outbox_migrations[i].sha256))
-      return trilha_error_set(err, TRILHA_CORRUPT, "MIGRATION_CHANGED",
-                              "outbox migration %s was applied with another text than this version of Trilha holds",
-                              trilha_sql_postgres_outbox_migrations[i].name);
+      return trilha_error_set(
+          err, TRILHA_CORRUPT, "MIGRATION_CHANGED",
+          "outbox migration %s was applied with different SQL than this version of Trilha has: use the "
+          "release that migrated the database",
+          trilha_sql_postgres_outbox_migrations[i].name);
     m->present[i] = true;
   }
   return status;

@@ -196,7 +196,7 @@ trilha_status trilha_postgres_outbox_open(const trilha_store_options *options, c
                                           trilha_outbox_store **ret_store, trilha_error *err) {
   if (schema == NULL)
     return trilha_error_set(err, TRILHA_USAGE, "SCHEMA_MISSING",
-                            "on PostgreSQL an outbox is in a schema: name the producer's");
+                            "on PostgreSQL the outbox's schema is required: give the producer's schema");
   trilha_pg_outbox *o = calloc(1, sizeof *o);
   if (o == NULL) return trilha_error_no_memory(err);
   o->port.op = &operations;

@@ -228,8 +228,9 @@ static trilha_status judge_commit(const reaction *r, PGresult *result, trilha_er
   trilha_error own = {0};
   trilha_status status = answered(r, result, &reach, &own);
   if (status == TRILHA_OK && PQcmdStatus(result)[0] == 'R')
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "REACTION_ROLLED_BACK",
-                            "a statement of the handler failed and undid its transaction, yet it reported success");
+    return trilha_error_set(
+        err, TRILHA_UNAVAILABLE, "REACTION_ROLLED_BACK",
+        "the handler reported success, but one of its statements failed and aborted the transaction");
   status = trilha_pg_after_commit(status, reach, &own);
   return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &own);
 }
@@ -242,8 +243,9 @@ static trilha_status commit(trilha_reaction_store *store, trilha_error *err) {
   if (ends)
     status = judge_commit(r, result, err);
   else
-    status = trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "REACTION_TRANSACTION",
-                              "the handler ended the transaction of its effect, or left a statement running");
+    status = trilha_error_set(
+        err, TRILHA_OUTCOME_UNKNOWN, "REACTION_TRANSACTION",
+        "the handler ended its transaction, or left a statement running: leave COMMIT and ROLLBACK to Trilha");
   clear_session(r, PQresultStatus(result) == PGRES_COMMAND_OK);
   return status;
 }
@@ -262,7 +264,7 @@ trilha_status trilha_postgres_reaction_open(const trilha_store_options *options,
                                             trilha_reaction_store **ret_store, trilha_error *err) {
   if (schema == NULL)
     return trilha_error_set(err, TRILHA_USAGE, "SCHEMA_MISSING",
-                            "on PostgreSQL an inbox is in a schema: name the consumer's");
+                            "on PostgreSQL the inbox's schema is required: give the consumer's schema");
   reaction *r = calloc(1, sizeof *r);
   if (r == NULL) return trilha_error_no_memory(err);
   r->port.op = &operations;

@@ -139,7 +139,8 @@ static trilha_status visit_rows(const PGresult *r, trilha_outbox_row_visit visit
     read_row(r, row, &message);
     bool same = row > 0 && message.lane == lane;
     if (message.lane < lane || (same && message.aggregate_sequence <= sequence))
-      return trilha_error_set(err, TRILHA_INTERNAL, "OUTBOX_ORDER", "the outbox gave messages of a lane out of order");
+      return trilha_error_set(err, TRILHA_INTERNAL, "OUTBOX_ORDER",
+                              "the outbox returned a lane's messages out of order");
     if (same) message.previous_sequence = sequence;
     cut = (same && cut) || message.payload.data == NULL;
     lane = message.lane;

@@ -176,7 +176,7 @@ static trilha_status judge_place(const place *at, int64_t revision, trilha_error
                             "a worker has the message under its lease: correct it when the attempt is over");
   if (at->revision != revision)
     return trilha_error_set(err, TRILHA_CONFLICT, "REVISION_CHANGED",
-                            "the message has a newer revision: read it, then correct that one");
+                            "the message has a newer revision: read it, then correct that revision");
   if (at->waiting == 0)
     return trilha_error_set(err, TRILHA_CONFLICT, "MESSAGE_FINISHED", "no destination waits for this message any more");
   return TRILHA_OK;

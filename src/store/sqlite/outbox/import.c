@@ -162,8 +162,9 @@ static trilha_status check_columns(const importing *im, trilha_error *err) {
     trilha_sqlite_bind(look, 2, name);
     status = trilha_sqlite_value(im->c, look, &count, &any, err);
     if (status == TRILHA_OK && count == 0)
-      return trilha_error_set(err, TRILHA_INVALID, "IMPORT_TABLE", "the table %.*s has no column %.*s, or is not there",
-                              (int)m->table.size, m->table.data, (int)name.size, name.data);
+      return trilha_error_set(err, TRILHA_INVALID, "IMPORT_TABLE",
+                              "the table %.*s has no column %.*s, or does not exist", (int)m->table.size, m->table.data,
+                              (int)name.size, name.data);
     if (status != TRILHA_OK) return status;
   }
   return TRILHA_OK;
@@ -180,17 +181,18 @@ static trilha_status check_paths(const importing *im, sqlite3_stmt *import, tril
   if (status != TRILHA_OK || !row) return status;
   trilha_text name = trilha_sqlite_borrow(unheld, 0);
   return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_PATH",
-                          "%.*s does not hold the path of %.*s: `trilha outbox hold` first, or it was taken",
+                          "%.*s does not hold the types %.*s: run `trilha outbox hold` first; after `trilha outbox "
+                          "take` nothing can be imported",
                           (int)im->mapping->holder.size, im->mapping->holder.data, (int)name.size, name.data);
 }
 
 static trilha_status refuse_order(sqlite3_stmt *row, trilha_error *err) {
   trilha_text position = trilha_sqlite_borrow(row, 0);
-  return trilha_error_set(
-      err, TRILHA_CONFLICT, "IMPORT_ORDER",
-      "the row at position %.*s: its aggregate has messages that this import did not bring, which may be newer: settle "
-      "the aggregate's remaining rows another way, take them out of the backlog, then import again",
-      (int)position.size, position.data);
+  return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_ORDER",
+                          "the row at position %.*s: its aggregate already has messages from outside this import, "
+                          "which may be newer: deliver the aggregate's remaining rows another way, remove them from "
+                          "the backlog, then import again",
+                          (int)position.size, position.data);
 }
 
 /* Told before anything is copied; what holds against producers that go on meanwhile is check_follows. */
@@ -237,11 +239,11 @@ static trilha_status check_begun(const importing *im, sqlite3_stmt *begun, bool 
   char finished[TRILHA_TIMESTAMP_SIZE];
   if (sqlite3_column_type(begun, 6) != SQLITE_NULL && !rows_came)
     return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CLOSED",
-                            "this import was finished at %s: a backlog comes over once",
+                            "this import finished at %s: a backlog can be imported only once",
                             trilha_sqlite_time_text(begun, 6, finished).data);
   if (!trilha_text_equal(trilha_sqlite_borrow(begun, 1), im->mapping->json))
     return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CLOSED",
-                            "this import was begun with another mapping: go on with that one");
+                            "this import was started with a different mapping: resume it with that one");
   return TRILHA_OK;
 }
 
@@ -293,7 +295,7 @@ static trilha_status begin_in(const importing *im, trilha_error *err) {
   if (status == TRILHA_OK) status = count_rows(im, NULL, 0, &n, err);
   if (status == TRILHA_OK && !n.ordered)
     status = trilha_error_set(err, TRILHA_INVALID, "IMPORT_TABLE",
-                              "the column %.*s has NULLs or repeats: positions must be unique",
+                              "the column %.*s has NULLs or duplicates: positions must be unique",
                               (int)im->mapping->position.size, im->mapping->position.data);
   if (status == TRILHA_OK) status = check_paths(im, begun ? import : NULL, err);
   if (status == TRILHA_OK) status = check_order(im, begun ? import : NULL, err);
@@ -377,7 +379,7 @@ static trilha_status check_held(const importing *im, sqlite3_stmt *row, sqlite3_
   trilha_status status = trilha_sqlite_value(im->c, holds, &held, &any, err);
   sqlite3_reset(holds);
   if (status != TRILHA_OK || held != 0) return status;
-  trilha_error_set(&own, TRILHA_CONFLICT, "IMPORT_PATH", "its path is not held any more");
+  trilha_error_set(&own, TRILHA_CONFLICT, "IMPORT_PATH", "its type is no longer held");
   return refuse_row(row, &own, err);
 }
 
@@ -496,7 +498,7 @@ static trilha_status batch_in(const importing *im, trilha_error *err) {
   bool begun = false;
   trilha_status status = find_import(im, &import, &begun, err);
   if (status == TRILHA_OK && !begun)
-    return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CLOSED", "this import was taken away meanwhile");
+    return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CLOSED", "this import was removed while it ran");
   if (status == TRILHA_OK) status = check_begun(im, import, false, err);
   if (status == TRILHA_OK) status = copy_batch(im, import, err);
   if (status != TRILHA_OK || im->step->copied > 0) return status;

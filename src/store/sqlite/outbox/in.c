@@ -11,8 +11,9 @@ static trilha_status check_caller(sqlite3 *db, trilha_error *err) {
   trilha_status status = trilha_sqlite_check_handle(db, err);
   if (status == TRILHA_OK) status = trilha_sqlite_check_caller_files(db, err);
   if (status != TRILHA_OK || !sqlite3_get_autocommit(db)) return status;
-  return trilha_error_set(err, TRILHA_USAGE, "NO_TRANSACTION",
-                          "the database handle has no open transaction: BEGIN before the fact this belongs to");
+  return trilha_error_set(
+      err, TRILHA_USAGE, "NO_TRANSACTION",
+      "the database handle has no open transaction: call this inside the transaction that writes your data");
 }
 
 static trilha_status refuse(trilha_error *err, const char *why) {
@@ -65,7 +66,7 @@ static trilha_status message_id(const trilha_message *m, char out[TRILHA_UUID_TE
   unsigned char bytes[16];
   if (m->message_id.data != NULL) return read_id(m->message_id, "message_id", out, err);
   if (!trilha_uuid_v7(bytes, trilha_clock_wall_us()))
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "RANDOM_UNAVAILABLE", "the system gives no random bytes");
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "RANDOM_UNAVAILABLE", "the system's random source failed");
   trilha_uuid_format(bytes, out);
   return TRILHA_OK;
 }
@@ -318,7 +319,7 @@ trilha_status trilha_sqlite_inbox_finish(sqlite3 *db, const char *schema, const 
   trilha_sqlite_bind(update, 4, result);
   status = trilha_sqlite_outbox_run_enqueue(&i.c, update, &changes, err);
   if (status != TRILHA_OK || changes == 1) return status;
-  return trilha_error_set(err, TRILHA_NOT_FOUND, "NOT_ACCEPTED",
-                          "the inbox has not accepted this message, or keeps its result already: accept it first, and "
-                          "finish it once");
+  return trilha_error_set(
+      err, TRILHA_NOT_FOUND, "NOT_ACCEPTED",
+      "the inbox has not accepted this message, or already has its result: accept it first, and finish it once");
 }

@@ -23,9 +23,11 @@ static trilha_status judge(sqlite3_stmt *row, bool present[MIGRATIONS], trilha_e
         "the database holds outbox migration %s, which this version of Trilha does not know: use a newer one",
         name == NULL ? "?" : name);
   if (sum == NULL || strcmp(sum, trilha_sql_sqlite_outbox_migrations[i].sha256) != 0)
-    return trilha_error_set(err, TRILHA_CORRUPT, "MIGRATION_CHANGED",
-                            "outbox migration %s was applied with another text than this version of Trilha holds",
-                            name);
+    return trilha_error_set(
+        err, TRILHA_CORRUPT, "MIGRATION_CHANGED",
+        "outbox migration %s was applied with different SQL than this version of Trilha has: use the "
+        "release that migrated the database",
+        name);
   present[i] = true;
   return TRILHA_OK;
 }

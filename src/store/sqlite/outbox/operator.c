@@ -252,7 +252,7 @@ static trilha_status find_head(trilha_sqlite_connection *c, const char *prefix, 
   if (trilha_text_is(state, "X")) return TRILHA_OK;
   if (!discard)
     return trilha_error_set(err, TRILHA_CONFLICT, "LANE_NOT_DEAD",
-                            "the message is not a dead letter at the head of its lane: only such a one can be retried");
+                            "only a dead letter at the head of its lane can be retried, and this message is not one");
   if (state.data == NULL)
     return trilha_error_set(
         err, TRILHA_CONFLICT, "LANE_NOT_DEAD",
@@ -326,9 +326,9 @@ static trilha_status reconciliation_of(trilha_sqlite_connection *c, const char *
   *ret = trilha_text_of(head->unclaimed ? "no worker has claimed the message"
                                         : "the destination was not asked (override)");
   if (status != TRILHA_OK || head->unclaimed || operation->override_reconciliation) return status;
-  return trilha_error_set(
-      err, TRILHA_CONFLICT, "RECONCILIATION_MISSING",
-      "nothing says what the destination knows of this message since it failed: reconcile it, state it, or override");
+  return trilha_error_set(err, TRILHA_CONFLICT, "RECONCILIATION_MISSING",
+                          "no receipt shows whether the destination has this message: reconcile it, give a "
+                          "reconciliation text, or override");
 }
 
 static trilha_status operate_in(trilha_sqlite_connection *c, const char *prefix, const char *id,

@@ -45,7 +45,7 @@ trilha_status trilha_sqlite_outbox_destination(trilha_sqlite_connection *c, cons
   status = trilha_sqlite_value(c, find, ret_destination, &any, err);
   if (status != TRILHA_OK || any) return status;
   return trilha_error_set(err, TRILHA_NOT_FOUND, "DESTINATION_UNKNOWN",
-                          "this outbox has no such destination: a route makes it known");
+                          "this outbox has no such destination: add a route to it first");
 }
 
 trilha_status trilha_sqlite_outbox_begin(trilha_sqlite_outbox *o, trilha_sqlite_connection **ret, trilha_error *err) {
@@ -68,7 +68,7 @@ static void close_outbox(trilha_outbox_store *store) {
 
 static trilha_status grant(trilha_outbox_store *store, trilha_text role, trilha_text duty, trilha_error *err) {
   return trilha_error_set(err, TRILHA_UNSUPPORTED, "GRANT_UNSUPPORTED",
-                          "SQLite has no roles: who may write the database file may do everything in it");
+                          "SQLite has no roles: the file's permissions decide who may read and write");
 }
 
 static trilha_status add_destination(trilha_sqlite_connection *c, const char *prefix, trilha_text name,

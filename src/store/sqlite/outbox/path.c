@@ -98,7 +98,7 @@ trilha_status trilha_sqlite_outbox_compare(trilha_sqlite_connection *c, const ch
   int rc = sqlite3_prepare_v2(c->db, reread, -1, &rows, NULL);
   if (rc == SQLITE_ERROR)
     return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CHANGED",
-                            "the table of %.*s cannot be read any more: override when it is gone on purpose",
+                            "the table of %.*s can no longer be read: override if it was dropped on purpose",
                             (int)holder.size, holder.data);
   if (rc != SQLITE_OK) return trilha_sqlite_fail(c, rc, err, "reading the foreign table");
   trilha_status status = trilha_sqlite_step(c, rows, &row, err);
@@ -113,16 +113,17 @@ trilha_status trilha_sqlite_outbox_compare(trilha_sqlite_connection *c, const ch
   }
   if (status != TRILHA_OK) return status;
   if (kept != imported || found != digest)
-    return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CHANGED",
-                            "up to the cut the table of %.*s is no longer what was copied (%lld rows then, %lld now, "
-                            "compared by content): stop its writers and its dispatcher, then undo the change or take "
-                            "with override; %lld rows came behind the cut",
-                            (int)holder.size, holder.data, (long long)imported, kept, came);
+    return trilha_error_set(
+        err, TRILHA_CONFLICT, "IMPORT_CHANGED",
+        "the imported rows of the table of %.*s have changed (%lld rows then, %lld now, compared by "
+        "content): stop its writers and its dispatcher, then undo the change or take with override; "
+        "%lld rows were added since",
+        (int)holder.size, holder.data, (long long)imported, kept, came);
   if (came == 0) return TRILHA_OK;
-  return trilha_error_set(
-      err, TRILHA_CONFLICT, "IMPORT_CHANGED",
-      "since the cut %lld rows came into the table of %.*s: stop its writers and its dispatcher, then import again",
-      came, (int)holder.size, holder.data);
+  return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CHANGED",
+                          "%lld rows came into the table of %.*s since the import: stop its writers and its "
+                          "dispatcher, then import again",
+                          came, (int)holder.size, holder.data);
 }
 
 static trilha_status check_imports(trilha_sqlite_connection *c, const char *prefix, trilha_text holder,
@@ -136,7 +137,7 @@ static trilha_status check_imports(trilha_sqlite_connection *c, const char *pref
   while (status == TRILHA_OK && row) {
     if (sqlite3_column_type(imports, 1) == SQLITE_NULL)
       return trilha_error_set(err, TRILHA_CONFLICT, "IMPORT_CHANGED",
-                              "the import %s is not finished: go on with it, or override",
+                              "the import %s is not finished: resume it, or override",
                               (const char *)sqlite3_column_text(imports, 0));
     status =
         trilha_sqlite_outbox_compare(c, (const char *)sqlite3_column_text(imports, 4), sqlite3_column_int64(imports, 2),
@@ -186,7 +187,7 @@ static trilha_status take_in(trilha_sqlite_connection *c, const char *prefix, co
   if (status != TRILHA_OK) return status;
   if (holder.data == NULL)
     return trilha_error_set(err, TRILHA_NOT_FOUND, "PATH_NOT_HELD",
-                            "nobody holds this path: `trilha outbox paths` lists those that are held");
+                            "these types are not held: `trilha outbox paths` lists those that are");
   if (!t->override) status = check_imports(c, prefix, holder, err);
   if (status == TRILHA_OK) status = close_imports(c, prefix, holder, err);
   trilha_buffer_add_text(&subject, t->pattern);

@@ -166,7 +166,7 @@ static trilha_status commit(trilha_reaction_store *store, trilha_error *err) {
   if (r->undone || sqlite3_get_autocommit(store->sqlite)) {
     undo(r, true);
     return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "REACTION_TRANSACTION",
-                            "the handler ended the transaction of its effect, or an error of the database did");
+                            "the handler's transaction ended early, by its own SQL or a database error");
   }
   bool temporary = sqlite3_txn_state(store->sqlite, "temp") == SQLITE_TXN_WRITE &&
                    has_any(r->s->writer, trilha_sql_sqlite_outbox_has_temporaries);

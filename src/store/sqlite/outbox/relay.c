@@ -325,7 +325,7 @@ static trilha_status renew_in(trilha_sqlite_connection *c, const char *prefix, t
   sqlite3_bind_int64(renew, 4, until_us);
   status = trilha_sqlite_outbox_run(c, renew, &changes, err);
   if (status != TRILHA_OK || changes == 1) return status;
-  return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST", "the lease of the lane is somebody else's by now");
+  return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST", "another worker has taken over the lane's lease");
 }
 
 trilha_status trilha_sqlite_outbox_renew(trilha_outbox_store *store, trilha_text destination,
