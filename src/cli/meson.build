@@ -7,6 +7,10 @@ demo_queries = custom_target('demo_queries', output : ['demo_queries.c', 'demo_q
   input : files('../../sql/sqlite/queries/demo.sql'),
   command : [tool_embed_sql, 'queries', 'demo', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
+error_page = custom_target('error_page', output : ['error_codes_page.c', 'error_codes_page.h'],
+  input : files('../../docs/reference/error-codes.md'),
+  command : [tool_embed_file, 'trilha_error_page', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
 lib_cli = static_library('trilha_cli',
   files(
     'archive/archive.c',
@@ -112,6 +116,7 @@ lib_cli = static_library('trilha_cli',
     'restore/restore.c',
     'serve/config.c',
     'serve/console.c',
+    'serve/error_page.c',
     'serve/errors_verbs.c',
     'serve/notify.c',
     'serve/serve.c',
@@ -128,6 +133,6 @@ lib_cli = static_library('trilha_cli',
     'service/supervisor.c',
     'service/transports.c',
     'service/worker_part.c',
-  ), demo_types, demo_queries,
+  ), demo_types, error_page, demo_queries,
   include_directories : [include_public, include_rooms], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_config, dep_access, dep_sources, dep_view, dep_doctor, dep_console, dep_serve, dep_transport_exec, dep_sqlite, dep_utf8proc])
 dep_cli = declare_dependency(link_with : lib_cli, include_directories : [include_public, include_rooms], dependencies : [dep_base])

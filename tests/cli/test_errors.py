@@ -1,5 +1,6 @@
 # cli: error codes, their HTTP statuses and the reasons.
 import os
+import re
 
 from program import ROOT, run, tap
 from stores import parsed
@@ -36,6 +37,18 @@ def test_explain_names_status_rule_and_remedy():
     assert outcome.status == 0 and "--store" in outcome.err, outcome
     assert run("errors", "explain", "X" * 500).status == 0
     assert run("errors", "explain").status == 2
+
+
+def test_explain_prints_the_reference_page_s_meaning_and_advice_as_plain_text():
+    page = (ROOT / "docs/reference/error-codes.md").read_text(encoding="utf-8")
+    rows = re.findall(r"^\| `(\w+)` \| (.*?) \| (.*) \|$", page, re.M)
+    plain = [row for row in rows if not re.search(r"[][\\]", row[1] + row[2])]
+    for code, meaning, advice in [*plain[::25], plain[-1]]:
+        assert " ".join(run("errors", "explain", code).out.split()).endswith(f"meaning: {meaning} what to do: {advice}"), code
+    linked = " ".join(run("errors", "explain", "AGGREGATE_SEQUENCE_REUSED").out.split())
+    assert "restore procedure (docs/operating/backup-and-restore.md)" in linked and "[" not in linked, linked
+    unknown = run("errors", "explain", "AGGREGATE_SEQUENCE")
+    assert unknown.status == 0 and "meaning:" not in unknown.out and "no such code" in unknown.err, unknown
 
 
 def test_the_documentation_is_the_table():

@@ -1,5 +1,6 @@
 /* cli/serve/errors_verbs: `trilha errors list|explain`: which HTTP status a code has, and by which rule. */
 #include "cli/core/record.h"
+#include "cli/serve/error_page.h"
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
 #include "trilha/errors.h"
@@ -76,6 +77,10 @@ static int trilha_cli_run_errors_list(trilha_cli *cli, const trilha_cli_args *ar
 
 static int trilha_cli_run_errors_explain(trilha_cli *cli, const trilha_cli_args *args) {
   int status = with_map(cli, show_one, args->operands[0]);
+  if (status == TRILHA_EXIT_OK && !cli->json && !trilha_cli_put_error_advice(cli, args->operands[0]))
+    trilha_cli_hint(
+        cli, "Trilha has no such code: check its spelling, or look in the handler or transport that set it",
+        "a Trilha não tem esse código: confira a grafia, ou procure no handler ou transporte que o definiu");
   trilha_error known = {0};
   memcpy(known.code, args->operands[0], strnlen(args->operands[0], sizeof known.code - 1));
   trilha_cli_hint_remedy(cli, &known);
@@ -88,11 +93,11 @@ const trilha_cli_verb trilha_cli_verb_errors_list =
    .name = "list",
    .summary = {"list the HTTP statuses of error codes", "listar os status HTTP dos códigos de erro"},
    .explains = {"Lists the rules that map an error code to an HTTP status, in the order in which they apply: "
-"exact codes with their reason, then ten suffixes, then the default 400. API responses never "
-"include the reason.",
+                "exact codes with their reason, then ten suffixes, then the default 400. API responses never "
+                "include the reason.",
                 "Lista as regras que associam um código de erro a um status HTTP, na ordem em que valem: "
-"códigos exatos com o motivo, depois dez sufixos, depois o padrão 400. As respostas da API "
-"nunca incluem o motivo."},
+                "códigos exatos com o motivo, depois dez sufixos, depois o padrão 400. As respostas da API "
+                "nunca incluem o motivo."},
    .operands = "",
    .shared = TRILHA_CLI_JSON,
    .examples = {{"trilha errors list", {"the whole table", "a tabela inteira"}}},
@@ -102,8 +107,8 @@ const trilha_cli_verb trilha_cli_verb_errors_explain =
   {.noun = "errors",
    .name = "explain",
    .summary = {"explain one error code", "explicar um código de erro"},
-   .explains = {"Says which HTTP status a code has, by which rule and why, and what to do about it where that is known.",
-                "Diz qual status HTTP um código tem, por qual regra e por quê, e o que fazer quando se sabe."},
+   .explains = {"Shows what an error code means, what to do about it, and its HTTP status. --json gives only the status.",
+                "Mostra o status HTTP de um código de erro e, em inglês, o significado e o que fazer. --json dá só o status."},
    .operands = "CODE",
    .operands_min = 1,
    .operands_max = 1,
