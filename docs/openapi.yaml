@@ -24,9 +24,9 @@ paths:
         - {name: timestamp_fim, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: inclusive}
         - {name: sequence_inicio, in: query, schema: {type: integer, minimum: 0}, description: inclusive}
         - {name: sequence_fim, in: query, schema: {type: integer, minimum: 1}, description: inclusive}
-        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: above 500 it is lowered to 500}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: values above 500 count as 500}
         - {name: deslocamento, in: query, schema: {type: integer, minimum: 0}, description: not together with apos}
-        - {name: apos, in: query, schema: {type: integer, minimum: 0}, description: go on after this sequence; the answer is then a KeysetPage}
+        - {name: apos, in: query, schema: {type: integer, minimum: 0}, description: only events after this sequence number; the response is then a KeysetPage}
       responses:
         '200':
           description: The page; with Accept application/cloudevents+json a batch of CloudEvents
@@ -87,7 +87,7 @@ paths:
           application/json: {schema: {$ref: '#/components/schemas/ReprocessRequest'}}
       responses:
         '200':
-          description: What was done
+          description: The counts of the run
           content:
             application/json: {schema: {$ref: '#/components/schemas/Reprocessed'}}
         '400': {$ref: '#/components/responses/Wrong'}
@@ -167,7 +167,7 @@ paths:
   /api/v1/consumers:
     get:
       operationId: listConsumers
-      summary: Cursors of durable consumers and how far behind they are
+      summary: Cursors of durable consumers and their lag
       parameters:
         - {name: colonia, in: query, schema: {type: string}}
       responses:
@@ -205,10 +205,10 @@ paths:
   /api/v1/error-codes:
     get:
       operationId: listErrorCodes
-      summary: Which status a code has, exactly or by its suffix
+      summary: The HTTP status of each error code or suffix
       responses:
         '200':
-          description: Exact codes, then suffixes, then what holds for all others
+          description: Exact codes, then suffixes, then the default
           content:
             application/json: {schema: {$ref: '#/components/schemas/ErrorCodes'}}
         '400': {$ref: '#/components/responses/Wrong'}
@@ -234,7 +234,7 @@ paths:
   /api/v1/outbox/sources:
     get:
       operationId: listOutboxSources
-      summary: Registered outboxes with their windows; for tokens that also have the role of serve.access.sources_role
+      summary: Registered outboxes with their settings; for tokens that also have the role of serve.access.sources_role
       responses:
         '200':
           description: The rows
@@ -248,7 +248,7 @@ paths:
   /api/v1/outbox/{source}/check:
     get:
       operationId: checkOutboxSource
-      summary: Whether the source is as it must be; for tokens for all tenants
+      summary: The findings of `trilha source check`; for tokens for all tenants
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
       responses:
@@ -265,7 +265,7 @@ paths:
   /api/v1/outbox/{source}/status:
     get:
       operationId: outboxStatus
-      summary: How each destination stands, in lanes; for tokens for all tenants
+      summary: Each destination's lanes by state; for tokens for all tenants
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
       responses:
@@ -285,12 +285,12 @@ paths:
       summary: Lanes with work, dead ones first, then failing ones
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: tenant, in: query, schema: {type: string}, description: 'without it all tenants are looked at, which is audited; a token for one tenant means that one'}
+        - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, which is audited, or the only tenant of the token'}
         - {name: destination, in: query, schema: {type: string}}
         - {name: status, in: query, schema: {enum: [Pending, Dispatching, Failed, DeadLettered]}, description: of the head}
         - {name: code, in: query, schema: {type: string}, description: of the head's last failure}
-        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: above 1000 it is lowered to 1000}
-        - {name: apos, in: query, schema: {type: integer, minimum: 0}, description: 'by place, those behind it; 0 begins. Pages then meet however lanes change meanwhile'}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: values above 1000 count as 1000}
+        - {name: apos, in: query, schema: {type: integer, minimum: 0}, description: 'pagination cursor: 0, then proximo of the previous page. The order is stable while lanes change'}
       responses:
         '200':
           description: The lanes; proximo is the next apos
@@ -305,7 +305,7 @@ paths:
   /api/v1/outbox/{source}/retry:
     post:
       operationId: retryOutboxMessages
-      summary: Sends dead heads again, each under its identity; tells which, and does it when dry_run is false
+      summary: Lists the matching dead heads, and retries them when dry_run is false
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
       requestBody:
@@ -314,7 +314,7 @@ paths:
           application/json: {schema: {$ref: '#/components/schemas/OutboxRetryMany'}}
       responses:
         '200':
-          description: Those that were, or would be, changed; each has its own row in the trail
+          description: The messages that were or would be changed; each change is audited
           content:
             application/json: {schema: {$ref: '#/components/schemas/OutboxMany'}}
         '400': {$ref: '#/components/responses/Wrong'}
@@ -328,7 +328,7 @@ paths:
   /api/v1/outbox/{source}/discard:
     post:
       operationId: discardOutboxMessages
-      summary: Gives dead heads up for a destination; tells which, and does it when dry_run is false
+      summary: Lists the matching dead heads, and discards them when dry_run is false
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
       requestBody:
@@ -337,7 +337,7 @@ paths:
           application/json: {schema: {$ref: '#/components/schemas/OutboxDiscardMany'}}
       responses:
         '200':
-          description: Those that were, or would be, changed; each has its own row in the trail
+          description: The messages that were or would be changed; each change is audited
           content:
             application/json: {schema: {$ref: '#/components/schemas/OutboxMany'}}
         '400': {$ref: '#/components/responses/Wrong'}
@@ -352,14 +352,14 @@ paths:
   /api/v1/outbox/{source}/inbox:
     get:
       operationId: listInbox
-      summary: What consumers accepted, the last first
+      summary: Messages accepted by the inbox, newest first
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: tenant, in: query, schema: {type: string}, description: 'without it all tenants are looked at, which is audited; a token for one tenant means that one'}
+        - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, which is audited, or the only tenant of the token'}
         - {name: consumer, in: query, schema: {type: string}}
         - {name: message_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
-        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: above 1000 it is lowered to 1000}
-        - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: the next page; proximo of the page before}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: values above 1000 count as 1000}
+        - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: proximo of the previous page}
       responses:
         '200':
           description: The rows
@@ -374,14 +374,14 @@ paths:
   /api/v1/outbox/{source}/inbox/conflicts:
     get:
       operationId: listInboxConflicts
-      summary: What came under a known key with other content, the last first
+      summary: Ids that came again with different content, newest first
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: tenant, in: query, schema: {type: string}, description: 'without it all tenants are looked at, which is audited; a token for one tenant means that one'}
+        - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, which is audited, or the only tenant of the token'}
         - {name: consumer, in: query, schema: {type: string}}
         - {name: message_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
-        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: above 1000 it is lowered to 1000}
-        - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: the next page; proximo of the page before}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: values above 1000 count as 1000}
+        - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: proximo of the previous page}
       responses:
         '200':
           description: The rows
@@ -435,7 +435,7 @@ paths:
   /api/v1/outbox/{source}/workers:
     get:
       operationId: listOutboxWorkers
-      summary: Who delivers; for tokens for all tenants
+      summary: The workers and their heartbeats; for tokens for all tenants
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
       responses:
@@ -452,7 +452,7 @@ paths:
   /api/v1/outbox/{source}/workers/{worker}/drain:
     post:
       operationId: drainOutboxWorker
-      summary: Asks a worker to finish what it holds and to end; for tokens for all tenants
+      summary: Asks a worker to finish its lanes and exit; for tokens for all tenants
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: worker, in: path, required: true, schema: {type: string, minLength: 1}}
@@ -462,7 +462,7 @@ paths:
           application/json: {schema: {$ref: '#/components/schemas/OutboxReason'}}
       responses:
         '200':
-          description: It was asked; it hears of it within seconds
+          description: The request is stored; the worker notices it at its next heartbeat
           content:
             application/json: {schema: {$ref: '#/components/schemas/OutboxDrained'}}
         '400': {$ref: '#/components/responses/Wrong'}
@@ -475,7 +475,7 @@ paths:
   /api/v1/outbox/{source}/messages/{messageId}:
     get:
       operationId: showOutboxMessage
-      summary: One message as it stands for each destination; never its payload
+      summary: A message's status for each destination, without its payload
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
@@ -493,7 +493,7 @@ paths:
   /api/v1/outbox/{source}/messages/{messageId}/revisions:
     get:
       operationId: listOutboxRevisions
-      summary: Every content it had, with who, why and a diff; never a value
+      summary: A message's revisions, with user, reason and changed locations but no values
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
@@ -511,7 +511,7 @@ paths:
   /api/v1/outbox/{source}/messages/{messageId}/receipts:
     get:
       operationId: listOutboxReceipts
-      summary: What destinations say about it
+      summary: A message's receipts
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
@@ -528,7 +528,7 @@ paths:
         '503': {$ref: '#/components/responses/Unavailable'}
     post:
       operationId: recordOutboxReceipt
-      summary: Records what a destination says about it
+      summary: Records a receipt for a message
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
@@ -538,7 +538,7 @@ paths:
           application/json: {schema: {$ref: '#/components/schemas/OutboxReceipt'}}
       responses:
         '200':
-          description: Whether it was news
+          description: Whether the receipt was new
           content:
             application/json: {schema: {$ref: '#/components/schemas/OutboxRecorded'}}
         '400': {$ref: '#/components/responses/Wrong'}
@@ -552,7 +552,7 @@ paths:
   /api/v1/outbox/{source}/messages/{messageId}/reveal:
     post:
       operationId: revealOutboxMessage
-      summary: Its content, for a reason; the trail keeps who looked and why
+      summary: Reveals a message's payload; user and reason are audited
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
@@ -575,7 +575,7 @@ paths:
   /api/v1/outbox/{source}/messages/{messageId}/retry:
     post:
       operationId: retryOutboxMessage
-      summary: Sends a dead head again, under its identity and in its place
+      summary: Retries a dead head, keeping its id and position
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
@@ -585,7 +585,7 @@ paths:
           application/json: {schema: {$ref: '#/components/schemas/OutboxRetry'}}
       responses:
         '200':
-          description: It is due now
+          description: The message is due for delivery
           content:
             application/json: {schema: {$ref: '#/components/schemas/OutboxDone'}}
         '400': {$ref: '#/components/responses/Wrong'}
@@ -600,7 +600,7 @@ paths:
   /api/v1/outbox/{source}/messages/{messageId}/discard:
     post:
       operationId: discardOutboxMessage
-      summary: Gives a dead head up for one destination, knowing what that one says of it
+      summary: Discards a head for one destination; needs a receipt, a reconciliation or an override
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
@@ -610,7 +610,7 @@ paths:
           application/json: {schema: {$ref: '#/components/schemas/OutboxDiscard'}}
       responses:
         '200':
-          description: Its lane goes on
+          description: The message is discarded and its lane continues
           content:
             application/json: {schema: {$ref: '#/components/schemas/OutboxDone'}}
         '400': {$ref: '#/components/responses/Wrong'}
@@ -625,7 +625,7 @@ paths:
   /api/v1/outbox/{source}/messages/{messageId}/correct:
     post:
       operationId: correctOutboxMessage
-      summary: Gives it other content under its identity and in its place
+      summary: Replaces a message's payload, keeping its id and position
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
@@ -650,7 +650,7 @@ paths:
   /api/v1/outbox/{source}/callbacks/{destination}:
     post:
       operationId: recordOutboxCallback
-      summary: A destination tells that it received or applied a message, signed as Standard Webhooks 1.0.0 says; not there unless configured
+      summary: A destination's report that it received or applied a message, signed as in Standard Webhooks 1.0.0; exists only if configured
       security:
         - signature: []
       parameters:
@@ -662,7 +662,7 @@ paths:
           application/json: {schema: {$ref: '#/components/schemas/OutboxCallback'}}
       responses:
         '200':
-          description: Whether it was news; a repeat is not
+          description: Whether the receipt was new; false for a repeated callback
           content:
             application/json: {schema: {$ref: '#/components/schemas/OutboxRecorded'}}
         '400': {$ref: '#/components/responses/Wrong'}
@@ -1202,11 +1202,11 @@ components:
       description: Standard Webhooks 1.0.0, with webhook-id and webhook-timestamp
   responses:
     Wrong:
-      description: The request is wrong; detail says how
+      description: The request is invalid; see detail
       content:
         application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}
     Missing:
-      description: There is no such thing
+      description: The resource does not exist
       content:
         application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}
     Nowhere:
@@ -1214,15 +1214,15 @@ components:
       content:
         application/problem+json: {schema: {anyOf: [{$ref: '#/components/schemas/Refusal'}, {$ref: '#/components/schemas/Problem'}]}}
     Conflicting:
-      description: What is asked does not fit how things stand; detail says how
+      description: The request conflicts with the current state; see detail
       content:
         application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}
     Refused:
-      description: Not let in, or not now; nothing else is told
+      description: Unauthorized, forbidden or rate limited; no reason is given
       content:
         application/problem+json: {schema: {$ref: '#/components/schemas/Refusal'}}
     Unavailable:
-      description: The store does not answer, or too much is under way
+      description: The store is unreachable or the server is overloaded
       content:
         application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}
   schemas:
@@ -1230,7 +1230,7 @@ components:
     Time: {type: string, pattern: '^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(Z|[+-][0-9]{2}:[0-9]{2})$'}
     Moment: {type: string, examples: ['2026-06-15T10:30:00Z'], description: 'a time with Z or an offset, a date (its midnight in UTC), now, or a duration before now such as 1h'}
     Sequence: {type: string, pattern: '^[0-9]+$'}
-    Place: {type: string, minLength: 1, maxLength: 2200, description: where a list goes on; its form is Trilha's own}
+    Place: {type: string, minLength: 1, maxLength: 2200, description: an opaque pagination cursor}
     Next: {type: [string, 'null'], pattern: '^[0-9]+$'}
     Page:
       type: object
@@ -1242,7 +1242,7 @@ components:
         limite: {type: integer, minimum: 1, maximum: 500}
         deslocamento: {type: integer, minimum: 0}
     KeysetPage:
-      description: With apos; nothing is counted, so that a page costs the same however far in
+      description: A page requested with apos; it has no total, so every page costs the same
       type: object
       required: [linhas, limite, proximo]
       additionalProperties: false
@@ -1471,14 +1471,14 @@ components:
         destination: {type: string}
         ready: {type: integer, minimum: 0}
         waiting: {type: integer, minimum: 0}
-        held: {type: integer, minimum: 0, description: nobody sends these now}
-        held_because: {type: [string, 'null'], description: 'codes as of a lane, parted by ", "'}
+        held: {type: integer, minimum: 0, description: lanes that wait without using attempts}
+        held_because: {type: [string, 'null'], description: 'the codes of the holds, separated by ", "'}
         leased: {type: integer, minimum: 0}
         dead: {type: integer, minimum: 0}
         head_at: {$ref: '#/components/schemas/MaybeTime'}
         at_quota:
           type: array
-          description: tenants that hold their quota while more of their lanes are due
+          description: tenants that are at their quota and have more lanes due
           maxItems: 100
           items:
             type: object
@@ -1495,7 +1495,7 @@ components:
       properties:
         check: {enum: [delivery windows, retention windows, reachable, version, grants, destinations]}
         ok: {type: boolean}
-        text: {type: [string, 'null'], description: what is wrong and what mends it; of an error of the store only its code}
+        text: {type: [string, 'null'], description: the problem and its fix; for a database error only its code}
         source: {$ref: '#/components/schemas/Source'}
     OutboxChecks:
       type: object
@@ -1530,7 +1530,7 @@ components:
         error_text: {type: [string, 'null']}
         head_at: {$ref: '#/components/schemas/MaybeTime'}
         failed_at: {$ref: '#/components/schemas/MaybeTime'}
-        held: {type: [string, 'null'], pattern: '^[A-Z][A-Z0-9_]+$', description: why nobody sends it now}
+        held: {type: [string, 'null'], pattern: '^[A-Z][A-Z0-9_]+$', description: the reason why the lane is held}
         place: {$ref: '#/components/schemas/Sequence', description: pagination cursor; pass it as apos to get the lanes after this one}
     OutboxLanes:
       type: object
@@ -1700,7 +1700,7 @@ components:
       properties:
         destination: {type: string}
         status: {enum: [Pending, Dispatching, Failed, DeadLettered, Dispatched, Discarded]}
-        held: {type: [string, 'null'], pattern: '^[A-Z][A-Z0-9_]+$', description: why nobody sends it now}
+        held: {type: [string, 'null'], pattern: '^[A-Z][A-Z0-9_]+$', description: the reason why the lane is held}
         next_attempt_at: {$ref: '#/components/schemas/MaybeTime'}
         lease_until: {$ref: '#/components/schemas/MaybeTime'}
         dispatched_at: {$ref: '#/components/schemas/MaybeTime'}
@@ -1877,7 +1877,7 @@ components:
         detail: {type: string}
         tally:
           type: object
-          description: Of an operation on many that failed in the middle. What was done stays done, each with its row in the trail; the same request takes what is left
+          description: A bulk operation that failed partway. Completed changes stay and are audited; repeat the request for the rest
           required: [selected, done, passed, failed, untried, first_failed, count, dry_run]
           additionalProperties: false
           properties:

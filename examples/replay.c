@@ -1,4 +1,4 @@
-/* replay: the bounded replay of the specification: everything after a sequence, gathered, at most 100,000 events at a
+/* replay: the bounded replay: everything after a sequence, gathered, at most 100,000 events at a
  * time.
  *
  *     replay [STORE_URL]            default: sqlite:example.db

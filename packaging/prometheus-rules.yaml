@@ -7,14 +7,14 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The operators' side of Trilha cannot be scraped
+          summary: trilha serve cannot be scraped
       - alert: TrilhaStoreUnreachable
         expr: trilha_store_up == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: The event store does not answer
-          description: Nothing can be published or delivered. /statusz tells the code of the error.
+          description: Nothing can be published or delivered. /statusz shows the error code.
       - alert: TrilhaPartFailing
         expr: avg_over_time(trilha_part_up[5m]) < 0.5
         for: 1m
@@ -27,15 +27,15 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The audit trail takes no rows
-          description: What operators ask for is refused meanwhile. /statusz tells the code of the error; make room on the disk.
+          summary: The audit trail cannot be written
+          description: Operator actions are refused meanwhile. /statusz shows the error code; free some disk space.
       - alert: TrilhaDeadLetters
         expr: trilha_dead_letters_alert == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: Open dead letters reached dead_letters.alert_at
-          description: trilha dlq stats tells the colonies; trilha dlq list --status pendente tells why.
+          description: trilha dlq stats shows the colonies; trilha dlq list --status pendente shows the errors.
       - alert: TrilhaColonyHasDeadLetters
         expr: dead_letter_queue_pending > 0
         for: 1h
@@ -48,7 +48,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Consumer {{ $labels.colonia }} is behind on {{ $labels.tipo }}
-          description: The oldest event due to it is {{ $value }} s old.
+          description: Its oldest unhandled event is {{ $value }} s old.
       - alert: TrilhaCursorInvalid
         expr: trilha_consumer_cursor_valid == 0
         for: 1m
@@ -67,22 +67,22 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The outbox {{ $labels.source }} cannot be looked at
-          description: /statusz tells the code of the error; trilha source check tells what mends it.
+          summary: The outbox {{ $labels.source }} is unreachable
+          description: /statusz shows the error code; trilha source check says how to fix it.
       - alert: TrilhaOutboxBehind
         expr: trilha_outbox_head_age_seconds > 600
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: The oldest message of {{ $labels.source }} for {{ $labels.destination }} is {{ $value }} s old
-          description: trilha worker list tells who delivers; trilha outbox lanes tells what blocks and why.
+          description: trilha worker list shows the workers; trilha outbox lanes shows the blocked lanes.
       - alert: TrilhaOutboxLaneDead
         expr: trilha_outbox_lanes_dead > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Dead letters block {{ $value }} lanes of {{ $labels.source }} to {{ $labels.destination }}
-          description: trilha outbox lanes --status DeadLettered tells why; retry, correct or discard.
+          description: trilha outbox lanes --status DeadLettered shows the errors; retry, correct or discard.
       - alert: TrilhaOutboxDestinationDown
         # A probe takes its lane out of the held ones for as long as it lasts.
         expr: max_over_time(trilha_outbox_lanes_held[2m]) > 0 and trilha_outbox_breaker_open == 1
@@ -103,21 +103,21 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: Nobody delivers what waits in the outbox {{ $labels.source }}
+          summary: No worker delivers the waiting messages of the outbox {{ $labels.source }}
       - alert: TrilhaOutboxTenantAtQuota
         # Lanes come and go between two looks: whoever holds its quota is seen doing so again and again.
         expr: max_over_time(trilha_outbox_tenants_at_quota[2m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} tenants of {{ $labels.source }} hold their whole quota of {{ $labels.destination }}"
-          description: More of theirs is due all the while. trilha outbox status tells who; trilha outbox lanes --tenant tells what.
+          summary: "{{ $value }} tenants of {{ $labels.source }} are at their quota for {{ $labels.destination }}"
+          description: They have more lanes due. trilha outbox status names the tenants; trilha outbox lanes --tenant lists their lanes.
       - alert: TrilhaInboxConflict
         expr: delta(trilha_inbox_conflicts[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: A message came to the inbox of {{ $labels.source }} again with other content
-          description: trilha inbox conflicts tells which.
+          description: trilha inbox conflicts lists them.
       - alert: TrilhaDatabaseChanged
         expr: trilha_database_changed == 1 or trilha_outbox_database_changed == 1
         labels: {severity: critical}
@@ -142,8 +142,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The API's certificate ends within a week
-          description: "{{ $labels.instance }}: renew it and send SIGHUP; clients will refuse the connection when it has ended"
+          summary: The API's certificate expires within a week
+          description: "{{ $labels.instance }}: renew it and send SIGHUP; clients will refuse the connection once it has expired"
       - alert: TrilhaAccessRefused
         expr: sum by (reason) (rate(trilha_access_refused_total[5m])) > 1
         for: 10m
@@ -155,4 +155,4 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The API answers with errors of its own
+          summary: The API returns server errors

@@ -295,7 +295,7 @@ def test_wrong_command_lines_are_refused_before_the_store_is_touched():
              ("dlq", "reprocess", "--colony", "D-4", "--id", "1"): "option --id needs --exec",
              ("dlq", "reprocess", "--colony", "D-4", "--wait", "1", "--exec", "cat"): "cannot be given together",
              ("dlq", "retry", "1"): "option --reason is required",
-             ("dlq", "show"): "something is missing: ID"}
+             ("dlq", "show"): "missing argument: ID"}
     for words, reason in cases.items():
         outcome = run(*words)
         assert outcome.status == 2 and reason in outcome.err and outcome.out == "", (words, outcome)

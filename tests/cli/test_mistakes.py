@@ -132,7 +132,7 @@ MISTAKES = [
     (["outbox", "show", "7", "--schema", "billing"], "", 3, "the message id must be a UUID", "'trilha outbox lanes' shows the ids"),
     (["dlq", "list"], "", 0, "no dead letters", "for an outbox, see 'trilha outbox lanes --status DeadLettered'"),
     # Configuration.
-    (["config", "check", "--config", "bad/trilha.yaml"], "", 3, "bad/trilha.yaml:1:20", "/serve/api/prt is no setting"),
+    (["config", "check", "--config", "bad/trilha.yaml"], "", 3, "bad/trilha.yaml:1:20", "/serve/api/prt is not a known setting"),
     (["serve", "--config", "nowhere.yaml"], "", 1, "cannot open nowhere.yaml", "check the path and its permissions"),
     (["serve", "--config", "nokeys/trilha.yaml"], "", 3, "needs a key to verify tokens", "trilha token issue creates a key"),
     (["token", "issue"], "", 2, "missing argument: FILE", "see 'trilha token issue --help'"),

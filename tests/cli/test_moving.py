@@ -76,7 +76,7 @@ def test_a_mapping_that_is_no_mapping_is_refused_with_what_is_wrong():
     with Moving() as moving:
         moving.foreign(1)
         for text, said in (("name: [", "old.yaml"), ("name: Old", "/name"), (FOREIGN_MAPPING.replace("payload: body", "payload: {value: x}"), "/fields/payload"),
-                           (FOREIGN_MAPPING + "  sql: x\n", "/fields/sql is not known here"), (FOREIGN_MAPPING.replace("  message_id: {derive: id}\n", ""), "message_id")):
+                           (FOREIGN_MAPPING + "  sql: x\n", "/fields/sql is not a known member"), (FOREIGN_MAPPING.replace("  message_id: {derive: id}\n", ""), "message_id")):
             moving.write("old.yaml", text)
             outcome = moving.outbox("billing", "import", "old.yaml")
             assert outcome.status == 3 and said in outcome.err, (text, outcome)

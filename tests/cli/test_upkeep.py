@@ -142,7 +142,7 @@ def test_a_purge_says_which_windows_do_not_fit_and_what_is_missing():
     with Producer() as producer:
         for words, status, said in (
                 ((), 2, "--messages"), (("--messages", "30d"), 2, "--restore"), (("--inbox", "30d", "--restore", "1d"), 2, "--retry"),
-                (("--messages", "thirty", "--restore", "1d"), 2, "--messages takes"), (("--messages", "99999999d", "--restore", "1d"), 2, "36500d"),
+                (("--messages", "thirty", "--restore", "1d"), 2, "--messages must be"), (("--messages", "99999999d", "--restore", "1d"), 2, "36500d"),
                 (("--messages", "1d", "--restore", "2d"), 2, "172800000 ms"),
                 (("--inbox", "1d", "--restore", "2d", "--retry", "1h"), 2, "176400000 ms")):
             outcome = producer.verb("purge", "plan", *words)

@@ -89,7 +89,7 @@ def test_option_without_its_value_is_refused():
 
 def test_shared_option_that_a_command_has_no_use_for_is_refused():
     outcome = run("version", "--store", "sqlite:x.db")
-    assert outcome.status == 2 and "--store has no use here" in outcome.err
+    assert outcome.status == 2 and "--store does not apply here" in outcome.err
 
 
 def test_operand_too_many_is_refused():

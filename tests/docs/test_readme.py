@@ -38,6 +38,18 @@ def test_every_printed_c_sample_compiles_without_a_warning():
         assert done.returncode == 0, f"{page}: {done.stdout}"
 
 
+def test_every_test_that_the_page_of_guarantees_names_exists():
+    names = re.findall(r"`([a-z]+(?:_[a-z0-9]+){4,})`", pages.read("docs/reference/guarantees.md"))
+    sources = "".join(path.read_text(encoding="utf-8") for path in ROOT.glob("tests/**/test_*.[cp]*") if path.suffix in (".c", ".py"))
+    assert len(names) >= 10 and [name for name in names if name not in sources] == []
+
+
+def test_the_map_of_each_readme_lists_every_guide_and_operating_page():
+    expected = [page for page in pages.names() if page.startswith(("docs/guide/", "docs/operating/"))]
+    for readme in ("README.md", "LEIA-ME.md"):
+        assert [page for page in expected if f"]({page})" not in pages.read(readme)] == [], readme
+
+
 def test_the_page_on_performance_shows_the_stored_results():
     for page in ("docs/performance.md", "README.md", "LEIA-ME.md"):
         done = subprocess.run([ROOT / "bench/figures", "--check", ROOT / page], stderr=subprocess.PIPE, text=True, check=False)

@@ -88,7 +88,7 @@ def test_worker_needs_the_variables_of_its_own_source_only():
 
 def test_faulty_file_never_leads_to_the_default_store():
     with Folder() as folder:
-        for text, said in (("stor: sqlite:a.db\n", "/stor is no setting"), ("store: [\n", "trilha.yaml"), ("store: $DATABASE_URL\n", "${NAME}")):
+        for text, said in (("stor: sqlite:a.db\n", "/stor is not a known setting"), ("store: [\n", "trilha.yaml"), ("store: $DATABASE_URL\n", "${NAME}")):
             folder.write("trilha.yaml", text)
             outcome = folder.run("init")
             assert outcome.status == 3 and said in outcome.err.replace(": is", " is") and databases(folder) == [], outcome

@@ -559,7 +559,7 @@ static void a_mapping_that_is_wrong_is_refused_with_its_pointers(void **state) {
                {"{\"name\": \"Old\"}", "/name"},
                {"{\"name\": \"old\", \"holder\": \"h\", \"table\": \"t\", \"position\": \"id\", \"sql\": \"DROP\", "
                 "\"fields\": {}}",
-                "/sql is not known here"},
+                "/sql is not a known member"},
                {"{\"name\": \"old\", \"holder\": \"h\", \"table\": \"t\", \"position\": \"id\", \"fields\": "
                 "{\"payload\": {\"value\": "
                 "\"{}\"}}}",

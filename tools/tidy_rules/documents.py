@@ -12,8 +12,10 @@ UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b")
 MACHINE_PATH = re.compile(r"(?<![\w.~:/$}<)-])/(work|farm|root|Users|home/\w+)/")
 POINT = re.compile(r"[a-z0-9]+(\.[a-z0-9_]+){2,}\Z")
 # What users read, and citations of documents that they do not have.
-MANUAL = ("README.md", "LEIA-ME.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs/", "man/", "packaging/")
-CITATION = re.compile(r"\b([Rr]ulings?|field report|(requirement|[Ss]pecification|especificação|[Ss]ection|seção) [A-Z]?\d|the specification|da especificação)|\([RB]\d{1,2}\)|§")
+MANUAL = ("docs/", "man/", "packaging/", "examples/", "console/", "Makefile")
+CITATION = re.compile(r"\b([Rr]ulings?|field report|(requirement|[Ss]pecification|especificação|[Ss]ection|seção) [A-Z]?\d|the specification|da especificação)|\([RB]\d{1,2}\)|§"
+                      r"|\b[BEORT]\d{1,2}_")
+REPOSITORY_PATH = re.compile(r"(?<![\w/.$}-])(?:\.\./)*(?:bench|bindings|docs|examples|include|packaging|shared|sql|src|tests|tools)/[a-z0-9_./-]*[a-z0-9](?![\w*<{$-])")
 
 
 def nothing_is_marked_unfinished(tree):
@@ -34,10 +36,26 @@ def no_path_of_one_machine(tree):
                 yield path, number, f"a path of one machine: {line.strip()[:80]}"
 
 
+def what_users_read(tree):
+    """(path, line number, text) of every line of the manual and every string of the program."""
+    for path, text in tree.texts():
+        if path.startswith(MANUAL) or (path.endswith(".md") and not path.startswith(EXEMPT)):
+            yield from ((path, number, line) for number, line in enumerate(text.split("\n"), 1))
+    yield from ((source.path, number, text) for source in tree.c_files("src/") for number, text in source.strings)
+
+
+def users_read_no_name_of_an_absent_file(tree):
+    for path, number, line in what_users_read(tree):
+        if not path.endswith((".md", ".1", ".c", ".h")):
+            continue
+        for name in REPOSITORY_PATH.findall(line):
+            beside = os.path.normpath(os.path.join(os.path.dirname(path), name))
+            if not tree.has(name) and not tree.has(beside) and "node_modules" not in name:
+                yield path, number, f"names {name}, which the repository does not have"
+
+
 def users_read_no_citation_of_absent_documents(tree):
-    lines = [(path, number, line) for path, text in tree.texts() if path.startswith(MANUAL) for number, line in enumerate(text.split("\n"), 1)]
-    lines += [(source.path, number, text) for source in tree.c_files("src/") for number, text in source.strings]
-    for path, number, line in lines:
+    for path, number, line in what_users_read(tree):
         cited = CITATION.search(line)
         if cited:
             yield path, number, f"cites a document that readers do not have ('{cited.group(0)}'): give the reason in place"
@@ -184,5 +202,6 @@ def programs_can_be_run(tree):
             yield path, 1, "begins with #! but has no run bit"
 
 
-RULES = [nothing_is_marked_unfinished, no_path_of_one_machine, users_read_no_citation_of_absent_documents, fault_points_are_unique_and_listed,
+RULES = [nothing_is_marked_unfinished, no_path_of_one_machine, users_read_no_citation_of_absent_documents,
+         users_read_no_name_of_an_absent_file, fault_points_are_unique_and_listed,
          limits_are_listed, diagnostics_are_listed, links_of_documents_resolve, sql_queries_say_their_locks_and_index, programs_can_be_run]
