@@ -8,7 +8,7 @@ from program import ROOT, Folder, run, tap
 
 MAN = ROOT / "man"
 # Where a command's options are described; the rest is in trilha.1.
-PAGES = {"archive": "trilha-archive", "log": "trilha-archive", "subject": "trilha-subject",
+PAGES = {"archive": "trilha-archive", "log": "trilha-archive trilha-log", "subject": "trilha-subject",
          "kafka": "trilha-kafka", "init": "trilha-init", "publish": "trilha-publish", "events": "trilha-events", "registry": "trilha-registry",
          "keyring": "trilha-keyring", "schema": "trilha-schema", "consume": "trilha-consume",
          "console": "trilha-console", "status": "trilha-doctor", "doctor": "trilha-doctor", "consumers": "trilha-consumers", "guarantees": "trilha-consumers", "dlq": "trilha-dlq", "outbox": "trilha-outbox", "worker": "trilha-outbox", "inbox": "trilha-outbox", "service": "trilha-outbox", "purge": "trilha-outbox", "source": "trilha-outbox",
@@ -19,6 +19,10 @@ def commands():
     """Every command as its words, from the program's own overview."""
     listed = re.search(r"^commands:\n(.*?)\n\n", run("--help").out, re.M | re.S).group(1)
     return [match.group(1).split() for match in re.finditer(r"^  ([a-z]+(?: [a-z]+)?)(?:\s{2,}|$)", listed, re.M)]
+
+
+def pages_of(words):
+    return "".join((MAN / f"{name}.1").read_text(encoding="utf-8") for name in PAGES.get(words[0], "trilha").split())
 
 
 def options(words):
@@ -37,14 +41,14 @@ def test_every_command_is_in_a_manual_page():
     found = commands()
     assert len(found) >= 15, found
     for words in found:
-        page = (MAN / f"{PAGES.get(words[0], 'trilha')}.1").read_text(encoding="utf-8")
+        page = pages_of(words)
         assert re.search(rf"\b{words[-1]}\b", page), words
 
 
 def test_every_option_is_in_a_manual_page():
     common = (MAN / "trilha.1").read_text(encoding="utf-8")
     for words in commands():
-        page = (MAN / f"{PAGES.get(words[0], 'trilha')}.1").read_text(encoding="utf-8")
+        page = pages_of(words)
         for option in options(words):
             assert f"-{option}" in page or f"-{option}" in common, (words, option)
 

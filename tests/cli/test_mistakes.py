@@ -71,7 +71,7 @@ MISTAKES = [
     (["events", "list", "--store", "mysql://x/y"], "", 2, "the store must be given as", "give --store sqlite:PATH or postgresql://HOST/DATABASE"),
     (["events", "list", "--store", "sqlite:older.db"], "", 4, "lacks migration", "make a backup, then run `trilha init`"),
     (["events", "list", "--store", "sqlite:newer.db"], "", 4, "from_the_future", "newer version"),
-    (["events", "list", "--store", "sqlite:edited.db"], "", 4, "other content", "'trilha init --print-sql' prints what is expected"),
+    (["events", "list", "--store", "sqlite:edited.db"], "", 4, "different SQL", "'trilha init --print-sql' prints what is expected"),
     # A server that is not there.
     (["events", "list", "--store", LOCAL], "", 4, "Connection refused", "check the host, port, database, role and password in --store"),
     ([*PUBLISH, "--store", LOCAL], '{"n":1}', 4, "Connection refused", "role and password in --store, and that the server runs"),

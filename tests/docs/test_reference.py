@@ -61,6 +61,17 @@ def test_each_settings_variable_is_named_as_the_configuration_page_says():
     table = re.findall(r'\{"([a-z_.]+)",\s*"(TRILHA_\w+)"', (ROOT / "src/config/settings.c").read_text(encoding="utf-8"))
     assert len(table) >= 40, table
     assert [(name, variable) for name, variable in table if variable != "TRILHA_" + name.upper().replace(".", "_")] == []
+    page = (ROOT / "docs/reference/configuration.md").read_text(encoding="utf-8")
+    promised = re.findall(r"^\| `((?:(?:dead_letters|telemetry|serve)\.[\w.]+)|\w+)` \|", page.split("<!-- end -->")[0], re.M)
+    assert set(promised) == {name for name, _ in table}
+
+
+def test_every_other_variable_that_the_program_reads_is_on_the_configuration_page():
+    page = (ROOT / "docs/reference/configuration.md").read_text(encoding="utf-8")
+    read = {name for path in (ROOT / "src").rglob("*.[ch]") for name in re.findall(r'"(TRILHA_[A-Z_]+)"', path.read_text(encoding="utf-8"))}
+    settings = set(re.findall(r'"(TRILHA_\w+)"', (ROOT / "src/config/settings.c").read_text(encoding="utf-8")))
+    others = read - settings - {"TRILHA_FAULT"}  # only test builds read that one
+    assert len(others) >= 5 and [name for name in others if f"`{name}`" not in page] == []
 
 
 if __name__ == "__main__":
