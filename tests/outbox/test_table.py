@@ -17,7 +17,7 @@ def existing():
         for source in (ROOT / "tests" / folder).glob("*.c"):
             names |= set(re.findall(r"\b(?:TEST|ON_A_FRESH_DATABASE|cmocka_unit_test)\((\w+)\)|^    {\"(\w+)\", \w+(?:, [\w |]+)?},$",
                                     source.read_text(encoding="utf-8"), re.M))
-    names = {name for pair in names for name in pair if name}
+    names = {re.sub(r"^[A-Z]\d+_", "", name) for pair in names for name in pair if name}  # the page omits a numbered prefix
     webhook = (ROOT / "tests/cli/test_webhook.py").read_text(encoding="utf-8")
     examples = (ROOT / "tests/examples/test_examples.py").read_text(encoding="utf-8")
     return names | set(re.findall(r"^def (test_\w+)\(", webhook, re.M)) | set(re.findall(r"^def test_(\w+)\(", examples, re.M))

@@ -36,8 +36,8 @@ tests:
         exp_alerts:
           - exp_labels: {{source: billing, destination: erp, severity: warning}}
             exp_annotations:
-              summary: 1 tenants of billing hold their whole quota of erp
-              description: More of theirs is due all the while. trilha outbox status tells who; trilha outbox lanes --tenant tells what.
+              summary: 1 tenants of billing are at their quota for erp
+              description: They have more lanes due. trilha outbox status names the tenants; trilha outbox lanes --tenant lists their lanes.
       - {{eval_time: 44m, alertname: TrilhaOutboxTenantAtQuota, exp_alerts: []}}
 """
 

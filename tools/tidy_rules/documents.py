@@ -14,7 +14,7 @@ POINT = re.compile(r"[a-z0-9]+(\.[a-z0-9_]+){2,}\Z")
 # What users read, and citations of documents that they do not have.
 MANUAL = ("docs/", "man/", "packaging/", "examples/", "console/", "Makefile")
 CITATION = re.compile(r"\b([Rr]ulings?|field report|(requirement|[Ss]pecification|especificação|[Ss]ection|seção) [A-Z]?\d|the specification|da especificação)|\([RB]\d{1,2}\)|§"
-                      r"|\b[BEORT]\d{1,2}_")
+                      r"|\b[BEGORT]\d{1,2}_")
 READERS_OWN = re.compile(r"node_modules|^src/.*\.[jt]s$")  # files of the reader's own Node project
 REPOSITORY_PATH = re.compile(r"(?<![\w/.$}-])(?:\.\./)*(?:bench|bindings|docs|examples|include|packaging|shared|sql|src|tests|tools)/[a-z0-9_./-]*[a-z0-9](?![\w*<{$-])")
 
@@ -51,7 +51,7 @@ def users_read_no_name_of_an_absent_file(tree):
             continue
         for name in REPOSITORY_PATH.findall(line):
             beside = os.path.normpath(os.path.join(os.path.dirname(path), name))
-            if not tree.has(name) and not tree.has(beside) and not READERS_OWN.search(name):
+            if not any(tree.has(each) for each in (name, beside) if not each.startswith("..")) and not READERS_OWN.search(name):
                 yield path, number, f"names {name}, which the repository does not have"
 
 
