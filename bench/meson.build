@@ -33,6 +33,7 @@ bench_archive = executable('archive', 'archive.c', 'judge.c', dependencies : [de
 bench_sealed = executable('sealed', 'sealed.c', 'judge.c', dependencies : [dep_trilha_static, dep_base])
 bench_curl_posts = executable('curl_posts', 'curl_posts.c', 'judge.c', dependencies : [dep_base, dep_curl])
 bench_deliver = executable('deliver', 'deliver.c', dependencies : [dep_bus, dep_threads])
+bench_search = executable('search', 'search.c', 'judge.c', dependencies : [dep_trilha_static, dep_base])
 bench_partitions = executable('partitions', 'partitions.c', 'judge.c', dependencies : [dep_trilha_static, dep_base, dep_pq])
 bench_serve_direct = executable('serve_direct', 'serve_direct.c', dependencies : [dep_base, dep_sqlite, dep_pq])
 if bench_sets.length() > 0
@@ -77,6 +78,8 @@ benchmark('claims', record, timeout : 7200, depends : bench_outbox, suite : 'lar
   args : [results / 'claims.json', files('against-postgres'), '--counting', bench_outbox, '--largest', '10000000', 'claims', 'dead-head'])
 benchmark('console', record, timeout : 1800, depends : exe_trilha, suite : 'large',
   args : [results / 'console.json', files('against-postgres'), '--counting', files('console'), exe_trilha])
+benchmark('search', record, timeout : 3600, suite : 'large',
+  args : [results / 'search.json', files('against-postgres'), '--counting', files('search-logs'), exe_trilha, bench_search])
 benchmark('growth', record, timeout : 10800, depends : bench_growth, suite : 'large',
   args : [results / 'growth.json', files('growth'), bench_growth, '--largest', '10000000'])
 benchmark('partitions', record, timeout : 600, depends : bench_partitions,

@@ -20,6 +20,7 @@ console_files = files(
   'src/screens/lanes.js',
   'src/screens/messages.js',
   'src/screens/overview.js',
+  'src/screens/payload-search.js',
   'src/screens/processes.js',
   'src/screens/records.js',
   'src/screens/types.js',

@@ -5,7 +5,7 @@ info:
   description: >-
     Reads the event log and operates consumers, dead letters and registered outboxes. No route publishes an event or creates a message. Where
     `serve.access.tenant_claim` is set, events, traces, dead letters, consumers and the audit trail need a token for all tenants. A token with only
-    the role of `serve.access.viewer_role` gets 403 for every POST.
+    the role of `serve.access.viewer_role` gets 403 for every POST except the payload search.
 servers:
   - url: http://127.0.0.1:8080
 security:
@@ -747,6 +747,29 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/events/search:
+    post:
+      operationId: searchPayloads
+      summary: Events whose payloads have the given values, newest first
+      description: >-
+        It is a POST so that no value appears in a URL. Only an operator may give the clear value of a hashed field; each such request is
+        audited, and a user may make 30 a minute. At the time limit the answer is a short page with timed_out set: continue from proximo.
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/PayloadSearchRequest'}}
+      responses:
+        '200':
+          description: The page
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/PayloadSearch'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/SearchRefused'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/SearchRefused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/handlers:
     get:
       operationId: listHandlers
@@ -1211,6 +1234,10 @@ components:
         application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}
     Nowhere:
       description: No such route, or no such message for this destination
+      content:
+        application/problem+json: {schema: {anyOf: [{$ref: '#/components/schemas/Refusal'}, {$ref: '#/components/schemas/Problem'}]}}
+    SearchRefused:
+      description: The request is refused; for a hashed field, code and detail say why
       content:
         application/problem+json: {schema: {anyOf: [{$ref: '#/components/schemas/Refusal'}, {$ref: '#/components/schemas/Problem'}]}}
     Conflicting:
@@ -1895,7 +1922,7 @@ components:
       additionalProperties: false
       properties:
         subject: {type: string}
-        role: {enum: [operator, viewer], description: 'a viewer may only use GET and HEAD'}
+        role: {enum: [operator, viewer], description: 'a viewer may only read'}
         all_tenants: {type: boolean}
         tenants: {type: array, items: {type: string}}
         lists_sources: {type: boolean}
@@ -1939,6 +1966,41 @@ components:
         linhas: {type: array, items: {$ref: '#/components/schemas/Event'}}
         proximo: {$ref: '#/components/schemas/Next'}
         last_sequence: {$ref: '#/components/schemas/Sequence', description: 'the end of the log when the search began'}
+    PayloadSearchRequest:
+      type: object
+      required: [where]
+      additionalProperties: false
+      properties:
+        where:
+          type: array
+          minItems: 1
+          maxItems: 16
+          items: {type: string, examples: ['endereco.cidade=Recife']}
+          description: 'conditions FIELD=VALUE that must all hold; 42 matches the number and the string, "42" only the string'
+        tipo: {type: string, minLength: 1}
+        origem: {type: string, minLength: 1}
+        correlacao_id: {$ref: '#/components/schemas/Id'}
+        tenant: {type: string, minLength: 1}
+        aggregate_type: {type: string, minLength: 1}
+        aggregate_key: {type: string, minLength: 1}
+        timestamp_inicio: {$ref: '#/components/schemas/Moment'}
+        timestamp_fim: {$ref: '#/components/schemas/Moment'}
+        apos: {$ref: '#/components/schemas/Sequence', description: 'proximo of the previous page'}
+        limite: {type: integer, minimum: 1, default: 100, description: 'values above 500 count as 500'}
+        oldest_first: {type: boolean, default: false}
+        timeout_ms: {type: integer, minimum: 1, default: 10000, description: 'values above 30000 count as 30000'}
+        reason: {type: string, minLength: 1, description: 'goes to the audit trail when a field is hashed'}
+    PayloadSearch:
+      type: object
+      required: [linhas, proximo, index, hashed, timed_out, notice]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, maxItems: 500, items: {$ref: '#/components/schemas/Event'}}
+        proximo: {$ref: '#/components/schemas/Next'}
+        index: {enum: [unsupported, missing, unfinished, ready], description: 'the payload index, which `trilha log index` builds on PostgreSQL'}
+        hashed: {type: boolean, description: 'a field was searched by its tokens'}
+        timed_out: {type: boolean}
+        notice: {type: [string, 'null'], description: 'after a timeout, its cause and what to do'}
     Handler:
       type: object
       required: [handler, colonia, grupo, tipo, guarantee, because, holder, running, declared_at]

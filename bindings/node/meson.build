@@ -11,6 +11,7 @@ if import('fs').is_dir(node_headers)
       'native/job.c',
       'native/open.c',
       'native/relay.c',
+      'native/search.c',
       'native/session.c',
       'native/values.c',
     ),
@@ -30,6 +31,7 @@ if get_option('tests')
   # Name, stores and suites. The programs outside the suite `processes` run under AddressSanitizer in CI.
   foreach program : [
     ['bus', ['sqlite', 'postgresql'], ['node']],
+    ['search', ['sqlite'], ['node']],
     ['threads', ['sqlite'], ['node']],
     ['contract', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['nestjs', ['sqlite'], ['node', 'processes']],

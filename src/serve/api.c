@@ -26,6 +26,7 @@ static const route ROUTES[] = {
     {"/api/v1/me", "GET", TRILHA_ROUTE_ME, trilha_api_me},
     {"/api/v1/gauges", "GET", TRILHA_ROUTE_GAUGES, trilha_api_gauges},
     {"/api/v1/events", "GET", TRILHA_ROUTE_EVENTS_SEARCH, trilha_api_events_search},
+    {"/api/v1/events/search", "POST", TRILHA_ROUTE_PAYLOAD_SEARCH, trilha_api_payload_search},
     {"/api/v1/handlers", "GET", TRILHA_ROUTE_HANDLERS, trilha_api_handlers},
     {"/api/v1/audit-logs/search", "GET", TRILHA_ROUTE_AUDIT_SEARCH, trilha_api_audit_search},
     {"/api/v1/dead-letters/search", "GET", TRILHA_ROUTE_LETTERS_SEARCH, trilha_api_letters_search},
@@ -148,7 +149,7 @@ static trilha_route run(trilha_call *call) {
   }
   if (!takes(r, call->request->method))
     answer_405(call, r);
-  else if (call->caller.identity.read_only && strcmp(r->method, "GET") != 0)
+  else if (call->caller.identity.read_only && strcmp(r->method, "GET") != 0 && r->route != TRILHA_ROUTE_PAYLOAD_SEARCH)
     trilha_answer_problem(call->answer, 403, NULL, NULL);
   else if (!trilha_operands_decode(call->operands, &memory))
     trilha_answer_problem(call->answer, 400, "PATH_INVALID", "the path is not percent-encoded UTF-8");

@@ -41,6 +41,9 @@ static bool take(trilha_call *call, const trilha_json_value *value, trilha_membe
         return refuse(call, member->name, "must be a whole number of 1 or more");
       member->number = trilha_json_small(value);
       return true;
+    case TRILHA_MEMBER_LIST:
+      member->list = value;
+      return value->type == TRILHA_JSON_ARRAY || refuse(call, member->name, "must be an array");
     default:
       if (value->type != TRILHA_JSON_TRUE && value->type != TRILHA_JSON_FALSE)
         return refuse(call, member->name, "must be true or false");

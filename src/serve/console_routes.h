@@ -16,6 +16,9 @@ void trilha_api_letters_search(trilha_call *call);
 void trilha_api_letter_groups(trilha_call *call);
 void trilha_api_handlers(trilha_call *call);
 
+/* search.c */
+void trilha_api_payload_search(trilha_call *call);
+
 /* log_act.c */
 void trilha_api_letters_retry(trilha_call *call);
 void trilha_api_letter_retry(trilha_call *call);

@@ -49,6 +49,7 @@ const char *trilha_route_name(trilha_route route) {
                                                         "me",
                                                         "gauges",
                                                         "events-search",
+                                                        "payload-search",
                                                         "handlers",
                                                         "audit-search",
                                                         "dead-letters-search",

@@ -233,6 +233,7 @@ typedef enum trilha_route {
   TRILHA_ROUTE_ME,
   TRILHA_ROUTE_GAUGES,
   TRILHA_ROUTE_EVENTS_SEARCH,
+  TRILHA_ROUTE_PAYLOAD_SEARCH,
   TRILHA_ROUTE_HANDLERS,
   TRILHA_ROUTE_AUDIT_SEARCH,
   TRILHA_ROUTE_LETTERS_SEARCH,
@@ -392,7 +393,12 @@ bool trilha_api_no_parameters(trilha_call *call);
 bool trilha_api_parameters(trilha_call *call, trilha_parameter *parameters, size_t count, trilha_buffer *memory);
 
 /* One member of a body that a route knows. Texts live as long as the document. */
-typedef enum trilha_member_kind { TRILHA_MEMBER_TEXT, TRILHA_MEMBER_NUMBER, TRILHA_MEMBER_BOOLEAN } trilha_member_kind;
+typedef enum trilha_member_kind {
+  TRILHA_MEMBER_TEXT,
+  TRILHA_MEMBER_NUMBER,
+  TRILHA_MEMBER_BOOLEAN,
+  TRILHA_MEMBER_LIST
+} trilha_member_kind;
 typedef struct trilha_member {
   const char *name;
   trilha_member_kind kind;
@@ -402,6 +408,7 @@ typedef struct trilha_member {
   trilha_text text;
   int64_t number; /* at least 1 */
   bool truth;
+  const trilha_json_value *list;
 } trilha_member;
 /* Reads a body that is one JSON object with these members and no other (body.c). False: a 400 or 415 was answered. The
  * document is the caller's in either case. */

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "trilha/archive.h"
 #include "trilha/browse.h"
+#include "trilha/search.h"
 
 static void require(trilha_status status, const trilha_error *error) {
   if (status == TRILHA_OK) return;
@@ -96,6 +97,26 @@ static void browse(trilha *log, uint64_t *dice, trilha_buffer *out) {
   trilha_buffer_add_format(out, "next %lld, newest %lld", (long long)next, (long long)newest);
 }
 
+static void search(trilha *log, uint64_t *dice, trilha_buffer *out) {
+  static const char *const texts[] = {"pedido=plain", "pedido=", "pedido=line\nbreak"};
+  char id[64], from[64], total[64];
+  trilha_error error = {0};
+  snprintf(total, sizeof total, "total=%lld", (long long)any_sequence(dice));
+  const trilha_text where = trilha_text_of(below(dice, 3) == 0 ? total : texts[below(dice, 3)]);
+  trilha_search s = {.size = sizeof s, .where = &where, .where_count = 1, .timeout_ms = 600000};
+  trilha_search_result result = {.size = sizeof result};
+  s.limit = 1 + below(dice, 40);
+  s.newest_first = below(dice, 2) == 0;
+  if (below(dice, 3) == 0) s.tipo = any_type(dice);
+  if (below(dice, 5) == 0) s.correlacao_id = any_id(dice, 42, id);
+  if (below(dice, 4) == 0) s.tenant_id = trilha_text_of("acme");
+  if (below(dice, 5) == 0) s.aggregate_key = trilha_text_of("k3");
+  if (below(dice, 5) == 0) s.from = any_time(dice, from);
+  if (below(dice, 3) != 0) s.after = any_sequence(dice);
+  require(trilha_events_search(log, &s, note, out, &result, &error), &error);
+  trilha_buffer_add_format(out, "next %lld", (long long)result.next);
+}
+
 static void look_up(trilha *log, uint64_t *dice, trilha_buffer *out) {
   char id[64];
   trilha_error error = {0};
@@ -128,10 +149,12 @@ static void replay(trilha *log, uint64_t *dice, trilha_buffer *out) {
 }
 
 static void compare(trilha *const logs[2], uint64_t round) {
+  static void (*const reads[])(trilha *, uint64_t *, trilha_buffer *) = {replay, look_up, browse, browse, query,
+                                                                         query,  query,   query,  search, search};
   trilha_buffer answers[2] = {{0}, {0}};
   for (size_t i = 0; i < 2; i++) {
     uint64_t dice = round * UINT64_C(0x9e3779b97f4a7c15);
-    (round % 8 == 0 ? replay : round % 8 == 1 ? look_up : round % 8 < 4 ? browse : query)(logs[i], &dice, &answers[i]);
+    reads[round % (sizeof reads / sizeof *reads)](logs[i], &dice, &answers[i]);
   }
   if (!trilha_text_equal(trilha_buffer_text(&answers[0]), trilha_buffer_text(&answers[1]))) {
     fprintf(stderr, "round %llu differs\nlog:  %.300s\ntwin: %.300s\n", (unsigned long long)round, answers[0].data,
@@ -211,6 +234,9 @@ int main(int argc, char **argv) {
   require(trilha_open(&(trilha_options){.store_url = argv[1]}, &m.handle, &error), &error);
   const trilha_archive_options options = {.size = sizeof options, .location = argv[3]};
   require(trilha_archive_configure(m.handle, &options, &error), &error);
+  /* On PostgreSQL only the archived log has the payload index. */
+  if (trilha_log_index(m.handle, NULL, NULL, &error) != TRILHA_UNSUPPORTED) require(error.status, &error);
+  error = (trilha_error){0};
 
   compare_while_moving(logs, &m, &round);
   require_archived(logs[0], 8700);

@@ -248,6 +248,26 @@ const cases = {
     await page.keyboard.press('Escape');
   },
 
+  async a_payload_is_searched_and_its_value_is_in_no_url(site, page) {
+    const urls = [], record = (request) => urls.push(request.url()), rows = page.locator('main tbody tr');
+    site.publish('{"n": 8101, "note": "needle"}');
+    site.publish('{"n": 8102, "note": "needle"}');
+    await show(page, 'events');
+    page.on('request', record);
+    for (const [condition, count] of [['note=needle', 2], ['n=8101', 1]]) {
+      await page.getByLabel('Payload').fill(condition);
+      await page.keyboard.press('Enter');
+      await until(async () => await rows.count() === count && await rows.filter({ hasText: 'needle' }).count() === count);
+    }
+    await see(rows, '8101');
+    const kept = await page.evaluate(() => JSON.stringify([navigation.entries().map((entry) => entry.url), sessionStorage, localStorage]));
+    assert.doesNotMatch(kept + urls.join() + site.read('serve.log'), /needle/);
+    page.off('request', record);
+    await button(page, 'Remove n=8101').click();
+    await see(rows, '8102');
+    await button(page, 'Remove note=needle').click();
+  },
+
   async a_viewer_has_no_actions_and_a_tenant_sees_only_its_own(site) {
     const viewer = await logIn(site, 'vera');
     await viewer.getByLabel('Language').selectOption('pt-BR');
@@ -373,7 +393,7 @@ const cases = {
 
 const ONLY_ON = { an_unreachable_database_is_named_and_the_page_recovers: 'postgresql' };
 for (const name of process.env.TRILHA_ALL_CASES ? [] : Object.keys(cases))
-  if (/^(a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(name)) ONLY_ON[name] = 'sqlite';
+  if (/^(a_payload|a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(name)) ONLY_ON[name] = 'sqlite';
 
 async function screenshots(site, page) {
   const routes = await fill(site, page, 'northwind');

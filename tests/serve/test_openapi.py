@@ -78,7 +78,9 @@ def bodies(chance, api, operation, event_id):
     schema = resolved(api, operation["requestBody"]["content"]["application/json"]["schema"])
     known = {"colonia": ["D-4", "x" * 100], "destination": ["erp", "shop"], "reason": ["because", "por quê"], "tenant": ["acme"], "code": ["EXEC_REFUSED"],
              "before": ["2099-01-01T00:00:00Z"], "stated_at": ["2026-06-15T10:00:05-03:00"], "note": ["x"], "operation_id": ["op-7"],
-             "tipo": ["pedido.criado"], "after": ["start", "3"], "error": ["x"],
+             "tipo": ["pedido.criado"], "after": ["start", "3"], "error": ["x"], "where": [["pedido=P-1"], ["total=1", "cliente=x"]],
+             "origem": ["loja"], "correlacao_id": [CORRELATION], "aggregate_type": ["invoice"], "aggregate_key": ["1"], "apos": ["7"],
+             "timestamp_inicio": ["2026-01-01"], "timestamp_fim": ["1h"],
              "reconciliation": ["they know it"], "message_id": [event_id, CORRELATION], "payload": ['{"a":1}', '{"b": "é"}']}
 
     def value(name, rule):

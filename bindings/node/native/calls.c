@@ -241,6 +241,7 @@ node_job_run node_job_find(trilha_text name) {
       {"registerTypes", node_job_register_types},
       {"installOutbox", node_job_install_outbox},
       {"queryEvents", query_events},
+      {"searchEvents", node_job_search},
       {"getEvent", get_event},
       {"replay", replay_events},
       {"subjectId", subject_id},

@@ -12,6 +12,7 @@ import { type OptionNames, refuseUnknownOptions } from './native.js';
 import { ARCHIVE_OPTIONS, type ArchiveOptions, type BusOptions, type TypeSource } from './options.js';
 import { serializePayload } from './payload.js';
 import { type InstallOutboxOptions, type Relay, type RelayOptions, RunningRelay, installOutbox } from './relay.js';
+import { type SearchOptions, type SearchPage, searchEvents } from './search.js';
 import { Session } from './session.js';
 import { typeArguments } from './type-files.js';
 import { RunningWorker, type Worker } from './worker.js';
@@ -133,6 +134,11 @@ export class EventBus {
     const page = await this.#session.job('queryEvents', filtros) as ResultadoPaginado<EventoConsultado>;
     page.linhas.forEach(reviveEvent);
     return page;
+  }
+
+  /** Returns one page of the events whose payloads have the given values, archived ones included. */
+  searchEvents(options: SearchOptions): Promise<SearchPage> {
+    return searchEvents(this.#session, options);
   }
 
   async obterEventoPorId(eventId: string): Promise<EventoConsultado | null> {

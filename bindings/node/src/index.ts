@@ -10,4 +10,5 @@ export { type ErrorDetails, type ErrorKind, type PayloadError, TrilhaError } fro
 export type { KafkaSettings } from './kafka.js';
 export type { ArchiveOptions, BusOptions, Diagnostic, LogLevel, TypeSource } from './options.js';
 export type { InstallOutboxOptions, OutboxEnvelope, OutboxHandler, OutboxLocation, Relay, RelayOptions } from './relay.js';
+export type { SearchOptions, SearchPage, SearchValue } from './search.js';
 export type { Worker } from './worker.js';

@@ -65,7 +65,7 @@ async function request(url, options) {
 export const get = (path, parameters = {}) => request(path + queryString(parameters));
 /** @template T @param {string} path @returns {Promise<T>} */
 export const getCloudEvents = (path) => request(path, { headers: { Accept: 'application/cloudevents+json' } });
-/** Empty members are left out. @template T @param {string} path @param {Parameters} body @returns {Promise<T>} */
+/** Empty members are left out. @template T @param {string} path @param {Record<string, unknown>} body @returns {Promise<T>} */
 export const post = (path, body) => request(path, {
   method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body, (_, value) => (value === '' || value === null ? undefined : value)),
 });

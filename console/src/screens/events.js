@@ -7,6 +7,7 @@ import { href, pick, query, queryString, state } from '../core/state.js';
 import { badge, card, code, copyButton, e, empty, exactly, facts, filters, h, heading, jsonBlock, link, list, loaded, note, shortId, timeColumn } from '../core/view.js';
 import { duration, events, number, t } from '../core/words.js';
 import { deadLetterList } from './dead-letters.js';
+import { payloadForm, usePayloadSearch } from './payload-search.js';
 
 /** @typedef {Page<Event> & { last_sequence: string }} Tail */
 
@@ -30,10 +31,10 @@ async function tail(filter, last) {
 }
 
 export function eventList() {
-  const filter = pick(...eventFilters().map(({ name }) => name)), { apos } = query();
+  const filter = pick(...eventFilters().map(({ name }) => name)), { apos } = query(), found = usePayloadSearch({ ...filter, apos });
   /** @type {Resource<Page<Event>>} */
-  const page = apos ? useSearch(`${V1}/events`, { ...filter, apos }) : useLoaded(`tail${queryString(filter)}`, (/** @type {Tail | undefined} */ last) => tail(filter, last), 2000);
-  return [heading(t('Events', 'Eventos'), t('Newest first, as the log stores them.', 'Os mais recentes primeiro, como o log os guarda.')), filters(...eventFilters()),
+  const page = found ?? (apos ? useSearch(`${V1}/events`, { ...filter, apos }) : useLoaded(`tail${queryString(filter)}`, (/** @type {Tail | undefined} */ last) => tail(filter, last), 2000));
+  return [heading(t('Events', 'Eventos'), t('Newest first, as the log stores them.', 'Os mais recentes primeiro, como o log os guarda.')), filters(...eventFilters()), payloadForm(found),
     card(null, list(page, [
       { title: t('Sequence', 'Sequência'), kind: 'tight', value: (row) => row.sequence_number, show: (row) => link(href('event', { id: row.event_id }), row.sequence_number) },
       { title: 'Id', kind: 'export', value: (row) => row.event_id },

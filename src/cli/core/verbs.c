@@ -85,6 +85,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(events_replay) \
   X(events_tail) \
   X(log_status) \
+  X(log_index) \
   X(log_partition) \
   X(log_maintain) \
   X(archive_run) \

@@ -2,6 +2,7 @@
 #include "cli/core/cli_internal.h"
 #include "cli/core/messages.h"
 #include "cli/core/newest.h"
+#include "cli/log/search.h"
 #include "cli/log/type_filter.h"
 
 static trilha_events_filter filter_of(const trilha_cli_args *args) {
@@ -23,6 +24,9 @@ static int trilha_cli_run_events_list(trilha_cli *cli, const trilha_cli_args *ar
   trilha_events_page *page = NULL;
   trilha_error error = {0};
   trilha_events_filter filter = filter_of(args);
+  const char *keyring = cli->keyring;
+  cli->keyring = NULL; /* only a search of a hashed field reads it */
+  if (trilha_cli_is_search(args)) return trilha_cli_search(cli, args, keyring);
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
   trilha_status listed = trilha_cli_has(args, "newest-first") ? trilha_cli_newest_events(handle, filter, &page, &error)
@@ -110,6 +114,7 @@ static const trilha_cli_option list_options[] = {
      "N",
      {"maximum number of rows; default 100, at most 500", "máximo de linhas; padrão 100, no máximo 500"}},
     {"offset", 0, TRILHA_CLI_NUMBER, false, 0, "N", {"rows to skip", "linhas a pular"}},
+    TRILHA_CLI_SEARCH_OPTIONS,
     TRILHA_CLI_OPTIONS_END,
 };
 
@@ -118,16 +123,18 @@ const trilha_cli_verb trilha_cli_verb_events_list =
    .name = "list",
    .summary = {"search the log", "pesquisar o log"},
    .explains = {"Lists events by sequence number. Filters combine with AND; both ends of a range belong to it. With "
-                "--json: one object {linhas, total, limite, deslocamento}.",
+                "--json: one object {linhas, total, limite, deslocamento}; with --where it has linhas and proximo, the value for --after, and no total.",
                 "Lista eventos pelo número de sequência. Os filtros se combinam com E; as duas pontas de um "
-                "intervalo fazem parte dele. Com --json: um objeto {linhas, total, limite, deslocamento}."},
+                "intervalo fazem parte dele. Com --json: um objeto {linhas, total, limite, deslocamento}; com --where ele tem linhas e proximo, o valor para --after, e nenhum total."},
    .operands = "",
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = list_options,
    .examples = {{"trilha events list --type demanda.recebida --limit 10",
                  {"the first ten of a type", "os dez primeiros de um tipo"}},
                 {"trilha events list --from 2026-06-15T00:00:00-03:00 --to 2026-06-15T23:59:59-03:00",
                  {"one day", "um dia"}},
+                {"trilha events list --where demanda_id=42 --where endereco.cidade=Recife",
+                 {"by values in the payload", "por valores do payload"}},
                 {"trilha events list --json | jq -r '.linhas[].event_id'", {"for a program", "para um programa"}}},
    .run = trilha_cli_run_events_list};
 

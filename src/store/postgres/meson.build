@@ -107,6 +107,10 @@ postgres_restore_queries = custom_target('postgres_restore_queries', output : ['
   input : files('../../../sql/postgres/queries/restore.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_restore', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
+postgres_search_queries = custom_target('postgres_search_queries', output : ['postgres_search_queries.c', 'postgres_search_queries.h'],
+  input : files('../../../sql/postgres/queries/search.sql'),
+  command : [tool_embed_sql, 'queries', 'postgres_search', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
 postgres_operator_queries = custom_target('postgres_operator_queries', output : ['postgres_operator_queries.c', 'postgres_operator_queries.h'],
   input : files('../../../sql/postgres/queries/operator.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -142,6 +146,8 @@ lib_store_postgres = static_library('trilha_store_postgres',
     'inspect.c',
     'kafka.c',
     'migrate.c',
+    'payload_index.c',
+    'payloads.c',
     'monitor.c',
     'open.c',
     'outbox/breaker.c',
@@ -182,6 +188,7 @@ lib_store_postgres = static_library('trilha_store_postgres',
   postgres_kafka_queries,
   postgres_restore_queries,
   postgres_operator_queries,
+  postgres_search_queries,
   include_directories : [include_public, include_rooms, include_directories('.')],
   dependencies : [dep_base, dep_store, dep_late, dep_late_pq, dep_threads])
 dep_store_postgres = declare_dependency(link_with : lib_store_postgres, include_directories : [include_public, include_rooms],

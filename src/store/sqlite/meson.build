@@ -102,6 +102,10 @@ sqlite_restore_queries = custom_target('sqlite_restore_queries', output : ['sqli
   input : files('../../../sql/sqlite/queries/restore.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_restore', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
+sqlite_search_queries = custom_target('sqlite_search_queries', output : ['sqlite_search_queries.c', 'sqlite_search_queries.h'],
+  input : files('../../../sql/sqlite/queries/search.sql'),
+  command : [tool_embed_sql, 'queries', 'sqlite_search', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
 sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
   input : files('../../../sql/sqlite/queries/operator.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -143,6 +147,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
     'outbox/relay.c',
     'outbox/service.c',
     'outbox/upkeep.c',
+    'payloads.c',
     'query.c',
     'queue.c',
     'read.c',
@@ -171,6 +176,7 @@ lib_store_sqlite = static_library('trilha_store_sqlite',
   sqlite_subjects_queries,
   sqlite_restore_queries,
   sqlite_operator_queries,
+  sqlite_search_queries,
   include_directories : include_store_sqlite,
   dependencies : [dep_base, dep_store, dep_sqlite, dep_threads])
 dep_store_sqlite = declare_dependency(link_with : lib_store_sqlite,
