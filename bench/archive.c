@@ -1,15 +1,19 @@
 /* bench/archive: an archive's size and replay speed against the database's, and publishing while it is made.
  *
  *     archive [--events N] [STORE_URL]       default: SQLite, then the database of TRILHA_TEST_POSTGRES_URL
+ *     archive --memory [--events N]          a replay's peak memory as a SQLite log's archive grows tenfold, then with
+ *                                            payloads near the largest size
  *
  * Events have a random id, a hashed field, and a correlation id that four of them share. Each replay runs in a process
- * of its own, whose peak memory is reported. The archiver is another process; one publisher runs at full speed. */
+ * of its own, whose peak memory is reported. The archiver is another process; one publisher runs at full speed.
+ * In each round it runs alone and then beside the archiver, and the figure is the median of the rounds' ratios. */
 #include "trilha/archive.h"
 
 #include <ftw.h>
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -19,14 +23,14 @@
 #include "base/uuid.h"
 #include "judge.h"
 
-enum { BATCH = 500, ROUNDS = 3, SAMPLES_MAX = 1 << 20, BASELINE_MS = 2000, NAME_SIZE = 128 };
+enum { BATCH = 500, ROUNDS = 5, SAMPLES_MAX = 1 << 20, BASELINE_MS = 2000, NAME_SIZE = 128 };
+enum { ROUND_SHARE = 40 /* a round archives this fraction of the events */, WIDE_EVENTS = 300, WIDE_BYTES = 900000 };
 static const trilha_text type = {"demanda.recebida", 16};
 
 typedef struct bench {
   const char *kind, *folder;
   trilha_options options;
-  int64_t events;
-  char before[TRILHA_TIMESTAMP_SIZE];
+  int64_t events, stored; /* wanted, and filled so far */
   bool missed;
 } bench;
 
@@ -69,8 +73,13 @@ static trilha_publication publication(int64_t n, texts *t) {
 
 #define KEPT(name) "\"" name "\":{\"x-redacao\":\"manter\"},"
 
-/* Ends the process. */
-static void fill(const bench *b) {
+static void wait_for(pid_t child, struct rusage *usage) {
+  int status = 0;
+  if (child < 0 || wait4(child, &status, 0, usage) != child || status != 0) exit(2);
+}
+
+/* Publishes events up to number `upto`, and ends the process. */
+static void fill_narrow(const bench *b, int64_t upto) {
   static const char schema[] = "{\"type\":\"object\",\"properties\":{" KEPT("demanda_id") KEPT("canal") KEPT("quadra")
       KEPT("lote") KEPT("municipio_ibge") KEPT("categoria")
           KEPT("prioridade") "\"cidadao_id\":{\"type\":\"string\",\"x-redacao\":\"hash\"}}}";
@@ -82,13 +91,48 @@ static void fill(const bench *b) {
   trilha_publication *batch = calloc(BATCH, sizeof *batch);
   trilha_publish_result *results = calloc(BATCH, sizeof *results);
   if (all == NULL || batch == NULL || results == NULL) _exit(2);
-  for (int64_t n = 0; n < b->events; n += BATCH) {
-    for (int i = 0; i < BATCH; i++) batch[i] = publication(n + i, &all[i]);
-    check(trilha_publish_many(handle, batch, BATCH, results, &error), &error);
-    for (int i = 0; i < BATCH; i++) trilha_publish_result_done(&results[i]);
+  for (int64_t n = b->stored; n < upto; n += BATCH) {
+    const int64_t size = upto - n < BATCH ? upto - n : BATCH;
+    for (int64_t i = 0; i < size; i++) batch[i] = publication(n + i, &all[i]);
+    check(trilha_publish_many(handle, batch, (size_t)size, results, &error), &error);
+    for (int64_t i = 0; i < size; i++) trilha_publish_result_done(&results[i]);
   }
   trilha_close(handle);
   _exit(0);
+}
+
+/* As fill_narrow, with payloads of random letters. */
+static void fill_wide(const bench *b, int64_t upto) {
+  static char payload[WIDE_BYTES] = "{\"canal\":\"";
+  const size_t start = strlen(payload);
+  trilha *handle = open_log(b, true);
+  uint64_t random = 1;
+  for (int64_t n = b->stored; n < upto; n++) {
+    trilha_error error = {0};
+    trilha_publish_result result;
+    for (size_t i = start; i < sizeof payload - 2; i++) {
+      random = random * 6364136223846793005U + 1442695040888963407U;
+      payload[i] = (char)('a' + (random >> 33) % 26);
+    }
+    payload[sizeof payload - 2] = '"';
+    payload[sizeof payload - 1] = '}';
+    const trilha_publication p = {.tipo = type, .origem = TRILHA_TEXT("D-1"), .payload = {payload, sizeof payload}};
+    check(trilha_publish(handle, &p, &result, &error), &error);
+    trilha_publish_result_done(&result);
+  }
+  trilha_close(handle);
+  _exit(0);
+}
+
+/* Returns a time that is after these events and before later ones. A child does the work, because later children would
+ * inherit this process's memory. */
+static void fill(bench *b, void (*work)(const bench *, int64_t), int64_t upto, char ret_before[TRILHA_TIMESTAMP_SIZE]) {
+  const pid_t child = fork();
+  if (child == 0) work(b, upto);
+  wait_for(child, NULL);
+  b->stored = upto;
+  trilha_clock_sleep_ms(40); /* stored times have 1/100 s */
+  trilha_timestamp_format(trilha_clock_wall_us() - 20000, ret_before);
 }
 
 /* --- replay ------------------------------------------------------------------------------------------------------- */
@@ -98,28 +142,28 @@ static trilha_status count(void *user, const trilha_event *event, trilha_error *
   return TRILHA_OK;
 }
 
-static void wait_for(pid_t child, struct rusage *usage) {
-  int status = 0;
-  if (child < 0 || wait4(child, &status, 0, usage) != child || status != 0) exit(2);
+/* Returns the peak memory, in MB, of a process that replays the events up to `until`. */
+static double replay(const bench *b, int64_t until) {
+  struct rusage usage;
+  const pid_t child = fork();
+  if (child == 0) {
+    trilha_error error = {0};
+    int64_t seen = 0;
+    const trilha_stream_options all = {.until = until};
+    check(trilha_replay_stream(open_log(b, false), &all, count, &seen, NULL, &error), &error);
+    _exit(seen == until ? 0 : 2);
+  }
+  wait_for(child, &usage);
+  return (double)usage.ru_maxrss / 1024;
 }
 
 /* The median of the rounds, in events a second. */
 static double replay_rate(const bench *b, double *ret_megabytes) {
   double rates[ROUNDS];
   for (int round = 0; round < ROUNDS; round++) {
-    struct rusage usage;
     const int64_t begin = trilha_clock_monotonic_ns();
-    const pid_t child = fork();
-    if (child == 0) {
-      trilha_error error = {0};
-      int64_t seen = 0;
-      const trilha_stream_options all = {.until = b->events};
-      check(trilha_replay_stream(open_log(b, false), &all, count, &seen, NULL, &error), &error);
-      _exit(seen == b->events ? 0 : 2);
-    }
-    wait_for(child, &usage);
+    *ret_megabytes = replay(b, b->events);
     rates[round] = (double)b->events / trilha_judge_seconds_since(begin);
-    *ret_megabytes = (double)usage.ru_maxrss / 1024;
   }
   return trilha_judge_at_part(rates, ROUNDS, 0.5);
 }
@@ -127,7 +171,7 @@ static double replay_rate(const bench *b, double *ret_megabytes) {
 /* --- publishing --------------------------------------------------------------------------------------------------- */
 
 typedef struct latency {
-  double p99_ms, max_ms, seconds;
+  double p99_ms, seconds;
 } latency;
 
 /* Until `child` ends, or without one for BASELINE_MS. */
@@ -150,20 +194,19 @@ static latency publish_while(const bench *b, pid_t child) {
     trilha_publish_result_done(&result);
   } while (n < SAMPLES_MAX && (child == 0 ? !trilha_deadline_passed(end) : waitpid(child, &status, WNOHANG) == 0));
   if (status != 0 || n == SAMPLES_MAX) exit(2);
-  const latency found = {trilha_judge_at_part(ms, n, 0.99), trilha_judge_at_part(ms, n, 1),
-                         trilha_judge_seconds_since(begin)};
+  const latency found = {trilha_judge_at_part(ms, n, 0.99), trilha_judge_seconds_since(begin)};
   trilha_close(handle);
   free(ms);
   return found;
 }
 
-static pid_t start_archiver(const bench *b) {
+static pid_t start_archiver(const bench *b, const char *before) {
   const pid_t child = fork();
   if (child != 0) return child;
   trilha_error error = {0};
   trilha *handle = open_log(b, false);
   const trilha_archive_options where = {.size = sizeof where, .location = b->folder};
-  const trilha_archive_job job = {.size = sizeof job, .before = b->before};
+  const trilha_archive_job job = {.size = sizeof job, .before = before};
   check(trilha_archive_configure(handle, &where, &error), &error);
   check(trilha_archive_run(handle, &job, &error), &error);
   _exit(0);
@@ -183,26 +226,46 @@ static const char *named(const bench *b, const char *measure, char out[NAME_SIZE
   return out;
 }
 
-static void measure(bench *b) {
+static double median(double values[ROUNDS]) {
+  return trilha_judge_at_part(values, ROUNDS, 0.5);
+}
+
+static void measure_publishing(bench *b, char before[][TRILHA_TIMESTAMP_SIZE]) {
+  const int64_t events = b->events / ROUND_SHARE;
   char name[NAME_SIZE];
+  double ratios[ROUNDS], alone_ms[ROUNDS], beside_ms[ROUNDS], rates[ROUNDS];
+  for (int round = 0; round < ROUNDS; round++) {
+    alone_ms[round] = publish_while(b, 0).p99_ms;
+    const latency beside = publish_while(b, start_archiver(b, before[round]));
+    beside_ms[round] = beside.p99_ms;
+    ratios[round] = beside.p99_ms / alone_ms[round];
+    rates[round] = (double)events / beside.seconds;
+  }
+  const double least = trilha_judge_at_part(ratios, ROUNDS, 0), most = trilha_judge_at_part(ratios, ROUNDS, 1);
+  trilha_judge_figure(&b->missed, named(b, "publish p99 while archiving", name), median(ratios), 2, true,
+                      "%.2f to %.2f in %d rounds; %.2f ms against %.2f", least, most, ROUNDS, median(beside_ms),
+                      median(alone_ms));
+  trilha_judge_told(named(b, "events archived a second beside a publisher", name), median(rates), "%lld events a round",
+                    (long long)events);
+}
+
+static void measure(bench *b) {
+  char name[NAME_SIZE], before[ROUNDS + 1][TRILHA_TIMESTAMP_SIZE];
   double megabytes = 0;
-  const pid_t filler = fork(); /* keeps this process small: its children inherit its memory */
-  if (filler == 0) fill(b);
-  wait_for(filler, NULL);
+  b->stored = 0;
+  for (int round = 0; round < ROUNDS; round++) fill(b, fill_narrow, b->stored + b->events / ROUND_SHARE, before[round]);
+  fill(b, fill_narrow, b->events, before[ROUNDS]);
   sync();
-  trilha_clock_sleep_ms(20); /* stored times have 1/100 s */
-  trilha_timestamp_format(trilha_clock_wall_us() - 10000, b->before);
   const trilha_log_status full = status_of(b);
   const double from_database = replay_rate(b, &megabytes);
-  const latency alone = publish_while(b, 0), beside = publish_while(b, start_archiver(b));
+  measure_publishing(b, before);
+  const int64_t left = b->events - status_of(b).archive_events, begin = trilha_clock_monotonic_ns();
+  wait_for(start_archiver(b, before[ROUNDS]), NULL);
+  trilha_judge_told(named(b, "events archived a second alone", name), (double)left / trilha_judge_seconds_since(begin),
+                    "%lld events", (long long)left);
   const trilha_log_status moved = status_of(b);
   if (moved.archive_events != b->events) exit(2);
   const double from_archive = replay_rate(b, &megabytes), events = (double)b->events;
-  trilha_judge_figure(&b->missed, named(b, "publish p99 while archiving", name), beside.p99_ms / alone.p99_ms, 2, true,
-                      "%.2f ms against %.2f; slowest %.0f ms against %.0f", beside.p99_ms, alone.p99_ms, beside.max_ms,
-                      alone.max_ms);
-  trilha_judge_told(named(b, "events archived a second beside a publisher", name), events / beside.seconds,
-                    "%lld events", (long long)b->events);
   trilha_judge_figure(&b->missed, named(b, "table against archive", name),
                       (double)full.database_bytes / (double)moved.archive_bytes, 6, false,
                       "%.0f against %.0f bytes an event", (double)full.database_bytes / events,
@@ -218,28 +281,51 @@ static void measure(bench *b) {
   (void)fflush(stdout);
 }
 
+static void measure_memory(bench *b) {
+  const struct {
+    const char *name;
+    void (*work)(const bench *, int64_t);
+    int64_t upto;
+  } stages[] = {{"MB of a replay, a tenth of the events", fill_narrow, b->events / 10},
+                {"MB of a replay, all events", fill_narrow, b->events},
+                {"MB of a replay, with payloads of 900 KB", fill_wide, b->events + WIDE_EVENTS}};
+  for (size_t i = 0; i < sizeof stages / sizeof *stages; i++) {
+    char before[TRILHA_TIMESTAMP_SIZE];
+    fill(b, stages[i].work, stages[i].upto, before);
+    wait_for(start_archiver(b, before), NULL);
+    const trilha_log_status log = status_of(b);
+    if (log.archive_events != b->stored - 1) exit(2); /* the newest event stays */
+    trilha_judge_figure(&b->missed, stages[i].name, replay(b, b->stored), 64, true, "%lld events, %lld files, %.0f MB",
+                        (long long)log.archive_events, (long long)log.archive_parts, (double)log.archive_bytes / 1e6);
+    (void)fflush(stdout);
+  }
+}
+
 static int remove_entry(const char *path, const struct stat *about, int kind, struct FTW *where) {
   return remove(path);
 }
 
 int main(int argc, char **argv) {
-  static const struct option known[] = {{"events", required_argument, NULL, 'e'}, {0}};
+  static const struct option known[] = {
+      {"events", required_argument, NULL, 'e'}, {"memory", no_argument, NULL, 'm'}, {0}};
+  void (*run)(bench *) = measure;
   char folder[] = "/tmp/trilha-archive-XXXXXX", sqlite[64];
   bench b = {.folder = folder, .events = 100000, .options = {.create = true, .keyring = "env:BENCH_KEYRING"}};
   for (int option; (option = getopt_long(argc, argv, "", known, NULL)) != -1;) {
-    if (option != 'e') return 2;
-    b.events = strtoll(optarg, NULL, 10) / BATCH * BATCH;
+    if (option == '?') return 2;
+    if (option == 'm') run = measure_memory;
+    if (option == 'e') b.events = strtoll(optarg, NULL, 10) / BATCH * BATCH;
   }
   if (b.events <= 0 || mkdtemp(folder) == NULL ||
       setenv("BENCH_KEYRING", "bench:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8", 1) != 0)
     return 2;
   (void)snprintf(sqlite, sizeof sqlite, "sqlite:%s/log.db", folder);
   const char *const urls[] = {optind < argc ? argv[optind] : sqlite,
-                              optind < argc ? NULL : getenv("TRILHA_TEST_POSTGRES_URL")};
+                              optind < argc || run == measure_memory ? NULL : getenv("TRILHA_TEST_POSTGRES_URL")};
   for (size_t i = 0; i < 2 && urls[i] != NULL; i++) {
     b.options.store_url = urls[i];
     b.kind = strncmp(urls[i], "sqlite:", 7) == 0 ? "SQLite" : "PostgreSQL";
-    measure(&b);
+    run(&b);
   }
   nftw(folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
   return b.missed;

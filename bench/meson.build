@@ -82,6 +82,8 @@ benchmark('search', record, timeout : 3600, suite : 'large',
   args : [results / 'search.json', files('against-postgres'), '--counting', files('search-logs'), exe_trilha, bench_search])
 benchmark('growth', record, timeout : 10800, depends : bench_growth, suite : 'large',
   args : [results / 'growth.json', files('growth'), bench_growth, '--largest', '10000000'])
+benchmark('archive_memory', record, timeout : 1800, depends : bench_archive, suite : 'large',
+  args : [results / 'archive_memory.json', bench_archive, '--memory', '--events', '1000000'])
 benchmark('partitions', record, timeout : 600, depends : bench_partitions,
   args : [results / 'partitions.json', files('against-postgres'), '--counting', bench_partitions])
 # Beside programs of others: `make bench-peers` installs them and runs this suite.
