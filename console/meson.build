@@ -23,6 +23,7 @@ console_files = files(
   'src/screens/payload-search.js',
   'src/screens/processes.js',
   'src/screens/records.js',
+  'src/screens/storage.js',
   'src/screens/types.js',
   'src/vendor/NOTICE',
   'src/vendor/preact.js',

@@ -7,6 +7,7 @@ import { here, href, query, state } from '../core/state.js';
 import { badge, card, code, e, empty, facts, h, heading, link, loaded, note, table, when } from '../core/view.js';
 import { STATES, age, count, deadLetters, duration, events, heldBecause, lanes, messages, number, stateName, t } from '../core/words.js';
 import { groupHref } from './lanes.js';
+import { storageCard } from './storage.js';
 
 /** @typedef {{ tone: string, title: string, why?: string | null, code?: string | null, since?: string | null, href?: string }} Issue */
 /** @typedef {{ issues: Issue[], resources: Resource<unknown>[] }} Check */
@@ -154,6 +155,6 @@ export function overview() {
   const all = state.me.all_tenants;
   return [
     heading(t('Overview', 'Visão geral'), null, all && e('div.segments', RANGES.map(([value, label]) => h('a', { href: here({ points: value }), 'aria-current': value === points() }, label)))),
-    verdict(), all && [state.me.sources.map(sourceCard), logCard(), findingsCard(), healthCard()],
+    verdict(), all && [state.me.sources.map(sourceCard), logCard(), storageCard(), findingsCard(), healthCard()],
   ];
 }
