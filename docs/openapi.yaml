@@ -2195,7 +2195,7 @@ components:
         proximo: {oneOf: [{$ref: '#/components/schemas/Place'}, {type: 'null'}]}
     LogStatus:
       type: object
-      required: [first_sequence, last_sequence, oldest_at, database_bytes, free_bytes, archive, partitions, months]
+      required: [first_sequence, last_sequence, oldest_at, database_bytes, free_bytes, archive, layout, partitions, months]
       additionalProperties: false
       properties:
         first_sequence: {type: string, pattern: '^[0-9]+$', description: 'of the events that are not archived; 0 without any'}
@@ -2215,6 +2215,10 @@ components:
             index_bytes: {type: [integer, 'null'], description: 'what the database keeps of archived events'}
             unfinished_parts: {type: integer}
             archived_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}]}
+        layout: {type: string, enum: [plain, converting, partitioned], description: 'only a partitioned log has the next three members'}
+        open_month: {type: string, pattern: '^[0-9]{4}-[0-9]{2}$'}
+        room: {type: integer, description: 'events that can still be published without maintenance'}
+        maintenance_overdue: {type: boolean}
         partitions:
           type: array
           items:

@@ -112,27 +112,19 @@ static trilha_status require_known_column(void *user, const trilha_archive_value
                           (int)name.size, name.data);
 }
 
-static trilha_status refuse_session(void *user, const trilha_archive_value *columns, trilha_error *err) {
-  (void)user;
-  return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_OLDER_PROGRAM",
-                          "PostgreSQL session %lld belongs to a Trilha that started before the upgrade and would skip "
-                          "archived events; restart every program that uses this database with this version",
-                          (long long)columns[0].number);
-}
-
 static trilha_status prepare(run *r, trilha_error *err) {
   const trilha_archive_statement columns = {"log_columns", .visit = require_known_column};
-  const trilha_archive_statement sessions = {"older_sessions", .visit = refuse_session};
   const trilha_archive_statement triggers = {"prepare", .access = TRILHA_ARCHIVE_ALTER};
   if (r->prepared) return TRILHA_OK;
   trilha_status status = trilha_archive_sql(r->archive, &columns, trilha_archive_soon(), err);
-  if (status == TRILHA_OK) status = trilha_archive_sql(r->archive, &sessions, trilha_archive_soon(), err);
   for (int attempt = 1; status == TRILHA_OK && !r->prepared; attempt++) {
     trilha_error own = {0};
-    r->prepared = trilha_archive_sql(r->archive, &triggers, trilha_archive_soon(), &own) == TRILHA_OK;
+    r->prepared = r->archive->port->exclude_older(r->archive->store, trilha_archive_soon(), &own) == TRILHA_OK &&
+                  trilha_archive_sql(r->archive, &triggers, trilha_archive_soon(), &own) == TRILHA_OK;
     if (r->prepared) break;
     if (strcmp(own.code, "STORE_BUSY") != 0 || attempt == PREPARE_ATTEMPTS) {
-      trilha_error_while(&own, "preparing the log for archiving, which needs its owner");
+      if (own.status != TRILHA_CONFLICT)
+        trilha_error_while(&own, "preparing the log for archiving, which needs its owner");
       return trilha_error_copy(err, &own);
     }
     trilha_clock_sleep_ms(500); /* publishers have queued behind the waiting lock */
@@ -220,13 +212,15 @@ static trilha_status keep_state(void *user, const trilha_archive_value *columns,
 }
 
 static trilha_status remove_rows(run *r, trilha_archive_record *part, trilha_error *err) {
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(part->first), TRILHA_ARCHIVE_NUMBER(REMOVE_ROWS)};
-  const trilha_archive_statement remove = {"remove", TRILHA_ARCHIVE_WRITE, TRILHA_ARCHIVE_PARAMETERS(p), keep_state,
-                                           part};
+  const int64_t few = r->archive->port->remove_rows_beside_publishers;
+  trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(part->first), TRILHA_ARCHIVE_NUMBER(0)};
+  const trilha_archive_statement remove = {"remove", TRILHA_ARCHIVE_WRITE_UNSYNCED, TRILHA_ARCHIVE_PARAMETERS(p),
+                                           keep_state, part};
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK && trilha_archive_is(part, "verified")) {
     *part->state = '\0';
     status = trilha_archive_wait_turn(r->archive, &r->pace, r->job, err);
+    p[1].number = few > 0 && r->pace.started_ns < r->pace.quiet_from_ns ? few : REMOVE_ROWS;
     if (status == TRILHA_OK) status = trilha_archive_sql(r->archive, &remove, trilha_archive_soon(), err);
     if (status == TRILHA_OK) status = fault(TRILHA_FAULT("archive.move.removed_some"), err);
   }

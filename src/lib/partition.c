@@ -91,9 +91,12 @@ static trilha_status keep_step(void *user, const trilha_archive_value *columns, 
 }
 
 /* A step has no deadline, because checking a constraint reads a whole partition. */
-static trilha_status repeat_until_done(run *r, const char *name, const trilha_archive_value *parameter,
-                                       trilha_error *err) {
-  const trilha_archive_statement statement = {name, TRILHA_ARCHIVE_ALTER, parameter, parameter != NULL, keep_step, r};
+static trilha_status repeat_until_done(run *r, const char *name, trilha_error *err) {
+  const trilha_archive_value parameters[] = {
+      {.is_text = true, .text = trilha_text_of(r->handle->user == NULL ? "unknown" : r->handle->user)},
+      {.number = r->job.batch}};
+  const size_t count = strcmp(name, "partition_convert") == 0 ? 2 : 1;
+  const trilha_archive_statement statement = {name, TRILHA_ARCHIVE_ALTER, parameters, count, keep_step, r};
   trilha_deadline patience = trilha_deadline_in_ms(r->job.wait_ms);
   for (;;) {
     trilha_status status = trilha_archive_sql(trilha_archive_of(r->handle->store), &statement, TRILHA_NO_DEADLINE, err);
@@ -142,14 +145,13 @@ trilha_status trilha_log_partition(trilha *handle, const trilha_partition_job *j
                             (long long)r.obstacles);
   if (status != TRILHA_OK || r.job.dry_run) return status;
   status = read_rows(handle, &estimate, error);
-  const trilha_archive_value batch = {.number = r.job.batch};
-  if (status == TRILHA_OK) status = repeat_until_done(&r, "partition_convert", &batch, error);
-  return status == TRILHA_OK ? repeat_until_done(&r, "partition_maintain", NULL, error) : status;
+  if (status == TRILHA_OK) status = repeat_until_done(&r, "partition_convert", error);
+  return status == TRILHA_OK ? repeat_until_done(&r, "partition_maintain", error) : status;
 }
 
 trilha_status trilha_log_maintain(trilha *handle, const trilha_partition_job *job, trilha_error *error) {
   run r = {.handle = handle};
   const trilha_status status = begin(&r, job, error);
   if (status != TRILHA_OK || r.found.state.layout != TRILHA_LOG_PARTITIONED) return status;
-  return repeat_until_done(&r, "partition_maintain", NULL, error);
+  return repeat_until_done(&r, "partition_maintain", error);
 }

@@ -5,13 +5,31 @@
 
 #include "serve/serve_internal.h"
 #include "view/archive.h"
+#include "view/partition.h"
+
+trilha_status trilha_serve_storage_read(trilha *handle, trilha_serve_storage *ret_storage, trilha_error *err) {
+  *ret_storage =
+      (trilha_serve_storage){.log.size = sizeof ret_storage->log, .partitions.size = sizeof ret_storage->partitions};
+  const trilha_status status = trilha_log_get_status(handle, &ret_storage->log, err);
+  return status == TRILHA_OK ? trilha_log_get_partition_state(handle, &ret_storage->partitions, err) : status;
+}
 
 static void write_gauge(trilha_buffer *out, const char *name, const char *help, int64_t value) {
   trilha_metrics_head(out, name, "gauge", help);
   trilha_buffer_add_format(out, "%s %lld\n", name, (long long)value);
 }
 
-void trilha_serve_archive_write_metrics(const trilha_log_status *status, trilha_buffer *out) {
+static void write_partition_metrics(const trilha_partition_state *state, trilha_buffer *out) {
+  if (state->layout != TRILHA_LOG_PARTITIONED) return;
+  write_gauge(out, "trilha_event_log_partitions", "Partitions of the log, the spare included.", state->partitions);
+  write_gauge(out, "trilha_event_log_partition_room", "Events that can still be published without maintenance.",
+              state->room);
+  write_gauge(out, "trilha_event_log_maintenance_overdue", "Whether the maintenance of the partitions is overdue.",
+              state->overdue ? 1 : 0);
+}
+
+void trilha_serve_archive_write_metrics(const trilha_serve_storage *storage, trilha_buffer *out) {
+  const trilha_log_status *status = &storage->log;
   int64_t oldest_us = 0;
   if (status->size == 0) return;
   write_gauge(out, "trilha_event_log_bytes", "Size of the log with its indexes.", status->database_bytes);
@@ -23,6 +41,7 @@ void trilha_serve_archive_write_metrics(const trilha_log_status *status, trilha_
   write_gauge(out, "trilha_archive_files", "Files in the archive.", status->archive_parts);
   write_gauge(out, "trilha_archive_unfinished_parts", "Parts that are being archived or restored.",
               status->unfinished_parts);
+  write_partition_metrics(&storage->partitions, out);
 }
 
 /* The route sums the parts by month, and so names no path or bucket. */
@@ -67,13 +86,14 @@ static trilha_status add_partition(void *user, const trilha_log_partition_size *
 void trilha_api_log(trilha_call *call) {
   trilha *handle = call->serve->handle;
   trilha_buffer *out = &call->answer->body;
-  trilha_log_status log = {.size = sizeof log};
+  trilha_serve_storage storage;
   trilha_error error = {0};
   month m = {.out = out};
   if (!trilha_api_no_parameters(call)) return;
-  trilha_status status = trilha_log_get_status(handle, &log, &error);
+  trilha_status status = trilha_serve_storage_read(handle, &storage, &error);
   trilha_view_open(out);
-  trilha_view_log_status(out, &log);
+  trilha_view_log_status(out, &storage.log);
+  trilha_view_partition_state(out, &storage.partitions);
   trilha_buffer_add_string(out, ",\"partitions\":[");
   if (status == TRILHA_OK) status = trilha_log_partition_sizes(handle, add_partition, out, &error);
   trilha_buffer_add_string(out, "],\"months\":[");

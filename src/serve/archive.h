@@ -1,11 +1,18 @@
-/* serve/archive: the log's size and its archive in the metrics and the API. Room: serve. */
+/* serve/archive: the log's size, partitions and archive in the metrics and the API. Room: serve. */
 #ifndef TRILHA_SERVE_ARCHIVE_H
 #define TRILHA_SERVE_ARCHIVE_H
 
 #include "base/text.h"
 #include "trilha/archive.h"
+#include "trilha/partition.h"
 
-/* Writes nothing while status->size is 0. */
-void trilha_serve_archive_write_metrics(const trilha_log_status *status, trilha_buffer *out);
+typedef struct trilha_serve_storage {
+  trilha_log_status log; /* size 0: not read yet */
+  trilha_partition_state partitions;
+} trilha_serve_storage;
+
+trilha_status trilha_serve_storage_read(trilha *handle, trilha_serve_storage *ret_storage, trilha_error *err);
+/* Writes nothing before the first read. */
+void trilha_serve_archive_write_metrics(const trilha_serve_storage *storage, trilha_buffer *out);
 
 #endif

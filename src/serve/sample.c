@@ -124,9 +124,9 @@ static void look_once(trilha_sample *sample) {
   trilha_error error = {0};
   trilha_status status = look_at(sample->handle, &l, &error);
   if (status == TRILHA_OK) try_trail(sample);
-  trilha_log_status log = {.size = sizeof log};
+  trilha_serve_storage log = {0};
   const bool sized = status == TRILHA_OK && trilha_deadline_passed(sample->log_due) &&
-                     trilha_log_get_status(sample->handle, &log, NULL) == TRILHA_OK;
+                     trilha_serve_storage_read(sample->handle, &log, NULL) == TRILHA_OK;
   if (sized) sample->log_due = trilha_deadline_in_ms(SIZES_MS);
   pthread_mutex_lock(&sample->mutex);
   if (sized) sample->log = log;

@@ -11,12 +11,12 @@
 #include "console/console.h"
 #include "http/http.h"
 #include "json/json.h"
+#include "serve/archive.h"
 #include "serve/history.h"
 #include "serve/jwks.h"
 #include "serve/restore.h"
 #include "serve/serve.h"
 #include "sources/source_check.h"
-#include "trilha/archive.h"
 #include "trilha/delivery.h"
 #include "trilha/errors.h"
 #include "trilha/outbox.h"
@@ -109,7 +109,7 @@ typedef struct trilha_sample {
   int64_t probe_ns; /* from when on the trail may be probed again */
   int64_t last_sequence, pending_total;
   trilha_restore_state restore;
-  trilha_log_status log;          /* size 0: not read yet */
+  trilha_serve_storage log;       /* zero: not read yet */
   trilha_deadline log_due;        /* only the sampling thread uses it */
   trilha_sample_colony *colonies; /* every one that was ever seen: 0 once drained */
   size_t colony_count;

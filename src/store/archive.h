@@ -23,7 +23,8 @@ typedef struct trilha_archive_value {
 typedef enum trilha_archive_access {
   TRILHA_ARCHIVE_READ,
   TRILHA_ARCHIVE_WRITE,
-  TRILHA_ARCHIVE_ALTER /* changes the schema */
+  TRILHA_ARCHIVE_WRITE_UNSYNCED, /* may be lost, as a whole, in a power failure */
+  TRILHA_ARCHIVE_ALTER           /* changes the schema */
 } trilha_archive_access;
 
 typedef struct trilha_archive_statement {
@@ -54,11 +55,15 @@ static inline void trilha_archive_observe(trilha_archive_watch *watch, int64_t b
 }
 
 typedef struct trilha_archive_operations {
+  /* Rows that one transaction removes while others publish; 0: a removal blocks no publisher. */
+  int64_t remove_rows_beside_publishers;
   /* Called once, before the store is shared. `watch` outlives the store. */
   void (*watch)(trilha_store *store, trilha_archive_watch *watch);
   /* One transaction. */
   trilha_status (*run)(trilha_store *store, const trilha_archive_statement *statement, trilha_deadline deadline,
                        trilha_error *err);
+  /* After TRILHA_OK no running program of release 0.1.0, which would skip archived events, can read the log. */
+  trilha_status (*exclude_older)(trilha_store *store, trilha_deadline deadline, trilha_error *err);
 } trilha_archive_operations;
 
 static inline const char *trilha_archive_statement_text(const trilha_sql_query *queries, size_t count,

@@ -139,12 +139,14 @@ def test_bad_input_changes_nothing():
 
 
 @on_postgresql
-def test_a_program_that_started_before_the_upgrade_holds_the_archiver_back():
-    with Scene((3,)) as s:
-        s.log.sql("SET application_name = trilha", "UPDATE core.trilha_migration SET applied_at = now() WHERE name LIKE '%\\_archive'")
-        assert "ARCHIVE_OLDER_PROGRAM" in s.log.archive(status=1).err
-        s.log.sql("RESET application_name", "UPDATE core.trilha_migration SET applied_at = '2000-01-01'")
+def test_the_archiver_stops_when_its_guard_against_older_programs_does_not_work():
+    with Scene((3, 3)) as s:
+        s.log.archive("--before", "2024-02-01")
+        s.log.sql("CREATE OR REPLACE FUNCTION core.refuse_older_reader() RETURNS boolean LANGUAGE sql IMMUTABLE AS 'SELECT true'")
+        assert "ARCHIVE_OLDER_PROGRAM" in s.log.archive(status=1).err and len(s.log.rows()) == 6
+        s.log.sql("DROP FUNCTION core.refuse_older_reader CASCADE")
         s.log.archive()
+        assert len(s.log.rows()) == 3
 
 
 tap.run(globals())

@@ -1,6 +1,9 @@
 # archive: every event is in the database, in a verified file, or in both, whatever happens.
 import os
+import resource
 import signal
+import subprocess
+import uuid
 
 from rig import Scene, program, tap, wait_until
 
@@ -62,6 +65,31 @@ def test_a_full_disk_or_a_bad_write_removes_no_row():
         assert "ARCHIVE_MISSING" in s.log.archive(status=1).err and s.log.rows() == rows
         s.log.run("archive", "restore", "--all", "--yes")
         s.log.archive()
+        s.log.run("archive", "verify")
+
+
+def archive_within(scene, limit, *words):
+    """Runs the archiver while the kernel lets no file grow beyond `limit` bytes."""
+    done = subprocess.run([program.PROGRAM, "archive", "run", "--to", "cold", "--yes", *words], cwd=scene.folder.path, env=program.environment(TRILHA_STORE=scene.log.url),
+                          preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit)), capture_output=True, text=True,
+                          timeout=program.TIMEOUT_S, check=False)
+    assert done.returncode >= 0, done
+    return done
+
+
+def test_writes_that_the_kernel_refuses_at_any_size_lose_nothing():
+    with Scene((2,)) as s:
+        s.log.sql("INSERT INTO {core}event_log (event_id, tipo, origem, payload, criado_em) VALUES "
+                  + ", ".join(f"('{uuid.uuid4()}', 'pedido.pago', 'sql', '{{\"n\": \"{os.urandom(500).hex()}\"}}', '2024-05-01T00:00:00.00Z')" for _ in range(600)))
+        s.log.publish(1)
+        before, errors, limit = s.log.replay(), [], 4096
+        while (done := archive_within(s, limit, "--before", "2999-01-01")).returncode != 0:
+            errors.append(done.stderr)
+            assert s.log.replay() == before and not s.files("*.partial"), done
+            limit *= 2
+        assert any("File too large" in error and ".parquet" in error for error in errors), errors
+        assert not s.log.is_sqlite or any("[STORE_" in error for error in errors), errors
+        assert s.log.replay() == before and len(s.log.rows()) == 1
         s.log.run("archive", "verify")
 
 

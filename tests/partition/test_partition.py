@@ -1,4 +1,5 @@
 # partition: the conversion, what must hold after it, and maintenance.
+import itertools
 import re
 import secrets
 import subprocess
@@ -136,6 +137,14 @@ def test_reads_by_id_sequence_and_time_skip_other_partitions():
         assert touched(s.log, f"SELECT * FROM core.event_position_of('{wanted}')") == [2]
         assert touched(s.log, "SELECT * FROM core.events_after(0, 3)") == [0, 1]
         assert s.log.sql("SELECT * FROM core.events_after(0, 100)") == s.log.rows()
+        assert touched(s.log, "SELECT * FROM core.newest_event()") == [3, 4]
+        assert touched(s.log, f"SELECT * FROM core.events_of_types('{{pedido.criado}}', {4 * SPAN}, 10)") == [3, 4]
+        assert touched(s.log, f"SELECT * FROM core.events_after_cursors('{{pedido.criado}}', '{{{3 * SPAN}}}', 1)") == [2]
+        positions = [0, 2, 2 * SPAN - 1, 2 * SPAN + 1, 4 * SPAN - 1, 4 * SPAN + 1]
+        for created, paid, limit in itertools.product(positions, positions, (1, 4, 100)):
+            assert s.log.sql(f"SELECT * FROM core.events_after_cursors('{{pedido.criado,pedido.pago}}', '{{{created},{paid}}}', {limit})") == s.log.sql(
+                f"SELECT * FROM core.event_log WHERE sequence_number > CASE tipo WHEN 'pedido.criado' THEN {created} WHEN 'pedido.pago' THEN {paid} END "
+                f"ORDER BY 1 LIMIT {limit}"), (created, paid, limit)
         assert s.log.sql("SELECT proname FROM pg_proc WHERE pronamespace = 'core'::regnamespace AND prosrc ~ 'event_(log|position) e WHERE e.event_id =' "
                          "AND proname NOT IN ('events_with_ids', 'partition_adapt_routines', 'refuse_archived_id', 'require_dead_letter_event')") == []
         plan = str(s.log.sql("EXPLAIN SELECT * FROM core.event_log WHERE timestamp BETWEEN '2032-01-01' AND '2032-12-31'"))
@@ -223,6 +232,49 @@ def test_schema_changes_and_a_dump_work_on_a_partitioned_log():
         copy.refuses(insert(FIRST_ID), "event_log_event_id_key")
 
 
+def test_a_backup_of_a_partitioned_and_archived_log_is_restored():
+    with Scene((4,)) as s:
+        s.log.consume("billing", "--type", "pedido.criado", handler="false")
+        convert(s.log)
+        next_month(s.log)
+        s.log.publish(2)
+        s.log.archive("--before", "2999-01-01")
+        copy, dump = s.database("copy"), s.folder.path / "log.dump"
+        subprocess.run(["pg_dump", "-Fc", "-f", dump, s.log.url], check=True)
+        subprocess.run(["pg_restore", "--exit-on-error", "--jobs", "2", "-d", copy.url, dump], check=True)
+        assert copy.replay() == s.log.replay() and copy.run("dlq", "list", "--json").out == s.log.run("dlq", "list", "--json").out
+        copy.restore("begin")
+        [after] = copy.publish(1)
+        copy.restore("finish")
+        assert copy.consume("billing", "--type", "pedido.criado")[-3:] == [2 * SPAN + 1, 2 * SPAN + 2, after]
+        copy.refuses(insert(FIRST_ID), "event_log_event_id_key")
+        copy.run("log", "maintain")
+        copy.archive("--before", "2999-01-01")
+        copy.run("archive", "restore", "--all", "--yes")
+        assert_every_id_has_its_key(copy)
+
+
+def test_a_step_whose_audit_row_cannot_be_written_does_not_happen():
+    with Scene((2,)) as s:
+        def refuse(action):
+            s.log.sql("ALTER TABLE core.audit_log DROP CONSTRAINT IF EXISTS no",
+                      f"ALTER TABLE core.audit_log ADD CONSTRAINT no CHECK (action <> 'trilha.partition.{action}') NOT VALID")
+
+        for action, layout in (("started", "plain"), ("converted", "converting")):
+            refuse(action)
+            convert(s.log, status=3)
+            assert status(s.log)["layout"] == layout
+        refuse("opened")
+        convert(s.log)
+        let_a_month_pass(s.log)
+        s.log.run("log", "maintain", status=3)
+        assert [each.get("month") for each in status(s.log)["partitions"]][1:] == [None]
+        refuse("nothing")
+        s.log.run("log", "maintain")
+        assert s.log.sql("SELECT action, entity_id FROM core.audit_log WHERE entity = 'partition' AND user_name <> 'unknown' ORDER BY id") == [
+            ("trilha.partition.started", "event_log"), ("trilha.partition.converted", "event_log"), ("trilha.partition.opened", "event_log_1")]
+
+
 def test_the_service_opens_the_month():
     with Server() as server:
         log = Log(server.store, server.database.url)
@@ -232,6 +284,12 @@ def test_the_service_opens_the_month():
         server.start()
         server.until(lambda: "closed" in str(server.log("serve.partition_changed")))
         assert log.publish(1) == [2 * SPAN + 1]
+        shown = server.get("/api/v1/log").json()
+        assert (shown["layout"], shown["maintenance_overdue"], shown["room"], len(shown["partitions"])) == ("partitioned", False, 2 * SPAN - 2, 3), shown
+        server.stop()
+        server.start()
+        server.until(lambda: server.metric("trilha_event_log_partitions") == 3)
+        assert (server.metric("trilha_event_log_partition_room"), server.metric("trilha_event_log_maintenance_overdue")) == (2 * SPAN - 2, 0)
 
 
 tap.run(globals())

@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 
+import older_readers
 import same_types
 import scenario
 from deployment import OUTBOX, TIMEOUT_S, Deployment, Server, records, tap, until
@@ -171,6 +172,14 @@ def test_released_processes_survive_an_upgrade_on_sqlite():
 
 def test_released_processes_survive_an_upgrade_on_postgresql():
     roll("postgresql")
+
+
+def test_the_archiver_waits_for_released_processes_on_sqlite():
+    older_readers.on_sqlite(PROGRAM, previous().program)
+
+
+def test_released_processes_fail_instead_of_skipping_archived_events_on_postgresql():
+    older_readers.on_postgresql(PROGRAM, previous().program)
 
 
 def test_the_released_examples_run_on_this_library_without_being_rebuilt():

@@ -32,6 +32,7 @@ SEALED = {"trilha.sealed.granted", "trilha.sealed.revoked", "trilha.sealed.repla
 ELSEWHERE = SEALED | {"trilha.audit-log.promoted", "trilha.event.redelivered", "trilha.audit-log.restored", "trilha.audit-log.probed"}
 ELSEWHERE |= {"trilha.archive.moved", "trilha.archive.restored"}  # tests/archive/test_faults.py
 ELSEWHERE |= {"trilha.hashed-field.searched"}  # tests/search/test_api.py
+ELSEWHERE |= {"trilha.partition.started", "trilha.partition.converted", "trilha.partition.opened"}  # tests/partition/test_partition.py
 
 
 def named(table):

@@ -32,8 +32,8 @@ END
 $$;
 
 -- --- reads ---------------------------------------------------------------------------------------------------------------
--- The planner inlines the first three, so they cost a plain log nothing. On a partitioned log each calls its partition_ twin, which plans with
--- its values: a generic plan locks every partition. A migration that adds a column to events must add it to the type and to four functions.
+-- The planner inlines the SQL functions, so they cost a plain log nothing. On a partitioned log each calls its partition_ twin, which plans with
+-- its values: a generic plan locks every partition. A migration that adds a column to events must add it to the type and to each function that returns it.
 
 CREATE TYPE core.event_row AS (sequence_number bigint, event_id uuid, tipo varchar(255), versao_schema varchar(20), "timestamp" timestamptz(2),
     origem varchar(100), correlacao_id uuid, payload jsonb, criado_em timestamptz(2), tenant_id text, company_id text, aggregate_type text,
@@ -50,6 +50,37 @@ CREATE FUNCTION core.events_after(p_after bigint, p_limit bigint) RETURNS SETOF 
     SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
         e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
     FROM core.event_log e WHERE e.sequence_number > p_after ORDER BY e.sequence_number LIMIT p_limit
+$$;
+
+-- The events of some types, in the order of the log. Index: event_log_tipo_sequence_idx, one descent per type, then event_log_pkey.
+-- Each type gives at most a page of numbers; the page is the smallest of them. A rare type costs its descent, not the log.
+-- ANY keeps the type in the ORDER BY, which then only that index gives. With "=" event_log_pkey gives the order too, and a planner whose
+-- statistics know of few types walks it: to the log's end, for a type that is rare.
+CREATE FUNCTION core.events_of_types(p_types text[], p_after bigint, p_limit bigint) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
+    SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+        e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+    FROM (SELECT s.sequence_number
+            FROM (SELECT DISTINCT pg_catalog.unnest(p_types) AS tipo) t
+            CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
+                WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > p_after ORDER BY l.tipo, l.sequence_number LIMIT p_limit) s
+            ORDER BY s.sequence_number LIMIT p_limit) page
+    JOIN core.event_log e ON e.sequence_number = page.sequence_number ORDER BY page.sequence_number
+$$;
+
+-- The same with a cursor for each type. No type may be repeated.
+CREATE FUNCTION core.events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
+    SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+        e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+    FROM (SELECT s.sequence_number
+            FROM (SELECT pg_catalog.unnest(p_types) AS tipo, pg_catalog.unnest(p_cursors) AS after) t
+            CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
+                WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > t.after ORDER BY l.tipo, l.sequence_number LIMIT p_limit) s
+            ORDER BY s.sequence_number LIMIT p_limit) page
+    JOIN core.event_log e ON e.sequence_number = page.sequence_number ORDER BY page.sequence_number
+$$;
+
+CREATE FUNCTION core.newest_event() RETURNS TABLE (sequence_number bigint, event_id uuid) LANGUAGE sql STABLE AS $$
+    SELECT e.sequence_number, e.event_id FROM core.event_log e ORDER BY e.sequence_number DESC LIMIT 1
 $$;
 
 CREATE FUNCTION core.event_position_of(p_id uuid) RETURNS SETOF core.event_position LANGUAGE sql STABLE AS $$
@@ -85,6 +116,57 @@ BEGIN
         p_limit := p_limit - got;
         p_after := upto;
     END LOOP;
+END
+$$;
+
+-- Where the open partition begins. Maintenance replaces the constant, by which a kept plan leaves out the closed partitions. Any value is correct.
+CREATE FUNCTION core.partition_open_from() RETURNS bigint LANGUAGE sql IMMUTABLE AS $$SELECT 0::bigint$$;
+
+CREATE FUNCTION core.partition_newest_event() RETURNS TABLE (sequence_number bigint, event_id uuid)
+    LANGUAGE plpgsql STABLE ROWS 1 SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN QUERY SELECT e.sequence_number, e.event_id FROM core.event_log e WHERE e.sequence_number >= core.partition_open_from()
+        ORDER BY e.sequence_number DESC LIMIT 1;
+    IF NOT FOUND THEN RETURN QUERY SELECT e.sequence_number, e.event_id FROM core.event_log e ORDER BY e.sequence_number DESC LIMIT 1; END IF;
+END
+$$;
+
+-- Reads the closed partitions in ranges that double until the page is full, and the others with a kept plan.
+CREATE FUNCTION core.partition_events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) RETURNS SETOF core.event_row
+    LANGUAGE plpgsql STABLE ROWS 100 SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    read_to bigint := (SELECT min(c) FROM unnest(p_cursors) c);
+    partitions integer := 1;
+    upto bigint;
+    got bigint;
+BEGIN
+    WHILE p_limit > 0 AND read_to < core.partition_open_from() - 1 LOOP
+        upto := least(core.partition_open_from(), (SELECT p.first_sequence FROM core.event_log_partition p WHERE p.first_sequence > read_to + 1
+            ORDER BY p.first_sequence OFFSET partitions - 1 LIMIT 1)) - 1;
+        RETURN QUERY EXECUTE $query$
+            SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+                e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+            FROM (SELECT s.sequence_number FROM (SELECT DISTINCT unnest($1) AS tipo, unnest($2) AS after) t
+                    CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
+                        WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > t.after AND l.sequence_number BETWEEN $3 AND $4
+                        ORDER BY l.tipo, l.sequence_number LIMIT $5) s
+                    ORDER BY s.sequence_number LIMIT $5) page
+            JOIN core.event_log e ON e.sequence_number = page.sequence_number AND e.sequence_number BETWEEN $3 AND $4 ORDER BY page.sequence_number
+        $query$ USING p_types, p_cursors, read_to + 1, upto, p_limit;
+        GET DIAGNOSTICS got = ROW_COUNT;
+        p_limit := p_limit - got;
+        read_to := upto;
+        partitions := partitions * 2;
+    END LOOP;
+    IF p_limit <= 0 THEN RETURN; END IF;
+    RETURN QUERY SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+        e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+    FROM (SELECT s.sequence_number FROM (SELECT DISTINCT unnest(p_types) AS tipo, unnest(p_cursors) AS after) t
+            CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
+                WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > t.after AND l.sequence_number >= core.partition_open_from()
+                ORDER BY l.tipo, l.sequence_number LIMIT p_limit) s
+            ORDER BY s.sequence_number LIMIT p_limit) page
+    JOIN core.event_log e ON e.sequence_number = page.sequence_number AND e.sequence_number >= core.partition_open_from() ORDER BY page.sequence_number;
 END
 $$;
 
@@ -150,12 +232,18 @@ BEGIN
     FOR routine IN SELECT p.oid, p.prosrc, CASE
             WHEN p.proname IN ('events_with_ids', 'event_position_of') THEN format('SELECT * FROM core.partition_%s($1)', p.proname)
             WHEN p.proname = 'events_after' THEN 'SELECT * FROM core.partition_events_after($1, $2)'
+            WHEN p.proname = 'events_after_cursors' THEN 'SELECT * FROM core.partition_events_after_cursors($1, $2, $3)'
+            WHEN p.proname = 'events_of_types'
+                THEN 'SELECT * FROM core.partition_events_after_cursors($1, pg_catalog.array_fill($2, ARRAY[pg_catalog.cardinality($1)]), $3)'
+            WHEN p.proname = 'newest_event' THEN 'SELECT * FROM core.partition_newest_event()'
+            WHEN p.proname = 'partition_open_from'
+                THEN format('SELECT %s::bigint', (SELECT coalesce(max(o.first_sequence), 0) FROM core.event_log_partition o WHERE o.month IS NOT NULL))
             WHEN p.prokind = 'p' THEN replace(replace(p.prosrc, 'PERFORM FROM ONLY core.event_log WHERE false; ', ''),
                 'FROM core.event_log e WHERE e.event_id =', 'FROM core.event_key e WHERE e.event_id =')
             ELSE regexp_replace(p.prosrc, 'core\.event_position e WHERE e\.event_id = ([\w.]+)', 'core.event_position_of(\1) e WHERE true', 'g') END AS source
         FROM pg_proc p WHERE p.pronamespace = 'core'::regnamespace AND p.proname IN ('events_with_ids', 'events_after', 'event_position_of', 'event_append',
             'event_append_one', 'event_append_sealed', 'event_append_one_sealed', 'aggregate_sequence_taken', 'lease_begin', 'lease_is_continuous',
-            'cursors_advance', 'consumer_fail', 'dead_letters_take')
+            'cursors_advance', 'consumer_fail', 'dead_letters_take', 'events_after_cursors', 'events_of_types', 'newest_event', 'partition_open_from')
     LOOP
         CONTINUE WHEN routine.source = routine.prosrc;
         EXECUTE replace(pg_get_functiondef(routine.oid), routine.prosrc, routine.source);
@@ -264,6 +352,7 @@ BEGIN
         PERFORM setval('core.event_log_sequence_number_seq', here.first_sequence);
     END IF;
     UPDATE core.event_log_partition p SET month = this_month WHERE p.id = here.id;
+    PERFORM core.partition_adapt_routines();
     RETURN here.id;
 END
 $$;

@@ -51,11 +51,48 @@ ORDER BY e.sequence_number * $7::int8 LIMIT $5::int8 OFFSET $6::int8;
 -- No locks.
 SELECT a.attname::text FROM pg_catalog.pg_attribute a WHERE a.attrelid = 'core.event_log'::regclass AND a.attnum > 0 AND NOT a.attisdropped;
 
--- name: older_sessions
--- Sessions of Trilha that began before this database had an archive: their programs do not read it. No locks.
-SELECT s.pid::int8 FROM pg_catalog.pg_stat_activity s
-WHERE s.datname = pg_catalog.current_database() AND s.application_name = 'trilha'
-    AND s.backend_start < (SELECT m.applied_at FROM core.trilha_migration m WHERE m.name = '20261225140000_archive');
+-- name: exclude_older
+-- Makes the reads of release 0.1.0 fail, since they would skip archived events. The planner evaluates the immutable expressions of a table's statistics
+-- objects whenever it plans a query of that table, for every role, and creating one discards the kept plans. The function raises an error for the released
+-- statements' texts. Every reader of the log calls it, so it is public and in no rights manifest. Locks core.archive_part; blocks no publisher.
+DO $do$
+BEGIN
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    IF pg_catalog.to_regprocedure('core.refuse_older_reader()') IS NULL THEN
+        CREATE FUNCTION core.refuse_older_reader() RETURNS boolean LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $body$
+        BEGIN
+            IF strpos(current_query(), E'e.causation_id,\n    e.traceparent, e.tracestate, e.digest\nFROM ') > 0
+                OR strpos(current_query(), E'e.tracestate, e.digest,\n    coalesce(d.status IN') > 0
+                OR strpos(current_query(), E'ON d.id = t.id JOIN core.event_log e ON e.event_id = d.event_id\nORDER BY') > 0
+                OR strpos(current_query(), E'JOIN core.event_log e ON e.event_id = d.event_id\nWHERE d.id > $1::int8 AND') > 0
+            THEN
+                RAISE EXCEPTION 'STORE_NEWER: this log has an archive, which Trilha 0.1.0 cannot read; restart the program with a newer version'
+                    USING ERRCODE = 'TL041';
+            END IF;
+            RETURN true;
+        END
+        $body$;
+    END IF;
+    IF NOT pg_catalog.has_function_privilege('public', 'core.refuse_older_reader()', 'EXECUTE') THEN
+        GRANT EXECUTE ON FUNCTION core.refuse_older_reader() TO PUBLIC;
+    END IF;
+    IF NOT EXISTS (SELECT FROM pg_catalog.pg_statistic_ext s WHERE s.stxrelid = 'core.event_log'::regclass AND s.stxname = 'event_log_older_readers') THEN
+        CREATE STATISTICS core.event_log_older_readers ON (core.refuse_older_reader()) FROM core.event_log;
+        ALTER STATISTICS core.event_log_older_readers SET STATISTICS 0;
+    END IF;
+    -- Proves that this server refuses them: the string makes this statement look like a released one.
+    PERFORM 'e.causation_id,
+    e.traceparent, e.tracestate, e.digest
+FROM ';
+    BEGIN
+        EXECUTE 'SELECT FROM core.event_log LIMIT 0';
+    EXCEPTION WHEN SQLSTATE 'TL041' THEN
+        RETURN;
+    END;
+    RAISE EXCEPTION 'the reads of Trilha 0.1.0 are not refused, so it could skip archived events; run DROP FUNCTION core.refuse_older_reader CASCADE and try again'
+        USING ERRCODE = 'TL042';
+END
+$do$;
 
 -- name: prepare
 -- See the function.

@@ -122,19 +122,14 @@ SELECT core.cursors_advance($1::text, $2::text, $3::int8, $4::text[], $5::int8[]
 
 -- name: events_due
 -- $1 colonia, $2 types, $3 their cursors, $4 limit. No locks. Index: event_log_tipo_sequence_idx, one descent per type, then event_log_pkey and
--- dead_letter_queue_event_id_colonia_key per row of the page. A rare type costs its descent, not the log: ANY as in events_after_of_types.
+-- dead_letter_queue_event_id_colonia_key per row of the page. A rare type costs its descent, not the log: ANY as in core.events_of_types.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
     e.traceparent, e.tracestate, e.digest, e.sealed,
     coalesce(d.status IN ('resolved', 'failed_permanent'), false), coalesce(d.tentativas, 0)
-FROM (SELECT s.sequence_number
-        FROM (SELECT pg_catalog.unnest($2::text[]) AS tipo, pg_catalog.unnest($3::int8[]) AS after) t
-        CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
-            WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > t.after ORDER BY l.tipo, l.sequence_number LIMIT $4::int8) s
-        ORDER BY s.sequence_number LIMIT $4::int8) page
-JOIN core.event_log e ON e.sequence_number = page.sequence_number
+FROM core.events_after_cursors($2::text[], $3::int8[], $4::int8) e
 LEFT JOIN core.dead_letter_queue d ON d.event_id = e.event_id AND d.colonia = $1::text
-ORDER BY page.sequence_number;
+ORDER BY e.sequence_number;
 
 -- name: consumers_list
 -- $1 colonia, NULL: all. No locks. Index: event_log_tipo_sequence_idx, at most 10,000 entries a cursor.

@@ -48,7 +48,7 @@ FROM core.events_with_ids($1::uuid[]) e;
 
 -- name: events_last
 -- No locks. Index: event_log_pkey, its right end.
-SELECT e.sequence_number, e.event_id FROM core.event_log e ORDER BY e.sequence_number DESC LIMIT 1;
+SELECT e.sequence_number, e.event_id FROM core.newest_event() e;
 
 -- name: events_after
 -- $1 after, $2 limit. No locks. Index: event_log_pkey.
@@ -59,19 +59,10 @@ FROM core.events_after($1::int8, $2::int8) e;
 
 -- name: events_after_of_types
 -- $1 after, $2 limit, $3 types. No locks. Index: event_log_tipo_sequence_idx, one descent per type, then event_log_pkey.
--- Each type gives at most a page of numbers; the page is the smallest of them. A rare type costs its descent, not the log.
--- ANY keeps the type in the ORDER BY, which then only that index gives. With "=" event_log_pkey gives the order too, and a planner whose
--- statistics know of few types walks it: to the log's end, for a type that is rare.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
     e.traceparent, e.tracestate, e.digest, e.sealed
-FROM (SELECT s.sequence_number
-        FROM (SELECT DISTINCT pg_catalog.unnest($3::text[]) AS tipo) t
-        CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
-            WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > $1::int8 ORDER BY l.tipo, l.sequence_number LIMIT $2::int8) s
-        ORDER BY s.sequence_number LIMIT $2::int8) page
-JOIN core.event_log e ON e.sequence_number = page.sequence_number
-ORDER BY page.sequence_number;
+FROM core.events_of_types($3::text[], $1::int8, $2::int8) e;
 
 -- name: events_count
 -- $1 tipo, $2 origem, $3 correlacao_id, $4 and $5 timestamps from and to, $6 and $7 sequence from and to; NULL: any. No locks.
@@ -88,7 +79,7 @@ SELECT count(*) FROM core.event_log;
 
 -- name: events_page_in_order
 -- As events_count, $8 limit, $9 offset; only for filters by type and sequence, which an index gives in the order of the log.
--- No locks. Index: event_log_tipo_sequence_idx or event_log_pkey. Planned anew each time, so that the CASE folds away. ANY as in events_after_of_types.
+-- No locks. Index: event_log_tipo_sequence_idx or event_log_pkey. Planned anew each time, so that the CASE folds away. ANY as in core.events_of_types.
 SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
     e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
     e.traceparent, e.tracestate, e.digest, e.sealed

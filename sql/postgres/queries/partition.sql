@@ -14,9 +14,16 @@ SELECT sum(greatest(c.reltuples, pg_catalog.pg_stat_get_live_tuples(c.oid)))::in
 WHERE c.oid IN ('core.event_log'::regclass, 'core.archived_event'::regclass);
 
 -- name: partition_convert
--- $1 ids in a batch. Locks core.event_log_partition; some steps lock the log for a moment.
-SELECT c.step, NULL::text, c.copied FROM core.partition_convert($1::int8) c;
+-- $1 user, $2 ids in a batch. Locks core.event_log_partition; some steps lock the log for a moment.
+WITH c AS MATERIALIZED (SELECT * FROM core.partition_convert($2::int8)),
+audited AS (INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    SELECT 'partition', 'event_log', 'Updated', CASE c.step WHEN 'tracking' THEN 'trilha.partition.started' ELSE 'trilha.partition.converted' END, $1::text, '{}'
+    FROM c WHERE c.step IN ('tracking', 'swapped'))
+SELECT c.step, NULL::text, c.copied FROM c;
 
 -- name: partition_maintain
--- Locks core.event_log_partition; some steps take the append lock, or lock the log for a moment.
-SELECT m.step, 'event_log_' || m.id, 0::int8 FROM core.partition_maintain() m;
+-- $1 user. Locks core.event_log_partition; some steps take the append lock, or lock the log for a moment.
+WITH m AS MATERIALIZED (SELECT * FROM core.partition_maintain()),
+audited AS (INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    SELECT 'partition', 'event_log_' || m.id, 'Updated', 'trilha.partition.opened', $1::text, '{}' FROM m WHERE m.step = 'opened')
+SELECT m.step, 'event_log_' || m.id, 0::int8 FROM m;

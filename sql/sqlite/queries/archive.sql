@@ -50,9 +50,13 @@ ORDER BY sequence_number * ?7 LIMIT ?5 OFFSET ?6;
 -- No index.
 SELECT name FROM pragma_table_info('core_event_log');
 
--- name: older_sessions
--- SQLite has no list of its connections.
-SELECT 0 WHERE 0;
+-- name: clearance
+-- A row when no program of release 0.1.0 can have the database open. Index: the table itself.
+SELECT id FROM core_archive_clearance;
+
+-- name: record_clearance
+-- Index: the table itself.
+INSERT OR IGNORE INTO core_archive_clearance VALUES (1);
 
 -- name: prepare
 -- Lets a row leave and return while core_archived_event has it, keeps archived ids unique, and replaces the foreign key of the dead letters, which cannot

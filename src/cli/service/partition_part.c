@@ -26,7 +26,8 @@ static trilha_status log_step(void *user, const trilha_partition_step *step) {
 }
 
 static trilha_status run_maintenance(trilha_part *part, trilha_error *error) {
-  const trilha_options options = {.store_url = trilha_config_text(part->config, TRILHA_SETTING_STORE).data};
+  const trilha_options options = {.store_url = trilha_config_text(part->config, TRILHA_SETTING_STORE).data,
+                                  .user = part->user};
   const trilha_partition_job job = {.size = sizeof job, .visit = log_step, .user = part};
   trilha *handle = NULL;
   trilha_status status = trilha_open(&options, &handle, error);

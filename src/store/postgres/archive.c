@@ -44,4 +44,8 @@ static trilha_status run(trilha_store *store, const trilha_archive_statement *st
   return status == TRILHA_OK && statement->visit != NULL ? visit_rows(result, statement, err) : status;
 }
 
-const trilha_archive_operations trilha_postgres_archive = {.watch = watch, .run = run};
+static trilha_status exclude_older(trilha_store *store, trilha_deadline deadline, trilha_error *err) {
+  return run(store, &(trilha_archive_statement){"exclude_older", .access = TRILHA_ARCHIVE_ALTER}, deadline, err);
+}
+
+const trilha_archive_operations trilha_postgres_archive = {.watch = watch, .run = run, .exclude_older = exclude_older};

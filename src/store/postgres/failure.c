@@ -67,6 +67,7 @@ static const failure_kind kinds[] = {
     {"TL030", TRILHA_CONFLICT, "RESTORE_IN_PROGRESS", NULL},
     {"TL031", TRILHA_UNAVAILABLE, "SEQUENCE_BEHIND", "a sequence is behind its table: see `trilha restore status`"},
     {"TL040", TRILHA_CONFLICT, "PARTITION_OBSTACLE", NULL},
+    {"TL042", TRILHA_CONFLICT, "ARCHIVE_OLDER_PROGRAM", NULL},
     {"XX", TRILHA_CORRUPT, "STORE_CORRUPT", NULL},
 };
 

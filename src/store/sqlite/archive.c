@@ -1,9 +1,14 @@
 /* store/sqlite/archive: runs the scripts of queries/archive.sql. */
 #include "store/sqlite/archive.h"
 
+#include <fcntl.h>
+
 #include "base/assert.h"
 #include "sqlite_archive_queries.h"
 #include "store/sqlite/sqlite_internal.h"
+#include "store/sqlite/vfs/vfs.h"
+
+enum { REMOVE_ROWS = 8 }; /* they hold the write lock about as long as a publish does */
 
 static void watch(trilha_store *store, trilha_archive_watch *watched) {
   trilha_sqlite_of(store)->archive_watch = watched;
@@ -71,8 +76,10 @@ static trilha_status run(trilha_store *store, const trilha_archive_statement *st
   trilha_sqlite_store *s = trilha_sqlite_of(store);
   trilha_sqlite_connection *c = NULL;
   const bool reads = statement->access == TRILHA_ARCHIVE_READ, alters = statement->access == TRILHA_ARCHIVE_ALTER;
-  trilha_status status =
-      reads ? trilha_sqlite_read_begin(s, deadline, &c, err) : trilha_sqlite_write_begin(s, deadline, &c, err);
+  trilha_status status = reads ? trilha_sqlite_read_begin(s, deadline, &c, err)
+                         : statement->access == TRILHA_ARCHIVE_WRITE_UNSYNCED
+                             ? trilha_sqlite_write_begin_unsynced(s, deadline, &c, err)
+                             : trilha_sqlite_write_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   /* Defensive mode forbids writing the schema table, which is SQLite's documented way to remove a constraint. */
   if (alters) sqlite3_db_config(c->db, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
@@ -87,4 +94,43 @@ static trilha_status run(trilha_store *store, const trilha_archive_statement *st
   return status;
 }
 
-const trilha_archive_operations trilha_sqlite_archive = {.watch = watch, .run = run};
+trilha_status trilha_sqlite_record_clearance(trilha_sqlite_connection *c, trilha_error *err) {
+  return run_script(c, &(trilha_archive_statement){.name = "record_clearance"}, err);
+}
+
+static trilha_status note_row(void *user, const trilha_archive_value *columns, trilha_error *err) {
+  (void)columns;
+  (void)err;
+  *(bool *)user = true;
+  return TRILHA_OK;
+}
+
+/* A connection in WAL mode holds its shared lock until it closes. That of release 0.1.0 looks like any application's.
+ */
+static trilha_status require_only_ours(trilha_sqlite_connection *c, trilha_error *err) {
+  int type = -1;
+  const int rc = sqlite3_file_control(c->db, "main", TRILHA_VFS_FCNTL_FOREIGN_LOCK, &type);
+  if (rc == SQLITE_OK && type == F_UNLCK) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_OLDER_PROGRAM",
+                          "the database is open in a program that may be Trilha 0.1.0, which would skip archived "
+                          "events; stop all programs but this version of trilha, run `trilha init` once, and start "
+                          "them again");
+}
+
+static trilha_status exclude_older(trilha_store *store, trilha_deadline deadline, trilha_error *err) {
+  trilha_sqlite_store *s = trilha_sqlite_of(store);
+  trilha_sqlite_connection *c = NULL;
+  bool cleared = false;
+  const trilha_archive_statement clearance = {"clearance", .visit = note_row, .user = &cleared};
+  trilha_status status = trilha_sqlite_write_begin(s, deadline, &c, err);
+  if (status != TRILHA_OK) return status;
+  status = run_script(c, &clearance, err);
+  if (status == TRILHA_OK && !cleared) status = require_only_ours(c, err);
+  if (status == TRILHA_OK && !cleared) status = trilha_sqlite_record_clearance(c, err);
+  if (status == TRILHA_OK && !cleared) return trilha_sqlite_write_commit(s, err);
+  trilha_sqlite_write_abort(s);
+  return status;
+}
+
+const trilha_archive_operations trilha_sqlite_archive = {
+    .remove_rows_beside_publishers = REMOVE_ROWS, .watch = watch, .run = run, .exclude_older = exclude_older};

@@ -30,7 +30,7 @@ enum {
    * waiting for anyone; from RESTART pages on the writer waits up to RESTART_WAIT_MS, at most once in RESTART_PAUSE_MS,
    * for readers to leave it, so that it starts again from its beginning. Trilha's own readers leave within a slice, so
    * a larger file means that another program holds a snapshot. */
-  TRILHA_SQLITE_CHECKPOINT_PAGES = 1000,
+  TRILHA_SQLITE_CHECKPOINT_PAGES = 2000, /* a publish writes about 10, so fewer than 1 in 100 makes a checkpoint */
   TRILHA_SQLITE_RESTART_PAGES = 4096,
   TRILHA_SQLITE_RESTART_WAIT_MS = 50,
   TRILHA_SQLITE_RESTART_PAUSE_MS = 1000,
@@ -298,6 +298,8 @@ void trilha_sqlite_read_end(trilha_sqlite_store *s, trilha_sqlite_connection *ta
 
 /* archive.c: reports the boundary of this read transaction's snapshot to s->archive_watch. */
 trilha_status trilha_sqlite_observe_archive(trilha_sqlite_store *s, trilha_sqlite_connection *c, trilha_error *err);
+/* In a write transaction: records that no program of release 0.1.0 has the database open. */
+trilha_status trilha_sqlite_record_clearance(trilha_sqlite_connection *c, trilha_error *err);
 
 /* wal.c: with the turn, after the commit. */
 void trilha_sqlite_wal_keep_small(trilha_sqlite_store *s, bool locked);
