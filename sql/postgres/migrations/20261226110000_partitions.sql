@@ -79,6 +79,13 @@ CREATE FUNCTION core.events_after_cursors(p_types text[], p_cursors bigint[], p_
     JOIN core.event_log e ON e.sequence_number = page.sequence_number ORDER BY page.sequence_number
 $$;
 
+-- The same for one type, which needs no second index.
+CREATE FUNCTION core.events_of_type(p_type text, p_after bigint, p_limit bigint) RETURNS SETOF core.event_row LANGUAGE sql STABLE AS $$
+    SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+        e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+    FROM core.event_log e WHERE e.tipo = ANY (ARRAY[p_type]) AND e.sequence_number > p_after ORDER BY e.tipo, e.sequence_number LIMIT p_limit
+$$;
+
 CREATE FUNCTION core.newest_event() RETURNS TABLE (sequence_number bigint, event_id uuid) LANGUAGE sql STABLE AS $$
     SELECT e.sequence_number, e.event_id FROM core.event_log e ORDER BY e.sequence_number DESC LIMIT 1
 $$;
@@ -133,7 +140,7 @@ $$;
 
 -- Reads the closed partitions in ranges that double until the page is full, and the others with a kept plan.
 CREATE FUNCTION core.partition_events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) RETURNS SETOF core.event_row
-    LANGUAGE plpgsql STABLE ROWS 100 SET plan_cache_mode = force_generic_plan AS $$
+    LANGUAGE plpgsql STABLE ROWS 100 SET plan_cache_mode = force_generic_plan SET enable_sort = on AS $$
 DECLARE
     read_to bigint := (SELECT min(c) FROM unnest(p_cursors) c);
     partitions integer := 1;
@@ -235,6 +242,7 @@ BEGIN
             WHEN p.proname = 'events_after_cursors' THEN 'SELECT * FROM core.partition_events_after_cursors($1, $2, $3)'
             WHEN p.proname = 'events_of_types'
                 THEN 'SELECT * FROM core.partition_events_after_cursors($1, pg_catalog.array_fill($2, ARRAY[pg_catalog.cardinality($1)]), $3)'
+            WHEN p.proname = 'events_of_type' THEN 'SELECT * FROM core.partition_events_after_cursors(ARRAY[$1], ARRAY[$2], $3)'
             WHEN p.proname = 'newest_event' THEN 'SELECT * FROM core.partition_newest_event()'
             WHEN p.proname = 'partition_open_from'
                 THEN format('SELECT %s::bigint', (SELECT coalesce(max(o.first_sequence), 0) FROM core.event_log_partition o WHERE o.month IS NOT NULL))
@@ -243,7 +251,8 @@ BEGIN
             ELSE regexp_replace(p.prosrc, 'core\.event_position e WHERE e\.event_id = ([\w.]+)', 'core.event_position_of(\1) e WHERE true', 'g') END AS source
         FROM pg_proc p WHERE p.pronamespace = 'core'::regnamespace AND p.proname IN ('events_with_ids', 'events_after', 'event_position_of', 'event_append',
             'event_append_one', 'event_append_sealed', 'event_append_one_sealed', 'aggregate_sequence_taken', 'lease_begin', 'lease_is_continuous',
-            'cursors_advance', 'consumer_fail', 'dead_letters_take', 'events_after_cursors', 'events_of_types', 'newest_event', 'partition_open_from')
+            'cursors_advance', 'consumer_fail', 'dead_letters_take', 'events_after_cursors', 'events_of_types', 'events_of_type', 'newest_event',
+            'partition_open_from')
     LOOP
         CONTINUE WHEN routine.source = routine.prosrc;
         EXECUTE replace(pg_get_functiondef(routine.oid), routine.prosrc, routine.source);

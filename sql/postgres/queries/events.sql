@@ -64,6 +64,13 @@ SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.or
     e.traceparent, e.tracestate, e.digest, e.sealed
 FROM core.events_of_types($3::text[], $1::int8, $2::int8) e;
 
+-- name: events_page_of_type
+-- $1 type, $2 after, $3 limit. No locks. Index: event_log_tipo_sequence_idx.
+SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload,
+    e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id,
+    e.traceparent, e.tracestate, e.digest, e.sealed
+FROM core.events_of_type($1::text, $2::int8, $3::int8) e;
+
 -- name: events_count
 -- $1 tipo, $2 origem, $3 correlacao_id, $4 and $5 timestamps from and to, $6 and $7 sequence from and to; NULL: any. No locks.
 -- Planned anew each time with its values, so that the absent filters fold away and the fitting index is chosen.

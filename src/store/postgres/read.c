@@ -110,28 +110,26 @@ static void add_filter(trilha_pg_parameters *p, const trilha_event_filter *f) {
   add_optional_i64(p, f->has_sequence_fim, f->sequence_fim);
 }
 
-static void add_types(trilha_pg_parameters *p, const trilha_text *types, size_t count) {
-  trilha_pg_array_begin(p, TRILHA_PG_TEXT, count);
-  for (size_t i = 0; i < count; i++) trilha_pg_element_text(p, types[i]);
-  trilha_pg_array_end(p);
-}
-
 static bool index_gives_the_order(const trilha_event_filter *f) {
   return f->origem.data == NULL && !f->has_correlacao_id && !f->has_timestamp_inicio && !f->has_timestamp_fim;
 }
 
 /* A page from some place on in the order of the log, as replays read it: one plan for all values, kept. */
 static bool is_stretch(const trilha_event_filter *f, int64_t offset) {
-  return index_gives_the_order(f) && !f->has_sequence_fim && offset == 0;
+  return index_gives_the_order(f) && f->tipo.data == NULL && !f->has_sequence_fim && offset == 0;
 }
 
 static trilha_pg_step page_step(const trilha_event_filter *f, int64_t limit, int64_t offset, trilha_pg_parameters *p) {
   if (is_stretch(f, offset)) {
     trilha_pg_add_i64(p, f->has_sequence_inicio && f->sequence_inicio > 0 ? f->sequence_inicio - 1 : 0);
     trilha_pg_add_i64(p, limit);
-    if (f->tipo.data == NULL) return (trilha_pg_step){.sql = trilha_sql_postgres_events_after, .parameters = p};
-    add_types(p, &f->tipo, 1);
-    return (trilha_pg_step){.sql = trilha_sql_postgres_events_after_of_types, .parameters = p};
+    return (trilha_pg_step){.sql = trilha_sql_postgres_events_after, .parameters = p};
+  }
+  if (index_gives_the_order(f) && !f->has_sequence_fim && offset == 0) {
+    trilha_pg_add_text(p, f->tipo);
+    trilha_pg_add_i64(p, f->has_sequence_inicio && f->sequence_inicio > 0 ? f->sequence_inicio - 1 : 0);
+    trilha_pg_add_i64(p, limit);
+    return (trilha_pg_step){.sql = trilha_sql_postgres_events_page_of_type, .parameters = p, .plan_anew = true};
   }
   add_filter(p, f);
   trilha_pg_add_i64(p, limit);
@@ -143,8 +141,7 @@ static trilha_pg_step page_step(const trilha_event_filter *f, int64_t limit, int
 }
 
 static trilha_pg_step count_step(const trilha_event_filter *f, trilha_pg_parameters *p) {
-  if (is_stretch(f, 0) && f->tipo.data == NULL && !f->has_sequence_inicio)
-    return (trilha_pg_step){.sql = trilha_sql_postgres_events_count_all};
+  if (is_stretch(f, 0) && !f->has_sequence_inicio) return (trilha_pg_step){.sql = trilha_sql_postgres_events_count_all};
   add_filter(p, f);
   return (trilha_pg_step){.sql = trilha_sql_postgres_events_count, .parameters = p, .plan_anew = true};
 }
@@ -162,8 +159,7 @@ trilha_status trilha_pg_events_query(trilha_store *store, const trilha_event_fil
                                     count_step(filter, &count)};
   enum { NO_SORTS, PAGE, FREE_PLANS, COUNT };
   PGresult *results[COUNT + 1];
-  size_t first =
-      filter->tipo.data != NULL && index_gives_the_order(filter) && !is_stretch(filter, offset) ? NO_SORTS : PAGE;
+  size_t first = filter->tipo.data != NULL && index_gives_the_order(filter) ? NO_SORTS : PAGE;
   size_t last = ret_total == NULL ? PAGE : COUNT;
   trilha_status status =
       trilha_pg_read(trilha_pg_of(store), queries + first, last - first + 1, deadline, results + first, err);
@@ -196,6 +192,12 @@ void trilha_pg_learn_row_size(trilha_pg_store *s, const PGresult *result) {
   int64_t most = 4 * s->page_rows; /* a run of small rows says little about the next */
   s->page_rows = fitting < most ? fitting : most;
   pthread_mutex_unlock(&s->lock);
+}
+
+static void add_types(trilha_pg_parameters *p, const trilha_text *types, size_t count) {
+  trilha_pg_array_begin(p, TRILHA_PG_TEXT, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_text(p, types[i]);
+  trilha_pg_array_end(p);
 }
 
 /* One page: rows, and (with types) the largest sequence of the same snapshot. */
