@@ -144,6 +144,7 @@ def test_no_message_is_lost_reordered_or_applied_twice_under_faults():
             run.load(-(-MESSAGES // len(faults)))
             print(f"# {fault.__name__} with {run.sent + run.events - run.effects()} messages on their way", flush=True)
             fault()
+            assert all(process.poll() is None for process in [*run.workers, run.forwarder, *run.members]), producer.log() + consumer.log()
         run.drain()
         until(lambda: not producer.lanes() and all(row["lag_records"] == 0 for row in consumer.rows("kafka", "lag")), "quiet", PATIENCE_S)
         assert findings(producer, consumer, topic) == []

@@ -34,7 +34,7 @@ static trilha_status keep_row(void *user, const trilha_due_row *due, trilha_erro
   trilha_text *texts[] = {&row->tipo,        &row->versao_schema, &row->origem,         &row->payload,
                           &row->tenant_id,   &row->company_id,    &row->aggregate_type, &row->aggregate_key,
                           &row->traceparent, &row->tracestate,    &row->digest,         &row->sealed};
-  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
     if (texts[i]->data != NULL && (texts[i]->data = trilha_arena_copy(&page->arena, *texts[i])) == NULL)
       return trilha_error_no_memory(err);
   size_t type = 0;

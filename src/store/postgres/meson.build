@@ -37,6 +37,8 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261225140000_archive.sql',
     '../../../sql/postgres/migrations/20261226110000_partitions.sql',
     '../../../sql/postgres/migrations/20261226110100_partition_conversion.sql',
+    '../../../sql/postgres/migrations/20261226140000_kafka_advance.sql',
+    '../../../sql/postgres/migrations/20261226140100_colony_registration.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
