@@ -14,11 +14,10 @@ SELECT n IS NOT NULL, n FROM core.kafka_advance($1::text, $2::text, $3::text, $4
     $11::bool, $12::uuid[], $13::bool) n;
 
 -- name: seen
--- No locks. Index: kafka_inbox_pkey and dead_letter_queue_event_id_colonia_key, one scan each over the sorted ids, which must be distinct. Returns positions in $2,
--- from 1. The concatenation keeps a plan from reading all of the colony's dead letters.
-SELECT pg_catalog.array_position($2::uuid[], k.event_id)::int8 FROM core.kafka_inbox k WHERE k.event_id = ANY ($2::uuid[]) AND k.colonia = $1::text
-UNION ALL
-SELECT pg_catalog.array_position($2::uuid[], d.event_id)::int8 FROM core.dead_letter_queue d WHERE d.event_id = ANY ($2::uuid[]) AND d.colonia || '' = $1::text;
+-- No locks. Index: kafka_inbox_pkey and dead_letter_queue_event_id_colonia_key, one descent each for each id. Returns positions in $2, from 1.
+SELECT i.n FROM pg_catalog.unnest($2::uuid[]) WITH ORDINALITY i (id, n)
+WHERE coalesce((SELECT true FROM core.kafka_inbox k WHERE k.event_id = i.id AND k.colonia = $1::text),
+    (SELECT true FROM core.dead_letter_queue d WHERE d.event_id = i.id AND d.colonia = $1::text));
 
 -- name: set_aside
 -- Index: kafka_set_aside_pkey.
