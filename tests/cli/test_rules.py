@@ -5,6 +5,8 @@ from program import Folder, tap
 
 KEEP, HASH = {"type": "string", "x-redacao": "manter"}, {"type": "string", "x-redacao": "hash"}
 SEALED = {"type": "string", "x-redacao": {"selar": {"titular": "/id"}}}
+TYPO = {"components": {"schemas": {"A": {"type": "string", "x-redacao": "mantr"}}}}
+TO_TYPO = {"$ref": "#/components/schemas/A"}
 
 
 def version(versao="1.0.0", root=None, **fields):
@@ -27,6 +29,8 @@ def test_apply_names_each_surprise_and_strict_registers_nothing():
             (version(f={"type": "object", "x-redacao": "remover", "properties": {"g": KEEP}}), "/g/x-redacao: this rule applies to no"),
             (version(f={"allOf": [KEEP], "nullable": True}), "nullable does not admit null"),
             (version(f={"type": "string", "x-redacao": {"selar": {"titular": "/who"}}}), "names no field"),
+            (version(root=TYPO, f=TO_TYPO), "/A/x-redacao: malformed"),
+            (version(root={"x-trilha": {"compatibilidad": "exigir"}}), "#/x-trilha: malformed"),
             (version(lat={"anyOf": [rounded]}, lng={"anyOf": [KEEP]}), "/lat: a coordinate"),
             (version(root={"x-redacao": "manter"}, f={"anyOf": [HASH, {"type": "number"}]}), "/f: one branch protects it"),
         ]:
@@ -42,7 +46,19 @@ def test_a_near_miss_of_the_keyword_and_an_unknown_option_are_refused():
             done = registry(folder, version(cpf={"type": "string", name: "hash"}), "apply")
             assert done.status == 3 and "REDACTION_KEYWORD_MISSPELT" in done.out and "cpf" in done.out, (name, done)
         assert "SCHEMA_OPTION_INVALID" in registry(folder, version(root={"x-trilha": {"validade_selados": 5}}), "apply").out
+        assert "SCHEMA_OPTION_INVALID" in registry(folder, version(root={"x-trilha": {"validade": "1d"}}, f=SEALED), "apply").out
+        for text in version(root=TYPO, id=TO_TYPO), version(root=TYPO, f=TO_TYPO, g=SEALED):  # release 0.1.0 refused these too
+            assert "REDACTION_RULE_UNKNOWN" in registry(folder, text, "apply").out
         assert registry(folder, version(redacao=KEEP, root={"readOnly": True}), "apply", "--strict").status == 0
+
+
+def test_nullable_admits_null_in_a_branch_of_a_union():
+    branches = [{"properties": {"kind": {"const": kind, "x-redacao": "manter"}, "f": {**KEEP, "nullable": True}}} for kind in "ab"]
+    with Folder() as folder:
+        folder.run("init")
+        assert registry(folder, version(root={"oneOf": branches}), "apply").status == 0
+        assert folder.run("publish", "--type", "t", "--origin", "test", stdin='{"kind": "a", "f": null}').status == 0
+        assert json.loads(folder.run("events", "replay").out)["payload"] == {"kind": "a", "f": None}
 
 
 def test_explain_shows_a_sample_before_and_after_without_a_store():

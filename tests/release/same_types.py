@@ -5,7 +5,7 @@ import random
 
 from deployment import Deployment, records, until
 
-RANDOM_TYPES = int(os.environ.get("TRILHA_RELEASE_TYPES", "150"))
+RANDOM_TYPES = int(os.environ.get("TRILHA_RELEASE_TYPES", "150"))  # one registration takes 1,000
 KEEP = {"x-redacao": "manter"}
 NULLABLE = {"type": "string", "nullable": True}
 SEALED = {"type": "string", "x-redacao": {"selar": {"titular": "/id"}}}
@@ -98,12 +98,11 @@ def compare(old_program, new_program):
     schemas = {f"case{n}": schema for n, (schema, _) in enumerate(CASES)}
     events = [(f"case{n}", payload) for n, (_, payload) in enumerate(CASES)]
     generated = {f"random{n}": fields(a=random_schema(dice, dice.randint(1, 3))) for n in range(RANDOM_TYPES)}
+    schemas.update(generated)
+    events += [(name, {"id": 1, "a": random_value(dice, 3)}) for name in generated for _ in range(12)]
     with Deployment("sqlite", old_program) as old, Deployment("sqlite", new_program) as new:
         old.run("init")
         new.run("init")
-        refused = register(old, old_program, generated, status=None)
-        schemas.update({name: schema for name, schema in generated.items() if name not in refused})
-        events += [(name, {"id": 1, "a": random_value(dice, 3)}) for name in schemas for _ in range(12) if name in generated]
         assert not register(old, old_program, schemas) and not register(new, new_program, schemas)
         before, after = publish(old, old_program, events), publish(new, new_program, events)
     assert len(before) > len(events) / 4 and len(after) > len(before), (len(events), len(before), len(after))

@@ -1,5 +1,6 @@
 # seal: sealed fields, grants, erasure, restore and key rotation, through the command line.
 import base64
+import concurrent.futures
 import json
 import pathlib
 import sys
@@ -276,6 +277,15 @@ def test_a_running_publisher_and_reader_see_an_erasure_when_it_returns():
         states = [state for state, _ in log.opened()]
         assert tailed[0] == tailed[-1] == states[-1] == "completo" and states[0] == "apagado"
         assert states == sorted(states) and len(states) == len(sent)  # erased, and then under the new key
+
+
+def test_publishers_that_race_for_new_subjects_agree_on_one_key_each():
+    with Scene() as scene, concurrent.futures.ThreadPoolExecutor() as pool:
+        log = Log(scene)
+        payloads = [{"who": f"p{n}"} for n in range(40)]
+        list(pool.map(lambda order: log.publish(*order), (payloads, payloads[::-1], payloads)))
+        assert sorted(map(str, log.opened())) == sorted(3 * [str(("completo", p)) for p in payloads])
+        assert log.keys()["live"] == len(payloads)
 
 
 def test_a_replay_opens_several_pages_of_new_keys_around_erased_ones():
