@@ -237,7 +237,7 @@ static bool run(const char *url, long subjects, long events) {
 
 int main(int argc, char **argv) {
   static const struct option options[] = {{"subjects", 1, NULL, 's'}, {"events", 1, NULL, 'e'}, {0}};
-  static const char *const files[] = {"trilha.db", "trilha.db-wal", "trilha.db-shm", "trilha.db-lock", "ledger"};
+  static const char *const files[] = {"trilha.db", "trilha.db-wal", "trilha.db-shm", "trilha.db.lock", "ledger"};
   char folder[] = "sealed-XXXXXX";
   long subjects = 1000000, events = 200000;
   for (int letter; (letter = getopt_long(argc, argv, "", options, NULL)) != -1;) {

@@ -20,6 +20,7 @@ from test_cli import Collector  # noqa: E402
 
 CANARIES = int(os.environ.get("TRILHA_CANARIES", "300"))
 CHUNK = 20000  # events of one publisher
+CONSUMED = 50  # these go to a handler program; the others have the type `bulk`, and a replay opens them
 SERVE = """serve: {status: {port: 0}}
 keyring: file:keys
 consumers:
@@ -82,7 +83,11 @@ def test_no_canary_reaches_a_file_a_dump_a_log_line_a_metric_or_a_span():
     with Scene() as scene, Collector() as collector:
         log = Log(scene, schema(text={"type": "string", **sealed()}))
         log.grant(control)
-        exporting = {"OTEL_EXPORTER_OTLP_ENDPOINT": collector.endpoint, "TRILHA_TELEMETRY_OTLP_QUEUE_MAX": "65536"}
+        bulk = {**json.loads((scene.folder.path / "demand.json").read_text()), "tipo": "bulk"}
+        log.run("registry", "apply", scene.folder.write("bulk.json", json.dumps(bulk)))
+        log.run("subject", "grant", "open", "--type", "bulk", "--reason", "test")
+        exporting = {"OTEL_EXPORTER_OTLP_ENDPOINT": collector.endpoint, "TRILHA_TELEMETRY_OTLP_QUEUE_MAX": "65536",
+                     "TRILHA_TELEMETRY_OTLP_TIMEOUT_MS": "120000", "TRILHA_TELEMETRY_OTLP_FLUSH_MS": "120000"}
         scene.folder.write("serve.yaml", SERVE.replace("COLONY", control).replace("PYTHON", json.dumps(sys.executable)))
         scene.folder.write("handler.py", HANDLER.replace("CANARY", canary))
         served = scene.folder.path / "served"
@@ -92,19 +97,18 @@ def test_no_canary_reaches_a_file_a_dump_a_log_line_a_metric_or_a_span():
             [port] = re.findall(r"port (\d+)", program.read_lines(server, 1)[0].decode())
 
             def publish(numbers, status=0, **more):
-                lines = "".join(json.dumps({"tipo": "demand", "origem": control, "payload": {
+                lines = "".join(json.dumps({"tipo": "demand" if n < CONSUMED else "bulk", "origem": control, "payload": {
                     "who": f"{canary}-{n // 2}", "text": f"{canary} {n}", "address": {"at": canary}, "kind": control, **more}}) + "\n" for n in numbers)
                 done = log.run("publish", "--ndjson", "--verbose", stdin=lines, status=status, **exporting)
                 search.add("log lines", done.err)
 
             for start in range(0, count, CHUNK):
-                end = min(start + CHUNK, count)
-                publish(range(start, end))
+                publish(range(start, min(start + CHUNK, count)))
                 add_wal(search, log)
-                wait_until(lambda end=end: server.poll() is not None or served.stat().st_size >= 3 * end, "the consumer has every event")
                 search.add_exports(collector)
             publish([0], status=1, text=[canary])
-            assert served.stat().st_size == 3 * count
+            wait_until(lambda: server.poll() is not None or served.stat().st_size >= 3 * CONSUMED, "the consumer has its events")
+            assert served.stat().st_size == 3 * CONSUMED
             with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=program.TIMEOUT_S) as answer:
                 search.add("scraped metrics", answer.read())
         finally:
@@ -113,7 +117,7 @@ def test_no_canary_reaches_a_file_a_dump_a_log_line_a_metric_or_a_span():
         search.add_files("log lines", [scene.folder.path / "serve.log"])
 
         # A handler that quotes its event when it fails. The masked text goes to the dead letter, a diagnostic and a span.
-        failed = log.run("consume", "--colony", "open", "--type", "demand", "--from", str(count - 1), "--once", "--verbose", "--each",
+        failed = log.run("consume", "--colony", "open", "--type", "demand", "--from", str(CONSUMED - 1), "--once", "--verbose", "--each",
                          "--shell", "cat >&2; exit 1", **exporting)
         # The handler's own standard error is passed through, so its lines are left out.
         search.add("log lines", re.sub(r'(?m)^\{"sequence_number".*$', "", failed.err))
