@@ -134,7 +134,7 @@ bench: ## run the benchmarks (at most 15 minutes; T=NAME: one)
 	  $(call SHOWN,$(if $(T),$(T),against_ajv sqlite_append postgres_publish serve outbox footprint))
 
 bench-large: ## run the benchmarks on up to ten million rows (about two hours)
-	@$(MAKE) --no-print-directory bench T='$(or $(T),replay outbox_large claims search growth)'
+	@$(MAKE) --no-print-directory bench T='$(or $(T),replay outbox_large claims search sealed growth)'
 
 # Set up anew, since what was installed now may not have been there before.
 bench-peers: ## run the benchmarks against other programs, which npm installs into bench/peers
