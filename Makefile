@@ -149,11 +149,12 @@ bench-peers: ## run the benchmarks against other programs, which npm installs in
 fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 	@tools/fuzz --seconds=$(SECONDS) $(T)
 
-node-package: ## build the npm package with a prebuilt addon (build/trilha-node.tgz)
+node-package: ## build the npm package with a prebuilt addon (build/trilha-node.tgz), and the program
 	@tools/install-deps build
 	@command -v npm >/dev/null || { echo "Node 20 or later and npm are needed" >&2; exit 1; }
 	@tools/install-tools node
 	@bindings/node/scripts/prepare $(abspath $(BUILD))
+	@ninja -C $(BUILD) --quiet trilha
 	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz
 	@echo "npm install $(abspath $(BUILD))/trilha-node.tgz"
 

@@ -138,7 +138,7 @@ static trilha_status check_rule(walk *w, const pending *at, const trilha_json_va
     return refuse(w, value, "REDACTION_RULE_UNKNOWN",
                   "x-redacao must be \"manter\", \"hash\", \"remover\", {\"arredondar\": 0 to 15}, "
                   "{\"manter\": \"tudo\"} or {\"selar\": {\"titular\": \"/pointer\"}}, which may have "
-                  "\"hash\": true or \"arredondar\" beside it",
+                  "\"hash\": true or \"arredondar\" beside it; the pointer starts with a slash",
                   err);
   if (at->dead != NULL)
     return refuse(w, value, "REDACTION_RULE_PLACE",

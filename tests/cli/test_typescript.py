@@ -72,6 +72,9 @@ void bus.consume({ colonia: 'D-2', tipos: ['redacted', 'pydantic.shapes'], handl
     is<[string, string, number, number | undefined]>([event.payload.who, event.payload.age, event.payload.lat, event.payload.secret]);
     // @ts-expect-error it is sealed
     is<number>(event.payload.secret);
+    // @ts-expect-error there is no such field
+    is(event.payload.misspelt);
+    is<Record<string, unknown>>(event.payload);
     // @ts-expect-error it is not stored
     is<object | undefined>(event.payload.unruled);
   } else {

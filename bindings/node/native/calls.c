@@ -3,6 +3,7 @@
 
 #include "addon.h"
 #include "trilha/kafka.h"
+#include "trilha/subject.h"
 #include "view/log.h"
 
 /* A replay is sent in parts, so that JavaScript parses one while the next is read. */
@@ -108,6 +109,18 @@ static trilha_status last_sequence(node_job *job, trilha_error *error) {
   trilha_status status = trilha_last_sequence(job->handle, &sequence, error);
   trilha_buffer_add_format(&job->out, "\"%lld\"", (long long)sequence);
   return status;
+}
+
+/* Whether an event of this type can be published here. */
+static trilha_status is_known_type(node_job *job, trilha_error *error) {
+  const trilha_text tipo = node_text(&job->arguments, "tipo");
+  trilha_registered_types *found = NULL;
+  trilha_status status = trilha_registry_list(job->handle, tipo, &found, error);
+  if (status != TRILHA_OK) return status;
+  trilha_buffer_add_format(&job->out, "%s",
+                           found->count > 0 || trilha_text_is(tipo, TRILHA_TOMBSTONE_TYPE) ? "true" : "false");
+  trilha_registered_types_free(found);
+  return TRILHA_OK;
 }
 
 static trilha_status last_event_id(node_job *job, trilha_error *error) {
@@ -246,6 +259,7 @@ node_job_run node_job_find(trilha_text name) {
       {"replay", replay_events},
       {"subjectId", subject_id},
       {"lastSequence", last_sequence},
+      {"isKnownType", is_known_type},
       {"lastEventId", last_event_id},
       {"deadLetterStats", dead_letter_stats},
       {"pendingDeadLetters", pending_dead_letters},

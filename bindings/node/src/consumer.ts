@@ -113,6 +113,17 @@ export class RunningConsumer extends RunningWorker {
       await sleep(pause);
     }
     if (this.failure !== undefined) throw this.failure;
+    if (!this.#fromKafka) await this.#warnOfUnknownTypes();
+  }
+
+  /** Not an error, since the publisher may register the type later. A misspelt type would otherwise stay silent. */
+  async #warnOfUnknownTypes(): Promise<void> {
+    const { colonia, tipos } = this.#options;
+    for (const tipo of tipos) {
+      if (await this.#session.job('isKnownType', { tipo }).catch(() => true)) continue;
+      const message = `the type ${JSON.stringify(tipo)} is not registered, so no event of it arrives: check its spelling, or register it`;
+      this.#session.log({ level: 'warn', name: 'consumer.type_unknown', message, fields: { colonia, tipo } });
+    }
   }
 
   /** Whether every event of its types has been delivered. A cursor stays behind an event that failed. */

@@ -16,9 +16,12 @@ export interface StoredEventTypes {}
 
 export type Payload = Record<string, unknown>;
 
+/** The same members as an anonymous type, which is assignable to Payload where an interface is not. */
+type Members<P> = { [K in keyof P]: P[K] };
+
 /** The payload that a subscriber of a type receives live. */
-export type PayloadOf<T extends string> = T extends keyof EventTypes ? EventTypes[T] & Payload : Payload;
-export type StoredPayloadOf<T extends string> = T extends keyof StoredEventTypes ? StoredEventTypes[T] & Payload : Payload;
+export type PayloadOf<T extends string> = T extends keyof EventTypes ? Members<EventTypes[T]> : Payload;
+export type StoredPayloadOf<T extends string> = T extends keyof StoredEventTypes ? Members<StoredEventTypes[T]> : Payload;
 /** The payload that a version of a type is published with. */
 export type PublishedPayloadOf<T extends string, V extends string> =
   `${T}@${V}` extends keyof EventTypes ? EventTypes[`${T}@${V}`] : T extends keyof EventTypes ? EventTypes[T] : Payload;

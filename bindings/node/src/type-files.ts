@@ -2,7 +2,7 @@
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { TrilhaError } from './errors.js';
+import { TrilhaError, invalidArgument } from './errors.js';
 import type { TypeSource } from './options.js';
 
 async function filesBelow(folder: string, visited: Set<string>): Promise<string[]> {
@@ -31,12 +31,18 @@ async function filesOf(path: string): Promise<string[]> {
   throw new TrilhaError({ code: 'TYPE_FILES', kind: 'not found', message: `no .json, .yaml or .yml file below ${path}` });
 }
 
+/** An object of Zod or a similar library, in place of the JSON Schema that it can generate. */
+function isValidator(schema: unknown): boolean {
+  return typeof (schema as { safeParse?: unknown } | null | undefined)?.safeParse === 'function';
+}
+
 export async function typeArguments(source: TypeSource): Promise<{ files: string[]; json: string }> {
   const files: string[] = [];
   const versions: unknown[] = [];
   for (const item of Array.isArray(source) ? source : [source]) {
     if (typeof item === 'string') files.push(...(await filesOf(resolve(item))));
     else if (item instanceof URL) files.push(...(await filesOf(fileURLToPath(item))));
+    else if (isValidator(item?.schema)) throw invalidArgument(`the schema of ${item.tipo} is a validator object: pass its JSON Schema, such as z.toJSONSchema(schema)`);
     else versions.push(item);
   }
   return { files, json: JSON.stringify(versions) };

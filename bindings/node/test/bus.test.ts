@@ -395,3 +395,10 @@ test('at the deadline of close() unfinished deliveries become dead letters, and 
   }
   assert.equal((await next.listConsumers('D-4'))[0].last_sequence, 0n);
 });
+
+test('a misspelt type and a validator object in place of a schema are named', async (t) => {
+  const { bus, logged } = await freshBus(t);
+  await bus.consume({ colonia: 'c', tipos: ['a', 'misspelt', 'trilha.titular_apagado'], handler: () => undefined });
+  assert.deepEqual(logged.filter(({ name }) => name === 'consumer.type_unknown').map(({ fields }) => fields.tipo), ['misspelt']);
+  await assert.rejects(bus.registerTypes([{ tipo: 'z', versao: '1.0.0', schema: { safeParse: () => true } }]), /toJSONSchema/);
+});

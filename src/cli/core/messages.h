@@ -215,9 +215,9 @@
 /* --- keyring -------------------------------------------------------------------------------------------------- */
 #define SAY_KEY_ADDED     "key %s added to %s", "chave %s adicionada a %s"
 #define SAY_KEY_WOULD_ADD "key %s would be added to %s", "chave %s seria adicionada a %s"
-#define SAY_KEY_KEEP                                                                            \
-  "keep %s secret and backed up: without it, stored hashes can no longer be matched to values", \
-      "mantenha %s em segredo e com backup: sem ele, os hashes gravados não podem mais ser "   \
+#define SAY_KEY_KEEP                                                                                          \
+  "keep %s secret and backed up: without it, sealed fields are lost and hashes cannot be matched to values",  \
+      "mantenha %s em segredo e com backup: sem ele, os campos selados se perdem e os hashes não podem ser " \
       "comparados com valores"
 #define SAY_KEY_MADE                                                  \
   "created the keyring %s; to use it: export TRILHA_KEYRING=file:%s", \
