@@ -1,5 +1,26 @@
 -- What the migrations make, as pg_dump 15 tells it, for review; a test compares it with a fresh store.
 CREATE SCHEMA core;
+CREATE TYPE core.event_row AS (
+	sequence_number bigint,
+	event_id uuid,
+	tipo character varying(255),
+	versao_schema character varying(20),
+	"timestamp" timestamp(2) with time zone,
+	origem character varying(100),
+	correlacao_id uuid,
+	payload jsonb,
+	criado_em timestamp(2) with time zone,
+	tenant_id text,
+	company_id text,
+	aggregate_type text,
+	aggregate_key text,
+	aggregate_sequence bigint,
+	causation_id uuid,
+	traceparent text,
+	tracestate text,
+	digest text,
+	sealed text
+);
 CREATE FUNCTION core.aggregate_sequence_taken(p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) RETURNS boolean
     LANGUAGE plpgsql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -18,8 +39,15 @@ END
 $$;
 CREATE FUNCTION core.archive_after_remove(p_last bigint) RETURNS void
     LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET lock_timeout TO '3s'
     AS $$
 BEGIN
+    IF core.partition_layout() <> 'partitioned' THEN RETURN; END IF;
+    LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE NOWAIT;
+    PERFORM core.partition_drop(p_last);
+EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+    RETURN;
 END
 $$;
 CREATE FUNCTION core.archive_aggregate_hash(p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) RETURNS bigint
@@ -29,8 +57,21 @@ CREATE FUNCTION core.archive_aggregate_hash(p_origin text, p_tenant text, p_type
 $$;
 CREATE FUNCTION core.archive_before_restore(p_first bigint, p_last bigint) RETURNS void
     LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET lock_timeout TO '3s'
     AS $$
+DECLARE
+    part record;
 BEGIN
+    IF core.partition_layout() <> 'partitioned' THEN RETURN; END IF;
+    LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE;
+    FOR part IN SELECT p.id, core.partition_table(p.id) AS name FROM core.event_log_partition p WHERE p.end_sequence > p_first AND p.first_sequence <= p_last LOOP
+        IF part.name IS NULL THEN
+            PERFORM core.partition_create(part.id);
+        ELSIF EXISTS (SELECT FROM pg_constraint c WHERE c.conrelid = part.name AND c.conname = 'event_log_closed') THEN
+            EXECUTE format('ALTER TABLE %s DROP CONSTRAINT event_log_closed', part.name);
+        END IF;
+    END LOOP;
 END
 $$;
 CREATE FUNCTION core.archive_plan(p_after bigint, p_first bigint, p_last bigint, p_month text) RETURNS void
@@ -354,11 +395,8 @@ CREATE FUNCTION core.cursors_prepare(p_colonia text, p_schema text) RETURNS bool
 BEGIN
     PERFORM 1 FROM core.colony_schema WHERE colonia = p_colonia;
     IF FOUND THEN RETURN true; END IF;
-    BEGIN
-        INSERT INTO core.colony_schema (colonia, schema_name) VALUES (p_colonia, p_schema) ON CONFLICT (colonia) DO NOTHING;
-    EXCEPTION WHEN unique_violation THEN
-        RETURN false;
-    END;
+    INSERT INTO core.colony_schema (colonia, schema_name) VALUES (p_colonia, p_schema) ON CONFLICT DO NOTHING;
+    IF NOT FOUND THEN RETURN EXISTS (SELECT FROM core.colony_schema WHERE colonia = p_colonia); END IF;
     IF to_regnamespace(quote_ident(p_schema)) IS NULL THEN EXECUTE format('CREATE SCHEMA IF NOT EXISTS %I', p_schema); END IF;
     IF to_regclass(format('%I.consumer_offset', p_schema)) IS NULL THEN
         EXECUTE format('CREATE TABLE IF NOT EXISTS %I.consumer_offset ('
@@ -827,6 +865,99 @@ BEGIN
     END IF;
 END
 $$;
+CREATE TABLE core.archived_event (
+    sequence_number bigint NOT NULL,
+    criado_em timestamp(2) with time zone NOT NULL,
+    aggregate_hash bigint,
+    event_id uuid NOT NULL,
+    correlacao_id uuid,
+    tipo character varying(255) NOT NULL
+);
+CREATE TABLE core.event_log (
+    sequence_number bigint NOT NULL,
+    event_id uuid NOT NULL,
+    tipo character varying(255) NOT NULL,
+    versao_schema character varying(20) DEFAULT '1.0.0'::character varying NOT NULL,
+    "timestamp" timestamp(2) with time zone DEFAULT CURRENT_TIMESTAMP NOT NULL,
+    origem character varying(100) NOT NULL,
+    correlacao_id uuid,
+    payload jsonb NOT NULL,
+    criado_em timestamp(2) with time zone DEFAULT CURRENT_TIMESTAMP NOT NULL,
+    tenant_id text,
+    company_id text,
+    aggregate_type text,
+    aggregate_key text,
+    aggregate_sequence bigint,
+    causation_id uuid,
+    traceparent text,
+    tracestate text,
+    digest text,
+    sealed text
+);
+CREATE VIEW core.event_position AS
+ SELECT event_log.sequence_number,
+    event_log.event_id,
+    event_log.tipo,
+    event_log.criado_em,
+    event_log.correlacao_id
+   FROM core.event_log
+UNION ALL
+ SELECT archived_event.sequence_number,
+    archived_event.event_id,
+    archived_event.tipo,
+    archived_event.criado_em,
+    archived_event.correlacao_id
+   FROM core.archived_event;
+CREATE FUNCTION core.event_position_of(p_id uuid) RETURNS SETOF core.event_position
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT p.* FROM core.event_position p WHERE p.event_id = p_id
+$$;
+CREATE FUNCTION core.events_after(p_after bigint, p_limit bigint) RETURNS SETOF core.event_row
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+        e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+    FROM core.event_log e WHERE e.sequence_number > p_after ORDER BY e.sequence_number LIMIT p_limit
+$$;
+CREATE FUNCTION core.events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) RETURNS SETOF core.event_row
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+        e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+    FROM (SELECT s.sequence_number
+            FROM (SELECT pg_catalog.unnest(p_types) AS tipo, pg_catalog.unnest(p_cursors) AS after) t
+            CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
+                WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > t.after ORDER BY l.tipo, l.sequence_number LIMIT p_limit) s
+            ORDER BY s.sequence_number LIMIT p_limit) page
+    JOIN core.event_log e ON e.sequence_number = page.sequence_number ORDER BY page.sequence_number
+$$;
+CREATE FUNCTION core.events_of_type(p_type text, p_after bigint, p_limit bigint) RETURNS SETOF core.event_row
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+        e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+    FROM core.event_log e WHERE e.tipo = ANY (ARRAY[p_type]) AND e.sequence_number > p_after ORDER BY e.tipo, e.sequence_number LIMIT p_limit
+$$;
+CREATE FUNCTION core.events_of_types(p_types text[], p_after bigint, p_limit bigint) RETURNS SETOF core.event_row
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+        e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+    FROM (SELECT s.sequence_number
+            FROM (SELECT DISTINCT pg_catalog.unnest(p_types) AS tipo) t
+            CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
+                WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > p_after ORDER BY l.tipo, l.sequence_number LIMIT p_limit) s
+            ORDER BY s.sequence_number LIMIT p_limit) page
+    JOIN core.event_log e ON e.sequence_number = page.sequence_number ORDER BY page.sequence_number
+$$;
+CREATE FUNCTION core.events_with_ids(p_ids uuid[]) RETURNS SETOF core.event_row
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+        e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+    FROM core.event_log e WHERE e.event_id = ANY (p_ids)
+$$;
 CREATE FUNCTION core.fencing_token_next() RETURNS bigint
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -861,6 +992,14 @@ BEGIN
         member = CASE WHEN NOT p_release THEN p.member END, updated_at = clock_timestamp()
     WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) AND (p.next_offset < p_next OR NOT p_strict);
     IF NOT FOUND THEN RETURN NULL; END IF;
+    IF cardinality(p_ids) >= 32 THEN -- fewer are not worth a subtransaction
+        BEGIN
+            INSERT INTO core.kafka_inbox (event_id, colonia) SELECT i, p_colonia FROM unnest(p_ids) i ORDER BY i;
+            RETURN p_next;
+        EXCEPTION WHEN unique_violation THEN
+            IF p_strict THEN RETURN NULL; END IF;
+        END;
+    END IF;
     INSERT INTO core.kafka_inbox (event_id, colonia) SELECT i, p_colonia FROM unnest(p_ids) i ORDER BY i ON CONFLICT DO NOTHING;
     GET DIAGNOSTICS fresh = ROW_COUNT;
     RETURN CASE WHEN fresh = cardinality(p_ids) OR NOT p_strict THEN p_next END;
@@ -937,6 +1076,18 @@ CREATE FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part
     AS $$
     INSERT INTO core.kafka_set_aside (colonia, topic, part, record_offset, code, reason) VALUES (p_colonia, p_topic, p_part, p_offset, p_code, p_reason)
     ON CONFLICT (colonia, topic, part, record_offset) DO UPDATE SET code = excluded.code, reason = excluded.reason, at = excluded.at
+$$;
+CREATE FUNCTION core.keep_event_key() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    AS $$
+BEGIN
+    INSERT INTO core.event_key VALUES (NEW.event_id, NEW.sequence_number) ON CONFLICT DO NOTHING;
+    IF FOUND THEN RETURN NULL; END IF;
+    PERFORM FROM core.event_key k WHERE k.event_id OPERATOR(pg_catalog.=) NEW.event_id AND k.sequence_number OPERATOR(pg_catalog.=) NEW.sequence_number;
+    IF FOUND THEN RETURN NULL; END IF;
+    RAISE EXCEPTION 'duplicate key value violates unique constraint "event_log_event_id_key"' USING ERRCODE = 'unique_violation',
+        DETAIL = pg_catalog.format('Key (event_id)=(%s) already exists.', NEW.event_id), SCHEMA = 'core', TABLE = 'event_log', CONSTRAINT = 'event_log_event_id_key';
+END
 $$;
 CREATE FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) RETURNS record
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1054,6 +1205,599 @@ BEGIN
     WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
     RETURN FOUND;
 END
+$$;
+CREATE FUNCTION core.newest_event() RETURNS TABLE(sequence_number bigint, event_id uuid)
+    LANGUAGE sql STABLE
+    AS $$
+    SELECT e.sequence_number, e.event_id FROM core.event_log e ORDER BY e.sequence_number DESC LIMIT 1
+$$;
+CREATE FUNCTION core.partition_adapt_routines() RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $_$
+DECLARE
+    routine record;
+    adapted boolean := false;
+BEGIN
+    FOR routine IN SELECT p.oid, p.prosrc, CASE
+            WHEN p.proname IN ('events_with_ids', 'event_position_of') THEN format('SELECT * FROM core.partition_%s($1)', p.proname)
+            WHEN p.proname = 'events_after' THEN 'SELECT * FROM core.partition_events_after($1, $2)'
+            WHEN p.proname = 'events_after_cursors' THEN 'SELECT * FROM core.partition_events_after_cursors($1, $2, $3)'
+            WHEN p.proname = 'events_of_types'
+                THEN 'SELECT * FROM core.partition_events_after_cursors($1, pg_catalog.array_fill($2, ARRAY[pg_catalog.cardinality($1)]), $3)'
+            WHEN p.proname = 'events_of_type' THEN 'SELECT * FROM core.partition_events_after_cursors(ARRAY[$1], ARRAY[$2], $3)'
+            WHEN p.proname = 'newest_event' THEN 'SELECT * FROM core.partition_newest_event()'
+            WHEN p.proname = 'partition_open_from'
+                THEN format('SELECT %s::bigint', (SELECT coalesce(max(o.first_sequence), 0) FROM core.event_log_partition o WHERE o.month IS NOT NULL))
+            WHEN p.prokind = 'p' THEN replace(replace(p.prosrc, 'PERFORM FROM ONLY core.event_log WHERE false; ', ''),
+                'FROM core.event_log e WHERE e.event_id =', 'FROM core.event_key e WHERE e.event_id =')
+            ELSE regexp_replace(p.prosrc, 'core\.event_position e WHERE e\.event_id = ([\w.]+)', 'core.event_position_of(\1) e WHERE true', 'g') END AS source
+        FROM pg_proc p WHERE p.pronamespace = 'core'::regnamespace AND p.proname IN ('events_with_ids', 'events_after', 'event_position_of', 'event_append',
+            'event_append_one', 'event_append_sealed', 'event_append_one_sealed', 'aggregate_sequence_taken', 'lease_begin', 'lease_is_continuous',
+            'cursors_advance', 'consumer_fail', 'dead_letters_take', 'events_after_cursors', 'events_of_types', 'events_of_type', 'newest_event',
+            'partition_open_from')
+    LOOP
+        CONTINUE WHEN routine.source = routine.prosrc;
+        EXECUTE replace(pg_get_functiondef(routine.oid), routine.prosrc, routine.source);
+        adapted := true;
+    END LOOP;
+    RETURN adapted;
+END
+$_$;
+CREATE FUNCTION core.partition_close() RETURNS TABLE(step text, id integer)
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    number CONSTANT bigint := core.partition_last_number();
+    part record;
+    earliest timestamptz;
+    latest timestamptz;
+BEGIN
+    IF EXISTS (SELECT FROM core.archive_part a WHERE a.state = 'restoring') THEN RETURN; END IF;
+    FOR part IN SELECT p.id, t.name, c.convalidated FROM core.event_log_partition p CROSS JOIN core.partition_table(p.id) t (name)
+        LEFT JOIN pg_constraint c ON c.conrelid = t.name AND c.conname = 'event_log_closed'
+        WHERE p.end_sequence <= number AND t.name IS NOT NULL AND c.convalidated IS NOT TRUE ORDER BY p.id
+    LOOP
+        IF NOT part.convalidated THEN
+            EXECUTE format('ALTER TABLE %s VALIDATE CONSTRAINT event_log_closed', part.name);
+            RETURN QUERY VALUES ('closed', part.id);
+            RETURN;
+        END IF;
+        PERFORM core.partition_lock(part.name::text);
+        EXECUTE format('SELECT min(e.timestamp), max(e.timestamp) FROM %s e', part.name) INTO earliest, latest;
+        EXECUTE format('ALTER TABLE %s ADD CONSTRAINT event_log_closed CHECK ("timestamp" BETWEEN %L AND %L) NOT VALID', part.name,
+            coalesce(earliest, 'infinity'), coalesce(latest, 'infinity'));
+        RETURN QUERY VALUES ('closing', part.id);
+        RETURN;
+    END LOOP;
+END
+$$;
+CREATE FUNCTION core.partition_convert(p_batch bigint, OUT step text, OUT copied bigint) RETURNS record
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET enable_hashjoin TO 'on'
+    SET enable_mergejoin TO 'on'
+    SET lock_timeout TO '3s'
+    AS $$
+DECLARE
+    key_valid boolean;
+    bound_valid boolean;
+    obstacle text;
+BEGIN
+    LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE;
+    IF core.partition_layout() = 'partitioned' THEN step := 'done'; RETURN; END IF;
+    IF core.partition_order_locks() THEN step := 'prepared'; RETURN; END IF;
+    IF core.partition_layout() = 'plain' THEN
+        PERFORM core.partition_lock('core.event_log');
+        CREATE TRIGGER event_log_key AFTER INSERT ON core.event_log FOR EACH ROW EXECUTE FUNCTION core.keep_event_key();
+        ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_key;
+        DELETE FROM core.event_log_conversion;
+        INSERT INTO core.event_log_conversion (copy_until, copied_to) SELECT coalesce(max(e.sequence_number), 0), -9223372036854775808 FROM core.event_log e;
+        step := 'tracking';
+        RETURN;
+    END IF;
+    copied := core.partition_copy_ids(p_batch);
+    IF copied IS NOT NULL THEN step := 'copied'; RETURN; END IF;
+    SELECT bool_or(c.convalidated) FILTER (WHERE c.conname = 'dead_letter_queue_key_fkey'), bool_or(c.convalidated) FILTER (WHERE c.conname = 'event_log_bound')
+    INTO key_valid, bound_valid FROM pg_constraint c WHERE c.connamespace = 'core'::regnamespace;
+    IF key_valid IS NULL THEN
+        PERFORM core.partition_lock('core.dead_letter_queue', 'core.event_key');
+        ALTER TABLE core.dead_letter_queue ADD CONSTRAINT dead_letter_queue_key_fkey FOREIGN KEY (event_id) REFERENCES core.event_key (event_id) NOT VALID;
+        step := 'linked';
+    ELSIF NOT key_valid THEN
+        ALTER TABLE core.dead_letter_queue VALIDATE CONSTRAINT dead_letter_queue_key_fkey;
+        step := 'link_checked';
+    ELSIF bound_valid IS NULL THEN
+        PERFORM core.partition_lock('core.event_log');
+        DELETE FROM core.event_log_partition;
+        INSERT INTO core.event_log_partition (id, first_sequence, end_sequence)
+        SELECT 0, 0, core.partition_end_after(greatest(max(e.sequence_number), core.partition_last_number())) FROM core.event_log e;
+        EXECUTE format('ALTER TABLE core.event_log ADD CONSTRAINT event_log_bound CHECK (sequence_number < %s) NOT VALID',
+            (SELECT p.end_sequence FROM core.event_log_partition p));
+        step := 'bounded';
+    ELSIF NOT bound_valid THEN
+        ALTER TABLE core.event_log VALIDATE CONSTRAINT event_log_bound;
+        step := 'bound_checked';
+    ELSE
+        SELECT o INTO obstacle FROM core.partition_obstacles() o LIMIT 1;
+        IF FOUND THEN RAISE EXCEPTION '%', obstacle USING ERRCODE = 'TL040'; END IF;
+        PERFORM core.partition_swap();
+        step := 'swapped';
+    END IF;
+EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+    SELECT 'waiting', NULL INTO step, copied;
+END
+$$;
+CREATE FUNCTION core.partition_copy_ids(p_batch bigint) RETURNS bigint
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET plan_cache_mode TO 'force_custom_plan'
+    AS $$
+DECLARE
+    state core.event_log_conversion;
+BEGIN
+    SELECT c.* INTO STRICT state FROM core.event_log_conversion c;
+    IF state.copied_to >= state.copy_until THEN RETURN NULL; END IF;
+    WITH batch AS (SELECT e.event_id, e.sequence_number FROM core.event_position e
+        WHERE e.sequence_number > state.copied_to AND e.sequence_number <= state.copy_until ORDER BY e.sequence_number LIMIT p_batch),
+    keys AS (INSERT INTO core.event_key SELECT * FROM batch ON CONFLICT DO NOTHING)
+    UPDATE core.event_log_conversion c SET (copied_to, copied) = (SELECT coalesce(max(b.sequence_number), c.copy_until), c.copied + count(*) FROM batch b)
+    RETURNING c.copied INTO state.copied;
+    RETURN state.copied;
+END
+$$;
+CREATE FUNCTION core.partition_cover(p_number bigint) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF p_number IS NULL OR core.partition_layout() = 'plain' THEN RETURN; END IF;
+    LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE;
+    IF core.partition_layout() = 'converting' THEN
+        ALTER TABLE core.event_log DROP CONSTRAINT IF EXISTS event_log_bound;
+        RETURN;
+    END IF;
+    WHILE (SELECT max(p.first_sequence) FROM core.event_log_partition p) <= p_number LOOP
+        PERFORM core.partition_extend(p_number);
+    END LOOP;
+END
+$$;
+CREATE FUNCTION core.partition_create(p_id integer) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    name CONSTANT text := 'core.event_log_' || p_id;
+    part core.event_log_partition;
+BEGIN
+    SELECT p.* INTO STRICT part FROM core.event_log_partition p WHERE p.id = p_id;
+    EXECUTE format('CREATE TABLE %s (LIKE core.event_log INCLUDING ALL EXCLUDING INDEXES EXCLUDING COMMENTS EXCLUDING STATISTICS)', name);
+    PERFORM core.partition_reset_rights(name::regclass, (SELECT c.relowner FROM pg_class c WHERE c.oid = 'core.event_log_partition'::regclass));
+    -- For id prefixes and plain SQL. The parent cannot have it, because it would not match the first partition's unique index.
+    EXECUTE format('CREATE INDEX ON %s (event_id)', name);
+    EXECUTE format('CREATE TRIGGER event_log_turn BEFORE INSERT ON %s EXECUTE FUNCTION core.take_event_log_turn()', name);
+    EXECUTE format('CREATE TRIGGER event_log_append_only BEFORE UPDATE OR DELETE OR TRUNCATE ON %s EXECUTE FUNCTION core.refuse_change()', name);
+    EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER event_log_turn, ENABLE ALWAYS TRIGGER event_log_append_only', name);
+    EXECUTE format('ALTER TABLE core.event_log ATTACH PARTITION %s FOR VALUES FROM (%s) TO (%s)', name,
+        CASE p_id WHEN 0 THEN 'MINVALUE' ELSE part.first_sequence::text END, part.end_sequence);
+END
+$$;
+CREATE FUNCTION core.partition_drop(p_archived bigint) RETURNS integer
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+    part core.event_log_partition;
+    oldest bigint;
+BEGIN
+    SELECT p.* INTO part FROM core.event_log_partition p WHERE core.partition_table(p.id) IS NOT NULL ORDER BY p.first_sequence LIMIT 1;
+    SELECT min(e.sequence_number) INTO oldest FROM core.event_log e WHERE e.sequence_number > p_archived;
+    IF (oldest >= part.end_sequence) IS NOT TRUE THEN RETURN NULL; END IF;
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    IF EXISTS (SELECT FROM core.archive_part a WHERE a.state = 'restoring') THEN RETURN NULL; END IF;
+    EXECUTE format('SELECT min(e.sequence_number) FROM %s e', core.partition_table(part.id)) INTO oldest;
+    IF oldest IS NOT NULL THEN RETURN NULL; END IF;
+    IF NOT core.partition_outwait_readers() THEN RAISE lock_not_available; END IF;
+    PERFORM core.partition_lock('core.event_log', core.partition_table(part.id)::text);
+    EXECUTE format('DROP TABLE %s', core.partition_table(part.id));
+    RETURN part.id;
+END
+$$;
+CREATE FUNCTION core.partition_end_after(p_number bigint) RETURNS bigint
+    LANGUAGE sql IMMUTABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT (p_number / core.partition_span() + 2) * core.partition_span()
+$$;
+CREATE FUNCTION core.partition_event_position_of(p_id uuid) RETURNS SETOF core.event_position
+    LANGUAGE plpgsql STABLE ROWS 1
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $_$
+DECLARE
+    number CONSTANT bigint := (SELECT k.sequence_number FROM core.event_key k WHERE k.event_id = p_id);
+BEGIN
+    IF number IS NOT NULL THEN RETURN QUERY EXECUTE 'SELECT * FROM core.event_position WHERE sequence_number = $1' USING number; END IF;
+END
+$_$;
+CREATE FUNCTION core.partition_events_after(p_after bigint, p_limit bigint) RETURNS SETOF core.event_row
+    LANGUAGE plpgsql STABLE ROWS 100
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $_$
+DECLARE
+    highest CONSTANT bigint := 9223372036854775807;
+    upto bigint;
+    got bigint;
+BEGIN
+    WHILE p_limit > 0 AND p_after < highest LOOP
+        upto := coalesce((SELECT p.first_sequence - 1 FROM core.event_log_partition p WHERE p.first_sequence > p_after + 1
+            ORDER BY p.first_sequence OFFSET 1 LIMIT 1), highest);
+        RETURN QUERY EXECUTE 'SELECT sequence_number, event_id, tipo, versao_schema, "timestamp", origem, correlacao_id, payload, criado_em, tenant_id, '
+            'company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest, sealed '
+            'FROM core.event_log WHERE sequence_number > $1 AND sequence_number <= $2 ORDER BY sequence_number LIMIT $3' USING p_after, upto, p_limit;
+        GET DIAGNOSTICS got = ROW_COUNT;
+        p_limit := p_limit - got;
+        p_after := upto;
+    END LOOP;
+END
+$_$;
+CREATE FUNCTION core.partition_events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) RETURNS SETOF core.event_row
+    LANGUAGE plpgsql STABLE ROWS 100
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_sort TO 'on'
+    AS $_$
+DECLARE
+    read_to bigint := (SELECT min(c) FROM unnest(p_cursors) c);
+    partitions integer := 1;
+    upto bigint;
+    got bigint;
+BEGIN
+    WHILE p_limit > 0 AND read_to < core.partition_open_from() - 1 LOOP
+        upto := least(core.partition_open_from(), (SELECT p.first_sequence FROM core.event_log_partition p WHERE p.first_sequence > read_to + 1
+            ORDER BY p.first_sequence OFFSET partitions - 1 LIMIT 1)) - 1;
+        RETURN QUERY EXECUTE $query$
+            SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+                e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+            FROM (SELECT s.sequence_number FROM (SELECT DISTINCT unnest($1) AS tipo, unnest($2) AS after) t
+                    CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
+                        WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > t.after AND l.sequence_number BETWEEN $3 AND $4
+                        ORDER BY l.tipo, l.sequence_number LIMIT $5) s
+                    ORDER BY s.sequence_number LIMIT $5) page
+            JOIN core.event_log e ON e.sequence_number = page.sequence_number AND e.sequence_number BETWEEN $3 AND $4 ORDER BY page.sequence_number
+        $query$ USING p_types, p_cursors, read_to + 1, upto, p_limit;
+        GET DIAGNOSTICS got = ROW_COUNT;
+        p_limit := p_limit - got;
+        read_to := upto;
+        partitions := partitions * 2;
+    END LOOP;
+    IF p_limit <= 0 THEN RETURN; END IF;
+    RETURN QUERY SELECT e.sequence_number, e.event_id, e.tipo, e.versao_schema, e.timestamp, e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id,
+        e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence, e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+    FROM (SELECT s.sequence_number FROM (SELECT DISTINCT unnest(p_types) AS tipo, unnest(p_cursors) AS after) t
+            CROSS JOIN LATERAL (SELECT l.sequence_number FROM core.event_log l
+                WHERE l.tipo = ANY (ARRAY[t.tipo]) AND l.sequence_number > t.after AND l.sequence_number >= core.partition_open_from()
+                ORDER BY l.tipo, l.sequence_number LIMIT p_limit) s
+            ORDER BY s.sequence_number LIMIT p_limit) page
+    JOIN core.event_log e ON e.sequence_number = page.sequence_number AND e.sequence_number >= core.partition_open_from() ORDER BY page.sequence_number;
+END
+$_$;
+CREATE FUNCTION core.partition_events_with_ids(p_ids uuid[]) RETURNS SETOF core.event_row
+    LANGUAGE plpgsql STABLE ROWS 1
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $_$
+DECLARE
+    numbers CONSTANT bigint[] := ARRAY(SELECT k.sequence_number FROM core.event_key k WHERE k.event_id = ANY (p_ids));
+BEGIN
+    RETURN QUERY EXECUTE 'SELECT sequence_number, event_id, tipo, versao_schema, "timestamp", origem, correlacao_id, payload, criado_em, tenant_id, '
+        'company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest, sealed '
+        'FROM core.event_log WHERE sequence_number = ANY ($1)' USING numbers;
+END
+$_$;
+CREATE FUNCTION core.partition_extend(p_number bigint) RETURNS integer
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    added integer;
+BEGIN
+    INSERT INTO core.event_log_partition (id, first_sequence, end_sequence)
+    SELECT max(p.id) + 1, max(p.end_sequence), core.partition_end_after(greatest(p_number, max(p.end_sequence) - 1)) FROM core.event_log_partition p
+    RETURNING id INTO added;
+    PERFORM core.partition_create(added);
+    RETURN added;
+END
+$$;
+CREATE FUNCTION core.partition_last_number() RETURNS bigint
+    LANGUAGE sql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT s.last_value FROM core.event_log_sequence_number_seq s
+$$;
+CREATE FUNCTION core.partition_layout() RETURNS text
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT CASE WHEN c.relkind = 'p' THEN 'partitioned'
+        WHEN EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = c.oid AND t.tgname = 'event_log_key') THEN 'converting' ELSE 'plain' END
+    FROM pg_class c WHERE c.oid = 'core.event_log'::regclass
+$$;
+CREATE FUNCTION core.partition_lock(VARIADIC p_tables text[]) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    name text;
+BEGIN
+    FOREACH name IN ARRAY p_tables LOOP EXECUTE format('LOCK TABLE ONLY %s IN SHARE UPDATE EXCLUSIVE MODE', name); END LOOP;
+    PERFORM set_config('lock_timeout', '100ms', true);
+    FOREACH name IN ARRAY p_tables LOOP EXECUTE format('LOCK TABLE ONLY %s IN ACCESS EXCLUSIVE MODE', name); END LOOP;
+END
+$$;
+CREATE FUNCTION core.partition_maintain(OUT step text, OUT id integer) RETURNS record
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    SET lock_timeout TO '3s'
+    SET "DateStyle" TO 'ISO'
+    AS $$
+DECLARE
+    number bigint;
+    archived bigint;
+BEGIN
+    step := 'done';
+    IF core.partition_layout() <> 'partitioned' THEN RETURN; END IF;
+    LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE;
+    number := core.partition_last_number();
+    IF (SELECT max(p.first_sequence) FROM core.event_log_partition p) <= number THEN
+        SELECT 'created', core.partition_extend(number) INTO step, id;
+        RETURN;
+    END IF;
+    id := core.partition_open();
+    IF id IS NOT NULL THEN step := 'opened'; RETURN; END IF;
+    IF core.partition_adapt_routines() THEN step := 'adapted'; RETURN; END IF;
+    SELECT c.step, c.id INTO step, id FROM core.partition_close() c;
+    IF FOUND THEN RETURN; END IF;
+    SELECT max(a.last_sequence) INTO archived FROM core.archive_part a WHERE a.state = 'archived';
+    IF archived IS NOT NULL THEN id := core.partition_drop(archived); END IF;
+    step := CASE WHEN id IS NULL THEN 'done' ELSE 'dropped' END;
+EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+    SELECT 'waiting', NULL INTO step, id;
+END
+$$;
+CREATE FUNCTION core.partition_month() RETURNS date
+    LANGUAGE sql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT date_trunc('month', (clock_timestamp() + interval '1 hour') AT TIME ZONE 'UTC')::date
+$$;
+CREATE FUNCTION core.partition_newest_event() RETURNS TABLE(sequence_number bigint, event_id uuid)
+    LANGUAGE plpgsql STABLE ROWS 1
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $$
+BEGIN
+    RETURN QUERY SELECT e.sequence_number, e.event_id FROM core.event_log e WHERE e.sequence_number >= core.partition_open_from()
+        ORDER BY e.sequence_number DESC LIMIT 1;
+    IF NOT FOUND THEN RETURN QUERY SELECT e.sequence_number, e.event_id FROM core.event_log e ORDER BY e.sequence_number DESC LIMIT 1; END IF;
+END
+$$;
+CREATE FUNCTION core.partition_obstacles() RETURNS SETOF text
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    AS $_$
+    WITH log AS (SELECT c.* FROM pg_class c WHERE c.oid = 'core.event_log'::regclass AND c.relkind = 'r')
+    SELECT format('%s depends on core.event_log: drop it, and create it again afterwards%s', pg_describe_object(d.classid, d.objid, 0),
+        CASE d.classid WHEN 'pg_constraint'::regclass THEN ' (a foreign key to event_id must then refer to core.event_key)' END)
+    FROM log l JOIN pg_depend d ON (d.refclassid, d.refobjid) IN (('pg_class'::regclass, l.oid), ('pg_type'::regclass, l.reltype))
+    WHERE CASE d.classid
+        WHEN 'pg_constraint'::regclass THEN EXISTS (SELECT FROM pg_constraint c WHERE c.oid = d.objid AND c.contype IN ('f', 'u', 'x')
+            AND (c.conrelid, c.conname) <> ('core.dead_letter_queue'::regclass, 'dead_letter_queue_event_id_fkey'))
+        WHEN 'pg_rewrite'::regclass THEN NOT EXISTS (SELECT FROM pg_rewrite r JOIN pg_class v ON v.oid = r.ev_class
+            WHERE r.oid = d.objid AND v.relkind = 'v' AND r.rulename = '_RETURN' AND d.refobjid = l.oid)
+        WHEN 'pg_class'::regclass THEN d.deptype = 'n'
+        WHEN 'pg_type'::regclass THEN d.deptype = 'n'
+        ELSE d.classid IN ('pg_proc'::regclass, 'pg_policy'::regclass) END
+    UNION SELECT format('a partitioned table cannot have the unique index %s: drop it', i.indexrelid::regclass)
+    FROM log l JOIN pg_index i ON i.indrelid = l.oid
+    WHERE i.indisunique AND NOT i.indisprimary AND i.indexrelid <> 'core.event_log_event_id_key'::regclass
+    UNION SELECT 'core.event_log has row level security: disable it, and enable it again afterwards' FROM log l WHERE l.relrowsecurity
+    UNION SELECT 'core.event_log receives a subscription: convert it after the subscription has ended' FROM log l JOIN pg_subscription_rel s ON s.srrelid = l.oid
+    UNION SELECT format('subscribers would receive the partitions under their own names: run ALTER PUBLICATION %I SET (publish_via_partition_root = true)', p.pubname)
+    FROM log l, pg_publication p JOIN pg_publication_tables t USING (pubname) WHERE (t.schemaname, t.tablename) = ('core', 'event_log') AND NOT p.pubviaroot
+    UNION SELECT format('%s belongs to %s: run the command as a role that is a member of that role too', o.name, o.owner::regrole)
+    FROM log l, LATERAL (SELECT v.oid::regclass::text, v.relowner FROM core.partition_views() v
+        UNION SELECT c.oid::regclass::text, c.relowner FROM pg_class c WHERE c.oid IN (l.oid, 'core.dead_letter_queue'::regclass)
+        UNION SELECT 'publication ' || p.pubname, p.pubowner FROM pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid WHERE r.prrelid = l.oid) o (name, owner)
+    WHERE NOT pg_has_role(o.owner, 'USAGE')
+    UNION SELECT format('maintenance runs as %s, which does not own core.event_log: run ALTER TABLE core.event_log OWNER TO %1$s', c.relowner::regrole)
+    FROM log l, pg_class c WHERE c.oid = 'core.event_log_partition'::regclass AND NOT pg_has_role(c.relowner, l.relowner, 'USAGE')
+    UNION SELECT format('the name %s is needed for a partition: rename that table', c.oid::regclass)
+    FROM log l JOIN pg_class c ON c.relnamespace = l.relnamespace AND c.relname ~ '^event_log_[0-9]+$'
+    ORDER BY 1
+$_$;
+CREATE FUNCTION core.partition_open() RETURNS integer
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    this_month CONSTANT date := core.partition_month();
+    clock_us CONSTANT bigint := extract(epoch FROM clock_timestamp()) * 1000000;
+    number bigint := core.partition_last_number();
+    here core.event_log_partition;
+BEGIN
+    SELECT p.* INTO here FROM core.event_log_partition p WHERE p.end_sequence > number ORDER BY p.first_sequence LIMIT 1;
+    IF here.month >= this_month THEN RETURN NULL; END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    PERFORM core.sequence_advance('core.event_log', 'sequence_number', true);
+    number := core.partition_last_number();
+    SELECT p.* INTO here FROM core.event_log_partition p WHERE p.end_sequence > number ORDER BY p.first_sequence LIMIT 1;
+    IF here.month >= this_month THEN RETURN NULL; END IF;
+    -- Without a month it was reached by overflow, by a restore, or by a call that failed after its setval.
+    IF here.month IS NOT NULL THEN
+        -- A restore continues at the clock in microseconds, and relies on no earlier number being above the clock.
+        IF clock_us BETWEEN number AND here.end_sequence THEN RETURN NULL; END IF;
+        SELECT p.* INTO STRICT here FROM core.event_log_partition p WHERE p.first_sequence = here.end_sequence;
+        PERFORM setval('core.event_log_sequence_number_seq', here.first_sequence);
+    END IF;
+    UPDATE core.event_log_partition p SET month = this_month WHERE p.id = here.id;
+    PERFORM core.partition_adapt_routines();
+    RETURN here.id;
+END
+$$;
+CREATE FUNCTION core.partition_open_from() RETURNS bigint
+    LANGUAGE sql IMMUTABLE
+    AS $$SELECT 0::bigint$$;
+CREATE FUNCTION core.partition_order_locks() RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    turn CONSTANT text := 'LOCK TABLE core.event_log_turn';
+    log CONSTANT text := 'PERFORM FROM ONLY core.event_log WHERE false; ';
+    definition text;
+BEGIN
+    FOR definition IN SELECT pg_get_functiondef(p.oid) FROM pg_proc p WHERE p.pronamespace = 'core'::regnamespace AND strpos(p.prosrc, log) = 0
+        AND p.proname IN ('event_append', 'event_append_one', 'event_append_sealed', 'event_append_one_sealed') AND strpos(p.prosrc, turn) > 0
+    LOOP
+        EXECUTE replace(definition, turn, log || turn);
+    END LOOP;
+    RETURN FOUND;
+END
+$$;
+CREATE FUNCTION core.partition_outwait_readers() RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    readers text[];
+BEGIN
+    PERFORM pg_stat_clear_snapshot();
+    readers := ARRAY(SELECT l.virtualxid FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid
+        WHERE l.virtualxid = l.virtualtransaction AND a.datname = current_database() AND a.backend_xmin IS NOT NULL AND a.usesysid IS NOT NULL
+            AND a.pid <> pg_backend_pid());
+    FOR attempt IN 1..50 LOOP
+        IF NOT EXISTS (SELECT FROM pg_locks l WHERE l.virtualxid = ANY (readers)) THEN RETURN true; END IF;
+        PERFORM pg_sleep(0.02);
+    END LOOP;
+    RETURN false;
+END
+$$;
+CREATE FUNCTION core.partition_parent_statements() RETURNS text[]
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $_$
+    WITH log AS (SELECT c.* FROM pg_class c WHERE c.oid = 'core.event_log'::regclass)
+    SELECT array_agg(s.statement ORDER BY s.stage) FROM log l, LATERAL (
+        SELECT 1, format('ALTER TABLE core.event_log ADD CONSTRAINT %I %s', c.conname, pg_get_constraintdef(c.oid))
+        FROM pg_constraint c WHERE c.conrelid = l.oid AND c.contype IN ('p', 'c') AND c.conname <> 'event_log_bound' AND (c.contype = 'p' OR NOT c.connoinherit)
+        UNION ALL SELECT 2, pg_get_indexdef(i.indexrelid) FROM pg_index i WHERE i.indrelid = l.oid AND i.indisvalid AND NOT i.indisunique
+        UNION ALL SELECT 3, format('%s; ALTER TABLE core.event_log %s TRIGGER %I', pg_get_triggerdef(t.oid),
+            CASE t.tgenabled WHEN 'A' THEN 'ENABLE ALWAYS' WHEN 'R' THEN 'ENABLE REPLICA' WHEN 'D' THEN 'DISABLE' ELSE 'ENABLE' END, t.tgname)
+        FROM pg_trigger t WHERE t.tgrelid = l.oid AND NOT t.tgisinternal
+        UNION ALL SELECT 4, format('GRANT %s %s ON core.event_log TO %s %s', a.privilege_type, g.columns,
+            CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END, CASE WHEN a.is_grantable THEN 'WITH GRANT OPTION' END)
+        FROM (SELECT '', l.relacl UNION ALL SELECT format('(%I)', t.attname), t.attacl FROM pg_attribute t WHERE t.attrelid = l.oid AND NOT t.attisdropped)
+            g (columns, acl), aclexplode(g.acl) a WHERE a.grantee <> l.relowner
+        UNION ALL SELECT 5, format('CREATE OR REPLACE VIEW %s %s AS %s', v.oid::regclass, 'WITH (' || array_to_string(v.reloptions, ', ') || ')', pg_get_viewdef(v.oid))
+        FROM core.partition_views() v
+        UNION ALL SELECT 6, format('ALTER PUBLICATION %I DROP TABLE core.event_log_0; ALTER PUBLICATION %1$I ADD TABLE core.event_log %s %s', p.pubname,
+            (SELECT '(' || string_agg(quote_ident(t.attname), ', ') || ')' FROM pg_attribute t WHERE t.attrelid = l.oid AND t.attnum = ANY (r.prattrs)),
+            'WHERE (' || pg_get_expr(r.prqual, l.oid) || ')')
+        FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid WHERE r.prrelid = l.oid
+        UNION ALL SELECT 7, format('DROP STATISTICS core.%I; %s; ALTER STATISTICS core.%1$I SET STATISTICS 0', x.stxname, pg_get_statisticsobjdef(x.oid))
+        FROM pg_statistic_ext x WHERE x.stxrelid = l.oid AND x.stxname = 'event_log_older_readers'
+        UNION ALL SELECT 8, format('COMMENT ON TABLE core.event_log IS %L', obj_description(l.oid, 'pg_class'))) s (stage, statement)
+$_$;
+CREATE FUNCTION core.partition_reset_rights(p_table regclass, p_owner regrole) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    grantee oid;
+BEGIN
+    EXECUTE format('ALTER TABLE %s OWNER TO %s', p_table, p_owner);
+    FOR grantee IN SELECT a.grantee FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = p_table
+        UNION SELECT a.grantee FROM pg_attribute t, aclexplode(t.attacl) a WHERE t.attrelid = p_table AND NOT t.attisdropped EXCEPT SELECT p_owner::oid
+    LOOP
+        EXECUTE format('REVOKE ALL ON %s FROM %s CASCADE', p_table, CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END);
+    END LOOP;
+END
+$$;
+CREATE FUNCTION core.partition_span() RETURNS bigint
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT 1000000000::bigint $$;
+CREATE FUNCTION core.partition_state() RETURNS TABLE(layout text, partitions bigint, room bigint, month text, overdue boolean)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    AS $$
+DECLARE
+    number CONSTANT bigint := core.partition_last_number();
+BEGIN
+    layout := core.partition_layout();
+    IF layout = 'partitioned' THEN
+        SELECT count(core.partition_table(p.id)), greatest(max(p.end_sequence) - 1 - number, 0), to_char(max(p.month), 'YYYY-MM'),
+            max(p.month) < date_trunc('month', (now() - interval '1 day') AT TIME ZONE 'UTC') OR max(p.first_sequence) <= number
+        INTO partitions, room, month, overdue FROM core.event_log_partition p;
+    END IF;
+    RETURN NEXT;
+END
+$$;
+CREATE FUNCTION core.partition_swap() RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    owner CONSTANT regrole := (SELECT c.relowner FROM pg_class c WHERE c.oid = 'core.event_log'::regclass);
+    statements text[];
+    one text;
+BEGIN
+    PERFORM core.partition_adapt_routines();
+    LOCK TABLE core.event_log, core.dead_letter_queue IN SHARE UPDATE EXCLUSIVE MODE;
+    PERFORM set_config('lock_timeout', '100ms', true);
+    -- Readers lock a view before its tables. LOCK TABLE would take the tables too.
+    FOR one IN SELECT format('ALTER VIEW %s OWNER TO %s', v.oid::regclass, v.relowner::regrole) FROM core.partition_views() v LOOP EXECUTE one; END LOOP;
+    LOCK TABLE core.dead_letter_queue, core.event_log IN ACCESS EXCLUSIVE MODE;
+    ALTER TABLE core.dead_letter_queue DROP CONSTRAINT IF EXISTS dead_letter_queue_event_id_fkey;
+    DROP TRIGGER IF EXISTS dead_letter_queue_event ON core.dead_letter_queue;
+    ALTER TABLE core.dead_letter_queue RENAME CONSTRAINT dead_letter_queue_key_fkey TO dead_letter_queue_event_id_fkey;
+    statements := core.partition_parent_statements();
+    ALTER TABLE core.event_log RENAME TO event_log_0;
+    -- The unique index keeps its name, which a repeated id reports. The partition keeps the two statement triggers that guard direct access.
+    FOR one IN SELECT format('ALTER INDEX %s RENAME TO %I', c.oid::regclass, 'event_log_0_' || regexp_replace(c.relname, '^event_log_', ''))
+        FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid WHERE i.indrelid = 'core.event_log_0'::regclass AND c.relname <> 'event_log_event_id_key'
+        UNION ALL SELECT format('DROP TRIGGER %I ON core.event_log_0', t.tgname) FROM pg_trigger t
+        WHERE t.tgrelid = 'core.event_log_0'::regclass AND NOT t.tgisinternal AND t.tgname NOT IN ('event_log_turn', 'event_log_append_only')
+    LOOP
+        EXECUTE one;
+    END LOOP;
+    CREATE TABLE core.event_log (LIKE core.event_log_0 INCLUDING ALL EXCLUDING INDEXES EXCLUDING CONSTRAINTS EXCLUDING STATISTICS) PARTITION BY RANGE (sequence_number);
+    PERFORM core.partition_reset_rights('core.event_log'::text::regclass, owner);
+    FOREACH one IN ARRAY statements LOOP EXECUTE one; END LOOP;
+    ALTER SEQUENCE core.event_log_sequence_number_seq OWNED BY core.event_log.sequence_number;
+    EXECUTE format('ALTER TABLE core.event_log ATTACH PARTITION core.event_log_0 FOR VALUES FROM (MINVALUE) TO (%s)',
+        (SELECT p.end_sequence FROM core.event_log_partition p));
+    ALTER TABLE core.event_log_0 DROP CONSTRAINT event_log_bound;
+    PERFORM core.partition_reset_rights('core.event_log_0', (SELECT c.relowner FROM pg_class c WHERE c.oid = 'core.event_log_partition'::regclass));
+    UPDATE core.event_log_partition SET month = core.partition_month();
+    DELETE FROM core.event_log_conversion;
+END
+$$;
+CREATE FUNCTION core.partition_table(p_id integer) RETURNS regclass
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT to_regclass('core.event_log_' || p_id)
+$$;
+CREATE FUNCTION core.partition_views() RETURNS SETOF pg_class
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT v.* FROM pg_class v WHERE v.relkind = 'v' AND v.oid IN (SELECT r.ev_class FROM pg_depend d JOIN pg_rewrite r ON r.oid = d.objid
+        WHERE d.classid = 'pg_rewrite'::regclass AND d.refclassid = 'pg_class'::regclass AND d.refobjid = 'core.event_log'::regclass) ORDER BY v.oid
 $$;
 CREATE FUNCTION core.refuse_archived_id() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1175,7 +1919,7 @@ BEGIN
     PERFORM core.restore_sequences(true);
     IF p_action IN ('started', 'finished') THEN
         minimum := greatest(p_next, coalesce(pg_sequence_last_value(counter), 0) + 1);
-        IF minimum > 1 THEN PERFORM setval(counter, minimum - 1); END IF;
+        PERFORM core.partition_cover(minimum); IF minimum > 1 THEN PERFORM setval(counter, minimum - 1); END IF;
     END IF;
     INSERT INTO core.restore_step (id, action, identity, next_sequence, newest_at, user_name)
     VALUES ((SELECT coalesce(max(s.id), 0) + 1 FROM core.restore_step s), p_action, core.restore_identity(), minimum, newest, p_user);
@@ -1403,6 +2147,48 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'audit_log', 'operator', 'SELECT', ''),
     ('table', 'audit_log', 'writer,operator', 'INSERT', 'entity,entity_id,change_type,action,user_name,metadata'),
     ('sequence', 'audit_log_id_seq', 'writer,operator', 'USAGE', ''),
+    ('table', 'event_key', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'event_log_partition', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'event_log_conversion', '', 'SELECT', ''),
+    ('function', 'events_with_ids(uuid[])', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'events_after(bigint, bigint)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'event_position_of(uuid)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'partition_events_with_ids(uuid[])', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'partition_events_after(bigint, bigint)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'partition_event_position_of(uuid)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'events_of_type(text, bigint, bigint)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'events_of_types(text[], bigint, bigint)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'events_after_cursors(text[], bigint[], bigint)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'newest_event()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'partition_open_from()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'partition_newest_event()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'partition_events_after_cursors(text[], bigint[], bigint)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'partition_state()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'partition_maintain()', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'keep_event_key()', '', 'EXECUTE', ''),
+    ('function', 'partition_layout()', '', 'EXECUTE', ''),
+    ('function', 'partition_span()', '', 'EXECUTE', ''),
+    ('function', 'partition_last_number()', '', 'EXECUTE', ''),
+    ('function', 'partition_month()', '', 'EXECUTE', ''),
+    ('function', 'partition_table(integer)', '', 'EXECUTE', ''),
+    ('function', 'partition_adapt_routines()', '', 'EXECUTE', ''),
+    ('function', 'partition_reset_rights(regclass, regrole)', '', 'EXECUTE', ''),
+    ('function', 'partition_create(integer)', '', 'EXECUTE', ''),
+    ('function', 'partition_end_after(bigint)', '', 'EXECUTE', ''),
+    ('function', 'partition_extend(bigint)', '', 'EXECUTE', ''),
+    ('function', 'partition_cover(bigint)', '', 'EXECUTE', ''),
+    ('function', 'partition_open()', '', 'EXECUTE', ''),
+    ('function', 'partition_lock(text[])', '', 'EXECUTE', ''),
+    ('function', 'partition_close()', '', 'EXECUTE', ''),
+    ('function', 'partition_outwait_readers()', '', 'EXECUTE', ''),
+    ('function', 'partition_drop(bigint)', '', 'EXECUTE', ''),
+    ('function', 'partition_views()', '', 'EXECUTE', ''),
+    ('function', 'partition_obstacles()', '', 'EXECUTE', ''),
+    ('function', 'partition_order_locks()', '', 'EXECUTE', ''),
+    ('function', 'partition_parent_statements()', '', 'EXECUTE', ''),
+    ('function', 'partition_swap()', '', 'EXECUTE', ''),
+    ('function', 'partition_copy_ids(bigint)', '', 'EXECUTE', ''),
+    ('function', 'partition_convert(bigint)', '', 'EXECUTE', ''),
     ('table', 'consumer_pause', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'lease_refuse_paused()', '', 'EXECUTE', ''),
     ('function', 'consumer_set_paused(text, boolean, text, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
@@ -1541,14 +2327,6 @@ CREATE TABLE core.archive_part (
     removing_xid xid8,
     CONSTRAINT archive_part_state_known CHECK ((state = ANY (ARRAY['planned'::text, 'verified'::text, 'archived'::text, 'restoring'::text])))
 );
-CREATE TABLE core.archived_event (
-    sequence_number bigint NOT NULL,
-    criado_em timestamp(2) with time zone NOT NULL,
-    aggregate_hash bigint,
-    event_id uuid NOT NULL,
-    correlacao_id uuid,
-    tipo character varying(255) NOT NULL
-);
 CREATE TABLE core.audit_log (
     id bigint NOT NULL,
     entity text NOT NULL,
@@ -1629,26 +2407,20 @@ CREATE SEQUENCE core.dead_letter_queue_id_seq
     NO MAXVALUE
     CACHE 1;
 ALTER SEQUENCE core.dead_letter_queue_id_seq OWNED BY core.dead_letter_queue.id;
-CREATE TABLE core.event_log (
-    sequence_number bigint NOT NULL,
+CREATE TABLE core.event_key (
     event_id uuid NOT NULL,
-    tipo character varying(255) NOT NULL,
-    versao_schema character varying(20) DEFAULT '1.0.0'::character varying NOT NULL,
-    "timestamp" timestamp(2) with time zone DEFAULT CURRENT_TIMESTAMP NOT NULL,
-    origem character varying(100) NOT NULL,
-    correlacao_id uuid,
-    payload jsonb NOT NULL,
-    criado_em timestamp(2) with time zone DEFAULT CURRENT_TIMESTAMP NOT NULL,
-    tenant_id text,
-    company_id text,
-    aggregate_type text,
-    aggregate_key text,
-    aggregate_sequence bigint,
-    causation_id uuid,
-    traceparent text,
-    tracestate text,
-    digest text,
-    sealed text
+    sequence_number bigint NOT NULL
+);
+CREATE TABLE core.event_log_conversion (
+    copy_until bigint NOT NULL,
+    copied_to bigint NOT NULL,
+    copied bigint DEFAULT 0 NOT NULL
+);
+CREATE TABLE core.event_log_partition (
+    id integer NOT NULL,
+    first_sequence bigint NOT NULL,
+    end_sequence bigint NOT NULL,
+    month date
 );
 CREATE SEQUENCE core.event_log_sequence_number_seq
     START WITH 1
@@ -1660,20 +2432,6 @@ ALTER SEQUENCE core.event_log_sequence_number_seq OWNED BY core.event_log.sequen
 CREATE TABLE core.event_log_turn (
 );
 COMMENT ON TABLE core.event_log_turn IS 'Empty: its lock is the turn to insert into core.event_log.';
-CREATE VIEW core.event_position AS
- SELECT event_log.sequence_number,
-    event_log.event_id,
-    event_log.tipo,
-    event_log.criado_em,
-    event_log.correlacao_id
-   FROM core.event_log
-UNION ALL
- SELECT archived_event.sequence_number,
-    archived_event.event_id,
-    archived_event.tipo,
-    archived_event.criado_em,
-    archived_event.correlacao_id
-   FROM core.archived_event;
 CREATE TABLE core.event_type_version (
     tipo character varying(255) NOT NULL,
     versao character varying(20) NOT NULL,
@@ -1812,6 +2570,12 @@ ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_pkey PRIMARY KEY (dead_letter_id);
 ALTER TABLE ONLY core.dead_letter_queue
     ADD CONSTRAINT dead_letter_queue_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY core.event_key
+    ADD CONSTRAINT event_key_pkey PRIMARY KEY (event_id);
+ALTER TABLE ONLY core.event_log_conversion
+    ADD CONSTRAINT event_log_conversion_pkey PRIMARY KEY (copy_until);
+ALTER TABLE ONLY core.event_log_partition
+    ADD CONSTRAINT event_log_partition_pkey PRIMARY KEY (first_sequence);
 ALTER TABLE ONLY core.event_log
     ADD CONSTRAINT event_log_pkey PRIMARY KEY (sequence_number);
 ALTER TABLE core.event_log
@@ -1875,6 +2639,8 @@ CREATE TRIGGER audit_log_sequence BEFORE INSERT ON core.audit_log FOR EACH STATE
 CREATE TRIGGER consumer_lease_not_acquired_while_paused BEFORE INSERT ON core.consumer_lease FOR EACH ROW WHEN ((new.expires_at > clock_timestamp())) EXECUTE FUNCTION core.lease_refuse_paused();
 CREATE TRIGGER consumer_lease_not_renewed_while_paused BEFORE UPDATE OF expires_at ON core.consumer_lease FOR EACH ROW WHEN (((new.token = old.token) AND (new.expires_at > old.expires_at))) EXECUTE FUNCTION core.lease_refuse_paused();
 CREATE TRIGGER dead_letter_queue_sequence BEFORE INSERT ON core.dead_letter_queue FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
+CREATE TRIGGER event_key_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.event_key FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
+ALTER TABLE core.event_key ENABLE ALWAYS TRIGGER event_key_append_only;
 CREATE TRIGGER event_log_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.event_log FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_append_only;
 CREATE TRIGGER event_log_turn BEFORE INSERT ON core.event_log FOR EACH STATEMENT EXECUTE FUNCTION core.take_event_log_turn();
@@ -1969,6 +2735,57 @@ REVOKE ALL ON FUNCTION core.event_log_flush() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_log_flush() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) TO trilha_writer;
+GRANT SELECT ON TABLE core.archived_event TO trilha_operator;
+GRANT SELECT ON TABLE core.archived_event TO trilha_reader;
+GRANT SELECT ON TABLE core.archived_event TO trilha_writer;
+GRANT SELECT ON TABLE core.event_log TO trilha_operator;
+GRANT SELECT ON TABLE core.event_log TO trilha_reader;
+GRANT SELECT ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(event_id) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(tipo) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(versao_schema) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT("timestamp") ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(origem) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(correlacao_id) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(payload) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(criado_em) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(tenant_id) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(company_id) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(aggregate_type) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(aggregate_key) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(aggregate_sequence) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(causation_id) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(traceparent) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(tracestate) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(digest) ON TABLE core.event_log TO trilha_writer;
+GRANT INSERT(sealed) ON TABLE core.event_log TO trilha_writer;
+GRANT SELECT ON TABLE core.event_position TO trilha_operator;
+GRANT SELECT ON TABLE core.event_position TO trilha_reader;
+GRANT SELECT ON TABLE core.event_position TO trilha_writer;
+REVOKE ALL ON FUNCTION core.event_position_of(p_id uuid) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.event_position_of(p_id uuid) TO trilha_operator;
+GRANT ALL ON FUNCTION core.event_position_of(p_id uuid) TO trilha_reader;
+GRANT ALL ON FUNCTION core.event_position_of(p_id uuid) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.events_after(p_after bigint, p_limit bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.events_after(p_after bigint, p_limit bigint) TO trilha_operator;
+GRANT ALL ON FUNCTION core.events_after(p_after bigint, p_limit bigint) TO trilha_reader;
+GRANT ALL ON FUNCTION core.events_after(p_after bigint, p_limit bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) TO trilha_operator;
+GRANT ALL ON FUNCTION core.events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) TO trilha_reader;
+GRANT ALL ON FUNCTION core.events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.events_of_type(p_type text, p_after bigint, p_limit bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.events_of_type(p_type text, p_after bigint, p_limit bigint) TO trilha_operator;
+GRANT ALL ON FUNCTION core.events_of_type(p_type text, p_after bigint, p_limit bigint) TO trilha_reader;
+GRANT ALL ON FUNCTION core.events_of_type(p_type text, p_after bigint, p_limit bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.events_of_types(p_types text[], p_after bigint, p_limit bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.events_of_types(p_types text[], p_after bigint, p_limit bigint) TO trilha_operator;
+GRANT ALL ON FUNCTION core.events_of_types(p_types text[], p_after bigint, p_limit bigint) TO trilha_reader;
+GRANT ALL ON FUNCTION core.events_of_types(p_types text[], p_after bigint, p_limit bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.events_with_ids(p_ids uuid[]) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.events_with_ids(p_ids uuid[]) TO trilha_operator;
+GRANT ALL ON FUNCTION core.events_with_ids(p_ids uuid[]) TO trilha_reader;
+GRANT ALL ON FUNCTION core.events_with_ids(p_ids uuid[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.fencing_token_next() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.handlers_list() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_operator;
@@ -1991,6 +2808,7 @@ REVOKE ALL ON FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic tex
 GRANT ALL ON FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_offsets bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.keep_event_key() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.lease_begin(p_colonia text, p_grupo text, p_token bigint) FROM PUBLIC;
@@ -2005,6 +2823,64 @@ GRANT ALL ON FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_
 REVOKE ALL ON FUNCTION core.lease_refuse_paused() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.newest_event() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.newest_event() TO trilha_operator;
+GRANT ALL ON FUNCTION core.newest_event() TO trilha_reader;
+GRANT ALL ON FUNCTION core.newest_event() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.partition_adapt_routines() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_close() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_convert(p_batch bigint, OUT step text, OUT copied bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_copy_ids(p_batch bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_cover(p_number bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_create(p_id integer) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_drop(p_archived bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_end_after(p_number bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_event_position_of(p_id uuid) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.partition_event_position_of(p_id uuid) TO trilha_operator;
+GRANT ALL ON FUNCTION core.partition_event_position_of(p_id uuid) TO trilha_reader;
+GRANT ALL ON FUNCTION core.partition_event_position_of(p_id uuid) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.partition_events_after(p_after bigint, p_limit bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.partition_events_after(p_after bigint, p_limit bigint) TO trilha_operator;
+GRANT ALL ON FUNCTION core.partition_events_after(p_after bigint, p_limit bigint) TO trilha_reader;
+GRANT ALL ON FUNCTION core.partition_events_after(p_after bigint, p_limit bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.partition_events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.partition_events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) TO trilha_operator;
+GRANT ALL ON FUNCTION core.partition_events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) TO trilha_reader;
+GRANT ALL ON FUNCTION core.partition_events_after_cursors(p_types text[], p_cursors bigint[], p_limit bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.partition_events_with_ids(p_ids uuid[]) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.partition_events_with_ids(p_ids uuid[]) TO trilha_operator;
+GRANT ALL ON FUNCTION core.partition_events_with_ids(p_ids uuid[]) TO trilha_reader;
+GRANT ALL ON FUNCTION core.partition_events_with_ids(p_ids uuid[]) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.partition_extend(p_number bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_last_number() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_layout() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_lock(VARIADIC p_tables text[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_maintain(OUT step text, OUT id integer) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.partition_maintain(OUT step text, OUT id integer) TO trilha_operator;
+GRANT ALL ON FUNCTION core.partition_maintain(OUT step text, OUT id integer) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.partition_month() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_newest_event() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.partition_newest_event() TO trilha_operator;
+GRANT ALL ON FUNCTION core.partition_newest_event() TO trilha_reader;
+GRANT ALL ON FUNCTION core.partition_newest_event() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.partition_obstacles() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_open() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_open_from() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.partition_open_from() TO trilha_operator;
+GRANT ALL ON FUNCTION core.partition_open_from() TO trilha_reader;
+GRANT ALL ON FUNCTION core.partition_open_from() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.partition_order_locks() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_outwait_readers() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_parent_statements() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_reset_rights(p_table regclass, p_owner regrole) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_span() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_state() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.partition_state() TO trilha_operator;
+GRANT ALL ON FUNCTION core.partition_state() TO trilha_reader;
+GRANT ALL ON FUNCTION core.partition_state() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.partition_swap() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_table(p_id integer) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_views() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.refuse_archived_id() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.refuse_change() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.request_create(p_colonia text, p_user text, OUT request bigint, OUT listening boolean) FROM PUBLIC;
@@ -2037,9 +2913,6 @@ REVOKE ALL ON FUNCTION core.trilha_rights_repair(joining text, leaving text) FRO
 GRANT SELECT ON TABLE core.archive_part TO trilha_operator;
 GRANT SELECT ON TABLE core.archive_part TO trilha_reader;
 GRANT SELECT ON TABLE core.archive_part TO trilha_writer;
-GRANT SELECT ON TABLE core.archived_event TO trilha_operator;
-GRANT SELECT ON TABLE core.archived_event TO trilha_reader;
-GRANT SELECT ON TABLE core.archived_event TO trilha_writer;
 GRANT SELECT ON TABLE core.audit_log TO trilha_operator;
 GRANT INSERT(entity) ON TABLE core.audit_log TO trilha_operator;
 GRANT INSERT(entity) ON TABLE core.audit_log TO trilha_writer;
@@ -2073,32 +2946,14 @@ GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_writer;
 GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_operator;
 GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_reader;
 GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_writer;
-GRANT SELECT ON TABLE core.event_log TO trilha_operator;
-GRANT SELECT ON TABLE core.event_log TO trilha_reader;
-GRANT SELECT ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(event_id) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(tipo) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(versao_schema) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT("timestamp") ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(origem) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(correlacao_id) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(payload) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(criado_em) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(tenant_id) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(company_id) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(aggregate_type) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(aggregate_key) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(aggregate_sequence) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(causation_id) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(traceparent) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(tracestate) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(digest) ON TABLE core.event_log TO trilha_writer;
-GRANT INSERT(sealed) ON TABLE core.event_log TO trilha_writer;
+GRANT SELECT ON TABLE core.event_key TO trilha_operator;
+GRANT SELECT ON TABLE core.event_key TO trilha_reader;
+GRANT SELECT ON TABLE core.event_key TO trilha_writer;
+GRANT SELECT ON TABLE core.event_log_partition TO trilha_operator;
+GRANT SELECT ON TABLE core.event_log_partition TO trilha_reader;
+GRANT SELECT ON TABLE core.event_log_partition TO trilha_writer;
 GRANT USAGE ON SEQUENCE core.event_log_sequence_number_seq TO trilha_writer;
 GRANT UPDATE ON TABLE core.event_log_turn TO trilha_writer;
-GRANT SELECT ON TABLE core.event_position TO trilha_operator;
-GRANT SELECT ON TABLE core.event_position TO trilha_reader;
-GRANT SELECT ON TABLE core.event_position TO trilha_writer;
 GRANT SELECT ON TABLE core.event_type_version TO trilha_operator;
 GRANT SELECT ON TABLE core.event_type_version TO trilha_reader;
 GRANT SELECT ON TABLE core.event_type_version TO trilha_writer;

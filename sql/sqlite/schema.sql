@@ -1,5 +1,9 @@
 -- What the migrations make, for review; a test compares it with a freshly migrated database.
 
+CREATE TABLE core_archive_clearance (
+    id INTEGER PRIMARY KEY CONSTRAINT core_archive_clearance_single CHECK (id = 1)
+) STRICT;
+
 CREATE TABLE core_archive_part (
     first_sequence   INTEGER NOT NULL,
     last_sequence    INTEGER PRIMARY KEY,

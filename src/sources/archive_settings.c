@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "input/input.h"
 
 enum { SECRET_SIZE = 512 };
 
@@ -17,13 +18,27 @@ const trilha_config_node *trilha_archive_section(const trilha_config *config) {
 
 /* The file's first line; `out` is zeroed. */
 static trilha_status read_secret(const char *path, char out[SECRET_SIZE], trilha_error *error) {
+  struct stat about = {0};
   int fd = open(path, O_RDONLY | O_CLOEXEC);
-  const int cause = fd >= 0 && read(fd, out, SECRET_SIZE - 1) >= 0 ? 0 : errno;
+  const ssize_t size = fd >= 0 && fstat(fd, &about) == 0 ? read(fd, out, SECRET_SIZE - 1) : -1;
+  const int cause = errno;
   if (fd >= 0) close(fd);
+  if (size < 0)
+    return trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", cause,
+                                  "cannot read archive.s3.secret_access_key_file %s", path);
+  if (!trilha_input_is_private(&about))
+    return trilha_error_set(error, TRILHA_DENIED, "KEY_FILE_OPEN_TO_OTHERS",
+                            "%s may be read by others: " TRILHA_INPUT_PRIVATE_FIX, path);
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_buffer_add(&text, out, (size_t)size);
+  trilha_status status = trilha_buffer_check(&text, error);
+  if (status == TRILHA_OK) status = trilha_input_decode(&text, path, error);
+  explicit_bzero(out, SECRET_SIZE);
+  if (text.data == NULL) return status;
+  if (status == TRILHA_OK) memcpy(out, text.data, text.size < SECRET_SIZE ? text.size : SECRET_SIZE - 1);
+  explicit_bzero(text.data, text.size);
   out[strcspn(out, "\r\n")] = '\0';
-  if (cause == 0) return TRILHA_OK;
-  return trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", cause,
-                                "cannot read archive.s3.secret_access_key_file %s", path);
+  return status;
 }
 
 trilha_status trilha_archive_apply_settings(trilha *handle, const trilha_config *config, const char *location,

@@ -1,4 +1,4 @@
-sources_rooms = [dep_base, dep_json, dep_config]
+sources_rooms = [dep_base, dep_input, dep_json, dep_config]
 lib_sources = static_library('trilha_sources',
   files(
     'archive_settings.c',

@@ -132,6 +132,11 @@ def test_bad_input_changes_nothing():
         for words, text in ((("run", "--yes"), "--to"), (("run", "--to", "gs://x", "--yes"), "s3://"), (("run", "--to", "s3://a/b c"), "s3://"),
                             (("restore", "--yes"), "--month"), (("verify", "--month", "2024-13"), "2026-06")):
             assert text in s.log.run("archive", *words, status=2).err
+        s.folder.write("open", "secret")
+        (s.folder.path / "open").chmod(0o644)
+        s.folder.write("open.yaml", "archive: {to: 's3://bucket', s3: {access_key_id: k, secret_access_key_file: open}}")
+        refused = s.folder.run("archive", "run", "--config", "open.yaml", "--store", s.log.url)
+        assert refused.status != 0 and "KEY_FILE_OPEN_TO_OTHERS" in refused.err, refused
         assert "no credentials" in s.log.archive(to="s3://bucket", status=1).err
         s.log.sql("ALTER TABLE {core}event_log ADD COLUMN mine TEXT")
         assert "ARCHIVE_COLUMN_UNKNOWN" in s.log.archive(status=1).err

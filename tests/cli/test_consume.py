@@ -141,6 +141,14 @@ def test_one_child_handles_all_events_in_order_and_the_cursor_follows():
         assert consume(store).status == 0 and len(seen(store)) == 50
 
 
+def test_a_hint_on_a_terminal_says_that_from_does_not_move_an_existing_cursor():
+    with Store() as store:
+        fill(store, "P-1")
+        words = (*CONSUME, "--from", "start", "--once", "--each", "--exec", "true")
+        assert "consumers move" not in store.run_in_terminal(*words).out
+        assert "consumers move" in store.run_in_terminal(*words).out
+
+
 def test_event_is_one_line_of_json_and_its_payload_is_redigido():
     for store in stores():
         assert store.publish({"pedido": "P-1", "cliente": "Maria"}).status == 0

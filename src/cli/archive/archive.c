@@ -8,10 +8,10 @@
 
 /* clang-format off */
 #define SAY_PART          "%s  events %lld to %lld (%lld)", "%s  eventos %lld a %lld (%lld)"
-#define SAY_NOTHING       "nothing to archive: no event but the newest was stored before %s\n", \
-                          "nada a arquivar: nenhum evento além do mais novo foi gravado antes de %s\n"
-#define SAY_WOULD_ARCHIVE "events to archive: %lld. Stop programs of version 0.1.0, then add --yes to move them.\n", \
-                          "eventos a arquivar: %lld. Pare os programas da versão 0.1.0 e acrescente --yes para movê-los.\n"
+#define SAY_NOTHING       "nothing to archive: no event but the newest was stored before %s; the time of storage counts, not `timestamp`\n", \
+                          "nada a arquivar: nenhum evento além do mais novo foi gravado antes de %s; vale a hora da gravação, não o `timestamp`\n"
+#define SAY_WOULD_ARCHIVE "events to archive: %lld. Add --yes to move them; programs of version 0.1.0 cannot read an archive.\n", \
+                          "eventos a arquivar: %lld. Acrescente --yes para movê-los; programas da versão 0.1.0 não leem eventos arquivados.\n"
 #define SAY_ARCHIVED      "events archived: %lld, in %s\n", "eventos arquivados: %lld, em %s\n"
 #define SAY_WOULD_RESTORE "events to restore: %lld. Add --yes to move them back.\n", "eventos a restaurar: %lld. Acrescente --yes para trazê-los de volta.\n"
 #define SAY_RESTORED      "events restored: %lld; their files were not deleted\n", "eventos restaurados: %lld; seus arquivos não foram apagados\n"

@@ -141,7 +141,7 @@ static int run_maintain(trilha_cli *cli, const trilha_cli_args *args) {
 #define WAIT {"wait", 0, TRILHA_CLI_NUMBER, false, 1, "SECONDS", {"how long a step retries its locks (default 60)", "por quanto tempo um passo tenta seus bloqueios (padrão 60)"}}
 
 static const trilha_cli_option partition_options[] = {
-    {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"convert; without it, only check and explain", "converter; sem isso, só conferir e explicar"}},
+    {"yes", 'y', TRILHA_CLI_FLAG, false, 0, NULL, {"convert; without it, only check and explain", "converter; sem isso, só conferir e explicar"}},
     {"batch", 0, TRILHA_CLI_NUMBER, false, 1, "N", {"ids copied in one transaction (default 10000)", "ids copiados por transação (padrão 10000)"}},
     WAIT,
     TRILHA_CLI_OPTIONS_END};

@@ -1,6 +1,7 @@
 /* cli/consumer/consume: `trilha consume`: a durable consumer whose handler is any program; `trilha consumers list`. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/error.h"
 #include "cli/consumer/delivery_messages.h"
@@ -79,6 +80,22 @@ static void tell_unknown_types(trilha_cli *cli, trilha *handle, const trilha_con
   }
 }
 
+/* Only on a terminal: a service passes --from at every start. */
+static void hint_at_existing_cursor(trilha_cli *cli, trilha *handle, const trilha_consumer_options *options) {
+  trilha_consumer_states *states = NULL;
+  if (options->from == TRILHA_FROM_NOW || !isatty(STDERR_FILENO)) return;
+  if (trilha_consumers_list(handle, options->colonia, &states, NULL) != TRILHA_OK) return;
+  bool exists = false;
+  for (size_t i = 0; i < states->count; i++)
+    for (size_t t = 0; t < options->type_count; t++)
+      exists =
+          exists || (states->items[i].last_sequence > 0 && trilha_text_is(options->types[t], states->items[i].tipo));
+  trilha_consumer_states_free(states);
+  if (exists)
+    trilha_cli_hint(cli, "--from places only a new cursor, and this colony has one; `trilha consumers move` moves it",
+                    "--from só posiciona um cursor novo, e esta colônia já tem um; `trilha consumers move` o move");
+}
+
 static int consume(trilha_cli *cli, const trilha_cli_args *args, trilha_consumer_options *options,
                    trilha_cli_exec *exec) {
   trilha *handle = NULL;
@@ -92,6 +109,7 @@ static int consume(trilha_cli *cli, const trilha_cli_args *args, trilha_consumer
   options->user = exec;
   options->handler_nome = trilha_text_of(exec->name);
   if (status == TRILHA_EXIT_OK) tell_unknown_types(cli, handle, options);
+  if (status == TRILHA_EXIT_OK) hint_at_existing_cursor(cli, handle, options);
   if (status == TRILHA_EXIT_OK) status = run_consumer(cli, handle, options, exec);
   trilha_close(handle);
   return status;

@@ -11,6 +11,8 @@
 #define SAY_FOUND       "events found: %zu\n", "eventos encontrados: %zu\n"
 #define SAY_MORE        "events found so far: %zu; continue with --after %lld\n", "eventos encontrados até aqui: %zu; continue com --after %lld\n"
 #define SAY_NO_INDEX    "this search used no index; `trilha log index` builds one", "esta busca não usou índice; `trilha log index` cria um"
+#define SAY_CHECK_NAME  "field names must match exactly; `trilha registry explain` lists a type's fields", \
+                        "os nomes de campo devem ser exatos; `trilha registry explain` lista os campos de um tipo"
 #define SAY_HASHED      "searched a hashed field by its tokens; the audit trail records that, without the value", \
                         "um campo com hash foi buscado por seus tokens; a auditoria registra isso, sem o valor"
 #define SAY_LONGER      "add --after %lld to continue, or give the search more time with --timeout", \
@@ -69,6 +71,7 @@ static trilha_status print_table(trilha_cli *cli, const trilha_cli_args *args, t
     trilha_cli_tell(cli, SAY_MORE, rows.count, (long long)result->next);
   trilha_cli_flush(&cli->out);
   if (rows.count == 0) trilha_cli_warn_of_unknown_types(cli, handle, args);
+  if (rows.count == 0 && result->next == 0 && !result->hashed) trilha_cli_say(cli, SAY_CHECK_NAME);
   if (result->hashed) trilha_cli_say(cli, SAY_HASHED);
   const bool can_index =
       result->index == TRILHA_SEARCH_INDEX_MISSING || result->index == TRILHA_SEARCH_INDEX_UNFINISHED;

@@ -38,7 +38,7 @@ static int with_map(trilha_cli *cli,
   table.firm[0] = table.right[1] = true;
   for (size_t i = 0; i < 4; i++) trilha_cli_table_add(&table, trilha_text_of(headings[i]));
   show(cli, &table, map, operand);
-  if (!cli->json) trilha_cli_table_print(cli, &table);
+  if (!cli->json && operand == NULL) trilha_cli_table_print(cli, &table);
   trilha_cli_table_done(&table);
   trilha_error_map_free(map);
   return TRILHA_EXIT_OK;
@@ -60,7 +60,9 @@ static void show_one(trilha_cli *cli, trilha_cli_table *table, const trilha_erro
   const trilha_error_mapping *mapping = NULL;
   const char *suffix = NULL;
   unsigned status = trilha_error_map_status(map, trilha_text_of(operand), &mapping, &suffix);
-  if (mapping != NULL)
+  if (!cli->json)
+    trilha_cli_tell(cli, "HTTP status: %u\n", "status HTTP: %u\n", status);
+  else if (mapping != NULL)
     row(cli, table, operand, status, "exact", mapping->because);
   else
     row(cli, table, operand, status, suffix == NULL ? "otherwise" : suffix, NULL);
