@@ -30,7 +30,7 @@ static trilha_status read_secret(const char *path, char out[SECRET_SIZE], trilha
     return trilha_error_set(error, TRILHA_DENIED, "KEY_FILE_OPEN_TO_OTHERS",
                             "%s may be read by others: " TRILHA_INPUT_PRIVATE_FIX, path);
   TRILHA_BUFFER_SCOPED text = {0};
-  trilha_buffer_add(&text, out, (size_t)size);
+  trilha_buffer_add_text(&text, (trilha_text){out, (size_t)size});
   trilha_status status = trilha_buffer_check(&text, error);
   if (status == TRILHA_OK) status = trilha_input_decode(&text, path, error);
   explicit_bzero(out, SECRET_SIZE);
