@@ -12,11 +12,16 @@ import { fileURLToPath } from 'node:url';
 export const TIMEOUT_MS = Number(process.env.TRILHA_TIMEOUT_MS ?? 120_000); // liveness only
 export const CORRELATION = 'a8767a61-82e6-4978-b826-563ee88b6727';
 
-export function launchBrowser() {
+export function findBrowser() {
   const { chromium } = createRequire(new URL('../../tools/node/', import.meta.url))('playwright-core');
   const executablePath = process.env.CHROMIUM ?? process.env.PATH.split(':').map((folder) => join(folder, 'chromium')).find(existsSync);
   if (!executablePath) throw new Error('chromium is not on PATH: run "make deps", or set CHROMIUM');
-  return chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync'] });
+  return { chromium, executablePath, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync'] };
+}
+
+export function launchBrowser() {
+  const { chromium, ...options } = findBrowser();
+  return chromium.launch(options);
 }
 
 export async function until(ask) {
