@@ -14,7 +14,7 @@
 #include "judge.h"
 #include "trilha/async.h"
 
-enum { ROUNDS = 3, WARM_UP_MS = 500, SAMPLES_MAX = 1 << 20 };
+enum { ROUNDS = 9, WARM_UP_MS = 300, SAMPLES_MAX = 1 << 20 };
 typedef enum way { FOLLOWER, CONSUMER, ASYNC_CONSUMER, WAYS } way;
 static const trilha_text type = {"bench.lag", 9};
 
@@ -158,7 +158,7 @@ static bool measure(const trilha_options *options, double seconds, double *sampl
 int main(int argc, char **argv) {
   static const struct option long_options[] = {{"seconds", 1, NULL, 's'}, {0}};
   static double samples[SAMPLES_MAX];
-  double seconds = 2;
+  double seconds = 1;
   for (int o; (o = getopt_long(argc, argv, "", long_options, NULL)) != -1;)
     seconds = o == 's' ? strtod(optarg, NULL) : 0;
   const trilha_options options = {.store_url = optind < argc ? argv[optind] : getenv("TRILHA_TEST_POSTGRES_URL")};

@@ -11,6 +11,7 @@
 
 enum {
   GATHER_MAX = 32,        /* so many share a commit well enough */
+  PREPARE_AT = 8,         /* queued publishes that wake a waiting preparer */
   GATHER_NS_MAX = 1000000 /* 1 ms */
 };
 
@@ -213,9 +214,9 @@ static staged prepare(const struct trilha_async_writer *writer) {
     else if (s.count == 0)
       sleep_until(async, 1, INT64_MAX);
     else if (q->committing)
-      sleep_until(async, GATHER_MAX / 4, INT64_MAX);
+      sleep_until(async, PREPARE_AT, INT64_MAX);
     else
-      sleep_until(async, q->expected - s.count, q->gather_until_ns);
+      sleep_until(async, q->expected - s.count < PREPARE_AT ? q->expected - s.count : PREPARE_AT, q->gather_until_ns);
   }
   return s;
 }

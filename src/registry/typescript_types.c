@@ -413,7 +413,9 @@ static void work_out(generator *g, entry *e) {
     cases = NULL;
   }
   for (const trilha_case *c = cases; c != NULL; c = c->next) {
-    if (s->field == NULL)
+    if (trilha_outline_is_dynamic(g->analysis.schema) && trilha_case_keyword(c, KW_DYNAMIC_REF) != NULL)
+      add(g, &e->result, "unknown"); /* its target depends on the way to it */
+    else if (s->field == NULL)
       add_published(g, &e->result, c, meant_types(c));
     else
       add_stored(g, &e->result, c, s);

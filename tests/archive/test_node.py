@@ -18,7 +18,8 @@ const read = (bus) => bus.replayDeSequence(0).then((events) => events.map((event
   answers.wrong = await read(later);
   await later.configureArchive(archive);
   answers.renewed = await read(later);
-  answers.refused = await Promise.all([{ access_key_id: 'a' }, { endpoint: 'nonsense' }].map((wrong) => openBus({ store, archive: wrong }).catch((error) => error.code)));
+  const refusal = (wrong) => openBus({ store, archive: wrong }).catch((error) => error.code);
+  answers.refused = await Promise.all([{ access_key_id: 'a' }, { endpoint: 'nonsense' }].map(refusal));
   await Promise.all([given.close(), later.close()]);
   console.log(JSON.stringify(answers));
 })();

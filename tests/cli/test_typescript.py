@@ -46,7 +46,11 @@ REDACTED = {"type": "object", "required": ["who", "secret", "lat", "lng", "list"
     "age": {"enum": [1, 2], "x-redacao": "hash"}, "unruled": {"type": "object", "properties": {"x": STRING}},
     "lat": {**NUMBER, "x-redacao": {"arredondar": 1}}, "lng": {**NUMBER, "x-redacao": {"arredondar": 1}},
     "list": {"type": "array", "items": {"anyOf": [{**NUMBER, **KEEP}, {**STRING, "x-redacao": "remover"}]}}}}
+DYNAMIC = {**KEEP, "$id": "urn:example:outer", "type": "object", "properties": {"list": {"$ref": "urn:example:list"}}, "$defs": {
+    "item": {"$dynamicAnchor": "item", **STRING},
+    "list": {"$id": "urn:example:list", "type": "array", "items": {"$dynamicRef": "#item"}, "$defs": {"item": {"$dynamicAnchor": "item", **NUMBER}}}}}
 WRITTEN = {
+    "dynamic": (DYNAMIC, ({"list": ["a"]}, [], [{"list": "a"}])),
     "1 it's odd": (ODD, ({}, [{name: name for name in ODD_NAMES}], [{name: "other"} for name in ODD_NAMES])),
     "keywords": (KEYWORDS, (
         {"id": 1},
