@@ -156,8 +156,19 @@ static trilha_status complete(worklist *w, trilha_subject_request request, const
   return status;
 }
 
-/* A ledger entry cannot be taken back, so a role that may not destroy keys is refused before it writes one. */
-static trilha_status check_rights(trilha_store *keys, trilha_error *err) {
+static trilha_status note_row(void *user, const trilha_text *columns, trilha_error *err) {
+  (void)columns, (void)err;
+  *(bool *)user = true;
+  return TRILHA_OK;
+}
+
+/* A ledger entry cannot be taken back, so a role that could not finish the erasure is refused before it writes one. */
+static trilha_status check_rights(trilha_store *log, trilha_store *keys, trilha_error *err) {
+  bool appendable = false;
+  const trilha_subject_call probe = {.query = TRILHA_LOG_APPENDABLE, .visit = note_row, .user = &appendable};
+  const trilha_status status = log->op->subjects(log, &probe, err);
+  if (status != TRILHA_OK) return status;
+  if (!appendable) return trilha_error_set(err, TRILHA_DENIED, "STORE_DENIED", "this role may not append events");
   const trilha_subject_call nothing = {
       .query = TRILHA_KEYS_REWRAP, .parameters = {TRILHA_TEXT("[]")}, .parameter_count = 1};
   return keys->op->subjects(keys, &nothing, err);
@@ -203,7 +214,7 @@ trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_re
     for (size_t i = 0; i < TRILHA_ITEM_COUNT(trilha_key_row, &rows); i++)
       w.pending += TRILHA_ITEMS(trilha_key_row, &rows)[i].erased_at[0] == '\0';
   } else {
-    status = check_rights(w.keys, err);
+    status = check_rights(sealer->parts.log, w.keys, err);
     if (status == TRILHA_OK) status = record(&w, request, &rows, err);
     if (status == TRILHA_OK) status = complete(&w, *request, "trilha.subject.erased", err);
   }

@@ -19,6 +19,7 @@ typedef enum trilha_subject_query {
   TRILHA_KEYS_COUNT,      /* -> kid (NULL: erased), count; without the index key */
   TRILHA_KEY_STORE_BOUND, /* -> id of the key store that this log uses, if any */
   TRILHA_GRANTS_LIST,     /* -> colonia, tipo, granted_by, reason, granted_at */
+  TRILHA_LOG_APPENDABLE,  /* -> a row if this role may append events */
   /* The rest write, each in one durable transaction. */
   TRILHA_KEYS_ENSURE, /* batch -> the live key row of each of its subjects; a given key is stored if there was none */
   TRILHA_KEYS_REWRAP, /* batch: replaces kid and wrapped, except in erased rows */

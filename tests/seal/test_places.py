@@ -142,11 +142,10 @@ def exercise_roles(scene, keys):
         log.run("keyring", "add", "keys", "--kid", "two")
         log.run("subject", "rotate")
         assert log.keys()["old_root"] == 0
-        for name in ("reader", "writer"):
+        for name in ("reader", "writer", "operator"):
             assert "STORE_DENIED" in use(name).erase("ana", status=1).err
             assert use("writer").opened()[0] == ("completo", ANA), f"a {name} erased"
-        # An operator destroys the key and cannot append the tombstone; running it again with both duties does.
-        assert "operator and writer" in use("operator").erase("ana", status=1).err and log.keys()["ledger_pending"] == 1
+        assert "operator and writer" in use("operator").erase("ana", status=1).err and log.keys()["ledger_entries"] == 0
         use("both").erase("ana")
         assert use("writer").opened() == ERASED and len(log.tombstones()) == 1
         log.publish(ANA)

@@ -22,6 +22,10 @@ ORDER BY k.subject_id LIMIT $3::text::int8;
 -- No locks. Reads the whole table, without an index.
 SELECT k.kid, pg_catalog.count(*)::text FROM core.subject_key k WHERE k.subject_id <> pg_catalog.repeat('0', 32) GROUP BY k.kid;
 
+-- name: log_appendable
+-- No locks. Reads only the catalog, and needs no index.
+SELECT 'yes'::text WHERE pg_catalog.has_column_privilege('core.event_log', 'event_id', 'INSERT');
+
 -- name: keys_insert
 -- Waits for a transaction that inserts a key of the same subject; the order prevents deadlocks. Index: subject_key_live_idx.
 INSERT INTO core.subject_key (subject_id, key_id, kid, wrapped)

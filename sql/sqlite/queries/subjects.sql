@@ -21,6 +21,10 @@ SELECT kid, count(*) FROM core_subject_key WHERE subject_id <> hex(zeroblob(16))
 -- Takes no lock. Makes this connection overwrite deleted content with zeros; Debian's SQLite does so by default.
 PRAGMA secure_delete = ON;
 
+-- name: log_appendable
+-- SQLite has no roles. Reads no table, and needs no index.
+SELECT 'yes';
+
 -- name: keys_insert
 -- Needs the write transaction. Unique index: core_subject_key_live_idx.
 INSERT INTO core_subject_key (subject_id, key_id, kid, wrapped, created_at)

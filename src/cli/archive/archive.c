@@ -205,7 +205,7 @@ const trilha_cli_verb trilha_cli_verb_archive_run =
                 "It is safe to interrupt and to repeat. On PostgreSQL it needs the owner of the log. A bucket's endpoint and credentials come from "
                 "archive.s3 in trilha.yaml.",
                 "As linhas só saem do banco depois que seu arquivo foi relido e comparado. Replays, consumidores e consultas continuam achando todo "
-                "evento. Pode ser interrompido e repetido. No PostgreSQL exige o dono do registro. Endpoint e credenciais de um bucket vêm de "
+                "evento. Pode ser interrompido e repetido. No PostgreSQL exige o dono do log. Endpoint e credenciais de um bucket vêm de "
                 "archive.s3 no trilha.yaml."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,

@@ -11,15 +11,15 @@
   "     count events by subtracting them, or keep them in 32 bits.\n" \
   "  2. Your own SQL can no longer skip a repeated id with an upsert: event_id stops being a\n" \
   "     conflict target. A plain INSERT still works, and a repeated id is still SQLSTATE 23505.\n", \
-  "Converter o registro em partições mensais não pode ser desfeito e tem duas consequências:\n" \
+  "Converter o log em partições mensais não pode ser desfeito e tem duas consequências:\n" \
   "  1. Os números de sequência saltam um bilhão ou mais no início de cada mês. Nada pode\n" \
   "     contar eventos subtraindo-os, nem guardá-los em 32 bits.\n" \
   "  2. Seu próprio SQL não pode mais ignorar um id repetido com um upsert: event_id deixa de ser alvo\n" \
   "     de conflito. Um INSERT simples continua funcionando, e um id repetido continua sendo SQLSTATE 23505.\n"
 #define SAY_DRY_RUN   "Nothing was changed. Add --yes to convert; publishers and consumers can keep running.\n", \
                       "Nada foi alterado. Acrescente --yes para converter; publicadores e consumidores podem continuar rodando.\n"
-#define SAY_STATE     "the log is partitioned: %lld partitions, open for %s\n", "o registro está particionado: %lld partições, aberto para %s\n"
-#define SAY_PLAIN     "the log has no partitions to maintain\n", "o registro não tem partições a manter\n"
+#define SAY_STATE     "the log is partitioned: %lld partitions, open for %s\n", "o log está particionado: %lld partições, aberto para %s\n"
+#define SAY_PLAIN     "the log has no partitions to maintain\n", "o log não tem partições a manter\n"
 #define SAY_COPIED    "ids copied: %lld\n", "ids copiados: %lld\n"
 #define SAY_COPIED_OF "ids copied: %lld of about %lld\n", "ids copiados: %lld de cerca de %lld\n"
 
@@ -27,7 +27,7 @@ static const struct { const char *name, *en, *pt; } step_texts[] = {
   {"obstacle", "obstacle: ", "obstáculo: "},
   {"tracking", "new ids now go to core.event_key; copying the existing ones", "novos ids agora vão para core.event_key; copiando os existentes"},
   {"linked", "checking the dead letters", "conferindo as cartas mortas"},
-  {"bounded", "checking the range of sequence numbers; this reads the whole log", "conferindo o intervalo de números de sequência; isso lê todo o registro"},
+  {"bounded", "checking the range of sequence numbers; this reads the whole log", "conferindo o intervalo de números de sequência; isso lê todo o log"},
   {"swapped", "the old table is now the partition event_log_0", "a tabela antiga agora é a partição event_log_0"},
   {"waiting", "waiting for other transactions", "aguardando outras transações"},
   {"created", "created ", "criada "},
@@ -149,10 +149,10 @@ static const trilha_cli_option partition_options[] = {
 const trilha_cli_verb trilha_cli_verb_log_partition =
   {.noun = "log",
    .name = "partition",
-   .summary = {"convert a PostgreSQL log to monthly partitions", "converter um registro PostgreSQL em partições mensais"},
+   .summary = {"convert a PostgreSQL log to monthly partitions", "converter um log PostgreSQL em partições mensais"},
    .explains = {"The log stays in use, and its table is not rewritten. The command needs the log's owner, and is safe to interrupt and to repeat. "
                 "Afterwards sequence numbers jump at each month's start, and event_id stops being a conflict target in your own SQL.",
-                "O registro continua em uso e sua tabela não é reescrita. O comando exige o dono do registro e pode ser interrompido e repetido. "
+                "O log continua em uso e sua tabela não é reescrita. O comando exige o dono do log e pode ser interrompido e repetido. "
                 "Depois os números de sequência saltam no início de cada mês, e event_id deixa de ser alvo de conflito no seu próprio SQL."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
@@ -169,7 +169,7 @@ const trilha_cli_verb trilha_cli_verb_log_maintain =
    .explains = {"trilha serve does this by itself; without it, run this command every hour. If nobody does, events stay in the open partition. "
                 "It does nothing on a log without partitions.",
                 "trilha serve faz isso sozinho; sem ele, execute este comando a cada hora. Se ninguém o fizer, os eventos ficam na partição aberta. "
-                "Não faz nada em um registro sem partições."},
+                "Não faz nada em um log sem partições."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = maintain_options,

@@ -90,7 +90,7 @@ static const trilha_cli_option no_options[] = {TRILHA_CLI_OPTIONS_END};
 const trilha_cli_verb trilha_cli_verb_log_status =
   {.noun = "log",
    .name = "status",
-   .summary = {"show the log's size, partitions and archive", "mostrar tamanho, partições e arquivamento do registro"},
+   .summary = {"show the log's size, partitions and archive", "mostrar tamanho, partições e arquivamento do log"},
    .explains = {"Reads the database's statistics and the archive's catalogue, so it is fast on a log of any size. On SQLite the size is that of the whole file.",
                 "Lê as estatísticas do banco e o catálogo do arquivamento, por isso é rápido em qualquer tamanho. No SQLite o tamanho é o do arquivo inteiro."},
    .operands = "",

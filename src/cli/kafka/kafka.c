@@ -170,13 +170,13 @@ const trilha_cli_verb trilha_cli_verb_kafka_topics =
 
 static const trilha_cli_option forward_options[] = {
     CONFIG_OPTION,
-    {"once", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"exit at the end of the log", "terminar no fim do registro"}},
+    {"once", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"exit at the end of the log", "terminar no fim do log"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_kafka_forward =
   {.noun = "kafka",
    .name = "forward",
-   .summary = {"copy events from the log to Kafka", "copiar eventos do registro para o Kafka"},
+   .summary = {"copy events from the log to Kafka", "copiar eventos do log para o Kafka"},
    .explains = {"Sends the events of kafka.forward.types to their topics, as the durable consumer kafka-forwarder. Its cursors move only past what the broker acknowledged. One process forwards at a time; others stand by. 'trilha serve' does the same.",
                 "Envia os eventos de kafka.forward.types aos seus tópicos, como o consumidor durável kafka-forwarder. Os seus cursores só avançam sobre o que o broker confirmou. Só um processo encaminha por vez; os outros ficam de prontidão. 'trilha serve' faz o mesmo."},
    .operands = "",

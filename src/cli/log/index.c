@@ -14,7 +14,7 @@ static const struct { const char *name; trilha_cli_words words; } steps[] = {
 
 static const trilha_cli_words states[] = {
   [TRILHA_SEARCH_INDEX_UNSUPPORTED] = {"SQLite has no payload index", "o SQLite não tem índice de payloads"},
-  [TRILHA_SEARCH_INDEX_MISSING] = {"the log has no payload index", "o registro não tem índice de payloads"},
+  [TRILHA_SEARCH_INDEX_MISSING] = {"the log has no payload index", "o log não tem índice de payloads"},
   [TRILHA_SEARCH_INDEX_UNFINISHED] = {"the payload index is unfinished; `trilha log index` completes it", "o índice de payloads está inacabado; `trilha log index` o conclui"},
   [TRILHA_SEARCH_INDEX_READY] = {"the payload index is ready", "o índice de payloads está pronto"}};
 /* clang-format on */
@@ -73,7 +73,7 @@ const trilha_cli_verb trilha_cli_verb_log_index =
    .summary = {"index a PostgreSQL log's payloads for events list --where", "indexar os payloads (PostgreSQL) para events list --where"},
    .explains = {"Builds a GIN index while publishers keep running. It needs the log's owner and a connection without a pooler. "
                 "After an interruption, run it again. With --dry-run it only shows whether the index exists.",
-                "Cria um índice GIN enquanto os publicadores continuam rodando. Exige o dono do registro e uma conexão sem pooler. "
+                "Cria um índice GIN enquanto os publicadores continuam rodando. Exige o dono do log e uma conexão sem pooler. "
                 "Após uma interrupção, execute-o de novo. Com --dry-run, só mostra se o índice existe."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,

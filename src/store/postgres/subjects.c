@@ -14,6 +14,7 @@ static const char *const statements[TRILHA_SUBJECT_QUERIES][2] = {
     [TRILHA_KEYS_COUNT] = {trilha_sql_postgres_keys_count},
     [TRILHA_KEY_STORE_BOUND] = {trilha_sql_postgres_key_store_bound},
     [TRILHA_GRANTS_LIST] = {trilha_sql_postgres_sealed_grants_list},
+    [TRILHA_LOG_APPENDABLE] = {trilha_sql_postgres_log_appendable},
     [TRILHA_KEYS_ENSURE] = {trilha_sql_postgres_keys_insert, trilha_sql_postgres_keys_live},
     [TRILHA_KEYS_REWRAP] = {trilha_sql_postgres_keys_rewrap},
     [TRILHA_KEY_ERASE] = {trilha_sql_postgres_key_erase},
