@@ -70,7 +70,8 @@ def test_a_full_disk_or_a_bad_write_removes_no_row():
 
 def archive_within(scene, limit, *words):
     """Runs the archiver while the kernel lets no file grow beyond `limit` bytes."""
-    done = subprocess.run([program.PROGRAM, "archive", "run", "--to", "cold", "--yes", *words], cwd=scene.folder.path, env=program.environment(TRILHA_STORE=scene.log.url),
+    done = subprocess.run([program.PROGRAM, "archive", "run", "--to", "cold", "--yes", *words], cwd=scene.folder.path,
+                          env=program.environment(TRILHA_STORE=scene.log.url),
                           preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit)), capture_output=True, text=True,
                           timeout=program.TIMEOUT_S, check=False)
     assert done.returncode >= 0, done
@@ -80,7 +81,8 @@ def archive_within(scene, limit, *words):
 def test_writes_that_the_kernel_refuses_at_any_size_lose_nothing():
     with Scene((2,)) as s:
         s.log.sql("INSERT INTO {core}event_log (event_id, tipo, origem, payload, criado_em) VALUES "
-                  + ", ".join(f"('{uuid.uuid4()}', 'pedido.pago', 'sql', '{{\"n\": \"{os.urandom(500).hex()}\"}}', '2024-05-01T00:00:00.00Z')" for _ in range(600)))
+                  + ", ".join(f"('{uuid.uuid4()}', 'pedido.pago', 'sql', '{{\"n\": \"{os.urandom(500).hex()}\"}}', '2024-05-01T00:00:00.00Z')"
+                              for _ in range(600)))
         s.log.publish(1)
         before, errors, limit = s.log.replay(), [], 4096
         while (done := archive_within(s, limit, "--before", "2999-01-01")).returncode != 0:

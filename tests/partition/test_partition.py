@@ -29,7 +29,8 @@ def test_a_dry_run_names_both_consequences_and_changes_nothing():
 def test_a_conversion_that_is_killed_after_every_step_finishes_without_rewriting_the_table():
     with Scene((7,)) as s:
         s.log.consume("billing", "--type", "pedido.criado", handler="false")
-        files = "SELECT relfilenode FROM pg_class WHERE oid = '{0}'::regclass OR oid IN (SELECT indexrelid FROM pg_index WHERE indrelid = '{0}'::regclass) ORDER BY 1"
+        files = ("SELECT relfilenode FROM pg_class WHERE oid = '{0}'::regclass "
+                 "OR oid IN (SELECT indexrelid FROM pg_index WHERE indrelid = '{0}'::regclass) ORDER BY 1")
         before, rows, letters = s.log.sql(files.format("core.event_log")), s.log.rows(), s.log.run("dlq", "list", "--json").out
         kills = 0
         while s.folder.run("log", "partition", "--yes", "--batch", "5", TRILHA_STORE=s.log.url, TRILHA_FAULT="partition.step.committed=kill:1").status:

@@ -56,7 +56,8 @@ def on_postgresql(program, released):
         def stop_between_transactions():
             consumer.send_signal(signal.SIGSTOP)
             os.waitpid(consumer.pid, os.WUNTRACED)
-            if not site.query(f"SELECT 1 FROM pg_locks l JOIN pg_stat_activity a USING (pid) WHERE l.locktype <> 'advisory' AND a.usename = '{site.role('writer')}'"):
+            if not site.query("SELECT 1 FROM pg_locks l JOIN pg_stat_activity a USING (pid) "
+                              f"WHERE l.locktype <> 'advisory' AND a.usename = '{site.role('writer')}'"):
                 return True
             consumer.send_signal(signal.SIGCONT)
             return False
