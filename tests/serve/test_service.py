@@ -5,6 +5,7 @@ from outboxes import SECRET
 from server import KIND, tap, test_postgres
 from service import Site
 
+OF_THE_STORE = ["partitions/log"] if KIND == "postgresql" else []
 TO_LOG = "{name: log, types: ['*'], log: {}}"
 LEDGER = "{colony: ledger, types: [invoice.issued], from: start, each: true, command: [sh, -c, 'cat >> ledger']}"
 
@@ -24,8 +25,14 @@ def test_one_file_and_one_process_make_an_installation_on_a_store_that_does_not_
         service.until(lambda: service.log("serve.purged"))
         assert site.messages() == 0
         assert set(service.states()) == {"setup/billing", "worker/billing/erp", "worker/billing/log", "worker/billing/crm", "consumer/ledger",
-                                         "purge/billing"}
+                                         "purge/billing", *OF_THE_STORE}
         assert service.stop() == 0 and not service.log("serve.part_failed")
+
+
+def test_config_check_says_when_it_found_no_file():
+    with Site() as site:
+        (site.folder.path / "trilha.yaml").unlink(missing_ok=True)
+        assert "no file was read" in site.folder.run("config", "check").out
 
 
 def test_a_failing_part_is_shown_and_restarted_while_the_others_go_on():
@@ -53,7 +60,7 @@ def test_a_failing_part_is_shown_and_restarted_while_the_others_go_on():
 def test_parts_are_switched_off_for_one_instance_and_a_mistyped_part_is_refused():
     with Site() as site:
         site.configure(f"{site.erp()}, {TO_LOG}", LEDGER, serve=", skip: ['worker/*/log']")
-        assert set(site.start().states()) == {"setup/billing", "worker/billing/erp", "consumer/ledger"}
+        assert set(site.start().states()) == {"setup/billing", "worker/billing/erp", "consumer/ledger", *OF_THE_STORE}
         assert set(site.start("--only", "worker").states()) == {"worker/billing/erp"}
         refused = site.folder.run("serve", "--skip", "wroker")
         assert refused.status == 3 and "'wroker' matches no part" in refused.err and "worker/billing/erp" in refused.err, refused

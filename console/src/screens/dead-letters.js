@@ -20,7 +20,7 @@ export const deadLetterList = (page) => list(page, [
   { title: t('Attempts', 'Tentativas'), kind: 'number', value: (row) => row.tentativas },
   timeColumn(t('Last attempt', 'Última tentativa'), (row) => row.ultima_tentativa),
   { title: '', kind: 'actions', show: (row) => retryButton(row) },
-], t('No dead letters.', 'Nenhuma dead letter.'), (row) => row.id);
+], t('No dead letters. Those of an outbox are under Lanes.', 'Nenhuma dead letter. As de um outbox ficam em Filas.'), (row) => row.id);
 
 /** @param {string} colonia @param {DeadLetterGroup[]} groups */
 const colonyCard = (colonia, groups) => card([t('Colony ', 'Colônia '), colonia], table(groups, [

@@ -142,7 +142,8 @@ function healthCard() {
 function findingsCard() {
   return card(t('Checks', 'Verificações'), loaded(findings(), (data) => {
     const open = data.findings.filter(({ level }) => level === 'problem' || level === 'warning'), passed = data.findings.filter(({ level }) => level === 'ok').length;
-    if (open.length === 0) return empty(count(passed, 'check passed.|checks passed.', 'verificação sem problemas.|verificações sem problemas.'));
+    if (open.length === 0) return empty(count(passed, 'check passed. Blocked lanes are listed separately.|checks passed. Blocked lanes are listed separately.',
+      'verificação sem problemas. Filas bloqueadas aparecem à parte.|verificações sem problemas. Filas bloqueadas aparecem à parte.'));
     return table(open, [
       { title: t('Level', 'Nível'), kind: 'tight', show: (finding) => badge(finding.level) },
       { title: t('Subject', 'Assunto'), show: (finding) => [finding.subject, note(finding.check)] },

@@ -232,6 +232,8 @@ int trilha_cli_done(trilha_cli *cli, int status);
 void trilha_cli_say(trilha_cli *cli, const char *en, const char *pt, ...) TRILHA_PRINTF(2, 4) TRILHA_PRINTF(3, 4);
 /* A hint under it. */
 void trilha_cli_hint(trilha_cli *cli, const char *en, const char *pt, ...) TRILHA_PRINTF(2, 4) TRILHA_PRINTF(3, 4);
+/* Points to the packaged service's file if no store was named and the default one is absent. Returns whether it did. */
+bool trilha_cli_hint_at_service(trilha_cli *cli);
 /* Text on standard output. */
 void trilha_cli_tell(trilha_cli *cli, const char *en, const char *pt, ...) TRILHA_PRINTF(2, 4) TRILHA_PRINTF(3, 4);
 /* A usage error: says it, points at --help, returns TRILHA_EXIT_USAGE. */

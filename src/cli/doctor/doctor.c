@@ -69,6 +69,7 @@ static int run_doctor(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_cli_installation_done(&in);
   if (status != TRILHA_EXIT_OK && status != TRILHA_EXIT_REFUSED) return status;
   if (!cli->json) put_summary(cli, r.counts);
+  trilha_cli_hint_at_service(cli);
   size_t failing =
       r.counts[TRILHA_FINDING_PROBLEM] + (trilha_cli_has(args, "strict") ? r.counts[TRILHA_FINDING_WARNING] : 0);
   return failing > 0 ? TRILHA_EXIT_FAILED : TRILHA_EXIT_OK;

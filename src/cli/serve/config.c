@@ -217,6 +217,9 @@ static int trilha_cli_run_config_check(trilha_cli *cli, const trilha_cli_args *a
   trilha_config_free(config);
   if (status != TRILHA_EXIT_OK || cli->json) return status;
   trilha_cli_tell(cli, SAY_CONFIG_FINE);
+  if (cli->config_path == NULL)
+    trilha_cli_tell(cli, ", but no file was read: there is no trilha.yaml here; name one with --config",
+                    ", mas nenhum arquivo foi lido: não há trilha.yaml aqui; indique um com --config");
   trilha_cli_puts(&cli->out, "\n");
   return TRILHA_EXIT_OK;
 }

@@ -28,6 +28,8 @@ typedef struct trilha_part_kind {
   void (*stop)(trilha_part *part);
   /* Optional. Frees part->state. Called whenever `open` left it set, also after an error. */
   void (*close)(trilha_part *part);
+  /* Its parts exist although the configuration does not ask for them, so they do not decide how the service starts. */
+  bool is_implicit;
 } trilha_part_kind;
 
 /* A reload restarts a part when `settings`, the source's entry or a file that `settings` names has changed. */

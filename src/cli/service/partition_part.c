@@ -37,4 +37,4 @@ static trilha_status run_maintenance(trilha_part *part, trilha_error *error) {
 }
 
 const trilha_part_kind trilha_part_kind_partitions = {
-    .name = "partitions", .plan = plan_maintenance, .run = run_maintenance};
+    .name = "partitions", .plan = plan_maintenance, .run = run_maintenance, .is_implicit = true};

@@ -181,7 +181,8 @@ trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) {
   if (status == TRILHA_OK) status = check_patterns(plan, TRILHA_SETTING_SERVE_ONLY, error);
   if (status == TRILHA_OK) status = check_patterns(plan, TRILHA_SETTING_SERVE_SKIP, error);
   if (status != TRILHA_OK) return status;
-  plan->declares_parts = plan->count > 0;
+  for (size_t i = 0; i < plan->count; i++)
+    plan->declares_parts = plan->declares_parts || !plan->parts[i]->kind->is_implicit;
   plan->runs_api = is_selected(plan->config, API) && (!plan->declares_parts || configures_api(plan->config));
   size_t kept = 0;
   for (size_t i = 0; i < plan->count; i++) {

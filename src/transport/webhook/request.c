@@ -232,7 +232,7 @@ static trilha_status judge_failure(const trilha_webhook_request *r, CURLcode end
   if (r->address_refused)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_ADDRESS",
                             "the URL resolves to a loopback, private or other special address: add it to the allowed "
-                            "networks (--allow-network) if that is intended");
+                            "networks (--allow-network, or the setting allow_networks) if that is intended");
   if (r->header_too_long)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_ANSWER", "the response headers exceed %d bytes",
                             TRILHA_WEBHOOK_HEADER_BYTES_MAX);
