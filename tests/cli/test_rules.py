@@ -31,7 +31,7 @@ def test_apply_names_each_surprise_and_strict_registers_nothing():
             (version(f={"type": "string", "x-redacao": {"selar": {"titular": "/who"}}}), "names no field"),
             (version(root=TYPO, f=TO_TYPO), "/A/x-redacao: malformed"),
             (version(root={"x-trilha": {"compatibilidad": "exigir"}}), "#/x-trilha: malformed"),
-            (version(lat={"anyOf": [rounded]}, lng={"anyOf": [KEEP]}), "/lat: a coordinate"),
+            (version(lat={"anyOf": [rounded]}, lng={"anyOf": [KEEP]}), "/lat: not stored if"),
             (version(root={"x-redacao": "manter"}, f={"anyOf": [HASH, {"type": "number"}]}), "/f: one branch protects it"),
         ]:
             warned, strict = registry(folder, text, "apply", "--dry-run"), registry(folder, text, "apply", "--strict")

@@ -23,7 +23,7 @@ const REASONS = new Map(Object.entries({
   conflict: ['its subschemas have different rules', 'seus subschemas têm regras diferentes'],
   leaf_rule: ['its rule does not apply to an object or list', 'sua regra não vale para objeto ou lista'],
   not_decimal: ['if it is not a decimal', 'se não for um decimal'],
-  coordinate: ['only if the payload also has a partner coordinate that is not rounded alike', 'só se o payload também tiver uma coordenada par que não seja arredondada igual'],
+  coordinate: ['not stored if the payload also has a partner coordinate that is not rounded alike', 'não é gravada se o payload também tiver uma coordenada par que não seja arredondada igual'],
   too_complex: ['the schema is too complex to explain', 'o schema é complexo demais para explicar'],
   partly_readable: ['one branch protects it, and another keeps it readable', 'um ramo o protege e outro o mantém legível'],
   unreachable: ['this rule applies to no stored field', 'esta regra não vale para nenhum campo gravado'],
