@@ -266,8 +266,9 @@ static void compare_child(match *m, place *child) {
     for (size_t i = 0; i < older.count && !settled; i++) {
       if (!same_names(&older.items[i], seed)) continue;
       place alone = *child;
-      alone.older = (trilha_seeds){.count = 1, .items = {older.items[i]}};
-      alone.newer = (trilha_seeds){.count = 1, .items = {*seed}};
+      alone.older = alone.newer = (trilha_seeds){.count = 1};
+      alone.older.items[0] = older.items[i];
+      alone.newer.items[0] = *seed;
       m->c->uncertain++;
       if (!compare_place(m->c, &alone)) m->proved = false;
       m->c->uncertain--;
