@@ -3,7 +3,7 @@
  *     partitions [--partitions N] [--events N]       on the server of TRILHA_TEST_POSTGRES_URL
  *
  * Three logs in databases of their own hold the same number of events. They take turns call by call, so that noise
- * reaches all three, and each figure is a ratio of medians. Publishing does not wait for the disk, whose delay would
+ * reaches all three, and each figure is a ratio of medians. Publishing runs without fsync, whose delay would
  * hide the difference. */
 #include <getopt.h>
 #include <libpq-fe.h>
