@@ -98,6 +98,8 @@ trilha_status trilha_consumer_create(trilha_bus *bus, trilha_store *store, trilh
   c->store = store;
   c->deadletter = deadletter;
   c->diagnostics = *diagnostics;
+  c->caller =
+      (trilha_caller){.bus = bus, .store = store, .options = &c->options, .current = &c->current, .consumer = c};
   trilha_consumer_name_holder(c->holder, sizeof c->holder);
   status = allocate(c, options, err);
   if (status == TRILHA_OK)
@@ -114,7 +116,7 @@ void trilha_consumer_ask_stop(trilha_consumer *c) {
 void trilha_consumer_destroy(trilha_consumer *c) {
   if (c == NULL) return;
   trilha_kafka_detach(c);
-  trilha_opener_done(&c->opener);
+  trilha_caller_done(&c->caller);
   trilha_arena_done(&c->arena);
   free(c);
 }
@@ -153,7 +155,7 @@ static trilha_consumer_details details_of(const trilha_consumer_row *row) {
                                      .needs_repair = row->problem != TRILHA_CURSOR_FITS};
   details.resume_after = details.needs_repair ? row->resume_after : row->last_sequence;
   if (row->live && row->running.sequence_number != 0 && row->running.sequence_number != row->last_sequence) {
-    details.running_sequence = row->running.sequence_number;
+    details.running_sequence = llabs(row->running.sequence_number); /* negative for Kafka */
     details.running_seconds = row->running.ms / 1000;
   }
   return details;

@@ -6,8 +6,7 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
-#include "consumer/consumer.h"
-#include "consumer/opening.h"
+#include "consumer/call.h"
 
 enum { TRILHA_CONSUMER_STORE_MS = 30000, TRILHA_CONSUMER_PAGE_ROWS = 500, TRILHA_CONSUMER_WAIT_MS = 250 };
 enum { TRILHA_CURSOR_FLUSH_MS = 100 };  /* after a flushed cursor move, the next ones skip the flush for so long */
@@ -60,7 +59,7 @@ struct trilha_consumer {
   bool has_begun;        /* its cursors have existed at some time since it was made */
   int64_t working_token; /* of its last turn */
   trilha_suspects suspects;
-  trilha_opener opener;
+  trilha_caller caller;
   trilha_log_mark mark; /* the log's end at the last read */
 
   trilha_cursor *positions; /* per type: up to where the log has been looked at in this run */
@@ -70,7 +69,7 @@ struct trilha_consumer {
   unsigned char (*resolved)[16]; /* their ids: dead letters to resolve */
   bool closes_letters;           /* among the successes is one that had failed before: the gauge changes */
   trilha_deadline flush_at;      /* the first move from then on is flushed */
-  bool advanced;                 /* the running handler moved the cursor in its own transaction */
+  bool gave_receipt;             /* a handler can move the cursor by itself, until this consumer's next write */
 };
 
 /* host:pid:random: one a consumer, so that two of one process are two holders. */
@@ -81,22 +80,13 @@ size_t trilha_consumer_type(const trilha_consumer *c, const char *tipo);
 
 /* deliver.c: the events first to first + count are handed to the handler in their order, dead letters stored, cursors
  * moved (or noted for a later move) and positions after them. Another status than OK: the turn as holder is over. */
-typedef struct trilha_due_event {
-  bool closed;        /* its dead letter: resolved or given up */
-  int64_t attempts;   /* failures recorded before */
-  trilha_text sealed; /* its sealed values; may be absent */
-} trilha_due_event;
 trilha_status trilha_consumer_deliver(trilha_consumer *c, const trilha_event *events, const trilha_due_event *due,
                                       size_t count, trilha_error *err);
 /* Stores the cursor moves that are noted. */
 trilha_status trilha_consumer_store_moves(trilha_consumer *c, trilha_error *err);
 bool trilha_consumer_must_end(const trilha_consumer *c);
 
-trilha_status trilha_consumer_record_failure(trilha_consumer *c, const trilha_event *event, trilha_text message,
-                                             trilha_text stack, trilha_error *err);
-/* trilha_protected_call(), visible in `current` (may be NULL) while it runs. */
-void trilha_consumer_call(trilha_bus *bus, const trilha_attempt *attempt, trilha_current_call *current,
-                          trilha_outcome *ret_outcome);
+trilha_status trilha_consumer_record_failure(trilha_consumer *c, trilha_failed_delivery failed, trilha_error *err);
 
 /* cursors.c: begins a turn at the stored cursors, seeding those of new types. Both return CORRUPT (CURSOR_LOST,
  * CURSOR_AHEAD, CURSOR_DIVERGED) when the consumer must stop. */
@@ -117,6 +107,8 @@ trilha_status trilha_consumer_record_attempt(trilha_consumer *c, const trilha_ev
 
 /* run.c: runs the dead letters again if an operator has asked for that. */
 trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *err);
+/* The handler call under way, if it has lasted long enough to be shown. Any thread. */
+trilha_running trilha_consumer_running(const trilha_consumer *c);
 trilha_status trilha_consumer_check_pause(trilha_consumer *c, trilha_error *err);
 trilha_status trilha_consumer_wait_while_paused(trilha_consumer *c, trilha_error *err);
 

@@ -34,9 +34,8 @@ trilha_status trilha_consumer_record_crashes(trilha_consumer *c, const trilha_ev
   /* The lease can carry the count on, unless an earlier event's attempt may replace it there. */
   if (is_next && suspects->attempt < trilha_deadletter_max_attempts(c->deadletter, c->options.max_attempts))
     return TRILHA_OK;
-  const trilha_text why = TRILHA_TEXT("the process ended or stopped responding inside the handler [HANDLER_CRASHED]");
   for (int64_t stored = due[at].attempts; stored < suspects->attempt && status == TRILHA_OK; stored++)
-    status = trilha_consumer_record_failure(c, &events[at], why, (trilha_text){0}, err);
+    status = trilha_consumer_record_failure(c, trilha_call_crashed(&c->caller, &events[at]), err);
   if (status == TRILHA_OK) suspects->attempt = 0;
   *ret_recorded = true;
   return status;

@@ -14,7 +14,7 @@
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
 
-enum { TAKE_ROWS = 1, TAKE_LEASE_MS = 30000, POLL_MS = 50, WAIT_DEFAULT_MS = 30000 };
+enum { TAKE_LEASE_MS = 30000, POLL_MS = 50, WAIT_DEFAULT_MS = 30000 };
 
 static trilha_deadline soon(void) {
   return trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);
@@ -65,177 +65,101 @@ static void holding_end(holding *h) {
   pthread_mutex_destroy(&h->mutex);
 }
 
-/* --- one batch of rows ---------------------------------------------------------------------------------------- */
+/* --- the dead-letter queue as a feed ---------------------------------------------------------------------------- */
 
-typedef struct taken {
-  int64_t id, attempts;
+/* The row that is being run again. */
+typedef struct retry {
+  const trilha_reprocessor *r;
+  trilha_reprocessed *done;
+  int64_t id, token, lease_ms, attempts; /* id 0: none was taken */
   unsigned char event_id[16];
-} taken;
-
-typedef struct batch {
-  taken rows[TAKE_ROWS];
-  size_t count;
-  int64_t token;
-} batch;
+  trilha_arena arena;
+  trilha_event event;
+  trilha_due_event due;
+} retry;
 
 static trilha_status take_row(void *user, const trilha_dead_letter_row *row, trilha_error *err) {
-  (void)err;
-  batch *b = user;
-  if (b->count == TAKE_ROWS) return TRILHA_OK;
-  taken *t = &b->rows[b->count++];
-  *t = (taken){.id = row->id, .attempts = row->tentativas};
+  retry *t = user;
+  t->id = row->id;
+  t->attempts = row->tentativas;
   memcpy(t->event_id, row->event_id, sizeof t->event_id);
   return TRILHA_OK;
 }
 
-typedef struct loaded {
-  trilha_arena arena;
-  trilha_event event, opened; /* as stored, and as the colony may see it */
-  trilha_text sealed;
-  trilha_opener opener;
-} loaded;
-
 static trilha_status load(void *user, const trilha_event_row *row, trilha_error *err) {
-  loaded *l = user;
-  const trilha_status status = trilha_event_from_row(&l->arena, row, TRILHA_PAYLOAD_REDIGIDO, &l->event, err);
-  l->event.sequence_number = trilha_published_sequence(row);
-  l->sealed = row->sealed;
-  if (row->sealed.data != NULL && (l->sealed.data = trilha_arena_copy(&l->arena, row->sealed)) == NULL)
+  retry *t = user;
+  const trilha_status status = trilha_event_from_row(&t->arena, row, TRILHA_PAYLOAD_REDIGIDO, &t->event, err);
+  t->event.sequence_number = trilha_published_sequence(row);
+  t->due.sealed = row->sealed;
+  if (row->sealed.data != NULL && (t->due.sealed.data = trilha_arena_copy(&t->arena, row->sealed)) == NULL)
     return trilha_error_no_memory(err);
   return status;
 }
 
-/* False: the attempt has failed, and `outcome` says why. So the row is given back, and not left to its lease. */
-static bool open_loaded(const trilha_reprocessor *r, trilha_text colonia, loaded *l, trilha_outcome *outcome) {
-  trilha_error why = {0};
-  l->opened = l->event;
-  if (trilha_opener_open(&l->opener, r->bus, colonia, l->sealed, &l->opened, outcome, &why) == TRILHA_OK)
-    return outcome->message.size == 0;
-  trilha_outcome_refuse(outcome, &why);
-  return false;
-}
-
-/* What a handler may settle in the transaction of its own effect. */
-typedef struct settlement {
-  const trilha_reprocessor *r;
-  int64_t id, token;
-  bool made; /* which the handler then committed, if it succeeds */
-} settlement;
-
-static trilha_status settle_in(void *user, void *connection, trilha_error *err) {
-  settlement *s = user;
-  trilha_status status = s->r->store->delivery->dead_letter_resolve_in(s->r->store, connection, s->id, s->token, err);
-  s->made |= status == TRILHA_OK;
-  return status;
-}
-
-static trilha_status write_receipt(void *user, trilha_buffer *out, trilha_error *err) {
-  (void)err;
-  settlement *s = user;
-  trilha_receipt_add_retry(out, s->id, s->token);
-  s->made = true;
+static trilha_status confirm(const trilha_call *call, void *connection, trilha_buffer *receipt, trilha_error *err) {
+  const retry *t = call->feed;
+  if (receipt == NULL)
+    return t->r->store->delivery->dead_letter_resolve_in(t->r->store, connection, t->id, t->token, err);
+  trilha_receipt_add_retry(receipt, t->id, t->token);
   return TRILHA_OK;
 }
 
-static void fail_outcome(trilha_outcome *outcome, const char *why) {
-  trilha_outcome_done(outcome);
-  *outcome = (trilha_outcome){0};
-  trilha_buffer_add_string(&outcome->message, why);
-}
-
-/* Whether what the handler settled is committed: then nothing is left to renew. */
-static trilha_status check_settled(const settlement *s, int64_t lease_ms, trilha_outcome *outcome, trilha_error *err) {
+/* A settled row has no lease left to renew. */
+static trilha_status is_committed(const trilha_call *call, bool *ret_committed, trilha_error *err) {
+  const retry *t = call->feed;
   trilha_error own = {0};
-  trilha_status status =
-      s->r->store->delivery->dead_letter_extend(s->r->store, s->id, s->token, lease_ms, soon(), &own);
-  if (status == TRILHA_CONFLICT) return TRILHA_OK;
-  if (status != TRILHA_OK) return trilha_error_copy(err, &own);
-  fail_outcome(outcome,
-               "the handler succeeded, but the transaction that it passed to trilha_delivery_advance_in() "
-               "was not committed");
-  return TRILHA_OK;
+  *ret_committed = t->r->store->delivery->dead_letter_extend(t->r->store, t->id, t->token, t->lease_ms, soon(), &own) ==
+                   TRILHA_CONFLICT;
+  return *ret_committed ? TRILHA_OK : trilha_error_copy(err, &own);
 }
 
-static trilha_status call(const trilha_reprocessor *r, const trilha_reprocess_how *how, const taken *t,
-                          const trilha_event *event, settlement *own, trilha_outcome *outcome,
-                          trilha_buffer *handler_nome, trilha_error *err) {
-  if (how->handler == NULL && how->batch_handler == NULL)
-    return trilha_bus_deliver_now(r->bus, how->colonia, event, t->attempts, outcome, handler_nome, err);
-  trilha_attempt attempt = {.event = event,
-                            .colonia = how->colonia,
-                            .handler_nome = how->handler_nome,
-                            .handler = how->handler,
-                            .batch_handler = how->batch_handler,
-                            .user = how->user,
-                            .attempt = t->attempts,
-                            .advance = settle_in,
-                            .receipt = write_receipt,
-                            .advance_user = own,
-                            .connection_socket = r->store->delivery->connection_socket};
-  trilha_consumer_call(r->bus, &attempt, how->current, outcome);
-  trilha_buffer_add_text(handler_nome, how->handler_nome);
-  return TRILHA_OK;
-}
-
-/* A handler that could not be called is a failed attempt like another: the row is given back, not left to its lease. */
-static bool not_called(trilha_status status, const trilha_error *error, trilha_outcome *outcome) {
-  if (status != TRILHA_NOT_FOUND && status != TRILHA_CONFLICT && status != TRILHA_LIMIT) return false;
-  fail_outcome(outcome, error->text);
-  return true;
-}
-
-/* The handler's own transaction has settled the row, or this does. */
-static trilha_status settle_row(const trilha_reprocess_how *how, const settlement *own, const loaded *l,
-                                trilha_text handler_nome, const trilha_outcome *outcome, trilha_error *err) {
-  trilha_failed_delivery failed = {.event = &l->opened,
-                                   .stored_payload = trilha_stored_payload(&l->event),
-                                   .max_attempts = how->max_attempts,
-                                   .colonia = how->colonia,
-                                   .handler_nome = handler_nome,
-                                   .message = trilha_buffer_text(&outcome->message),
-                                   .stack = trilha_buffer_text(&outcome->stack)};
-  if (outcome->success && own->made) {
-    trilha_deadletter_say_gauge(own->r->deadletter);
-    return TRILHA_OK;
-  }
-  return trilha_deadletter_settle(own->r->deadletter, own->id, own->token, outcome->success ? NULL : &failed, err);
-}
-
-static trilha_status run_row(const trilha_reprocessor *r, const trilha_reprocess_how *how, const holding *held,
-                             const batch *b, const taken *t, trilha_reprocessed *done, trilha_error *err) {
-  loaded l = {0};
-  trilha_outcome outcome = {0};
-  settlement own = {.r = r, .id = t->id, .token = b->token};
-  TRILHA_BUFFER_SCOPED handler_nome;
-  trilha_buffer_init(&handler_nome, 0);
-  trilha_error why = {0};
-  trilha_status status = r->store->op->event_by_id(r->store, t->event_id, soon(), load, &l, err);
-  if (status == TRILHA_OK && t->attempts >= trilha_deadletter_max_attempts(r->deadletter, how->max_attempts))
-    status = r->store->delivery->dead_letter_last_attempt(r->store, t->id, b->token, soon(), err);
-  if (status == TRILHA_OK && !open_loaded(r, how->colonia, &l, &outcome)) {
-    trilha_buffer_add_text(&handler_nome, how->handler_nome);
-  } else if (status == TRILHA_OK) {
-    status = call(r, how, t, &l.opened, &own, &outcome, &handler_nome, &why);
-    if (not_called(status, &why, &outcome)) status = TRILHA_OK;
-    if (status != TRILHA_OK) trilha_error_copy(err, &why);
-  }
-  if (status == TRILHA_OK && TRILHA_FAULT("consumer.reprocess.before_settle"))
-    status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
-  if (status == TRILHA_OK && outcome.success && own.made) status = check_settled(&own, held->lease_ms, &outcome, err);
-  if (status == TRILHA_OK && outcome.success && how->atomic && !own.made)
-    fail_outcome(&outcome,
-                 "the consumer declares atomic, and the handler succeeded without "
-                 "trilha_delivery_advance_in()");
-  if (status == TRILHA_OK) {
-    const bool success = outcome.success;
-    status = settle_row(how, &own, &l, trilha_buffer_text(&handler_nome), &outcome, err);
-    if (status == TRILHA_OK) *(success ? &done->reprocessados : &done->failed) += 1;
-  }
-  trilha_outcome_done(&outcome);
-  trilha_opener_done(&l.opener);
-  trilha_arena_done(&l.arena);
+static trilha_status settle(const trilha_call *call, const trilha_failed_delivery *failed, trilha_error *err) {
+  const retry *t = call->feed;
+  trilha_status status = TRILHA_OK;
+  if (TRILHA_FAULT("consumer.reprocess.before_settle"))
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
+  if (failed == NULL && call->confirmed)
+    trilha_deadletter_say_gauge(t->r->deadletter);
+  else
+    status = trilha_deadletter_settle(t->r->deadletter, t->id, t->token, failed, err);
+  t->done->reprocessados += status == TRILHA_OK && failed == NULL;
+  t->done->failed += status == TRILHA_OK && failed != NULL;
   return status;
 }
+
+static trilha_status succeed(const trilha_call *call, trilha_error *err) {
+  return settle(call, NULL, err);
+}
+
+static trilha_status fail(const trilha_call *call, trilha_failed_delivery failed, trilha_error *err) {
+  return settle(call, &failed, err);
+}
+
+static const trilha_feed_operations retry_feed = {confirm, is_committed, NULL, succeed, fail, true};
+
+static trilha_status run_row(const trilha_reprocess_how *how, retry *t, trilha_error *err) {
+  const trilha_reprocessor *r = t->r;
+  const trilha_consumer_options options = {
+      .colonia = how->colonia,
+      .handler = how->handler,
+      .batch_handler = how->batch_handler,
+      .handler_nome = how->handler_nome,
+      .user = how->user,
+      .max_attempts = (unsigned)how->max_attempts,
+      .guarantee = how->atomic ? TRILHA_GUARANTEE_ATOMIC : TRILHA_GUARANTEE_DURABLE};
+  trilha_caller caller = {.bus = r->bus, .store = r->store, .options = &options, .current = how->current};
+  trilha_call call = {
+      .op = &retry_feed, .feed = t, .events = &t->event, .due = &t->due, .count = 1, .attempt = t->attempts};
+  trilha_status status = r->store->op->event_by_id(r->store, t->event_id, soon(), load, t, err);
+  if (status == TRILHA_OK && t->attempts >= trilha_deadletter_max_attempts(r->deadletter, how->max_attempts))
+    status = r->store->delivery->dead_letter_last_attempt(r->store, t->id, t->token, soon(), err);
+  if (status == TRILHA_OK) status = trilha_call_deliver(&caller, &call, err);
+  trilha_caller_done(&caller);
+  trilha_arena_done(&t->arena);
+  return status;
+}
+
+/* --- many rows -------------------------------------------------------------------------------------------------- */
 
 typedef struct listed {
   int64_t *ids;
@@ -268,7 +192,7 @@ static trilha_status list_pending(const trilha_reprocessor *r, const trilha_repr
   }
 }
 
-static void say_overtaken(const trilha_reprocessor *r, const taken *t, const trilha_error *error) {
+static void say_overtaken(const trilha_reprocessor *r, const retry *t, const trilha_error *error) {
   trilha_fields fields = {0};
   trilha_fields_i64(&fields, "dead_letter", t->id);
   trilha_fields_error(&fields, error);
@@ -276,32 +200,24 @@ static void say_overtaken(const trilha_reprocessor *r, const taken *t, const tri
               "a retry took longer than its lease and changed nothing", &fields);
 }
 
-/* *audit: written with the first rows that are taken, NULL from there on. */
-static trilha_status run_ids(const trilha_reprocessor *r, const trilha_reprocess_how *how, holding *held,
-                             const int64_t *ids, size_t count, const trilha_audit_row **audit, trilha_reprocessed *done,
-                             trilha_error *err) {
-  static const char self[] = "reprocess";
-  batch b = {0};
+/* *audit: written with the first row that is taken, NULL from there on. */
+static trilha_status run_id(const trilha_reprocessor *r, const trilha_reprocess_how *how, holding *held, int64_t id,
+                            const trilha_audit_row **audit, trilha_reprocessed *done, trilha_error *err) {
+  retry t = {.r = r, .done = done, .lease_ms = held->lease_ms};
+  trilha_error own = {0};
   trilha_status status = trilha_bus_can_call(r->bus, how->colonia, err);
   if (status != TRILHA_OK) return status;
-  status = r->store->delivery->dead_letters_take(r->store, how->colonia, how->types, how->type_count, ids, count,
-                                                 TAKE_ROWS, TRILHA_TEXT(self), held->lease_ms, *audit, soon(), take_row,
-                                                 &b, &b.token, err);
-  if (status == TRILHA_OK && b.count > 0) *audit = NULL;
-  for (size_t i = 0; status == TRILHA_OK && i < b.count; i++) {
-    if (how->stop != NULL && atomic_load(how->stop)) return TRILHA_OK; /* what is left returns after its lease */
-    trilha_error own = {0};
-    hold(held, b.rows[i].id, b.token);
-    status = run_row(r, how, held, &b, &b.rows[i], done, &own);
-    hold(held, 0, 0);
-    if (status == TRILHA_CONFLICT) { /* stopped or cut off past the lease: somebody else has the row now */
-      say_overtaken(r, &b.rows[i], &own);
-      status = TRILHA_OK;
-      continue;
-    }
-    trilha_error_copy(err, &own);
-  }
-  return status;
+  status = r->store->delivery->dead_letters_take(r->store, how->colonia, how->types, how->type_count, &id, 1, 1,
+                                                 TRILHA_TEXT("reprocess"), t.lease_ms, *audit, soon(), take_row, &t,
+                                                 &t.token, err);
+  if (status != TRILHA_OK || t.id == 0) return status;
+  *audit = NULL;
+  hold(held, t.id, t.token);
+  status = run_row(how, &t, &own);
+  hold(held, 0, 0);
+  if (status != TRILHA_CONFLICT) return trilha_error_copy(err, &own);
+  say_overtaken(r, &t, &own); /* stopped or cut off past the lease: somebody else has the row now */
+  return TRILHA_OK;
 }
 
 static trilha_status run_all(const trilha_reprocessor *r, const trilha_reprocess_how *how, const int64_t *ids,
@@ -310,9 +226,9 @@ static trilha_status run_all(const trilha_reprocessor *r, const trilha_reprocess
   holding held;
   trilha_status status = holding_begin(&held, r, how->lease_ms, err);
   if (status != TRILHA_OK) return status;
-  for (size_t at = 0; status == TRILHA_OK && at < count; at += TAKE_ROWS) {
+  for (size_t at = 0; status == TRILHA_OK && at < count; at++) {
     if (how->stop != NULL && atomic_load(how->stop)) break;
-    status = run_ids(r, how, &held, ids + at, count - at < TAKE_ROWS ? count - at : TAKE_ROWS, audit, done, err);
+    status = run_id(r, how, &held, ids[at], audit, done, err);
   }
   holding_end(&held);
   return status;

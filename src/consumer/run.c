@@ -230,9 +230,9 @@ static void say_lost(const trilha_consumer *c, const trilha_error *error) {
               &fields);
 }
 
-static trilha_running long_running(const trilha_current_call *current) {
-  const int64_t sequence_number = atomic_load(&current->sequence_number);
-  const int64_t ms = (trilha_clock_monotonic_ns() - atomic_load(&current->since_ns)) / 1000000;
+trilha_running trilha_consumer_running(const trilha_consumer *c) {
+  const int64_t sequence_number = atomic_load(&c->current.sequence_number);
+  const int64_t ms = (trilha_clock_monotonic_ns() - atomic_load(&c->current.since_ns)) / 1000000;
   return (trilha_running){ms >= TRILHA_LONG_RUNNING_MS ? sequence_number : 0, ms};
 }
 
@@ -240,7 +240,7 @@ static bool renew(void *user) {
   trilha_consumer *c = user;
   trilha_error error = {0};
   int64_t lease_ms = c->options.lease_ms;
-  trilha_status status = c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, long_running(&c->current),
+  trilha_status status = c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, trilha_consumer_running(c),
                                                          trilha_deadline_in_ms(lease_ms / 3), &error);
   /* A paused colony's lease is not renewed, but its token stays valid. */
   if (status == TRILHA_CONFLICT && trilha_consumer_check_pause(c, NULL) != TRILHA_OK) return true;

@@ -65,7 +65,14 @@ void trilha_doctor_cursors(trilha_doctor *d) {
     trilha_doctor_report_error(d, &error);
     return;
   }
-  for (size_t i = 0; i < states->count; i++) check_cursor(d, &states->items[i], trilha_consumer_details_at(states, i));
+  int64_t stuck_on = 0; /* each partition of a Kafka member shows its running call */
+  for (size_t i = 0; i < states->count; i++) {
+    const trilha_consumer_state *c = &states->items[i];
+    const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
+    if (stuck_on == 0 || stuck_on != details->running_sequence || strcmp(c->colonia, c[-1].colonia) != 0)
+      check_cursor(d, c, details);
+    stuck_on = details->running_seconds >= STUCK_S ? details->running_sequence : 0;
+  }
   trilha_consumer_states_free(states);
 }
 

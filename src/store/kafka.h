@@ -2,7 +2,7 @@
 #ifndef TRILHA_STORE_KAFKA_H
 #define TRILHA_STORE_KAFKA_H
 
-#include "store/store.h"
+#include "store/delivery.h"
 #include "trilha/kafka.h"
 
 /* One partition as one consumer group reads it. */
@@ -37,7 +37,8 @@ typedef struct trilha_kafka_position {
   int64_t next_offset, end_offset;
   int64_t behind_since_us; /* INT64_MIN: it is not behind */
   int64_t updated_at_us;
-  trilha_text holder; /* absent: nobody with a live lease */
+  trilha_text holder;     /* absent: nobody with a live lease */
+  trilha_running running; /* the holder's handler call, which delays all its partitions */
 } trilha_kafka_position;
 typedef trilha_status (*trilha_kafka_position_visit)(void *user, const trilha_kafka_position *position,
                                                      trilha_error *err);

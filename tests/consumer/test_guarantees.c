@@ -273,6 +273,21 @@ static void a_dead_letter_is_resolved_in_the_transaction_of_the_effect(void **st
   close_effect(&s.e);
 }
 
+static void a_rollback_that_is_reported_as_success_fails_on_the_first_delivery_and_on_each_later_one(void **state) {
+  trilha *handle = begin(state);
+  settler s = {.mishap = ROLLED_BACK};
+  open_effect(&s.e, *state);
+  for (int n = 1; n <= 3; n++) publish_number(handle, "teste.a", n);
+  for (int run = 1; run <= 2; run++) {
+    drain(handle, (trilha_consumer_options){
+                      .handler = effect_with_the_letter, .user = &s, .guarantee = TRILHA_GUARANTEE_ATOMIC});
+    assert_int_equal(s.e.calls, 3 * run);
+    assert_int_equal(count_letters_with(handle, "pendente"), 3);
+    assert_int_equal(cursor_of(*state, "teste.a"), 0);
+  }
+  close_effect(&s.e);
+}
+
 static void what_a_handler_committed_stays_although_it_then_says_that_it_failed(void **state) {
   trilha *handle = begin(state);
   settler s = {0};
@@ -374,6 +389,7 @@ int main(void) {
       TEST(R37_what_a_consumer_declares_is_listed_until_its_next_holder_declares_something_else),
       TEST(a_consumer_whose_effects_are_not_with_its_cursor_fails_when_it_declares_atomic),
       TEST(a_dead_letter_is_resolved_in_the_transaction_of_the_effect),
+      TEST(a_rollback_that_is_reported_as_success_fails_on_the_first_delivery_and_on_each_later_one),
       TEST(what_a_handler_committed_stays_although_it_then_says_that_it_failed),
       TEST(a_guarantee_that_is_none_or_lacks_its_reason_is_refused),
       TEST(R37_a_subscription_is_listed_as_best_effort_while_its_process_has_it),

@@ -149,7 +149,8 @@ class Service(Folder):
         if self.schema:
             self.write("type.json", json.dumps({"tipo": TYPE, "versao": "1.0.0", "schema": self.schema}))
             self.ok("registry", "apply", "type.json")
-        self.ok("kafka", "topics", "--create")
+        if self.settings:
+            self.ok("kafka", "topics", "--create")
         return self
 
     def __exit__(self, *_):
@@ -160,8 +161,8 @@ class Service(Folder):
         super().__exit__()
 
     def configure(self, **changes):
-        self.settings = {**self.settings, **changes}
-        self.write("trilha.yaml", json.dumps({"store": self.url, "kafka": self.settings, **self.more}))
+        self.settings = {**(self.settings or {}), **changes}
+        self.write("trilha.yaml", json.dumps({"store": self.url, **({"kafka": self.settings} if self.settings else {}), **self.more}))
 
     def ok(self, *words, **more):
         outcome = self.run(*words, **more)
@@ -177,9 +178,10 @@ class Service(Folder):
 
     def member(self, program, *words, **env):
         """Starts member.c."""
+        if self.settings:
+            env["TRILHA_KAFKA"] = json.dumps(self.settings)
         with open(self.path / "log", "ab") as log:
-            self.started.append(subprocess.Popen([program, self.url, TYPE, *words], stderr=log, stdout=log,
-                                                 env=environment(TRILHA_KAFKA=json.dumps(self.settings), **env)))
+            self.started.append(subprocess.Popen([program, self.url, TYPE, *words], stderr=log, stdout=log, env=environment(**env)))
         return self.started[-1]
 
     def log(self):

@@ -3,7 +3,9 @@
  *     kafka_member STORE TYPE atomic|plain BATCH [once]
  *
  * Its effect is one row of the table `effect` for each event. A payload that contains FAIL fails, HANG outlasts the
- * time limit, and ROLLBACK confirms the delivery but does not commit. */
+ * time limit, and FORGET succeeds without a transaction. After confirming the delivery, ROLLBACK rolls back, ABORT
+ * ignores an error that ends the transaction, and REGRET commits and then fails. With FAIL_FIRST in the environment,
+ * every first attempt fails. BATCH 0 means a handler of single events. */
 #include <libpq-fe.h>
 #include <signal.h>
 #include <sqlite3.h>
@@ -31,22 +33,31 @@ static bool run(const char *sql) {
 static trilha_status handle(void *user, const trilha_event *events, size_t count, trilha_delivery *delivery) {
   static char sql[256 * 1024];
   size_t size = (size_t)snprintf(sql, sizeof sql, "INSERT INTO effect (event_id, aggregate, n, process) VALUES ");
-  bool commits = true;
+  bool commits = true, aborts = false, regrets = false;
+  if (getenv("FAIL_FIRST") != NULL && trilha_delivery_attempt(delivery) == 1)
+    return trilha_delivery_fail(delivery, "not yet");
   for (size_t i = 0; i < count; i++) {
     const trilha_event *e = &events[i];
     if (strstr(e->payload, "FAIL") != NULL) return trilha_delivery_fail(delivery, "refused");
     if (strstr(e->payload, "HANG") != NULL) pause();
+    if (strstr(e->payload, "FORGET") != NULL) return TRILHA_OK;
+    aborts |= strstr(e->payload, "ABORT") != NULL;
+    regrets |= strstr(e->payload, "REGRET") != NULL;
     commits &= strstr(e->payload, "ROLLBACK") == NULL;
     size += (size_t)snprintf(sql + size, sizeof sql - size, "%s('%s', '%.40s', %lld, %d)", i == 0 ? "" : ",",
                              e->event_id, e->aggregate_key, (long long)e->aggregate_sequence, (int)getpid());
   }
   trilha_error error = {0};
-  const bool ok =
-      run(db != NULL ? "BEGIN IMMEDIATE" : "BEGIN") && run(sql) &&
-      (!atomic || trilha_delivery_advance_in(delivery, db != NULL ? (void *)db : pg, &error) == TRILHA_OK) &&
-      run(commits ? "COMMIT" : "ROLLBACK");
+  bool ok = run(db != NULL ? "BEGIN IMMEDIATE" : "BEGIN") && run(sql) &&
+            (!atomic || trilha_delivery_advance_in(delivery, db != NULL ? (void *)db : pg, &error) == TRILHA_OK);
+  if (ok && aborts) run(db != NULL ? "INSERT OR ROLLBACK INTO effect (id) SELECT id FROM effect" : "SELECT 1 / 0");
+  ok = ok && (run(commits ? "COMMIT" : "ROLLBACK") || aborts);
   if (!ok) run("ROLLBACK");
-  return ok ? TRILHA_OK : trilha_delivery_fail(delivery, "the effect failed: %s", error.text);
+  return ok && !regrets ? TRILHA_OK : trilha_delivery_fail(delivery, "the effect failed: %s", error.text);
+}
+
+static trilha_status handle_one(void *user, const trilha_event *event, trilha_delivery *delivery) {
+  return handle(user, event, 1, delivery);
 }
 
 static void stop(int number) {
@@ -67,11 +78,13 @@ int main(int argc, char **argv) {
   const trilha_text type = trilha_text_of(argv[2]);
   const char *limit_ms = getenv("HANDLER_LIMIT_MS");
   atomic = strcmp(argv[3], "atomic") == 0;
+  const unsigned batch = (unsigned)strtol(argv[4], NULL, 10);
   const trilha_consumer_options how = {.colonia = trilha_text_of("stock"),
                                        .types = &type,
                                        .type_count = 1,
-                                       .batch_handler = handle,
-                                       .batch_max = (unsigned)strtol(argv[4], NULL, 10),
+                                       .handler = batch == 0 ? handle_one : NULL,
+                                       .batch_handler = batch == 0 ? NULL : handle,
+                                       .batch_max = batch,
                                        .from = TRILHA_FROM_START,
                                        .max_attempts = 50,
                                        .lease_ms = 6000,

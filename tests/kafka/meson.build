@@ -2,3 +2,5 @@ kafka_member = executable('kafka_member', 'member.c', dependencies : [dep_trilha
 # One test, so that all cases share one broker. librdkafka starts C11 threads, which ThreadSanitizer cannot follow.
 test('kafka', find_program('python3'), args : [files('test_kafka.py'), exe_trilha, kafka_member, kafka_conformance, node_addon],
   protocol : 'tap', suite : ['kafka', 'processes'], timeout : 600, priority : 2)
+test('consumer-feeds', find_program('python3'), args : [files('feeds.py'), exe_trilha, kafka_member],
+  protocol : 'tap', suite : ['consumer'], timeout : 300)

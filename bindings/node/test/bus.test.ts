@@ -289,6 +289,22 @@ if (onPostgres) {
     assert.deepEqual(await bus.reprocessarPendentesDLQ('D-4'), { reprocessados: 2 });
     assert.deepEqual(await sql(store, 'SELECT n FROM effect ORDER BY n'), range(3).map((n) => ({ n })));
   });
+
+  test('a confirmed transaction that rolls back unnoticed is a dead letter, and blocks nothing', async (t) => {
+    const { bus, store } = await freshBus(t);
+    await sql(store, 'CREATE TABLE effect (n int PRIMARY KEY)');
+    await bus.consume({ colonia: 'D-4', tipos: ['a'], guarantee: 'atomic', handler: ({ payload }, { confirm }) => withClient(store, async (client) => {
+      await client.query('BEGIN');
+      await client.query('INSERT INTO effect VALUES ($1)', [payload.n]);
+      await confirm((text, values) => client.query(text, values));
+      if (payload.n === 1) await client.query('INSERT INTO effect VALUES (0)').catch(() => undefined);
+      await client.query('COMMIT');
+    }) });
+    for (const n of range(3)) await publish(bus, 'a', n);
+    await until(async () => (await bus.listConsumers())[0].last_sequence === 3n);
+    assert.deepEqual(await sql(store, 'SELECT n FROM effect ORDER BY n'), [{ n: 0 }, { n: 2 }]);
+    assert.deepEqual((await bus.obterPendentesDLQ('D-4')).map((letter) => /was not committed/.test(letter.mensagem_erro)), [true]);
+  });
 } else {
   test('confirm() says that it needs PostgreSQL', async (t) => {
     const { bus } = await freshBus(t);

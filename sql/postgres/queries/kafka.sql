@@ -39,6 +39,7 @@ SELECT core.kafka_purge($1::text, $2::int8, $3::int8, $4::int8);
 -- name: positions
 -- No locks. Reads all of core.kafka_position. Index: consumer_lease_pkey.
 SELECT p.colonia::text, p.grupo::text, p.topic, p.part, p.next_offset, p.end_offset, p.behind_since, p.updated_at,
-    (SELECT l.holder FROM core.consumer_lease l WHERE l.colonia = p.colonia AND l.grupo = p.member AND l.expires_at > pg_catalog.clock_timestamp())
-FROM core.kafka_position p WHERE ($1::text IS NULL OR p.colonia = $1) AND p.next_offset >= 0
+    l.holder, coalesce(l.running_sequence, 0), coalesce((extract(epoch FROM pg_catalog.clock_timestamp() - l.running_since) * 1000)::int8, 0)
+FROM core.kafka_position p LEFT JOIN core.consumer_lease l ON l.colonia = p.colonia AND l.grupo = p.member AND l.expires_at > pg_catalog.clock_timestamp()
+WHERE ($1::text IS NULL OR p.colonia = $1) AND p.next_offset >= 0
 ORDER BY p.colonia COLLATE "C", p.grupo COLLATE "C", p.topic COLLATE "C", p.part;

@@ -57,5 +57,6 @@ DELETE FROM core_kafka_set_aside WHERE rowid IN (SELECT rowid FROM core_kafka_se
 -- name: positions
 -- Reads all of core_kafka_position. Index: core_consumer_lease's own. ?2, ?3: this boot of the machine and the time since.
 SELECT p.colonia, p.grupo, p.topic, p.part, p.next_offset, p.end_offset, p.behind_since_us, p.updated_us,
-    (SELECT l.holder FROM core_consumer_lease l WHERE l.colonia = p.colonia AND l.grupo = p.member AND l.boot_id IS ?2 AND l.boot_us > ?3)
-FROM core_kafka_position p WHERE (?1 IS NULL OR p.colonia = ?1) AND p.next_offset >= 0 ORDER BY p.colonia, p.grupo, p.topic, p.part;
+    l.holder, l.running_sequence, (?3 - l.running_since_us) / 1000
+FROM core_kafka_position p LEFT JOIN core_consumer_lease l ON l.colonia = p.colonia AND l.grupo = p.member AND l.boot_id IS ?2 AND l.boot_us > ?3
+WHERE (?1 IS NULL OR p.colonia = ?1) AND p.next_offset >= 0 ORDER BY p.colonia, p.grupo, p.topic, p.part;

@@ -11,7 +11,8 @@ static void destroy_list(rd_kafka_topic_partition_list_t **list) {
 #define LIST_SCOPED __attribute__((cleanup(destroy_list))) rd_kafka_topic_partition_list_t
 
 static trilha_kafka_partition partition_of(const trilha_kafka_feed *f, const char *topic, int64_t number) {
-  return (trilha_kafka_partition){f->c->options.colonia, f->c->options.grupo, trilha_text_of(topic), number};
+  return (trilha_kafka_partition){f->consumer->options.colonia, f->consumer->options.grupo, trilha_text_of(topic),
+                                  number};
 }
 
 static trilha_status seed_topic(trilha_kafka_feed *f, const trilha_kafka_topic *topic, trilha_error *err) {
@@ -24,16 +25,16 @@ static trilha_status seed_topic(trilha_kafka_feed *f, const trilha_kafka_topic *
   if (offsets == NULL) return trilha_error_no_memory(err);
   for (int i = 0; i < list->cnt; i++) offsets[list->elems[i].partition] = list->elems[i].offset;
   const trilha_kafka_partition first = partition_of(f, topic->name, 0);
-  return f->op->seed(f->c->store, &first, offsets, (size_t)list->cnt, err);
+  return f->op->seed(f->consumer->store, &first, offsets, (size_t)list->cnt, err);
 }
 
 /* A partition without a position begins at its first record, so one that is added later loses nothing. */
 trilha_status trilha_kafka_seed(trilha_kafka_feed *f, const trilha_kafka_topic *topics, trilha_error *err) {
   trilha_status status = TRILHA_OK;
-  if (f->c->options.from != TRILHA_FROM_NOW || f->c->has_begun) return TRILHA_OK;
+  if (f->consumer->options.from != TRILHA_FROM_NOW || f->consumer->has_begun) return TRILHA_OK;
   for (size_t i = 0; status == TRILHA_OK && i < f->settings->topic_count; i++)
     if ((f->topics >> i & 1) != 0) status = seed_topic(f, &topics[i], err);
-  f->c->has_begun = status == TRILHA_OK;
+  f->consumer->has_begun = status == TRILHA_OK;
   return status;
 }
 
@@ -44,7 +45,7 @@ trilha_status trilha_kafka_store(trilha_kafka_feed *f, trilha_kafka_assigned *a,
   f->id_count = 0;
   trilha_status status = move.handled_count > 0 && TRILHA_FAULT("kafka.position.before_store")
                              ? trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point")
-                             : f->op->advance(f->c->store, &move, &a->stored_next, err);
+                             : f->op->advance(f->consumer->store, &move, &a->stored_next, err);
   if (status == TRILHA_OK)
     a->stored_end = move.end_offset;
   else
@@ -85,7 +86,7 @@ void trilha_kafka_give_up(trilha_kafka_feed *f) {
 
 static trilha_status claim(trilha_kafka_feed *f, const rd_kafka_topic_partition_t *given, bool *ret_held_before,
                            trilha_error *err) {
-  const trilha_consumer *c = f->c;
+  const trilha_consumer *c = f->consumer;
   const char *topic = NULL; /* the settings' copy of the name outlives the list */
   for (size_t i = 0; i < f->settings->topic_count; i++)
     if (strcmp(f->settings->topics[i].name, given->topic) == 0) topic = f->settings->topics[i].name;
@@ -114,7 +115,7 @@ static void log_moved(const trilha_kafka_feed *f, const trilha_kafka_assigned *a
   trilha_fields_i64(&fields, "partition", a->at.partition.number);
   trilha_fields_i64(&fields, "stored_offset", a->at.next_offset);
   trilha_fields_i64(&fields, "offset", start);
-  trilha_emit(&f->c->diagnostics, TRILHA_WARNING, "kafka.position_reset",
+  trilha_emit(&f->consumer->diagnostics, TRILHA_WARNING, "kafka.position_reset",
               "the stored position does not fit the partition; reading resumes at another offset", &fields);
 }
 
@@ -172,10 +173,10 @@ static trilha_status take(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t 
 
 static void log_assignment(const trilha_kafka_feed *f) {
   trilha_fields fields = {0};
-  trilha_fields_text(&fields, "colonia", f->c->options.colonia);
+  trilha_fields_text(&fields, "colonia", f->consumer->options.colonia);
   trilha_fields_string(&fields, "group", f->group);
   trilha_fields_i64(&fields, "partitions", (int64_t)f->assigned_count);
-  trilha_emit(&f->c->diagnostics, TRILHA_INFO, "kafka.assigned", "the group assigned partitions to this member",
+  trilha_emit(&f->consumer->diagnostics, TRILHA_INFO, "kafka.assigned", "the group assigned partitions to this member",
               &fields);
 }
 

@@ -19,11 +19,11 @@ static unsigned fingerprint(trilha_text text) {
 /* A lease whose name begins with "live " excludes nobody, and receives the colony's reprocess requests. The rest tells
  * the other members its group and its types; member.c compares them. */
 static void name_member(trilha_kafka_feed *f) {
-  const trilha_consumer_options *o = &f->c->options;
+  const trilha_consumer_options *o = &f->consumer->options;
   unsigned types = 0;
   for (size_t i = 0; i < o->type_count; i++) types ^= fingerprint(o->types[i]);
   (void)snprintf(f->lease_name, sizeof f->lease_name, "live kafka:%08x:%08x %.70s", fingerprint(o->grupo), types,
-                 f->c->holder);
+                 f->consumer->holder);
   (void)snprintf(f->group, sizeof f->group, "%.200s%s%s%s", f->settings->group_prefix, o->colonia.data,
                  o->grupo.size == 0 ? "" : ".", o->grupo.data);
 }
@@ -54,7 +54,7 @@ trilha_status trilha_kafka_attach(trilha_consumer *c, trilha_text json, trilha_e
     trilha_kafka_settings_free(settings);
     return status;
   }
-  c->feed->c = c;
+  c->feed->consumer = c;
   c->feed->settings = settings;
   c->feed->op = c->store->delivery->kafka;
   c->feed->topics = topics;

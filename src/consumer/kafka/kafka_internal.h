@@ -54,7 +54,7 @@ typedef struct trilha_kafka_run {
 } trilha_kafka_run;
 
 typedef struct trilha_kafka_feed {
-  trilha_consumer *c;
+  trilha_consumer *consumer;
   trilha_kafka_settings *settings;
   const trilha_kafka_operations *op;
   uint64_t topics; /* one bit for each topic of the settings that it reads */

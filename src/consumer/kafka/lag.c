@@ -18,6 +18,7 @@ static trilha_status as_cursor(void *user, const trilha_kafka_position *position
                                    .grupo = p->grupo,
                                    .holder = position->holder,
                                    .live = position->holder.data != NULL,
+                                   .running = position->running,
                                    .tipo = trilha_text_of(name),
                                    .last_sequence = position->next_offset,
                                    .updated_at_us = position->updated_at_us,

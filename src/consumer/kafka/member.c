@@ -26,8 +26,9 @@ static trilha_status find_rival(void *user, const trilha_handler_row *row, trilh
   enum { GROUP = sizeof "live kafka:12345678:" - 1, TYPES = 8 };
   rivals *r = user;
   const char *own = r->f->lease_name;
-  if (row->live && trilha_text_equal(row->colonia, r->f->c->options.colonia) && row->grupo.size > GROUP + TYPES &&
-      memcmp(row->grupo.data, own, GROUP) == 0 && memcmp(row->grupo.data + GROUP, own + GROUP, TYPES) != 0)
+  if (row->live && trilha_text_equal(row->colonia, r->f->consumer->options.colonia) &&
+      row->grupo.size > GROUP + TYPES && memcmp(row->grupo.data, own, GROUP) == 0 &&
+      memcmp(row->grupo.data + GROUP, own + GROUP, TYPES) != 0)
     trilha_restore_copy_text(r->holder, sizeof r->holder, row->holder);
   return TRILHA_OK;
 }
@@ -39,7 +40,7 @@ static void release_lease(trilha_consumer *c) {
 
 /* Leaves the token 0, and names who is in the way, when the member must wait. */
 static trilha_status try_lease(trilha_kafka_feed *f, rivals *r, trilha_error *err) {
-  trilha_consumer *c = f->c;
+  trilha_consumer *c = f->consumer;
   const trilha_delivery_operations *op = c->store->delivery;
   trilha_restore_state restore = {0};
   trilha_status status = c->store->op->restore->state((trilha_restore_target){.log = c->store}, &restore, err);
@@ -59,7 +60,7 @@ static trilha_status try_lease(trilha_kafka_feed *f, rivals *r, trilha_error *er
 }
 
 static trilha_status stand_by(trilha_kafka_feed *f, trilha_error *err) {
-  trilha_consumer *c = f->c;
+  trilha_consumer *c = f->consumer;
   for (bool logged = false; !atomic_load(&c->stopping); logged = true) {
     rivals r = {.f = f};
     trilha_status status = trilha_consumer_wait_while_paused(c, err);
@@ -82,8 +83,10 @@ static trilha_status stand_by(trilha_kafka_feed *f, trilha_error *err) {
 static bool renew(void *user) {
   trilha_consumer *c = user;
   const int64_t lease_ms = c->options.lease_ms;
-  if (c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, (trilha_running){0},
-                                      trilha_deadline_in_ms(lease_ms / 3), NULL) == TRILHA_CONFLICT)
+  trilha_running running = trilha_consumer_running(c);
+  running.sequence_number = -running.sequence_number; /* another log's number must not name an event of this one */
+  if (c->store->delivery->lease_renew(c->store, &c->lease, lease_ms, running, trilha_deadline_in_ms(lease_ms / 3),
+                                      NULL) == TRILHA_CONFLICT)
     atomic_store(&c->lost, true);
   return !atomic_load(&c->lost);
 }
@@ -91,7 +94,7 @@ static bool renew(void *user) {
 /* --- the group -------------------------------------------------------------------------------------------------- */
 
 static trilha_status open_client(trilha_kafka_feed *f, trilha_error *err) {
-  const unsigned lease_ms = f->c->options.lease_ms;
+  const unsigned lease_ms = f->consumer->options.lease_ms;
   char session[16];
   (void)snprintf(session, sizeof session, "%u", lease_ms < SESSION_LEAST_MS ? SESSION_LEAST_MS : lease_ms);
   /* clang-format off */
@@ -226,11 +229,11 @@ static trilha_status report(trilha_kafka_feed *f, trilha_error *err) {
       status = trilha_kafka_store(f, a, err);
   }
   if (status == TRILHA_OK) trilha_kafka_commit(f, false);
-  return status == TRILHA_OK ? trilha_consumer_check_pause(f->c, err) : status;
+  return status == TRILHA_OK ? trilha_consumer_check_pause(f->consumer, err) : status;
 }
 
 static trilha_status do_periodic_work(trilha_kafka_feed *f, timers *t, trilha_error *err) {
-  trilha_consumer *c = f->c;
+  trilha_consumer *c = f->consumer;
   trilha_status status = TRILHA_OK;
   int64_t recovered = 0, purged = 0;
   if (is_due(&t->requests, REQUESTS_MS)) status = trilha_consumer_serve_requests(c, err);
@@ -255,7 +258,8 @@ static bool is_caught_up(const trilha_kafka_feed *f) {
 static trilha_status follow(trilha_kafka_feed *f, trilha_error *err) {
   timers t = {0};
   trilha_status status = join(f, err);
-  while (status == TRILHA_OK && !trilha_consumer_must_end(f->c) && !(f->c->options.once && is_caught_up(f))) {
+  while (status == TRILHA_OK && !trilha_consumer_must_end(f->consumer) &&
+         !(f->consumer->options.once && is_caught_up(f))) {
     status = do_periodic_work(f, &t, err);
     if (status == TRILHA_OK) status = poll_records(f, err);
     if (status == TRILHA_OK && f->held_count > 0) status = deliver_run(f, err);

@@ -56,7 +56,7 @@ static trilha_status to_row(const trilha_kafka_feed *f, trilha_arena *arena, con
   if (!is_printable(field[TRILHA_CE_SEALED]))
     return trilha_error_set(err, TRILHA_INVALID, "KAFKA_RECORD_INVALID", "the trilha-sealed header is not ASCII text");
   trilha_event_row *row = &item->row;
-  const trilha_status status = trilha_bus_import(f->c->bus, &publication, redacted, arena, row, err);
+  const trilha_status status = trilha_bus_import(f->consumer->bus, &publication, redacted, arena, row, err);
   if (status != TRILHA_OK) return status;
   if (redacted) row->sealed = field[TRILHA_CE_SEALED];
   row->sequence_number = number_in(field[TRILHA_CE_LOG_SEQUENCE]);
@@ -88,7 +88,7 @@ static trilha_status read_item(const trilha_kafka_feed *f, trilha_kafka_held *he
   trilha_kafka_record record;
   trilha_status status = trilha_kafka_read(message, held->headers, &run->arena, &record, scratch);
   const trilha_text type = record.fields[TRILHA_CE_TYPE];
-  if ((type.size == 0 || is_wanted(f->c, type)) && !is_before_start(f->c, &record)) {
+  if ((type.size == 0 || is_wanted(f->consumer, type)) && !is_before_start(f->consumer, &record)) {
     if (status == TRILHA_OK) status = to_row(f, &run->arena, &record, item, scratch);
     item->kind = status == TRILHA_OK ? TRILHA_KAFKA_EVENT : TRILHA_KAFKA_INVALID;
   }
@@ -128,7 +128,7 @@ static trilha_status drop_repeats(const trilha_kafka_feed *f, trilha_kafka_run *
   }
   if (count == 0) return TRILHA_OK;
   const trilha_status status =
-      f->op->seen(f->c->store, f->c->options.colonia, (const unsigned char(*)[16])ids, count, seen, err);
+      f->op->seen(f->consumer->store, f->consumer->options.colonia, (const unsigned char(*)[16])ids, count, seen, err);
   for (size_t i = 0, k = 0; status == TRILHA_OK && k < count; i++)
     if (run->items[i].kind == TRILHA_KAFKA_EVENT && seen[k++]) run->items[i].kind = TRILHA_KAFKA_PASS;
   return status;

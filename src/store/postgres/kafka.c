@@ -190,7 +190,8 @@ static trilha_status positions(trilha_store *store, trilha_text colonia, trilha_
         .end_offset = trilha_pg_get_i64(r, i, 5),
         .behind_since_us = PQgetisnull(r, i, 6) ? INT64_MIN : trilha_pg_get_time(r, i, 6),
         .updated_at_us = trilha_pg_get_time(r, i, 7),
-        .holder = trilha_pg_get_text(r, i, 8)};
+        .holder = trilha_pg_get_text(r, i, 8),
+        .running = {trilha_pg_get_i64(r, i, 9), trilha_pg_get_i64(r, i, 10)}};
     status = visit(user, &position, err);
   }
   return status;

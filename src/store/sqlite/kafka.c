@@ -189,7 +189,8 @@ static trilha_status visit_positions(trilha_sqlite_connection *c, trilha_text co
         .end_offset = sqlite3_column_int64(list, 5),
         .behind_since_us = sqlite3_column_type(list, 6) == SQLITE_NULL ? INT64_MIN : sqlite3_column_int64(list, 6),
         .updated_at_us = trilha_timestamp_clamp(sqlite3_column_int64(list, 7)),
-        .holder = trilha_sqlite_borrow(list, 8)};
+        .holder = trilha_sqlite_borrow(list, 8),
+        .running = {sqlite3_column_int64(list, 9), sqlite3_column_int64(list, 10)}};
     status = visit(user, &position, err);
   }
   return status;

@@ -1,0 +1,159 @@
+/* consumer/call: the one path from a feed's events to a handler and back.
+ *
+ * A handler that confirms the delivery in its own transaction is judged by that transaction, not by what it returns:
+ * a success that was rolled back is a failure, and a failure that was committed is a success. */
+#include "base/error.h"
+#include "consumer/consumer_internal.h"
+
+void trilha_caller_done(trilha_caller *caller) {
+  trilha_seal_scratch_done(&caller->scratch);
+  trilha_arena_done(&caller->arena);
+}
+
+static void fail(trilha_outcome *outcome, const char *why, const char *code) {
+  outcome->success = false;
+  trilha_buffer_clear(&outcome->message);
+  trilha_buffer_add_string(&outcome->message, why);
+  if (code != NULL) trilha_buffer_add_format(&outcome->message, " [%s]", code);
+}
+
+/* Sealed fields are opened this late so that an erasure or a revoked grant also reaches events that were read earlier.
+ * If the colony must not get an event, `outcome` says why. */
+static trilha_status open_events(trilha_caller *caller, const trilha_call *call, const trilha_event **ret_events,
+                                 trilha_outcome *outcome, trilha_error *err) {
+  trilha_sealer *sealer = trilha_bus_sealer(caller->bus);
+  const bool required = trilha_sealer_has_requirements(sealer);
+  bool needed = required;
+  for (size_t i = 0; i < call->count; i++) needed |= call->due[i].sealed.data != NULL;
+  if (sealer == NULL || !needed) return TRILHA_OK;
+  trilha_arena_reset(&caller->arena);
+  trilha_event *events = trilha_arena_array(&caller->arena, call->count, sizeof *events);
+  if (events == NULL) return trilha_error_no_memory(err);
+  *ret_events = memcpy(events, call->events, call->count * sizeof *events);
+  for (size_t i = 0; i < call->count; i++) {
+    if (!required && call->due[i].sealed.data == NULL) continue;
+    trilha_opening opening = {.colonia = caller->options->colonia,
+                              .sealed = call->due[i].sealed,
+                              .scratch = &caller->scratch,
+                              .arena = &caller->arena};
+    const trilha_status status = trilha_sealer_open(sealer, &opening, &events[i], err);
+    if (status != TRILHA_OK) return status;
+    if (opening.refusal.status == TRILHA_OK) continue;
+    fail(outcome, opening.refusal.text, opening.refusal.code);
+    break;
+  }
+  return trilha_buffer_check(&outcome->message, err);
+}
+
+static trilha_status confirm(trilha_call *call, void *connection, trilha_buffer *receipt, trilha_error *err) {
+  const trilha_status status = call->op->confirm(call, connection, receipt, err);
+  call->confirmed |= status == TRILHA_OK;
+  return status;
+}
+
+static trilha_status advance_in(void *call, void *connection, trilha_error *err) {
+  return confirm(call, connection, NULL, err);
+}
+
+static trilha_status write_receipt(void *call, trilha_buffer *out, trilha_error *err) {
+  return confirm(call, NULL, out, err);
+}
+
+/* `name` gets the name of a subscription that failed. */
+static trilha_status run_handler(trilha_caller *caller, trilha_call *call, const trilha_event *opened,
+                                 trilha_outcome *outcome, trilha_buffer *name, trilha_error *err) {
+  const trilha_consumer_options *o = caller->options;
+  trilha_attempt attempt = {.event = opened,
+                            .count = call->count,
+                            .colonia = o->colonia,
+                            .handler_nome = o->handler_nome,
+                            .handler = o->handler,
+                            .batch_handler = o->batch_handler,
+                            .user = o->user,
+                            .attempt = call->attempt,
+                            .advance = advance_in,
+                            .receipt = write_receipt,
+                            .advance_user = call,
+                            .connection_socket = caller->store->delivery->connection_socket};
+  for (size_t i = 0; i < call->count && call->attempt == 0; i++)
+    if (call->due[i].attempts >= attempt.attempt) attempt.attempt = call->due[i].attempts + 1;
+  if (o->handler == NULL && o->batch_handler == NULL)
+    return trilha_bus_deliver_now(caller->bus, o->colonia, opened, attempt.attempt, outcome, name, err);
+  if (caller->current != NULL) {
+    atomic_store(&caller->current->since_ns, trilha_clock_monotonic_ns());
+    atomic_store(&caller->current->sequence_number, opened->sequence_number);
+  }
+  trilha_protected_call(caller->bus, &attempt, outcome);
+  if (caller->current != NULL) atomic_store(&caller->current->sequence_number, 0);
+  if (!outcome->cancelled) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "the delivery was cancelled by a shutdown");
+}
+
+static trilha_status check_commit(const trilha_caller *caller, const trilha_call *call, trilha_outcome *outcome,
+                                  trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  bool committed = false;
+  if (outcome->success && call->confirmed) {
+    status = call->op->is_committed(call, &committed, err);
+    if (!committed)
+      fail(outcome, "the handler succeeded, but the transaction that confirms the delivery was not committed", NULL);
+  } else if (outcome->success && caller->options->guarantee == TRILHA_GUARANTEE_ATOMIC) {
+    fail(outcome, "the consumer declares atomic, and the handler succeeded without trilha_delivery_advance_in()", NULL);
+  }
+  if (status != TRILHA_OK || outcome->success || call->op->fence == NULL) return status;
+  return call->op->fence(call, &outcome->success, err);
+}
+
+static trilha_failed_delivery failure_of(const trilha_caller *caller, const trilha_event *event, trilha_text message) {
+  return (trilha_failed_delivery){.event = event,
+                                  .stored_payload = {event->payload, event->payload_size},
+                                  .max_attempts = caller->options->max_attempts,
+                                  .colonia = caller->options->colonia,
+                                  .handler_nome = caller->options->handler_nome,
+                                  .message = message};
+}
+
+trilha_failed_delivery trilha_call_crashed(const trilha_caller *caller, const trilha_event *event) {
+  return failure_of(caller, event,
+                    TRILHA_TEXT("the process ended or stopped responding inside the handler [HANDLER_CRASHED]"));
+}
+
+/* *ret_split: a batch failed, and nothing was settled. */
+static trilha_status call_and_settle(trilha_caller *caller, trilha_call *call, bool *ret_split, trilha_error *err) {
+  trilha_outcome outcome = {0};
+  trilha_buffer name = {0};
+  trilha_error given_back, *why = err;
+  const trilha_event *opened = call->events;
+  if (call->op->counts_attempt_first) why = memset(&given_back, 0, sizeof given_back);
+  trilha_status status = trilha_bus_can_call(caller->bus, caller->options->colonia, why);
+  if (status == TRILHA_OK) status = open_events(caller, call, &opened, &outcome, why);
+  if (status == TRILHA_OK && outcome.message.size == 0)
+    status = run_handler(caller, call, opened, &outcome, &name, why);
+  if (status != TRILHA_OK && why != err) fail(&outcome, why->text, why->code);
+  if (status == TRILHA_OK || why != err) status = check_commit(caller, call, &outcome, err);
+  *ret_split = !outcome.success && call->count > 1;
+  if (status == TRILHA_OK && outcome.success) {
+    status = call->op->succeed(call, err);
+  } else if (status == TRILHA_OK && !*ret_split) {
+    trilha_failed_delivery failed = failure_of(caller, call->events, trilha_buffer_text(&outcome.message));
+    failed.event = opened;
+    failed.stack = trilha_buffer_text(&outcome.stack);
+    if (name.size != 0) failed.handler_nome = trilha_buffer_text(&name);
+    status = call->op->fail(call, failed, err);
+  }
+  trilha_buffer_done(&name);
+  trilha_outcome_done(&outcome);
+  return status;
+}
+
+trilha_status trilha_call_deliver(trilha_caller *caller, trilha_call *call, trilha_error *err) {
+  bool split = false, never = false;
+  trilha_status status = call_and_settle(caller, call, &split, err);
+  for (size_t i = 0; status == TRILHA_OK && split && i < call->count; i++) {
+    if (trilha_consumer_must_end(caller->consumer)) break;
+    trilha_call alone = {
+        .op = call->op, .feed = call->feed, .events = call->events + i, .due = call->due + i, .count = 1};
+    status = call_and_settle(caller, &alone, &never, err);
+  }
+  return status;
+}
