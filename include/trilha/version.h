@@ -8,7 +8,7 @@
 extern "C" {
 #endif
 
-#define TRILHA_VERSION "0.2.0"
+#define TRILHA_VERSION "0.3.0"
 
 /** The version of the library in use, "MAJOR.MINOR.PATCH". Thread-safe. */
 TRILHA_API const char *trilha_version(void);
