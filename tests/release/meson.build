@@ -14,6 +14,8 @@ foreach store : stores_of_tests
     protocol : 'tap', suite : 'release', timeout : 600)
   test('release-not-upgraded-' + store, python, args : [files('test_not_upgraded.py'), store, exe_trilha, release_own_connection],
     protocol : 'tap', suite : 'release', timeout : 600)
+  test('release-rolled-back-' + store, python, args : [files('test_rolled_back.py'), store, exe_trilha],
+    protocol : 'tap', suite : 'release', timeout : 600)
 endforeach
 # The release's own programs are built without a sanitizer and cannot load a library that has one.
 if get_option('b_sanitize') == 'none'

@@ -39,6 +39,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261226110100_partition_conversion.sql',
     '../../../sql/postgres/migrations/20261226140000_kafka_advance.sql',
     '../../../sql/postgres/migrations/20261226140100_colony_registration.sql',
+    '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -91,6 +92,8 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261225110200_outbox_browse.sql',
     '../../../sql/postgres/outbox/20261226130000_outbox_probe.sql',
     '../../../sql/postgres/outbox/20261226130100_outbox_tenants_plan.sql',
+    '../../../sql/postgres/outbox/20261227000000_outbox_duties_kept.sql',
+    '../../../sql/postgres/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -2,6 +2,7 @@
 #include "base/error.h"
 #include "postgres_internal.h"
 #include "postgres_migrations.h"
+#include "store/migrations.h"
 #include "store/postgres/install/install.h"
 
 enum { MIGRATIONS = TRILHA_SQL_POSTGRES_MIGRATION_COUNT };
@@ -19,30 +20,8 @@ static void fill_state(const PGresult *result, schema_state *out) {
   out->may_use = trilha_pg_get_bool(result, 0, 3);
 }
 
-static int index_of_migration(trilha_text name) {
-  for (int i = 0; i < MIGRATIONS; i++)
-    if (trilha_text_is(name, trilha_sql_postgres_migrations[i].name)) return i;
-  return -1;
-}
-
-/* Marks what the book holds. Refuses what this program does not know or what was edited after it was applied. */
-static trilha_status read_book(const PGresult *book, migration_fate fates[MIGRATIONS], trilha_error *err) {
-  for (int row = 0; row < PQntuples(book); row++) {
-    trilha_text name = trilha_pg_get_text(book, row, 0);
-    int i = index_of_migration(name);
-    if (i < 0)
-      return trilha_error_set(
-          err, TRILHA_UNSUPPORTED, "STORE_NEWER",
-          "the store has migration %.*s, which this version of Trilha does not know: use a newer one", (int)name.size,
-          name.data);
-    if (!trilha_text_is(trilha_pg_get_text(book, row, 1), trilha_sql_postgres_migrations[i].sha256))
-      return trilha_error_set(err, TRILHA_CORRUPT, "MIGRATION_CHANGED",
-                              "migration %s was applied with different SQL than this version of Trilha has: use the "
-                              "release that migrated the database",
-                              trilha_sql_postgres_migrations[i].name);
-    fates[i] = PRESENT;
-  }
-  return TRILHA_OK;
+static trilha_migrations migrations_of_log(bool applied[MIGRATIONS]) {
+  return (trilha_migrations){.known = trilha_sql_postgres_migrations, .count = MIGRATIONS, .applied = applied};
 }
 
 static trilha_status refuse_alterations(const PGresult *alterations, trilha_error *err) {
@@ -71,15 +50,6 @@ static trilha_status refuse_uninitialized(const schema_state *state, trilha_erro
                           "there is no Trilha schema in this database: run `trilha init`");
 }
 
-static trilha_status refuse_outdated(const migration_fate fates[MIGRATIONS], trilha_error *err) {
-  for (int i = 0; i < MIGRATIONS; i++)
-    if (fates[i] == PENDING)
-      return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_OUTDATED",
-                              "the store lacks migration %s: run `trilha init` to upgrade it",
-                              trilha_sql_postgres_migrations[i].name);
-  return TRILHA_OK;
-}
-
 trilha_status trilha_pg_check_schema(trilha_pg_store *s, bool allow_unmigrated, trilha_deadline deadline,
                                      trilha_error *err) {
   schema_state state = {0};
@@ -95,11 +65,14 @@ trilha_status trilha_pg_check_schema(trilha_pg_store *s, bool allow_unmigrated, 
   PGresult *results[2];
   status = trilha_pg_read(s, queries, 2, deadline, results, err);
   if (status != TRILHA_OK) return status;
-  migration_fate fates[MIGRATIONS] = {PENDING};
-  status = read_book(results[0], fates, err);
-  bool outdated = status == TRILHA_OK && refuse_outdated(fates, NULL) != TRILHA_OK;
-  if (outdated && !allow_unmigrated) status = refuse_outdated(fates, err);
-  if (status == TRILHA_OK && !outdated) status = refuse_alterations(results[1], err);
+  bool applied[MIGRATIONS] = {false};
+  trilha_migrations found = migrations_of_log(applied);
+  status = trilha_pg_install_compare(results[0], &found, err);
+  const char *pending = trilha_migrations_first_pending(&found);
+  if (status == TRILHA_OK && pending != NULL && !allow_unmigrated)
+    status = trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_OUTDATED",
+                              "the store lacks migration %s: run `trilha init` to upgrade it", pending);
+  if (status == TRILHA_OK && pending == NULL) status = refuse_alterations(results[1], err);
   trilha_pg_clear(&results[0]);
   trilha_pg_clear(&results[1]);
   return status;
@@ -111,7 +84,7 @@ trilha_status trilha_pg_check_schema(trilha_pg_store *s, bool allow_unmigrated, 
 typedef struct migration_run {
   trilha_pg_store *s;
   trilha_pg_connection *c;
-  bool dry_run;
+  bool dry_run, newer;
   migration_fate fates[MIGRATIONS];
   trilha_pg_rights rights;
 } migration_run;
@@ -197,7 +170,12 @@ static trilha_status find_fates(migration_run *m, const schema_state *state, tri
   trilha_status status = ask(m, trilha_sql_postgres_migration_list, NULL, &book, err);
   if (status != TRILHA_OK) return status;
   if (PQntuples(book) == 0 && state->has_log) return adopt(m, err);
-  return read_book(book, m->fates, err);
+  bool applied[MIGRATIONS] = {false};
+  trilha_migrations found = migrations_of_log(applied);
+  status = trilha_pg_install_compare(book, &found, err);
+  for (int i = 0; i < MIGRATIONS; i++) m->fates[i] = applied[i] ? PRESENT : PENDING;
+  m->newer = found.newer[0] != '\0';
+  return status;
 }
 
 static trilha_status record(migration_run *m, const trilha_sql_migration *migration, trilha_error *err) {
@@ -238,8 +216,10 @@ static trilha_status run_in_transaction(migration_run *m, trilha_error *err) {
   if (status != TRILHA_OK) return status;
   fill_state(found, &state);
   status = find_fates(m, &state, err);
-  bool migrating = refuse_outdated(m->fates, NULL) != TRILHA_OK;
-  if (status == TRILHA_OK) status = trilha_pg_rights_compare(&m->rights, m->c, migrating, err);
+  if (status != TRILHA_OK || m->newer) return status;
+  bool migrating = false;
+  for (int i = 0; i < MIGRATIONS; i++) migrating = migrating || m->fates[i] == PENDING;
+  status = trilha_pg_rights_compare(&m->rights, m->c, migrating, err);
   if (status == TRILHA_OK && !m->dry_run) status = apply_all(m, err);
   if (status == TRILHA_OK) status = trilha_pg_rights_repair(&m->rights, m->c, err);
   return status == TRILHA_OK ? tell(m, trilha_sql_postgres_transaction_commit, NULL, err) : status;
@@ -269,7 +249,7 @@ trilha_status trilha_pg_migrate(trilha_store *store, bool dry_run,
   /* The connection goes: it rolls back what is open, and its prepared statements may not fit what was altered. */
   trilha_pg_disconnect(m.c);
   trilha_pg_give_back(m.s, m.c);
-  if (status == TRILHA_OK) trilha_pg_rights_report(&m.rights, &m.s->diagnostics);
+  if (status == TRILHA_OK && !m.newer) trilha_pg_rights_report(&m.rights, &m.s->diagnostics);
   trilha_pg_rights_done(&m.rights);
   for (int i = 0; status == TRILHA_OK && report != NULL && i < MIGRATIONS; i++)
     report(user, trilha_sql_postgres_migrations[i].name, word_of(m.fates[i]));

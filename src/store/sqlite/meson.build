@@ -41,6 +41,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261225130000_kafka.sql',
     '../../../sql/sqlite/migrations/20261225140000_archive.sql',
     '../../../sql/sqlite/migrations/20261226110000_archive_clearance.sql',
+    '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
@@ -81,6 +82,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261225110000_outbox_attempts.sql',
     '../../../sql/sqlite/outbox/20261225110100_outbox_pause.sql',
     '../../../sql/sqlite/outbox/20261226130000_outbox_probe.sql',
+    '../../../sql/sqlite/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

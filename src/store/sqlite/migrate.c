@@ -20,12 +20,6 @@ typedef struct schema_state {
   int count;
 } schema_state;
 
-static int known_index(const char *name) {
-  for (int i = 0; i < TRILHA_SQL_SQLITE_MIGRATION_COUNT; i++)
-    if (strcmp(trilha_sql_sqlite_migrations[i].name, name) == 0) return i;
-  return -1;
-}
-
 static trilha_status has_table(trilha_sqlite_connection *c, const char *name, bool *ret_has, trilha_error *err) {
   sqlite3_stmt *statement = NULL;
   trilha_status status = trilha_sqlite_prepare(c, TRILHA_SQLITE_SCHEMA_HAS_TABLE, &statement, err);
@@ -35,22 +29,20 @@ static trilha_status has_table(trilha_sqlite_connection *c, const char *name, bo
   return trilha_sqlite_value(c, statement, &one, ret_has, err);
 }
 
-static trilha_status note_applied(schema_state *state, const char *name, const char *checksum, trilha_error *err) {
-  int i = known_index(name);
-  if (i < 0)
-    return trilha_error_set(
-        err, TRILHA_UNSUPPORTED, "STORE_NEWER",
-        "the database was migrated by a newer Trilha (it has '%s', which this one does not know); use "
-        "that version or a later one",
-        name);
-  if (strcmp(trilha_sql_sqlite_migrations[i].sha256, checksum) != 0)
-    return trilha_error_set(err, TRILHA_CORRUPT, "MIGRATION_CHANGED",
-                            "migration '%s' was applied with different SQL than this version has (checksum %.12s, "
-                            "expected %.12s): use the release that migrated the database",
-                            name, checksum, trilha_sql_sqlite_migrations[i].sha256);
-  state->applied[i] = true;
-  state->count++;
-  return TRILHA_OK;
+trilha_status trilha_sqlite_compare_migrations(trilha_sqlite_connection *c, sqlite3_stmt *rows, trilha_migrations *m,
+                                               trilha_error *err) {
+  bool row = false;
+  trilha_status status = trilha_sqlite_step(c, rows, &row, err);
+  while (status == TRILHA_OK && row) {
+    const char *name = (const char *)sqlite3_column_text(rows, 0);
+    const char *checksum = (const char *)sqlite3_column_text(rows, 1);
+    status = name == NULL || checksum == NULL
+                 ? trilha_error_no_memory(err)
+                 : trilha_migrations_add(m, trilha_text_of(name), trilha_text_of(checksum), err);
+    if (status == TRILHA_OK) status = trilha_sqlite_step(c, rows, &row, err);
+  }
+  sqlite3_reset(rows);
+  return status == TRILHA_OK ? trilha_migrations_check_release(m, err) : status;
 }
 
 static trilha_status read_state(trilha_sqlite_connection *c, schema_state *ret_state, trilha_error *err) {
@@ -59,16 +51,9 @@ static trilha_status read_state(trilha_sqlite_connection *c, schema_state *ret_s
   if (status != TRILHA_OK || !ret_state->bookkept) return status;
   sqlite3_stmt *list = NULL;
   status = trilha_sqlite_prepare(c, TRILHA_SQLITE_MIGRATION_LIST, &list, err);
-  while (status == TRILHA_OK) {
-    bool row = false;
-    status = trilha_sqlite_step(c, list, &row, err);
-    if (status != TRILHA_OK || !row) return status;
-    const char *name = (const char *)sqlite3_column_text(list, 0);
-    const char *checksum = (const char *)sqlite3_column_text(list, 1);
-    status =
-        name == NULL || checksum == NULL ? trilha_error_no_memory(err) : note_applied(ret_state, name, checksum, err);
-  }
-  sqlite3_reset(list);
+  trilha_migrations found = {trilha_sql_sqlite_migrations, TRILHA_SQL_SQLITE_MIGRATION_COUNT, ret_state->applied};
+  if (status == TRILHA_OK) status = trilha_sqlite_compare_migrations(c, list, &found, err);
+  for (int i = 0; i < found.count; i++) ret_state->count += found.applied[i];
   return status;
 }
 

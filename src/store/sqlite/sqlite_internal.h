@@ -13,6 +13,7 @@
 
 #include "base/arena.h"
 #include "base/error.h"
+#include "store/migrations.h"
 #include "store/sqlite/sqlite.h"
 #include "store/sqlite/vfs/vfs.h"
 #include "store/sqlite/writers_lock.h"
@@ -307,6 +308,9 @@ bool trilha_sqlite_wal_wants_restart(const trilha_sqlite_store *s);
 
 /* migrate.c: what stands in the file against what this program knows. */
 trilha_status trilha_sqlite_schema_check(trilha_sqlite_store *s, trilha_sqlite_connection *c, trilha_error *err);
+/* Compares the rows (name, checksum) of a table of migrations with this release, and resets the statement. */
+trilha_status trilha_sqlite_compare_migrations(trilha_sqlite_connection *c, sqlite3_stmt *rows, trilha_migrations *m,
+                                               trilha_error *err) TRILHA_MUST_USE;
 
 /* The port's operations (store/store.h). */
 trilha_status trilha_sqlite_append(trilha_store *store, const trilha_event_row *rows, size_t count,

@@ -5,6 +5,7 @@
 #define TRILHA_STORE_POSTGRES_INSTALL_INSTALL_H
 
 #include "postgres_install_queries.h"
+#include "store/migrations.h"
 #include "store/postgres/postgres_internal.h"
 #include "store/postgres/setup.h"
 
@@ -32,6 +33,9 @@ trilha_status trilha_pg_install_prepare(trilha_pg_connection *c, const char *out
 trilha_status trilha_pg_install_run(trilha_pg_connection *c, const char *outbox, const trilha_sql_migration *migration,
                                     trilha_error *err) TRILHA_MUST_USE;
 
+/* Compares the rows (name, checksum) of a table of migrations with this release. */
+trilha_status trilha_pg_install_compare(const PGresult *rows, trilha_migrations *m, trilha_error *err) TRILHA_MUST_USE;
+
 /* --- rights.c -------------------------------------------------------------------------------------------- */
 
 /* What one run found. Zero it, set the first two members, and end it with trilha_pg_rights_done(). */
@@ -39,7 +43,7 @@ typedef struct trilha_pg_rights {
   const char *outbox;
   bool dry_run;
   bool is_owner, migrating;
-  PGresult *differences, *missing_roles, *shared_reach;
+  PGresult *differences, *missing_roles, *assumed_duties, *shared_reach;
 } trilha_pg_rights;
 
 /* Compares the rights with the manifests, before any migration runs. `migrating`: some migration is pending. */

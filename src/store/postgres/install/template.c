@@ -78,7 +78,7 @@ static const char *text_of(trilha_text mark, const trilha_pg_marks *marks) {
       {"n", "trilha_", "outbox_"},
       {"lock", "7526741208934106113", "7526741208934106114"}, /* arbitrary; every version must use the same keys */
       {"shared", "true", "false"},
-      {"duties", "'writer', 'operator', 'reader'", "'producer', 'relay', 'consumer', 'operator'"},
+      {"duties", "'writer', 'operator', 'reader'", "'producer', 'relay', 'consumer', 'operator', 'reader'"},
   };
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
     if (trilha_text_is(mark, texts[i].mark)) return marks->outbox == NULL ? texts[i].log : texts[i].outbox;
@@ -139,4 +139,11 @@ trilha_status trilha_pg_install_run(trilha_pg_connection *c, const char *outbox,
   trilha_pg_add_migration(&sql, outbox, migration);
   trilha_status status = trilha_buffer_check(&sql, err);
   return status == TRILHA_OK && sql.size > 0 ? trilha_pg_script(c, sql.data, err) : status;
+}
+
+trilha_status trilha_pg_install_compare(const PGresult *rows, trilha_migrations *m, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (int row = 0; status == TRILHA_OK && row < PQntuples(rows); row++)
+    status = trilha_migrations_add(m, trilha_pg_get_text(rows, row, 0), trilha_pg_get_text(rows, row, 1), err);
+  return status == TRILHA_OK ? trilha_migrations_check_release(m, err) : status;
 }

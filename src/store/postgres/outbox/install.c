@@ -10,7 +10,7 @@ enum { MIGRATIONS = TRILHA_SQL_POSTGRES_OUTBOX_MIGRATION_COUNT };
 typedef struct outbox_installation {
   trilha_pg_outbox *o;
   trilha_pg_connection *c;
-  bool dry_run, present[MIGRATIONS];
+  bool dry_run, newer, present[MIGRATIONS];
   trilha_pg_rights rights;
 } outbox_installation;
 
@@ -41,31 +41,12 @@ static trilha_status is_there(outbox_installation *m, const char *query, bool *r
   return status;
 }
 
-static int index_of(trilha_text name) {
-  for (int i = 0; i < MIGRATIONS; i++)
-    if (trilha_text_is(name, trilha_sql_postgres_outbox_migrations[i].name)) return i;
-  return -1;
-}
-
 static trilha_status read_book(outbox_installation *m, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *book = NULL;
+  trilha_migrations found = {trilha_sql_postgres_outbox_migrations, MIGRATIONS, m->present, .outbox = true};
   trilha_status status = ask(m, trilha_sql_postgres_outbox_migrations_list, NULL, &book, err);
-  for (int row = 0; status == TRILHA_OK && row < PQntuples(book); row++) {
-    trilha_text name = trilha_pg_get_text(book, row, 0);
-    int i = index_of(name);
-    if (i < 0)
-      return trilha_error_set(
-          err, TRILHA_UNSUPPORTED, "OUTBOX_NEWER",
-          "the schema %s holds outbox migration %.*s, which this version of Trilha does not know: use a newer one",
-          m->o->schema, (int)name.size, name.data);
-    if (!trilha_text_is(trilha_pg_get_text(book, row, 1), trilha_sql_postgres_outbox_migrations[i].sha256))
-      return trilha_error_set(
-          err, TRILHA_CORRUPT, "MIGRATION_CHANGED",
-          "outbox migration %s was applied with different SQL than this version of Trilha has: use the "
-          "release that migrated the database",
-          trilha_sql_postgres_outbox_migrations[i].name);
-    m->present[i] = true;
-  }
+  if (status == TRILHA_OK) status = trilha_pg_install_compare(book, &found, err);
+  m->newer = found.newer[0] != '\0';
   return status;
 }
 
@@ -93,8 +74,9 @@ static trilha_status install_in(outbox_installation *m, trilha_error *err) {
   trilha_status status = begin(m, err);
   if (status == TRILHA_OK) status = is_there(m, trilha_sql_postgres_outbox_has_book, &has_book, err);
   if (status == TRILHA_OK && has_book) status = read_book(m, err);
+  if (status != TRILHA_OK || m->newer) return status;
   for (int i = 0; i < MIGRATIONS; i++) migrating = migrating || !m->present[i];
-  if (status == TRILHA_OK) status = trilha_pg_rights_compare(&m->rights, m->c, migrating, err);
+  status = trilha_pg_rights_compare(&m->rights, m->c, migrating, err);
   if (status != TRILHA_OK || m->dry_run) return status;
   status = trilha_pg_install_prepare(m->c, m->o->schema, err);
   for (int i = 0; i < MIGRATIONS && status == TRILHA_OK; i++)
@@ -112,7 +94,7 @@ trilha_status trilha_pg_outbox_install(trilha_outbox_store *store, bool dry_run,
   status = install_in(&m, err);
   trilha_pg_disconnect(m.c); /* rolls back what is open */
   trilha_pg_give_back(m.o->s, m.c);
-  if (status == TRILHA_OK) trilha_pg_rights_report(&m.rights, &m.o->s->diagnostics);
+  if (status == TRILHA_OK && !m.newer) trilha_pg_rights_report(&m.rights, &m.o->s->diagnostics);
   trilha_pg_rights_done(&m.rights);
   for (int i = 0; status == TRILHA_OK && report != NULL && i < MIGRATIONS; i++)
     report(user, trilha_sql_postgres_outbox_migrations[i].name,

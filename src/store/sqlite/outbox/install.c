@@ -1,36 +1,10 @@
 /* store/sqlite/outbox/install: a producer's outbox and inbox, migrated in one transaction. */
-#include <string.h>
-
 #include "sqlite_outbox_migrations.h"
 #include "sqlite_queries.h"
 #include "store/sqlite/outbox/outbox.h"
 #include "store/sqlite/setup.h"
 
 enum { MIGRATIONS = TRILHA_SQL_SQLITE_OUTBOX_MIGRATION_COUNT };
-
-static int index_of(const char *name) {
-  for (int i = 0; name != NULL && i < MIGRATIONS; i++)
-    if (strcmp(name, trilha_sql_sqlite_outbox_migrations[i].name) == 0) return i;
-  return -1;
-}
-
-static trilha_status judge(sqlite3_stmt *row, bool present[MIGRATIONS], trilha_error *err) {
-  const char *name = (const char *)sqlite3_column_text(row, 0), *sum = (const char *)sqlite3_column_text(row, 1);
-  int i = index_of(name);
-  if (i < 0)
-    return trilha_error_set(
-        err, TRILHA_UNSUPPORTED, "OUTBOX_NEWER",
-        "the database holds outbox migration %s, which this version of Trilha does not know: use a newer one",
-        name == NULL ? "?" : name);
-  if (sum == NULL || strcmp(sum, trilha_sql_sqlite_outbox_migrations[i].sha256) != 0)
-    return trilha_error_set(
-        err, TRILHA_CORRUPT, "MIGRATION_CHANGED",
-        "outbox migration %s was applied with different SQL than this version of Trilha has: use the "
-        "release that migrated the database",
-        name);
-  present[i] = true;
-  return TRILHA_OK;
-}
 
 /* *ret_any: there is a book. */
 static trilha_status read_book(trilha_sqlite_connection *c, const char *prefix, bool present[MIGRATIONS], bool *ret_any,
@@ -43,12 +17,8 @@ static trilha_status read_book(trilha_sqlite_connection *c, const char *prefix, 
   *ret_any = count > 0;
   if (status != TRILHA_OK || count == 0) return status;
   status = trilha_sqlite_outbox_prepare(c, prefix, trilha_sql_sqlite_outbox_migrations_list, &list, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_step(c, list, &row, err);
-  while (status == TRILHA_OK && row) {
-    status = judge(list, present, err);
-    if (status == TRILHA_OK) status = trilha_sqlite_step(c, list, &row, err);
-  }
-  return status;
+  trilha_migrations found = {trilha_sql_sqlite_outbox_migrations, MIGRATIONS, present, .outbox = true};
+  return status == TRILHA_OK ? trilha_sqlite_compare_migrations(c, list, &found, err) : status;
 }
 
 static trilha_status run_script(trilha_sqlite_connection *c, const char *prefix, const char *sql, trilha_error *err) {

@@ -1,0 +1,68 @@
+/* store/migrations: compares the migrations that a database has with those of this release. */
+#include "store/migrations.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "trilha/version.h"
+
+enum { VERSION_PARTS = 3 };
+
+trilha_status trilha_migrations_add(trilha_migrations *m, trilha_text name, trilha_text checksum, trilha_error *err) {
+  for (int i = 0; i < m->count; i++) {
+    if (!trilha_text_is(name, m->known[i].name)) continue;
+    if (!trilha_text_is(checksum, m->known[i].sha256))
+      return trilha_error_set(err, TRILHA_CORRUPT, "MIGRATION_CHANGED",
+                              "%smigration %s was applied with different SQL than this version of Trilha has: use the "
+                              "release that migrated the database",
+                              m->outbox ? "outbox " : "", m->known[i].name);
+    m->applied[i] = true;
+    return TRILHA_OK;
+  }
+  if (name.size == 0) name = TRILHA_TEXT("?");
+  snprintf(m->newer, sizeof m->newer, "%.*s", (int)name.size, name.data);
+  return TRILHA_OK;
+}
+
+static bool parse_version(const char *text, char separator, unsigned long version[VERSION_PARTS]) {
+  for (int i = 0; i < VERSION_PARTS; i++) {
+    char *end = NULL;
+    if (*text < '0' || *text > '9') return false;
+    version[i] = strtoul(text, &end, 10);
+    if (*end != (i + 1 < VERSION_PARTS ? separator : '\0')) return false;
+    text = end + 1;
+  }
+  return true;
+}
+
+static bool is_later_than_this_release(const unsigned long version[VERSION_PARTS]) {
+  unsigned long own[VERSION_PARTS];
+  if (!parse_version(TRILHA_VERSION, '.', own)) return true;
+  for (int i = 0; i < VERSION_PARTS; i++)
+    if (version[i] != own[i]) return version[i] > own[i];
+  return false;
+}
+
+trilha_status trilha_migrations_check_release(const trilha_migrations *m, trilha_error *err) {
+  static const char mark[] = "_needs_";
+  if (m->newer[0] == '\0') return TRILHA_OK;
+  const char *code = m->outbox ? "OUTBOX_NEWER" : "STORE_NEWER", *what = m->outbox ? "outbox" : "log";
+  const char *found = strstr(m->newer, mark);
+  unsigned long needed[VERSION_PARTS];
+  /* Without the mark, a migration tool is in the middle of an upgrade, and nothing says yet who may use the result. */
+  if (found == NULL || !parse_version(found + strlen(mark), '_', needed) || trilha_migrations_first_pending(m) != NULL)
+    return trilha_error_set(err, TRILHA_UNSUPPORTED, code,
+                            "the %s has migration %s, which this version of Trilha does not know: use a newer one",
+                            what, m->newer);
+  if (!is_later_than_this_release(needed)) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_UNSUPPORTED, code,
+                          "the %s was upgraded and needs Trilha %lu.%lu.%lu or later; this is " TRILHA_VERSION, what,
+                          needed[0], needed[1], needed[2]);
+}
+
+const char *trilha_migrations_first_pending(const trilha_migrations *m) {
+  for (int i = 0; i < m->count; i++)
+    if (!m->applied[i]) return m->known[i].name;
+  return NULL;
+}

@@ -1,0 +1,35 @@
+/* store/migrations: compares the migrations that a database has with those of this release. Room: store.
+ *
+ * A release that adds migrations ends each list with one named TIME_needs_MAJOR_MINOR_PATCH. That name records the
+ * oldest release that may use the database, so a release accepts later migrations that only add. */
+#ifndef TRILHA_STORE_MIGRATIONS_H
+#define TRILHA_STORE_MIGRATIONS_H
+
+#include "base/error.h"
+#include "base/sql.h"
+#include "base/text.h"
+
+enum { TRILHA_MIGRATION_NAME_SIZE = 128 };
+
+/* Set the first four members and zero the rest. */
+typedef struct trilha_migrations {
+  const trilha_sql_migration *known;
+  int count;
+  bool *applied; /* `count` flags, all false */
+  bool outbox;   /* the migrations of an outbox, not of the log */
+  /* The last migration that this release does not know. If it is not empty, a later release has upgraded the database,
+   * and this one must leave its schema and privileges alone. */
+  char newer[TRILHA_MIGRATION_NAME_SIZE];
+} trilha_migrations;
+
+/* Adds one row of the database's table of migrations. Pass the rows in the order of their names. Returns CORRUPT
+ * (MIGRATION_CHANGED) if the checksum is not this release's. */
+trilha_status trilha_migrations_add(trilha_migrations *m, trilha_text name, trilha_text checksum,
+                                    trilha_error *err) TRILHA_MUST_USE;
+/* Call it after the last row. Returns UNSUPPORTED (STORE_NEWER or OUTBOX_NEWER) if the database needs a later release.
+ */
+trilha_status trilha_migrations_check_release(const trilha_migrations *m, trilha_error *err) TRILHA_MUST_USE;
+/* The name of the first migration that the database lacks, or NULL. */
+const char *trilha_migrations_first_pending(const trilha_migrations *m);
+
+#endif
