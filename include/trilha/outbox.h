@@ -87,8 +87,8 @@ TRILHA_API trilha_status trilha_outbox_install(trilha_outbox *outbox, bool dry_r
 TRILHA_API trilha_status trilha_outbox_install_sql(const char *kind, const char *schema, char **ret_sql,
                                                    trilha_error *error) TRILHA_MUST_USE;
 /** PostgreSQL: lets a role do one duty and nothing else: "producer" (enqueues), "relay" (claims and settles, never
- * enqueues), "consumer" (its inbox) or "operator" (looks, retries, discards). UNSUPPORTED on SQLite, where who may
- * write the file may do everything. */
+ * enqueues), "consumer" (its inbox), "operator" (looks, retries, discards) or "reader" (only looks). UNSUPPORTED on
+ * SQLite, where who may write the file may do everything. */
 TRILHA_API trilha_status trilha_outbox_grant(trilha_outbox *outbox, trilha_text role, trilha_text duty,
                                              trilha_error *error) TRILHA_MUST_USE;
 

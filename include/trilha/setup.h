@@ -17,7 +17,8 @@ typedef struct trilha_duty_options {
   const char *store_url; /* "postgresql://…", as the owner of the log or the outbox */
   const char *schema;    /* of an outbox; NULL: the event log */
   const char *role;      /* exactly as pg_roles has it, without quotes */
-  /* Of the log: "writer", "operator" or "reader". Of an outbox: "producer", "relay", "consumer" or "operator". */
+  /* Of the log: "writer", "operator" or "reader". Of an outbox: "producer", "relay", "consumer", "operator" or
+   * "reader". trilha_revoke() also takes "extra", which removes only the role's hand-made grants. */
   const char *duty;
   const trilha_diagnostics *diagnostics; /* optional; receives rights.incomplete */
 } trilha_duty_options;

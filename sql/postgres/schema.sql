@@ -2030,8 +2030,8 @@ CREATE FUNCTION core.trilha_revoke(role_name text, duty text) RETURNS void
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $_$
 BEGIN
-    IF duty NOT IN ('writer', 'operator', 'reader') THEN
-        RAISE EXCEPTION 'a duty is one of %', concat_ws(', ', 'writer', 'operator', 'reader') USING ERRCODE = 'TL001';
+    IF duty NOT IN ('writer', 'operator', 'reader', 'extra') THEN
+        RAISE EXCEPTION 'a duty is one of %', concat_ws(', ', 'writer', 'operator', 'reader', 'extra') USING ERRCODE = 'TL001';
     END IF;
     role_name := role_name::name;
     PERFORM pg_advisory_xact_lock(7526741208934106113);
@@ -2280,11 +2280,18 @@ needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
     UNION ALL
     SELECT DISTINCT 4, d.role, 'SCHEMA ' || h.oid::regnamespace, '', 'USAGE', 0::oid, 'GRANT %1$s ON %2$s TO %3$s' FROM home h, holder d
     WHERE d.role <> h.nspowner AND has_schema_privilege(h.oid, 'USAGE WITH GRANT OPTION')
-        AND NOT EXISTS (SELECT FROM aclexplode(h.nspacl) a WHERE a.grantee = d.role AND a.privilege_type = 'USAGE'))
+        AND NOT EXISTS (SELECT FROM aclexplode(h.nspacl) a WHERE a.grantee = d.role AND a.privilege_type = 'USAGE')),
+by_default(grantee, kind, privilege) AS MATERIALIZED (
+    SELECT a.grantee, CASE d.defaclobjtype WHEN 'r' THEN 'TABLE' WHEN 'S' THEN 'SEQUENCE' WHEN 'f' THEN 'ROUTINE' WHEN 'n' THEN 'SCHEMA' END, a.privilege_type
+    FROM home h, pg_default_acl d, aclexplode(d.defaclacl) a WHERE d.defaclnamespace IN (0, h.oid)
+        AND (d.defaclrole IN (h.owner, quote_ident(current_user)::regrole::oid) OR d.defaclrole IN (SELECT o.owner FROM object o))),
+staged AS (SELECT CASE WHEN n.stage IN (1, 4) OR n.grantee = 0 OR pg_get_userbyid(n.grantee) = $1::text OR (n.stage = 2 AND n.column_name = ''
+            AND (n.grantee, split_part(n.label, ' ', 1), n.privilege) IN (SELECT * FROM by_default)) THEN n.stage ELSE 5 END AS stage,
+        n.grantee, n.label, n.column_name, n.privilege, n.grantor, n.pattern FROM needed n)
 SELECT n.stage, CASE n.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(n.grantee)::text END, n.label,
     format(n.pattern, string_agg(n.privilege || coalesce(' (' || quote_ident(nullif(n.column_name, '')) || ')', ''), ', ' ORDER BY n.privilege, n.column_name),
         n.label, CASE n.grantee WHEN 0 THEN 'PUBLIC' ELSE n.grantee::regrole::text END, n.grantor::regrole)
-FROM needed n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern ORDER BY 1, 2, 3
+FROM staged n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern ORDER BY 1, 2, 3
 $_$;
 CREATE FUNCTION core.trilha_rights_repair(joining text, leaving text) RETURNS void
     LANGUAGE plpgsql
@@ -2297,7 +2304,7 @@ BEGIN
     PERFORM pg_advisory_xact_lock(7526741208934106113);
     FOR pass IN 1..8 LOOP
         SELECT array_agg(d.statement ORDER BY d.stage, d.role_name, d.object) INTO statements FROM "core".trilha_rights_differences(leaving) d
-        WHERE coalesce(joining, leaving) IS NULL OR (d.role_name = joining AND d.stage = 4) OR (d.role_name = leaving AND d.stage > 1);
+        WHERE (coalesce(joining, leaving) IS NULL AND d.stage < 5) OR (d.role_name = joining AND d.stage = 4) OR (d.role_name = leaving AND d.stage > 1);
         IF statements IS NULL THEN RETURN; END IF;
         BEGIN
             FOREACH one IN ARRAY statements LOOP EXECUTE one; END LOOP;

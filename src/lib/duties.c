@@ -10,12 +10,12 @@
 
 static trilha_status check_duty(const char *duty, bool outbox, trilha_error *err) {
   static const char *const of_log[] = {"writer", "operator", "reader", NULL};
-  static const char *const of_outbox[] = {"producer", "relay", "consumer", "operator", NULL};
+  static const char *const of_outbox[] = {"producer", "relay", "consumer", "operator", "reader", NULL};
   for (const char *const *known = outbox ? of_outbox : of_log; duty != NULL && *known != NULL; known++)
     if (strcmp(duty, *known) == 0) return TRILHA_OK;
   return trilha_error_set(
       err, TRILHA_USAGE, "DUTY_UNKNOWN", "%s",
-      outbox ? "an outbox duty must be producer, relay, consumer or operator"
+      outbox ? "an outbox duty must be producer, relay, consumer, operator or reader"
              : "a log duty must be writer, operator or reader; grant outbox duties with `trilha outbox grant`");
 }
 
@@ -25,7 +25,7 @@ static trilha_status set_duty(const trilha_duty_options *given, bool revoke, tri
   if (status != TRILHA_OK) return status;
   if (o.role == NULL || *o.role == '\0')
     return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "the name of a role is required");
-  if (o.duty != NULL || !revoke) status = check_duty(o.duty, o.schema != NULL, err);
+  if (!revoke || (o.duty != NULL && strcmp(o.duty, "extra") != 0)) status = check_duty(o.duty, o.schema != NULL, err);
   if (status == TRILHA_OK && o.schema != NULL) status = trilha_outbox_schema_check(o.schema, err);
   if (status != TRILHA_OK) return status;
   trilha_store_options store = {.url = trilha_text_of(o.store_url == NULL ? "sqlite:trilha.db" : o.store_url)};

@@ -117,7 +117,8 @@ static void check_grants(const trilha_source_check *c, trilha_outbox *outbox) {
                              "or --duty operator, as the owner of the schema");
   else if (duties.writers[0] != '\0')
     trilha_buffer_add_format(
-        &text, "can write the tables directly, bypassing their functions: %s: run `trilha outbox install`",
+        &text,
+        "can write the tables directly, bypassing their functions: %s: run `trilha outbox revoke ROLE --duty extra`",
         duties.writers);
   else if (duties.superuser)
     trilha_buffer_add_string(&text,

@@ -151,10 +151,17 @@ def test_every_kind_of_drift_is_reported_and_repaired():
         c.sql("anon", "GRANT SELECT (payload) ON core.event_log TO friend; GRANT SELECT ON shop.outbox_message TO friend")
         drifted = c.privileges()
         planned = c.trilha("owner", "init", "--dry-run", "--verbose").err
-        assert "would repair: role anon has privileges outside" in planned and "GRANT USAGE ON SCHEMA core TO app" in planned, planned
+        assert "would repair: role public has privileges outside" in planned and "GRANT USAGE ON SCHEMA core TO app" in planned, planned
         assert c.privileges() == drifted
         warnings = c.install()
-        assert all(f"repaired: role {role} " in warnings for role in ("anon", "app", "friend", "public", "owner")), warnings
+        assert all(f"repaired: role {role} " in warnings for role in ("app", "public", "owner")), warnings
+        assert all(f"kept: role {role} " in warnings for role in ("anon", "app", "friend")), warnings
+        assert c.held_by("-") == set() and {row for row in drifted if row[2] in ("anon", "friend")} <= c.privileges()
+        assert "--duty extra" in c.trilha("owner", "doctor", status=0).out
+        for role in ("friend", "anon", "app"):
+            assert c.trilha("owner", "revoke", role, "--duty", "extra").err == ""
+            assert c.trilha("owner", "outbox", "revoke", role, *SHOP, "--duty", "extra").err == ""
+        c.sql("owner", "GRANT USAGE ON SCHEMA shop TO anon")
         assert c.privileges() == right, c.privileges() ^ right
         assert c.install() == ""
 
@@ -187,7 +194,7 @@ def test_an_upgrade_by_a_superuser_keeps_the_releases_duties_and_closes_its_hole
         c.sql("owner", default_privileges("anon"))
         c.install_release()
         c.sql("owner", "".join(f"SELECT shop.outbox_grant('{duty}', '{duty}');" for duty in duties))
-        c.sql("owner", "GRANT ALL ON ALL FUNCTIONS IN SCHEMA shop TO anon")
+        c.sql("owner", "GRANT ALL ON ALL FUNCTIONS IN SCHEMA shop TO anon; REVOKE ALL ON SCHEMA shop FROM anon")
         assert c.may("anon", APPEND)
         released = {row for row in c.privileges() if row[2] != "anon"}
         planned = c.trilha("owner", "outbox", "install", *SHOP, "--dry-run").err
@@ -204,6 +211,57 @@ def test_an_upgrade_by_a_superuser_keeps_the_releases_duties_and_closes_its_hole
         assert c.privileges() == now
         c.trilha("owner", "outbox", "revoke", "relay", *SHOP, "--duty", "relay")
         c.sql(None, "DROP ROLE relay")
+
+
+def test_an_upgrade_takes_no_duty_from_a_role_that_may_execute_every_function():
+    accept = f"SELECT * FROM shop.inbox_accept('acme', 'stock', gen_random_uuid(), '{'a' * 64}')"
+    for scripted in (False, True):
+        with Cluster("app", "usual") as c:
+            c.install_release()
+            c.sql("owner", "SELECT shop.outbox_grant('app', 'producer'), shop.outbox_grant('usual', 'consumer'), shop.outbox_route_add('*', 'erp');"
+                  "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA shop TO app, usual;"
+                  "ALTER DEFAULT PRIVILEGES IN SCHEMA shop GRANT EXECUTE ON FUNCTIONS TO usual")
+            planned = c.trilha("owner", "outbox", "install", *SHOP, "--dry-run").err
+            assert all(f"role {role} may execute every function, so it keeps the duties consumer, producer, relay;" in planned for role in ("app", "usual"))
+            if scripted:
+                c.sql("owner", c.trilha("owner", "outbox", "install", *SHOP, "--print-sql").out)
+            else:
+                c.trilha("owner", "outbox", "install", *SHOP)
+            assert c.may("app", ENQUEUE) and c.may("usual", accept)
+            c.trilha("owner", "outbox", "revoke", "app", *SHOP, "--duty", "extra")
+            assert c.may("app", ENQUEUE) and not c.may("app", "SELECT * FROM shop.outbox_status()")
+
+
+def test_an_upgrade_keeps_hand_made_grants_until_the_operator_removes_them():
+    with Cluster("report", "backup") as c:
+        c.install_release()
+        c.sql("owner", "GRANT USAGE ON SCHEMA core, shop TO report, backup; GRANT SELECT ON shop.producer_outbox TO report;"
+              "GRANT SELECT ON ALL TABLES IN SCHEMA core, shop TO backup")
+        before = {row for row in c.privileges() if row[2] in ("report", "backup")}
+        warnings = c.install()
+        assert "kept: role report" in warnings and "kept: role backup" in warnings and "pg_read_all_data" in warnings, warnings
+        assert {row for row in c.privileges() if row[2] in ("report", "backup")} == before
+        c.trilha("owner", "outbox", "revoke", "report", *SHOP, "--duty", "extra")
+        assert not c.may("report", "SELECT * FROM shop.producer_outbox") and c.may("backup", "SELECT * FROM shop.producer_outbox")
+
+
+def test_the_reader_of_an_outbox_sees_its_state_and_changes_nothing():
+    with Cluster("report") as c:
+        c.install()
+        c.trilha("owner", "outbox", "route", "*", "erp", *SHOP)
+        c.sql("owner", ENQUEUE)
+        c.trilha("owner", "outbox", "grant", "report", *SHOP, "--duty", "reader")
+        (message,), = c.sql("report", "SELECT message_id FROM shop.producer_outbox")
+        for words in ("outbox status", "outbox lanes", "outbox routes", "outbox breakers", f"outbox show {message}"):
+            assert "erp" in c.trilha("report", *words.split(), *SHOP).out, words
+        for words in ("worker list", "inbox list", "inbox conflicts"):
+            c.trilha("report", *words.split(), *SHOP)
+        for words in (f"outbox show {message} --reveal --reason x", f"outbox discard {message} --destination erp --reason x --override",
+                      "outbox pause --destination erp --reason x", "worker run --destination erp --once --stdout",
+                      "purge run --messages 30d --restore 14d --reason x"):
+            done = c.run(*words.split(), *SHOP, TRILHA_STORE=c.url("report"))
+            assert done.status != 0 and "DENIED" in done.err, (words, done)
+        assert not c.may("report", ENQUEUE) and not c.may("report", "SELECT payload FROM shop.outbox_message")
 
 
 def test_the_specified_tables_are_adopted_directly_and_by_script():

@@ -13,7 +13,8 @@ SELECT d.role_name, d.duty, d.granted FROM {{p}}{{n}}duty d;
 SELECT NULL::text, NULL::text, NULL::boolean WHERE false;
 
 -- name: recorded_by_functions
--- For an outbox that has no outbox_duty yet: the rows that 20261225010000_outbox_duties.sql is going to insert.
+-- For an outbox that has no outbox_duty yet: the rows that 20261225010000_outbox_duties.sql and
+-- 20261227000000_outbox_duties_kept.sql are going to insert.
 SELECT h.role_name, d.duty, true
 FROM (SELECT CASE a.grantee WHEN 0 THEN 'public' ELSE pg_catalog.pg_get_userbyid(a.grantee)::text END, pg_catalog.array_agg(p.proname::text)
     FROM pg_catalog.pg_proc p CROSS JOIN LATERAL pg_catalog.aclexplode(p.proacl) a
@@ -25,11 +26,22 @@ JOIN (VALUES ('producer', ARRAY['outbox_enqueue']),
     ('relay', ARRAY['outbox_claim', 'outbox_fetch', 'outbox_renew', 'outbox_settle']),
     ('consumer', ARRAY['inbox_accept', 'inbox_accept_all', 'inbox_accept_ordered', 'inbox_finish']),
     ('operator', ARRAY['outbox_status', 'outbox_reveal', 'outbox_operate', 'outbox_correct', 'outbox_purge_messages'])) d(duty, functions)
-    ON h.functions @> d.functions AND NOT h.functions @> ARRAY['outbox_refuse_change'];
+    ON h.functions @> d.functions AND (NOT h.functions @> ARRAY['outbox_refuse_change'] OR EXISTS (
+        SELECT FROM pg_catalog.pg_class v JOIN pg_catalog.pg_namespace n ON n.oid = v.relnamespace, pg_catalog.pg_roles r
+        WHERE v.oid = '{{p}}producer_outbox'::pg_catalog.regclass AND r.rolname = h.role_name
+            AND (r.oid = n.nspowner OR EXISTS (SELECT FROM pg_catalog.aclexplode(n.nspacl) u WHERE u.grantee = r.oid AND u.privilege_type = 'USAGE'))
+            AND (d.duty <> 'operator' OR EXISTS (SELECT FROM pg_catalog.aclexplode(v.relacl) x WHERE x.grantee = r.oid AND x.privilege_type = 'SELECT'))));
+
+-- name: assumed_duties
+-- No locks. For an outbox that has no outbox_duty yet: the roles that keep duties because a schema-wide GRANT hides which they were given.
+SELECT d.role_name, string_agg(d.duty, ', ' ORDER BY d.duty) FROM ({{recorded}}) d(role_name, duty, granted)
+WHERE EXISTS (SELECT FROM pg_proc p, aclexplode(p.proacl) a
+    WHERE p.oid = '{{p}}outbox_refuse_change()'::regprocedure AND pg_get_userbyid(a.grantee) = d.role_name) GROUP BY 1 ORDER BY 1;
 
 -- name: differences
 -- One row per statement that is needed. $1 is a role that has just lost a duty, or NULL. Reads only the catalog and the duties.
 -- The stages: 1 change an owner, 2 revoke, 3 revoke what another role granted, 4 grant. Each can change what the later ones need.
+-- Stage 5 revokes a grant that somebody made by hand. It is reported and not run, unless its role is $1.
 WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
 {{manifest}}),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
@@ -98,11 +110,18 @@ needed(stage, grantee, label, column_name, privilege, grantor, pattern) AS (
     UNION ALL
     SELECT DISTINCT 4, d.role, 'SCHEMA ' || h.oid::regnamespace, '', 'USAGE', 0::oid, 'GRANT %1$s ON %2$s TO %3$s' FROM home h, holder d
     WHERE d.role <> h.nspowner AND has_schema_privilege(h.oid, 'USAGE WITH GRANT OPTION')
-        AND NOT EXISTS (SELECT FROM aclexplode(h.nspacl) a WHERE a.grantee = d.role AND a.privilege_type = 'USAGE'))
+        AND NOT EXISTS (SELECT FROM aclexplode(h.nspacl) a WHERE a.grantee = d.role AND a.privilege_type = 'USAGE')),
+by_default(grantee, kind, privilege) AS MATERIALIZED (
+    SELECT a.grantee, CASE d.defaclobjtype WHEN 'r' THEN 'TABLE' WHEN 'S' THEN 'SEQUENCE' WHEN 'f' THEN 'ROUTINE' WHEN 'n' THEN 'SCHEMA' END, a.privilege_type
+    FROM home h, pg_default_acl d, aclexplode(d.defaclacl) a WHERE d.defaclnamespace IN (0, h.oid)
+        AND (d.defaclrole IN (h.owner, quote_ident(current_user)::regrole::oid) OR d.defaclrole IN (SELECT o.owner FROM object o))),
+staged AS (SELECT CASE WHEN n.stage IN (1, 4) OR n.grantee = 0 OR pg_get_userbyid(n.grantee) = $1::text OR (n.stage = 2 AND n.column_name = ''
+            AND (n.grantee, split_part(n.label, ' ', 1), n.privilege) IN (SELECT * FROM by_default)) THEN n.stage ELSE 5 END AS stage,
+        n.grantee, n.label, n.column_name, n.privilege, n.grantor, n.pattern FROM needed n)
 SELECT n.stage, CASE n.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(n.grantee)::text END, n.label,
     format(n.pattern, string_agg(n.privilege || coalesce(' (' || quote_ident(nullif(n.column_name, '')) || ')', ''), ', ' ORDER BY n.privilege, n.column_name),
         n.label, CASE n.grantee WHEN 0 THEN 'PUBLIC' ELSE n.grantee::regrole::text END, n.grantor::regrole)
-FROM needed n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern ORDER BY 1, 2, 3;
+FROM staged n GROUP BY n.stage, n.grantee, n.label, n.grantor, n.pattern ORDER BY 1, 2, 3;
 
 -- name: shared_roles
 -- Creates the cluster-wide roles where the owner may. Without them, duties are granted to logins directly.
@@ -134,7 +153,7 @@ CREATE OR REPLACE FUNCTION {{p}}{{n}}rights_differences(leaving text) RETURNS TA
 {{differences}}
 $function$;
 
--- With `joining` it only grants to that role, with `leaving` it only changes that role, with neither it repairs everything.
+-- With `joining` it only grants to that role, with `leaving` it only changes that role, with neither it repairs all but hand-made grants.
 CREATE OR REPLACE FUNCTION {{p}}{{n}}rights_repair(joining text, leaving text) RETURNS void
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $function$
 DECLARE
@@ -144,7 +163,7 @@ BEGIN
     PERFORM pg_advisory_xact_lock({{lock}});
     FOR pass IN 1..8 LOOP
         SELECT array_agg(d.statement ORDER BY d.stage, d.role_name, d.object) INTO statements FROM {{p}}{{n}}rights_differences(leaving) d
-        WHERE coalesce(joining, leaving) IS NULL OR (d.role_name = joining AND d.stage = 4) OR (d.role_name = leaving AND d.stage > 1);
+        WHERE (coalesce(joining, leaving) IS NULL AND d.stage < 5) OR (d.role_name = joining AND d.stage = 4) OR (d.role_name = leaving AND d.stage > 1);
         IF statements IS NULL THEN RETURN; END IF;
         BEGIN
             FOREACH one IN ARRAY statements LOOP EXECUTE one; END LOOP;
@@ -172,11 +191,11 @@ BEGIN
 END
 $function$;
 
--- A NULL duty revokes all of them. The role keeps exactly the privileges of its remaining duties.
+-- A NULL duty revokes all of them, and 'extra' none. The role keeps exactly the privileges of its remaining duties.
 CREATE OR REPLACE FUNCTION {{p}}{{n}}revoke(role_name text, duty text) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $function$
 BEGIN
-    IF duty NOT IN ({{duties}}) THEN
-        RAISE EXCEPTION 'a duty is one of %', concat_ws(', ', {{duties}}) USING ERRCODE = 'TL001';
+    IF duty NOT IN ({{duties}}, 'extra') THEN
+        RAISE EXCEPTION 'a duty is one of %', concat_ws(', ', {{duties}}, 'extra') USING ERRCODE = 'TL001';
     END IF;
     role_name := role_name::name;
     PERFORM pg_advisory_xact_lock({{lock}});
@@ -241,5 +260,5 @@ SELECT string_agg(DISTINCT h.role_name, ', ') FROM pg_roles me, (
     WHERE {{shared}} AND NOT EXISTS (SELECT FROM {{p}}{{n}}duty d WHERE d.role_name = 'trilha_' || s.duty AND d.duty = s.duty)
     UNION SELECT pg_get_userbyid(c.relowner)::text COLLATE "default", $2::text FROM pg_class c WHERE c.oid = '{{p}}{{n}}duty'::regclass) h
 LEFT JOIN pg_roles r ON r.rolname = h.role_name
-WHERE me.rolname = $1::text AND ($2::text IS NULL OR h.duty = $2::text) AND (h.role_name = 'public' OR pg_has_role(me.oid, r.oid, 'MEMBER'))
+WHERE me.rolname = $1::text AND $2::text IS DISTINCT FROM 'extra' AND ($2::text IS NULL OR h.duty = $2::text) AND (h.role_name = 'public' OR pg_has_role(me.oid, r.oid, 'MEMBER'))
 HAVING count(*) > 0;

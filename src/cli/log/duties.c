@@ -6,6 +6,7 @@
 
 #define SAY_DUTY_GRANTED   "%s has the duty %s", "%s tem a função %s"
 #define SAY_DUTY_REVOKED   "revoked the duty %s from %s", "função %s revogada de %s"
+#define SAY_EXTRA_REVOKED  "%s has only the privileges of its duties", "%s tem só os privilégios das suas funções"
 #define SAY_DUTIES_REVOKED "revoked all duties from %s", "todas as funções revogadas de %s"
 
 static int set_duty(trilha_cli *cli, const trilha_cli_args *args, const char *schema, bool revoke) {
@@ -21,6 +22,8 @@ static int set_duty(trilha_cli *cli, const trilha_cli_args *args, const char *sc
     return trilha_cli_fail(cli, &error);
   if (!revoke)
     trilha_cli_tell(cli, SAY_DUTY_GRANTED, options.role, options.duty);
+  else if (options.duty != NULL && strcmp(options.duty, "extra") == 0)
+    trilha_cli_tell(cli, SAY_EXTRA_REVOKED, options.role);
   else if (options.duty != NULL)
     trilha_cli_tell(cli, SAY_DUTY_REVOKED, options.duty, options.role);
   else
@@ -71,7 +74,8 @@ const trilha_cli_verb trilha_cli_verb_grant =
 
 static const trilha_cli_option revoke_options[] = {
     {"duty", 0, TRILHA_CLI_TEXT, false, 0, "DUTY",
-     {"writer, operator or reader; default: all", "writer, operator ou reader; padrão: todas"}},
+     {"writer, operator or reader; extra for only its hand-made grants; default: all",
+      "writer, operator ou reader; extra para só os privilégios dados à mão; padrão: todas"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_revoke =
@@ -98,7 +102,8 @@ const trilha_cli_verb trilha_cli_verb_revoke =
 static const trilha_cli_option outbox_revoke_options[] = {
     SCHEMA,
     {"duty", 0, TRILHA_CLI_TEXT, false, 0, "DUTY",
-     {"producer, relay, consumer or operator; default: all", "producer, relay, consumer ou operator; padrão: todas"}},
+     {"producer, relay, consumer, operator or reader; extra for only its hand-made grants; default: all",
+      "producer, relay, consumer, operator ou reader; extra para só os privilégios dados à mão; padrão: todas"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_revoke =

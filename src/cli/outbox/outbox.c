@@ -522,7 +522,8 @@ const trilha_cli_verb trilha_cli_verb_outbox_install =
 static const trilha_cli_option outbox_grant_options[] = {
     SCHEMA,
     {"duty", 0, TRILHA_CLI_TEXT, false, 0, "DUTY",
-     {"producer, relay, consumer or operator (required)", "producer, relay, consumer ou operator (obrigatório)"}},
+     {"producer, relay, consumer, operator or reader (required)",
+      "producer, relay, consumer, operator ou reader (obrigatório)"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_grant =

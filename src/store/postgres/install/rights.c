@@ -6,9 +6,9 @@
 #include "store/postgres/install/install.h"
 #include "store/postgres/outbox/outbox.h"
 
-enum { STAGE, ROLE, OBJECT, STATEMENT };        /* columns of the query differences */
-enum { STAGE_OWNER = 1, STAGE_GRANT = 4 };      /* the stages between them revoke */
-enum { HAS_OBJECTS, HAS_DUTY_TABLE, IS_OWNER }; /* columns of the query state */
+enum { STAGE, ROLE, OBJECT, STATEMENT };                   /* columns of the query differences */
+enum { STAGE_OWNER = 1, STAGE_GRANT = 4, STAGE_KEPT = 5 }; /* stages 2 and 3 revoke */
+enum { HAS_OBJECTS, HAS_DUTY_TABLE, IS_OWNER };            /* columns of the query state */
 
 static trilha_status query(trilha_pg_connection *c, const char *text, const trilha_pg_marks *marks,
                            const trilha_pg_parameters *p, PGresult **ret_result, trilha_error *err) {
@@ -35,6 +35,8 @@ trilha_status trilha_pg_rights_compare(trilha_pg_rights *r, trilha_pg_connection
     status = query(c, trilha_sql_install_missing_roles, &marks, NULL, &r->missing_roles, err);
   else
     marks.recorded = r->outbox == NULL ? trilha_sql_install_recorded_none : trilha_sql_install_recorded_by_functions;
+  if (marks.recorded == trilha_sql_install_recorded_by_functions)
+    status = query(c, trilha_sql_install_assumed_duties, &marks, NULL, &r->assumed_duties, err);
   TRILHA_PG_PARAMETERS_SCOPED p;
   trilha_pg_parameters_init(&p);
   trilha_pg_add_null(&p, TRILHA_PG_TEXT);
@@ -60,6 +62,7 @@ trilha_status trilha_pg_rights_repair(trilha_pg_rights *r, trilha_pg_connection 
 void trilha_pg_rights_done(trilha_pg_rights *r) {
   trilha_pg_clear(&r->differences);
   trilha_pg_clear(&r->missing_roles);
+  trilha_pg_clear(&r->assumed_duties);
   trilha_pg_clear(&r->shared_reach);
 }
 
@@ -74,23 +77,35 @@ static const char *string_at(const PGresult *result, int row, int column) {
 static void report_role(const trilha_pg_rights *r, int first, int end, const trilha_diagnostics *sink) {
   int64_t stage = trilha_pg_get_i64(r->differences, first, STAGE);
   const char *role = string_at(r->differences, first, ROLE);
-  const char *action = stage == STAGE_OWNER ? "change owner" : stage == STAGE_GRANT ? "grant" : "revoke";
+  const bool kept = stage == STAGE_KEPT;
+  const char *outcome = kept ? "kept" : r->dry_run ? "would repair" : "repaired";
+  const char *action = kept                   ? "keep"
+                       : stage == STAGE_OWNER ? "change owner"
+                       : stage == STAGE_GRANT ? "grant"
+                                              : "revoke";
   const char *fault = stage == STAGE_OWNER   ? "should own"
                       : stage == STAGE_GRANT ? "lacks privileges of its duties on"
                                              : "has privileges outside its duties on";
   TRILHA_BUFFER_SCOPED text;
   trilha_buffer_init(&text, 0);
-  trilha_buffer_add_format(&text, "%s: role %s %s %s", r->dry_run ? "would repair" : "repaired", role, fault,
-                           string_at(r->differences, first, OBJECT));
+  trilha_buffer_add_format(&text, "%s: role %s %s %s", outcome, role, fault, string_at(r->differences, first, OBJECT));
   if (end - first > 1) trilha_buffer_add_format(&text, " and %d more", end - first - 1);
   if (stage != STAGE_OWNER && stage != STAGE_GRANT && strcmp(role, "public") != 0)
     trilha_buffer_add_format(&text, "; if it needs access, give it a duty with `trilha %sgrant`",
+                             r->outbox == NULL ? "" : "outbox ");
+  if (kept)
+    trilha_buffer_add_format(&text,
+                             ". Hand-made grants do not extend to new objects, so a backup needs pg_read_all_data. To "
+                             "remove them, run `trilha %srevoke ROLE --duty extra`",
                              r->outbox == NULL ? "" : "outbox ");
   trilha_fields fields = {0};
   trilha_fields_string(&fields, "role", role);
   trilha_fields_string(&fields, "action", action);
   trilha_fields_i64(&fields, "statements", end - first);
-  trilha_emit(sink, TRILHA_WARNING, "rights.differ", trilha_buffer_text(&text).data, &fields);
+  if (kept)
+    trilha_emit(sink, TRILHA_WARNING, "rights.kept", trilha_buffer_text(&text).data, &fields);
+  else
+    trilha_emit(sink, TRILHA_WARNING, "rights.differ", trilha_buffer_text(&text).data, &fields);
   for (int row = first; row < end; row++)
     trilha_emit(sink, TRILHA_INFO, "rights.statement", string_at(r->differences, row, STATEMENT), NULL);
 }
@@ -118,6 +133,14 @@ void trilha_pg_rights_report(const trilha_pg_rights *r, const trilha_diagnostics
                              string_at(r->missing_roles, row, 0), string_at(r->missing_roles, row, 1),
                              r->dry_run ? "would be" : "were");
     trilha_emit(sink, TRILHA_WARNING, "rights.role_missing", trilha_buffer_text(&text).data, NULL);
+    trilha_buffer_clear(&text);
+  }
+  for (int row = 0; r->assumed_duties != NULL && row < PQntuples(r->assumed_duties); row++) {
+    trilha_buffer_add_format(&text,
+                             "role %s may execute every function, so it keeps the duties %s; revoke those that it does "
+                             "not need with `trilha outbox revoke`",
+                             string_at(r->assumed_duties, row, 0), string_at(r->assumed_duties, row, 1));
+    trilha_emit(sink, TRILHA_WARNING, "rights.duties_assumed", trilha_buffer_text(&text).data, NULL);
     trilha_buffer_clear(&text);
   }
   if (r->shared_reach == NULL || PQntuples(r->shared_reach) == 0) return;
