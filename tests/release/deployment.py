@@ -17,6 +17,7 @@ import urllib.parse
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
+RELEASES = {"0.1.0": "2fdecc117a65f22949c54cf49b391cfa621299ce", "0.2.0": "92499a9a4a08dd82202592e13a4724b33760fa90"}
 RELEASED = HERE / "0.1.0"
 sys.path.insert(0, str(ROOT / "tests/support"))
 import tap  # noqa: E402
@@ -26,6 +27,7 @@ SERVER = os.environ.get("TRILHA_TEST_POSTGRES_URL", "")
 # On PostgreSQL each is a login. The owner is no superuser, and the others have only what their duty was granted.
 ROLES = ("owner", "producer", "relay", "consumer", "operator", "writer", "reader")
 FIXTURE_PREFIX = "release_role"  # role names are server-wide, so each deployment replaces this in the dump
+FIXTURE_FOLDER = "/release-folder"  # stands for the scratch folder, whose path the archive's catalogue holds
 KEYRING_VARIABLE = "RELEASE_KEYRING"
 OUTBOX = ("--schema", "billing")
 
@@ -56,7 +58,7 @@ class Deployment:
         self.postgres = store == "postgresql"
         self.store, self.program = store, os.path.abspath(program)
         self.name = "release_" + secrets.token_hex(4)
-        self.processes = []
+        self.processes, self.variables = [], {}
         self.observe = lambda words, done: None  # called after each run()
 
     def __enter__(self):
@@ -91,7 +93,7 @@ class Deployment:
     def environment(self, role):
         kept = {name: value for name, value in os.environ.items() if name in ("PATH", "TMPDIR") or "SAN_" in name}
         return {**kept, "LC_ALL": "C.UTF-8", "HOME": str(self.path), "TRILHA_STORE": self.url(role),
-                "TRILHA_KEYRING": f"env:{KEYRING_VARIABLE}", KEYRING_VARIABLE: (RELEASED / "keyring").read_text()}
+                "TRILHA_KEYRING": f"env:{KEYRING_VARIABLE}", KEYRING_VARIABLE: (RELEASED / "keyring").read_text(), **self.variables}
 
     def write(self, name, text):
         (self.path / name).write_text(text, encoding="utf-8")
@@ -168,14 +170,18 @@ class Deployment:
     def dump(self):
         words = ["pg_dump", self.url()] if self.postgres else ["sqlite3", self.path / "trilha.db", ".dump"]
         text = subprocess.run(words, stdout=subprocess.PIPE, encoding="utf-8", check=True).stdout.replace(self.name, FIXTURE_PREFIX)
+        text = text.replace(str(self.path), FIXTURE_FOLDER)
         if self.postgres:  # \restrict carries a random key, and older versions of psql do not know it
             return re.sub(r"(?m)^\\(un)?restrict .*\n|^--\n-- .*\n--\n\n+", "", text)
         with self.connect() as database:  # .dump leaves out the file header's settings
             return "".join(f"PRAGMA {name} = {database.execute(f'PRAGMA {name}').fetchone()[0]};\n"
                            for name in ("page_size", "auto_vacuum", "application_id", "user_version", "journal_mode")) + text
 
-    def load_fixture(self):
-        text = (RELEASED / f"{self.store}.dump").read_text(encoding="utf-8").replace(FIXTURE_PREFIX, self.name)
+    def load_fixture(self, release="0.1.0"):
+        text = (HERE / release / f"{self.store}.dump").read_text(encoding="utf-8").replace(FIXTURE_PREFIX, self.name)
+        text = text.replace(FIXTURE_FOLDER, str(self.path))
+        if (files := HERE / release / f"{self.store}.files").exists():
+            shutil.copytree(files, self.path, dirs_exist_ok=True)
         if not self.postgres:
             with self.connect() as database:
                 database.executescript(text)

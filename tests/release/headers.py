@@ -45,15 +45,23 @@ def structs(declared):
     return {match[3] or match[1]: match[2] for match in map(STRUCT.fullmatch, declared) if match}
 
 
-def assertions(declared):
-    """C that compiles after the new headers only if they agree with these old declarations."""
+def is_sized(body):
+    return bool(re.match(r" ?size_t size;", body))
+
+
+def assertions(declared, current):
+    """C that compiles after the new headers, whose structs are `current`, only if they agree with these old declarations."""
     def check(condition, what):
         return f'_Static_assert({condition}, "{what} changed");'
 
     for declaration in declared:
         if match := STRUCT.fullmatch(declaration):
             new, old = match[3] or f"struct {match[1]}", f"struct old_{match[3] or match[1]}"
-            yield f"{old} {{{match[2]}}};" + check(f"sizeof({new}) == sizeof({old}) && _Alignof({new}) == _Alignof({old})", f"the size of {new}")
+            size = f"sizeof({new}) {'>=' if is_sized(match[2]) else '=='} sizeof({old})"
+            yield f"{old} {{{match[2]}}};" + check(f"{size} && _Alignof({new}) == _Alignof({old})", f"the size of {new}")
+            # A struct that begins with its size may grow, but not into its old padding, which an old program leaves uninitialised.
+            for member in member_names(current.get(match[3] or match[1], ""))[len(member_names(match[2])):] if is_sized(match[2]) else ():
+                yield check(f"offsetof({new}, {member}) >= sizeof({old})", f"the padding of {new}")
             for member in member_names(match[2]):
                 yield check(f"offsetof({new}, {member}) == offsetof({old}, {member})", f"the offset of {new}.{member}")
                 yield check(f"__builtin_types_compatible_p(__typeof__((({new} *)0)->{member}), __typeof__((({old} *)0)->{member}))",
@@ -69,20 +77,20 @@ def assertions(declared):
 
 def breaks(cc, old_folder, new_folder):
     """What the new headers changed of the old ones, as text; empty if nothing."""
-    old = declarations(cc, old_folder)
+    old, new = declarations(cc, old_folder), structs(declarations(cc, new_folder))
     done = subprocess.run([cc, "-std=gnu17", "-fsyntax-only", "-w", "-xc", f"-I{new_folder}", "-"], capture_output=True, text=True, check=False,
-                          input=includes(old_folder) + "\n".join(assertions(old)))
+                          input=includes(old_folder) + "\n".join(assertions(old, new)))
     if done.returncode != 0:
         return done.stderr
     # A member that fits into padding moves nothing, but an old program leaves it uninitialised.
-    new = structs(declarations(cc, new_folder))
-    return "\n".join(f"the members of {name} changed" for name, body in structs(old).items() if member_names(body) != member_names(new[name]))
+    return "\n".join(f"the members of {name} changed" for name, body in structs(old).items()
+                     if member_names(body) != member_names(new[name])[:len(member_names(body)) if is_sized(body) else None])
 
 
 def cannot_grow(cc, old_folder, new_folder, exceptions):
     """Why structs that the old headers lack could not gain a member later, as text; empty if all can."""
     old, new = structs(declarations(cc, old_folder)), structs(declarations(cc, new_folder))
     added = new.keys() - old.keys()
-    found = [f"{name} does not begin with `size_t size`" for name in added - exceptions if not re.match(r" ?size_t size;", new[name])]
+    found = [f"{name} does not begin with `size_t size`" for name in added - exceptions if not is_sized(new[name])]
     found += [f"{outer} holds {name} by value" for name in added for outer, body in new.items() if re.search(rf"(?:^|;) ?(?:const |struct )*{name} \w", body)]
     return "\n".join(sorted(found))

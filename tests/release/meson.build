@@ -1,4 +1,4 @@
-# What release 0.1.0 promised: see README.md.
+# What the releases promised: see README.md.
 release_library = libs_trilha.get_shared_lib()
 release_application = executable('application', 'application.c', include_directories : '0.1.0/include',
   link_with : release_library, dependencies : [dep_sqlite, dep_pq])
@@ -19,7 +19,9 @@ foreach store : stores_of_tests
 endforeach
 # The release's own programs are built without a sanitizer and cannot load a library that has one.
 if get_option('b_sanitize') == 'none'
-  test('release-rolling', python,
-    args : [files('test_rolling.py'), exe_trilha, release_library, cc.cmd_array()[-1], meson.current_build_dir() / 'previous'],
-    protocol : 'tap', suite : ['release', 'plain'], timeout : 900, priority : 1)
+  foreach release : ['0.1.0', '0.2.0']
+    test('release-rolling-' + release, python,
+      args : [files('test_rolling.py'), exe_trilha, release_library, cc.cmd_array()[-1], meson.current_build_dir() / 'previous', release],
+      protocol : 'tap', suite : ['release', 'plain'], timeout : 900, priority : 1)
+  endforeach
 endif

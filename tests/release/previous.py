@@ -1,12 +1,10 @@
-# release: builds release 0.1.0 from the repository's history, once for each build folder.
+# release: builds a release from the repository's history, once for each build folder.
 import os
 import pathlib
 import shutil
 import subprocess
 
-from deployment import HERE, ROOT, tap
-
-COMMIT = "2fdecc117a65f22949c54cf49b391cfa621299ce"
+from deployment import HERE, RELEASES, ROOT, tap
 
 
 def checked(*words, **more):
@@ -19,8 +17,8 @@ def checked(*words, **more):
 class Previous:
     """The release's program, shared library and examples, and application.c linked with that library."""
 
-    def __init__(self, folder, cc):
-        self.tree = pathlib.Path(folder).resolve()
+    def __init__(self, folder, cc, release="0.1.0"):
+        self.release, self.tree = release, pathlib.Path(folder, release).resolve()
         self.build = self.tree / "build"
         self.program, self.application = self.build / "trilha", self.build / "application"
         if not (self.build / "build.ninja").exists():
@@ -32,9 +30,10 @@ class Previous:
         checked(cc, HERE / "application.c", "-o", self.application, f"-I{self.tree}/include", f"-L{library}", f"-Wl,-rpath,{library}", "-ltrilha", *flags)
 
     def extract(self):
-        if not shutil.which("git") or subprocess.run(["git", "-C", ROOT, "cat-file", "-e", COMMIT], capture_output=True, check=False).returncode:
-            tap.skip("this copy has no git history with release 0.1.0")
+        commit = RELEASES[self.release]
+        if not shutil.which("git") or subprocess.run(["git", "-C", ROOT, "cat-file", "-e", commit], capture_output=True, check=False).returncode:
+            tap.skip(f"this copy has no git history with release {self.release}")
         shutil.rmtree(self.tree, ignore_errors=True)
         self.tree.mkdir(parents=True)
-        checked("tar", "-x", "-C", self.tree, input=checked("git", "-C", ROOT, "archive", COMMIT))
+        checked("tar", "-x", "-C", self.tree, input=checked("git", "-C", ROOT, "archive", commit))
         checked("meson", "setup", self.build, self.tree, "-Doptimization=0", "-Ddebug=false", "-Dtests=false")

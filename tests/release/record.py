@@ -1,48 +1,60 @@
 # release: records the fixtures and the surface of a release with that release's own program.
-"""record.py SOURCE_TREE BUILD_FOLDER, with TRILHA_TEST_POSTGRES_URL set. See README.md."""
+"""record.py RELEASE SOURCE_TREE BUILD_FOLDER, with TRILHA_TEST_POSTGRES_URL set. See README.md."""
 import hashlib
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 
+import format_two
 import scenario
 import surface
-from deployment import RELEASED, Deployment
+from deployment import HERE, Deployment
 
 
-def save(name: str, lines: set[str]) -> None:
-    (RELEASED / name).write_text("".join(line + "\n" for line in sorted(lines)), encoding="utf-8")
+def save(folder: pathlib.Path, name: str, lines: set[str]) -> None:
+    """Keeps only the lines that no other release has."""
+    (folder / name).unlink(missing_ok=True)
+    earlier = {line for path in HERE.glob(f"*/{name}") for line in path.read_text(encoding="utf-8").splitlines()}
+    (folder / name).write_text("".join(line + "\n" for line in sorted(lines - earlier)), encoding="utf-8")
+
+
+def save_data(folder: pathlib.Path, site: Deployment) -> None:
+    scenario.populate(site)
+    format_two.populate(site)
+    format_two.pass_through_kafka(site)
+    (folder / f"{site.store}.dump").write_text(site.dump(), encoding="utf-8")
+    files = folder / f"{site.store}.files"
+    shutil.rmtree(files, ignore_errors=True)
+    shutil.copytree(site.path / "cold", files / "cold")
+    shutil.copy(site.path / "erasures", files)
 
 
 def without_redundant_nulls(facts: set[str]) -> set[str]:
     return facts - {fact.rpartition(" ")[0] + " null" for fact in facts if not fact.endswith(" null")}
 
 
-def main(tree: pathlib.Path, build: pathlib.Path) -> None:
+def main(folder: pathlib.Path, tree: pathlib.Path, build: pathlib.Path) -> None:
     program = build / "trilha"
-    shutil.copytree(tree / "include", RELEASED / "include", ignore=shutil.ignore_patterns("meson.build"), dirs_exist_ok=True)
-    save("migrations.sha256", {f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.relative_to(tree)}" for path in tree.glob("sql/*/*/[0-9]*.sql")})
-    if not (RELEASED / "keyring").exists():
-        subprocess.run([program, "keyring", "add", RELEASED / "keyring", "--kid", "fixture"], check=True)
+    shutil.copytree(tree / "include", folder / "include", ignore=shutil.ignore_patterns("meson.build"), dirs_exist_ok=True)
+    save(folder, "migrations.sha256", {f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.relative_to(tree)}" for path in tree.glob("sql/*/*/[0-9]*.sql")})
     with Deployment("sqlite", program) as site:
-        save("program.surface", surface.program_facts(site, build / "src/lib/libtrilha.so", tree))
+        save(folder, "program.surface", surface.program_facts(site, build / "src/lib/libtrilha.so", tree))
+    save(folder, "npm.surface", surface.npm(tree))
     documented = set(re.findall(r"(?m)^  (/\S+):$", (tree / "docs/openapi.yaml").read_text(encoding="utf-8")))
     found = {}
     for store in ("sqlite", "postgresql"):
         with Deployment(store, program) as site:
-            scenario.populate(site)
-            (RELEASED / f"{store}.dump").write_text(site.dump(), encoding="utf-8")
+            save_data(folder, site)
         with Deployment(store, program) as site:
             found[store] = without_redundant_nulls(surface.store_facts(site)[0])
-        answered = {fact.split()[2] for fact in found[store] if re.fullmatch(r"route .* answers 20\d", fact)}
+        answered = {fact.split()[2].partition("?")[0] for fact in found[store] if re.fullmatch(r"route .* answers 20\d", fact)}
         assert documented <= answered, f"no request succeeded on {sorted(documented - answered)}"
     common = found["sqlite"] & found["postgresql"]
-    save("stores.surface", common)
+    save(folder, "stores.surface", common)
     for store, facts in found.items():
-        save(f"{store}.surface", facts - common)
+        save(folder, f"{store}.surface", facts - common)
 
 
 if __name__ == "__main__":
-    main(pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[2]).resolve())
+    main(HERE / sys.argv[1], pathlib.Path(sys.argv[2]).resolve(), pathlib.Path(sys.argv[3]).resolve())

@@ -1,5 +1,5 @@
 # release: what programs and scripts can depend on, collected from a running build as one fact a line.
-"""0.1.0/*.surface holds the facts of the release. A later build may add facts and must keep all of those."""
+"""RELEASE/*.surface holds the facts that a release added. A later build may add facts and must keep all of those."""
 import base64
 import hmac
 import itertools
@@ -8,8 +8,9 @@ import re
 import subprocess
 import time
 
+import format_two
 import scenario
-from deployment import OUTBOX, RELEASED, Server, records, until
+from deployment import HERE, OUTBOX, ROOT, Server, records, until
 from scenario import CORRELATION, identifier, worker_for
 
 CALLBACK_KEY = b"0123456789abcdef0123456789abcdef"
@@ -29,7 +30,7 @@ SQLITE_ENTRY_POINTS = "SELECT 'sql insert into ' || tbl_name AS fact FROM sqlite
 
 
 def released(name):
-    return set((RELEASED / f"{name}.surface").read_text(encoding="utf-8").splitlines())
+    return {fact for path in HERE.glob(f"*/{name}.surface") for fact in path.read_text(encoding="utf-8").splitlines()}
 
 
 def missing(wanted, found):
@@ -85,6 +86,12 @@ def program_facts(site, library, root, commands=None):
     """What does not depend on a store. `root` is the source tree of the build."""
     schema = json.loads(next(root.glob("docs/**/trilha.schema.json")).read_text(encoding="utf-8"))
     return symbols(library) | command_line(site, commands) | set(settings(schema))
+
+
+def npm(root):
+    """The exports of the npm package in the source tree `root`, with their members and numbers of arguments."""
+    words = ["node", HERE / "node_api.cjs", root / "bindings/node", ROOT / "bindings/node/node_modules"]
+    return set(subprocess.run(words, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines())
 
 
 def sql(site):
@@ -144,7 +151,7 @@ def requests():
 def routes(server, worker, wanted):
     for method, route, body, message in wanted:
         path = route.format(source="billing", messageId=identifier(message), eventId=identifier("unread"), correlacaoId=CORRELATION, id=1,
-                            destination="erp", worker=worker)
+                            destination="erp", worker=worker, colonia="D-4")
         status, text = server.call(method, path, body, signed(body) if "callbacks" in route else None)
         yield f"route {method} {route} answers {status}"
         yield from members(f"{method} {route}", json.loads(text))
@@ -194,4 +201,7 @@ def store_facts(site):
     site.start("idle", *worker_for(site, "idle"), "--stdout", role="relay")
     worker, = until(lambda: [row["worker"] for row in site.json("worker", "list", *OUTBOX) if "idle" in row["destinations"]], "the worker is listed")
     facts.update(routes(server, worker, requests()), monitoring(server), sql(site))
+    facts.update(routes(server, worker, format_two.requests()))
+    format_two.populate(site)
+    format_two.commands(site)
     return facts, server

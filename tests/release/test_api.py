@@ -8,14 +8,14 @@ import tempfile
 
 import headers
 import surface
-from deployment import HERE, RELEASED, ROOT, Deployment, tap
+from deployment import HERE, RELEASED, RELEASES, ROOT, Deployment, tap
 
 PROGRAM, LIBRARY, CC = sys.argv[1:4]
 OLD_HEADERS = RELEASED / "include"
 
 
 def changed_migrations(tree):
-    released = {name: digest for digest, name in map(str.split, (RELEASED / "migrations.sha256").read_text().splitlines())}
+    released = {name: digest for path in HERE.glob("*/migrations.sha256") for digest, name in map(str.split, path.read_text().splitlines())}
     found = [f"{name} is released and must not change: add a migration instead" for name, digest in released.items()
              if not (tree / name).exists() or hashlib.sha256((tree / name).read_bytes()).hexdigest() != digest]
     for name in (str(path.relative_to(tree)) for path in tree.glob("sql/*/*/[0-9]*.sql")):
@@ -24,9 +24,9 @@ def changed_migrations(tree):
     return found
 
 
-def with_edited_headers(check, header, old, new):
+def with_edited_headers(check, header, old, new, source=OLD_HEADERS):
     with tempfile.TemporaryDirectory() as folder:
-        copy = shutil.copytree(OLD_HEADERS, pathlib.Path(folder, "include"))
+        copy = shutil.copytree(source, pathlib.Path(folder, "include"))
         text = (copy / "trilha" / header).read_text(encoding="utf-8")
         assert old in text, old
         (copy / "trilha" / header).write_text(text.replace(old, new, 1), encoding="utf-8")
@@ -48,7 +48,22 @@ def test_an_edited_a_deleted_and_a_backdated_migration_are_found():
 
 
 def test_released_structs_enums_and_signatures_are_unchanged():
-    assert not (found := headers.breaks(CC, OLD_HEADERS, ROOT / "include")), found
+    for release in RELEASES:
+        assert not (found := headers.breaks(CC, HERE / release / "include", ROOT / "include")), (release, found)
+
+
+def test_a_struct_with_a_size_may_grow_only_past_its_old_end():
+    source = HERE / "0.2.0/include"
+
+    def breaks(old, new, header):
+        return with_edited_headers(lambda copy: headers.breaks(CC, source, copy), header, old, new, source)
+
+    assert breaks("} trilha_duty_options;", "long more; } trilha_duty_options;", "setup.h") == ""
+    assert "the offset of trilha_duty_options.role" in breaks("const char *role;", "long more; const char *role;", "setup.h")
+    padded = "typedef struct trilha_a { size_t size; bool x; %s } trilha_a; typedef struct"
+    found = with_edited_headers(lambda old: with_edited_headers(lambda new: headers.breaks(CC, old, new), "text.h", "typedef struct", padded % "bool y;"),
+                                "text.h", "typedef struct", padded % "")
+    assert "the padding of trilha_a" in found, found
 
 
 def test_each_kind_of_change_to_a_header_is_found():
@@ -87,6 +102,14 @@ def test_released_symbols_subcommands_flags_and_settings_are_still_there():
     never = {"symbol trilha_never", "soname libtrilha.so.1", "subcommand events forget", "flag init --never", "flag init --dev VALUE",
              "flag publish -t is --tenant", "setting serve.never", "variable TRILHA_NEVER sets store"}
     assert surface.missing(never, found) == sorted(never)
+
+
+def test_released_exports_of_the_npm_package_are_still_there():
+    if not shutil.which("node") or not (ROOT / "bindings/node/node_modules/typescript").exists():
+        tap.skip("Node and TypeScript are needed: run tools/install-tools node")
+    released = surface.released("npm")
+    assert "npm trilha value openBus takes 1 arguments" in released
+    assert not (gone := surface.missing(released, surface.npm(ROOT))), "\n".join(gone)
 
 
 tap.run(globals())

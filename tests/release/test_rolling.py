@@ -1,5 +1,5 @@
-# release: real 0.1.0 processes beside a database that is upgraded, and 0.1.0 programs on this library.
-"""test_rolling.py PROGRAM SHARED_LIBRARY CC CACHE_FOLDER"""
+# release: real processes of a release beside a database that is upgraded, and its programs on this library.
+"""test_rolling.py PROGRAM SHARED_LIBRARY CC CACHE_FOLDER RELEASE"""
 import concurrent.futures
 import contextlib
 import functools
@@ -16,15 +16,16 @@ from deployment import OUTBOX, TIMEOUT_S, Deployment, Server, records, tap, unti
 from previous import Previous
 from scenario import CONSUME, worker_for
 
-PROGRAM, LIBRARY, CC, CACHE = sys.argv[1:5]
+PROGRAM, LIBRARY, CC, CACHE, RELEASE = sys.argv[1:6]
 NEWER = re.compile(r"\b(STORE|OUTBOX)_NEWER\b")
 FUTURE = "29990101000000_future"
 BOOKS = ("{core}trilha_migration", "{p}outbox_migration")
-previous = functools.cache(lambda: Previous(CACHE, CC))
+previous = functools.cache(lambda: Previous(CACHE, CC, RELEASE))
+of_the_first_release = tap.only_if(RELEASE == "0.1.0")
 
 
 class OldProcesses:
-    """A publisher, an application on the library, a consumer, a worker and a server, all of release 0.1.0."""
+    """A publisher, an application on the library, a consumer, a worker and a server, all of the release."""
 
     def __init__(self, site):
         self.site, self.rounds = site, 0
@@ -115,14 +116,15 @@ def migrate_to_the_future(site):
     """Stands for migrations that are not written yet: every table gains a column, and both lists gain an unknown migration."""
     # On PostgreSQL one transaction for each table, which cannot deadlock with the running processes.
     separator = "; COMMIT; BEGIN; " if site.postgres else "; "
-    site.execute(separator.join(f"ALTER TABLE {table} ADD COLUMN added_later integer NOT NULL DEFAULT 0" for table in site.tables()))
+    site.execute(separator.join(f"ALTER TABLE {table} ADD COLUMN added_later integer NOT NULL DEFAULT 0" for table in site.tables()
+                                if not re.fullmatch(r"core\.event_log_\d+", table)))  # a partition gets it from the log
     for book in BOOKS:
         row = {**site.query(f"SELECT * FROM {book} LIMIT 1")[0], "name": FUTURE}
         site.execute(f"INSERT INTO {book} ({', '.join(row)}) VALUES ({', '.join(map(repr, row.values()))})")
 
 
 def start_afterwards(site):
-    """Processes of 0.1.0 that are started on the newer database refuse it and write nothing. Only a worker may go on; returns what it sent."""
+    """Processes of the release that are started on the newer database refuse it and write nothing. Only a worker may go on; returns what it sent."""
     written = ["SELECT count(*) AS n FROM {core}event_log", "SELECT * FROM {p}outbox_lane ORDER BY aggregate_id", *(f"SELECT * FROM {book}" for book in BOOKS)]
     before = site.queries(written)
     for words in (("init",), ("publish", "--ndjson"), (*CONSUME, "--once", "--shell", "true"), ("serve", "--config", "trilha.yaml"),
@@ -142,7 +144,7 @@ def nothing_is_lost(site, old, sent_afterwards):
     site.run(*CONSUME, "--once", "--each", "--shell", "cat >>handled", role="writer")
     scenario.make_lanes_due(site)
     sent = old.sent() + sent_afterwards + records(site.run(*worker_for(site, "erp"), "--once", "--stdout", role="relay").stdout)
-    log = [event["payload"]["order"] for event in records(site.run("events", "replay").stdout)]
+    log = [event["payload"]["order"] for event in records(site.run("events", "replay", "--type", "order.placed").stdout)]
     assert [name for name in log if name in old.events] == old.events, (log, old.events)
     assert list(dict.fromkeys(old.handled())) == log[log.index("unread"):], (old.handled(), log)
     delivered = dict.fromkeys((int(message["aggregate_sequence"]), message["payload"]["name"]) for message in sent if message["aggregate_key"] == "application")
@@ -153,7 +155,7 @@ def nothing_is_lost(site, old, sent_afterwards):
 def roll(store):
     previous()
     with Deployment(store, PROGRAM) as site:
-        site.load_fixture()
+        site.load_fixture(RELEASE)
         scenario.make_lanes_due(site)
         old = OldProcesses(site)
         old.must_work_or_stop_clearly()
@@ -174,10 +176,12 @@ def test_released_processes_survive_an_upgrade_on_postgresql():
     roll("postgresql")
 
 
+@of_the_first_release
 def test_the_archiver_waits_for_released_processes_on_sqlite():
     older_readers.on_sqlite(PROGRAM, previous().program)
 
 
+@of_the_first_release
 def test_released_processes_fail_instead_of_skipping_archived_events_on_postgresql():
     older_readers.on_postgresql(PROGRAM, previous().program)
 
@@ -185,7 +189,7 @@ def test_released_processes_fail_instead_of_skipping_archived_events_on_postgres
 def test_the_released_examples_run_on_this_library_without_being_rebuilt():
     folder = os.path.dirname(os.path.abspath(LIBRARY))
     environment = {**os.environ, "LD_LIBRARY_PATH": folder}
-    assert len(previous().examples) == 17
+    assert len(previous().examples) >= 17
     for name in previous().examples:
         example = previous().build / "examples" / name
         assert f"{folder}/libtrilha.so.0 " in subprocess.run(["ldd", example], env=environment, capture_output=True, text=True, check=True).stdout
@@ -194,10 +198,12 @@ def test_the_released_examples_run_on_this_library_without_being_rebuilt():
         assert (done.returncode, done.stdout) == (0, (previous().tree / f"examples/expected/{name}.txt").read_text(encoding="utf-8")), (name, done)
 
 
+@of_the_first_release
 def test_what_the_release_accepts_for_a_type_is_accepted_and_stored_alike():
     same_types.compare(previous().program, PROGRAM)
 
 
+@of_the_first_release
 def test_the_release_refuses_a_type_that_seals_and_stores_no_sealed_value():
     same_types.refuse_sealing(previous().program, PROGRAM)
 

@@ -1,9 +1,10 @@
-# release: a database written by 0.1.0 is upgraded without loss, and then works, with the grants that it had.
+# release: a database written by each release is upgraded without loss, and then works, with the grants that it had.
 """test_upgrade.py STORE PROGRAM APPLICATION"""
 import collections
 import json
 import sys
 
+import format_two
 import scenario
 from deployment import OUTBOX, ROOT, Deployment, Server, records, tap
 from scenario import CONSUME, identifier, worker_for
@@ -36,11 +37,11 @@ def statuses(site):
 
 
 def use_log(site):
-    old = records(site.run("events", "replay", role="reader").stdout)
+    old = records(site.run("events", "replay", "--type", "order.placed", role="reader").stdout)
     assert [event["payload"]["order"] for event in old] == ["first", "fails", "recovers", "hopeless", "last", "unread"], old
     again, _ = scenario.publish(site, scenario.order("fails"), scenario.order("new"))
     assert again["duplicate"], again
-    new, = records(site.run("events", "replay", "--after", old[-1]["sequence_number"], role="reader").stdout)
+    new, = records(site.run("events", "replay", "--type", "order.placed", "--after", old[-1]["sequence_number"], role="reader").stdout)
     assert new["payload"] == {**old[0]["payload"], "order": "new"} and scenario.CUSTOMER not in json.dumps(new, ensure_ascii=False), (old[0], new)
     deprecated, = scenario.publish(site, {**scenario.order("old version"), "versao_schema": "1.0.0"}, status=1)
     assert deprecated["code"] == "EVENT_TYPE_DEPRECATED", deprecated
@@ -89,9 +90,9 @@ def use_api(site):
         assert status == 200 and expected in text, (path, status, text)
 
 
-def test_the_released_database_is_upgraded_with_every_row_and_then_works():
+def upgrade_and_use(release):
     with Deployment(STORE, PROGRAM) as site:
-        site.load_fixture()
+        site.load_fixture(release)
         tables = site.tables()
         before = snapshot(site, tables)
         site.upgrade()
@@ -104,12 +105,24 @@ def test_the_released_database_is_upgraded_with_every_row_and_then_works():
         site.upgrade()
         assert not (found := differences(after, snapshot(site, tables))), "\n".join(found)
 
+        if release != "0.1.0":
+            format_two.use_ledger(site)
         use_log(site)
         use_outbox(site)
         use_api(site)
         # A program compiled against the released headers, on this library.
         assert site.run(program=APPLICATION, stdin="a\nb\n").stdout == "a ok\nb ok\n"
         assert site.query("SELECT count(*) AS n FROM {core}event_log WHERE origem = 'application'") == [{"n": 6}]
+        if release != "0.1.0":
+            format_two.use(site)
+
+
+def test_a_database_of_the_first_release_is_upgraded_with_every_row_and_then_works():
+    upgrade_and_use("0.1.0")
+
+
+def test_a_database_with_sealed_fields_an_archive_and_kafka_positions_is_upgraded_with_every_row_and_then_works():
+    upgrade_and_use("0.2.0")
 
 
 def test_a_changed_value_a_lost_column_and_a_repeated_row_are_found():

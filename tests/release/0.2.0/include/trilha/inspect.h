@@ -1,0 +1,33 @@
+/* trilha/inspect.h: facts about a database and an outbox that `trilha doctor` judges. Nothing here writes. */
+#ifndef TRILHA_INSPECT_H
+#define TRILHA_INSPECT_H
+
+#include "trilha/outbox.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/** Receives one fact; `detail` may be absent. Texts are borrowed. Anything but TRILHA_OK ends the list. */
+typedef trilha_status (*trilha_fact_visit)(void *user, const char *name, int64_t value, trilha_text detail);
+
+/** Connects to the database at `url` and visits its facts. Later versions may add names.
+ *
+ * SQLite: "file" (detail: its path). PostgreSQL:
+ * "server_version" (as server_version_num), "fsync" and "full_page_writes" (1 or 0), "connections_free", "xid_age",
+ * "transaction_seconds" (the oldest that the role may see; detail: its process id), "prepared_seconds" (detail: its
+ * name as an SQL literal) and "slot_bytes" (WAL kept for an inactive replication slot; detail: its name). The last
+ * three come only if there is one. Errors are those of trilha_outbox_open(). Thread-safe. */
+TRILHA_API trilha_status trilha_inspect_database(const char *url, trilha_fact_visit visit, void *user,
+                                                 trilha_error *error) TRILHA_MUST_USE;
+
+/** Counts the aggregates whose next sequence number is already taken by a stored message, as after restoring single
+ * tables. It reads one index entry for each aggregate. On PostgreSQL only the owner may call it (DENIED). Not
+ * thread-safe on one handle. */
+TRILHA_API trilha_status trilha_inspect_aggregates(trilha_outbox *outbox, int64_t *ret_behind,
+                                                   trilha_error *error) TRILHA_MUST_USE;
+
+#ifdef __cplusplus
+}
+#endif
+#endif

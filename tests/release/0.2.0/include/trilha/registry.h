@@ -1,0 +1,46 @@
+/** @file
+ * Reviews of type versions: what they store, and whether they are compatible with earlier ones. Nothing is written.
+ *
+ * trilha_registry_explain() and trilha_registry_check() return a JSON array with one object for each version, in order;
+ * free it with trilha_free(). docs/reference/registry-review.md describes the objects. The object of a version that
+ * registration would refuse has the member "error". The versions may refer to each other. Thread-safe. */
+#ifndef TRILHA_REGISTRY_H
+#define TRILHA_REGISTRY_H
+
+#include "trilha/trilha.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/** Explains what redaction does to each field of the versions, and why.
+ *
+ * A version without `schema` stands for the registered one. `handle` may be NULL if no registered version is needed.
+ * `sample` is a payload as JSON text, or absent; it is shown before and after redaction, with example tokens.
+ *
+ * Returns TRILHA_OK, USAGE, NO_MEMORY or an error of the store. */
+TRILHA_API trilha_status trilha_registry_explain(trilha *handle, const trilha_type_version *versions, size_t count,
+                                                 trilha_text sample, char **ret_json,
+                                                 trilha_error *error) TRILHA_MUST_USE;
+
+/** Compares each version with the earlier ones of its major version, registered or given, and lists its warnings.
+ *
+ * Call it before trilha_registry_apply() to show warnings. Arguments and results are as for trilha_registry_explain().
+ */
+TRILHA_API trilha_status trilha_registry_check(trilha *handle, const trilha_type_version *versions, size_t count,
+                                               char **ret_json, trilha_error *error) TRILHA_MUST_USE;
+
+/** Returns a TypeScript module that declares the versions' payloads, as published and as stored, for the npm package.
+ *
+ * `handle` and `versions` are as for trilha_registry_explain(). Free *ret_text with trilha_free(). The same versions
+ * give the same text in any order.
+ *
+ * Returns TRILHA_OK, USAGE, NO_MEMORY, an error of the store, or the error of the first version that is refused. */
+TRILHA_API trilha_status trilha_registry_typescript(trilha *handle, const trilha_type_version *versions, size_t count,
+                                                    char **ret_text, trilha_error *error) TRILHA_MUST_USE;
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

@@ -1,0 +1,171 @@
+/* trilha/subject.h: sealed fields, the grants that open them, and the erasure of a data subject.
+ *
+ * The rule `selar` stores a field encrypted under a key of the person whom it is about. A colony with a grant for the
+ * type receives it from durable consumers, retries of dead letters and trilha_replay_stream_as(). Erasure destroys the
+ * key. Thread safety is as in trilha/trilha.h. Set the `size` of every struct to its sizeof. */
+#ifndef TRILHA_SUBJECT_H
+#define TRILHA_SUBJECT_H
+
+#include "trilha/trilha.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/** The type of the tombstone event that an erasure appends. Its payload is {"titular_id": ID}; see trilha_subject_id().
+ */
+#define TRILHA_TOMBSTONE_TYPE "trilha.titular_apagado"
+/** Added to the path of a keyring file, it gives the default path of the erasure ledger. */
+#define TRILHA_LEDGER_SUFFIX ".erasures"
+/** After this many milliseconds, no running process uses an erased key or a revoked grant for another event. */
+#define TRILHA_ERASURE_BOUND_MS 1000
+/** Bytes of a subject id: 32 hexadecimal digits and a terminator. */
+#define TRILHA_SUBJECT_ID_SIZE 33
+
+/* --- configuration --------------------------------------------------------------------------------------- */
+
+typedef struct trilha_sealing_options {
+  size_t size;
+  /** URL of a separate database for the subject keys, initialised like a log. NULL: $TRILHA_KEY_DATABASE, or else the
+   * log's own database. */
+  const char *key_database;
+  /** Path of the erasure ledger. NULL: $TRILHA_ERASURE_LEDGER, or else PATH.erasures beside a keyring "file:PATH". */
+  const char *erasure_ledger;
+  /** Subject keys kept in memory, 64 bytes each. 0: 65,536. */
+  size_t key_cache_max;
+} trilha_sealing_options;
+
+/** Sets where the subject keys and the ledger are. Call it directly after opening, before other threads use the handle.
+ *
+ * The key database is first contacted when a key is needed. Errors: USAGE (SEALING_IN_USE) after that. */
+TRILHA_API trilha_status trilha_sealing_configure(trilha *handle, const trilha_sealing_options *options,
+                                                  trilha_error *error) TRILHA_MUST_USE;
+
+/* --- grants ---------------------------------------------------------------------------------------------- */
+
+/** Texts are borrowed. */
+typedef struct trilha_sealed_grant {
+  size_t size;
+  trilha_text colonia, tipo;
+  trilha_text user;       /**< absent: the handle's */
+  trilha_text reason;     /**< required */
+  trilha_text granted_at; /**< only in a list */
+} trilha_sealed_grant;
+
+/** Lets a colony open the sealed fields of a type, in past and future events. Audited in the same transaction.
+ *
+ * Errors: INVALID (FIELD_LENGTH, REASON_MISSING), NOT_FOUND (EVENT_TYPE_NOT_FOUND). */
+TRILHA_API trilha_status trilha_sealed_grant_add(trilha *handle, const trilha_sealed_grant *grant,
+                                                 trilha_error *error) TRILHA_MUST_USE;
+/** Takes a grant away. Audited in the same transaction. Errors: NOT_FOUND (SEALED_GRANT_MISSING). */
+TRILHA_API trilha_status trilha_sealed_grant_revoke(trilha *handle, const trilha_sealed_grant *grant,
+                                                    trilha_error *error) TRILHA_MUST_USE;
+typedef trilha_status (*trilha_sealed_grant_visit)(void *user, const trilha_sealed_grant *grant);
+/** Calls `visit` for each grant, by colony and type. It may call Trilha; any status but OK ends the list. */
+TRILHA_API trilha_status trilha_sealed_grants_list(trilha *handle, trilha_sealed_grant_visit visit, void *user,
+                                                   trilha_error *error) TRILHA_MUST_USE;
+
+/* --- receiving ------------------------------------------------------------------------------------------- */
+
+/** Keeps partial events away from this handle's durable handlers of a colony, for one type or (absent) for all.
+ *
+ * An event that cannot be delivered as `completo` becomes a dead letter without reaching the handler. Its text ends
+ * with [SEALED_GRANT_MISSING], [SUBJECT_ERASED], [SEALED_EXPIRED] or [PAYLOAD_NOT_FULL]. This lasts until the handle
+ * is closed. Errors: INVALID (FIELD_LENGTH). */
+TRILHA_API trilha_status trilha_require_full_payload(trilha *handle, trilha_text colonia, trilha_text tipo,
+                                                     trilha_error *error) TRILHA_MUST_USE;
+
+/** Replays like trilha_replay_stream(), and opens the sealed fields for which the colony has a grant. Audited.
+ *
+ * An event that cannot be opened ends the replay before it, with CORRUPT (SUBJECT_KEY_MISSING, SEALED_INVALID). An
+ * erased or expired value is no error. Also: DENIED (SEALED_GRANT_MISSING) when the colony has no grant at all. */
+TRILHA_API trilha_status trilha_replay_stream_as(trilha *handle, trilha_text colonia,
+                                                 const trilha_stream_options *options, trilha_event_handler handler,
+                                                 void *user, int64_t *ret_cursor, trilha_error *error) TRILHA_MUST_USE;
+
+/* --- data subjects --------------------------------------------------------------------------------------- */
+
+/** Writes the id by which tombstones and the audit trail name a subject. It survives erasure and key rotation.
+ *
+ * `subject` is the value at the rule's `titular`; `tenant_id` is that of the events, or absent. A projection stores the
+ * id beside a person's rows, to find them when the tombstone comes. */
+TRILHA_API trilha_status trilha_subject_id(trilha *handle, trilha_text tenant_id, trilha_text subject,
+                                           char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *error) TRILHA_MUST_USE;
+
+typedef struct trilha_subject_request {
+  size_t size;
+  trilha_text subject, tenant_id; /**< as for trilha_subject_id() */
+  trilha_text user;               /**< absent: the handle's */
+  trilha_text reason;             /**< for the audit trail; required to erase and to export */
+  bool dry_run;                   /**< erase: only look the subject up */
+  bool with_values;               /**< report: open the subject's sealed values, which makes it an export */
+} trilha_subject_request;
+
+typedef struct trilha_erasure {
+  size_t size;
+  char subject_id[TRILHA_SUBJECT_ID_SIZE];
+  bool already_erased; /**< nothing was left to do */
+} trilha_erasure;
+
+/** Erases a subject: writes the ledger, destroys the key, waits TRILHA_ERASURE_BOUND_MS, and appends the tombstone.
+ *
+ * When it returns OK, no process opens a value whose publish had returned before this call. A concurrent publish is
+ * either erased too or sealed under a new key; a later one gets a new key. After a failure or a crash, call it again.
+ * Audited. `ret_erasure` may be NULL. Errors: NOT_FOUND (SUBJECT_NOT_FOUND), USAGE (ERASURE_LEDGER_MISSING). */
+TRILHA_API trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request *request,
+                                              trilha_erasure *ret_erasure, trilha_error *error) TRILHA_MUST_USE;
+
+/** Completes every erasure of the ledger that the databases lack, after a restore or a crash. Needs no keyring.
+ *
+ * Audited. `ret_count` may be NULL. Errors: USAGE (ERASURE_LEDGER_MISSING) when keys exist and no ledger is set. */
+TRILHA_API trilha_status trilha_erasures_reapply(trilha *handle, trilha_text user, int64_t *ret_count,
+                                                 trilha_error *error) TRILHA_MUST_USE;
+
+/** One event that is about a subject. Everything is borrowed for the call. */
+typedef struct trilha_subject_event {
+  size_t size;
+  const trilha_event *event;   /**< as the log keeps it; in an export, with this subject's sealed values put back */
+  const char *state;           /**< of those values: "sealed", "expired", "erased", "unreadable"; or "tombstone" */
+  const char *const *pointers; /**< where they are in the payload */
+  size_t pointer_count;
+} trilha_subject_event;
+typedef trilha_status (*trilha_subject_event_visit)(void *user, const trilha_subject_event *event);
+
+/** Calls `visit` for each event that has sealed values or salted hashes of the subject, and for its tombstones.
+ *
+ * Reads the whole log. Audited before the first call. Errors: NOT_FOUND (SUBJECT_NOT_FOUND). */
+TRILHA_API trilha_status trilha_subject_report(trilha *handle, const trilha_subject_request *request,
+                                               trilha_subject_event_visit visit, void *user,
+                                               trilha_error *error) TRILHA_MUST_USE;
+
+/* --- keys ------------------------------------------------------------------------------------------------ */
+
+/** Called after each batch. Any status but OK stops the rotation and is returned. */
+typedef trilha_status (*trilha_rotation_progress)(void *user, int64_t done, int64_t total);
+
+/** Wraps every subject key with the keyring's newest root key, in short transactions, while others work.
+ *
+ * Give every process the new keyring first. Call it again to resume. Audited. `progress` and `ret_count` may be NULL.
+ * Errors: NOT_FOUND (ROOT_KEY_MISSING) after all other keys were wrapped. */
+TRILHA_API trilha_status trilha_subject_keys_rotate(trilha *handle, trilha_rotation_progress progress, void *user,
+                                                    int64_t *ret_count, trilha_error *error) TRILHA_MUST_USE;
+
+typedef struct trilha_subject_keys_state {
+  size_t size;
+  bool in_use;            /**< something was sealed with this key store */
+  int64_t live, erased;   /**< subject keys */
+  int64_t old_root;       /**< keys wrapped by an older root key of the keyring; the key of subject ids counts too */
+  int64_t missing_root;   /**< keys wrapped by a root key that the keyring lacks; likewise */
+  const char *ledger;     /**< its path, borrowed from the handle; NULL: none is configured */
+  int64_t ledger_entries; /**< fewer than `erased`: this is not the ledger of all erasures */
+  int64_t ledger_pending; /**< entries that trilha_erasures_reapply() would complete */
+} trilha_subject_keys_state;
+
+/** Reports the state of the keys and the ledger. Reads both whole. Errors: USAGE (KEY_DATABASE_MISMATCH). */
+TRILHA_API trilha_status trilha_subject_keys_check(trilha *handle, trilha_subject_keys_state *ret_state,
+                                                   trilha_error *error) TRILHA_MUST_USE;
+
+#ifdef __cplusplus
+}
+#endif
+#endif

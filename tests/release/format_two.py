@@ -1,0 +1,112 @@
+# release: the data and the surface that 0.2.0 added: sealed fields, the ledger, partitions, the archive and Kafka positions.
+"""populate() follows scenario.populate(). It made the fixtures with 0.2.0, and also runs on the current program."""
+import json
+import subprocess
+
+import scenario
+from deployment import OUTBOX, ROOT, records
+from scenario import identifier
+
+WHY = ("--reason", "test")
+COMPLAINTS = (("ana", "archived"), ("bia", "archived and erased"), ("ana", "in the log"), ("bia", "erased in the log"))
+SEALED = {"type": "string", "x-redacao": {"selar": {"titular": "/citizen"}}}
+COMPLAINT_TYPE = {"tipo": "complaint.received", "versao": "1.0.0", "descricao": "A citizen's complaint",
+                  "schema": {"type": "object", "properties": {"citizen": SEALED, "text": SEALED, "channel": {"type": "string", "x-redacao": "manter"}}}}
+KAFKA = """kafka:
+  brokers: ["{brokers}"]
+  topics: [{{name: orders, types: ["order.*"], partitions: 1}}]
+  forward: {{types: [order.placed], from: start}}
+  consume: {{colonies: [remote]}}
+"""
+SOURCE = "/api/v1/outbox/{source}"
+
+
+def complaint(citizen, text):
+    return {"event_id": identifier(text), "tipo": "complaint.received", "origem": "app", "payload": {"citizen": citizen, "text": text, "channel": "app"}}
+
+
+def use_ledger(site):
+    site.variables["TRILHA_ERASURE_LEDGER"] = str(site.path / "erasures")
+
+
+def populate(site):
+    use_ledger(site)
+    site.json("registry", "apply", site.write("complaint.json", json.dumps(COMPLAINT_TYPE)), role="writer")
+    site.run("subject", "grant", "triage", "--type", "complaint.received", *WHY)
+    scenario.publish(site, *(complaint(*one) for one in COMPLAINTS[:3]))
+    if site.postgres:
+        site.json("log", "partition", "--yes")
+    site.json("archive", "run", "--to", "cold", "--before", "2999-01-01", "--yes")
+    scenario.publish(site, complaint(*COMPLAINTS[3]))
+    site.json("subject", "erase", "bia", "--yes", *WHY)
+
+
+def pass_through_kafka(site):
+    """Leaves the forwarder's cursor, a consumer's offset and the ids that it has seen. Only the recording starts a broker."""
+    tool, folder = ROOT / "tools/private-kafka", site.path / "kafka"
+    brokers = subprocess.run([tool, "start", folder], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+    try:
+        config = ("--config", site.write("kafka.yaml", KAFKA.format(brokers=brokers)))
+        site.run("kafka", "topics", "--create", *config)
+        site.run("kafka", "forward", "--once", *config)
+        site.run("consume", "--colony", "remote", "--type", "order.placed", "--from", "start", "--once", "--each", "--shell", "cat >/dev/null", *config)
+    finally:
+        subprocess.run([tool, "stop", folder], check=True)
+
+
+def complaints(site):
+    events = records(site.run("events", "replay", "--type", "complaint.received", "--colony", "triage", "--json").stdout)
+    return [(event["payload_estado"], event["payload"].get("text")) for event in events]
+
+
+def use(site):
+    """What a database of 0.2.0 must still do after the upgrade."""
+    assert complaints(site) == [("completo", "archived"), ("apagado", None), ("completo", "in the log"), ("apagado", None)], complaints(site)
+    assert [row["state"] for row in site.json("subject", "report", "bia")] == ["erased", "erased", "tombstone"]
+    site.run("archive", "verify")
+    again, new = scenario.publish(site, complaint(*COMPLAINTS[0]), complaint("ana", "after the upgrade"))
+    assert again["duplicate"] and not new["duplicate"], (again, new)
+    assert site.query("SELECT count(*) AS n FROM {core}kafka_inbox") == [{"n": 6}]
+    assert any(row["colonia"] == "remote" and row["tipo"].startswith("kafka:orders/") for row in site.json("consumers", "list"))
+
+    ledger = site.read("erasures")
+    site.run("subject", "erase", "ana", "--yes", *WHY)
+    assert site.read("erasures").startswith(ledger) and {state for state, _ in complaints(site)} == {"apagado"}
+    whole = site.run("events", "replay", "--json").stdout
+    site.run("archive", "restore", "--all", "--yes")
+    assert site.run("events", "replay", "--json").stdout == whole
+    assert site.query("SELECT count(*) AS n FROM {core}event_log") == [{"n": len(whole.splitlines())}]
+
+
+def commands(site):
+    """Runs the subcommands of 0.2.0 that print JSON, except those that need a broker."""
+    cursor = "--colony D-4 --type order.placed --reason test"
+    for command in (f"archive list, archive verify, log status, subject report ana, subject keys, subject grants, consumers move {cursor} --after start "
+                    "--dry-run, consumers pause --colony D-4 --reason test, consumers resume --colony D-4 --reason test, "
+                    "registry explain complaint.json, registry check complaint.json, restore status, restore begin --reason test, "
+                    "restore finish --reason test --grants confirm, restore acknowledge --reason test, archive restore --all --yes, "
+                    + ("log maintain" if site.postgres else "backup copy.db")).split(", "):
+        site.json(*command.split())
+    for command in ("breakers", "pause --destination erp --reason test", "resume --destination erp --reason test"):
+        site.json("outbox", *command.split(), *OUTBOX)
+    for command in ("doctor", "status"):
+        site.json(command, status=None)
+
+
+def requests():
+    """(method, route, body, name of the message in the path) for the routes that 0.2.0 added."""
+    for route in (*(f"/api/v1/{name}" for name in "findings me log gauges events handlers dead-letters/groups dead-letters/search audit-logs/search".split()),
+                  *(f"{SOURCE}/{name}" for name in "breakers gauges routes destinations blocked tenants operations messages".split()),
+                  SOURCE + "/lane?tenant=acme&aggregate_type=invoice&aggregate_key=failed"):
+        yield "GET", route, None, ""
+    yield "GET", SOURCE + "/messages/{messageId}/attempts", None, "failed"
+    yield "GET", SOURCE + "/messages/{messageId}/operations", None, "retried"
+    why = {"reason": "test"}
+    yield "POST", "/api/v1/events/search", {"tipo": "order.placed", "where": ["order=first"]}, ""
+    yield "POST", "/api/v1/dead-letters/retry", {"colonia": "D-4", **why}, ""
+    yield "POST", "/api/v1/dead-letters/{id}/retry", why, ""
+    yield "POST", "/api/v1/consumers/{colonia}/cursor", {"tipo": "order.placed", "after": "start", **why}, ""
+    yield "POST", SOURCE + "/probe", {"destination": "erp"}, ""
+    for action in ("pause", "resume"):
+        yield "POST", "/api/v1/consumers/{colonia}/" + action, why, ""
+        yield "POST", SOURCE + "/destinations/{destination}/" + action, why, ""
