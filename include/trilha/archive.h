@@ -48,6 +48,17 @@ typedef trilha_status (*trilha_archive_visit)(void *user, const trilha_archive_p
 TRILHA_API trilha_status trilha_archive_list(trilha *handle, trilha_archive_visit visit, void *user,
                                              trilha_error *error) TRILHA_MUST_USE;
 
+/** Something about the log that matters for moving its events. Valid during the visit. */
+typedef struct trilha_archive_notice {
+  size_t size;
+  /** "obstacle": an attached object prevents the operation. "warning": an object will not see archived events. "kept":
+   * an object keeps an emptied partition from being dropped. "blocked": an event's time of storage holds back later
+   * events. Only from trilha_archive_inspect(): "exposed" (row security does not cover archived events), "left_behind"
+   * (events below the boundary are still in the database) and "replication" (subscribers will miss partitions). */
+  const char *kind;
+  trilha_text text; /**< names the object or event, and the fix */
+} trilha_archive_notice;
+
 typedef struct trilha_archive_job {
   size_t size;        /**< set to sizeof(trilha_archive_job) */
   const char *before; /**< run: only events stored before this time, date or duration ago; default: the start of the
@@ -59,6 +70,9 @@ typedef struct trilha_archive_job {
   trilha_archive_visit visit;      /**< called for each finished part; may be NULL */
   bool (*should_stop)(void *user); /**< asked between steps; true ends the call with CANCELLED. May be NULL. */
   void *user;
+  /** run, restore, inspect: called for each notice, in a dry run too; it must not use the handle. Anything but
+   * TRILHA_OK ends the call. May be NULL. */
+  trilha_status (*notice)(void *user, const trilha_archive_notice *notice);
 } trilha_archive_job;
 
 /** Moves events to the configured location, oldest first. The newest event always stays in the database.
@@ -66,7 +80,7 @@ typedef struct trilha_archive_job {
  * Rows are removed only after their file was read back and compared with them. The call may be interrupted at any
  * point and repeated, and several processes may run it at once. On PostgreSQL it needs the owner of the log. Give it a
  * handle of its own, or it shares the write connection with that handle's publishers.
- * CONFLICT (ARCHIVE_RESTORING, ARCHIVE_OLDER_PROGRAM); UNSUPPORTED (ARCHIVE_COLUMN_UNKNOWN). */
+ * CONFLICT (ARCHIVE_OBSTACLE, ARCHIVE_RESTORING, ARCHIVE_OLDER_PROGRAM); UNSUPPORTED (ARCHIVE_COLUMN_UNKNOWN). */
 TRILHA_API trilha_status trilha_archive_run(trilha *handle, const trilha_archive_job *job,
                                             trilha_error *error) TRILHA_MUST_USE;
 
@@ -78,6 +92,12 @@ TRILHA_API trilha_status trilha_archive_verify(trilha *handle, const trilha_arch
 /** Moves events back into the database, newest part first. It deletes no file: older backups refer to them. It may be
  * interrupted and repeated. On PostgreSQL it needs the owner of the log. */
 TRILHA_API trilha_status trilha_archive_restore(trilha *handle, const trilha_archive_job *job,
+                                                trilha_error *error) TRILHA_MUST_USE;
+
+/** Gives the job's `notice` all that trilha_archive_run() would report, and what is wrong with the log as it is.
+ *
+ * It reads no file, changes nothing and needs only the reader duty. Obstacles are notices here, not errors. */
+TRILHA_API trilha_status trilha_archive_inspect(trilha *handle, const trilha_archive_job *job,
                                                 trilha_error *error) TRILHA_MUST_USE;
 
 /** Sizes are in bytes; -1: this store does not know. Times are RFC 3339; "" means none. */

@@ -50,6 +50,7 @@ struct trilha_archive {
   trilha_store *store;
   const trilha_archive_operations *port;
   trilha_archive_watch watch;
+  _Atomic int64_t sound_to; /* no event up to this number was left behind in the database */
 
   pthread_mutex_t mutex;             /* guards what follows and each block's `users`; never held across I/O */
   trilha_archive_settings *settings; /* NULL: none were given */
@@ -161,6 +162,7 @@ typedef struct trilha_archive_reader {
   void *user;
   int64_t delivered, last_delivered; /* over all attempts */
   bool visitor_failed;
+  bool admitted;      /* see trilha_archive_admit() */
   trilha_error error; /* of the current attempt */
 } trilha_archive_reader;
 
@@ -200,6 +202,26 @@ trilha_status trilha_archive_find(trilha_archive_reader *r, const trilha_archive
 trilha_status trilha_archive_events_query(trilha_store *store, const trilha_event_filter *filter, int64_t limit,
                                           int64_t offset, trilha_deadline deadline, trilha_event_visit visit,
                                           void *user, int64_t *ret_total, trilha_error *err);
+
+/* --- attachments.c ------------------------------------------------------------------------------------------------ */
+
+/* `operation` is "remove" or "restore". Gives each finding to the job's `notice`, and fails if one is an obstacle. */
+trilha_status trilha_archive_refuse_obstacles(trilha_archive *a, const char *operation, const trilha_archive_job *job,
+                                              trilha_error *err) TRILHA_MUST_USE;
+/* Returns a run's `status`. If an obstacle has appeared during the run, the error that names it replaces the step's. */
+trilha_status trilha_archive_name_obstacles(trilha_archive *a, const char *operation, trilha_status status,
+                                            trilha_error *err) TRILHA_MUST_USE;
+/* Gives the job's `notice` the event after `after` whose time of storage keeps later ones from being archived. */
+trilha_status trilha_archive_name_blocker(trilha_archive *a, const trilha_archive_job *job, int64_t after,
+                                          int64_t before_us, trilha_error *err) TRILHA_MUST_USE;
+/* The job's `before`, or its default. */
+trilha_status trilha_archive_read_before(const trilha_archive_job *job, int64_t *ret_us,
+                                         trilha_error *err) TRILHA_MUST_USE;
+/* Fails if the files would show this role more than the database does, or lack events above `sound_to`. */
+trilha_status trilha_archive_require_readable(trilha_archive *a, int64_t sound_to, trilha_deadline deadline,
+                                              trilha_error *err) TRILHA_MUST_USE;
+/* The same, once for a read. Call it before using or counting archived events, cached ones too. Fills r->error. */
+trilha_status trilha_archive_admit(trilha_archive_reader *r) TRILHA_MUST_USE;
 
 /* --- browse.c ----------------------------------------------------------------------------------------------------- */
 

@@ -7,7 +7,6 @@
 
 #include "archive/archive_internal.h"
 #include "base/fault.h"
-#include "base/moment.h"
 
 enum { PAGE_ROWS = 1000, REMOVE_ROWS = 500, PREPARE_ATTEMPTS = 20 };
 
@@ -102,21 +101,9 @@ static trilha_status build_part(run *r, int64_t after, build *b, trilha_error *e
 
 /* --- preparing the database --------------------------------------------------------------------------------------- */
 
-static trilha_status require_known_column(void *user, const trilha_archive_value *columns, trilha_error *err) {
-  const trilha_text name = columns[0].text;
-  (void)user;
-  for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++)
-    if (trilha_text_is(name, trilha_parquet_columns[i].name)) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_UNSUPPORTED, "ARCHIVE_COLUMN_UNKNOWN",
-                          "the log has the column %.*s, which an archive would lose; move it to a table of your own",
-                          (int)name.size, name.data);
-}
-
 static trilha_status prepare(run *r, trilha_error *err) {
-  const trilha_archive_statement columns = {"log_columns", .visit = require_known_column};
   const trilha_archive_statement triggers = {"prepare", .access = TRILHA_ARCHIVE_ALTER};
-  if (r->prepared) return TRILHA_OK;
-  trilha_status status = trilha_archive_sql(r->archive, &columns, trilha_archive_soon(), err);
+  trilha_status status = TRILHA_OK;
   for (int attempt = 1; status == TRILHA_OK && !r->prepared; attempt++) {
     trilha_error own = {0};
     r->prepared = r->archive->port->exclude_older(r->archive->store, trilha_archive_soon(), &own) == TRILHA_OK &&
@@ -298,26 +285,21 @@ static trilha_status move_all(run *r, int64_t upto, trilha_error *err) {
 static trilha_status preview(run *r, int64_t upto, trilha_error *err) {
   progress p;
   trilha_status status = read_progress(r, &p, err);
-  for (int64_t after = p.after; status == TRILHA_OK;) {
+  int64_t after = p.after;
+  while (status == TRILHA_OK) {
     build b = {.run = r, .upto = upto};
     status = build_part(r, after, &b, err);
     if (status != TRILHA_OK || b.part.events == 0) break;
     status = trilha_archive_report(r->job, &b.part, NULL, err);
     after = b.part.last;
   }
-  return status;
+  return status == TRILHA_OK ? trilha_archive_name_blocker(r->archive, r->job, after, r->before_us, err) : status;
 }
 
 static trilha_status read_options(run *r, trilha_error *err) {
   const trilha_archive_job *job = r->job;
-  const int64_t now = trilha_clock_wall_us();
-  char month[TRILHA_ARCHIVE_MONTH_SIZE], start[TRILHA_TIMESTAMP_SIZE];
-  month_of(now, month);
-  snprintf(start, sizeof start, "%s-01", month);
-  const trilha_text before = trilha_text_of(job->before == NULL ? start : job->before);
-  if (!trilha_moment_parse(before, now, &r->before_us))
-    return trilha_error_set(err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID", "before must be %s",
-                            trilha_moment_expected(before));
+  const trilha_status status = trilha_archive_read_before(job, &r->before_us, err);
+  if (status != TRILHA_OK) return status;
   if (job->part_bytes < 0 || job->part_bytes > TRILHA_ARCHIVE_PART_BYTES_MAX)
     return trilha_error_set(err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID", "a file's size must be at most 1 GiB");
   r->part_bytes = job->part_bytes == 0 ? TRILHA_ARCHIVE_PART_BYTES : (size_t)job->part_bytes;
@@ -337,7 +319,11 @@ trilha_status trilha_archive_move(trilha_archive *a, const trilha_archive_job *j
   int64_t newest = 0;
   bool any = false;
   trilha_status status = read_options(&r, err);
+  if (status == TRILHA_OK) status = trilha_archive_refuse_obstacles(a, "remove", job, err);
+  if (status == TRILHA_OK) status = trilha_archive_require_readable(a, 0, trilha_archive_soon(), err);
   if (status == TRILHA_OK) status = a->database->last_event(a->store, trilha_archive_soon(), &newest, id, &any, err);
   if (status != TRILHA_OK) return status;
-  return job->dry_run ? preview(&r, newest - 1, err) : move_all(&r, newest - 1, err);
+  if (job->dry_run) return preview(&r, newest - 1, err);
+  status = trilha_archive_name_obstacles(a, "remove", move_all(&r, newest - 1, err), err);
+  return status == TRILHA_OK ? trilha_archive_name_blocker(a, job, 0, r.before_us, err) : status;
 }

@@ -148,6 +148,8 @@ static trilha_status query_archive(query *q) {
   const trilha_event_filter *f = &q->search->filter;
   trilha_archive_reader *r = q->reader;
   if (q->first > q->last || is_done(q)) return TRILHA_OK;
+  const trilha_status admitted = trilha_archive_admit(r);
+  if (admitted != TRILHA_OK) return admitted;
   if (has_key(f) && !f->has_timestamp_inicio && !f->has_timestamp_fim && !trilha_archive_search_needs_rows(q->search))
     return look_up(q);
   trilha_archive_records all = {0};

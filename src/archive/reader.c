@@ -156,7 +156,8 @@ typedef trilha_status (*loader)(trilha_archive_reader *r, int64_t sequence, tril
 
 static trilha_status hold(trilha_archive_reader *r, trilha_archive_block **held, trilha_archive_block **slots,
                           int64_t sequence, loader load) {
-  if (covers(r, *held, sequence)) return TRILHA_OK;
+  const trilha_status admitted = trilha_archive_admit(r);
+  if (admitted != TRILHA_OK || covers(r, *held, sequence)) return admitted;
   release(r->archive, *held);
   *held = find(r, slots, sequence);
   if (*held != NULL) return TRILHA_OK;

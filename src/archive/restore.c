@@ -129,16 +129,18 @@ static bool is_wanted(const trilha_archive_job *job, const trilha_archive_record
 
 trilha_status trilha_archive_bring_back(trilha_archive *a, const trilha_archive_job *job, const char *user,
                                         trilha_error *err) {
-  restore r = {.reader = {.archive = a}, .job = job, .user = user};
+  restore r = {.reader = {.archive = a, .admitted = true}, .job = job, .user = user};
   trilha_archive_records all = {0};
   trilha_status status = trilha_archive_check_month(job, err);
+  if (status == TRILHA_OK) status = trilha_archive_refuse_obstacles(a, "restore", job, err);
   for (bool more = true; status == TRILHA_OK && more;) {
     status = trilha_archive_read_parts(a, 0, INT64_MAX, trilha_archive_soon(), &all, err);
     size_t first = 0, end = all.count;
     if (end > 0 && trilha_archive_is(&all.parts[end - 1], "planned")) end--;
     while (first < end && !is_wanted(job, &all.parts[first])) first++;
     more = first < end && !job->dry_run;
-    if (status == TRILHA_OK && more) status = restore_part(&r, &all.parts[end - 1], err);
+    if (status == TRILHA_OK && more)
+      status = trilha_archive_name_obstacles(a, "restore", restore_part(&r, &all.parts[end - 1], err), err);
     while (status == TRILHA_OK && job->dry_run && end > first)
       status = trilha_archive_report(job, &all.parts[--end], NULL, err);
   }

@@ -95,5 +95,6 @@ trilha_status trilha_archive_check(trilha_archive *a, const trilha_archive_job *
     if (status == TRILHA_OK) status = trilha_archive_go_on(job, err);
   }
   free(all.parts);
-  return status == TRILHA_OK && first.status != TRILHA_OK ? trilha_error_copy(err, &first) : status;
+  if (status == TRILHA_OK && first.status != TRILHA_OK) return trilha_error_copy(err, &first);
+  return status == TRILHA_OK ? trilha_archive_require_readable(a, 0, trilha_archive_soon(), err) : status;
 }

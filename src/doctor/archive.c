@@ -16,7 +16,9 @@ static void check_files(trilha_doctor *d) {
   const trilha_archive_job job = {.size = sizeof job, .quick = true, .visit = stop_at_problem, .user = &problem};
   trilha_status status = trilha_archive_apply_settings(d->log, d->options->config, NULL, &error);
   if (status == TRILHA_OK) status = trilha_archive_verify(d->log, &job, &error);
-  if (status == TRILHA_OK) return;
+  if (status == TRILHA_OK || strcmp(error.code, "ARCHIVE_EVENTS_LEFT_BEHIND") == 0 ||
+      strcmp(error.code, "ARCHIVE_ROW_SECURITY") == 0)
+    return; /* the check of attachments reports these two */
   const trilha_error *cause = problem.status == TRILHA_OK ? &error : &problem;
   const char *why = d->options->may_name_places ? cause->text : cause->code;
   trilha_doctor_fix(d, "archive verify");

@@ -47,6 +47,7 @@ void trilha_doctor_set_aside(trilha_doctor *d);
 
 /* The log. */
 void trilha_doctor_archive(trilha_doctor *d);
+void trilha_doctor_attachments(trilha_doctor *d);
 void trilha_doctor_cursors(trilha_doctor *d);
 void trilha_doctor_dead_letters(trilha_doctor *d);
 void trilha_doctor_keys(trilha_doctor *d);

@@ -28,6 +28,7 @@ static const check log_checks[] = {
     {"set aside", trilha_doctor_set_aside},
     {"keys", trilha_doctor_keys},
     {"archive", trilha_doctor_archive},
+    {"attachments", trilha_doctor_attachments},
     {"subject keys", trilha_doctor_subject_keys},
     {NULL, NULL},
 };

@@ -56,6 +56,12 @@ trilha_status trilha_archive_restore(trilha *handle, const trilha_archive_job *j
   return trilha_archive_bring_back(trilha_archive_of(handle->store), &own, user_of(handle), error);
 }
 
+trilha_status trilha_archive_inspect(trilha *handle, const trilha_archive_job *job, trilha_error *error) {
+  trilha_archive_job own;
+  trilha_status status = read_job(handle, job, &own, error);
+  return status == TRILHA_OK ? trilha_archive_list_notices(trilha_archive_of(handle->store), &own, error) : status;
+}
+
 trilha_status trilha_log_get_status(trilha *handle, trilha_log_status *ret_status, trilha_error *error) {
   trilha_log_status own = {.size = sizeof own};
   trilha_status status = check(handle, ret_status != NULL, "ret_status", error);

@@ -122,6 +122,16 @@ static trilha_status report_obstacle(void *user, const trilha_archive_value *col
   return report(r, "obstacle", columns[0].text, err);
 }
 
+static trilha_status report_kept(void *user, const trilha_archive_value *columns, trilha_error *err) {
+  return report(user, "kept", columns[0].text, err);
+}
+
+static trilha_status maintain(run *r, trilha_error *err) {
+  const trilha_archive_statement kept = {"partition_kept", .visit = report_kept, .user = r};
+  const trilha_status status = repeat_until_done(r, "partition_maintain", err);
+  return status == TRILHA_OK ? read_rows(r->handle, &kept, err) : status;
+}
+
 static trilha_status keep_estimate(void *user, const trilha_archive_value *columns, trilha_error *err) {
   (void)err;
   ((run *)user)->estimated = columns[0].number;
@@ -146,12 +156,12 @@ trilha_status trilha_log_partition(trilha *handle, const trilha_partition_job *j
   if (status != TRILHA_OK || r.job.dry_run) return status;
   status = read_rows(handle, &estimate, error);
   if (status == TRILHA_OK) status = repeat_until_done(&r, "partition_convert", error);
-  return status == TRILHA_OK ? repeat_until_done(&r, "partition_maintain", error) : status;
+  return status == TRILHA_OK ? maintain(&r, error) : status;
 }
 
 trilha_status trilha_log_maintain(trilha *handle, const trilha_partition_job *job, trilha_error *error) {
   run r = {.handle = handle};
   const trilha_status status = begin(&r, job, error);
   if (status != TRILHA_OK || r.found.state.layout != TRILHA_LOG_PARTITIONED) return status;
-  return repeat_until_done(&r, "partition_maintain", error);
+  return maintain(&r, error);
 }

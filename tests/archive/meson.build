@@ -2,6 +2,8 @@ archive_twin = executable('twin', 'twin.c', include_directories : include_rooms,
 foreach store : stores_of_tests
   test('archive-' + store, python, args : [files('test_archive.py'), exe_trilha, archive_twin], protocol : 'tap', suite : 'archive',
     env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
+  test('archive-attachments-' + store, python, args : [files('test_attachments.py'), exe_trilha], protocol : 'tap', suite : ['archive', 'gcc'],
+    env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
   test('archive-faults-' + store, python, args : [files('test_faults.py'), exe_trilha], protocol : 'tap', suite : ['archive', 'gcc'],
     env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
   test('archive-service-' + store, python, args : [files('test_service.py'), exe_trilha], protocol : 'tap', suite : 'archive',

@@ -6,6 +6,7 @@ import os
 import pathlib
 import random
 import secrets
+import signal
 import sys
 import uuid
 
@@ -39,6 +40,25 @@ def event_row(dice, month, n):
             sometimes(str(uuid.UUID(int=dice.randrange(40)))), json.dumps({"pedido": dice.choice(TEXTS), "total": n}, ensure_ascii=False), stored,
             dice.choice(("acme", "beta")) if aggregate[0] else None, sometimes(""), *aggregate, sometimes(str(uuid.UUID(int=dice.getrandbits(128)))),
             sometimes("00-" + "a" * 32 + "-" + "b" * 16 + "-01"), sometimes("k=v"))
+
+
+def armed(step, action):
+    point, _, count = step.partition(":")
+    return f"{point}={action}:{count or 1}"
+
+
+def paused(scene, step, *words):
+    process = scene.log.start(*words, TRILHA_FAULT=armed(step, "pause"))
+    scene.callback(process.communicate)
+    scene.callback(process.kill)
+    assert os.WIFSTOPPED(os.waitpid(process.pid, os.WUNTRACED)[1])
+    return process
+
+
+def resumed(process):
+    process.send_signal(signal.SIGCONT)
+    wait_until(lambda: process.poll() is not None, "the process ends")
+    return process.returncode, process.stderr.read().decode()
 
 
 class Log(Database):

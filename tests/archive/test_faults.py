@@ -5,29 +5,10 @@ import signal
 import subprocess
 import uuid
 
-from rig import Scene, program, tap, wait_until
+from rig import Scene, armed, paused, program, resumed, tap
 
 STEPS = ("archive.move.planned", "archive.folder.half_written", "archive.move.written", "archive.folder.half_written:2", "archive.move.compared",
          "archive.move.confirmed", "archive.move.removed_some")
-
-
-def armed(step, action):
-    point, _, count = step.partition(":")
-    return f"{point}={action}:{count or 1}"
-
-
-def paused(scene, step, *words):
-    process = scene.log.start(*words, TRILHA_FAULT=armed(step, "pause"))
-    scene.callback(process.communicate)
-    scene.callback(process.kill)
-    assert os.WIFSTOPPED(os.waitpid(process.pid, os.WUNTRACED)[1])
-    return process
-
-
-def resumed(process):
-    process.send_signal(signal.SIGCONT)
-    wait_until(lambda: process.poll() is not None, "the process ends")
-    return process.returncode, process.stderr.read().decode()
 
 
 def flip(path, at):

@@ -8,6 +8,11 @@ SELECT s.layout, s.partitions, s.room, s.month, s.overdue::int4::int8 FROM core.
 -- No locks. Reads the catalogs.
 SELECT o FROM core.partition_obstacles() o;
 
+-- name: partition_kept
+-- Why partitions that archiving has emptied are not dropped. No locks. Reads the catalogs. Index: event_log_pkey.
+SELECT a.finding FROM core.log_attachments('drop') a JOIN core.event_log_partition p ON a.relation = pg_catalog.to_regclass('core.event_log_' || p.id)
+WHERE p.end_sequence <= (SELECT min(e.sequence_number) FROM core.event_log e) AND EXISTS (SELECT FROM core.archive_part) ORDER BY 1;
+
 -- name: partition_estimate
 -- The number of ids to copy, by the statistics; 0: unknown. No locks.
 SELECT sum(greatest(c.reltuples, pg_catalog.pg_stat_get_live_tuples(c.oid)))::int8 FROM pg_catalog.pg_class c

@@ -46,9 +46,33 @@ SELECT count(*) FROM core_event_position WHERE correlacao_id = ?2 AND (?1 IS NUL
 SELECT sequence_number FROM core_event_position WHERE correlacao_id = ?2 AND (?1 IS NULL OR +tipo = ?1) AND +sequence_number BETWEEN ?3 AND ?4
 ORDER BY sequence_number * ?7 LIMIT ?5 OFFSET ?6;
 
--- name: log_columns
--- No index.
-SELECT name FROM pragma_table_info('core_event_log');
+-- name: attachments
+-- Kind and text of what the operation ?1 would affect. Rows never change, so a column that is added during a run has nothing to lose.
+SELECT kind, finding FROM (SELECT operation, kind, finding FROM core_log_attachment
+    UNION ALL SELECT iif(t.name = 'core_event_log', 'remove', 'restore'), iif(t.name = 'core_event_log', 'column', 'obstacle'),
+        printf('the values of the column %s of %s would be lost: move it to a table of your own', c.name, t.name)
+    FROM (SELECT 'core_event_log' AS name UNION ALL SELECT 'core_archived_event') t, pragma_table_info(t.name) c
+    WHERE c.name NOT IN ('sequence_number', 'event_id', 'tipo', 'versao_schema', 'timestamp', 'origem', 'correlacao_id', 'payload', 'criado_em', 'tenant_id',
+        'company_id', 'aggregate_type', 'aggregate_key', 'aggregate_sequence', 'causation_id', 'traceparent', 'tracestate', 'digest', 'sealed')
+        AND (t.name, c.name) <> ('core_archived_event', 'aggregate'))
+WHERE operation = ?1 AND (?1 = 'remove' OR EXISTS (SELECT 1 FROM core_archived_event)) ORDER BY 1, 2;
+
+-- name: readable
+-- 0 (SQLite has no roles); the boundary; and the first event above ?1 that is in the log although its part is archived, with that part's month.
+-- Index: the tables themselves.
+SELECT 0, max(?1, (SELECT coalesce(max(last_sequence), 0) FROM core_archive_part WHERE state <> 'planned')), number,
+    (SELECT month FROM core_archive_part WHERE last_sequence >= number ORDER BY last_sequence LIMIT 1)
+FROM (SELECT min(sequence_number) AS number FROM core_event_log
+    WHERE sequence_number > ?1 AND sequence_number <= (SELECT max(last_sequence) FROM core_archive_part WHERE state = 'archived'));
+
+-- name: blocker
+-- Among the ?3 events after ?1 and the boundary: the first that was stored at or after ?2, if that time is an hour or more ahead of the clock or of a
+-- later event that could be archived. Returns its number, id and time of storage. Index: the table itself.
+WITH page AS MATERIALIZED (SELECT sequence_number, event_id, criado_em, julianday(criado_em) AS day FROM core_event_log
+    WHERE sequence_number > (SELECT max(?1, coalesce(max(last_sequence), 0)) FROM core_archive_part WHERE state <> 'planned') ORDER BY sequence_number LIMIT ?3)
+SELECT sequence_number, event_id, criado_em FROM (SELECT * FROM page WHERE day >= julianday(?2) ORDER BY sequence_number LIMIT 1) b
+WHERE day - 1.0 / 24 > julianday('now')
+    OR day - 1.0 / 24 > (SELECT min(l.day) FROM page l WHERE l.sequence_number > b.sequence_number AND l.day < julianday(?2));
 
 -- name: clearance
 -- A row when no program of release 0.1.0 can have the database open. Index: the table itself.
@@ -140,8 +164,9 @@ SELECT a.sequence_number, a.event_id, a.tipo, json_extract(r.value, '$.versao_sc
     json_extract(r.value, '$.causation_id'), json_extract(r.value, '$.traceparent'), json_extract(r.value, '$.tracestate'), json_extract(r.value, '$.digest'),
     json_extract(r.value, '$.sealed')
 FROM json_each(?2) r CROSS JOIN core_archived_event a ON a.sequence_number = json_extract(r.value, '$.sequence_number')
-WHERE a.event_id = json_extract(r.value, '$.event_id') AND EXISTS (SELECT 1 FROM core_archive_part WHERE first_sequence = ?1 AND state = 'restoring');
-DELETE FROM core_archived_event WHERE sequence_number >= (SELECT min(sequence_number) FROM core_event_log)
+WHERE a.event_id = json_extract(r.value, '$.event_id') AND EXISTS (SELECT 1 FROM core_archive_part WHERE first_sequence = ?1 AND state = 'restoring')
+    AND NOT EXISTS (SELECT 1 FROM core_event_log WHERE sequence_number = a.sequence_number);
+DELETE FROM core_archived_event WHERE sequence_number >= (SELECT min(sequence_number) FROM core_event_log WHERE sequence_number >= ?1)
     AND EXISTS (SELECT 1 FROM core_event_log e WHERE e.sequence_number = core_archived_event.sequence_number);
 
 -- name: restore_end

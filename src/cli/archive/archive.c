@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "cli/archive/partition.h"
 #include "cli/archive/settings.h"
 #include "cli/core/record.h"
 
@@ -10,6 +11,8 @@
 #define SAY_PART          "%s  events %lld to %lld (%lld)", "%s  eventos %lld a %lld (%lld)"
 #define SAY_NOTHING       "nothing to archive: no event but the newest was stored before %s; the time of storage counts, not `timestamp`\n", \
                           "nada a arquivar: nenhum evento além do mais novo foi gravado antes de %s; vale a hora da gravação, não o `timestamp`\n"
+#define SAY_BLOCKED       "nothing was archived\n", "nada foi arquivado\n"
+#define SAY_WARNING       "warning: %.*s", "aviso: %.*s"
 #define SAY_WOULD_ARCHIVE "events to archive: %lld. Add --yes to move them; programs of version 0.1.0 cannot read an archive.\n", \
                           "eventos a arquivar: %lld. Acrescente --yes para movê-los; programas da versão 0.1.0 não leem eventos arquivados.\n"
 #define SAY_ARCHIVED      "events archived: %lld, in %s\n", "eventos arquivados: %lld, em %s\n"
@@ -27,6 +30,7 @@ typedef struct command {
   trilha *handle;
   trilha_config *config;
   int64_t parts, events, bytes, problems;
+  bool blocked;
 } command;
 
 static int open_command(command *c, const trilha_cli_args *args, bool as_owner) {
@@ -78,6 +82,16 @@ static trilha_status show_part(void *user, const trilha_archive_part *part) {
   return TRILHA_OK;
 }
 
+static trilha_status show_notice(void *user, const trilha_archive_notice *notice) {
+  command *c = user;
+  c->blocked |= strcmp(notice->kind, "blocked") == 0;
+  if (strcmp(notice->kind, "obstacle") == 0)
+    trilha_cli_show_obstacle(c->cli, notice->text);
+  else
+    trilha_cli_say(c->cli, SAY_WARNING, (int)notice->text.size, notice->text.data);
+  return TRILHA_OK;
+}
+
 static trilha_archive_job job_of(command *c, const trilha_cli_args *args, char before[TRILHA_TIMESTAMP_SIZE]) {
   trilha_archive_job job = trilha_archive_configured_job(c->config, before);
   if (trilha_cli_has(args, "before")) job.before = trilha_cli_value(args, "before");
@@ -85,6 +99,7 @@ static trilha_archive_job job_of(command *c, const trilha_cli_args *args, char b
   job.quick = trilha_cli_has(args, "quick");
   job.dry_run = c->cli->dry_run || !trilha_cli_has(args, "yes");
   job.visit = show_part;
+  job.notice = show_notice;
   job.should_stop = interrupted;
   job.user = c;
   return job;
@@ -99,7 +114,9 @@ static int run_run(trilha_cli *cli, const trilha_cli_args *args) {
   const trilha_archive_job job = job_of(&c, args, before);
   if (trilha_archive_run(c.handle, &job, &error) != TRILHA_OK) return close_command(&c, trilha_cli_fail(cli, &error));
   if (cli->json) return close_command(&c, code);
-  if (c.parts == 0)
+  if (c.parts == 0 && c.blocked)
+    trilha_cli_tell(cli, SAY_BLOCKED);
+  else if (c.parts == 0)
     trilha_cli_tell(cli, SAY_NOTHING, job.before);
   else if (job.dry_run)
     trilha_cli_tell(cli, SAY_WOULD_ARCHIVE, (long long)c.events);

@@ -1,7 +1,7 @@
 /* cli/archive/partition: `trilha log partition` and `trilha log maintain`. */
 #include "view/partition.h"
 
-#include "cli/core/cli_internal.h"
+#include "cli/archive/partition.h"
 #include "cli/core/record.h"
 
 /* clang-format off */
@@ -34,6 +34,7 @@ static const struct { const char *name, *en, *pt; } step_texts[] = {
   {"opened", "opened ", "aberta "},
   {"adapted", "adapted upgraded routines to the partitions", "rotinas atualizadas adaptadas às partições"},
   {"closed", "recorded the range of timestamps of ", "registrado o intervalo de timestamps de "},
+  {"kept", "warning: ", "aviso: "},
   {"dropped", "dropped the archived partition ", "removida a partição arquivada "}};
 /* clang-format on */
 
@@ -70,6 +71,10 @@ static trilha_status show_step(void *user, const trilha_partition_step *step) {
     print_step(p, step);
   trilha_cli_flush(&p->cli->out);
   return TRILHA_OK;
+}
+
+void trilha_cli_show_obstacle(trilha_cli *cli, trilha_text text) {
+  (void)show_step(&(progress){.cli = cli}, &(trilha_partition_step){.name = "obstacle", .subject = text});
 }
 
 static trilha_status print_state(trilha_cli *cli, trilha *handle, trilha_error *error) {

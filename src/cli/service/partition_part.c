@@ -17,7 +17,7 @@ static trilha_status plan_maintenance(trilha_plan *plan, const trilha_config *co
 static trilha_status log_step(void *user, const trilha_partition_step *step) {
   const trilha_part *part = user;
   trilha_fields fields = {0};
-  if (step->subject.data != NULL) {
+  if (step->subject.data != NULL && strcmp(step->name, "kept") != 0) { /* which changes nothing: doctor reports it */
     trilha_fields_string(&fields, "step", step->name);
     trilha_fields_text(&fields, "partition", step->subject);
     trilha_emit(&part->diagnostics, TRILHA_INFO, "serve.partition_changed", "maintenance changed a partition", &fields);

@@ -68,6 +68,8 @@ static const failure_kind kinds[] = {
     {"TL031", TRILHA_UNAVAILABLE, "SEQUENCE_BEHIND", "a sequence is behind its table: see `trilha restore status`"},
     {"TL040", TRILHA_CONFLICT, "PARTITION_OBSTACLE", NULL},
     {"TL042", TRILHA_CONFLICT, "ARCHIVE_OLDER_PROGRAM", NULL},
+    {"TL064", TRILHA_CONFLICT, "ARCHIVE_OBSTACLE", NULL},
+    {"TL065", TRILHA_CORRUPT, "ARCHIVE_EVENTS_LEFT_BEHIND", NULL},
     {"XX", TRILHA_CORRUPT, "STORE_CORRUPT", NULL},
 };
 

@@ -39,6 +39,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261226110100_partition_conversion.sql',
     '../../../sql/postgres/migrations/20261226140000_kafka_advance.sql',
     '../../../sql/postgres/migrations/20261226140100_colony_registration.sql',
+    '../../../sql/postgres/migrations/20261227040000_attachments.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

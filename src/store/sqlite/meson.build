@@ -41,6 +41,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261225130000_kafka.sql',
     '../../../sql/sqlite/migrations/20261225140000_archive.sql',
     '../../../sql/sqlite/migrations/20261226110000_archive_clearance.sql',
+    '../../../sql/sqlite/migrations/20261227040000_attachments.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

@@ -8,14 +8,14 @@
 #include "support/cases.h"
 
 typedef struct reported {
-  char words[32][16];
-  char names[32][64];
+  char words[128][16];
+  char names[128][64];
   int count;
 } reported;
 
 static void note(void *user, const char *name, const char *what) {
   reported *r = user;
-  assert_true(r->count < 32);
+  assert_true(r->count < 128);
   snprintf(r->names[r->count], sizeof r->names[0], "%s", name);
   snprintf(r->words[r->count++], sizeof r->words[0], "%s", what);
 }

@@ -1,0 +1,45 @@
+/* doctor/attachments: what refuses or holds back archiving, and what the archive or partitions do to attached objects.
+ */
+#include "doctor/check.h"
+#include "sources/archive_settings.h"
+
+typedef struct inspection {
+  trilha_doctor *d;
+  bool configured; /* the service archives */
+  bool in_use;     /* or somebody has archived */
+} inspection;
+
+static trilha_status report_notice(void *user, const trilha_archive_notice *notice) {
+  const inspection *i = user;
+  const char *kind = notice->kind, *text = notice->text.data;
+  const int size = (int)notice->text.size;
+  if (strcmp(kind, "exposed") == 0 || strcmp(kind, "left_behind") == 0) {
+    trilha_doctor_fix(i->d, "archive restore --all --yes");
+    trilha_doctor_report(i->d, TRILHA_FINDING_PROBLEM, "%.*s", "%.*s", size, text);
+  } else if (strcmp(kind, "obstacle") == 0 && i->in_use) {
+    trilha_doctor_fix_configured(i->d, "archive run");
+    trilha_doctor_report(i->d, i->configured ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+                         "archiving is refused: %.*s", "o arquivamento é recusado: %.*s", size, text);
+  } else if (strcmp(kind, "replication") == 0 || strcmp(kind, "blocked") == 0 ||
+             (strcmp(kind, "kept") == 0 && i->in_use)) {
+    trilha_doctor_fix(i->d, "log status");
+    trilha_doctor_report(i->d, TRILHA_FINDING_WARNING, "%.*s", "%.*s", size, text);
+  }
+  return TRILHA_OK;
+}
+
+void trilha_doctor_attachments(trilha_doctor *d) {
+  char before[TRILHA_TIMESTAMP_SIZE];
+  trilha_error error = {0};
+  trilha_log_status log = {.size = sizeof log};
+  inspection i = {d, .configured = trilha_node_text(trilha_archive_section(d->options->config), "to") != NULL};
+  trilha_archive_job job = trilha_archive_configured_job(d->options->config, before);
+  job.notice = report_notice;
+  job.user = &i;
+  trilha_status status = trilha_log_get_status(d->log, &log, &error);
+  i.in_use = i.configured || log.archive_parts + log.unfinished_parts > 0;
+  if (!i.in_use) job.before = "now"; /* only a time in the future is worth a warning then */
+  if (status == TRILHA_OK && trilha_archive_inspect(d->log, &job, &error) != TRILHA_OK)
+    trilha_doctor_report_error(d, &error);
+  d->reported++; /* a line only for a finding; the check of the archive reports a status that cannot be read */
+}
