@@ -35,16 +35,19 @@ TRILHA_API void trilha_restore_free(trilha_restore *restore); /**< NULL is allow
 
 /** Times are RFC 3339; "" means none. */
 typedef struct trilha_restore_state {
-  size_t size;                 /**< set to sizeof(trilha_restore_state) */
-  bool in_progress;            /**< between begin and finish */
-  bool identity_changed;       /**< another server, timeline or database than recorded; never true on SQLite */
-  int64_t sequences_behind;    /**< PostgreSQL sequences that are behind their tables */
-  int64_t next_sequence;       /**< the last restore's lower bound for new sequence numbers; 0: never restored */
-  int64_t restored_grants;     /**< in progress: service grants from the backup that finish must confirm or revoke */
-  int64_t highest_reported;    /**< in progress: the highest aggregate sequence that a destination reported, or 0 */
-  char started_at[32];         /**< in progress: when it began */
-  char started_by[256];        /**< in progress: who began it */
-  char newest_at[32];          /**< in progress: when the newest event or message was stored, as found by begin */
+  size_t size;           /**< set to sizeof(trilha_restore_state) */
+  bool in_progress;      /**< between begin and finish */
+  bool identity_changed; /**< another server, timeline or database than recorded, or a file that trilha_backup() made.
+                            The first write then raises the sequence numbers by itself. True until finish or acknowledge
+                          */
+  int64_t sequences_behind; /**< PostgreSQL sequences that are behind their tables */
+  int64_t next_sequence;    /**< the lower bound for new sequence numbers after the last jump; 0: there was none */
+  int64_t restored_grants;  /**< in progress: service grants from the backup that finish must confirm or revoke */
+  int64_t highest_reported; /**< in progress: the highest aggregate sequence that a destination reported, or 0 */
+  char started_at[32];      /**< in progress: when it began */
+  char started_by[256];     /**< in progress: who began it */
+  char newest_at[32]; /**< in progress or identity_changed: when the newest event or message from before the change was
+                         stored */
   char recorded_identity[128]; /**< at installation, or at the last finish or acknowledge */
   char current_identity[128];
 } trilha_restore_state;
@@ -63,7 +66,7 @@ typedef struct trilha_restore_options {
   size_t size;              /**< set to sizeof(trilha_restore_options) */
   trilha_text user, reason; /**< required */
   /** New events, and the next message of every aggregate, are numbered from here on; numbers never go down. 0 at begin:
-   * the current time in microseconds since 1970, which is above every number that was given out. */
+   * the database's time in microseconds since 1970, which is above every number that was given out. */
   int64_t next_sequence;
   trilha_restore_grants grants; /**< finish only */
 } trilha_restore_options;
@@ -72,19 +75,22 @@ typedef struct trilha_restore_options {
  *
  * It raises the sequence numbers, voids every lease, and holds dispatch, durable consumers and purging until
  * trilha_restore_finish(). Publishing and enqueuing are safe as soon as it returns. Calling it again raises the numbers
- * again and forgets what was reconciled. USAGE (REASON_MISSING, RESTORE_OPTIONS). */
+ * again and forgets what was reconciled. USAGE (REASON_MISSING, RESTORE_OPTIONS); CONFLICT (RESTORE_CLOCK):
+ * next_sequence is 0, and this machine's clock or the database's is wrong. */
 TRILHA_API trilha_status trilha_restore_begin(trilha_restore *restore, const trilha_restore_options *options,
                                               trilha_error *error) TRILHA_MUST_USE;
 
 /** Ends a restore: raises the sequence numbers above all that destinations reported, confirms or revokes the restored
- * grants, records the database's identity, and resumes dispatch, consumers and purging.
+ * grants, records the database's identity, and resumes dispatch, consumers and purging. Earlier messages whose numbers
+ * a destination refuses, now or later, are sent to it under new ones.
  *
  * CONFLICT: RESTORE_NOT_BEGUN; RESTORE_GRANTS_UNDECIDED when there are restored grants and options->grants is 0. */
 TRILHA_API trilha_status trilha_restore_finish(trilha_restore *restore, const trilha_restore_options *options,
                                                trilha_error *error) TRILHA_MUST_USE;
 
 /** Answers a change of identity that lost no data, such as a clean failover, pg_upgrade or a dump and reload. Records
- * the new identity and moves sequences that are behind their tables. CONFLICT (RESTORE_IN_PROGRESS). */
+ * the new identity and moves sequences that are behind their tables. Before the first write, it also keeps the numbers
+ * from jumping. CONFLICT (RESTORE_IN_PROGRESS). */
 TRILHA_API trilha_status trilha_restore_acknowledge(trilha_restore *restore, const trilha_restore_options *options,
                                                     trilha_error *error) TRILHA_MUST_USE;
 

@@ -910,6 +910,19 @@ BEGIN
     unused := pg_catalog.pg_logical_emit_message(true, 'trilha', '');
 END
 $$;
+CREATE FUNCTION core.event_log_jump(p_next bigint) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF core.partition_layout() <> 'plain' THEN
+        PERFORM core.partition_cover(p_next);
+        -- This makes the setval transactional. Otherwise a rollback would take the partitions away and leave the sequence beyond the last one.
+        ALTER SEQUENCE core.event_log_sequence_number_seq RESTART;
+    END IF;
+    PERFORM setval('core.event_log_sequence_number_seq', p_next - 1);
+END
+$$;
 CREATE FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -928,6 +941,9 @@ BEGIN
     IF stay THEN
         PERFORM pg_catalog.set_config('default_transaction_isolation', 'read committed', false),
                 pg_catalog.set_config('idle_in_transaction_session_timeout', '30s', false); -- the trigger need not
+    END IF;
+    IF pg_catalog.current_setting('trilha.log_checked', true) IS NULL OR pg_catalog.current_setting('trilha.log_checked', true) = '' THEN
+        PERFORM core.identity_notice(false);
     END IF;
 END
 $$;
@@ -1039,6 +1055,91 @@ CREATE FUNCTION core.handlers_list() RETURNS TABLE(colonia text, grupo text, tip
     LEFT JOIN core.handler_guarantee g ON g.colonia = l.colonia AND g.grupo = l.grupo
     WHERE left(l.grupo, 5) <> 'live ' OR l.expires_at > clock_timestamp()
     ORDER BY l.colonia COLLATE "C", l.grupo COLLATE "C", t.tipo COLLATE "C"
+$$;
+CREATE FUNCTION core.identity_difference(p_one text, p_other text) RETURNS text
+    LANGUAGE sql IMMUTABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT CASE WHEN count(*) = 0 AND p_one <> p_other THEN 'all' ELSE string_agg(split_part(a, ' ', 1), ', ') FILTER (WHERE a <> b) END
+    FROM unnest(string_to_array(p_one, ', ')) a, unnest(string_to_array(p_other, ', ')) b
+    WHERE split_part(a, ' ', 1) = split_part(b, ' ', 1)
+$$;
+CREATE FUNCTION core.identity_known() RETURNS text
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT k.identity FROM (SELECT s.id, 0::bigint AS generation, s.identity FROM core.restore_step s WHERE s.action IN ('installed', 'started', 'finished', 'acknowledged')
+        UNION ALL SELECT c.after_step, c.generation, c.identity FROM core.identity_change c) k ORDER BY k.id DESC, k.generation DESC LIMIT 1
+$$;
+CREATE FUNCTION core.identity_notice(p_in_insert boolean) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    AS $$
+DECLARE
+    present CONSTANT text := core.restore_identity();
+    known text;
+    difference text;
+    number bigint;
+    change core.identity_change;
+BEGIN
+    FOR locked IN 0..1 LOOP
+        known := core.identity_known();
+        difference := core.identity_difference(known, present);
+        SELECT c.* INTO change FROM core.identity_change c ORDER BY c.generation DESC LIMIT 1;
+        change.provisional := change.provisional AND NOT p_in_insert
+            AND NOT EXISTS (SELECT FROM core.restore_step s WHERE s.id > change.after_step AND s.action IN ('started', 'acknowledged'));
+        IF (difference IS NOT NULL OR change.provisional OR NOT string_to_array(known, ', ') @> string_to_array(present, ', ')) IS NOT TRUE THEN RETURN; END IF;
+        EXIT WHEN locked = 1;
+        IF NOT p_in_insert AND core.partition_layout() <> 'plain' THEN LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE; END IF;
+        LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    END LOOP;
+    change.next_sequence := NULL;
+    change.newest_at := CASE WHEN difference IS NOT NULL THEN coalesce(core.newest_write(), (SELECT max(s.at) FROM core.restore_step s)) END;
+    -- A copy of an empty template is a new log, and starts at 1.
+    IF change.provisional OR difference <> 'database' OR (difference IS NOT NULL AND core.newest_write() IS NOT NULL) THEN
+        PERFORM core.sequence_advance('core.event_log', 'sequence_number', true);
+        number := core.partition_last_number();
+        IF p_in_insert THEN
+            SELECT greatest(number, p.first_sequence) / 2 + p.end_sequence / 2 INTO change.next_sequence FROM core.event_log_partition p
+            ORDER BY p.first_sequence DESC LIMIT 1;
+        END IF;
+        change.provisional := change.next_sequence IS NOT NULL;
+        change.next_sequence := coalesce(change.next_sequence, core.jump_target(number));
+        IF p_in_insert THEN
+            PERFORM setval('core.event_log_sequence_number_seq', greatest(change.next_sequence - 1, number));
+        ELSE
+            PERFORM core.event_log_jump(change.next_sequence);
+        END IF;
+    END IF;
+    INSERT INTO core.identity_change (generation, after_step, previous, identity, next_sequence, newest_at, provisional)
+    SELECT coalesce(change.generation, 0) + 1, max(s.id), known, present, change.next_sequence, change.newest_at, coalesce(change.provisional, false)
+    FROM core.restore_step s;
+END
+$$;
+CREATE FUNCTION core.identity_unanswered(p_current text) RETURNS TABLE(previous text, newest_at timestamp with time zone)
+    LANGUAGE plpgsql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    answer record;
+BEGIN
+    SELECT s.id, s.identity INTO answer FROM core.restore_step s WHERE s.action IN ('installed', 'finished', 'acknowledged') ORDER BY s.id DESC LIMIT 1;
+    RETURN QUERY SELECT c.previous, c.newest_at FROM core.identity_change c WHERE c.after_step >= answer.id AND c.newest_at IS NOT NULL
+        ORDER BY c.generation, c.at LIMIT 1;
+    IF FOUND THEN RETURN; END IF;
+    previous := CASE WHEN core.identity_difference(answer.identity, p_current) IS NOT NULL THEN answer.identity ELSE core.identity_known() END;
+    IF core.identity_difference(previous, p_current) IS NULL THEN RETURN; END IF;
+    newest_at := coalesce(core.newest_write(), (SELECT max(s.at) FROM core.restore_step s));
+    RETURN NEXT;
+END
+$$;
+CREATE FUNCTION core.jump_target(p_highest bigint) RETURNS bigint
+    LANGUAGE sql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT CASE WHEN c.us > p_highest AND c.us < 9000000000000000 THEN c.us ELSE p_highest + 1000000000 END
+    FROM (SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint) c (us)
 $$;
 CREATE FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1454,6 +1555,24 @@ CREATE FUNCTION core.newest_event() RETURNS TABLE(sequence_number bigint, event_
     LANGUAGE sql STABLE
     AS $$
     SELECT e.sequence_number, e.event_id FROM core.event_log e ORDER BY e.sequence_number DESC LIMIT 1
+$$;
+CREATE FUNCTION core.newest_write() RETURNS timestamp with time zone
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT e.criado_em FROM core.event_position e ORDER BY e.sequence_number DESC LIMIT 1
+$$;
+CREATE FUNCTION core.outbox_sequence_reused(p_outbox bigint, p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO core.outbox_progress AS p
+    VALUES (hashtextextended(p_key, hashtextextended(p_type, hashtextextended(p_tenant, p_outbox))), p_sequence, p_event)
+    ON CONFLICT (aggregate_hash) DO UPDATE SET aggregate_sequence = p_sequence, event_id = p_event WHERE p.aggregate_sequence < p_sequence OR p.event_id = p_event;
+    IF FOUND THEN RETURN false; END IF;
+    RETURN core.aggregate_sequence_taken(p_event, p_origin, p_tenant, p_type, p_key, p_sequence);
+END
 $$;
 CREATE FUNCTION core.partition_adapt_routines() RETURNS boolean
     LANGUAGE plpgsql
@@ -2134,7 +2253,6 @@ CREATE FUNCTION core.restore_apply(p_action text, p_user text, p_reason text, p_
     SET enable_seqscan TO 'on'
     AS $$
 DECLARE
-    counter constant regclass := 'core.event_log_sequence_number_seq';
     minimum bigint;
     newest timestamptz;
 BEGIN
@@ -2144,16 +2262,17 @@ BEGIN
         UPDATE core.consumer_lease l SET holder = 'trilha restore', token = core.fencing_token_next(), working_token = NULL, running_sequence = NULL,
             running_since = NULL, expires_at = CASE WHEN l.grupo LIKE 'live %' THEN '-infinity' ELSE '9999-12-31 00:00:00+00' END::timestamptz;
         UPDATE core.dead_letter_lease SET token = core.fencing_token_next(), expires_at = '-infinity', last_attempt = false;
-        SELECT e.criado_em INTO newest FROM core.event_log e ORDER BY e.sequence_number DESC LIMIT 1;
-        newest := coalesce((SELECT s.newest_at FROM core.restore_state() s), newest);
+        newest := coalesce((SELECT s.newest_at FROM core.restore_state() s), core.newest_write());
     ELSIF p_action = 'finished' THEN
         UPDATE core.consumer_lease SET expires_at = '-infinity' WHERE holder = 'trilha restore';
+        PERFORM core.identity_notice(false); -- a failover during the restore
     END IF;
+    IF core.partition_layout() <> 'plain' THEN LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE; END IF;
     LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
     PERFORM core.restore_sequences(true);
     IF p_action IN ('started', 'finished') THEN
-        minimum := greatest(p_next, coalesce(pg_sequence_last_value(counter), 0) + 1);
-        PERFORM core.partition_cover(minimum); IF minimum > 1 THEN PERFORM setval(counter, minimum - 1); END IF;
+        minimum := greatest(p_next, coalesce(pg_sequence_last_value('core.event_log_sequence_number_seq'), 0) + 1);
+        IF minimum > 1 THEN PERFORM core.event_log_jump(minimum); END IF;
     END IF;
     INSERT INTO core.restore_step (id, action, identity, next_sequence, newest_at, user_name)
     VALUES ((SELECT coalesce(max(s.id), 0) + 1 FROM core.restore_step s), p_action, core.restore_identity(), minimum, newest, p_user);
@@ -2168,14 +2287,27 @@ CREATE FUNCTION core.restore_identity() RETURNS text
     AS $$
 DECLARE
     cluster text;
+    timeline bigint;
 BEGIN
     BEGIN
-        cluster := format('system %s, timeline %s, ', (pg_control_system()).system_identifier, CASE WHEN pg_is_in_recovery()
-            THEN (pg_control_checkpoint()).timeline_id ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::integer END);
-    EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_prerequisite_state THEN
-        cluster := '';
+        cluster := (pg_control_system()).system_identifier;
+    EXCEPTION WHEN OTHERS THEN NULL;
     END;
-    RETURN cluster || format('database %s, table %s', (SELECT d.oid FROM pg_database d WHERE d.datname = current_database()), 'core.restore_step'::regclass::oid);
+    BEGIN
+        timeline := ('x' || left(pg_walfile_name('0/1'), 8))::bit(32)::bigint; -- any position is named with the current timeline
+    EXCEPTION WHEN OTHERS THEN
+        -- From a promotion until its first checkpoint, only the recovery record has the new timeline. That checkpoint clears it, so it is read first.
+        BEGIN
+            timeline := nullif((pg_control_recovery()).min_recovery_end_timeline, 0);
+        EXCEPTION WHEN OTHERS THEN NULL;
+        END;
+        BEGIN
+            timeline := greatest(timeline, (pg_control_checkpoint()).timeline_id);
+        EXCEPTION WHEN OTHERS THEN NULL;
+        END;
+    END;
+    RETURN concat_ws(', ', 'system ' || cluster, 'timeline ' || timeline,
+        'database ' || (SELECT d.oid FROM pg_database d WHERE d.datname = current_database()), 'table ' || 'core.restore_step'::regclass::oid);
 END
 $$;
 CREATE FUNCTION core.restore_sequences(p_move boolean) RETURNS bigint
@@ -2191,11 +2323,11 @@ CREATE FUNCTION core.restore_state() RETURNS TABLE(started_at timestamp with tim
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'on'
     AS $$
-    SELECT o.at, o.user_name, o.newest_at,
-        (SELECT s.identity FROM core.restore_step s WHERE s.action IN ('installed', 'finished', 'acknowledged') ORDER BY s.id DESC LIMIT 1),
-        core.restore_identity(), (SELECT max(s.next_sequence) FROM core.restore_step s), core.restore_sequences(false), 0::bigint, NULL::bigint
-    FROM (SELECT) one LEFT JOIN core.restore_step o ON o.action = 'started'
-        AND o.id = (SELECT max(x.id) FROM core.restore_step x WHERE x.action IN ('started', 'finished'))
+    SELECT o.at, o.user_name, coalesce(o.newest_at, u.newest_at), coalesce(u.previous, i.present), i.present,
+        greatest((SELECT max(s.next_sequence) FROM core.restore_step s), (SELECT max(c.next_sequence) FROM core.identity_change c)),
+        core.restore_sequences(false), 0::bigint, NULL::bigint
+    FROM core.restore_identity() i (present) LEFT JOIN LATERAL core.identity_unanswered(i.present) u ON true
+    LEFT JOIN core.restore_step o ON o.action = 'started' AND o.id = (SELECT max(x.id) FROM core.restore_step x WHERE x.action IN ('started', 'finished'))
 $$;
 CREATE FUNCTION core.sequence_advance(p_table regclass, p_column text, p_move boolean) RETURNS boolean
     LANGUAGE plpgsql
@@ -2229,15 +2361,20 @@ DECLARE
 BEGIN
     LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
     IF pg_catalog.current_setting('idle_in_transaction_session_timeout') OPERATOR(pg_catalog.=) '30s'
-        AND pg_catalog.current_setting('trilha.log_sequence_checked', true) OPERATOR(pg_catalog.=) 'on' THEN
+        AND pg_catalog.current_setting('trilha.log_checked', true) OPERATOR(pg_catalog.=) 'core.restore_step'::pg_catalog.regclass::pg_catalog.oid::pg_catalog.text THEN
         RETURN NULL;
     END IF;
     quiet := pg_catalog.current_setting('idle_in_transaction_session_timeout');
     IF quiet OPERATOR(pg_catalog.=) '0' OR quiet::pg_catalog.interval OPERATOR(pg_catalog.>) pg_catalog.make_interval(secs => 30) THEN
         unused := pg_catalog.set_config('idle_in_transaction_session_timeout', '30s', true);
     END IF;
-    IF (pg_catalog.current_setting('trilha.log_sequence_checked', true) OPERATOR(pg_catalog.=) 'on') IS NOT TRUE THEN
-        PERFORM core.sequence_advance(TG_RELID, 'sequence_number', true), pg_catalog.set_config('trilha.log_sequence_checked', 'on', false);
+    IF (pg_catalog.current_setting('trilha.log_checked', true) OPERATOR(pg_catalog.=) 'core.restore_step'::pg_catalog.regclass::pg_catalog.oid::pg_catalog.text)
+        IS NOT TRUE THEN
+        IF pg_catalog.current_setting('session_replication_role') OPERATOR(pg_catalog.<>) 'replica' OR pg_catalog.current_query() IS NOT NULL THEN
+            PERFORM core.identity_notice(true);
+        END IF;
+        PERFORM core.sequence_advance(TG_RELID, 'sequence_number', true),
+            pg_catalog.set_config('trilha.log_checked', 'core.restore_step'::pg_catalog.regclass::pg_catalog.oid::pg_catalog.text, false);
     END IF;
     RETURN NULL;
 END
@@ -2442,6 +2579,16 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'aggregate_sequence_taken(uuid, text, text, text, text, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'sequence_advance(regclass, text, boolean)', '', 'EXECUTE', ''),
     ('function', 'sequence_guard()', '', 'EXECUTE', ''),
+    ('table', 'identity_change', '', 'SELECT', ''),
+    ('function', 'identity_difference(text, text)', '', 'EXECUTE', ''),
+    ('function', 'identity_known()', '', 'EXECUTE', ''),
+    ('function', 'identity_unanswered(text)', '', 'EXECUTE', ''),
+    ('function', 'identity_notice(boolean)', 'writer', 'EXECUTE', ''),
+    ('function', 'jump_target(bigint)', '', 'EXECUTE', ''),
+    ('function', 'newest_write()', '', 'EXECUTE', ''),
+    ('function', 'event_log_jump(bigint)', '', 'EXECUTE', ''),
+    ('table', 'outbox_progress', '', 'SELECT', ''),
+    ('function', 'outbox_sequence_reused(bigint, uuid, text, text, text, text, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'event_log', 'writer', 'INSERT', 'sealed'),
     ('function', 'event_append_sealed(uuid[], text[], text[], timestamptz[], text[], uuid[], jsonb[], text[], text[], text[], text[], bigint[], uuid[], text[], text[], text[], text[], bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
     ('function', 'event_append_one_sealed(uuid, text, text, timestamptz, text, uuid, jsonb, text, text, text, text, bigint, uuid, text, text, text, text, bigint, boolean, boolean, boolean)', 'writer', 'EXECUTE', ''),
@@ -2695,6 +2842,17 @@ CREATE TABLE core.handler_guarantee (
     CONSTRAINT handler_guarantee_known CHECK ((guarantee = ANY (ARRAY['atomic'::text, 'durable'::text, 'best effort'::text]))),
     CONSTRAINT handler_guarantee_reason_given CHECK (((guarantee <> 'best effort'::text) OR (because <> ''::text)))
 );
+CREATE TABLE core.identity_change (
+    id uuid DEFAULT gen_random_uuid() NOT NULL,
+    generation bigint NOT NULL,
+    after_step bigint NOT NULL,
+    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    previous text NOT NULL,
+    identity text NOT NULL,
+    next_sequence bigint,
+    newest_at timestamp with time zone,
+    provisional boolean DEFAULT false NOT NULL
+);
 CREATE TABLE core.kafka_inbox (
     event_id uuid NOT NULL,
     colonia character varying(100) NOT NULL COLLATE pg_catalog."C",
@@ -2709,6 +2867,12 @@ CREATE TABLE core.kafka_set_aside (
     reason text NOT NULL,
     at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
 );
+CREATE TABLE core.outbox_progress (
+    aggregate_hash bigint NOT NULL,
+    aggregate_sequence bigint NOT NULL,
+    event_id uuid NOT NULL
+)
+WITH (fillfactor='70');
 CREATE TABLE core.registry_revision (
     only_row boolean DEFAULT true NOT NULL,
     revision bigint NOT NULL,
@@ -2816,12 +2980,16 @@ ALTER TABLE ONLY core.event_type_version
     ADD CONSTRAINT event_type_version_seq_key UNIQUE (seq);
 ALTER TABLE ONLY core.handler_guarantee
     ADD CONSTRAINT handler_guarantee_pkey PRIMARY KEY (colonia, grupo);
+ALTER TABLE ONLY core.identity_change
+    ADD CONSTRAINT identity_change_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY core.kafka_inbox
     ADD CONSTRAINT kafka_inbox_pkey PRIMARY KEY (event_id, colonia);
 ALTER TABLE ONLY core.kafka_position
     ADD CONSTRAINT kafka_position_pkey PRIMARY KEY (colonia, grupo, topic, part);
 ALTER TABLE ONLY core.kafka_set_aside
     ADD CONSTRAINT kafka_set_aside_pkey PRIMARY KEY (colonia, topic, part, record_offset);
+ALTER TABLE ONLY core.outbox_progress
+    ADD CONSTRAINT outbox_progress_pkey PRIMARY KEY (aggregate_hash);
 ALTER TABLE ONLY core.registry_revision
     ADD CONSTRAINT registry_revision_pkey PRIMARY KEY (only_row);
 ALTER TABLE ONLY core.reprocess_request
@@ -2970,6 +3138,7 @@ REVOKE ALL ON PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos t
 GRANT ALL ON PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.event_log_flush() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_log_flush() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.event_log_jump(p_next bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) TO trilha_writer;
 GRANT SELECT ON TABLE core.archived_event TO trilha_operator;
@@ -3028,6 +3197,12 @@ REVOKE ALL ON FUNCTION core.handlers_list() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_operator;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_reader;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.identity_difference(p_one text, p_other text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.identity_known() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.identity_notice(p_in_insert boolean) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.identity_notice(p_in_insert boolean) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.identity_unanswered(p_current text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.jump_target(p_highest bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_position TO trilha_operator;
@@ -3076,6 +3251,9 @@ REVOKE ALL ON FUNCTION core.newest_event() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.newest_event() TO trilha_operator;
 GRANT ALL ON FUNCTION core.newest_event() TO trilha_reader;
 GRANT ALL ON FUNCTION core.newest_event() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.newest_write() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.outbox_sequence_reused(p_outbox bigint, p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.outbox_sequence_reused(p_outbox bigint, p_event uuid, p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.partition_adapt_routines() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_close() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_convert(p_batch bigint, OUT step text, OUT copied bigint) FROM PUBLIC;

@@ -38,9 +38,13 @@ trilha_sealer *trilha_bus_sealer(const trilha_bus *bus);
 /* As trilha_publish_many() in trilha/trilha.h. */
 trilha_status trilha_bus_publish(trilha_bus *bus, const trilha_publication *publications, size_t count,
                                  trilha_publish_result *ret_results, trilha_error *err) TRILHA_MUST_USE;
-/* For a message of an outbox: the status of its version is judged as of enqueued_at_us (ruling R33); 0: as of now. */
+typedef struct trilha_bus_enqueued {
+  int64_t at_us;     /* the status of the message's version is checked as of then; 0: as of now */
+  int64_t outbox_id; /* 0: unknown */
+} trilha_bus_enqueued;
+/* For a message of an outbox. */
 trilha_status trilha_bus_publish_enqueued(trilha_bus *bus, const trilha_publication *publication,
-                                          int64_t enqueued_at_us, trilha_publish_result *ret_result,
+                                          trilha_bus_enqueued enqueued, trilha_publish_result *ret_result,
                                           trilha_error *err) TRILHA_MUST_USE;
 /* As trilha_publish_check(). */
 trilha_status trilha_bus_check(trilha_bus *bus, const trilha_publication *publication,

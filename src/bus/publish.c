@@ -193,7 +193,7 @@ typedef struct chunk_room {
   trilha_append_item one_item;
   trilha_live_owner one_owner;
   struct trilha_delivery *turn; /* of a single event whose deliveries are over when this publish returns; or NULL */
-  int64_t enqueued_at_us;
+  trilha_bus_enqueued enqueued;
 } chunk_room;
 
 static trilha_status chunk_room_init(chunk_room *room, size_t places, trilha_error *err) {
@@ -222,7 +222,7 @@ static inline bool stage(trilha_bus *bus, trilha_workbench *bench, const trilha_
   room->items[n] = (trilha_append_item){0};
   trilha_live_owner_init(&room->owners[n], ticket, nesting->depth, publication, &room->waiting[n].origin, room->turn);
   room->waiting[n] = (trilha_preparation){.publication = publication,
-                                          .enqueued_at_us = room->enqueued_at_us,
+                                          .enqueued_at_us = room->enqueued.at_us,
                                           .began_ns = trilha_clock_monotonic_ns(),
                                           .result = result,
                                           .item = &room->items[n]};
@@ -231,6 +231,7 @@ static inline bool stage(trilha_bus *bus, trilha_workbench *bench, const trilha_
     end_span(bus, &room->waiting[n], TRILHA_PUBLISH_REFUSED);
     return false;
   }
+  room->items[n].row.outbox_id = room->enqueued.outbox_id;
   store_context(&room->waiting[n]);
   return true;
 }
@@ -268,7 +269,7 @@ trilha_status trilha_bus_check_depth(unsigned depth, trilha_error *err) {
 }
 
 static trilha_status publish(trilha_bus *bus, const trilha_publication *publications, size_t count,
-                             int64_t enqueued_at_us, trilha_publish_result *ret_results, trilha_error *err) {
+                             trilha_bus_enqueued enqueued, trilha_publish_result *ret_results, trilha_error *err) {
   trilha_error own = {0};
   chunk_room room;
   struct trilha_delivery turn;
@@ -279,7 +280,7 @@ static trilha_status publish(trilha_bus *bus, const trilha_publication *publicat
   size_t chunk = count < TRILHA_EVENTLOG_BATCH_MAX ? count : TRILHA_EVENTLOG_BATCH_MAX;
   trilha_workbench *bench = NULL;
   trilha_status status = chunk_room_init(&room, chunk, &own);
-  room.enqueued_at_us = enqueued_at_us;
+  room.enqueued = enqueued;
   if (count == 1 && drains) room.turn = &turn;
   if (status == TRILHA_OK) status = trilha_bus_check_depth(nesting.depth, &own);
   for (size_t i = 0; bus->deferred != NULL && i < count && status == TRILHA_OK; i++)
@@ -302,13 +303,13 @@ static trilha_status publish(trilha_bus *bus, const trilha_publication *publicat
 
 trilha_status trilha_bus_publish(trilha_bus *bus, const trilha_publication *publications, size_t count,
                                  trilha_publish_result *ret_results, trilha_error *err) {
-  return publish(bus, publications, count, 0, ret_results, err);
+  return publish(bus, publications, count, (trilha_bus_enqueued){0}, ret_results, err);
 }
 
 trilha_status trilha_bus_publish_enqueued(trilha_bus *bus, const trilha_publication *publication,
-                                          int64_t enqueued_at_us, trilha_publish_result *ret_result,
+                                          trilha_bus_enqueued enqueued, trilha_publish_result *ret_result,
                                           trilha_error *err) {
-  return publish(bus, publication, 1, enqueued_at_us, ret_result, err);
+  return publish(bus, publication, 1, enqueued, ret_result, err);
 }
 
 /* What the row to append would be read as. */

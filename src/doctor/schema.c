@@ -1,4 +1,6 @@
 /* doctor/schema: the checks that the log and an outbox share: connection, migrations, rights, restore and counters. */
+#include <string.h>
+
 #include "doctor/check.h"
 #include "trilha/inspect.h"
 #include "trilha/restore.h"
@@ -112,6 +114,29 @@ static bool read_restore_state(trilha_doctor *d, trilha_restore_state *state) {
   return status == TRILHA_OK;
 }
 
+/* A PostgreSQL identity always names the database, and leaves out each part that the server refuses to tell. */
+static void report_unreadable_identity(trilha_doctor *d, const char *identity) {
+  if (strstr(identity, "database ") == NULL) return;
+  if (strstr(identity, "timeline ") == NULL)
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "a failover or a recovery to a point in time cannot be noticed: the server refuses "
+                         "pg_walfile_name(), pg_control_recovery() and "
+                         "pg_control_checkpoint() to the schema's owner. Grant one of them, or run `trilha restore "
+                         "begin` after each failover that may have lost data",
+                         "um failover ou uma recuperação a um ponto no tempo não pode ser percebido: o servidor recusa "
+                         "pg_walfile_name(), pg_control_recovery() e "
+                         "pg_control_checkpoint() ao dono do schema. Conceda uma delas, ou execute `trilha restore "
+                         "begin` após cada failover que possa ter perdido dados");
+  if (strstr(identity, "system ") == NULL)
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "a restore into another cluster may not be noticed: the server refuses pg_control_system() to "
+                         "the schema's owner. Grant it, or run `trilha "
+                         "restore begin` after each restore",
+                         "uma restauração em outro cluster pode não ser percebida: o servidor recusa "
+                         "pg_control_system() ao dono do schema. Conceda-a, ou execute `trilha "
+                         "restore begin` após cada restauração");
+}
+
 void trilha_doctor_restore(trilha_doctor *d) {
   trilha_restore_state state = {.size = sizeof state};
   if (!read_restore_state(d, &state)) return;
@@ -126,11 +151,18 @@ void trilha_doctor_restore(trilha_doctor *d) {
   } else if (state.identity_changed) {
     trilha_doctor_fix(d, "restore begin --reason 'database restored'");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "the database was restored, promoted or moved, so sequence numbers may be used twice. If no "
-                         "data was lost, run `trilha restore acknowledge` instead",
-                         "o banco foi restaurado, promovido ou movido, e números de sequência podem se repetir. Se "
-                         "nenhum dado foi perdido, execute `trilha restore acknowledge` em vez disto");
+                         "the database was restored, promoted or moved, and what was written after %s may be lost. "
+                         "Delivery goes on, under higher sequence numbers. "
+                         "To list what was lost, begin a restore, reconcile each destination and finish it. If nothing "
+                         "was lost, run `trilha restore acknowledge` instead",
+                         "o banco foi restaurado, promovido ou movido, e o que foi gravado após %s pode ter sido "
+                         "perdido. A entrega continua, com números de sequência "
+                         "maiores. Para listar o que foi perdido, inicie uma restauração, concilie cada destino e "
+                         "conclua-a. Se nada foi perdido, execute `trilha restore "
+                         "acknowledge` em vez disto",
+                         state.newest_at);
   }
+  report_unreadable_identity(d, state.current_identity);
 }
 
 void trilha_doctor_counters(trilha_doctor *d) {

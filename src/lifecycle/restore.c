@@ -5,7 +5,8 @@
 #include "base/sized.h"
 #include "lifecycle/lifecycle.h"
 
-enum { UNSETTLED_PAGE = 5000 };
+enum { UNSETTLED_PAGE = 5000, CLOCKS_APART_S_MAX = 300 };
+#define CLOCK_EARLIEST_US INT64_C(1704067200000000) /* 2024, before the first release */
 
 struct trilha_restore {
   trilha_restore_target target;
@@ -86,15 +87,32 @@ static trilha_status read_options(const trilha_restore_options *given, trilha_re
 }
 
 /* No counter advances by one each microsecond, so the clock is above every number that was given out: also above those
- * of an earlier restore of the same backup, which a jump by a fixed distance would give out again. */
+ * of an earlier restore of the same backup, which a jump by a fixed distance would give out again. That holds only for
+ * a clock that is right, so two must agree. The database's is used, as in a jump that it makes by itself. */
+static trilha_status read_clock(trilha_restore *restore, int64_t *ret_now_us, trilha_error *err) {
+  trilha_status status = restore->op->clock(restore->target, ret_now_us, err);
+  if (status != TRILHA_OK) return status;
+  const int64_t own_us = trilha_clock_wall_us();
+  if (*ret_now_us >= CLOCK_EARLIEST_US && *ret_now_us <= TRILHA_RESTORE_SEQUENCE_MAX &&
+      llabs(own_us - *ret_now_us) <= CLOCKS_APART_S_MAX * INT64_C(1000000))
+    return TRILHA_OK;
+  char own[TRILHA_TIMESTAMP_SIZE], theirs[TRILHA_TIMESTAMP_SIZE];
+  trilha_timestamp_format(trilha_timestamp_clamp(own_us), own);
+  trilha_timestamp_format(trilha_timestamp_clamp(*ret_now_us), theirs);
+  return trilha_error_set(err, TRILHA_CONFLICT, "RESTORE_CLOCK",
+                          "new sequence numbers come from the clock, which is wrong: it is %s on this machine and %s "
+                          "by the database. Correct "
+                          "it, or pass --next-sequence with a number above any that was given out",
+                          own, theirs);
+}
+
 trilha_status trilha_restore_begin(trilha_restore *restore, const trilha_restore_options *options,
                                    trilha_error *error) {
   if (restore == NULL) return missing(error, "restore");
   trilha_restore_step step = {.action = "started"};
   trilha_status status = read_options(options, &step, error);
-  if (status != TRILHA_OK) return status;
-  if (step.next_sequence == 0) step.next_sequence = trilha_clock_wall_us();
-  return restore->op->apply(restore->target, &step, error);
+  if (status == TRILHA_OK && step.next_sequence == 0) status = read_clock(restore, &step.next_sequence, error);
+  return status == TRILHA_OK ? restore->op->apply(restore->target, &step, error) : status;
 }
 
 trilha_status trilha_restore_finish(trilha_restore *restore, const trilha_restore_options *options,

@@ -9,9 +9,17 @@
 typedef trilha_status (*trilha_relay_opener)(const trilha_outbox_options *options, trilha_outbox_store **ret_store,
                                              trilha_error *err);
 
+/* The log needs the outbox's id, which the released trilha_envelope cannot carry. So a transport whose `send` is
+ * public_send is called through `send` instead. */
+typedef struct trilha_relay_log_sender {
+  trilha_status (*public_send)(void *user, const trilha_envelope *envelope, trilha_error *error);
+  trilha_status (*send)(void *user, const trilha_envelope *envelope, int64_t outbox_id, trilha_error *error);
+} trilha_relay_log_sender;
+
 /* Copies what it needs of the options. */
-trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_relay_opener open, unsigned scan_ms,
-                                trilha_relay **ret_relay, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_relay_opener open,
+                                trilha_relay_log_sender log, unsigned scan_ms, trilha_relay **ret_relay,
+                                trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_relay_work(trilha_relay *relay, trilha_error *err) TRILHA_MUST_USE;
 void trilha_relay_ask_to_stop(trilha_relay *relay);
 void trilha_relay_ring(trilha_relay *relay);

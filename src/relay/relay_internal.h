@@ -188,6 +188,7 @@ struct trilha_relay_worker {
 struct trilha_relay {
   trilha_relay_options options; /* with defaults filled in; url and schema are this object's own */
   trilha_relay_opener open;
+  trilha_relay_log_sender log;
   trilha_transport *transports;
   char *url, *schema, *credential;
   char owner[64];     /* host:pid:random, for operators */

@@ -25,8 +25,8 @@ trilha_envelope trilha_relay_envelope(const trilha_sending *lane, size_t at, cha
                            .company_id = row->company_id,
                            .aggregate_type = lease->aggregate_type,
                            .aggregate_key = lease->aggregate_key,
-                           .aggregate_sequence = row->aggregate_sequence,
-                           .previous_sequence = row->previous_sequence,
+                           .aggregate_sequence = row->sent_sequence != 0 ? row->sent_sequence : row->aggregate_sequence,
+                           .previous_sequence = row->sent_previous != 0 ? row->sent_previous : row->previous_sequence,
                            .message_type = row->message_type,
                            .version = row->version,
                            .origin = row->origin,
@@ -99,9 +99,12 @@ void trilha_relay_give_back(trilha_relay_round *round) {
 
 void trilha_relay_send_now(trilha_sending *lane) {
   const trilha_transport *transport = lane->round->transport;
+  const trilha_relay_log_sender *log = &lane->round->worker->relay->log;
   trilha_send_result result = {0};
   if (lane->batch != NULL)
     result.status = transport->send_batch(transport->user, lane->batch->envelopes, lane->batch->count, &result.error);
+  else if (transport->send == log->public_send)
+    result.status = log->send(transport->user, &lane->envelope, lane->messages[lane->at].outbox_id, &result.error);
   else
     result.status = transport->send(transport->user, &lane->envelope, &result.error);
   trilha_sending_done(lane, &result);

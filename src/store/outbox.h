@@ -93,6 +93,8 @@ typedef struct trilha_claim {
 typedef struct trilha_outbox_row { /* one message of a leased lane */
   size_t lane;                     /* which of the leases given */
   int64_t aggregate_sequence, previous_sequence;
+  int64_t sent_sequence, sent_previous; /* what the destination gets in their place after a restore; 0: the same */
+  int64_t outbox_id;                    /* what the numbers count in */
   char message_id[37], correlation_id[37], causation_id[37]; /* causation_id "" when absent */
   trilha_text company_id, message_type, version, origin, traceparent, payload;
   int64_t occurred_at_us;

@@ -31,6 +31,8 @@ typedef struct trilha_restore_operations {
                          trilha_error *err);
   /* Fills a zeroed state, except for size and identity_changed. */
   trilha_status (*state)(trilha_restore_target target, trilha_restore_state *state, trilha_error *err);
+  /* The database's own idea of the time: the server's clock; on SQLite this machine's, or a later time in the file. */
+  trilha_status (*clock)(trilha_restore_target target, int64_t *ret_now_us, trilha_error *err);
   /* One transaction. */
   trilha_status (*apply)(trilha_restore_target target, const trilha_restore_step *step, trilha_error *err);
   trilha_status (*destinations)(trilha_outbox_store *outbox, trilha_restore_destination_visit visit, void *user,
@@ -38,7 +40,8 @@ typedef struct trilha_restore_operations {
   /* Up to `room` messages after `after` (zeroed: from the first). NOT_FOUND (DESTINATION_UNKNOWN). */
   trilha_status (*unsettled)(trilha_outbox_store *outbox, trilha_text destination, trilha_unsettled_message after,
                              trilha_unsettled_message *page, size_t room, size_t *ret_count, trilha_error *err);
-  /* Whether the log lacks this event, and another one of its origin has its aggregate and aggregate sequence. */
+  /* Whether the log lacks this event, and another one of its origin has its aggregate and aggregate sequence. With an
+   * outbox_id, only if that outbox has got as far before; the store learns that here or when it appends the event. */
   trilha_status (*aggregate_sequence_taken)(trilha_store *log, const trilha_event_row *event, bool *ret_taken,
                                             trilha_error *err);
 } trilha_restore_operations;

@@ -41,6 +41,7 @@ typedef struct trilha_event_row {
   /* ruling R21: HMAC over the value as published, "<kid>:<base64url>"; absent for rows that raw SQL wrote */
   trilha_text digest;
   trilha_text sealed; /* the encrypted values of the sealed fields, opaque ASCII; absent: the event has none */
+  int64_t outbox_id;  /* to append only: the outbox that gave the aggregate sequence; 0: none, or unknown */
 } trilha_event_row;
 
 typedef struct trilha_append_result {

@@ -28,3 +28,7 @@ SELECT * FROM {{p}}outbox_restore_destinations();
 -- name: unsettled
 -- No locks. $1 destination; after $2 aggregate and $3 sequence; $4 limit.
 SELECT * FROM {{p}}outbox_restore_unsettled($1::text, $2::int8, $3::int8, $4::int8);
+
+-- name: clock
+-- No locks.
+SELECT pg_catalog.clock_timestamp();

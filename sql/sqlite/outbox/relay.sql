@@ -49,6 +49,14 @@ SELECT coalesce((SELECT m.aggregate_sequence FROM {{p}}outbox_message m WHERE m.
     (SELECT g.last_sequence FROM {{p}}outbox_purged g WHERE g.aggregate_id = ?2 AND g.destination = ?1), 0)
 FROM {{p}}outbox_lane l WHERE l.destination = ?1 AND l.aggregate_id = ?2 AND l.lease_token = ?4;
 
+-- name: numbering
+-- The outbox's id, and whether any message is renumbered.
+SELECT outbox_id, EXISTS (SELECT 1 FROM {{p}}outbox_renumbered) FROM {{p}}outbox_state WHERE id = 1;
+
+-- name: sent_sequence
+-- ?1 destination, ?2 aggregate, ?3 sequence. No row: the message goes under its own number.
+SELECT sent_sequence FROM {{p}}outbox_renumbered WHERE aggregate_id = ?2 AND destination = ?1 AND aggregate_sequence = ?3;
+
 -- name: renew
 -- ?1 destination, ?2 aggregate, ?3 token, ?4 end of the lease. No row: the lease is somebody else's.
 UPDATE {{p}}outbox_lane SET due_us = ?4 WHERE destination = ?1 AND aggregate_id = ?2 AND lease_token = ?3 AND state = 'L';

@@ -8,3 +8,11 @@ WHERE aggregate_key = ?5 AND aggregate_sequence = ?6 AND tenant_id = ?3 AND aggr
 UNION ALL
 SELECT 1 FROM core_archived_event WHERE aggregate = json_array(?2, ?3, ?4, ?5, ?6) AND NOT EXISTS (SELECT 1 FROM core_event_position WHERE event_id = ?1)
 LIMIT 1;
+
+-- name: outbox_progress_reached
+-- ?3 to ?6 as in aggregate_sequence_taken, ?7 the outbox's id. Index: the primary key.
+SELECT 1 FROM core_outbox_progress WHERE outbox_id = ?7 AND aggregate_key = ?5 AND aggregate_type = ?4 AND tenant_id = ?3 AND aggregate_sequence >= ?6;
+
+-- name: outbox_progress_store
+-- The same parameters. In the transaction that stores the event.
+INSERT INTO core_outbox_progress VALUES (?7, ?5, ?4, ?3, ?6) ON CONFLICT DO UPDATE SET aggregate_sequence = max(aggregate_sequence, ?6);

@@ -6,11 +6,29 @@
 SELECT name = 'core_trilha_migration', CASE WHEN name GLOB '*_outbox_migration' THEN substr(name, 1, length(name) - 17) END FROM sqlite_schema
 WHERE type = 'table' AND (name IN ('core_trilha_migration', 'outbox_migration') OR name GLOB '*_outbox_migration') ORDER BY 1 DESC, 2;
 
+-- name: markable
+-- Reads the schema. The prefix of each table of steps, and whether it is the log's. Files of release 0.1.0 have none.
+SELECT name = 'core_restore_step', substr(name, 1, length(name) - 19) FROM sqlite_schema
+WHERE type = 'table' AND (name IN ('core_restore_step', 'outbox_restore_step') OR name GLOB '*_outbox_restore_step');
+
 -- name: log_state
--- Reads core_restore_step, which is small.
-SELECT o.at_us, o.user_name, o.newest_us, (SELECT max(next_sequence) FROM core_restore_step), 0, NULL
+-- Reads core_restore_step, which is small. The last column: when the backup was taken that this file is, until somebody answers that.
+SELECT o.at_us, o.user_name, coalesce(o.newest_us, c.newest_us), (SELECT max(next_sequence) FROM core_restore_step), 0, NULL, c.at_us
 FROM (SELECT 1) LEFT JOIN core_restore_step o ON o.action = 'started'
-    AND o.id = (SELECT max(id) FROM core_restore_step WHERE action IN ('started', 'finished'));
+    AND o.id = (SELECT max(id) FROM core_restore_step WHERE action IN ('started', 'finished'))
+LEFT JOIN core_restore_step c ON c.id = (SELECT min(id) FROM core_restore_step WHERE action = 'copied'
+    AND id > (SELECT coalesce(max(id), 0) FROM core_restore_step WHERE action IN ('finished', 'acknowledged')));
+
+-- name: log_copied
+-- Marks a backup, in the copy. ?1 the time of its snapshot.
+INSERT INTO core_restore_step (at_us, action, newest_us, user_name)
+VALUES (?1, 'copied', coalesce((SELECT CAST(round((julianday(criado_em) - 2440587.5) * 86400000) AS INTEGER) * 1000 FROM core_event_log
+    ORDER BY sequence_number DESC LIMIT 1), ?1), 'trilha backup');
+
+-- name: log_clock
+-- The latest time that the file has recorded.
+SELECT max(coalesce((SELECT max(at_us) FROM core_restore_step), 0), coalesce((SELECT CAST(round((julianday(criado_em) - 2440587.5) * 86400000) AS INTEGER) * 1000
+    FROM core_event_log ORDER BY sequence_number DESC LIMIT 1), 0));
 
 -- name: log_apply
 -- Consumers are held by taking their leases; they wait for them as for another process. Reads the lease tables whole.
@@ -25,7 +43,8 @@ UPDATE sqlite_sequence SET seq = max(seq, :next_sequence - 1, (SELECT coalesce(m
 INSERT INTO core_restore_step (at_us, action, next_sequence, newest_us, user_name)
 VALUES (:now_us, :action, (SELECT seq + 1 FROM sqlite_sequence WHERE name = 'core_event_log' AND :action IN ('started', 'finished')),
     CASE WHEN :action = 'started' THEN coalesce(
-        (SELECT newest_us FROM core_restore_step WHERE action IN ('started', 'finished') ORDER BY id DESC LIMIT 1),
+        (SELECT newest_us FROM core_restore_step WHERE newest_us IS NOT NULL
+            AND id > (SELECT coalesce(max(id), 0) FROM core_restore_step WHERE action IN ('finished', 'acknowledged')) ORDER BY id LIMIT 1),
         (SELECT CAST(round((julianday(criado_em) - 2440587.5) * 86400000) AS INTEGER) * 1000 FROM core_event_log ORDER BY sequence_number DESC LIMIT 1)) END,
     :user);
 INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata, created_at)
@@ -35,9 +54,20 @@ FROM core_restore_step ORDER BY id DESC LIMIT 1;
 
 -- name: outbox_state
 -- Reads outbox_restore_step, which is small, and during a restore the grants.
-SELECT o.at_us, o.user_name, o.newest_us, (SELECT max(next_sequence) FROM {{p}}outbox_restore_step), (SELECT count(*) FROM {{p}}outbox_restore_grant),
-    (SELECT max(highest_sequence) FROM {{p}}outbox_restore_step WHERE id > o.id)
-FROM (SELECT 1) LEFT JOIN {{p}}outbox_restore_open o ON 1;
+SELECT o.at_us, o.user_name, coalesce(o.newest_us, c.newest_us), (SELECT max(next_sequence) FROM {{p}}outbox_restore_step),
+    (SELECT count(*) FROM {{p}}outbox_restore_grant), (SELECT max(highest_sequence) FROM {{p}}outbox_restore_step WHERE id > o.id), c.at_us
+FROM (SELECT 1) LEFT JOIN {{p}}outbox_restore_open o ON 1
+LEFT JOIN {{p}}outbox_restore_step c ON c.id = (SELECT min(id) FROM {{p}}outbox_restore_step WHERE action = 'copied'
+    AND id > (SELECT coalesce(max(id), 0) FROM {{p}}outbox_restore_step WHERE action IN ('finished', 'acknowledged')));
+
+-- name: outbox_copied
+-- As log_copied. Reads outbox_aggregate whole.
+INSERT INTO {{p}}outbox_restore_step (at_us, action, newest_us, user_name, reason)
+VALUES (?1, 'copied', coalesce((SELECT max(last_created_us) FROM {{p}}outbox_aggregate), ?1), 'trilha backup', 'this file is a backup');
+
+-- name: outbox_clock
+-- As log_clock. Reads outbox_aggregate whole.
+SELECT max(coalesce((SELECT max(at_us) FROM {{p}}outbox_restore_step), 0), coalesce((SELECT max(last_created_us) FROM {{p}}outbox_aggregate), 0));
 
 -- name: outbox_apply
 -- 'started' reads outbox_aggregate whole.
@@ -51,7 +81,9 @@ FROM {{p}}outbox_restore_grant WHERE :grants = 'revoke';
 INSERT INTO {{p}}outbox_restore_step (at_us, action, next_sequence, newest_us, last_grant, destination, unsettled, missing, highest_sequence, grants,
     user_name, reason)
 VALUES (:now_us, :action, (SELECT minimum_sequence FROM {{p}}outbox_state WHERE :action IN ('started', 'finished')),
-    CASE WHEN :action = 'started' THEN coalesce((SELECT newest_us FROM {{p}}outbox_restore_open), (SELECT max(last_created_us) FROM {{p}}outbox_aggregate)) END,
+    CASE WHEN :action = 'started' THEN coalesce((SELECT newest_us FROM {{p}}outbox_restore_step WHERE newest_us IS NOT NULL
+            AND id > (SELECT coalesce(max(id), 0) FROM {{p}}outbox_restore_step WHERE action IN ('finished', 'acknowledged')) ORDER BY id LIMIT 1),
+        (SELECT max(last_created_us) FROM {{p}}outbox_aggregate)) END,
     CASE WHEN :action = 'started' THEN (SELECT max(id) FROM {{p}}outbox_service_change) END,
     :destination, :unsettled, :missing, :highest_sequence, :grants, :user, :reason);
 

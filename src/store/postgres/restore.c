@@ -10,15 +10,16 @@ static trilha_status call(trilha_outbox_store *outbox, const char *query, const 
   return trilha_pg_outbox_call(trilha_pg_outbox_of(outbox), query, p, ret_result, err);
 }
 
-/* One statement outside a transaction, on a read connection. */
-static trilha_status read_log(trilha_store *log, const trilha_pg_step *step, PGresult **ret_result, trilha_error *err) {
+/* On a read connection, where it waits behind no append. */
+static trilha_status run_on_log(trilha_store *log, const trilha_pg_step *steps, size_t count, PGresult **ret_results,
+                                trilha_error *err) {
   trilha_pg_store *s = trilha_pg_of(log);
   trilha_deadline deadline = trilha_deadline_in_ms(s->lock_timeout_ms);
   trilha_pg_connection *c = NULL;
   trilha_pg_reach reach;
   trilha_status status = trilha_pg_take_reader(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
-  status = trilha_pg_run(c, step, 1, deadline, ret_result, &reach, err);
+  status = trilha_pg_run(c, steps, count, deadline, ret_results, &reach, err);
   trilha_pg_give_back(s, c);
   return status;
 }
@@ -46,7 +47,7 @@ static trilha_status state(trilha_restore_target target, trilha_restore_state *s
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   const trilha_pg_step step = {.sql = trilha_sql_postgres_restore_log_state, .once = true};
   trilha_status status = target.log != NULL
-                             ? read_log(target.log, &step, &r, err)
+                             ? run_on_log(target.log, &step, 1, &r, err)
                              : call(target.outbox, trilha_sql_postgres_restore_outbox_state, NULL, &r, err);
   if (status != TRILHA_OK) return status;
   s->in_progress = get_time(r, 0, 0, s->started_at).data != NULL;
@@ -59,6 +60,15 @@ static trilha_status state(trilha_restore_target target, trilha_restore_state *s
   s->restored_grants = trilha_pg_get_i64(r, 0, 7);
   s->highest_reported = trilha_pg_get_i64(r, 0, 8);
   return TRILHA_OK;
+}
+
+static trilha_status read_clock(trilha_restore_target target, int64_t *ret_now_us, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  const trilha_pg_step step = {.sql = trilha_sql_postgres_restore_clock, .once = true};
+  trilha_status status =
+      target.log != NULL ? run_on_log(target.log, &step, 1, &r, err) : call(target.outbox, step.sql, NULL, &r, err);
+  if (status == TRILHA_OK) *ret_now_us = trilha_pg_get_time(r, 0, 0);
+  return status;
 }
 
 /* A negative count is unknown. */
@@ -130,6 +140,18 @@ static trilha_status unsettled(trilha_outbox_store *outbox, trilha_text destinat
   return TRILHA_OK;
 }
 
+/* The transaction is explicit because the login's default may be read-only, or a stricter isolation level. */
+static trilha_status write_on_log(trilha_store *log, trilha_pg_step step, PGresult **ret_result, trilha_error *err) {
+  const trilha_pg_step steps[] = {
+      {.sql = trilha_sql_postgres_transaction_begin_write}, step, {.sql = trilha_sql_postgres_transaction_commit}};
+  PGresult *results[3] = {NULL};
+  trilha_status status = run_on_log(log, steps, 3, results, err);
+  trilha_pg_clear(&results[0]);
+  trilha_pg_clear(&results[2]);
+  *ret_result = results[1];
+  return status;
+}
+
 static trilha_status aggregate_sequence_taken(trilha_store *log, const trilha_event_row *event, bool *ret_taken,
                                               trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
@@ -141,14 +163,18 @@ static trilha_status aggregate_sequence_taken(trilha_store *log, const trilha_ev
   trilha_pg_add_text(&p, event->aggregate_type);
   trilha_pg_add_text(&p, event->aggregate_key);
   trilha_pg_add_i64(&p, event->aggregate_sequence);
-  const trilha_pg_step step = {.sql = trilha_sql_postgres_aggregate_sequence_taken, .parameters = &p};
-  trilha_status status = read_log(log, &step, &r, err);
+  if (event->outbox_id != 0) trilha_pg_add_i64(&p, event->outbox_id);
+  const trilha_pg_step step = {.sql = event->outbox_id != 0 ? trilha_sql_postgres_outbox_sequence_reused
+                                                            : trilha_sql_postgres_aggregate_sequence_taken,
+                               .parameters = &p};
+  trilha_status status = event->outbox_id != 0 ? write_on_log(log, step, &r, err) : run_on_log(log, &step, 1, &r, err);
   if (status == TRILHA_OK) *ret_taken = trilha_pg_get_bool(r, 0, 0);
   return status;
 }
 
 const trilha_restore_operations trilha_postgres_restore = {.parts = parts,
                                                            .state = state,
+                                                           .clock = read_clock,
                                                            .apply = apply,
                                                            .destinations = destinations,
                                                            .unsettled = unsettled,

@@ -1,7 +1,7 @@
 /* store/sqlite: appending to the log. */
 #include "base/assert.h"
 #include "base/uuid.h"
-#include "store/sqlite/sqlite_internal.h"
+#include "store/sqlite/restore.h"
 
 static trilha_status find_row(trilha_sqlite_connection *c, const unsigned char event_id[16], trilha_arena *arena,
                               trilha_append_result *result, bool *ret_found, trilha_error *err) {
@@ -31,7 +31,7 @@ static trilha_status insert_row(trilha_sqlite_connection *c, const trilha_event_
   result->stored = true;
   result->row.sequence_number = sqlite3_last_insert_rowid(c->db);
   result->row.criado_em_us = now_us;
-  return TRILHA_OK;
+  return row->outbox_id == 0 ? TRILHA_OK : trilha_sqlite_store_progress(c, row, err);
 }
 
 static trilha_status append_rows(trilha_sqlite_connection *c, const trilha_event_row *rows, size_t count,

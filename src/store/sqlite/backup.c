@@ -13,7 +13,7 @@
 #include "base/hash.h"
 #include "base/uuid.h"
 #include "sqlite_queries.h"
-#include "store/sqlite/sqlite_internal.h"
+#include "store/sqlite/restore.h"
 
 enum {
   STEP_PAGES = 256,        /* copied between two progress calls */
@@ -188,6 +188,18 @@ static trilha_status copy_snapshot(backup *b, trilha_error *err) {
   return status;
 }
 
+static trilha_status mark_copy(const backup *b, int64_t at_us, trilha_error *err) {
+  trilha_sqlite_connection copy = {0};
+  int rc = open_copy(b, &copy);
+  trilha_status status = rc == SQLITE_OK ? trilha_sqlite_mark_copy(&copy, at_us, err) : TRILHA_OK;
+  /* Closing would checkpoint too, but would not report a failure. */
+  if (rc == SQLITE_OK && status == TRILHA_OK)
+    rc = sqlite3_wal_checkpoint_v2(copy.db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+  if (rc != SQLITE_OK) status = trilha_sqlite_fail(&copy, rc, err, "marking the backup");
+  sqlite3_close(copy.db);
+  return status;
+}
+
 /* --- verifying -------------------------------------------------------------------------------------------- */
 
 static int interrupt_if_cancelled(void *user) {
@@ -252,9 +264,11 @@ trilha_status trilha_sqlite_backup(const trilha_backup_options *options, trilha_
   if (status != TRILHA_OK) trilha_error_while(err, "checking the backup's destination");
   if (status == TRILHA_OK) status = check_destination(&b, err);
   if (status == TRILHA_OK) status = create_temporary(&b, err);
+  const int64_t began_us = trilha_clock_wall_us();
   if (status == TRILHA_OK) status = copy_snapshot(&b, err);
   store->op->close(store);
   if (status == TRILHA_OK) status = verify_copy(&b, err);
+  if (status == TRILHA_OK) status = mark_copy(&b, began_us, err);
   if (status == TRILHA_OK) status = publish_copy(&b, err);
   if (b.fd >= 0) close(b.fd);
   if (b.temporary[0] != '\0') unlink(b.temporary);

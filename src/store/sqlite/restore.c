@@ -1,6 +1,8 @@
 /* store/sqlite/restore: reads the restore state and applies steps, with the scripts of queries/restore.sql. */
 #include "store/sqlite/restore.h"
 
+#include <stdio.h>
+
 #include "base/uuid.h"
 #include "sqlite_restore_queries.h"
 #include "store/sqlite/delivery.h"
@@ -103,6 +105,10 @@ static trilha_status read_state(trilha_sqlite_connection *c, trilha_restore_targ
   s->next_sequence = sqlite3_column_int64(row, 3);
   s->restored_grants = sqlite3_column_int64(row, 4);
   s->highest_reported = sqlite3_column_int64(row, 5);
+  char copied_at[TRILHA_TIMESTAMP_SIZE];
+  if (trilha_sqlite_time_text(row, 6, copied_at).data == NULL) return TRILHA_OK;
+  (void)snprintf(s->recorded_identity, sizeof s->recorded_identity, "the original file");
+  (void)snprintf(s->current_identity, sizeof s->current_identity, "its backup of %s", copied_at);
   return TRILHA_OK;
 }
 
@@ -112,6 +118,26 @@ static trilha_status state(trilha_restore_target target, trilha_restore_state *s
   if (status != TRILHA_OK) return status;
   status = read_state(c, target, s, err);
   trilha_sqlite_read_end(store_of(target), c);
+  return status;
+}
+
+static trilha_status read_latest(trilha_sqlite_connection *c, trilha_restore_target target, int64_t *ret_us,
+                                 trilha_error *err) {
+  const char *query = target.log != NULL ? trilha_sql_sqlite_restore_log_clock : trilha_sql_sqlite_restore_outbox_clock;
+  TRILHA_SQLITE_SCOPED *row = NULL;
+  bool any = false;
+  trilha_status status = trilha_sqlite_outbox_prepare(c, prefix_of(target), query, &row, err);
+  return status == TRILHA_OK ? trilha_sqlite_value(c, row, ret_us, &any, err) : status;
+}
+
+static trilha_status read_clock(trilha_restore_target target, int64_t *ret_now_us, trilha_error *err) {
+  trilha_sqlite_connection *c = NULL;
+  trilha_status status = begin_reading(store_of(target), &c, err);
+  if (status != TRILHA_OK) return status;
+  status = read_latest(c, target, ret_now_us, err);
+  trilha_sqlite_read_end(store_of(target), c);
+  int64_t now_us = trilha_clock_wall_us();
+  if (status == TRILHA_OK && now_us > *ret_now_us) *ret_now_us = now_us;
   return status;
 }
 
@@ -180,30 +206,84 @@ static trilha_status apply(trilha_restore_target target, const trilha_restore_st
 
 /* --- the log as a destination --------------------------------------------------------------------------------- */
 
+static trilha_status prepare_for_event(trilha_sqlite_connection *c, trilha_sqlite_query which,
+                                       const trilha_event_row *event, sqlite3_stmt **ret_statement, trilha_error *err) {
+  trilha_status status = trilha_sqlite_prepare(c, which, ret_statement, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(*ret_statement, 3, event->tenant_id);
+  trilha_sqlite_bind(*ret_statement, 4, event->aggregate_type);
+  trilha_sqlite_bind(*ret_statement, 5, event->aggregate_key);
+  sqlite3_bind_int64(*ret_statement, 6, event->aggregate_sequence);
+  if (which != TRILHA_SQLITE_AGGREGATE_SEQUENCE_TAKEN) sqlite3_bind_int64(*ret_statement, 7, event->outbox_id);
+  return TRILHA_OK;
+}
+
+trilha_status trilha_sqlite_store_progress(trilha_sqlite_connection *c, const trilha_event_row *event,
+                                           trilha_error *err) {
+  sqlite3_stmt *store = NULL;
+  trilha_status status = prepare_for_event(c, TRILHA_SQLITE_OUTBOX_PROGRESS_STORE, event, &store, err);
+  return status == TRILHA_OK ? trilha_sqlite_execute(c, store, err) : status;
+}
+
+static trilha_status find_number(trilha_sqlite_connection *c, const trilha_event_row *event, bool *ret_taken,
+                                 trilha_error *err) {
+  sqlite3_stmt *find = NULL;
+  char id[TRILHA_UUID_TEXT_SIZE];
+  int64_t one = 0;
+  trilha_status status = TRILHA_OK;
+  if (event->outbox_id != 0) {
+    status = prepare_for_event(c, TRILHA_SQLITE_OUTBOX_PROGRESS_REACHED, event, &find, err);
+    if (status == TRILHA_OK) status = trilha_sqlite_value(c, find, &one, ret_taken, err);
+    if (status != TRILHA_OK || !*ret_taken) return status;
+  }
+  status = prepare_for_event(c, TRILHA_SQLITE_AGGREGATE_SEQUENCE_TAKEN, event, &find, err);
+  if (status != TRILHA_OK) return status;
+  trilha_uuid_format(event->event_id, id);
+  trilha_sqlite_bind(find, 1, trilha_text_of(id));
+  trilha_sqlite_bind(find, 2, event->origem);
+  return trilha_sqlite_value(c, find, &one, ret_taken, err);
+}
+
 static trilha_status aggregate_sequence_taken(trilha_store *log, const trilha_event_row *event, bool *ret_taken,
                                               trilha_error *err) {
   trilha_sqlite_store *s = trilha_sqlite_of(log);
   trilha_sqlite_connection *c = NULL;
-  sqlite3_stmt *find = NULL;
-  char id[TRILHA_UUID_TEXT_SIZE];
-  int64_t one = 0;
-  trilha_uuid_format(event->event_id, id);
   trilha_status status = begin_reading(s, &c, err);
   if (status != TRILHA_OK) return status;
-  status = trilha_sqlite_prepare(c, TRILHA_SQLITE_AGGREGATE_SEQUENCE_TAKEN, &find, err);
-  if (status == TRILHA_OK) {
-    const trilha_text texts[] = {trilha_text_of(id), event->origem, event->tenant_id, event->aggregate_type,
-                                 event->aggregate_key};
-    for (int i = 0; i < 5; i++) trilha_sqlite_bind(find, i + 1, texts[i]);
-    sqlite3_bind_int64(find, 6, event->aggregate_sequence);
-    status = trilha_sqlite_value(c, find, &one, ret_taken, err);
-  }
+  status = find_number(c, event, ret_taken, err);
   trilha_sqlite_read_end(s, c);
+  return status;
+}
+
+/* --- backups -------------------------------------------------------------------------------------------------- */
+
+static trilha_status mark_part(trilha_sqlite_connection *copy, sqlite3_stmt *part, int64_t at_us, trilha_error *err) {
+  const bool is_log = sqlite3_column_int(part, 0) != 0;
+  const char *prefix = is_log ? "" : trilha_sqlite_borrow(part, 1).data;
+  if (prefix == NULL) return trilha_error_no_memory(err);
+  if (strspn(prefix, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") != strlen(prefix))
+    return TRILHA_OK; /* not ours */
+  TRILHA_SQLITE_SCOPED *mark = NULL;
+  trilha_status status = trilha_sqlite_outbox_prepare(
+      copy, prefix, is_log ? trilha_sql_sqlite_restore_log_copied : trilha_sql_sqlite_restore_outbox_copied, &mark,
+      err);
+  if (status != TRILHA_OK) return status;
+  sqlite3_bind_int64(mark, 1, at_us);
+  return trilha_sqlite_execute(copy, mark, err);
+}
+
+trilha_status trilha_sqlite_mark_copy(trilha_sqlite_connection *copy, int64_t at_us, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *parts_found = NULL;
+  bool row = false;
+  trilha_status status = trilha_sqlite_outbox_prepare(copy, "", trilha_sql_sqlite_restore_markable, &parts_found, err);
+  while (status == TRILHA_OK && (status = trilha_sqlite_step(copy, parts_found, &row, err)) == TRILHA_OK && row)
+    status = mark_part(copy, parts_found, at_us, err);
   return status;
 }
 
 const trilha_restore_operations trilha_sqlite_restore = {.parts = parts,
                                                          .state = state,
+                                                         .clock = read_clock,
                                                          .apply = apply,
                                                          .destinations = destinations,
                                                          .unsettled = unsettled,

@@ -27,8 +27,10 @@ static void tell_cause(trilha_error *own, const trilha_publish_result *result, t
 }
 
 /* A restored producer can give a new message an aggregate sequence that the log already has. */
-static trilha_status check_sequence(trilha_store *log, const trilha_envelope *e, trilha_error *error) {
-  trilha_event_row event = {.origem = e->origin,
+static trilha_status check_sequence(trilha_store *log, const trilha_envelope *e, int64_t outbox_id,
+                                    trilha_error *error) {
+  trilha_event_row event = {.outbox_id = outbox_id,
+                            .origem = e->origin,
                             .tenant_id = e->tenant_id,
                             .aggregate_type = e->aggregate_type,
                             .aggregate_key = e->aggregate_key,
@@ -37,14 +39,15 @@ static trilha_status check_sequence(trilha_store *log, const trilha_envelope *e,
   if (!trilha_uuid_parse(e->message_id, event.event_id)) return TRILHA_OK; /* publishing reports it */
   trilha_status status = log->op->restore->aggregate_sequence_taken(log, &event, &taken, error);
   if (status != TRILHA_OK || !taken) return status;
-  return trilha_error_set(error, TRILHA_CONFLICT, "AGGREGATE_SEQUENCE_REUSED",
-                          "the log holds another event of this origin with this aggregate sequence; if the producer "
-                          "was restored, run `trilha restore begin` on it");
+  return trilha_error_set(
+      error, TRILHA_CONFLICT, "AGGREGATE_SEQUENCE_REUSED",
+      "this outbox gave the aggregate sequence to another event of the log, so it was restored: run "
+      "`trilha restore begin` and `trilha restore finish` on it");
 }
 
-trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, const trilha_envelope *e,
+trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, const trilha_envelope *e, int64_t outbox_id,
                                         trilha_error *error) {
-  trilha_status checked = check_sequence(log, e, error);
+  trilha_status checked = check_sequence(log, e, outbox_id, error);
   if (checked != TRILHA_OK) return checked;
   const trilha_publication publication = {.tipo = e->message_type,
                                           .origem = e->origin,
@@ -62,7 +65,8 @@ trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, cons
                                           .traceparent = e->traceparent};
   trilha_publish_result result = {0};
   trilha_error own = {0};
-  trilha_status status = trilha_bus_publish_enqueued(bus, &publication, e->enqueued_at_us, &result, &own);
+  trilha_status status = trilha_bus_publish_enqueued(
+      bus, &publication, (trilha_bus_enqueued){e->enqueued_at_us, outbox_id}, &result, &own);
   if (status == TRILHA_OK && result.duplicate && result.content == TRILHA_CONTENT_DIFFERENT)
     status = trilha_error_set(&own, TRILHA_CONFLICT, "EVENT_CONTENT_DIFFERS",
                               "the log already has an event with this id and different content");

@@ -5,8 +5,9 @@
 #include "bus/deliver.h"
 #include "trilha/relay.h"
 
-/* As trilha_send_to_bus(), on the bus of an open handle. */
-trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, const trilha_envelope *e,
+/* As trilha_send_to_bus(), on the bus of an open handle. outbox_id 0: unknown, so every event of the origin counts
+ * as this outbox's. */
+trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, const trilha_envelope *e, int64_t outbox_id,
                                         trilha_error *error) TRILHA_MUST_USE;
 
 #endif

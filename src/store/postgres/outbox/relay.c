@@ -1,4 +1,6 @@
 /* store/postgres/outbox/relay: claim, fetch, renew, settle. The rules are in sql/postgres/outbox. */
+#include <stdlib.h>
+
 #include "base/error.h"
 #include "base/uuid.h"
 #include "store/postgres/outbox/outbox.h"
@@ -119,6 +121,9 @@ static void read_row(const PGresult *r, int row, trilha_outbox_row *out) {
                              .guarded = trilha_pg_get_bool(r, row, 14),
                              .held_by = trilha_pg_get_text(r, row, 15)};
   out->created_at_us = PQgetisnull(r, row, 16) ? out->occurred_at_us : trilha_pg_get_time(r, row, 16);
+  out->outbox_id = llabs(trilha_pg_get_i64(r, row, 17));
+  out->sent_sequence = trilha_pg_get_i64(r, row, 18);
+  out->sent_previous = trilha_pg_get_i64(r, row, 19);
   read_id(r, row, 3, out->message_id);
   read_id(r, row, 8, out->correlation_id);
   read_id(r, row, 9, out->causation_id);
@@ -132,7 +137,7 @@ static void leave_result(void *result) {
 static trilha_status visit_rows(const PGresult *r, trilha_outbox_row_visit visit, void *user, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   size_t lane = 0;
-  int64_t sequence = 0;
+  int64_t sequence = 0, sent = 0;
   bool cut = false;
   for (int row = 0; status == TRILHA_OK && row < PQntuples(r); row++) {
     trilha_outbox_row message;
@@ -142,6 +147,8 @@ static trilha_status visit_rows(const PGresult *r, trilha_outbox_row_visit visit
       return trilha_error_set(err, TRILHA_INTERNAL, "OUTBOX_ORDER",
                               "the outbox returned a lane's messages out of order");
     if (same) message.previous_sequence = sequence;
+    if (same) message.sent_previous = sent;
+    sent = message.sent_sequence;
     cut = (same && cut) || message.payload.data == NULL;
     lane = message.lane;
     sequence = message.aggregate_sequence;

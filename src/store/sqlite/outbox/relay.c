@@ -245,8 +245,8 @@ static trilha_status read_row(sqlite3_stmt *row, trilha_arena *arena, trilha_out
 typedef struct fetching {
   trilha_sqlite_connection *c;
   const char *prefix;
-  int64_t destination, run, run_bytes;
-  bool guarded;
+  int64_t destination, run, run_bytes, outbox_id;
+  bool guarded, renumbered;
   trilha_arena *arena;
   trilha_outbox_row_visit visit;
   void *user;
@@ -258,9 +258,22 @@ static void bind_lane(const fetching *f, sqlite3_stmt *s, const trilha_lane_leas
   sqlite3_bind_int64(s, 3, lease->head_sequence);
 }
 
+static trilha_status read_sent(const fetching *f, const trilha_lane_lease *lease, int64_t sequence, int64_t *ret_sent,
+                               trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *find = NULL;
+  bool any = false;
+  trilha_status status = trilha_sqlite_outbox_kept(f->c, f->prefix, trilha_sql_sqlite_outbox_sent_sequence, &find, err);
+  if (status != TRILHA_OK) return status;
+  bind_lane(f, find, lease);
+  sqlite3_bind_int64(find, 3, sequence);
+  status = trilha_sqlite_value(f->c, find, ret_sent, &any, err);
+  if (!any) *ret_sent = 0;
+  return status;
+}
+
 static trilha_status fetch_lane(const fetching *f, size_t lane, const trilha_lane_lease *lease, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *previous = NULL, *fetch = NULL;
-  trilha_outbox_row message = {.lane = lane, .guarded = f->guarded};
+  trilha_outbox_row message = {.lane = lane, .guarded = f->guarded, .outbox_id = f->outbox_id};
   bool row = false;
   int64_t bytes = 0;
   trilha_status status = trilha_sqlite_outbox_kept(f->c, f->prefix, trilha_sql_sqlite_outbox_previous, &previous, err);
@@ -272,12 +285,17 @@ static trilha_status fetch_lane(const fetching *f, size_t lane, const trilha_lan
   sqlite3_bind_int64(fetch, 4, f->run);
   sqlite3_bind_int64(previous, 4, lease->token);
   status = trilha_sqlite_value(f->c, previous, &message.previous_sequence, &row, err);
+  if (status == TRILHA_OK && f->renumbered)
+    status = read_sent(f, lease, message.previous_sequence, &message.sent_previous, err);
   if (status == TRILHA_OK && row) status = trilha_sqlite_step(f->c, fetch, &row, err);
   for (bool first = true; status == TRILHA_OK && row; first = false) {
     bytes += sqlite3_column_bytes(fetch, 10);
     if (!first && bytes > f->run_bytes) break;
     status = read_row(fetch, f->arena, &message, err);
+    if (status == TRILHA_OK && f->renumbered)
+      status = read_sent(f, lease, message.aggregate_sequence, &message.sent_sequence, err);
     if (status == TRILHA_OK) status = f->visit(f->user, &message, err);
+    message.sent_previous = message.sent_sequence;
     message.previous_sequence = message.aggregate_sequence;
     /* SQLite reads a payload to tell its size: where another like this one would not fit, none is read in vain. */
     if (bytes + (int64_t)message.payload.size > f->run_bytes) break;
@@ -294,6 +312,18 @@ static trilha_status look_for_guard(fetching *f, trilha_error *err) {
   return status == TRILHA_OK ? trilha_sqlite_value(f->c, look, &one, &f->guarded, err) : status;
 }
 
+static trilha_status read_numbering(fetching *f, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *look = NULL;
+  bool row = false;
+  trilha_status status = trilha_sqlite_outbox_kept(f->c, f->prefix, trilha_sql_sqlite_outbox_numbering, &look, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_step(f->c, look, &row, err);
+  if (status != TRILHA_OK || !row) return status;
+  f->outbox_id = sqlite3_column_int64(look, 0);
+  f->renumbered = sqlite3_column_int(look, 1) != 0;
+  sqlite3_reset(look);
+  return TRILHA_OK;
+}
+
 trilha_status trilha_sqlite_outbox_fetch(trilha_outbox_store *store, trilha_text destination,
                                          const trilha_lane_lease *leases, size_t count, int64_t run, int64_t run_bytes,
                                          trilha_arena *arena, trilha_outbox_row_visit visit, void *user,
@@ -304,6 +334,7 @@ trilha_status trilha_sqlite_outbox_fetch(trilha_outbox_store *store, trilha_text
   if (status != TRILHA_OK) return status;
   status = trilha_sqlite_outbox_destination(f.c, o->prefix, destination, &f.destination, err);
   if (status == TRILHA_OK) status = look_for_guard(&f, err);
+  if (status == TRILHA_OK) status = read_numbering(&f, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = fetch_lane(&f, i, &leases[i], err);
   trilha_sqlite_read_end(o->s, f.c);
   return status;
