@@ -17,7 +17,7 @@ enum {
   TRILHA_ARCHIVE_PART_BYTES = 32 << 20,
   TRILHA_ARCHIVE_PART_BYTES_MAX = 1 << 30,
   TRILHA_ARCHIVE_STATEMENT_MS = 60000,
-  TRILHA_ARCHIVE_TRANSFER_MS = 3600000 /* for a whole file; a stalled transfer ends much earlier */
+  TRILHA_ARCHIVE_TRANSFER_MS = 3600000 /* for a file or a query; a stalled transfer ends much earlier */
 };
 
 #define TRILHA_ARCHIVE_NUMBER(value) ((trilha_archive_value){.number = (value)})
@@ -151,10 +151,13 @@ struct trilha_archive_block {
   size_t count;
 };
 
-/* One read of the log, under one boundary. Rows reach the caller only while no snapshot has shown another boundary. */
+/* One read of the log, under one boundary. Rows reach the caller only while no snapshot has shown another boundary.
+ *
+ * `deadline` is for the database, and is extended after each transfer, so that slow storage fails no read. */
 typedef struct trilha_archive_reader {
   trilha_archive *archive;
   trilha_deadline deadline;
+  bool strict; /* the deadline bounds transfers too, because other work waits behind this read */
   int64_t boundary;
   uint64_t changes;
   trilha_archive_block *footer, *group;
@@ -195,9 +198,10 @@ typedef struct trilha_archive_search {
 } trilha_archive_search;
 bool trilha_archive_search_matches(const trilha_archive_search *s, const trilha_event_row *row);
 bool trilha_archive_search_needs_rows(const trilha_archive_search *s);
-/* Delivers up to `limit` archived matches. */
-trilha_status trilha_archive_find(trilha_archive_reader *r, const trilha_archive_search *search,
-                                  int64_t limit) TRILHA_MUST_USE;
+/* Delivers up to `limit` archived matches. After `until` it ends with the current row group, and shortens the search's
+ * range of sequence numbers to what it has covered. */
+trilha_status trilha_archive_find(trilha_archive_reader *r, trilha_archive_search *search, int64_t limit,
+                                  trilha_deadline until) TRILHA_MUST_USE;
 
 trilha_status trilha_archive_events_query(trilha_store *store, const trilha_event_filter *filter, int64_t limit,
                                           int64_t offset, trilha_deadline deadline, trilha_event_visit visit,

@@ -59,8 +59,8 @@ static trilha_status find_keys(trilha_archive_reader *r, const trilha_statement_
   found->count = 0;
   trilha_status status = r->archive->database->statements->on_log(r->archive->store, &in_database, &r->error);
   if (status != TRILHA_OK || !crosses) return status;
-  const trilha_archive_search search = search_of(call->values);
-  return trilha_archive_find(r, &search, later[LIMIT].number - found->count);
+  trilha_archive_search search = search_of(call->values);
+  return trilha_archive_find(r, &search, later[LIMIT].number - found->count, TRILHA_NO_DEADLINE);
 }
 
 static trilha_status page(trilha_store *store, const trilha_statement_call *call, trilha_error *err) {

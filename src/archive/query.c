@@ -14,10 +14,12 @@ typedef struct query {
   int64_t skip, left;  /* matches still to skip, and to deliver */
   int64_t total;
   bool counts;
+  trilha_deadline until, gives_up; /* the first ends the query with what it has, the second with an error */
+  int64_t paused_at;               /* the last sequence number covered before `until`; 0: it has not paused */
 } query;
 
 static bool is_done(const query *q) {
-  return q->left <= 0 && !q->counts;
+  return (q->left <= 0 && !q->counts) || q->paused_at != 0;
 }
 
 static bool has_key(const trilha_event_filter *f) {
@@ -132,6 +134,15 @@ static trilha_status scan_group(query *q, const trilha_parquet_group *g) {
   return status;
 }
 
+/* After each row group, so that every call makes progress. */
+static trilha_status check_time(query *q, const trilha_parquet_group *g) {
+  const int64_t reached = q->search->descends ? g->first_sequence : g->last_sequence;
+  if (reached >= q->first && reached <= q->last && trilha_deadline_passed(q->until)) q->paused_at = reached;
+  if (!trilha_deadline_passed(q->gives_up)) return TRILHA_OK;
+  return trilha_error_set(&q->reader->error, TRILHA_TIMEOUT, "ARCHIVE_TIMEOUT",
+                          "the query has read the archive for an hour; narrow it by time, type or sequence number");
+}
+
 static trilha_status scan_part(query *q, const trilha_archive_record *p) {
   bool read = false;
   trilha_status status =
@@ -139,8 +150,11 @@ static trilha_status scan_part(query *q, const trilha_archive_record *p) {
   if (status != TRILHA_OK || !read) return status;
   status = trilha_archive_seek_file(q->reader, p->first);
   const trilha_archive_block *footer = q->reader->footer;
-  for (size_t n = 0; status == TRILHA_OK && n < footer->count && !is_done(q); n++)
-    status = scan_group(q, &footer->groups[nth(q, n, footer->count)]);
+  for (size_t n = 0; status == TRILHA_OK && n < footer->count && !is_done(q); n++) {
+    const trilha_parquet_group *g = &footer->groups[nth(q, n, footer->count)];
+    status = scan_group(q, g);
+    if (status == TRILHA_OK) status = check_time(q, g);
+  }
   return status;
 }
 
@@ -150,7 +164,8 @@ static trilha_status query_archive(query *q) {
   if (q->first > q->last || is_done(q)) return TRILHA_OK;
   const trilha_status admitted = trilha_archive_admit(r);
   if (admitted != TRILHA_OK) return admitted;
-  if (has_key(f) && !f->has_timestamp_inicio && !f->has_timestamp_fim && !trilha_archive_search_needs_rows(q->search))
+  if (has_key(f) && !f->has_timestamp_inicio && !f->has_timestamp_fim && !trilha_archive_search_needs_rows(q->search) &&
+      q->until.monotonic_ns == TRILHA_NO_DEADLINE.monotonic_ns)
     return look_up(q);
   trilha_archive_records all = {0};
   trilha_status status = trilha_archive_read_parts(r->archive, q->first, INT64_MAX, r->deadline, &all, &r->error);
@@ -166,12 +181,20 @@ static query query_of(trilha_archive_reader *r, const trilha_archive_search *sea
                  .search = search,
                  .first = f->has_sequence_inicio && f->sequence_inicio > 1 ? f->sequence_inicio : 1,
                  .last = f->has_sequence_fim && f->sequence_fim < r->boundary ? f->sequence_fim : r->boundary,
-                 .left = limit};
+                 .left = limit,
+                 .until = TRILHA_NO_DEADLINE,
+                 .gives_up = trilha_deadline_in_ms(TRILHA_ARCHIVE_TRANSFER_MS)};
 }
 
-trilha_status trilha_archive_find(trilha_archive_reader *r, const trilha_archive_search *search, int64_t limit) {
+trilha_status trilha_archive_find(trilha_archive_reader *r, trilha_archive_search *search, int64_t limit,
+                                  trilha_deadline until) {
   query q = query_of(r, search, limit);
-  return query_archive(&q);
+  q.until = until;
+  if (until.monotonic_ns != TRILHA_NO_DEADLINE.monotonic_ns) q.gives_up = TRILHA_NO_DEADLINE;
+  const trilha_status status = query_archive(&q);
+  if (q.paused_at != 0)
+    *(search->descends ? &search->filter.sequence_inicio : &search->filter.sequence_fim) = q.paused_at;
+  return status;
 }
 
 /* --- the archive, then the database ------------------------------------------------------------------------------- */

@@ -115,6 +115,16 @@ static trilha_status name_file(trilha_archive_reader *r, const trilha_archive_re
   return status;
 }
 
+static trilha_status fetch(trilha_archive_reader *r, const trilha_archive_record *part, int64_t offset, int64_t size,
+                           const char *sha256, trilha_buffer *out) {
+  const trilha_archive_object object = {part->location, part->file, offset, size,
+                                        r->strict ? r->deadline : trilha_deadline_in_ms(TRILHA_ARCHIVE_TRANSFER_MS)};
+  const trilha_status status = trilha_archive_get(r->archive, &object, sha256, true, out, &r->error);
+  const trilha_deadline renewed = trilha_deadline_in_ms(TRILHA_STATEMENT_MS);
+  if (!r->strict && renewed.monotonic_ns > r->deadline.monotonic_ns) r->deadline = renewed;
+  return status;
+}
+
 static trilha_status load_footer(trilha_archive_reader *r, int64_t sequence, trilha_archive_block *b) {
   TRILHA_BUFFER_SCOPED bytes = {0};
   trilha_archive_records found = {0};
@@ -124,9 +134,7 @@ static trilha_status load_footer(trilha_archive_reader *r, int64_t sequence, tri
   if (status != TRILHA_OK) return status;
   const trilha_archive_record *part = &b->part;
   if (part->bytes == 0) return not_archived(r, sequence);
-  const trilha_archive_object object = {part->location, part->file, part->bytes - part->footer_bytes,
-                                        part->footer_bytes, r->deadline};
-  status = trilha_archive_get(r->archive, &object, part->footer_sha256, true, &bytes, &r->error);
+  status = fetch(r, part, part->bytes - part->footer_bytes, part->footer_bytes, part->footer_sha256, &bytes);
   if (status != TRILHA_OK) return status;
   b->first = sequence < part->first ? sequence : part->first;
   b->last = part->last;
@@ -142,8 +150,7 @@ static trilha_status load_group(trilha_archive_reader *r, int64_t sequence, tril
   const trilha_archive_record *part = &r->footer->part;
   const trilha_parquet_group *group = r->footer->groups;
   while (group->last_sequence < sequence) group++;
-  const trilha_archive_object object = {part->location, part->file, group->offset, group->size, r->deadline};
-  status = trilha_archive_get(r->archive, &object, group->sha256, true, &bytes, &r->error);
+  status = fetch(r, part, group->offset, group->size, group->sha256, &bytes);
   if (status != TRILHA_OK) return status;
   b->first = group == r->footer->groups ? r->footer->first : group[-1].last_sequence + 1;
   b->last = group->last_sequence;
@@ -161,11 +168,6 @@ static trilha_status hold(trilha_archive_reader *r, trilha_archive_block **held,
   release(r->archive, *held);
   *held = find(r, slots, sequence);
   if (*held != NULL) return TRILHA_OK;
-  if (trilha_deadline_passed(r->deadline)) {
-    trilha_error_set(&r->error, TRILHA_TIMEOUT, "ARCHIVE_TIMEOUT",
-                     "reading the archive took too long; narrow the query by time, type or sequence number");
-    return TRILHA_TIMEOUT;
-  }
   trilha_archive_block *block = calloc(1, sizeof *block);
   if (block == NULL) {
     trilha_error_no_memory(&r->error);

@@ -9,7 +9,7 @@
 #include "base/uuid.h"
 #include "json/json.h"
 
-enum { HITS_MAX = 1000 };
+enum { HITS_MAX = 1000, PAGE_MS = 1000 };
 
 trilha_archive *trilha_archive_of(const trilha_store *store) {
   union {
@@ -96,7 +96,7 @@ static trilha_status events_after(trilha_store *store, int64_t after, const tril
       status = type_count > 0 ? replay_types(&r, types, type_count, limit, &at) : replay_group(&r, limit, &at);
     *ret_scanned_to = at;
     if (status == TRILHA_OK && r.delivered < limit)
-      status = a->database->events_after(store, at, types, type_count, limit - r.delivered, deadline,
+      status = a->database->events_after(store, at, types, type_count, limit - r.delivered, r.deadline,
                                          trilha_archive_reader_deliver, &r, ret_scanned_to, &r.error);
   } while (trilha_archive_reader_must_repeat(&r, status, err));
   return status;
@@ -138,7 +138,8 @@ static trilha_status deliver_due(void *user, const trilha_due_row *row, trilha_e
   return trilha_archive_reader_deliver(&d->reader, row->event, err);
 }
 
-/* Delivers nothing when the cursors have passed all archived events of their types. */
+/* Delivers nothing when the cursors have passed all archived events of their types. The page ends before a file that
+ * cannot be read, and before the next transfer once PAGE_MS have passed. */
 static trilha_status due_in_archive(due_read *d, trilha_text colonia, const trilha_cursor *cursors, size_t count,
                                     trilha_log_mark *mark, int64_t limit) {
   trilha_archive_reader *r = &d->reader;
@@ -150,11 +151,13 @@ static trilha_status due_in_archive(due_read *d, trilha_text colonia, const tril
   trilha_status status = find_next(r, &positions, colonia, limit, &found);
   if (status == TRILHA_OK && found.count > 0)
     status = r->archive->database_delivery->log_verify(r->archive->store, mark, r->deadline, &r->error);
+  const trilha_deadline page_ends = trilha_deadline_in_ms(PAGE_MS);
   for (int64_t i = 0; status == TRILHA_OK && i < found.count; i++) {
+    if (i > 0 && found.items[i].sequence > r->group->last && trilha_deadline_passed(page_ends)) break;
     d->row = (trilha_due_row){.closed = found.items[i].closed, .attempts = found.items[i].attempts};
     status = trilha_archive_deliver_one(r, found.items[i].sequence);
   }
-  return status;
+  return r->delivered > 0 && !r->visitor_failed && status != TRILHA_NO_MEMORY ? TRILHA_OK : status;
 }
 
 static trilha_status due_in_database(due_read *d, trilha_text colonia, const trilha_cursor *cursors, size_t count,
@@ -209,17 +212,23 @@ static trilha_status archived_by_id(trilha_archive_reader *r, const unsigned cha
                                            &r->error);
 }
 
-static trilha_status event_by_id(trilha_store *store, const unsigned char event_id[16], trilha_deadline deadline,
-                                 trilha_event_visit visit, void *user, trilha_error *err) {
-  trilha_archive_reader r = {.archive = trilha_archive_of(store), .deadline = deadline, .visit = visit, .user = user};
+static trilha_status read_by_id(trilha_archive_reader r, const unsigned char event_id[16], trilha_error *err) {
   trilha_status status = TRILHA_OK;
   do {
     if (r.delivered > 0) return TRILHA_OK;
     trilha_archive_reader_begin(&r);
-    status = r.archive->database->event_by_id(store, event_id, deadline, trilha_archive_reader_deliver, &r, &r.error);
+    status = r.archive->database->event_by_id(r.archive->store, event_id, r.deadline, trilha_archive_reader_deliver, &r,
+                                              &r.error);
     if (status == TRILHA_NOT_FOUND && r.delivered == 0 && r.boundary > 0) status = archived_by_id(&r, event_id);
   } while (trilha_archive_reader_must_repeat(&r, status, err));
   return status;
+}
+
+static trilha_status event_by_id(trilha_store *store, const unsigned char event_id[16], trilha_deadline deadline,
+                                 trilha_event_visit visit, void *user, trilha_error *err) {
+  const trilha_archive_reader r = {
+      .archive = trilha_archive_of(store), .deadline = deadline, .visit = visit, .user = user};
+  return read_by_id(r, event_id, err);
 }
 
 /* --- publishing an archived id again ------------------------------------------------------------------------------ */
@@ -243,6 +252,14 @@ static trilha_status keep_duplicate(void *user, const trilha_event_row *row, tri
   return TRILHA_OK;
 }
 
+/* Other publishers wait behind this read, so it keeps the append's deadline. */
+static trilha_status read_duplicate(trilha_store *store, const unsigned char event_id[16], trilha_deadline deadline,
+                                    duplicate *d, trilha_error *err) {
+  const trilha_archive_reader r = {
+      .archive = trilha_archive_of(store), .deadline = deadline, .strict = true, .visit = keep_duplicate, .user = d};
+  return read_by_id(r, event_id, err);
+}
+
 /* The database skipped these ids, and their rows were archived before it could read them. */
 static trilha_status complete(trilha_store *store, const trilha_event_row *rows, size_t count, trilha_deadline deadline,
                               trilha_arena *arena, trilha_append_result *results, trilha_error *err) {
@@ -250,7 +267,7 @@ static trilha_status complete(trilha_store *store, const trilha_event_row *rows,
     if (results[i].row.sequence_number != 0) continue;
     duplicate d = {arena, &results[i]};
     trilha_error cause = {0};
-    trilha_status status = event_by_id(store, rows[i].event_id, deadline, keep_duplicate, &d, &cause);
+    trilha_status status = read_duplicate(store, rows[i].event_id, deadline, &d, &cause);
     if (status == TRILHA_NOT_FOUND)
       return trilha_error_set(err, TRILHA_CORRUPT, "STORE_CORRUPT",
                               "the log neither stored nor holds an event it was given");
@@ -273,7 +290,7 @@ static trilha_status append(trilha_store *store, const trilha_event_row *rows, s
   if (status != TRILHA_INVALID || count > 1) return status;
   duplicate d = {arena, results};
   trilha_error cause = {0};
-  trilha_status found = event_by_id(store, rows->event_id, deadline, keep_duplicate, &d, &cause);
+  trilha_status found = read_duplicate(store, rows->event_id, deadline, &d, &cause);
   if (found == TRILHA_NOT_FOUND) return status;
   trilha_error_clear(err);
   if (found != TRILHA_OK) return trilha_error_copy(err, &cause);

@@ -14,14 +14,15 @@ static trilha_status test_row(void *user, const trilha_event_row *row, trilha_er
   return scan->count == scan->limit ? TRILHA_CANCELLED : TRILHA_OK;
 }
 
-static trilha_status scan_files(trilha_archive_reader *r, trilha_scan *scan) {
-  const trilha_archive_search search = {.filter = scan->filter,
-                                        .tenant_id = scan->tenant_id,
-                                        .aggregate_type = scan->aggregate_type,
-                                        .aggregate_key = scan->aggregate_key,
-                                        .descends = scan->descends};
+static trilha_status scan_files(trilha_archive_reader *r, trilha_scan *scan, trilha_deadline until) {
+  trilha_archive_search search = {.filter = scan->filter,
+                                  .tenant_id = scan->tenant_id,
+                                  .aggregate_type = scan->aggregate_type,
+                                  .aggregate_key = scan->aggregate_key,
+                                  .descends = scan->descends};
   const trilha_status status =
-      trilha_archive_find(r, &search, scan->filter.sequence_fim - scan->filter.sequence_inicio + 1);
+      trilha_archive_find(r, &search, scan->filter.sequence_fim - scan->filter.sequence_inicio + 1, until);
+  scan->filter = search.filter;
   return scan->count == scan->limit ? TRILHA_OK : status;
 }
 
@@ -36,7 +37,7 @@ static bool shorten(trilha_scan *scan, int64_t boundary, int64_t window) {
   }
   const bool archived = *last <= boundary;
   if (archived) scan->by_index = false;
-  if (scan->by_index || *last - *first < window) return archived;
+  if (archived || scan->by_index || *last - *first < window) return archived;
   if (scan->descends)
     *first = *last - window + 1;
   else
@@ -45,15 +46,16 @@ static bool shorten(trilha_scan *scan, int64_t boundary, int64_t window) {
 }
 
 trilha_status trilha_archive_scan(trilha_store *store, const trilha_search_operations *database, trilha_scan *scan,
-                                  int64_t window, trilha_error *err) {
+                                  int64_t window, trilha_deadline until, trilha_error *err) {
   const trilha_scan asked = *scan;
   trilha_archive_reader r = {
       .archive = trilha_archive_of(store), .deadline = scan->deadline, .visit = test_row, .user = scan};
   trilha_status status = TRILHA_OK;
   do {
     *scan = asked;
+    scan->deadline = r.deadline;
     trilha_archive_reader_begin(&r);
-    status = shorten(scan, r.boundary, window) ? scan_files(&r, scan) : database->scan(store, scan, &r.error);
+    status = shorten(scan, r.boundary, window) ? scan_files(&r, scan, until) : database->scan(store, scan, &r.error);
   } while (trilha_archive_reader_must_repeat(&r, status, err));
   return status;
 }

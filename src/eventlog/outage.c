@@ -1,4 +1,5 @@
-/* eventlog/outage: a stream that follows the log waits for a database server that restarts or fails over. */
+/* eventlog/outage: a stream that follows the log waits for a database server that restarts or fails over, and for the
+ * archive. */
 #include "eventlog/outage.h"
 
 #include <string.h>
@@ -8,8 +9,9 @@
 enum { PAUSE_MS = 250 };
 
 static bool is_transient(const trilha_error *error) {
-  static const char *const codes[] = {"STORE_UNAVAILABLE", "STORE_READ_ONLY",  "STORE_TIMEOUT",
-                                      "STORE_CONNECTIONS", "STORE_CONTENTION", "STORE_SESSION_CHANGED"};
+  static const char *const codes[] = {"STORE_UNAVAILABLE",   "STORE_READ_ONLY",  "STORE_TIMEOUT",
+                                      "STORE_CONNECTIONS",   "STORE_CONTENTION", "STORE_SESSION_CHANGED",
+                                      "ARCHIVE_UNAVAILABLE", "ARCHIVE_DENIED"};
   if (error->status != TRILHA_UNAVAILABLE && error->status != TRILHA_TIMEOUT) return false;
   for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
     if (strcmp(error->code, codes[i]) == 0) return true;

@@ -14,13 +14,14 @@
 #include "eventlog/sealed_stream.h"
 #include "store/delivery.h"
 
-enum { STREAM_PAGE_ROWS = 500, AHEAD_PAGE_ROWS = 1000, STREAM_WAIT_MS = 250 };
+enum { STREAM_PAGE_ROWS = 500, AHEAD_PAGE_ROWS = 1000, STREAM_WAIT_MS = 250, STREAM_PAGE_MS = 1000 };
 
 typedef struct page {
   trilha_arena arena;
   trilha_event *events;
   size_t count, bytes;
-  bool full;                   /* stopped early because of its bytes */
+  bool full;                   /* stopped early, with at least one event */
+  trilha_deadline ends;        /* from its first event on: a slow archive must not hold back what was read */
   trilha_text *sealed;         /* of each event; NULL: not wanted */
   trilha_sealed_page *exposed; /* the caller's; NULL with `sealed` */
 } page;
@@ -30,7 +31,9 @@ typedef struct page {
 
 static trilha_status take(void *user, const trilha_event_row *row, trilha_error *err) {
   page *p = user;
-  if (p->count > 0 && p->bytes + row->payload.size > TRILHA_STREAM_PAGE_BYTES_MAX) {
+  if (p->count == 0) p->ends = trilha_deadline_in_ms(STREAM_PAGE_MS);
+  if (p->count > 0 &&
+      (p->bytes + row->payload.size > TRILHA_STREAM_PAGE_BYTES_MAX || trilha_deadline_passed(p->ends))) {
     p->full = true;
     return PAGE_FULL;
   }
@@ -55,6 +58,8 @@ static trilha_status read_page(trilha_eventlog *log, const trilha_stream_options
   trilha_status status =
       log->store->op->events_after(log->store, cursor, options->types, options->type_count, STREAM_PAGE_ROWS,
                                    trilha_deadline_in_ms(TRILHA_READ_TIMEOUT_MS), take, p, ret_scanned_to, err);
+  /* The events before a file that cannot be read are delivered; the next page meets that file again. */
+  if (status != TRILHA_OK && p->count > 0 && strncmp(err->code, "ARCHIVE_", strlen("ARCHIVE_")) == 0) p->full = true;
   if (p->full) {
     *ret_scanned_to = p->events[p->count - 1].sequence_number;
     trilha_error_clear(err);

@@ -81,7 +81,7 @@ static trilha_status find_keys(const trilha_searcher *s, trilha_scan *scan, int6
     if (status != TRILHA_OK || !has_range(scan)) return status;
     const trilha_deadline quick = trilha_deadline_in_ms(QUICK_STEP_MS);
     trilha_scan step = *scan;
-    status = trilha_archive_scan(s->store, s->database, &step, window, err);
+    status = trilha_archive_scan(s->store, s->database, &step, window, time_limit, err);
     scan->count = step.count;
     if (status != TRILHA_OK || scan->count == scan->limit) return status;
     result->next = scan->descends ? step.filter.sequence_inicio : step.filter.sequence_fim;
