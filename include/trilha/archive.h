@@ -19,14 +19,26 @@ typedef struct trilha_archive_options {
   size_t size;          /**< set to sizeof(trilha_archive_options) */
   const char *location; /**< a folder or s3://BUCKET/PREFIX: where new files go, and where a file is looked for that
                              cannot be read from its recorded location */
-  const char *endpoint; /**< of an S3-compatible server, such as https://minio.example:9000; default: Amazon S3 */
+  const char *endpoint; /**< of an S3-compatible server, such as https://minio.example:9000, also with a path; default:
+                           Amazon S3 */
   const char *region;   /**< default us-east-1 */
   const char *access_key_id, *secret_access_key, *session_token;
-  const char *ca_file; /**< PEM certificates to trust; default: the system's */
+  const char *ca_file;                /**< PEM certificates to trust; default: the system's */
+  const char *secret_access_key_file; /**< instead of secret_access_key: a private file, which is read now and again
+                                           when the server refuses the secret */
+  const char *credentials_file; /**< instead of a key: a private file with the JSON of AWS's credential_process, which
+                                     is read before every request */
+  const char *const *credential_process; /**< instead of a key: a program and its arguments, ended by NULL, that prints
+                                              this JSON. It runs without a shell: before the first request, before
+                                              the Expiration, and when the server refuses the credentials. */
+  const char *proxy;                     /**< an http:// or https:// proxy for requests to the bucket */
+  const char *proxy_ca_file;             /**< PEM certificates to trust for an https:// proxy */
+  const char *problem; /**< why the caller could not load its settings; a read that needs the bucket then fails with
+                            ARCHIVE_DENIED and this text */
 } trilha_archive_options;
 
 /** Replaces the handle's archive settings with a copy of these; call it again to rotate credentials.
- * USAGE (ARCHIVE_SETTING_INVALID). */
+ * USAGE (ARCHIVE_SETTING_INVALID); IO (FILE_READ) or DENIED (KEY_FILE_OPEN_TO_OTHERS) for secret_access_key_file. */
 TRILHA_API trilha_status trilha_archive_configure(trilha *handle, const trilha_archive_options *options,
                                                   trilha_error *error) TRILHA_MUST_USE;
 

@@ -13,6 +13,7 @@ enum {
   TRILHA_ARCHIVE_FILE_MAX = 96,
   TRILHA_ARCHIVE_HEX_SIZE = 2 * TRILHA_SHA256_SIZE + 1,
   TRILHA_ARCHIVE_MONTH_SIZE = 8,
+  TRILHA_ARCHIVE_PROCESS_WORDS_MAX = 64,
   TRILHA_ARCHIVE_CACHED_MAX = 4, /* footers, and decoded row groups, that a handle keeps */
   TRILHA_ARCHIVE_PART_BYTES = 32 << 20,
   TRILHA_ARCHIVE_PART_BYTES_MAX = 1 << 30,
@@ -26,9 +27,20 @@ enum {
 /* The two members of a trilha_archive_statement. */
 #define TRILHA_ARCHIVE_PARAMETERS(array) .parameters = (array), .parameter_count = sizeof(array) / sizeof *(array)
 
+typedef struct trilha_archive_credentials {
+  char access_key_id[256], secret_access_key[256], session_token[8192];
+  int64_t expires_us, renew_at_us; /* by the wall clock; only of those from a credentials file or a program */
+} trilha_archive_credentials;
+
 typedef struct trilha_archive_settings {
   char location[TRILHA_ARCHIVE_LOCATION_MAX], endpoint[512], region[64], ca_file[1024];
-  char access_key_id[256], secret_access_key[256], session_token[8192];
+  char proxy[1024], proxy_ca_file[1024];
+  char secret_access_key_file[4097], credentials_file[1024];
+  char credential_process[4096]; /* its words, each with a terminator */
+  size_t process_words;
+  char problem[TRILHA_ERROR_TEXT_MAX]; /* why the caller could not load its settings */
+  uint64_t generation;                 /* rises whenever the handle is configured */
+  trilha_archive_credentials credentials;
 } trilha_archive_settings;
 
 /* A row of the catalogue. */
@@ -124,6 +136,10 @@ trilha_status trilha_archive_s3_get(trilha_archive *a, const trilha_archive_obje
 trilha_status trilha_archive_s3_put(trilha_archive *a, const trilha_archive_object *object, trilha_text bytes,
                                     trilha_error *err);
 bool trilha_archive_s3_location_valid(const char *location);
+bool trilha_archive_s3_endpoint_valid(const char *endpoint);
+/* Sets the secret access key to the first line of a private file. */
+trilha_status trilha_archive_read_secret_file(const char *path, trilha_archive_credentials *credentials,
+                                              trilha_error *err) TRILHA_MUST_USE;
 void trilha_archive_s3_done(trilha_archive *a);
 
 /* --- verify.c ----------------------------------------------------------------------------------------------------- */

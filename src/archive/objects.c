@@ -60,18 +60,51 @@ static trilha_status make_absolute(char location[TRILHA_ARCHIVE_LOCATION_MAX], t
 
 static trilha_status check(trilha_archive_settings *s, trilha_error *err) {
   trim_slashes(s->endpoint);
-  const char *host = strncmp(s->endpoint, "https://", 8) == 0  ? s->endpoint + 8
-                     : strncmp(s->endpoint, "http://", 7) == 0 ? s->endpoint + 7
-                                                               : NULL;
-  if (*s->endpoint != '\0' && (host == NULL || *host == '\0' || strpbrk(host, "/@?# ") != NULL))
-    return invalid("endpoint", "https://HOST[:PORT] or http://HOST[:PORT]", err);
+  if (*s->endpoint != '\0' && !trilha_archive_s3_endpoint_valid(s->endpoint))
+    return invalid("endpoint", "https://HOST[:PORT][/PATH] or the same with http://, without a user or a query", err);
   if (s->region[strspn(s->region, "abcdefghijklmnopqrstuvwxyz0123456789-")] != '\0')
     return invalid("region", "a name such as sa-east-1", err);
   const bool is_url = strstr(s->location, "://") != NULL;
   trim_slashes(s->location);
   if (is_url && !(is_bucket(s->location) && trilha_archive_s3_location_valid(s->location)))
-    return invalid("location", "a folder, or s3://BUCKET/PREFIX made of letters, digits, '.', '_', '-' and '/'", err);
+    return invalid("location", "a folder, or s3://BUCKET/PREFIX made of letters, digits, '/' and any of ._-~=+,@!()",
+                   err);
   return is_url || *s->location == '\0' || *s->location == '/' ? TRILHA_OK : make_absolute(s->location, err);
+}
+
+static trilha_status take_process(trilha_archive_settings *s, const char *const *words, trilha_error *err) {
+  for (size_t used = 0; words != NULL && *words != NULL; words++) {
+    const size_t size = strlen(*words) + 1;
+    if (s->process_words++ == TRILHA_ARCHIVE_PROCESS_WORDS_MAX || size > sizeof s->credential_process - used)
+      return invalid("credential_process", "at most 64 words with 4,096 bytes in all", err);
+    memcpy(s->credential_process + used, *words, size);
+    used += size;
+  }
+  return TRILHA_OK;
+}
+
+#define TAKE_CREDENTIAL(member) take(s->credentials.member, sizeof s->credentials.member, options->member, #member, err)
+
+static trilha_status take_access(trilha_archive_settings *s, const trilha_archive_options *options, trilha_error *err) {
+  trilha_status status = TAKE_CREDENTIAL(access_key_id);
+  if (status == TRILHA_OK) status = TAKE_CREDENTIAL(secret_access_key);
+  if (status == TRILHA_OK) status = TAKE_CREDENTIAL(session_token);
+  if (status == TRILHA_OK) status = TAKE(secret_access_key_file);
+  if (status == TRILHA_OK) status = TAKE(credentials_file);
+  if (status == TRILHA_OK) status = take_process(s, options->credential_process, err);
+  if (status == TRILHA_OK) status = TAKE(proxy);
+  if (status == TRILHA_OK) status = TAKE(proxy_ca_file);
+  if (status != TRILHA_OK) return status;
+  if (options->problem != NULL) snprintf(s->problem, sizeof s->problem, "%s", options->problem);
+  if (*s->proxy != '\0' && strncmp(s->proxy, "http://", 7) != 0 && strncmp(s->proxy, "https://", 8) != 0)
+    return invalid("proxy", "an http:// or https:// URL", err);
+  const bool has_key = *s->credentials.access_key_id != '\0' || *s->credentials.secret_access_key != '\0' ||
+                       *s->secret_access_key_file != '\0';
+  if (has_key + (*s->credentials_file != '\0') + (s->process_words > 0) > 1)
+    return invalid("credentials", "only one of an access key, credentials_file and credential_process", err);
+  return *s->secret_access_key_file == '\0'
+             ? TRILHA_OK
+             : trilha_archive_read_secret_file(s->secret_access_key_file, &s->credentials, err);
 }
 
 trilha_status trilha_archive_set_options(trilha_archive *a, const trilha_archive_options *options, trilha_error *err) {
@@ -81,13 +114,12 @@ trilha_status trilha_archive_set_options(trilha_archive *a, const trilha_archive
   if (status == TRILHA_OK) status = TAKE(endpoint);
   if (status == TRILHA_OK) status = TAKE(region);
   if (status == TRILHA_OK) status = TAKE(ca_file);
-  if (status == TRILHA_OK) status = TAKE(access_key_id);
-  if (status == TRILHA_OK) status = TAKE(secret_access_key);
-  if (status == TRILHA_OK) status = TAKE(session_token);
+  if (status == TRILHA_OK) status = take_access(s, options, err);
   if (status == TRILHA_OK) status = check(s, err);
   if (status == TRILHA_OK) {
     pthread_mutex_lock(&a->mutex);
     trilha_archive_settings *old = a->settings;
+    s->generation = old == NULL ? 0 : old->generation + 1;
     a->settings = s;
     s = old;
     pthread_mutex_unlock(&a->mutex);

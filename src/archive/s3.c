@@ -1,42 +1,62 @@
 /* archive/s3: archive files in an S3-compatible bucket, through libcurl's Signature Version 4.
  *
- * Older libcurl signs a URL as it is written, so keys use only characters that need no escaping. The endpoint comes
- * from the settings alone: a row of the catalogue cannot send a signed request elsewhere. No redirect is followed. */
+ * libcurl signs a path as it is written, so keys are percent-encoded here as the server will encode them. The endpoint
+ * comes from the settings alone: a row of the catalogue cannot send a signed request elsewhere. */
 #include <stdio.h>
 
-#include "archive/archive_internal.h"
-#include "fetch/late_curl.h"
+#include "archive/s3_internal.h"
+#include "base/uuid.h"
+#include "fetch/connection.h"
 
-enum { ATTEMPTS = 3, RETRY_PAUSE_MS = 100, CONNECT_MS = 10000, STALLED_S = 30, REFUSAL_MAX = 1024 };
+/* Pauses double from the first to the longest. After RETRY_FOR_MS only a first attempt is repeated. */
+enum {
+  FIRST_PAUSE_MS = 200,
+  LONGEST_PAUSE_MS = 5000,
+  RETRY_FOR_MS = 20000,
+  ANSWERED_ATTEMPTS = 7,
+  UNANSWERED_ATTEMPTS = 4
+};
+enum { CONNECT_MS = 10000, STALLED_S = 60, BEYOND_THE_END = 416 };
+
+#define UNRESERVED "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-~/"
 
 typedef struct exchange {
   CURL *curl;
   const trilha_archive_object *object;
-  const trilha_archive_settings *settings;
+  trilha_archive_settings *settings;
   trilha_text upload; /* absent: GET */
   size_t uploaded;
   trilha_buffer *out;
-  char refusal[REFUSAL_MAX]; /* the start of an error's body */
-  long status;
+  trilha_s3_answer answer;
 } exchange;
 
 static bool is_key(const char *key) {
-  static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/";
-  return *key != '\0' && *key != '/' && *key != '.' && key[strspn(key, allowed)] == '\0' && strstr(key, "//") == NULL &&
-         strstr(key, "/.") == NULL;
+  return *key != '\0' && *key != '/' && *key != '.' && key[strspn(key, UNRESERVED "=+,@!()")] == '\0' &&
+         strstr(key, "//") == NULL && strstr(key, "/.") == NULL;
 }
 
 bool trilha_archive_s3_location_valid(const char *location) {
-  return is_key(location + strlen("s3://"));
+  const char *bucket = location + strlen("s3://");
+  return is_key(bucket) && strspn(bucket, UNRESERVED) >= strcspn(bucket, "/");
 }
+
+bool trilha_archive_s3_endpoint_valid(const char *endpoint) {
+  const char *host = strncmp(endpoint, "https://", 8) == 0  ? endpoint + 8
+                     : strncmp(endpoint, "http://", 7) == 0 ? endpoint + 7
+                                                            : "";
+  const char *path = host + strcspn(host, "/@?# ");
+  return path > host && (*path == '\0' || (*path == '/' && is_key(path + 1) && path[strspn(path, UNRESERVED)] == '\0'));
+}
+
+/* --- one attempt -------------------------------------------------------------------------------------------------- */
 
 static size_t on_data(char *data, size_t one, size_t size, void *user) {
   exchange *e = user;
   (void)one;
-  curl_easy_getinfo(e->curl, CURLINFO_RESPONSE_CODE, &e->status);
-  if (e->out == NULL || e->status / 100 != 2) {
-    size_t used = strlen(e->refusal), room = sizeof e->refusal - 1 - used;
-    memcpy(e->refusal + used, data, size < room ? size : room);
+  curl_easy_getinfo(e->curl, CURLINFO_RESPONSE_CODE, &e->answer.status);
+  if (e->out == NULL || e->answer.status / 100 != 2) {
+    size_t used = strlen(e->answer.body), room = sizeof e->answer.body - 1 - used;
+    memcpy(e->answer.body + used, data, size < room ? size : room);
     return size;
   }
   if (size > (size_t)e->object->size - e->out->size) return 0;
@@ -61,44 +81,69 @@ static bool add_header(struct curl_slist **headers, const char *name, const char
   return longer != NULL;
 }
 
+/* Object Lock requires a checksum. Every server knows Content-MD5, but OpenSSL has no MD5 in FIPS mode. */
+static bool add_checksum(struct curl_slist **headers, trilha_text upload) {
+  unsigned char digest[TRILHA_SHA256_SIZE];
+  char text[2 * TRILHA_SHA256_SIZE];
+  const bool has_md5 = trilha_md5(upload, digest);
+  if (!has_md5) trilha_sha256(upload, digest);
+  size_t size = trilha_base64url(digest, has_md5 ? TRILHA_MD5_SIZE : TRILHA_SHA256_SIZE, text);
+  for (char *c = text; (c = strpbrk(c, "-_")) != NULL;) *c = *c == '-' ? '+' : '/';
+  while (size % 4 != 0) text[size++] = '=';
+  text[size] = '\0';
+  return add_header(headers, has_md5 ? "Content-MD5" : "x-amz-checksum-sha256", text);
+}
+
 static bool make_headers(const exchange *e, struct curl_slist **headers) {
   char hash[TRILHA_ARCHIVE_HEX_SIZE], range[64];
+  const char *token = e->settings->credentials.session_token;
   const bool gets = e->upload.data == NULL;
   trilha_archive_hash(gets ? TRILHA_TEXT("") : e->upload, hash);
   snprintf(range, sizeof range, "bytes=%lld-%lld", (long long)e->object->offset,
            (long long)(e->object->offset + e->object->size - 1));
-  return add_header(headers, "x-amz-content-sha256", hash) && (!gets || add_header(headers, "Range", range)) &&
-         (*e->settings->session_token == '\0' ||
-          add_header(headers, "x-amz-security-token", e->settings->session_token));
+  return add_header(headers, "x-amz-content-sha256", hash) &&
+         (gets ? add_header(headers, "Range", range) : add_checksum(headers, e->upload)) &&
+         (*token == '\0' || add_header(headers, "x-amz-security-token", token));
+}
+
+static void add_key(trilha_buffer *url, const char *key) {
+  trilha_buffer_add_char(url, '/');
+  for (; *key != '\0'; key++) {
+    if (strchr(UNRESERVED, *key) != NULL)
+      trilha_buffer_add_char(url, *key);
+    else
+      trilha_buffer_add_format(url, "%%%02X", (unsigned char)*key);
+  }
 }
 
 #define SET(option, value) (code = code == CURLE_OK ? curl_easy_setopt(e->curl, option, value) : code)
 
-/* Sets every option each time, because the handle is reused. */
 static CURLcode set_up(exchange *e, struct curl_slist *headers) {
   const trilha_archive_settings *s = e->settings;
   const char *region = *s->region == '\0' ? "us-east-1" : s->region;
-  char amazon[128], url[2048], signature[128];
-  snprintf(amazon, sizeof amazon, "https://s3.%s.amazonaws.com", region);
-  snprintf(url, sizeof url, "%s/%s/%s", *s->endpoint == '\0' ? amazon : s->endpoint,
-           e->object->location + strlen("s3://"), e->object->file);
+  const trilha_curl_connection connection = {
+      .ca_file = s->ca_file,
+      .proxy = s->proxy,
+      .proxy_ca_file = s->proxy_ca_file,
+      .connect_ms = CONNECT_MS,
+      .timeout_ms = trilha_deadline_left_ms(e->object->deadline, TRILHA_ARCHIVE_TRANSFER_MS) + 1,
+      .stalled_s = STALLED_S};
+  TRILHA_BUFFER_SCOPED url = {0};
+  char signature[128];
+  trilha_buffer_add_string(&url, s->endpoint);
+  if (*s->endpoint == '\0')
+    trilha_buffer_add_format(&url, "https://s3.%s.amazonaws.com%s", region,
+                             strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+  add_key(&url, e->object->location + strlen("s3://"));
+  add_key(&url, e->object->file);
   snprintf(signature, sizeof signature, "aws:amz:%s:s3", region);
-  CURLcode code = CURLE_OK;
-  SET(CURLOPT_URL, url);
-  SET(CURLOPT_PROTOCOLS_STR, "http,https");
-  SET(CURLOPT_PROXY, "");
-  SET(CURLOPT_NOSIGNAL, 1L);
-  SET(CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
-  if (*s->ca_file != '\0') SET(CURLOPT_CAINFO, s->ca_file);
-  if (*s->ca_file != '\0') SET(CURLOPT_CAPATH, NULL);
+  curl_easy_reset(e->curl); /* it keeps its connection */
+  CURLcode code = url.failed == TRILHA_OK ? trilha_curl_set_up(e->curl, &connection) : CURLE_OUT_OF_MEMORY;
+  SET(CURLOPT_URL, url.data);
   SET(CURLOPT_AWS_SIGV4, signature);
-  SET(CURLOPT_USERNAME, s->access_key_id);
-  SET(CURLOPT_PASSWORD, s->secret_access_key);
+  SET(CURLOPT_USERNAME, s->credentials.access_key_id);
+  SET(CURLOPT_PASSWORD, s->credentials.secret_access_key);
   SET(CURLOPT_HTTPHEADER, headers);
-  SET(CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
-  SET(CURLOPT_TIMEOUT_MS, (long)trilha_deadline_left_ms(e->object->deadline, TRILHA_ARCHIVE_TRANSFER_MS) + 1);
-  SET(CURLOPT_LOW_SPEED_LIMIT, 1L);
-  SET(CURLOPT_LOW_SPEED_TIME, (long)STALLED_S);
   SET(CURLOPT_WRITEFUNCTION, on_data);
   SET(CURLOPT_WRITEDATA, e);
   SET(CURLOPT_READFUNCTION, on_upload);
@@ -108,40 +153,53 @@ static CURLcode set_up(exchange *e, struct curl_slist *headers) {
   return code;
 }
 
-static CURLcode perform(exchange *e, struct curl_slist *headers) {
-  for (int attempt = 1;; attempt++) {
-    memset(e->refusal, 0, sizeof e->refusal);
-    e->uploaded = 0;
-    if (e->out != NULL) trilha_buffer_clear(e->out);
-    CURLcode code = set_up(e, headers);
-    if (code == CURLE_OK) code = curl_easy_perform(e->curl);
-    curl_easy_getinfo(e->curl, CURLINFO_RESPONSE_CODE, &e->status);
-    const bool transient = code != CURLE_OK || e->status >= 500 || e->status == 429;
-    if (!transient || attempt == ATTEMPTS || trilha_deadline_passed(e->object->deadline)) return code;
-    trilha_clock_sleep_ms((int64_t)RETRY_PAUSE_MS * attempt);
-  }
+/* True: the transfer succeeded. The caller notices a short file. */
+static bool attempt(exchange *e) {
+  struct curl_slist *headers = NULL;
+  e->answer = (trilha_s3_answer){.to_upload = e->upload.data != NULL, .by_proxy = *e->settings->proxy != '\0'};
+  e->uploaded = 0;
+  if (e->out != NULL) trilha_buffer_clear(e->out);
+  CURLcode code = make_headers(e, &headers) ? set_up(e, headers) : CURLE_OUT_OF_MEMORY;
+  if (code == CURLE_OK) code = curl_easy_perform(e->curl);
+  curl_easy_getinfo(e->curl, CURLINFO_RESPONSE_CODE, &e->answer.status);
+  curl_slist_free_all(headers);
+  /* A server may refuse an upload and close the connection before the upload has ended. */
+  e->answer.code = e->answer.status >= 300 && code != CURLE_OUT_OF_MEMORY ? CURLE_OK : code;
+  return code == CURLE_OK && (e->answer.status / 100 == 2 || e->answer.status == BEYOND_THE_END);
 }
 
-static trilha_status explain(const exchange *e, CURLcode code, trilha_error *err) {
-  enum { FORBIDDEN = 403, NOT_FOUND = 404, BEYOND_THE_END = 416 };
-  char what[256], name[64] = "";
-  if (code == CURLE_OUT_OF_MEMORY) return trilha_error_no_memory(err);
-  if (code != CURLE_OK) {
-    snprintf(what, sizeof what, "the transfer failed (%s); check archive.s3.endpoint", curl_easy_strerror(code));
-    return trilha_archive_fail(e->object, TRILHA_UNAVAILABLE, "ARCHIVE_UNAVAILABLE", what, err);
+/* --- retries ------------------------------------------------------------------------------------------------------ */
+
+/* Half of the pause is random, so that clients which were throttled together do not return together. */
+static int64_t pause_ms(const exchange *e, int attempts) {
+  uint16_t random = 0;
+  curl_off_t asked_s = 0;
+  int64_t ms = (int64_t)FIRST_PAUSE_MS << (attempts - 1);
+  if (ms > LONGEST_PAUSE_MS) ms = LONGEST_PAUSE_MS;
+  if (trilha_random_bytes(&random, sizeof random)) ms -= random % (ms / 2);
+  if (curl_easy_getinfo(e->curl, CURLINFO_RETRY_AFTER, &asked_s) != CURLE_OK || asked_s <= ms / 1000) return ms;
+  return asked_s < RETRY_FOR_MS / 1000 ? asked_s * 1000 : RETRY_FOR_MS;
+}
+
+static trilha_status perform(trilha_archive *a, exchange *e, trilha_error *err) {
+  trilha_deadline retry_until = TRILHA_NO_DEADLINE;
+  bool renewed = false;
+  for (int attempts = 1; !attempt(e); attempts++) {
+    const trilha_s3_fault fault = trilha_s3_classify(&e->answer);
+    if (fault == TRILHA_S3_CREDENTIALS && !renewed) {
+      const trilha_status status = trilha_archive_credentials_renew(a, e->settings, e->object, &renewed, err);
+      if (status != TRILHA_OK) return status;
+      if (renewed) continue;
+    }
+    if (attempts == 1) retry_until = trilha_deadline_in_ms(RETRY_FOR_MS);
+    const int64_t ms = pause_ms(e, attempts);
+    if (fault != TRILHA_S3_TRANSIENT || trilha_deadline_passed(retry_until) ||
+        attempts >= (e->answer.code == CURLE_OK ? ANSWERED_ATTEMPTS : UNANSWERED_ATTEMPTS) ||
+        trilha_deadline_left_ms(e->object->deadline, ms + 1) <= ms)
+      return trilha_s3_explain(&e->answer, e->object, trilha_archive_credentials_have_source(e->settings), err);
+    trilha_clock_sleep_ms(ms);
   }
-  if (e->status / 100 == 2 || e->status == BEYOND_THE_END) return TRILHA_OK; /* the caller notices a short file */
-  const char *element = strstr(e->refusal, "<Code>");
-  if (element != NULL && sscanf(element, "<Code>%63[A-Za-z0-9]", name) != 1) *name = '\0';
-  const bool missing = e->status == NOT_FOUND && e->upload.data == NULL;
-  snprintf(what, sizeof what, "the server answered %ld %s; %s", e->status, name,
-           missing                  ? "put the file back, or set archive.to to where the archive is now"
-           : e->status == NOT_FOUND ? "create the bucket first"
-           : e->status == FORBIDDEN ? "check the credentials in archive.s3, and their rights on the bucket"
-                                    : "check archive.s3.endpoint and archive.s3.region, and the server");
-  if (missing) return trilha_archive_fail(e->object, TRILHA_CORRUPT, "ARCHIVE_MISSING", what, err);
-  if (e->status == FORBIDDEN) return trilha_archive_fail(e->object, TRILHA_DENIED, "ARCHIVE_DENIED", what, err);
-  return trilha_archive_fail(e->object, TRILHA_UNAVAILABLE, "ARCHIVE_UNAVAILABLE", what, err);
+  return TRILHA_OK;
 }
 
 /* Swaps `curl` with the idle handle. */
@@ -154,30 +212,22 @@ static CURL *swap_idle(trilha_archive *a, CURL *curl) {
 }
 
 static trilha_status transfer(trilha_archive *a, exchange *e, trilha_error *err) {
-  if (*e->settings->access_key_id == '\0' || *e->settings->secret_access_key == '\0')
-    return trilha_archive_fail(e->object, TRILHA_DENIED, "ARCHIVE_DENIED",
-                               "no credentials; set archive.s3.access_key_id and secret_access_key in trilha.yaml, "
-                               "call trilha_archive_configure(), or give Node's openBus() the option `archive`",
-                               err);
   if (!trilha_archive_s3_location_valid(e->object->location) || !is_key(e->object->file))
     return trilha_archive_fail(e->object, TRILHA_CORRUPT, "ARCHIVE_DAMAGED", "the catalogue has an invalid key", err);
-  trilha_status status = trilha_curl_load(err);
+  trilha_status status = trilha_archive_credentials_get(a, e->settings, e->object, err);
+  if (status == TRILHA_OK) status = trilha_curl_load(err);
   if (status != TRILHA_OK) return status;
-  struct curl_slist *headers = NULL;
   e->curl = swap_idle(a, NULL);
   if (e->curl == NULL) e->curl = curl_easy_init();
-  status =
-      e->curl != NULL && make_headers(e, &headers) ? explain(e, perform(e, headers), err) : trilha_error_no_memory(err);
+  status = e->curl != NULL ? perform(a, e, err) : trilha_error_no_memory(err);
   curl_easy_cleanup(status == TRILHA_OK ? swap_idle(a, e->curl) : e->curl);
-  curl_slist_free_all(headers);
   return status;
 }
 
 static trilha_status request(trilha_archive *a, exchange e, trilha_error *err) {
-  trilha_archive_settings *settings = trilha_archive_settings_copy(a);
-  e.settings = settings;
-  trilha_status status = settings == NULL ? trilha_error_no_memory(err) : transfer(a, &e, err);
-  trilha_archive_settings_free(settings);
+  e.settings = trilha_archive_settings_copy(a);
+  trilha_status status = e.settings == NULL ? trilha_error_no_memory(err) : transfer(a, &e, err);
+  trilha_archive_settings_free(e.settings);
   return status;
 }
 

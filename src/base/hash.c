@@ -3,6 +3,7 @@
 
 #include <limits.h>
 #include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <stdlib.h>
@@ -15,6 +16,12 @@ void trilha_sha256(trilha_text data, unsigned char out[TRILHA_SHA256_SIZE]) {
    * digest. */
   int ok = EVP_Digest(data.size == 0 ? "" : data.data, data.size, out, &size, EVP_sha256(), NULL);
   TRILHA_ASSERT(ok == 1 && size == TRILHA_SHA256_SIZE);
+}
+
+bool trilha_md5(trilha_text data, unsigned char out[TRILHA_MD5_SIZE]) {
+  if (EVP_Digest(data.size == 0 ? "" : data.data, data.size, out, NULL, EVP_md5(), NULL) == 1) return true;
+  ERR_clear_error(); /* or the next TLS call on this thread would report it */
+  return false;
 }
 
 bool trilha_hmac_sha256(trilha_text key, trilha_text data, unsigned char out[TRILHA_SHA256_SIZE]) {

@@ -4,8 +4,10 @@
 
 #include "base/text.h"
 
-enum { TRILHA_SHA256_SIZE = 32 };
+enum { TRILHA_SHA256_SIZE = 32, TRILHA_MD5_SIZE = 16 };
 void trilha_sha256(trilha_text data, unsigned char out[TRILHA_SHA256_SIZE]);
+/* Only as a checksum that a protocol asks for. False where OpenSSL has no MD5, as in FIPS mode. */
+bool trilha_md5(trilha_text data, unsigned char out[TRILHA_MD5_SIZE]);
 bool trilha_hmac_sha256(trilha_text key, trilha_text data, unsigned char out[TRILHA_SHA256_SIZE]);
 /* A key made ready for many HMACs: signing with it costs an eighth of the function above, which sets everything up
  * anew. Immutable, so that any number of threads may sign with one at once. The caller's; NULL when out of memory. */

@@ -11,7 +11,8 @@
 /* The formatter never comes to rest on a list in a macro. */
 /* clang-format off */
 #define TRILHA_CURL(F) \
-  F(curl_easy_cleanup) F(curl_easy_getinfo) F(curl_easy_init) F(curl_easy_perform) F(curl_easy_setopt) \
+  F(curl_easy_cleanup) F(curl_easy_getinfo) F(curl_easy_init) F(curl_easy_perform) F(curl_easy_reset) \
+  F(curl_easy_setopt) \
   F(curl_easy_strerror) F(curl_free) F(curl_global_cleanup) F(curl_global_init) F(curl_multi_add_handle) \
   F(curl_multi_assign) F(curl_multi_cleanup) F(curl_multi_info_read) F(curl_multi_init) \
   F(curl_multi_socket_action) F(curl_multi_remove_handle) F(curl_multi_setopt) F(curl_slist_append) \
@@ -32,6 +33,7 @@ const trilha_curl *trilha_curl_functions(void);
 #define curl_easy_getinfo (trilha_curl_functions()->curl_easy_getinfo)
 #define curl_easy_init    (trilha_curl_functions()->curl_easy_init)
 #define curl_easy_perform (trilha_curl_functions()->curl_easy_perform)
+#define curl_easy_reset   (trilha_curl_functions()->curl_easy_reset)
 #undef curl_easy_setopt
 #define curl_easy_setopt         (trilha_curl_functions()->curl_easy_setopt)
 #define curl_easy_strerror       (trilha_curl_functions()->curl_easy_strerror)

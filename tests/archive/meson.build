@@ -11,3 +11,5 @@ foreach store : stores_of_tests
 endforeach
 test('archive-bucket', python, args : [files('test_bucket.py'), exe_trilha], protocol : 'tap', suite : 'archive',
   env : ['TRILHA_TEST_STORE=sqlite'], timeout : 900)
+test('archive-s3', python, args : [files('test_s3.py'), exe_trilha], protocol : 'tap', suite : 'archive',
+  env : ['TRILHA_TEST_STORE=sqlite'], timeout : 900, priority : 1)

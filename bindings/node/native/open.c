@@ -54,6 +54,16 @@ trilha_status node_job_open(node_job *job, trilha_error *error) {
 
 trilha_status node_job_configure_archive(node_job *job, trilha_error *error) {
   node_arguments *arguments = &job->arguments;
+  size_t count = 0;
+  trilha_text *texts = node_list(arguments, "credentialProcess", &count);
+  const char **words = calloc(count + 1, sizeof *words);
+  if (words == NULL) trilha_error_no_memory(&arguments->error);
+  for (size_t i = 0; words != NULL && i < count; i++) {
+    words[i] = texts[i].data;
+    if (words[i] == NULL || strlen(words[i]) != texts[i].size)
+      trilha_error_set(&arguments->error, TRILHA_USAGE, "ARGUMENT_INVALID",
+                       "credentialProcess must be texts without U+0000");
+  }
   const trilha_archive_options options = {
       .size = sizeof options,
       .location = node_string(arguments, "location"),
@@ -63,9 +73,17 @@ trilha_status node_job_configure_archive(node_job *job, trilha_error *error) {
       .secret_access_key = node_string(arguments, "secretAccessKey"),
       .session_token = node_string(arguments, "sessionToken"),
       .ca_file = node_string(arguments, "caFile"),
+      .credentials_file = node_string(arguments, "credentialsFile"),
+      .credential_process = words,
+      .proxy = node_string(arguments, "proxy"),
+      .proxy_ca_file = node_string(arguments, "proxyCaFile"),
   };
-  if (arguments->error.status != TRILHA_OK) return trilha_error_copy(error, &arguments->error);
-  return trilha_archive_configure(job->handle, &options, error);
+  const trilha_status status = arguments->error.status != TRILHA_OK
+                                   ? trilha_error_copy(error, &arguments->error)
+                                   : trilha_archive_configure(job->handle, &options, error);
+  free(words);
+  free(texts);
+  return status;
 }
 
 trilha_status node_job_close(node_job *job, trilha_error *error) {

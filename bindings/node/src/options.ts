@@ -29,13 +29,22 @@ export interface ArchiveOptions {
   accessKeyId?: string;
   secretAccessKey?: string;
   sessionToken?: string;
+  /** Instead of a key: a private file with the JSON of AWS's `credential_process`. It is read before every request. */
+  credentialsFile?: string;
+  /** Instead of a key: a program and its arguments that print this JSON. It runs again before the credentials expire. */
+  credentialProcess?: readonly string[];
   /** PEM certificates to trust. Default: the system's. */
   caFile?: string;
+  /** An 'http://' or 'https://' proxy for requests to the bucket. */
+  proxy?: string;
+  /** PEM certificates to trust for an 'https://' proxy. */
+  proxyCaFile?: string;
 }
 
 /** @internal */
 export const ARCHIVE_OPTIONS: OptionNames<ArchiveOptions> = {
   location: true, endpoint: true, region: true, accessKeyId: true, secretAccessKey: true, sessionToken: true, caFile: true,
+  credentialsFile: true, credentialProcess: true, proxy: true, proxyCaFile: true,
 };
 
 export interface BusOptions {

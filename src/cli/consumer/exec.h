@@ -2,8 +2,8 @@
 #ifndef TRILHA_CLI_CONSUMER_EXEC_H
 #define TRILHA_CLI_CONSUMER_EXEC_H
 
+#include "base/child.h"
 #include "cli/core/cli_internal.h"
-#include "transport/exec/child.h"
 #include "trilha/delivery.h"
 
 typedef struct trilha_cli_exec {

@@ -5,11 +5,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/child.h"
 #include "base/error.h"
 #include "cli/consumer/dlq_internal.h"
 #include "cli/demo/demo_internal.h"
 #include "cli/demo/demo_messages.h"
-#include "transport/exec/child.h"
 #include "trilha/delivery.h"
 
 #define TYPE "demanda.categorizada"

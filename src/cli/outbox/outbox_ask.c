@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <sys/wait.h>
 
+#include "base/child.h"
 #include "base/error.h"
 #include "cli/core/messages.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "json/json.h"
-#include "transport/exec/child.h"
 
 enum { ASK_SECONDS = 10, IDS_MAX = TRILHA_OUTBOX_LANES_MAX };
 

@@ -110,6 +110,19 @@ static void warn_of_fixed_settings(const trilha_service *service, const trilha_p
   if (plan->runs_api != service->runs_api) warn_of_restart(service, "serve.api");
 }
 
+/* On a handle of its own, because the reload may still be refused. */
+static trilha_status try_archive_settings(const trilha_service *service, const trilha_config *config,
+                                          trilha_error *error) {
+  const trilha_options options = {.store_url = trilha_config_text(service->config, TRILHA_SETTING_STORE).data,
+                                  .user = service->cli->user};
+  trilha *handle = NULL;
+  if (trilha_archive_section(config) == NULL) return TRILHA_OK;
+  trilha_status status = trilha_open(&options, &handle, error);
+  if (status == TRILHA_OK) status = trilha_archive_apply_settings(handle, config, NULL, error);
+  trilha_close(handle);
+  return status;
+}
+
 static trilha_status prepare(trilha_service *service, trilha_plan *plan, trilha_error *error) {
   if (plan->config == NULL)
     return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "the file cannot be read or is not valid");
@@ -121,7 +134,8 @@ static trilha_status prepare(trilha_service *service, trilha_plan *plan, trilha_
   /* The parts would use another log than the API. */
   if (plan->count > 0 && has_changed(service->config, plan->config, TRILHA_SETTING_STORE))
     return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "store has changed, which needs a restart");
-  return trilha_supervisor_validate(service->supervisor, plan, error);
+  status = try_archive_settings(service, plan->config, error);
+  return status == TRILHA_OK ? trilha_supervisor_validate(service->supervisor, plan, error) : status;
 }
 
 void trilha_service_reload(trilha_service *service, trilha_config *config) {
@@ -136,6 +150,8 @@ void trilha_service_reload(trilha_service *service, trilha_config *config) {
     trilha_emit(&service->diagnostics, TRILHA_ERROR, "serve.reload_failed", "the old configuration stays", &fields);
   }
   if (status == TRILHA_OK) {
+    if (trilha_archive_apply_settings(service->handle, config, NULL, NULL) != TRILHA_OK)
+      warn_of_restart(service, "archive");
     warn_of_fixed_settings(service, &plan);
     trilha_supervisor_apply(service->supervisor, &plan, config);
   }

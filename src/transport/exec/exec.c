@@ -6,10 +6,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/child.h"
 #include "base/error.h"
 #include "deadletter/deadletter.h"
 #include "json/json.h"
-#include "transport/exec/child.h"
 
 enum { REASON_BYTES_MAX = 500, MASKED_BYTES_MAX = 8 * TRILHA_CHILD_TAIL_MAX };
 enum { EXIT_DATAERR = 65, EXIT_UNAVAILABLE = 69, EXIT_TEMPFAIL = 75 }; /* as in sysexits.h */

@@ -1,5 +1,5 @@
-/* transport/exec/child: starting, feeding, hearing and ending another process. */
-#include "transport/exec/child.h"
+/* base/child: starting, feeding, hearing and ending another process. */
+#include "base/child.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,12 +1,12 @@
-/* transport/exec/child: one process beside this one, spoken to through pipes. Room: transport/exec. One owner, one
+/* base/child: one process beside this one, spoken to through pipes. Room: base. One owner, one
  * thread.
  *
  * Everything waits by poll with a deadline: a child that reads nothing, says nothing or keeps its pipes open in
  * grandchildren holds nobody up past it. The child leads a process group of its own, so that Ctrl-C in a terminal
  * reaches only the consumer and an end by force reaches its children too.
  */
-#ifndef TRILHA_TRANSPORT_EXEC_CHILD_H
-#define TRILHA_TRANSPORT_EXEC_CHILD_H
+#ifndef TRILHA_BASE_CHILD_H
+#define TRILHA_BASE_CHILD_H
 
 #include <sys/types.h>
 
