@@ -1,12 +1,14 @@
 /* trilha/breaker.h: the circuit breakers of an outbox's destinations.
  *
  * Each destination has one breaker, stored in the outbox and shared by all workers. While it is open the destination's
- * lanes are held, and workers send one message at a time as a probe. docs/operating/outages.md has the rules.
+ * lanes are held, and workers send one message at a time as a probe. Refusals hold only the refused lanes.
+ * docs/operating/outages.md has the rules.
  */
 #ifndef TRILHA_BREAKER_H
 #define TRILHA_BREAKER_H
 
 #include "trilha/outbox.h"
+#include "trilha/transport.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -45,6 +47,13 @@ TRILHA_API trilha_status trilha_outbox_probe_as(trilha_outbox *outbox, trilha_te
 /** Calls trilha_outbox_probe_as() as the user "application", without a reason. */
 TRILHA_API trilha_status trilha_outbox_probe(trilha_outbox *outbox, trilha_text destination, bool *ret_asked,
                                              trilha_error *error) TRILHA_MUST_USE;
+
+/** Sets how the destination's breaker counts this send, should it fail. For a transport that has `begin`.
+ *
+ * The breaker opens after `failures` in a row (0: five), even on one lane. It then holds for `pause_ms`, doubled after
+ * each failed probe up to 16 times as long (0: the relay's backoff). Refusals are counted as usual. Call it before
+ * trilha_sending_done(), from any thread. */
+TRILHA_API void trilha_sending_set_breaker(trilha_sending *sending, unsigned failures, unsigned pause_ms);
 
 #ifdef __cplusplus
 }

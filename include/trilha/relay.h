@@ -57,7 +57,7 @@ typedef struct trilha_relay_options {
 
 /** What a relay has done since it was made. */
 typedef struct trilha_relay_counts {
-  int64_t sent, failed, dead; /**< messages: accepted; failed attempts; dead letters among those */
+  int64_t sent, failed, dead; /**< messages: accepted; failed attempts, probes included; dead letters among those */
   int64_t leases_lost;        /**< lanes whose lease was somebody else's when this relay wanted to go on or confirm */
 } trilha_relay_counts;
 

@@ -8,8 +8,8 @@
  * and 410 that the destination is gone, and both hold its lanes, without using attempts; everything else is tried again
  * (403 and 404 too: they may be about this message, or about a deployment that passes), a redirect too, which is never
  * followed. Retry-After of a 429 or 503 holds the
- * whole endpoint. While an endpoint fails again and again its breaker is open: its lanes are held, use no attempt, and
- * one message at a time finds out whether it is back; the relay stores the hold for all workers (trilha/breaker.h).
+ * whole endpoint. While an endpoint fails again and again the destination's circuit breaker (trilha/breaker.h) is open:
+ * its lanes are held for all workers, use no attempt, and one message at a time finds out whether it is back.
  * After a 410 they are held until the worker is started again.
  *
  * Where a message may go is checked on the address that is connected to, after the name was resolved: loopback,
@@ -54,8 +54,9 @@ typedef struct trilha_webhook_options {
   const char *ca_file;         /**< PEM; NULL: the system's */
   unsigned connect_timeout_ms; /**< default 5,000, and never longer than the envelope's */
   unsigned breaker_failures;   /**< after so many failures in a row the breaker opens; default 5 */
-  unsigned breaker_ms;         /**< it then holds for this long, doubled each time up to 16 times; default 5,000 */
-  unsigned retry_after_max_s;  /**< what Retry-After may ask for at most; default 3,600 */
+  unsigned
+      breaker_ms; /**< it then holds for this long, doubled each time up to 16 times; default: the relay's backoff */
+  unsigned retry_after_max_s; /**< what Retry-After may ask for at most; default 3,600 */
   trilha_diagnostics diagnostics;
 } trilha_webhook_options;
 
@@ -84,7 +85,7 @@ typedef struct trilha_webhook_settings {
 
 typedef enum trilha_webhook_state {
   TRILHA_WEBHOOK_OPEN_TO_ALL, /**< messages go out */
-  TRILHA_WEBHOOK_HELD,        /**< the breaker is open, or one message finds out whether it may close */
+  TRILHA_WEBHOOK_HELD,        /**< its last sends failed in a way that opens the breaker */
   TRILHA_WEBHOOK_GONE         /**< after a 410 */
 } trilha_webhook_state;
 

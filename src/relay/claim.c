@@ -167,12 +167,8 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
   if (o->once && group->count > 0) note_first_lease(round->worker->relay, &group->leases[0]);
   follow(round, group->count, after);
   for (size_t i = 0; i < group->count; i++)
-    group->lanes[i] = (trilha_sending){.round = round,
-                                       .group = group,
-                                       .lease = &group->leases[i],
-                                       .lease_end = end,
-                                       .probe = round->gate.probe,
-                                       .requested = group->requested};
+    group->lanes[i] = (trilha_sending){
+        .round = round, .group = group, .lease = &group->leases[i], .lease_end = end, .probe = round->gate.probe};
   return TRILHA_OK;
 }
 
@@ -244,15 +240,13 @@ static void plan_next(trilha_relay_round *round, size_t lanes, bool untried_only
     plan_after_nothing(round, now);
 }
 
-static size_t room_in(trilha_relay_round *round, bool *ret_requested) {
+static size_t room_in(trilha_relay_round *round) {
   const trilha_transport *transport = round->transport;
   size_t room = round->window > round->open ? round->window - round->open : 0;
   if (room == 0 || transport->capacity == NULL) return room;
   int64_t again_ms = 0;
   size_t most = transport->capacity(transport->user, &again_ms);
   round->wide = most >= TRILHA_RELAY_WIDE_CAPACITY && most != SIZE_MAX; /* which only means "not held" */
-  *ret_requested = most == 0 && trilha_relay_probe_is_requested(round);
-  if (*ret_requested) return 1;
   most = most > round->waiting.count ? most - round->waiting.count : 0;
   if (most == 0) { /* lanes stay where they are: nothing is attempted */
     int64_t scan = round->worker->relay->options.scan_ms;
@@ -264,12 +258,10 @@ static size_t room_in(trilha_relay_round *round, bool *ret_requested) {
 
 trilha_status trilha_relay_claim(trilha_relay_round *round, trilha_error *err) {
   if (!trilha_deadline_passed(round->claim_by)) return TRILHA_OK;
-  bool requested = false;
-  size_t lanes = room_in(round, &requested);
+  size_t lanes = room_in(round);
   if (lanes == 0) return TRILHA_OK;
   trilha_relay_group *group = make_group(round, lanes);
   if (group == NULL) return trilha_error_no_memory(err);
-  group->requested = requested;
   trilha_status status = lease(round, group, lanes, err);
   bool untried_only = group->untried_only;
   if (status == TRILHA_OK) status = fill(round, group, err);

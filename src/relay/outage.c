@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "relay/relay_internal.h"
+#include "trilha/breaker.h"
 
 enum { STORE_TRIES_MAX = 100 }; /* each conflict means that another worker stored its change */
 
@@ -84,12 +85,20 @@ static trilha_status update(trilha_relay_round *round, breaker_edit edit, trilha
 
 /* --- settling ----------------------------------------------------------------------------------------------------- */
 
+void trilha_sending_set_breaker(trilha_sending *sending, unsigned failures, unsigned pause_ms) {
+  sending->breaker_failures = failures;
+  sending->breaker_ms = pause_ms;
+}
+
 void trilha_relay_note_failure(trilha_sending *lane, trilha_status status) {
   trilha_relay_round *round = lane->round;
   lane->failure = (trilha_failure){.kind = trilha_failure_classify(status, &lane->result),
                                    .failed_before_us = lane->at == 0 ? lane->lease->failed_us : 0,
                                    .retry_after_ms = trilha_relay_asked_pause_ms(lane),
-                                   .probe = lane->probe};
+                                   .probe = lane->probe,
+                                   .used_attempts = lane->at == 0 && lane->lease->attempts > 0,
+                                   .failures_max = lane->breaker_failures,
+                                   .pause_ms = lane->breaker_ms};
   lane->accepted_ns = round->accepted_ns;
   if (lane->failure.kind == TRILHA_FAILURE_HOLD || lane->failure.retry_after_ms > 0) round->gate.shut = true;
 }
@@ -150,19 +159,16 @@ static void spare(trilha_relay_round *round, const replay *r, bool stored_open) 
   size_t position = 0;
   for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next, position++) {
     trilha_lane_outcome *o = &round->outcomes[position];
-    trilha_failure failure = lane->failure;
+    const trilha_failure *failure = &lane->failure;
     *o = lane->outcome;
-    failure.fatal = o->dead;
-    if (!o->failed || failure.kind == TRILHA_FAILURE_NONE) continue;
+    if (!o->failed || failure->kind == TRILHA_FAILURE_NONE) continue;
     bool before_success = position < r->first;
     if (!outlived_the_outage(lane, before_success, stored_open) &&
-        (before_success || !trilha_stored_breaker_spares(r->b, r->was_open, &failure)))
+        (before_success || !trilha_stored_breaker_spares(r->b, r->was_open, failure)))
       continue;
     o->spared = true;
     o->dead = false;
-    /* Without a gate, the lane's own pause spaces the probes. */
-    o->delay_ms =
-        r->b->probe_us != 0 ? failure.retry_after_ms : trilha_stored_breaker_pause_ms(r->b, &failure, options);
+    o->delay_ms = trilha_stored_breaker_delay_ms(r->b, failure, options);
   }
 }
 
@@ -175,7 +181,8 @@ static bool apply_batch(trilha_relay_round *round, trilha_breaker_change *change
   const trilha_stored_breaker before = change->state;
   const replay r = replay_batch(round, &change->state);
   spare(round, &r, before.opened_us != 0);
-  change->wake = r.passed && before.opened_us != 0;
+  if (r.passed && before.opened_us != 0) change->wake = TRILHA_WAKE_ALL;
+  round->refusing_since_us = trilha_stored_breaker_is_refusing(r.b) ? r.b->failing_since_us : 0;
   if (trilha_stored_breaker_explains(r.b, r.last) && !trilha_stored_breaker_explains(&before, r.last) &&
       may_have_killed(round, r.last))
     change->revive_since_us = r.b->failing_since_us;
@@ -184,6 +191,7 @@ static bool apply_batch(trilha_relay_round *round, trilha_breaker_change *change
 
 trilha_status trilha_relay_report_to_breaker(trilha_relay_round *round, trilha_error *err) {
   bool needed = round->gate.failing;
+  round->refusing_since_us = 0;
   for (const trilha_sending *lane = round->finished.head; lane != NULL && !needed; lane = lane->next)
     needed = lane->failure.kind != TRILHA_FAILURE_NONE;
   trilha_status status = needed ? update(round, apply_batch, err) : TRILHA_OK;
@@ -202,14 +210,17 @@ static trilha_failure_kind first_time_death(const trilha_relay_round *round) {
   return kind;
 }
 
-static bool revive_late(trilha_relay_round *round, trilha_breaker_change *change) {
-  change->revive_since_us = change->state.failing_since_us;
-  return trilha_stored_breaker_explains(&change->state, first_time_death(round));
+static bool catch_up(trilha_relay_round *round, trilha_breaker_change *change) {
+  const trilha_stored_breaker *b = &change->state;
+  if (trilha_stored_breaker_explains(b, first_time_death(round))) change->revive_since_us = b->failing_since_us;
+  if (round->refusing_since_us != 0 && round->refusing_since_us != b->failing_since_us) change->wake = TRILHA_WAKE_ALL;
+  return change->revive_since_us != 0 || change->wake != TRILHA_WAKE_NONE;
 }
 
-trilha_status trilha_relay_recheck_deaths(trilha_relay_round *round, trilha_error *err) {
-  if (!round->gate.failing || first_time_death(round) == TRILHA_FAILURE_NONE) return TRILHA_OK;
-  return update(round, revive_late, err);
+trilha_status trilha_relay_recheck_breaker(trilha_relay_round *round, trilha_error *err) {
+  const bool needed =
+      round->refusing_since_us != 0 || (round->gate.failing && first_time_death(round) != TRILHA_FAILURE_NONE);
+  return needed ? update(round, catch_up, err) : TRILHA_OK;
 }
 
 /* --- claiming ----------------------------------------------------------------------------------------------------- */
@@ -220,7 +231,7 @@ static bool probe_at_start(trilha_relay_round *round, trilha_breaker_change *cha
   log_state(round, b);
   if (b->retry_us > b->now_us || round->open > 0) return false;
   trilha_stored_breaker_hasten(b);
-  change->wake = true;
+  change->wake = trilha_stored_breaker_is_refusing(b) ? TRILHA_WAKE_ONE : TRILHA_WAKE_ALL;
   return true;
 }
 
@@ -231,12 +242,4 @@ trilha_status trilha_relay_resume(trilha_relay_round *round, trilha_error *err) 
   round->dry = false;
   round->claim_by = trilha_deadline_in_ms(0);
   return update(round, probe_at_start, err);
-}
-
-bool trilha_relay_probe_is_requested(trilha_relay_round *round) {
-  const trilha_transport *transport = round->transport;
-  if (!round->gate.failing || round->open > 0 || transport->holding == NULL) return false;
-  const char *hold = transport->holding(transport->user);
-  trilha_stored_breaker b;
-  return hold != NULL && strcmp(hold, "BREAKER_OPEN") == 0 && read_breaker(round, &b, NULL) == TRILHA_OK && b.requested;
 }

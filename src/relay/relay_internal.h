@@ -53,11 +53,11 @@ struct trilha_sending {
   char credential[TRILHA_OUTBOX_CREDENTIAL_SIZE]; /* that was checked for the next message; "": none was asked for */
   trilha_status granted; /* what the outbox says of the next message, where it asks for a grant */
   trilha_send_result result;
-  trilha_lane_outcome outcome; /* what is to be settled; its texts are the result's */
-  bool probe;                  /* claimed as the one lane that an open breaker lets through */
-  bool requested;              /* an operator asked for it: the transport's own breaker does not stop it */
-  trilha_failure failure;      /* of its last send */
-  int64_t accepted_ns;         /* the round's, when that send failed */
+  trilha_lane_outcome outcome;           /* what is to be settled; its texts are the result's */
+  bool probe;                            /* claimed as the one lane that an open breaker lets through */
+  unsigned breaker_failures, breaker_ms; /* of trilha_sending_set_breaker() */
+  trilha_failure failure;                /* of its last send */
+  int64_t accepted_ns;                   /* the round's, when that send failed */
 };
 
 typedef struct trilha_relay_queue { /* first in, first out; lanes are borrowed */
@@ -87,7 +87,6 @@ struct trilha_relay_group {
   bool fresh;        /* a head was enqueued just now */
   size_t bytes;      /* of payload */
   bool untried_only; /* the claim passed by every lane whose head has failed */
-  bool requested;    /* as trilha_sending's */
 };
 
 /* Threads for a transport that sends one at a call. */
@@ -149,18 +148,19 @@ struct trilha_relay_round {
   trilha_service_answer *answers;
   trilha_relay_floors floors;
   trilha_deadline settle_by, claim_by, renew_by;
-  int64_t busy_ns;        /* when something was last due */
-  bool barren;            /* the last claims gave nothing … */
-  bool floored;           /* … and looked at one tenant at least from behind its floor */
-  bool wrapped;           /* … and came by the end of the list */
-  char barren_from[1024]; /* … beginning behind this tenant */
-  bool dry;               /* a whole round of tenants gave nothing, each looked at from its first lane */
-  trilha_claim_gate gate; /* as last known; while it is shut, only a probe is sent */
-  bool wide;              /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
-  bool resumed;           /* the first claim of the run is over */
-  bool probes_any;        /* no lane that never failed is due, so the next probe may be any lane */
-  int64_t accepted_ns;    /* when the destination last accepted a message */
-  int64_t reported_ns;    /* accepted_ns at the last settle */
+  int64_t busy_ns;           /* when something was last due */
+  bool barren;               /* the last claims gave nothing … */
+  bool floored;              /* … and looked at one tenant at least from behind its floor */
+  bool wrapped;              /* … and came by the end of the list */
+  char barren_from[1024];    /* … beginning behind this tenant */
+  bool dry;                  /* a whole round of tenants gave nothing, each looked at from its first lane */
+  trilha_claim_gate gate;    /* as last known; while it is shut, only a probe is sent */
+  bool wide;                 /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
+  bool resumed;              /* the first claim of the run is over */
+  bool probes_any;           /* no lane that never failed is due, so the next probe may be any lane */
+  int64_t accepted_ns;       /* when the destination last accepted a message */
+  int64_t reported_ns;       /* accepted_ns at the last settle */
+  int64_t refusing_since_us; /* identifies the run of refusals for which the last settle held heads; 0: none */
   trilha_relay_senders senders;
 };
 
@@ -253,15 +253,14 @@ int64_t trilha_relay_idle_pause_ms(int64_t idle_ms, int64_t scan_ms);
 void trilha_relay_note_failure(trilha_sending *lane, trilha_status status);
 /* Before a settle: applies the finished lanes to the stored breaker, and spares attempts in round->outcomes. */
 trilha_status trilha_relay_report_to_breaker(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
-/* After a settle: revives its dead letters if another worker opened the breaker in between. */
-trilha_status trilha_relay_recheck_deaths(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
+/* After a settle: revives its dead letters if another worker opened the breaker in between, and wakes its held heads
+ * if one closed it. */
+trilha_status trilha_relay_recheck_breaker(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
 /* Before a worker's first claim. An outbox that is not upgraded yet could grant leases that the worker cannot settle,
  * and each would cost its message an attempt. Returns NOT_FOUND (OUTBOX_NOT_INSTALLED) for it. */
 trilha_status trilha_relay_check_version(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
 /* After a claim. A run that starts beside an open breaker may probe at once: its settings may have been corrected. */
 trilha_status trilha_relay_resume(trilha_relay_round *round, trilha_error *err) TRILHA_MUST_USE;
-/* Whether an operator asked for a probe while the transport's own breaker is open. */
-bool trilha_relay_probe_is_requested(trilha_relay_round *round);
 
 /* grant.c. Whether the next messages of the first `lanes` that wait may be sent now, as far as the outbox asks for
  * grants: into lane->granted. Anything else than OK is that message's failure, and stands in the lane's result. */

@@ -143,7 +143,6 @@ static bool is_held(const trilha_sending *lane) {
   const trilha_relay_round *round = lane->round;
   int64_t again_ms = 0;
   if (round->gate.shut && !lane->probe) return true;
-  if (lane->requested) return false;
   return round->transport->capacity != NULL && round->transport->capacity(round->transport->user, &again_ms) == 0;
 }
 

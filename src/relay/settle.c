@@ -51,6 +51,7 @@ void trilha_relay_fail(trilha_sending *lane, trilha_status status, int64_t failu
   o->failed = true;
   bool refused = (status == TRILHA_INVALID || status == TRILHA_CONFLICT) && lane->failure.kind != TRILHA_FAILURE_OUTAGE;
   o->dead = refused || failures >= lane->round->worker->relay->options.attempts_max;
+  lane->failure.fatal = o->dead;
   o->delay_ms = o->dead ? 0 : pause_before(lane, failures);
   o->code = trilha_text_of(why->code);
   size_t size = strlen(why->text);
@@ -88,7 +89,7 @@ static void count_outcome(trilha_relay_round *round, const trilha_lane_outcome *
     count_lost_outcome(round, o);
     return;
   }
-  if (!o->failed || o->spared) return;
+  if (!o->failed) return;
   atomic_fetch_add(&relay->failed, 1);
   if (!o->dead) return;
   trilha_fields fields;
@@ -129,7 +130,7 @@ trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) 
   trilha_status status = write_down(round, count, err);
   if (status != TRILHA_OK) return status;
   for (size_t i = 0; i < count; i++) count_outcome(round, &round->outcomes[i]);
-  status = trilha_relay_recheck_deaths(round, err);
+  status = trilha_relay_recheck_breaker(round, err);
   for (trilha_sending *lane = trilha_relay_take(&round->finished); lane != NULL;
        lane = trilha_relay_take(&round->finished))
     trilha_relay_close_lane(lane);

@@ -58,6 +58,16 @@ def test_a_program_that_reports_a_temporary_failure_holds_a_single_lane():
         outlasts_its_attempts(producer, "--exec", "sh", "-c", "exit 75")
 
 
+def test_few_attempts_can_run_out_before_the_breaker_opens_and_the_help_says_so():
+    with Producer() as producer:
+        producer.say()
+        for _ in range(2):
+            work(producer, "--attempts", "2", "--exec", "sh", "-c", "exit 75")
+            outbox(producer, "probe", "--destination", "shop")
+        assert lanes(producer)[0]["status"] == "DeadLettered"
+        assert "With --attempts below 5, a message can become a dead letter" in " ".join(producer.run("worker", "run", "--help").out.split())
+
+
 def test_a_wrong_secret_holds_the_destination():
     with Producer() as producer, Receiver(reply(400)) as wrong, Receiver() as right:
         for key in range(40):
@@ -66,6 +76,21 @@ def test_a_wrong_secret_holds_the_destination():
         assert {(lane["status"], lane["held"]) for lane in lanes(producer)} == {("Pending", "BREAKER_OPEN")}
         assert "WEBHOOK_REFUSED" in outbox(producer, "breakers").out
         assert "sent 40" in producer.work(right.url).err
+
+
+def test_scheduled_runs_deliver_what_waits_behind_refused_messages():
+    program = ("--exec", "sh", "-c", "grep -q good || exit 65")
+    with Producer() as producer:
+        for key in range(40):
+            producer.say(key=str(key))
+        assert "failed attempts 40" in work(producer, *program).err
+        probing = work(producer, *program).err
+        assert "lanes are held: " in probing and "failed attempts 0" not in probing and "nothing was due" not in probing, probing
+        for key in range(10):
+            producer.say(key=f"good{key}")
+        assert "sent 10" in work(producer, *program).err
+        work(producer, *program)
+        assert [lane["status"] for lane in lanes(producer)] == ["DeadLettered"] * 40
 
 
 def test_retry_after_binds_a_second_worker():

@@ -1,10 +1,13 @@
 /* relay: an outage kills no message, and a bad message still ends dead. Pauses last a millisecond, so a few dozen runs
  * stand for days. */
+#include <arpa/inet.h>
 #include <stdatomic.h>
+#include <unistd.h>
 
 #include "relay/destination.h"
 #include "trilha/breaker.h"
 #include "trilha/reaction.h"
+#include "trilha/webhook.h"
 
 enum { LANES = 12, ATTEMPTS = 10 };
 
@@ -239,6 +242,135 @@ static void a_retried_message_counts_as_one_lane(void **state) {
   close_scene(s);
 }
 
+/* Pauses last for hours, so whatever is sent has waited for none. */
+static void never_retry(scene *s) {
+  s->options.backoff_ms = s->options.backoff_max_ms = 36000000;
+}
+
+static int64_t tried(const scene *s) {
+  return trilha_producer_count(&s->p, "SELECT count(*) FROM {p}outbox_lane WHERE state = 'R' AND error_code = 'NO'");
+}
+
+static void refusals_delay_no_other_message_and_die_once_one_is_accepted(void **state) {
+  enum { BAD = 100 };
+  scene *s = open_scene(*state, "bad", TRILHA_INVALID);
+  never_retry(s);
+  fill(s, "bad", BAD, 1);
+  running r = start(s, 3);
+  WAIT_UNTIL(tried(s) == BAD);
+  assert_true(is_open(s));
+  trilha_producer_say(&s->p, "acme", "good");
+  WAIT_UNTIL(dead(s) == BAD);
+  stop(&r);
+  assert_int_equal(s->r.accepted.count, 1);
+  assert_false(is_open(s));
+  close_scene(s);
+}
+
+static void a_run_tries_every_new_message_and_a_later_one_probes_a_few(void **state) {
+  enum { BAD = 40 };
+  scene *s = open_scene(*state, "bad", TRILHA_INVALID);
+  never_retry(s);
+  fill(s, "bad", BAD, 1);
+  assert_int_equal(drain_with(s->options, 1).failed, BAD);
+  assert_in_range(drain_with(s->options, 1).failed, 1, BAD / 2); /* those that were revived are due */
+  assert_in_range(drain_with(s->options, 1).failed, 1, BAD / 4);
+  assert_int_equal(dead(s), 0);
+  fill(s, "", 10, 1);
+  assert_int_equal(drain_with(s->options, 1).sent, 10);
+  drain_with(s->options, 1);
+  assert_int_equal(dead(s), BAD);
+  close_scene(s);
+}
+
+static void a_second_refusal_is_final_also_while_new_refusals_are_held(void **state) {
+  scene *s = open_scene(*state, "bad", TRILHA_INVALID);
+  never_retry(s);
+  fill(s, "bad", LANES, 1);
+  drain_with(s->options, 1);
+  trilha_producer_run(&s->p, "DELETE FROM {p}outbox_breaker"); /* as an accepted message does */
+  trilha_producer_run(&s->p, s->p.pg != NULL ? "UPDATE {p}outbox_lane SET due_at = '3000-01-01'"
+                                             : "UPDATE {p}outbox_lane SET due_us = 32503680000000000");
+  fill(s, "bad-new", LANES, 1);
+  drain_with(s->options, 1);
+  CHECKED(trilha_outbox_probe(s->outbox, TRILHA_TEXT("everything"), NULL, error));
+  drain_with(s->options, 1);
+  assert_int_equal(dead(s), LANES);
+  assert_int_equal(held_for(s, "BREAKER_OPEN"), LANES);
+  close_scene(s);
+}
+
+/* Workers of release 0.2.0 set the gate for refusals too. */
+static void a_refused_probe_lifts_the_gate_and_an_outage_sets_it_again(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_INVALID);
+  const char *gated = s->p.pg != NULL ? "SELECT count(probe_at) FROM {p}outbox_breaker"
+                                      : "SELECT count(probe_us) FROM {p}outbox_breaker";
+  never_retry(s);
+  fill(s, "", LANES, 1);
+  drain_with(s->options, 1);
+  trilha_producer_run(&s->p, s->p.pg != NULL ? "UPDATE {p}outbox_breaker SET probe_at = now()"
+                                             : "UPDATE {p}outbox_breaker SET probe_us = 1");
+  fill(s, "more", LANES, 1);
+  drain_with(s->options, 1);
+  assert_int_equal(tried(s), 2 * LANES);
+  assert_int_equal(trilha_producer_count(&s->p, gated), 0);
+  s->r.status = TRILHA_UNAVAILABLE;
+  fill(s, "down", 100, 1);
+  assert_in_range(drain_with(s->options, 1).failed, 5, 50);
+  assert_int_equal(trilha_producer_count(&s->p, gated), 1);
+  assert_int_equal(dead(s), 0);
+  close_scene(s);
+}
+
+static void answer_patiently(void *user, const trilha_envelope *e, trilha_sending *sending) {
+  trilha_sending_set_breaker(sending, 1000, 0);
+  answer(user, e, sending);
+}
+
+static void a_high_threshold_loses_no_last_attempt_to_an_outage(void **state) {
+  scene *s = open_scene(*state, "", TRILHA_UNAVAILABLE);
+  s->transport.begin = answer_patiently;
+  fill(s, "", 1, 1);
+  while (!is_open(s) && dead(s) == 0) drain_with(s->options, 1);
+  assert_int_equal(s->r.requests, ATTEMPTS);
+  assert_int_equal(dead(s), 0);
+  close_scene(s);
+}
+
+static void a_webhooks_own_numbers_govern_the_stored_breaker(void **state) {
+  scene *s = open_scene(*state, NULL, TRILHA_OK);
+  struct sockaddr_in here = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+  socklen_t length = sizeof here;
+  const int deaf = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0); /* bound, so that nobody listens there */
+  char url[64];
+  assert_int_equal(bind(deaf, (const struct sockaddr *)(const void *)&here, sizeof here), 0);
+  assert_int_equal(getsockname(deaf, (struct sockaddr *)(void *)&here, &length), 0);
+  snprintf(url, sizeof url, "http://127.0.0.1:%u/", (unsigned)ntohs(here.sin_port));
+  const char *const loopback[] = {"127.0.0.1"};
+  const trilha_webhook_options options = {
+      .url = url, .allow_networks = loopback, .allow_network_count = 1, .breaker_failures = 2, .breaker_ms = 600000};
+  const char *pause_s =
+      s->p.pg != NULL
+          ? "SELECT coalesce(max(extract(epoch FROM probe_at - opened_at))::bigint, 0) FROM {p}outbox_breaker"
+          : "SELECT coalesce(max(probe_us - opened_us) / 1000000, 0) FROM {p}outbox_breaker";
+  trilha_webhook *webhook = NULL;
+  CHECKED(trilha_webhook_new(&options, &webhook, error));
+  s->transport = trilha_webhook_transport(webhook, TRILHA_TEXT("everything"));
+  fill(s, "", 1, 1);
+  running r = start(s, 1);
+  WAIT_UNTIL(is_open(s));
+  stop(&r);
+  assert_int_equal(trilha_producer_count(&s->p, "SELECT sum(failures) FROM {p}outbox_breaker"), 2);
+  assert_int_equal(trilha_producer_count(&s->p, pause_s), 600);
+  assert_int_equal(trilha_webhook_state_now(webhook), TRILHA_WEBHOOK_HELD);
+  assert_int_equal(drain_with(s->options, 1).failed, 1); /* a run that starts probes */
+  assert_in_range(trilha_producer_count(&s->p, pause_s), 1200, 1500);
+  assert_int_equal(trilha_producer_count(&s->p, "SELECT sum(attempts) FROM {p}outbox_lane"), 2);
+  trilha_webhook_free(webhook);
+  close(deaf);
+  close_scene(s);
+}
+
 /* The bad messages come first and open the breaker. Good ones then arrive one at a time. */
 static void die_while_others_pass(void **state, trilha_status status, int lanes) {
   scene *s = open_scene(*state, "bad", status);
@@ -398,6 +530,12 @@ int main(void) {
       TEST(messages_refused_before_the_breaker_opened_are_revived),
       TEST(a_probe_that_is_settled_after_the_outage_uses_no_attempt),
       TEST(a_retried_message_counts_as_one_lane),
+      TEST(refusals_delay_no_other_message_and_die_once_one_is_accepted),
+      TEST(a_run_tries_every_new_message_and_a_later_one_probes_a_few),
+      TEST(a_second_refusal_is_final_also_while_new_refusals_are_held),
+      TEST(a_refused_probe_lifts_the_gate_and_an_outage_sets_it_again),
+      TEST(a_high_threshold_loses_no_last_attempt_to_an_outage),
+      TEST(a_webhooks_own_numbers_govern_the_stored_breaker),
       TEST(a_message_that_times_out_while_others_pass_ends_dead),
       TEST(messages_that_fail_while_others_pass_end_dead),
       TEST(messages_that_are_refused_while_others_pass_end_dead),

@@ -119,6 +119,11 @@ WHERE version = ?2;
 UPDATE {{p}}outbox_lane SET state = 'R', attempts = max(attempts - 1, 0), due_us = ?2
 WHERE destination = ?1 AND state = 'X' AND error_code = ?3 AND failed_us >= ?4;
 
+-- name: lane_wake
+-- ?1 destination, ?2 now_us. Ends the backoff of the lane that is due next. Index: outbox_lane_soonest.
+UPDATE {{p}}outbox_lane SET due_us = ?2 WHERE destination = ?1 AND aggregate_id = (SELECT aggregate_id FROM {{p}}outbox_lane
+    WHERE destination = ?1 AND state <> 'X' AND state <> 'L' AND due_us > ?2 AND due_us < 253402214400000000 ORDER BY due_us LIMIT 1);
+
 -- name: lanes_wake
 -- ?1 destination, ?2 now_us. Ends the backoff of its lanes. Index: outbox_lane_soonest.
 UPDATE {{p}}outbox_lane SET due_us = ?2 WHERE destination = ?1 AND state <> 'X' AND state <> 'L' AND due_us > ?2 AND due_us < 253402214400000000;

@@ -104,10 +104,11 @@ const trilha_cli_verb trilha_cli_verb_outbox_breakers =
    .name = "breakers",
    .summary = {"show each destination's circuit breaker", "mostrar o circuit breaker de cada destino"},
    .explains = {"Shows which destinations are failing, since when and why, and when the next probe is due. While a breaker is open, the destination's "
-                "lanes are held and the outage uses no attempts. The first probe that succeeds closes it.",
+                "lanes are held and the outage uses no attempts. The first probe that succeeds closes it. Refusals hold only "
+                "the refused lanes.",
                 "Mostra quais destinos estão falhando, desde quando e por quê, e quando será a próxima "
                 "sondagem. Com o circuit breaker aberto, as faixas do destino ficam retidas e a queda não "
-                "gasta tentativas. A primeira sondagem bem-sucedida o fecha."},
+                "gasta tentativas. A primeira sondagem bem-sucedida o fecha. Recusas retêm só as faixas recusadas."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = breakers_options,

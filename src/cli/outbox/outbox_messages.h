@@ -70,6 +70,9 @@
 #define SAY_WORKER_DONE \
   "sent %lld, failed attempts %lld, dead letters %lld", "enviadas %lld, tentativas com falha %lld, dead letters %lld"
 #define SAY_WORKER_WHY "'trilha outbox lanes' says why", "'trilha outbox lanes' diz por quê"
+#define SAY_WORKER_HELD                                                                           \
+  "lanes are held: the destination's circuit breaker is open; 'trilha outbox breakers' says why", \
+      "há faixas retidas: o circuit breaker do destino está aberto; 'trilha outbox breakers' diz por quê"
 #define SAY_WORKER_IDLE                                                           \
   "nothing was due; 'trilha outbox lanes' shows what is waiting, and until when", \
       "nada estava pronto para envio; 'trilha outbox lanes' mostra o que espera, e até quando"

@@ -5,11 +5,13 @@
 
 #include "base/error.h"
 #include "cli/restore/notice.h"
+#include "trilha/breaker.h"
 
 trilha_status trilha_cli_relays_add(trilha_cli_relays *relays, const trilha_relay_options *options, const char *source,
                                     trilha_error *error) {
   trilha_cli_one_relay *one = &relays->each[relays->count];
   *one = (trilha_cli_one_relay){.all = relays, .source = source, .outbox = options->outbox};
+  if (options->once) one->destination = options->transports->destination;
   trilha_status status = trilha_relay_new(options, &one->relay, error);
   if (status == TRILHA_OK)
     relays->count++;
@@ -23,11 +25,23 @@ void trilha_cli_relays_stop(void *user) {
   for (size_t i = 0; i < relays->count; i++) trilha_relay_stop(relays->each[i].relay);
 }
 
+static trilha_status note_breaker(void *user, const trilha_outbox_breaker *breaker) {
+  trilha_cli_one_relay *one = user;
+  one->breaker_open |= breaker->open && trilha_text_equal(breaker->destination, one->destination);
+  return TRILHA_OK;
+}
+
 static void *run_one(void *user) {
   trilha_cli_one_relay *one = user;
   /* On the relay's thread, so that an unreachable source does not delay the others. */
   one->held_by_restore = trilha_cli_log_restore(&one->outbox, one->source);
-  if (trilha_relay_run(one->relay, &one->error) == TRILHA_OK) return NULL;
+  if (trilha_relay_run(one->relay, &one->error) == TRILHA_OK) {
+    trilha_outbox *outbox = NULL;
+    if (one->destination.data != NULL && trilha_outbox_open(&one->outbox, &outbox, NULL) == TRILHA_OK)
+      (void)!trilha_outbox_breakers(outbox, note_breaker, one, NULL);
+    trilha_outbox_close(outbox);
+    return NULL;
+  }
   if (one->source != NULL) trilha_error_while(&one->error, "delivering the source %s", one->source);
   trilha_cli_relays_stop(one->all);
   return NULL;

@@ -12,7 +12,9 @@ typedef struct trilha_cli_one_relay {
   trilha_relay *relay;
   const char *source; /* NULL: the command line's own outbox */
   trilha_outbox_options outbox;
-  bool held_by_restore; /* when it started */
+  trilha_text destination; /* of a run with `once`; else absent */
+  bool held_by_restore;    /* when it started */
+  bool breaker_open;       /* when that run ended */
   trilha_error error;
 } trilha_cli_one_relay;
 
@@ -21,7 +23,7 @@ struct trilha_cli_relays {
   size_t count;
 };
 
-/* Makes one more, which checks its windows. `source` and the texts of options->outbox are borrowed. */
+/* Makes one more, which checks its windows. `source` and the texts of the options are borrowed. */
 trilha_status trilha_cli_relays_add(trilha_cli_relays *relays, const trilha_relay_options *options, const char *source,
                                     trilha_error *error) TRILHA_MUST_USE;
 /* Until all of them have ended; one that fails ends the others. Of several failures the first source's is told. */

@@ -132,7 +132,11 @@ static int run_relays(worker *w) {
   trilha_cli_relays_count(&w->relays, &counts);
   if (status != TRILHA_OK) return trilha_cli_fail(w->cli, &error);
   trilha_cli_say(w->cli, SAY_WORKER_DONE, (long long)counts.sent, (long long)counts.failed, (long long)counts.dead);
-  if (counts.failed > 0 || counts.dead > 0)
+  bool held = false;
+  for (size_t i = 0; i < w->relays.count; i++) held |= w->relays.each[i].breaker_open;
+  if (held)
+    trilha_cli_say(w->cli, SAY_WORKER_HELD);
+  else if (counts.failed > 0 || counts.dead > 0)
     trilha_cli_hint(w->cli, SAY_WORKER_WHY);
   else if (counts.sent == 0 && !trilha_cli_relays_held_by_restore(&w->relays))
     trilha_cli_hint(w->cli, SAY_WORKER_IDLE);
@@ -306,17 +310,20 @@ const trilha_cli_verb trilha_cli_verb_worker_run =
    .explains = {"Sends each message at least once, in order within its aggregate. Any number of workers may "
                 "share an outbox. The first SIGTERM waits for the sends in progress.\n\nWith --exec, exit "
                 "status 0 accepts a message and 65 makes it a dead letter. 69 or 75 means that the "
-                "destination is down: its lanes are held and no attempt is used. Any other status, or a "
-                "timeout, is retried with backoff. The last line of standard error is kept as the reason, "
-                "with the payload's words masked.\n\nWith --webhook, 2xx accepts a message, and 400, 413, "
+                "destination is down: after five failures in a row, its lanes are held and use no more "
+                "attempts. With --attempts below 5, a message can become a dead letter before that. A "
+                "timeout counts the same. Any other status is retried with backoff. The last line of "
+                "standard error is kept as the reason, with the payload's words masked.\n\nWith --webhook, 2xx accepts a message, and 400, 413, "
                 "415 or 422 makes it a dead letter. The URL must resolve to a public address or one in "
                 "--allow-network. Secrets come from a file or the environment; TRILHA_WEBHOOK_AUTHORIZATION "
                 "sets the Authorization header.",
                 "Envia cada mensagem ao menos uma vez, em ordem dentro do seu agregado. Vários workers podem "
                 "dividir um outbox. O primeiro SIGTERM espera os envios em andamento.\n\nCom --exec, o "
                 "código de saída 0 aceita a mensagem e 65 a torna dead letter. 69 ou 75 indica que o destino "
-                "caiu: as faixas ficam retidas e nenhuma tentativa é gasta. Outro código, ou um timeout, "
-                "gera nova tentativa com backoff. A última linha da saída de erros fica como motivo, com as "
+                "caiu: após cinco falhas seguidas, as faixas ficam retidas e não gastam mais tentativas. Com "
+                "--attempts abaixo de 5, uma mensagem pode virar dead letter antes disso. Um timeout conta do "
+                "mesmo modo. Outro código gera nova tentativa com backoff. A última linha da saída de erros "
+                "fica como motivo, com as "
                 "palavras do payload mascaradas.\n\nCom --webhook, 2xx aceita a mensagem, e 400, 413, 415 ou "
                 "422 a torna dead letter. A URL deve resolver para um endereço público ou de "
                 "--allow-network. Os segredos vêm de um arquivo ou do ambiente; TRILHA_WEBHOOK_AUTHORIZATION "

@@ -98,6 +98,7 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261227000000_outbox_duties_kept.sql',
     '../../../sql/postgres/outbox/20261227020000_outbox_identity.sql',
     '../../../sql/postgres/outbox/20261227020100_outbox_numbering.sql',
+    '../../../sql/postgres/outbox/20261227070000_outbox_wake_one.sql',
     '../../../sql/postgres/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

@@ -11,9 +11,9 @@
 #include "base/error.h"
 #include "transport/webhook/webhook_internal.h"
 
-enum { LOOK_MS = 1000, READY_MAX = 64 };
+enum { LOOK_MS = 1000, READY_MAX = 64, BREAKER_FAILURES = 5 /* the relay's default */ };
 
-/* --- what the breaker hears ------------------------------------------------------------------------------ */
+/* --- the receiver's state -------------------------------------------------------------------------------- */
 
 static void tell(const trilha_webhook *w, trilha_level level, const char *name, const char *text,
                  const trilha_error *why) {
@@ -23,34 +23,34 @@ static void tell(const trilha_webhook *w, trilha_level level, const char *name, 
   trilha_emit(&w->diagnostics, level, name, text, &fields);
 }
 
-static void inform_breaker(trilha_webhook *w, long answer, const trilha_send_result *result) {
-  if (answer == TRILHA_WEBHOOK_STATUS_GONE) {
-    if (trilha_breaker_went(&w->breaker))
-      tell(w, TRILHA_ERROR, "webhook.gone", "the receiver answered 410: its lanes are held until the worker restarts",
-           NULL);
-  } else if (answer == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED) {
-    if (trilha_breaker_refused(&w->breaker))
-      tell(w, TRILHA_ERROR, "webhook.credentials",
-           "the receiver rejects the credentials; its lanes are held, and one message at a time probes it",
-           &result->error);
-  } else if (result->status == TRILHA_OK || result->status == TRILHA_INVALID) {
-    if (trilha_breaker_succeeded(&w->breaker))
-      tell(w, TRILHA_INFO, "webhook.breaker_closed", "the receiver accepts messages again; its lanes resume", NULL);
-  } else if (trilha_breaker_failed(&w->breaker, result->retry_after_ms)) {
+/* Only reports: the relay's breaker holds the lanes. */
+static void note_state(trilha_webhook *w, long answer, const trilha_send_result *result) {
+  const trilha_webhook_state before = atomic_load(&w->state);
+  trilha_webhook_state now = before;
+  w->failures = result->status == TRILHA_OK || result->status == TRILHA_INVALID ? 0 : w->failures + 1;
+  if (w->failures == 0) now = TRILHA_WEBHOOK_OPEN_TO_ALL;
+  if (w->failures >= (w->breaker_failures != 0 ? w->breaker_failures : BREAKER_FAILURES) || result->held ||
+      result->retry_after_ms > 0)
+    now = answer == TRILHA_WEBHOOK_STATUS_GONE ? TRILHA_WEBHOOK_GONE : TRILHA_WEBHOOK_HELD;
+  if (now == before || before == TRILHA_WEBHOOK_GONE) return;
+  atomic_store(&w->state, now);
+  if (now == TRILHA_WEBHOOK_GONE)
+    tell(w, TRILHA_ERROR, "webhook.gone", "the receiver answered 410: its lanes are held until the worker restarts",
+         NULL);
+  else if (now == TRILHA_WEBHOOK_OPEN_TO_ALL)
+    tell(w, TRILHA_INFO, "webhook.breaker_closed", "the receiver accepts messages again; its lanes resume", NULL);
+  else if (answer == TRILHA_WEBHOOK_STATUS_UNAUTHORIZED)
+    tell(w, TRILHA_ERROR, "webhook.credentials",
+         "the receiver rejects the credentials; its lanes are held, and one message at a time probes it",
+         &result->error);
+  else
     tell(w, TRILHA_WARNING, "webhook.breaker_open",
          "the receiver keeps failing; its lanes are held until a probe succeeds", &result->error);
-  }
 }
 
 /* The request's handle is given back before the envelope may go away. */
 static void end_request(trilha_webhook_request *r, bool asked) {
-  /* Who finds out that a receiver is still away pays nothing for it: else a lane that is alone would be dead soon. */
-  bool away = r->unsent || trilha_webhook_says_not_now(r->answer);
-  if (away && trilha_breaker_state(&r->webhook->breaker) == TRILHA_WEBHOOK_HELD) r->result.held = true;
-  if (asked)
-    inform_breaker(r->webhook, r->answer, &r->result);
-  else
-    trilha_breaker_unasked(&r->webhook->breaker);
+  if (asked) note_state(r->webhook, r->answer, &r->result);
   trilha_webhook_request_release(r);
   trilha_sending_done(r->sending, &r->result);
   free(r);

@@ -1,7 +1,6 @@
 transport_webhook_rooms = [dep_base, dep_access, dep_transport_wire, dep_fetch, dep_threads]
 lib_transport_webhook = static_library('trilha_transport_webhook',
   files(
-    'breaker.c',
     'drive.c',
     'guard.c',
     'proxy.c',

@@ -139,8 +139,7 @@ bool trilha_webhook_proxy_failed(trilha_webhook_request *r, CURLcode ended, long
   curl_easy_getinfo(r->handle->easy, CURLINFO_HTTP_CONNECTCODE, &tunnel);
   curl_off_t ready_us = 0;
   curl_easy_getinfo(r->handle->easy, CURLINFO_PRETRANSFER_TIME_T, &ready_us);
-  r->unsent = ended != CURLE_OK && ready_us == 0;         /* the size of the request counts CONNECT too */
-  if (r->unsent && r->turn == proxy->turn) proxy->turn++; /* try the name's next address */
+  if (ended != CURLE_OK && ready_us == 0 && r->turn == proxy->turn) proxy->turn++; /* try the name's next address */
   long refusal = tunnel >= 300 ? tunnel : answer == PROXY_AUTHENTICATION_REQUIRED ? answer : 0;
   if (refusal == PROXY_AUTHENTICATION_REQUIRED)
     trilha_error_set(err, TRILHA_UNAVAILABLE, "WEBHOOK_PROXY",
@@ -154,6 +153,5 @@ bool trilha_webhook_proxy_failed(trilha_webhook_request *r, CURLcode ended, long
                      curl_easy_strerror(ended));
   else
     return false;
-  r->unsent = true;
   return true;
 }

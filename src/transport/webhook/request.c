@@ -278,7 +278,7 @@ static trilha_status judge_answer(long code, bool permanent, trilha_error *err) 
 /* Capped: whoever names the next century does not get it. */
 static int64_t asked_to_wait_ms(const trilha_webhook_request *r, long code) {
   curl_off_t seconds = 0;
-  if (!trilha_webhook_says_not_now(code)) return 0;
+  if (code != 429 && code != 503) return 0;
   if (curl_easy_getinfo(r->handle->easy, CURLINFO_RETRY_AFTER, &seconds) != CURLE_OK || seconds <= 0) return 0;
   if (seconds > (curl_off_t)r->webhook->retry_after_max_s) seconds = (curl_off_t)r->webhook->retry_after_max_s;
   return (int64_t)seconds * 1000;
@@ -286,13 +286,11 @@ static int64_t asked_to_wait_ms(const trilha_webhook_request *r, long code) {
 
 void trilha_webhook_request_judge(trilha_webhook_request *r, CURLcode ended) {
   trilha_send_result *result = &r->result;
-  long code = 0, sent = 0;
+  long code = 0;
   curl_easy_getinfo(r->handle->easy, CURLINFO_RESPONSE_CODE, &code);
   /* A body that is too long does not change what the status said. */
   bool answered = ended == CURLE_OK || (ended == CURLE_WRITE_ERROR && !r->header_too_long);
   r->whole = ended == CURLE_OK;
-  curl_easy_getinfo(r->handle->easy, CURLINFO_REQUEST_SIZE, &sent);
-  r->unsent = !r->whole && sent == 0 && !r->address_refused; /* that one is for whoever set it up */
   if (trilha_webhook_proxy_failed(r, ended, code, &result->error)) {
     result->status = TRILHA_UNAVAILABLE;
   } else if (answered && code > 0) {

@@ -5,6 +5,9 @@
 #include "base/error.h"
 #include "base/sized.h"
 #include "transport/webhook/webhook_internal.h"
+#include "trilha/breaker.h"
+
+enum { GONE_LOOK_MS = 3600000 };
 
 /* --- the relay's door
  * ---------------------------------------------------------------------------------------------------- */
@@ -17,14 +20,13 @@ static void refuse(trilha_sending *sending, trilha_status status, bool held, con
 
 static void begin(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
   trilha_webhook *w = user;
-  /* The relay has asked `capacity`. If it begins all the same, an operator asked for a probe. */
-  if (!trilha_breaker_enter(&w->breaker) && trilha_breaker_state(&w->breaker) == TRILHA_WEBHOOK_GONE) {
+  trilha_sending_set_breaker(sending, w->breaker_failures, w->breaker_ms);
+  if (trilha_webhook_state_now(w) == TRILHA_WEBHOOK_GONE) {
     refuse(sending, TRILHA_UNAVAILABLE, true, "WEBHOOK_HELD", "calls to the receiver are paused");
     return;
   }
   trilha_webhook_request *r = calloc(1, sizeof *r);
   if (r == NULL) {
-    trilha_breaker_unasked(&w->breaker);
     refuse(sending, TRILHA_NO_MEMORY, false, "NO_MEMORY", "out of memory");
     return;
   }
@@ -43,21 +45,12 @@ static void begin(void *user, const trilha_envelope *envelope, trilha_sending *s
 }
 
 static size_t capacity(void *user, int64_t *ret_again_ms) {
-  trilha_webhook *w = user;
-  return trilha_breaker_room(&w->breaker, ret_again_ms);
+  *ret_again_ms = GONE_LOOK_MS;
+  return trilha_webhook_state_now(user) == TRILHA_WEBHOOK_GONE ? 0 : SIZE_MAX;
 }
 
 static const char *holding(void *user) {
-  trilha_webhook *w = user;
-  switch (trilha_breaker_state(&w->breaker)) {
-    case TRILHA_WEBHOOK_HELD:
-      return "BREAKER_OPEN";
-    case TRILHA_WEBHOOK_GONE:
-      return "ENDPOINT_GONE";
-    case TRILHA_WEBHOOK_OPEN_TO_ALL:
-      break;
-  }
-  return NULL;
+  return trilha_webhook_state_now(user) == TRILHA_WEBHOOK_GONE ? "ENDPOINT_GONE" : NULL;
 }
 
 trilha_transport trilha_webhook_transport(trilha_webhook *webhook, trilha_text destination) {
@@ -70,8 +63,7 @@ trilha_transport trilha_webhook_transport(trilha_webhook *webhook, trilha_text d
 }
 
 trilha_webhook_state trilha_webhook_state_now(const trilha_webhook *webhook) {
-  trilha_webhook *w = (trilha_webhook *)(uintptr_t)webhook; /* its lock changes */
-  return trilha_breaker_state(&w->breaker);
+  return atomic_load(&webhook->state);
 }
 
 /* --- making and ending
@@ -164,7 +156,8 @@ trilha_status trilha_webhook_new_with_settings(const trilha_webhook_options *opt
   }
   w->wake_fd = w->epoll_fd = -1;
   pthread_mutex_init(&w->lock, NULL);
-  trilha_breaker_init(&w->breaker, or_default(options->breaker_failures, 5), or_default(options->breaker_ms, 5000));
+  w->breaker_failures = options->breaker_failures;
+  w->breaker_ms = options->breaker_ms;
   status = fill(w, options, &own, error);
   if (status != TRILHA_OK) {
     trilha_webhook_free(w);
@@ -182,7 +175,6 @@ void trilha_webhook_free(trilha_webhook *webhook) {
   if (w == NULL) return;
   trilha_webhook_drive_end(w);
   trilha_webhook_settings_done(w);
-  trilha_breaker_done(&w->breaker);
   trilha_signer_done(&w->signer);
   trilha_webhook_guard_done(&w->guard);
   pthread_mutex_destroy(&w->lock);

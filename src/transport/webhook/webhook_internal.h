@@ -23,36 +23,7 @@ void trilha_webhook_guard_done(trilha_webhook_guard *guard);
 bool trilha_webhook_guard_passes(const trilha_webhook_guard *guard, const struct sockaddr *address);
 bool trilha_webhook_address_of(const struct sockaddr *from, trilha_address *ret_address);
 
-/* --- breaker.c: whether an endpoint is asked at all --------------------------------------------------------------- */
-
-typedef struct trilha_breaker {
-  pthread_mutex_t lock; /* guards what follows */
-  unsigned failures_max;
-  int64_t hold_ms;
-  unsigned failures, opened; /* in a row */
-  trilha_deadline until;     /* closed to everything before */
-  bool probing, gone;
-} trilha_breaker;
-void trilha_breaker_init(trilha_breaker *b, unsigned failures_max, unsigned hold_ms);
-void trilha_breaker_done(trilha_breaker *b);
-/* Messages that may be begun now; 0: *ret_again_ms says when to ask again. */
-size_t trilha_breaker_room(trilha_breaker *b, int64_t *ret_again_ms);
-/* Takes one place; false: there is none. */
-bool trilha_breaker_enter(trilha_breaker *b);
-/* Each returns whether it changed the state. */
-bool trilha_breaker_succeeded(trilha_breaker *b);
-bool trilha_breaker_failed(trilha_breaker *b, int64_t hold_ms); /* hold_ms > 0: the endpoint named a time */
-bool trilha_breaker_refused(trilha_breaker *b);                 /* opens at the first: it does not know us */
-bool trilha_breaker_went(trilha_breaker *b);
-/* The message whose place it was did not get as far as the endpoint: another one may find out. */
-void trilha_breaker_unasked(trilha_breaker *b);
-trilha_webhook_state trilha_breaker_state(trilha_breaker *b);
-
 enum { TRILHA_WEBHOOK_STATUS_UNAUTHORIZED = 401, TRILHA_WEBHOOK_STATUS_GONE = 410 };
-/* Answers about the receiver, whatever the message. A 500, 502 or 504 may be what this very message does to it. */
-static inline bool trilha_webhook_says_not_now(long answer) {
-  return answer == 429 || answer == 503;
-}
 
 /* --- request.c ------------------------------------------------------------------------------------------------------
  */
@@ -108,7 +79,6 @@ typedef struct trilha_webhook_request {
   size_t turn;              /* the proxy's, when this request chose its address */
   size_t answer_bytes, header_bytes;
   bool address_refused, header_too_long;
-  bool unsent; /* nothing of the request ever left: its failure says nothing of the message */
   bool whole;  /* the transfer ended as it should: its handle is as good as new */
   long answer; /* status of HTTP; 0: none came, or a permanent one */
   char reason[CURL_ERROR_SIZE];
@@ -133,7 +103,9 @@ struct trilha_webhook {
   trilha_diagnostics diagnostics;
   trilha_webhook_guard guard;
   trilha_signer signer;
-  trilha_breaker breaker;
+  unsigned breaker_failures, breaker_ms; /* for the relay's breaker; 0: its default */
+  unsigned failures;                     /* in a row; the driving thread's */
+  _Atomic trilha_webhook_state state;    /* what its own last answers suggest; only GONE stops sends */
 
   CURLM *multi;
   pthread_t thread;
@@ -181,7 +153,7 @@ void trilha_webhook_proxy_route(trilha_webhook_request *r);
 void trilha_webhook_proxy_found(trilha_webhook_request *r, const struct sockaddr *address);
 /* True: the transfer that ended was a successful lookup, and the handle is ready to be added again. */
 bool trilha_webhook_proxy_continue(trilha_webhook_request *r);
-/* True: the proxy or the lookup failed, and `err` says how. Corrects r->unsent. */
+/* True: the proxy or the lookup failed, and `err` says how. */
 bool trilha_webhook_proxy_failed(trilha_webhook_request *r, CURLcode ended, long answer, trilha_error *err);
 
 /* --- drive.c --------------------------------------------------------------------------------------------------------

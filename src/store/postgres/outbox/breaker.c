@@ -53,7 +53,10 @@ trilha_status trilha_pg_outbox_breaker_store(trilha_outbox_store *store, trilha_
   trilha_pg_add_text(&p, trilha_text_of(b->code));
   trilha_pg_add_text(&p, trilha_text_of(b->text));
   add_time_or_null(&p, change->revive_since_us);
-  trilha_pg_add_bool(&p, change->wake);
+  if (change->wake == TRILHA_WAKE_ONE)
+    trilha_pg_add_null(&p, TRILHA_PG_BOOL);
+  else
+    trilha_pg_add_bool(&p, change->wake == TRILHA_WAKE_ALL);
   trilha_status status =
       trilha_pg_outbox_call(trilha_pg_outbox_of(store), trilha_sql_postgres_outbox_breaker_store, &p, &r, err);
   change->stored = status == TRILHA_OK && !PQgetisnull(r, 0, 0);

@@ -75,8 +75,11 @@ static trilha_status store_in(trilha_sqlite_connection *c, const char *prefix, i
   status = trilha_sqlite_outbox_run(c, s, &changes, err);
   change->stored = status == TRILHA_OK && changes == 1;
   if (change->stored && change->revive_since_us != 0) status = revive(c, prefix, destination, change, err);
-  if (status == TRILHA_OK && change->stored && change->wake)
-    status = run_for(c, prefix, trilha_sql_sqlite_outbox_lanes_wake, destination, err);
+  if (status == TRILHA_OK && change->stored && change->wake != TRILHA_WAKE_NONE)
+    status = run_for(
+        c, prefix,
+        change->wake == TRILHA_WAKE_ONE ? trilha_sql_sqlite_outbox_lane_wake : trilha_sql_sqlite_outbox_lanes_wake,
+        destination, err);
   return status;
 }
 
