@@ -1046,6 +1046,23 @@ CREATE FUNCTION core.fencing_token_next() RETURNS bigint
     AS $$
     SELECT greatest(nextval('core.fencing_token'), (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)
 $$;
+CREATE FUNCTION core.follow_publisher() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF TG_TABLE_NAME = 'event_log_partition' THEN
+        IF core.partition_layout() = 'partitioned' THEN PERFORM core.partition_create(NEW.id); END IF;
+    ELSIF NEW.state = 'restoring' THEN
+        PERFORM core.archive_before_restore(NEW.first_sequence, NEW.last_sequence);
+    END IF;
+    IF (TG_TABLE_NAME, TG_OP) = ('archive_part', 'INSERT')
+        AND NOT EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = 'core.event_log'::regclass AND t.tgname = 'event_log_archived_id') THEN
+        PERFORM core.archive_prepare();
+    END IF;
+    RETURN NULL;
+END
+$$;
 CREATE FUNCTION core.handlers_list() RETURNS TABLE(colonia text, grupo text, tipo text, holder text, live boolean, guarantee text, because text, declared_at timestamp with time zone)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1248,6 +1265,10 @@ CREATE FUNCTION core.keep_event_key() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     AS $$
 BEGIN
+    IF pg_catalog.current_setting('session_replication_role') OPERATOR(pg_catalog.=) 'replica' THEN
+        PERFORM FROM pg_catalog.pg_subscription_rel s WHERE s.srrelid OPERATOR(pg_catalog.=) 'core.event_key'::pg_catalog.regclass::pg_catalog.oid;
+        IF FOUND THEN RETURN NULL; END IF;
+    END IF;
     INSERT INTO core.event_key VALUES (NEW.event_id, NEW.sequence_number) ON CONFLICT DO NOTHING;
     IF FOUND THEN RETURN NULL; END IF;
     PERFORM FROM core.event_key k WHERE k.event_id OPERATOR(pg_catalog.=) NEW.event_id AND k.sequence_number OPERATOR(pg_catalog.=) NEW.sequence_number;
@@ -1736,8 +1757,15 @@ CREATE FUNCTION core.partition_create(p_id integer) RETURNS void
 DECLARE
     name CONSTANT text := 'core.event_log_' || p_id;
     part core.event_log_partition;
+    attach text;
 BEGIN
     SELECT p.* INTO STRICT part FROM core.event_log_partition p WHERE p.id = p_id;
+    attach := format('ALTER TABLE core.event_log ATTACH PARTITION %s FOR VALUES FROM (%s) TO (%s)', name,
+        CASE p_id WHEN 0 THEN 'MINVALUE' ELSE part.first_sequence::text END, part.end_sequence);
+    IF core.partition_table(p_id) IS NOT NULL THEN RETURN; END IF;
+    IF to_regclass(name) IS NOT NULL THEN
+        RAISE EXCEPTION '% is not a partition of the log, which needs that name: rename it, or run %', name, attach USING ERRCODE = 'TL040';
+    END IF;
     EXECUTE format('CREATE TABLE %s (LIKE core.event_log INCLUDING ALL EXCLUDING INDEXES EXCLUDING COMMENTS EXCLUDING STATISTICS)', name);
     PERFORM core.partition_reset_rights(name::regclass, (SELECT c.relowner FROM pg_class c WHERE c.oid = 'core.event_log_partition'::regclass));
     -- For id prefixes and plain SQL. The parent cannot have it, because it would not match the first partition's unique index.
@@ -1745,8 +1773,11 @@ BEGIN
     EXECUTE format('CREATE TRIGGER event_log_turn BEFORE INSERT ON %s EXECUTE FUNCTION core.take_event_log_turn()', name);
     EXECUTE format('CREATE TRIGGER event_log_append_only BEFORE UPDATE OR DELETE OR TRUNCATE ON %s EXECUTE FUNCTION core.refuse_change()', name);
     EXECUTE format('ALTER TABLE %s ENABLE ALWAYS TRIGGER event_log_turn, ENABLE ALWAYS TRIGGER event_log_append_only', name);
-    EXECUTE format('ALTER TABLE core.event_log ATTACH PARTITION %s FOR VALUES FROM (%s) TO (%s)', name,
-        CASE p_id WHEN 0 THEN 'MINVALUE' ELSE part.first_sequence::text END, part.end_sequence);
+    -- A partition does not inherit its replica identity, and must have the parent's when changes are published under the parent's name.
+    IF (SELECT c.relreplident FROM pg_class c WHERE c.oid = 'core.event_log'::regclass) = 'f' THEN
+        EXECUTE format('ALTER TABLE %s REPLICA IDENTITY FULL', name);
+    END IF;
+    EXECUTE attach;
 END
 $$;
 CREATE FUNCTION core.partition_drop(p_archived bigint) RETURNS integer
@@ -1760,8 +1791,8 @@ DECLARE
     held bigint;
 BEGIN
     FOR part IN SELECT p.id, t.name FROM core.event_log_partition p CROSS JOIN core.partition_table(p.id) t (name)
-        WHERE p.end_sequence <= oldest AND t.name::oid = ANY ((SELECT core.log_tables())::oid[])
-            AND t.name NOT IN (SELECT a.relation FROM core.log_attachments('drop') a) ORDER BY p.first_sequence
+        WHERE p.end_sequence <= oldest AND t.name IS NOT NULL AND t.name NOT IN (SELECT a.relation FROM core.log_attachments('drop') a)
+        ORDER BY p.first_sequence
     LOOP
         LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
         IF EXISTS (SELECT FROM core.archive_part a WHERE a.state = 'restoring') THEN RETURN NULL; END IF;
@@ -1881,6 +1912,13 @@ BEGIN
     RETURN added;
 END
 $$;
+CREATE FUNCTION core.partition_follows() RETURNS boolean
+    LANGUAGE sql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT EXISTS (SELECT FROM pg_subscription_rel r JOIN pg_subscription s ON s.oid = r.srsubid WHERE r.srrelid = 'core.event_log_partition'::regclass
+        AND (s.subenabled OR NOT EXISTS (SELECT FROM core.restore_step t WHERE t.identity = core.restore_identity())))
+$$;
 CREATE FUNCTION core.partition_last_number() RETURNS bigint
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1921,6 +1959,17 @@ BEGIN
     step := 'done';
     IF core.partition_layout() <> 'partitioned' THEN RETURN; END IF;
     LOCK TABLE core.event_log_partition IN SHARE ROW EXCLUSIVE MODE;
+    id := core.partition_missing();
+    IF id IS NOT NULL THEN
+        PERFORM core.partition_create(id);
+        step := 'created';
+        RETURN;
+    END IF;
+    IF core.partition_follows() THEN RETURN; END IF;
+    IF core.sequence_advance('core.event_log', 'sequence_number', false) THEN
+        LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+        PERFORM core.sequence_advance('core.event_log', 'sequence_number', true);
+    END IF;
     number := core.partition_last_number();
     IF (SELECT max(p.first_sequence) FROM core.event_log_partition p) <= number THEN
         SELECT 'created', core.partition_extend(number) INTO step, id;
@@ -1937,6 +1986,13 @@ BEGIN
 EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
     SELECT 'waiting', NULL INTO step, id;
 END
+$$;
+CREATE FUNCTION core.partition_missing() RETURNS integer
+    LANGUAGE sql STABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT min(p.id) FROM core.event_log_partition p WHERE core.partition_table(p.id) IS NULL AND p.end_sequence > least(
+        (SELECT max(o.first_sequence) FROM core.event_log_partition o WHERE o.month IS NOT NULL), (SELECT min(e.sequence_number) FROM core.event_log e))
 $$;
 CREATE FUNCTION core.partition_month() RETURNS date
     LANGUAGE sql
@@ -2045,6 +2101,7 @@ CREATE FUNCTION core.partition_parent_statements() RETURNS text[]
             g (columns, acl), aclexplode(g.acl) a WHERE a.grantee <> l.relowner
         UNION ALL SELECT 5, format('CREATE OR REPLACE VIEW %s %s AS %s', v.oid::regclass, 'WITH (' || array_to_string(v.reloptions, ', ') || ')', pg_get_viewdef(v.oid))
         FROM core.partition_views() v
+        UNION ALL SELECT 5, 'ALTER TABLE core.event_log REPLICA IDENTITY FULL' WHERE l.relreplident = 'f'
         UNION ALL SELECT 6, format('ALTER PUBLICATION %I DROP TABLE core.event_log_0; ALTER PUBLICATION %1$I ADD TABLE core.event_log %s %s', p.pubname,
             (SELECT '(' || string_agg(quote_ident(t.attname), ', ') || ')' FROM pg_attribute t WHERE t.attrelid = l.oid AND t.attnum = ANY (r.prattrs)),
             'WHERE (' || pg_get_expr(r.prqual, l.oid) || ')')
@@ -2077,12 +2134,15 @@ CREATE FUNCTION core.partition_state() RETURNS TABLE(layout text, partitions big
     SET enable_seqscan TO 'on'
     AS $$
 DECLARE
-    number CONSTANT bigint := core.partition_last_number();
+    number bigint := core.partition_last_number();
+    gap bigint;
 BEGIN
     layout := core.partition_layout();
     IF layout = 'partitioned' THEN
-        SELECT count(core.partition_table(p.id)), greatest(max(p.end_sequence) - 1 - number, 0), to_char(max(p.month), 'YYYY-MM'),
-            max(p.month) < date_trunc('month', (now() - interval '1 day') AT TIME ZONE 'UTC') OR max(p.first_sequence) <= number
+        SELECT greatest(number, max(p.first_sequence)) INTO number FROM core.event_log_partition p WHERE p.month IS NOT NULL;
+        SELECT min(p.first_sequence) INTO gap FROM core.event_log_partition p WHERE p.end_sequence - 1 > number AND core.partition_table(p.id) IS NULL;
+        SELECT count(core.partition_table(p.id)), greatest(coalesce(gap, max(p.end_sequence)) - 1 - number, 0), to_char(max(p.month), 'YYYY-MM'),
+            max(p.month) < date_trunc('month', (now() - interval '1 day') AT TIME ZONE 'UTC') OR max(p.first_sequence) <= number OR gap IS NOT NULL
         INTO partitions, room, month, overdue FROM core.event_log_partition p;
     END IF;
     RETURN NEXT;
@@ -2133,7 +2193,7 @@ CREATE FUNCTION core.partition_table(p_id integer) RETURNS regclass
     LANGUAGE sql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
-    SELECT to_regclass('core.event_log_' || p_id)
+    SELECT i.inhrelid::regclass FROM pg_inherits i WHERE i.inhrelid = to_regclass('core.event_log_' || p_id) AND i.inhparent = 'core.event_log'::regclass
 $$;
 CREATE FUNCTION core.partition_views() RETURNS SETOF pg_class
     LANGUAGE sql STABLE
@@ -2338,6 +2398,9 @@ DECLARE
     largest bigint;
 BEGIN
     EXECUTE format('SELECT max(%I) FROM %s', p_column, p_table) INTO largest;
+    IF p_table = 'core.event_log'::regclass AND (SELECT c.relkind FROM pg_class c WHERE c.oid = p_table) = 'p' THEN
+        SELECT greatest(largest, max(p.first_sequence)) INTO largest FROM core.event_log_partition p WHERE p.month IS NOT NULL;
+    END IF;
     IF counter IS NULL OR (largest > coalesce(pg_sequence_last_value(counter), 0)) IS NOT TRUE THEN RETURN false; END IF;
     IF p_move THEN PERFORM setval(counter, largest); END IF;
     RETURN true;
@@ -2556,6 +2619,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'partition_extend(bigint)', '', 'EXECUTE', ''),
     ('function', 'partition_cover(bigint)', '', 'EXECUTE', ''),
     ('function', 'partition_open()', '', 'EXECUTE', ''),
+    ('function', 'partition_follows()', '', 'EXECUTE', ''),
+    ('function', 'partition_missing()', '', 'EXECUTE', ''),
+    ('function', 'follow_publisher()', '', 'EXECUTE', ''),
     ('function', 'partition_lock(text[])', '', 'EXECUTE', ''),
     ('function', 'partition_close()', '', 'EXECUTE', ''),
     ('function', 'partition_outwait_readers()', '', 'EXECUTE', ''),
@@ -3031,6 +3097,8 @@ CREATE INDEX kafka_set_aside_at_idx ON core.kafka_set_aside USING btree (at);
 CREATE INDEX reprocess_request_request_idx ON core.reprocess_request USING btree (request);
 CREATE INDEX reprocess_request_unfinished_idx ON core.reprocess_request USING btree (colonia, grupo) WHERE ((status)::text = ANY ((ARRAY['open'::character varying, 'taken'::character varying])::text[]));
 CREATE UNIQUE INDEX subject_key_live_idx ON core.subject_key USING btree (subject_id) WHERE (erased_at IS NULL);
+CREATE TRIGGER archive_part_follow AFTER INSERT OR UPDATE ON core.archive_part FOR EACH ROW EXECUTE FUNCTION core.follow_publisher();
+ALTER TABLE core.archive_part ENABLE REPLICA TRIGGER archive_part_follow;
 CREATE TRIGGER archive_part_verified BEFORE UPDATE OF state ON core.archive_part FOR EACH ROW WHEN (((old.state = 'planned'::text) AND (new.state = 'verified'::text))) EXECUTE FUNCTION core.archive_guard_boundary();
 CREATE TRIGGER audit_log_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.audit_log FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.audit_log ENABLE ALWAYS TRIGGER audit_log_append_only;
@@ -3042,6 +3110,8 @@ CREATE TRIGGER event_key_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core
 ALTER TABLE core.event_key ENABLE ALWAYS TRIGGER event_key_append_only;
 CREATE TRIGGER event_log_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.event_log FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_append_only;
+CREATE TRIGGER event_log_partition_follow AFTER INSERT ON core.event_log_partition FOR EACH ROW EXECUTE FUNCTION core.follow_publisher();
+ALTER TABLE core.event_log_partition ENABLE REPLICA TRIGGER event_log_partition_follow;
 CREATE TRIGGER event_log_turn BEFORE INSERT ON core.event_log FOR EACH STATEMENT EXECUTE FUNCTION core.take_event_log_turn();
 ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_turn;
 CREATE TRIGGER event_type_version_date_deprecation BEFORE UPDATE OF status ON core.event_type_version FOR EACH ROW WHEN (((old.status)::text <> (new.status)::text)) EXECUTE FUNCTION core.date_deprecation();
@@ -3193,6 +3263,7 @@ GRANT ALL ON FUNCTION core.events_with_ids(p_ids uuid[]) TO trilha_operator;
 GRANT ALL ON FUNCTION core.events_with_ids(p_ids uuid[]) TO trilha_reader;
 GRANT ALL ON FUNCTION core.events_with_ids(p_ids uuid[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.fencing_token_next() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.follow_publisher() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.handlers_list() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_operator;
 GRANT ALL ON FUNCTION core.handlers_list() TO trilha_reader;
@@ -3279,12 +3350,14 @@ GRANT ALL ON FUNCTION core.partition_events_with_ids(p_ids uuid[]) TO trilha_ope
 GRANT ALL ON FUNCTION core.partition_events_with_ids(p_ids uuid[]) TO trilha_reader;
 GRANT ALL ON FUNCTION core.partition_events_with_ids(p_ids uuid[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.partition_extend(p_number bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.partition_follows() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_last_number() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_layout() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_lock(VARIADIC p_tables text[]) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_maintain(OUT step text, OUT id integer) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.partition_maintain(OUT step text, OUT id integer) TO trilha_operator;
 GRANT ALL ON FUNCTION core.partition_maintain(OUT step text, OUT id integer) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.partition_missing() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_month() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_newest_event() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.partition_newest_event() TO trilha_operator;

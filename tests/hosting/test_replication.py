@@ -1,6 +1,19 @@
 # hosting: a logical subscription copies the log and an outbox, and then follows them.
-from cluster import APPEND, ENQUEUE, SHOP, Cluster, server, tap, until
-from postgres import query
+import contextlib
+import functools
+import json
+
+from cluster import APPEND, ENQUEUE, SHOP, Cluster, postgres, server, tap, until
+
+ARCHIVE = ("archive", "run", "--to", "cold", "--before", "2999-01-01", "--yes")
+
+
+@functools.cache
+def enable_logical_decoding():
+    for setting in ("wal_level = logical", "wal_retrieve_retry_interval = 10", "wal_writer_delay = 10"):
+        postgres.query(server().url, "ALTER SYSTEM SET " + setting)
+    server().control("crash")
+    server().control("resume")
 
 
 def contents(c, database):
@@ -8,43 +21,110 @@ def contents(c, database):
     return set(c.sql(None, " UNION ALL ".join(f"SELECT '{name}', t::text FROM {name} t" for name in tables), database))
 
 
+@contextlib.contextmanager
+def subscription(c):
+    """Subscribes the database `copy` to all of `app`. Yields a function that waits until the two are equal."""
+    c.create_database("copy", "owner")
+    dump = c.server.client("pg_dump", "--schema-only", c.url(None))
+    c.server.client("psql", "-Xq", "-v", "ON_ERROR_STOP=1", c.url(None, "copy"), stdin=dump)
+    c.sql(None, "CREATE PUBLICATION everything FOR ALL TABLES WITH (publish_via_partition_root = true)")
+    c.sql(None, "SELECT pg_create_logical_replication_slot('copy', 'pgoutput')")  # in one cluster it must exist beforehand
+    c.sql(None, f"CREATE SUBSCRIPTION copy CONNECTION '{c.url(None)}' PUBLICATION everything WITH (create_slot = false)", "copy")
+
+    def difference():
+        errors = c.sql(None, "SELECT sync_error_count + apply_error_count FROM pg_stat_subscription_stats", "copy")
+        tables = c.sql(None, "SELECT srrelid::regclass FROM pg_subscription_rel WHERE srsubstate <> 'r'", "copy")
+        assert errors == [("0",)], f"the subscription failed; not ready: {tables}"
+        return tables or contents(c, "app") ^ contents(c, "copy")
+
+    def catch_up():
+        until(lambda: not difference(), difference)
+
+    try:
+        catch_up()
+        yield catch_up
+    finally:
+        c.sql(None, "DROP SUBSCRIPTION copy", "copy")
+
+
+def next_month(c, database="app"):
+    c.sql("owner", "UPDATE core.event_log_partition SET month = month - interval '1 month'", database)
+    c.trilha("owner", "log", "maintain", database=database)
+
+
+def replay(c, database="app"):
+    return [json.loads(line) for line in c.trilha("owner", "events", "replay", "--json", database=database).out.splitlines()]
+
+
+def assert_refuses_the_id_of(c, event):
+    try:
+        c.sql("owner", APPEND.replace("gen_random_uuid()", f"'{event['event_id']}'"), "copy")
+    except postgres.Error as error:
+        assert "event_log_event_id_key" in str(error), error
+    else:
+        raise AssertionError("a repeated id was stored")
+
+
 def test_a_subscription_to_a_schema_only_dump_gets_every_table_and_every_change():
-    for setting in ("wal_level = logical", "wal_retrieve_retry_interval = 10", "wal_writer_delay = 10"):
-        query(server().url, "ALTER SYSTEM SET " + setting)
-    server().control("crash")
-    server().control("resume")
+    enable_logical_decoding()
     with Cluster("app") as c:
         c.install()
         c.publish("owner")
         c.trilha("owner", "outbox", "route", "order.*", "erp", *SHOP)
         c.sql("owner", ENQUEUE)
-        c.create_database("copy", "owner")
-        dump = c.server.client("pg_dump", "--schema-only", c.url(None))
-        c.server.client("psql", "-Xq", "-v", "ON_ERROR_STOP=1", c.url(None, "copy"), stdin=dump)
-        c.sql(None, "CREATE PUBLICATION everything FOR ALL TABLES")
-        c.sql(None, "SELECT pg_create_logical_replication_slot('copy', 'pgoutput')")  # in one cluster it must exist beforehand
-        c.sql(None, f"CREATE SUBSCRIPTION copy CONNECTION '{c.url(None)}' PUBLICATION everything WITH (create_slot = false)", "copy")
-
-        def unready():
-            errors = c.sql(None, "SELECT sync_error_count + apply_error_count FROM pg_stat_subscription_stats", "copy")
-            tables = c.sql(None, "SELECT srrelid::regclass FROM pg_subscription_rel WHERE srsubstate <> 'r'", "copy")
-            assert errors == [("0",)], f"the subscription failed; not ready: {tables}"
-            return tables
-
-        def difference():
-            return unready() or contents(c, "app") ^ contents(c, "copy")
-
-        try:
-            until(lambda: not difference(), difference)
+        with subscription(c) as catch_up:
             c.sql("owner", APPEND + ";" + ENQUEUE)
             c.trilha("owner", "outbox", "route", "invoice.*", "erp", *SHOP)
             c.trilha("owner", "grant", "app", "--duty", "reader")
             c.trilha("owner", "revoke", "app")
             c.trilha("owner", "worker", "run", *SHOP, "--destination", "erp", "--once", "--exec", "true")
             assert c.sql("owner", "SELECT DISTINCT status FROM shop.producer_outbox") == [("Dispatched",)]
-            until(lambda: not difference(), difference)
-        finally:
-            c.sql(None, "DROP SUBSCRIPTION copy", "copy")
+            catch_up()
+
+            # The publisher's first archiving and its conversion leave the subscriber a plain log with an archive.
+            c.trilha("owner", *ARCHIVE)
+            c.trilha("owner", "log", "partition", "--yes")
+            next_month(c)
+            c.publish("owner")
+            catch_up()
+        assert replay(c, "copy") == replay(c)
+        assert_refuses_the_id_of(c, replay(c)[0])
+
+
+def test_a_partitioned_log_replicates_across_months_and_its_subscriber_takes_over():
+    enable_logical_decoding()
+    with Cluster() as c:
+        c.trilha("owner", "init")
+        c.publish("owner")
+        c.trilha("owner", "log", "partition", "--yes")
+        next_month(c)
+        with subscription(c) as catch_up:
+            for _ in range(3):
+                c.sql("owner", APPEND)
+                next_month(c)
+            catch_up()
+            c.trilha("owner", *ARCHIVE)
+            catch_up()
+            assert "subscription copy" in c.trilha("owner", *ARCHIVE, database="copy", status=1).out
+            c.sql("owner", "DROP TABLE core.event_log_0", "copy")  # as in a dump that was made after the archiving
+            c.trilha("owner", "archive", "restore", "--all", "--yes")
+            c.sql("owner", "UPDATE core.event_log_partition SET month = month - interval '1 month'")
+            catch_up()
+            c.trilha("owner", "log", "maintain", database="copy")
+            c.trilha("owner", "log", "maintain")
+            catch_up()
+        events = replay(c)
+        assert replay(c, "copy") == events and len(events) == 4
+        # A later dump has this too. The last event is in that partition, and the open one is empty.
+        [(closed,)] = c.sql("owner", "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'core.event_log_3'::regclass AND conname ~ 'closed'")
+        c.sql("owner", "ALTER TABLE core.event_log_3 ADD CONSTRAINT event_log_closed " + closed, "copy")
+        c.trilha("owner", "restore", "acknowledge", "--reason", "took over", database="copy")
+        for _ in range(3):
+            c.publish("owner", "copy")
+            next_month(c, "copy")
+        assert replay(c, "copy")[:4] == events and len(replay(c, "copy")) == 7
+        assert_refuses_the_id_of(c, events[1])
+        c.trilha("owner", "doctor", database="copy")
 
 
 if __name__ == "__main__":

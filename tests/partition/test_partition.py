@@ -78,7 +78,7 @@ def test_grants_views_triggers_indexes_and_publications_move_to_the_new_table():
                   "CREATE TABLE public.seen (id uuid REFERENCES core.event_log (event_id))",
                   "CREATE FUNCTION public.see() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO public.seen VALUES (NEW.event_id); RETURN NULL; END'",
                   "CREATE TRIGGER see AFTER INSERT ON core.event_log FOR EACH ROW EXECUTE FUNCTION public.see()",
-                  "CREATE INDEX by_payload ON core.event_log USING gin (payload jsonb_path_ops)",
+                  "ALTER TABLE core.event_log REPLICA IDENTITY FULL", "CREATE INDEX by_payload ON core.event_log USING gin (payload jsonb_path_ops)",
                   "CREATE PUBLICATION feed FOR TABLE core.event_log (sequence_number, tipo) WHERE (sequence_number > 2)")
         try:
             out = convert(s.log, status=1).out
@@ -98,6 +98,7 @@ def test_grants_views_triggers_indexes_and_publications_move_to_the_new_table():
             assert s.log.sql(f"SELECT has_any_column_privilege('{role}', 'core.event_log_' || n, 'SELECT') FROM generate_series(0, 1) n") == [("f",), ("f",)]
             assert s.log.number("SELECT count(*) FROM public.recent") == 8 and s.log.number("SELECT count(*) FROM public.seen") == 2
             assert s.log.number("SELECT count(*) FROM pg_inherits WHERE inhparent = 'core.by_payload'::regclass") == 3
+            assert s.log.sql("SELECT DISTINCT relreplident FROM pg_class WHERE oid = ANY (core.log_tables())") == [("f",)]
         finally:
             s.log.sql(f"DROP OWNED BY {role}", f"DROP ROLE {role}")
 
@@ -199,6 +200,38 @@ def test_archiving_drops_a_partition_and_restoring_creates_it_again():
         assert "event_log_0" in s.log.run("log", "maintain").out
         assert partitions(s.log) == [0, 1, 2] and s.log.rows() == rows
         assert_every_id_has_its_key(s.log)
+
+
+def test_an_emptied_partition_stays_while_something_is_attached_to_it():
+    with Scene((3,)) as s:
+        convert(s.log)
+        for _ in range(3):
+            next_month(s.log)
+            s.log.publish(1)
+        s.log.sql("CREATE VIEW public.first_month AS SELECT * FROM core.event_log_0", "CREATE POLICY own ON core.event_log_1 USING (true)")
+        for words in ((), ("--yes",)):
+            err = s.log.run("archive", "run", "--to", "cold", "--before", "2999-01-01", *words).err
+            assert "view public.first_month" in err and "policy own" in err, err
+        assert "view public.first_month" in s.log.run("log", "maintain").out and "view public.first_month" in s.folder.run("doctor", TRILHA_STORE=s.log.url).out
+        assert len(s.log.rows()) == 1 and partitions(s.log) == [0, 1, 3, 4]
+        s.log.sql("DROP VIEW public.first_month", "DROP POLICY own ON core.event_log_1")
+        assert "warning" not in s.log.run("log", "maintain").out and partitions(s.log) == [3, 4]
+
+
+def test_maintenance_opens_no_range_without_its_table():
+    with Scene((2,)) as s:
+        convert(s.log)
+        s.log.sql("ALTER TABLE core.event_log DETACH PARTITION core.event_log_1")
+        assert findings(s.log)[0][0] == "warning"
+        let_a_month_pass(s.log)
+        assert "ATTACH PARTITION core.event_log_1" in s.log.run("log", "maintain", status=1).err
+        assert s.log.publish(1)[0] < SPAN
+        s.log.sql("DROP TABLE core.event_log_1")
+        assert next_month(s.log)[:2] == [("created", "event_log_1"), ("opened", "event_log_1")]
+        s.log.sql("DROP TABLE core.event_log_1")
+        assert findings(s.log)[0][0] == "problem"
+        s.log.run("log", "maintain")
+        assert s.log.publish(1) == [2 * SPAN + 1] and findings(s.log)[0][0] == "ok"
 
 
 def test_an_older_snapshot_keeps_its_partition_until_maintenance():

@@ -334,8 +334,8 @@ DECLARE
     held bigint;
 BEGIN
     FOR part IN SELECT p.id, t.name FROM core.event_log_partition p CROSS JOIN core.partition_table(p.id) t (name)
-        WHERE p.end_sequence <= oldest AND t.name::oid = ANY ((SELECT core.log_tables())::oid[])
-            AND t.name NOT IN (SELECT a.relation FROM core.log_attachments('drop') a) ORDER BY p.first_sequence
+        WHERE p.end_sequence <= oldest AND t.name IS NOT NULL AND t.name NOT IN (SELECT a.relation FROM core.log_attachments('drop') a)
+        ORDER BY p.first_sequence
     LOOP
         LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
         IF EXISTS (SELECT FROM core.archive_part a WHERE a.state = 'restoring') THEN RETURN NULL; END IF;
