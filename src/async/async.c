@@ -10,6 +10,7 @@
 #include "async/async_internal.h"
 #include "base/error.h"
 #include "base/sized.h"
+#include "base/wait.h"
 
 trilha_status trilha_async_refuse_closed(trilha_error *err) {
   return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "Trilha is shutting down and accepts no new work");
@@ -26,12 +27,7 @@ trilha_status trilha_async_spawn(pthread_t *ret_thread, void *(*run)(void *), vo
 }
 
 void trilha_async_wait_until(trilha_async *async, pthread_cond_t *condition, int64_t monotonic_ns) {
-  const struct timespec until = {.tv_sec = (time_t)(monotonic_ns / 1000000000),
-                                 .tv_nsec = (long)(monotonic_ns % 1000000000)};
-  if (monotonic_ns == INT64_MAX)
-    pthread_cond_wait(condition, &async->mutex);
-  else
-    pthread_cond_timedwait(condition, &async->mutex, &until);
+  trilha_cond_wait(condition, &async->mutex, (trilha_deadline){monotonic_ns});
 }
 
 trilha_text trilha_async_pack(char **at, trilha_text text) {
@@ -85,11 +81,7 @@ trilha_status trilha_async_new(const trilha_async_options *options, const trilha
   async->unforked = map_unforked();
   async->deadline_ns = INT64_MAX;
   pthread_mutex_init(&async->mutex, NULL);
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-  for (size_t i = 0; i < CONDITIONS; i++) pthread_cond_init(condition_at(async, i), &monotonic);
-  pthread_condattr_destroy(&monotonic);
+  for (size_t i = 0; i < CONDITIONS; i++) trilha_cond_init(condition_at(async, i));
   async->closed_node = calloc(1, sizeof *async->closed_node);
   async->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (async->closed_node != NULL && async->fd >= 0) {

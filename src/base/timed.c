@@ -1,7 +1,7 @@
 /* base/timed: a pool of threads whose calls can be abandoned. */
 #include "base/timed.h"
+#include "base/wait.h"
 
-#include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -84,11 +84,7 @@ static worker *worker_take(trilha_timed_pool *pool, trilha_error *err) {
     return NULL;
   }
   w->pool = pool;
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-  pthread_cond_init(&w->changed, &monotonic);
-  pthread_condattr_destroy(&monotonic);
+  trilha_cond_init(&w->changed);
   int failed = pthread_create(&w->thread, NULL, work, w);
   if (failed == 0) return w;
   worker_free(w);
@@ -114,14 +110,12 @@ trilha_status trilha_timed_run(trilha_timed_pool *pool, trilha_timed_job *job, i
   trilha_error own = {0};
   worker *w = trilha_timed_pool_check(pool, &own) == TRILHA_OK ? worker_take(pool, &own) : NULL;
   if (w == NULL) return trilha_error_copy(err, &own);
-  const int64_t end_ns = trilha_deadline_in_ms(timeout_ms).monotonic_ns;
-  const struct timespec end = {.tv_sec = (time_t)(end_ns / 1000000000), .tv_nsec = (long)(end_ns % 1000000000)};
+  const trilha_deadline end = trilha_deadline_in_ms(timeout_ms);
   pthread_mutex_lock(&pool->mutex);
   w->job = job;
   w->state = RUNNING;
   pthread_cond_broadcast(&w->changed);
-  for (int waited = 0; w->state == RUNNING && waited != ETIMEDOUT;)
-    waited = pthread_cond_timedwait(&w->changed, &pool->mutex, &end);
+  while (w->state == RUNNING && trilha_cond_wait(&w->changed, &pool->mutex, end)) continue;
   if (w->state == RUNNING) {
     abandon(pool, w);
     return trilha_error_set(err, TRILHA_TIMEOUT, "HANDLER_TIMED_OUT",

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "base/wait.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
 
@@ -109,11 +110,8 @@ static void look_after(trilha_service *s, watched *w) {
 
 static void sleep_until_news(trilha_service *s) {
   trilha_deadline next = trilha_deadline_in_ms(LOOK_MS);
-  struct timespec at = {.tv_sec = (time_t)(next.monotonic_ns / 1000000000),
-                        .tv_nsec = (long)(next.monotonic_ns % 1000000000)};
   pthread_mutex_lock(&s->mutex);
-  int waited = 0;
-  while (!atomic_load(&s->end) && !s->news && waited == 0) waited = pthread_cond_timedwait(&s->wake, &s->mutex, &at);
+  while (!atomic_load(&s->end) && !s->news && trilha_cond_wait(&s->wake, &s->mutex, next)) continue;
   s->news = false;
   pthread_mutex_unlock(&s->mutex);
 }
@@ -171,11 +169,7 @@ trilha_status trilha_service_new(const trilha_reprocessor *r, trilha_service **r
   s->r = *r;
   trilha_consumer_name_holder(holder, sizeof holder);
   snprintf(s->grupo, sizeof s->grupo, "live %s", holder);
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-  pthread_cond_init(&s->wake, &monotonic);
-  pthread_condattr_destroy(&monotonic);
+  trilha_cond_init(&s->wake);
   pthread_mutex_init(&s->mutex, NULL);
   *ret_service = s;
   return TRILHA_OK;

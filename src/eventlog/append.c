@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "base/wait.h"
 #include "eventlog/eventlog_internal.h"
 
 enum {
@@ -162,9 +163,8 @@ static void gather(trilha_eventlog *log) {
   int64_t patience_ns = log->last_commit_ns / GATHER_PART;
   if (patience_ns > GATHER_NS_MAX) patience_ns = GATHER_NS_MAX;
   int64_t until_ns = trilha_clock_monotonic_ns() + patience_ns;
-  const struct timespec until = {.tv_sec = until_ns / 1000000000, .tv_nsec = until_ns % 1000000000};
   log->gathering = wanted;
-  while (log->queued < wanted && pthread_cond_timedwait(&log->gathered, &log->mutex, &until) == 0) continue;
+  while (log->queued < wanted && trilha_cond_wait(&log->gathered, &log->mutex, (trilha_deadline){until_ns})) continue;
   log->gathering = 0;
 }
 
@@ -251,11 +251,7 @@ trilha_status trilha_eventlog_new(trilha_store *store, unsigned batch_max, int64
   log->diagnostics = *diagnostics;
   log->registry_revision = -1;
   pthread_mutex_init(&log->mutex, NULL);
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-  pthread_cond_init(&log->gathered, &monotonic);
-  pthread_condattr_destroy(&monotonic);
+  trilha_cond_init(&log->gathered);
   *ret_log = log;
   return TRILHA_OK;
 }

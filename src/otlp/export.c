@@ -4,7 +4,6 @@
  * time. If you change this: nothing that publishes may ever wait for this thread, and trilha_otlp_stop() for no longer
  * than flush_ms and the moment that libcurl needs to notice.
  */
-#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -13,6 +12,7 @@
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "base/uuid.h"
+#include "base/wait.h"
 #include "fetch/fetch.h"
 #include "otlp/otlp_internal.h"
 
@@ -199,11 +199,7 @@ trilha_status trilha_otlp_start(trilha_otlp_settings *settings, trilha_telemetry
                                 const trilha_diagnostics *diagnostics, trilha_otlp **ret_otlp, trilha_error *err) {
   trilha_otlp *o = calloc(1, sizeof *o);
   if (o == NULL) return trilha_error_no_memory(err);
-  pthread_condattr_t attributes;
-  pthread_condattr_init(&attributes);
-  pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-  pthread_cond_init(&o->ended_changed, &attributes);
-  pthread_condattr_destroy(&attributes);
+  trilha_cond_init(&o->ended_changed);
   pthread_mutex_init(&o->mutex, NULL);
   o->telemetry = telemetry;
   o->diagnostics = diagnostics;
@@ -242,15 +238,12 @@ void trilha_otlp_counted(trilha_otlp *o, trilha_otlp_counts *ret_counts) {
 
 /* Up to flush_ms for what waits; then the request under way is cut. */
 static void end_thread(trilha_otlp *o) {
-  int timed_out = 0;
   pthread_mutex_lock(&o->mutex);
   o->until = trilha_deadline_in_ms(o->settings.flush_ms);
-  struct timespec until = {.tv_sec = (time_t)(o->until.monotonic_ns / 1000000000),
-                           .tv_nsec = (long)(o->until.monotonic_ns % 1000000000)};
   pthread_mutex_unlock(&o->mutex);
   trilha_telemetry_ask_end(o->telemetry);
   pthread_mutex_lock(&o->mutex);
-  while (!o->ended && timed_out != ETIMEDOUT) timed_out = pthread_cond_timedwait(&o->ended_changed, &o->mutex, &until);
+  while (!o->ended && trilha_cond_wait(&o->ended_changed, &o->mutex, o->until)) continue;
   pthread_mutex_unlock(&o->mutex);
   atomic_store(&o->cut, true);
   pthread_join(o->thread, NULL);

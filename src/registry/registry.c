@@ -5,12 +5,12 @@
  * hard, and in normal traffic nobody waits for it but one. */
 #include "registry/registry.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "base/wait.h"
 #include "registry/registry_internal.h"
 
 #define NOT_REGISTERED "Tipo de evento não registrado no Registry" /* ruling R5: byte-exact */
@@ -22,12 +22,8 @@ trilha_status trilha_registry_new(trilha_store *store, unsigned refresh_ms, cons
   r->store = store;
   if (diagnostics != NULL) r->diagnostics = *diagnostics;
   r->refresh_ns = (int64_t)(refresh_ms == 0 ? TRILHA_REGISTRY_REFRESH_MS : refresh_ms) * 1000000;
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
   pthread_mutex_init(&r->lock, NULL);
-  pthread_cond_init(&r->refreshed, &monotonic);
-  pthread_condattr_destroy(&monotonic);
+  trilha_cond_init(&r->refreshed);
   *ret_registry = r;
   return TRILHA_OK;
 }
@@ -45,17 +41,6 @@ void trilha_registry_free(trilha_registry *registry) {
 /* Under the lock: how old is what we have? */
 static bool due(const trilha_registry *r, int64_t age_ns) {
   return r->snapshot == NULL || r->expired || r->noted_revision > r->snapshot->revision || age_ns >= r->refresh_ns;
-}
-
-/* Sleeps until a look ends or the deadline passes; false then. */
-static bool wait_for_look(trilha_registry *r, trilha_deadline deadline) {
-  if (deadline.monotonic_ns == INT64_MAX) {
-    pthread_cond_wait(&r->refreshed, &r->lock);
-    return true;
-  }
-  struct timespec until = {.tv_sec = (time_t)(deadline.monotonic_ns / 1000000000),
-                           .tv_nsec = (long)(deadline.monotonic_ns % 1000000000)};
-  return pthread_cond_timedwait(&r->refreshed, &r->lock, &until) != ETIMEDOUT;
 }
 
 static void tell_refreshed(const trilha_registry *r, const trilha_registry_snapshot *snapshot) {
@@ -124,7 +109,7 @@ static trilha_status be_fresh(trilha_registry *r, trilha_deadline deadline, tril
       if (refresh_locked(r, deadline, &ignored) != TRILHA_OK) trilha_error_clear(&ignored);
       return TRILHA_OK;
     }
-    if (!wait_for_look(r, deadline))
+    if (!trilha_cond_wait(&r->refreshed, &r->lock, deadline))
       return trilha_error_set(err, TRILHA_TIMEOUT, "REGISTRY_TIMEOUT",
                               "the deadline passed while the registry was read");
   }
@@ -135,7 +120,7 @@ static trilha_status look_afresh(trilha_registry *r, trilha_deadline deadline, t
   uint64_t wanted = r->looks_begun + 1;
   while (r->looks_done < wanted) {
     if (!r->refreshing) return refresh_locked(r, deadline, err);
-    if (!wait_for_look(r, deadline))
+    if (!trilha_cond_wait(&r->refreshed, &r->lock, deadline))
       return trilha_error_set(err, TRILHA_TIMEOUT, "REGISTRY_TIMEOUT",
                               "the deadline passed while the registry was read");
   }

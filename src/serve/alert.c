@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "base/wait.h"
 #include "serve/serve_internal.h"
 
 enum { TICK_MS = 1000, RUN_MS = 30000, AGAIN_MS = 60000, LOOKS_AWAY = 3, ENVIRONMENT_EXTRA = 4, VARIABLE_SIZE = 96 };
@@ -201,9 +202,8 @@ static void *alert_loop(void *user) {
     pthread_mutex_unlock(&a->mutex);
     tick(a);
     int64_t at_ns = trilha_clock_monotonic_ns() + TICK_MS * INT64_C(1000000);
-    const struct timespec until = {.tv_sec = at_ns / 1000000000, .tv_nsec = at_ns % 1000000000};
     pthread_mutex_lock(&a->mutex);
-    if (!a->ended) pthread_cond_timedwait(&a->changed, &a->mutex, &until);
+    if (!a->ended) trilha_cond_wait(&a->changed, &a->mutex, (trilha_deadline){at_ns});
   }
   pthread_mutex_unlock(&a->mutex);
   return NULL;
@@ -237,11 +237,7 @@ trilha_status trilha_alerts_start(trilha_sample *sample, trilha_outboxes *outbox
   if (count == 0) return TRILHA_OK;
   trilha_alerts *a = calloc(1, sizeof *a);
   if (a == NULL) return trilha_error_no_memory(err);
-  pthread_condattr_t attributes;
-  pthread_condattr_init(&attributes);
-  pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-  pthread_cond_init(&a->changed, &attributes);
-  pthread_condattr_destroy(&attributes);
+  trilha_cond_init(&a->changed);
   pthread_mutex_init(&a->mutex, NULL);
   a->sample = sample;
   a->outboxes = outboxes;

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "base/wait.h"
 #include "fetch/fetch.h"
 
 enum { FETCH_MS = 10000, LEAST_S = 60, REFRESH_S = 300 };
@@ -98,9 +99,10 @@ static bool wait_for_turn(trilha_jwks *j) {
   pthread_mutex_lock(&j->mutex);
   int timed_out = 0;
   while (!atomic_load(&j->ended) && !j->urgent && timed_out == 0) {
-    const struct timespec at = {.tv_sec = began_s + 1 + (j->wanted ? LEAST_S : REFRESH_S)};
     bool wanted = j->wanted;
-    timed_out = pthread_cond_timedwait(&j->changed, &j->mutex, &at);
+    timed_out =
+        !trilha_cond_wait(&j->changed, &j->mutex,
+                          (trilha_deadline){(began_s + 1 + (j->wanted ? LEAST_S : REFRESH_S)) * INT64_C(1000000000)});
     if (wanted != j->wanted) timed_out = 0;
   }
   j->wanted = j->urgent = false;
@@ -123,11 +125,7 @@ trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, unsigned a
                                 const trilha_diagnostics *diagnostics, trilha_jwks **ret_jwks, trilha_error *err) {
   trilha_jwks *j = calloc(1, sizeof *j);
   if (j == NULL) return trilha_error_no_memory(err);
-  pthread_condattr_t attributes;
-  pthread_condattr_init(&attributes);
-  pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-  pthread_cond_init(&j->changed, &attributes);
-  pthread_condattr_destroy(&attributes);
+  trilha_cond_init(&j->changed);
   pthread_mutex_init(&j->mutex, NULL);
   pthread_rwlock_init(&j->lock, NULL);
   j->diagnostics = diagnostics;

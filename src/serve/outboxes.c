@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/wait.h"
 #include "json/json.h"
 #include "serve/serve_internal.h"
 #include "view/object.h"
@@ -116,9 +117,9 @@ static void look_once(trilha_outboxes *all, watched *w) {
 static bool rest(trilha_outboxes *all, int64_t took_ns) {
   int64_t pause_ns = REST * took_ns > LOOK_MS * INT64_C(1000000) ? REST * took_ns : LOOK_MS * INT64_C(1000000);
   int64_t at_ns = trilha_clock_monotonic_ns() + pause_ns;
-  struct timespec until = {.tv_sec = (time_t)(at_ns / 1000000000), .tv_nsec = (long)(at_ns % 1000000000)};
   pthread_mutex_lock(&all->mutex);
-  while (!all->ended && trilha_clock_monotonic_ns() < at_ns) pthread_cond_timedwait(&all->changed, &all->mutex, &until);
+  while (!all->ended && trilha_clock_monotonic_ns() < at_ns)
+    trilha_cond_wait(&all->changed, &all->mutex, (trilha_deadline){at_ns});
   bool goes_on = !all->ended;
   pthread_mutex_unlock(&all->mutex);
   return goes_on;
@@ -153,12 +154,8 @@ trilha_status trilha_outboxes_start(const trilha_config *config, trilha_outboxes
   const trilha_config_source *sources = trilha_config_outboxes(config, &count);
   trilha_outboxes *all = calloc(1, sizeof *all);
   if (all == NULL) return trilha_error_no_memory(err);
-  pthread_condattr_t attributes;
-  pthread_condattr_init(&attributes);
-  pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
   pthread_mutex_init(&all->mutex, NULL);
-  pthread_cond_init(&all->changed, &attributes);
-  pthread_condattr_destroy(&attributes);
+  trilha_cond_init(&all->changed);
   all->tenants = trilha_text_is(trilha_config_text(config, TRILHA_SETTING_STATUS_TENANT_METRICS), "true");
   int failed = copy_sources(all, sources, count) ? pthread_create(&all->thread, NULL, watch, all) : ENOMEM;
   all->runs = failed == 0;

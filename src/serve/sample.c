@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/wait.h"
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
 
@@ -142,12 +143,10 @@ static void look_once(trilha_sample *sample) {
 
 /* False: the end was asked for. */
 static bool wait_for_next(trilha_sample *sample) {
-  struct timespec until;
   int64_t at_ns = trilha_clock_monotonic_ns() + LOOK_MS * INT64_C(1000000);
-  until = (struct timespec){.tv_sec = (time_t)(at_ns / 1000000000), .tv_nsec = (long)(at_ns % 1000000000)};
   pthread_mutex_lock(&sample->mutex);
   while (!sample->ended && trilha_clock_monotonic_ns() < at_ns)
-    pthread_cond_timedwait(&sample->ended_changed, &sample->mutex, &until);
+    trilha_cond_wait(&sample->ended_changed, &sample->mutex, (trilha_deadline){at_ns});
   bool goes_on = !sample->ended;
   pthread_mutex_unlock(&sample->mutex);
   return goes_on;
@@ -161,12 +160,8 @@ static void *sample_loop(void *user) {
 }
 
 trilha_status trilha_sample_start(trilha_sample *sample, trilha *handle, trilha_error *err) {
-  pthread_condattr_t attributes;
-  pthread_condattr_init(&attributes);
-  pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
   pthread_mutex_init(&sample->mutex, NULL);
-  pthread_cond_init(&sample->ended_changed, &attributes);
-  pthread_condattr_destroy(&attributes);
+  trilha_cond_init(&sample->ended_changed);
   sample->handle = handle;
   sample->colonies = calloc(TRILHA_SERVE_COLONIES_MAX, sizeof *sample->colonies);
   if (sample->colonies == NULL) return trilha_error_no_memory(err);

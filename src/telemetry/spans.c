@@ -3,12 +3,12 @@
  * A publishing thread never waits here for longer than another thread needs to put a pointer into the ring. If you
  * change this: no allocation, no copy and no system call with the mutex held.
  */
-#include <errno.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "base/error.h"
 #include "base/uuid.h"
+#include "base/wait.h"
 #include "telemetry/telemetry_internal.h"
 
 /* --- life ---------------------------------------------------------------------------------------------------- */
@@ -21,11 +21,7 @@ trilha_status trilha_telemetry_new(size_t spans_max, trilha_telemetry **ret_tele
     free(ring);
     return trilha_error_no_memory(err);
   }
-  pthread_condattr_t attributes;
-  pthread_condattr_init(&attributes);
-  pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-  pthread_cond_init(&t->changed, &attributes);
-  pthread_condattr_destroy(&attributes);
+  trilha_cond_init(&t->changed);
   pthread_mutex_init(&t->mutex, NULL);
   t->ring = ring;
   t->capacity = spans_max;
@@ -141,13 +137,9 @@ void trilha_span_end(trilha_telemetry *t, const trilha_span *span, const trilha_
 /* --- the exporter's side ------------------------------------------------------------------------------------- */
 
 bool trilha_telemetry_wait(trilha_telemetry *t, size_t enough, trilha_deadline deadline) {
-  struct timespec until = {.tv_sec = (time_t)(deadline.monotonic_ns / 1000000000),
-                           .tv_nsec = (long)(deadline.monotonic_ns % 1000000000)};
-  int timed_out = 0;
   pthread_mutex_lock(&t->mutex);
   t->wanted = enough;
-  while (!t->ending && t->count < enough && timed_out != ETIMEDOUT)
-    timed_out = pthread_cond_timedwait(&t->changed, &t->mutex, &until);
+  while (!t->ending && t->count < enough && trilha_cond_wait(&t->changed, &t->mutex, deadline)) continue;
   t->wanted = 0;
   bool ending = t->ending;
   pthread_mutex_unlock(&t->mutex);

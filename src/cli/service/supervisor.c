@@ -6,6 +6,7 @@
 
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "base/wait.h"
 #include "json/json.h"
 
 typedef enum part_state { STARTING, RUNNING, WAITING, FAILED, ENDED } part_state;
@@ -48,9 +49,7 @@ static void set_state(runner *r, part_state state) {
 }
 
 static void wait_until(trilha_supervisor *s, trilha_deadline deadline) {
-  struct timespec until = {.tv_sec = (time_t)(deadline.monotonic_ns / 1000000000),
-                           .tv_nsec = (long)(deadline.monotonic_ns % 1000000000)};
-  pthread_cond_timedwait(&s->changed, &s->mutex, &until);
+  trilha_cond_wait(&s->changed, &s->mutex, deadline);
 }
 
 /* --- a part's thread -------------------------------------------------------------------------------------------- */
@@ -158,12 +157,8 @@ static void *run_part(void *user) {
 trilha_status trilha_supervisor_new(trilha_supervisor **ret_supervisor, trilha_error *error) {
   trilha_supervisor *s = calloc(1, sizeof *s);
   if (s == NULL) return trilha_error_no_memory(error);
-  pthread_condattr_t attributes;
-  pthread_condattr_init(&attributes);
-  pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
   pthread_mutex_init(&s->mutex, NULL);
-  pthread_cond_init(&s->changed, &attributes);
-  pthread_condattr_destroy(&attributes);
+  trilha_cond_init(&s->changed);
   *ret_supervisor = s;
   return TRILHA_OK;
 }

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/wait.h"
 #include "postgres_internal.h"
 
 enum {
@@ -137,9 +138,8 @@ static plan make_plan(trilha_pg_monitor *m) {
 /* False: the store closes. */
 static bool next_plan(trilha_pg_monitor *m, plan *ret_plan) {
   int64_t until_ns = trilha_deadline_in_ms(TRILHA_PG_MONITOR_TICK_MS).monotonic_ns;
-  const struct timespec until = {.tv_sec = until_ns / 1000000000, .tv_nsec = until_ns % 1000000000};
   pthread_mutex_lock(&m->lock);
-  while (!m->stopping && pthread_cond_timedwait(&m->stopped, &m->lock, &until) == 0) continue;
+  while (!m->stopping && trilha_cond_wait(&m->stopped, &m->lock, (trilha_deadline){until_ns})) continue;
   bool goes_on = !m->stopping;
   if (goes_on) *ret_plan = make_plan(m);
   pthread_mutex_unlock(&m->lock);
@@ -166,11 +166,7 @@ trilha_status trilha_pg_monitor_new(trilha_pg_target *target, const char *store,
   m->target = target;
   m->store = store;
   m->diagnostics = diagnostics;
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-  pthread_cond_init(&m->stopped, &monotonic);
-  pthread_condattr_destroy(&monotonic);
+  trilha_cond_init(&m->stopped);
   pthread_mutex_init(&m->lock, NULL);
   target->monitor = m;
   return TRILHA_OK;

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "base/wait.h"
 #include "delivery.h"
 #include "postgres_internal.h"
 #include "store/postgres/restore.h"
@@ -61,11 +62,7 @@ static int64_t or_default(int64_t value, int64_t otherwise) {
 }
 
 static void init_shared(trilha_pg_store *s) {
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-  pthread_cond_init(&s->freed, &monotonic);
-  pthread_condattr_destroy(&monotonic);
+  trilha_cond_init(&s->freed);
   pthread_mutex_init(&s->lock, NULL);
 }
 

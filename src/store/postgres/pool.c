@@ -2,6 +2,7 @@
 #include <time.h>
 
 #include "base/error.h"
+#include "base/wait.h"
 #include "postgres_internal.h"
 
 static trilha_pg_connection *first_free(trilha_pg_connection *connections, unsigned count) {
@@ -12,15 +13,6 @@ static trilha_pg_connection *first_free(trilha_pg_connection *connections, unsig
     if (found == NULL) found = &connections[i];
   }
   return found;
-}
-
-static bool wait_for_one(trilha_pg_store *s, trilha_deadline deadline) {
-  if (deadline.monotonic_ns == TRILHA_NO_DEADLINE.monotonic_ns) {
-    pthread_cond_wait(&s->freed, &s->lock);
-    return true;
-  }
-  struct timespec until = {.tv_sec = deadline.monotonic_ns / 1000000000, .tv_nsec = deadline.monotonic_ns % 1000000000};
-  return pthread_cond_timedwait(&s->freed, &s->lock, &until) == 0;
 }
 
 static trilha_status set_search_path(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) {
@@ -36,7 +28,7 @@ static trilha_status take(trilha_pg_store *s, trilha_pg_connection *connections,
                           trilha_deadline deadline, trilha_pg_connection **ret_connection, trilha_error *err) {
   pthread_mutex_lock(&s->lock);
   trilha_pg_connection *c = first_free(connections, count);
-  while (c == NULL && wait_for_one(s, deadline)) c = first_free(connections, count);
+  while (c == NULL && trilha_cond_wait(&s->freed, &s->lock, deadline)) c = first_free(connections, count);
   if (c != NULL) c->busy = true;
   pthread_mutex_unlock(&s->lock);
   if (c == NULL)

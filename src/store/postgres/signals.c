@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/wait.h"
 #include "postgres_internal.h"
 
 struct trilha_pg_signals {
@@ -259,11 +260,7 @@ trilha_status trilha_pg_signals_new(trilha_pg_store *s, trilha_pg_signals **ret_
     free(g);
     return trilha_error_set_errno(err, TRILHA_IO, "SYSTEM", why, "cannot create an eventfd");
   }
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-  pthread_cond_init(&g->grown, &monotonic);
-  pthread_condattr_destroy(&monotonic);
+  trilha_cond_init(&g->grown);
   pthread_mutex_init(&g->lock, NULL);
   *ret_signals = g;
   return TRILHA_OK;
@@ -324,17 +321,16 @@ trilha_status trilha_pg_wait(trilha_store *store, int64_t after, trilha_deadline
   trilha_deadline scan = trilha_deadline_in_ms(trilha_pg_of(store)->scan_interval_ms);
   bool whole = deadline.monotonic_ns <= scan.monotonic_ns; /* then the end of the wait is the caller's, not ours */
   int64_t until_ns = whole ? deadline.monotonic_ns : scan.monotonic_ns;
-  struct timespec until = {.tv_sec = until_ns / 1000000000, .tv_nsec = until_ns % 1000000000};
   pthread_mutex_lock(&g->lock);
   if (!g->wants_listening) {
     g->wants_listening = true;
     start_thread(g);
     wake_thread(g);
   }
-  int timed_out = 0;
   const uint64_t looked = g->look_again;
-  while (g->newest <= after && g->look_again == looked && !g->stopping && timed_out != ETIMEDOUT)
-    timed_out = pthread_cond_timedwait(&g->grown, &g->lock, &until);
+  while (g->newest <= after && g->look_again == looked && !g->stopping &&
+         trilha_cond_wait(&g->grown, &g->lock, (trilha_deadline){until_ns}))
+    continue;
   bool hint = g->newest > after || g->look_again != looked;
   pthread_mutex_unlock(&g->lock);
   return hint || !whole ? TRILHA_OK : TRILHA_TIMEOUT;

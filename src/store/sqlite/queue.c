@@ -1,9 +1,9 @@
 /* store/sqlite: threads of one handle that wait for the write turn or for a read connection, first come first served.
  */
-#include <errno.h>
 #include <time.h>
 
 #include "base/assert.h"
+#include "base/wait.h"
 #include "store/sqlite/sqlite_internal.h"
 
 /* One waiting thread, on its stack, guarded by the store's mutex. */
@@ -16,12 +16,8 @@ struct trilha_sqlite_waiter {
 
 static trilha_status waiter_init(trilha_sqlite_waiter *w, trilha_error *err) {
   *w = (trilha_sqlite_waiter){0};
-  pthread_condattr_t attributes;
-  int rc = pthread_condattr_init(&attributes);
-  if (rc == 0) rc = pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-  if (rc == 0) rc = pthread_cond_init(&w->wake, &attributes);
+  int rc = trilha_cond_init(&w->wake);
   if (rc != 0) return trilha_error_set_errno(err, TRILHA_INTERNAL, "THREADS", rc, "cannot create a condition variable");
-  pthread_condattr_destroy(&attributes);
   return TRILHA_OK;
 }
 
@@ -50,13 +46,7 @@ static bool wait_served(trilha_sqlite_store *s, trilha_sqlite_waiter **head, tri
                         trilha_sqlite_waiter *w, trilha_deadline deadline) {
   enqueue(tail, w);
   while (!w->served) {
-    if (deadline.monotonic_ns == INT64_MAX) {
-      pthread_cond_wait(&w->wake, &s->mutex);
-      continue;
-    }
-    struct timespec until = {.tv_sec = (time_t)(deadline.monotonic_ns / 1000000000),
-                             .tv_nsec = (long)(deadline.monotonic_ns % 1000000000)};
-    if (pthread_cond_timedwait(&w->wake, &s->mutex, &until) != ETIMEDOUT || w->served) continue;
+    if (trilha_cond_wait(&w->wake, &s->mutex, deadline) || w->served) continue;
     leave(head, tail, w);
     return false;
   }

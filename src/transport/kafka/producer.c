@@ -12,6 +12,7 @@
 
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "base/wait.h"
 #include "transport/kafka/link.h"
 
 enum { IN_FLIGHT_MOST = 16384, POLL_MS = 50, PAUSE_FIRST_MS = 100, PAUSE_MOST_MS = 5000, ASK_AGAIN_MS = 100 };
@@ -122,12 +123,10 @@ static bool has_open(const trilha_kafka_producer *p) {
 
 /* With nothing unacknowledged, waits up to POLL_MS for a message and takes it at once. */
 static pending *take_gathered(trilha_kafka_producer *p) {
-  const int64_t end_ns = trilha_deadline_in_ms(POLL_MS).monotonic_ns;
-  const struct timespec end = {.tv_sec = (time_t)(end_ns / 1000000000), .tv_nsec = (long)(end_ns % 1000000000)};
+  const trilha_deadline end = trilha_deadline_in_ms(POLL_MS);
   pending *taken = NULL;
   pthread_mutex_lock(&p->mutex);
-  for (int waited = 0; waited == 0 && p->gathered == NULL && !has_open(p);)
-    waited = pthread_cond_timedwait(&p->arrived, &p->mutex, &end);
+  while (p->gathered == NULL && !has_open(p) && trilha_cond_wait(&p->arrived, &p->mutex, end)) continue;
   if (!has_open(p) || trilha_deadline_passed(p->send_by)) {
     taken = p->gathered;
     p->gathered = NULL;
@@ -306,11 +305,7 @@ trilha_status trilha_kafka_producer_new(trilha_text settings, const trilha_diagn
   if (ret_producer == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "ret_producer is NULL");
   trilha_kafka_producer *p = calloc(1, sizeof *p);
   if (p == NULL) return trilha_error_no_memory(error);
-  pthread_condattr_t monotonic;
-  pthread_condattr_init(&monotonic);
-  pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-  pthread_cond_init(&p->arrived, &monotonic);
-  pthread_condattr_destroy(&monotonic);
+  trilha_cond_init(&p->arrived);
   pthread_mutex_init(&p->mutex, NULL);
   p->open.next = p->open.previous = &p->open;
   if (diagnostics != NULL) p->diagnostics = *diagnostics;
