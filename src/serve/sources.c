@@ -4,9 +4,14 @@
 
 #include "base/arena.h"
 #include "base/error.h"
+#include "base/wait.h"
 #include "serve/serve_internal.h"
 
 enum { WAIT_MS = 10000 }; /* of a write for its turn */
+
+/* A request waits for a free outbox until none has been handed out for this long. The outboxes are then taken for stuck
+ * and further requests are refused at once, so that a worker stays free for the other routes. */
+enum { STUCK_AFTER_MS = 2000 };
 
 typedef struct served {
   trilha_config_source source; /* its texts in the arena */
@@ -20,7 +25,9 @@ struct trilha_sources {
   size_t count;
   unsigned most;         /* taken at once, of all sources */
   pthread_mutex_t mutex; /* taken, and what is idle */
+  pthread_cond_t given_back;
   unsigned taken;
+  trilha_deadline stuck_at;
   trilha_sources *predecessor; /* replaced by a reload */
   bool replaced;               /* keeps no idle outboxes */
 };
@@ -54,6 +61,7 @@ trilha_status trilha_sources_new(const trilha_config *config, unsigned workers, 
   if (all == NULL) return trilha_error_no_memory(err);
   trilha_arena_init(&all->arena, 0);
   pthread_mutex_init(&all->mutex, NULL);
+  trilha_cond_init(&all->given_back);
   all->most = workers < 2 ? 1 : workers - 1;
   all->items = calloc(count + 1, sizeof *all->items);
   bool ok = all->items != NULL;
@@ -101,6 +109,7 @@ void trilha_sources_free(trilha_sources *all) {
     for (size_t k = 0; k < all->items[i].idle_count; k++) trilha_outbox_close(all->items[i].idle[k]);
   free(all->items);
   trilha_arena_done(&all->arena);
+  pthread_cond_destroy(&all->given_back);
   pthread_mutex_destroy(&all->mutex);
   free(all);
 }
@@ -122,8 +131,13 @@ bool trilha_sources_know(trilha_sources *all, trilha_text name) {
 /* False: too many are taken. *ret_outbox stays NULL when none is idle. */
 static bool reserve(trilha_sources *all, served *s, trilha_outbox **ret_outbox) {
   pthread_mutex_lock(&all->mutex);
+  while (all->taken == all->most && !trilha_deadline_passed(all->stuck_at))
+    trilha_cond_wait(&all->given_back, &all->mutex, all->stuck_at);
   bool room = all->taken < all->most;
-  if (room) all->taken++;
+  if (room) {
+    all->taken++;
+    all->stuck_at = trilha_deadline_in_ms(STUCK_AFTER_MS);
+  }
   if (room && s->idle_count > 0) *ret_outbox = s->idle[--s->idle_count];
   pthread_mutex_unlock(&all->mutex);
   return room;
@@ -163,6 +177,7 @@ void trilha_sources_give(trilha_sources *all, trilha_text name, trilha_outbox *o
   served *s = find(all, name);
   pthread_mutex_lock(&all->mutex);
   all->taken--;
+  pthread_cond_signal(&all->given_back);
   if (outbox != NULL && !all->replaced && s->idle_count < TRILHA_SERVE_OUTBOXES_IDLE_MAX) {
     s->idle[s->idle_count++] = outbox;
     outbox = NULL;

@@ -43,6 +43,14 @@ def test_each_dead_head_is_retried_once_however_many_ask_for_it():
         assert len(outbox.trail()) == outbox.messages() == AT_ONCE
 
 
+def test_more_requests_than_workers_are_all_answered_while_the_outbox_is_healthy():
+    with Server() as server:
+        Outbox(server).say("acme", "1")
+        with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as crowd:
+            statuses = list(crowd.map(lambda n: server.get(BASE + ("/blocked", "/workers")[n % 2]).status, range(12 * AT_ONCE)))
+        assert set(statuses) == {200}, statuses
+
+
 def test_callbacks_go_on_while_secrets_and_allowlists_are_read_anew():
     with Server() as server:
         outbox = Outbox(server, more=callback_of(server))
