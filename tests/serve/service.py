@@ -51,8 +51,8 @@ class Instance(Server):
         super().__init__()
         self.store, self.database, self.name = site.folder, site.database, name
 
-    def start(self, *words, wait=True):
-        self.process = self.store.start("serve", *words, stderr=f"{self.name}.log")
+    def start(self, *words, wait=True, **variables):
+        self.process = self.store.start("serve", *words, stderr=f"{self.name}.log", **variables)
         if wait:
             self.await_listeners()
 

@@ -29,6 +29,16 @@ def test_one_file_and_one_process_make_an_installation_on_a_store_that_does_not_
         assert service.stop() == 0 and not service.log("serve.part_failed")
 
 
+def test_the_service_names_each_variable_of_the_worker_that_it_ignores():
+    with Site() as site:
+        site.configure("{name: erp, types: ['*'], webhook: {url: 'http://127.0.0.1:1/', allow_networks: [127.0.0.0/8]}}")
+        instance = site.start(TRILHA_WEBHOOK_SECRETS=SECRET, TRILHA_WEBHOOK_AUTHORIZATION="Bearer hunter2")
+        instance.until(lambda: instance.log("webhook.unsigned"))
+        assert "secret_file" in instance.log("webhook.unsigned")[0]["message"]
+        ignored = {entry["message"].split()[3] for entry in instance.log("webhook.variable_ignored")}
+        assert ignored == {"TRILHA_WEBHOOK_SECRETS:", "TRILHA_WEBHOOK_AUTHORIZATION:"}, ignored
+
+
 def test_config_check_says_when_it_found_no_file():
     with Site() as site:
         (site.folder.path / "trilha.yaml").unlink(missing_ok=True)

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "access/signature.h"
+#include "base/diagnostics.h"
 #include "base/error.h"
 #include "cli/consumer/exec.h"
 #include "cli/outbox/webhook_settings.h"
@@ -45,6 +46,28 @@ static trilha_webhook_settings settings_of(const trilha_config_node *node, unsig
   return settings;
 }
 
+/* `trilha worker run` reads these variables. The service does not: it has many receivers, and one's credentials must
+ * not reach another. */
+static void warn_of_ignored_variables(const trilha_part *part, const trilha_config_node *node) {
+  const struct {
+    const char *variable, *setting;
+    bool is_set;
+  } pairs[] = {{"TRILHA_WEBHOOK_SECRETS", "secrets",
+                trilha_node_text(node, "secrets") != NULL || trilha_node_text(node, "secret_file") != NULL},
+               {"TRILHA_WEBHOOK_AUTHORIZATION", "authorization", trilha_node_text(node, "authorization") != NULL},
+               {"TRILHA_WEBHOOK_PROXY", "proxy", trilha_node_text(node, "proxy") != NULL},
+               {"TRILHA_WEBHOOK_HEADERS", "headers", *trilha_node_words(node, "headers", NULL) != NULL}};
+  for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
+    const char *value = getenv(pairs[i].variable);
+    if (pairs[i].is_set || value == NULL || *value == '\0') continue;
+    TRILHA_BUFFER_SCOPED text = {0};
+    trilha_buffer_add_format(
+        &text, "the service ignores %s: set `%s` in this destination's webhook, where ${NAME} stands for a variable",
+        pairs[i].variable, pairs[i].setting);
+    trilha_emit(&part->diagnostics, TRILHA_WARNING, "webhook.variable_ignored", trilha_buffer_text(&text).data, NULL);
+  }
+}
+
 static trilha_status open_webhook(const trilha_part *part, const trilha_config_node *node, trilha_transport *transport,
                                   void **ret_state, trilha_error *error) {
   const char *secrets[TRILHA_WEBHOOK_SECRETS_MAX + 1];
@@ -59,6 +82,7 @@ static trilha_status open_webhook(const trilha_part *part, const trilha_config_n
   if (trilha_node_flag(node, "structured")) options.mapper.map = trilha_map_cloudevents_structured;
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_webhook *webhook = NULL;
+  warn_of_ignored_variables(part, node);
   trilha_status status = read_secrets(node, &text, secrets, &options.secret_count, error);
   if (status == TRILHA_OK) status = trilha_webhook_new_with_settings(&options, &settings, &webhook, error);
   if (text.data != NULL) explicit_bzero(text.data, text.size);
