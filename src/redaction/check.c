@@ -214,8 +214,14 @@ static size_t fold(trilha_text name, char *out, size_t room) {
   return size;
 }
 
-/* Whether the name is within two edits of the keyword, whatever its accents, case and punctuation. */
-static bool resembles_keyword(trilha_text name) {
+static bool resembles_rule(const trilha_json_value *value) {
+  return value->type != TRILHA_JSON_STRING || trilha_json_is(value, "manter") || trilha_json_is(value, "hash") ||
+         trilha_json_is(value, "remover") || trilha_json_is(value, "arredondar") || trilha_json_is(value, "selar");
+}
+
+/* Whether the name is the keyword, whatever its accents, case and punctuation. Within two edits there are real words,
+ * such as x-relacao, so there the value must resemble a rule too. */
+static bool resembles_keyword(trilha_text name, const trilha_json_value *value) {
   static const char keyword[] = "xredacao";
   char folded[16];
   size_t size = fold(name, folded, sizeof folded), row[sizeof keyword];
@@ -230,7 +236,7 @@ static bool resembles_keyword(trilha_text name) {
       row[k] = row[k - 1] + 1 < best ? row[k - 1] + 1 : best;
     }
   }
-  return row[sizeof keyword - 1] <= 2;
+  return row[sizeof keyword - 1] <= (resembles_rule(value) ? 2U : 0U);
 }
 
 /* Pushes the subschemas of draft-07 tuples and of OpenAPI components, and refuses a misspelt keyword. */
@@ -242,7 +248,8 @@ static trilha_status check_other_keyword(walk *w, const pending *at, const trilh
   if (trilha_json_is(name, "additionalItems")) return push(w, name + 1, at->dead, err);
   if (trilha_json_is(name, "components") && schemas != NULL)
     return push_below(w, keyword_of(TRILHA_TEXT("$defs")), schemas, NULL, err);
-  if (!w->is_new || !resembles_keyword(trilha_json_text(name))) return TRILHA_OK;
+  if (!w->is_new || !resembles_keyword(trilha_json_text(name), name + 1)) return TRILHA_OK;
+  if (trilha_json_member(at->schema, TRILHA_REDACTION_KEYWORD) != NULL) return TRILHA_OK;
   return refuse(w, name + 1, "REDACTION_KEYWORD_MISSPELT",
                 "this keyword would be ignored; write \"x-redacao\", without accents", err);
 }

@@ -52,6 +52,14 @@ def test_a_near_miss_of_the_keyword_and_an_unknown_option_are_refused():
         assert registry(folder, version(redacao=KEEP, root={"readOnly": True}), "apply", "--strict").status == 0
 
 
+def test_an_extension_that_only_resembles_the_keyword_is_registered():
+    with Folder() as folder:
+        folder.run("init")
+        for name in "x-relacao", "x-edicao", "x-reacao":
+            text = version(root={name: "cliente"}, id={**KEEP, name: "cliente"}, other={**KEEP, name: {"tabela": "cliente"}})
+            assert (done := registry(folder, text, "apply", "--dry-run", "--strict")).status == 0, (name, done)
+
+
 def test_nullable_admits_null_in_a_branch_of_a_union():
     branches = [{"properties": {"kind": {"const": kind, "x-redacao": "manter"}, "f": {**KEEP, "nullable": True}}} for kind in "ab"]
     with Folder() as folder:

@@ -97,6 +97,21 @@ def test_faulty_file_never_leads_to_the_default_store():
         assert "continuing without" in ok(folder.run("events", "list", "--store", "sqlite:a.db")).err
 
 
+def test_a_file_of_another_program_with_the_default_name_stops_no_command():
+    manifest = "apiVersion: v1\nkind: ConfigMap\ndata:\n  trilha.yaml: |\n    store: sqlite:/data/a.db\n---\nkind: Service\nspec: {}\nstatus: {}\n"
+    with Folder() as folder:
+        ok(folder.run("init"))
+        for text in (manifest, "services:\n  trilha:\n    image: trilha\n", "kind: Pod\nname: {{ .Release.Name }}: [\n", type_yaml("a.b")):
+            folder.write("trilha.yaml", windows(text))
+            ok(folder.run("events", "list"))
+            assert folder.run("events", "list", TRILHA_CONFIG="trilha.yaml").status == 3
+        ok(folder.run("registry", "apply", "trilha.yaml"))
+        ok(folder.run("publish", "--type", "a.b", "--origin", "x", stdin='{"id":"7"}'))
+        for text in ("  Store: sqlite:a.db\n", '# x\nserve: {}\n"stroe": sqlite:a.db\n', '{"serve": {},\n  "stor": "sqlite:a.db"}\n'):
+            folder.write("trilha.yaml", text)
+            assert folder.run("events", "list").status == 3, text
+
+
 def test_name_that_does_not_fit_is_shown_what_is_allowed():
     with Folder() as folder:
         outcome = folder.run("config", "check", "--config", folder.write("c.yaml", "sources:\n  - {name: Stock, store: 'sqlite:a.db'}\n"))

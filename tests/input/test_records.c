@@ -63,6 +63,8 @@ static void damaged_utf16_is_refused_after_the_records_before_it(void **state) {
 static void malformed_line_of_ndjson_costs_no_other_line(void **state) {
   expect(TRILHA_TEXT("\n{\"a\":\n \n{}\n\xEF\xBB\xBF{}"), true, "2:{\"a\":|4:{}|5:{}|");
   expect(TRILHA_TEXT("{\"a\":1,\n{}\n{}\n"), true, "1:{\"a\":1,|2:{}|3:{}|");
+  expect(TRILHA_TEXT("[warn] starting export\n{}\n"), true, "1:[warn] starting export|2:{}|");
+  expect(TRILHA_TEXT("[2026-06-15] a, b\n{}\n[1, 2]\n"), true, "1:[2026-06-15] a, b|2:{}|3:[1, 2]|");
   expect(TRILHA_TEXT("{\"a\":[1,\n{}\n"), true, "1:{\"a\":[1,|2:{}|");
   expect(TRILHA_TEXT("{\"a\":\"x,\n{}\n"), true, "1:{\"a\":\"x,|2:{}|");
 }

@@ -1,4 +1,5 @@
 /* cli/serve/config: `trilha config check|show`, and loading the configuration for `trilha serve`. */
+#include <ctype.h>
 #include <errno.h>
 #ifdef __GLIBC__
 #include <malloc.h>
@@ -136,10 +137,39 @@ static int take_setting(trilha_cli *cli, trilha_config *take_config, trilha_sett
   return TRILHA_EXIT_FAILED;
 }
 
-/* A faulty file stops the command: falling back to the default would write to the wrong store. */
+static const char *only_store(const void *user, size_t i) {
+  return i == 0 ? "store" : NULL;
+}
+
+/* Whether a top-level key is `store` or a misspelling of it. It scans the text, because the file may not be valid YAML.
+ */
+static bool may_name_store(const char *path) {
+  enum { KEY_MAX = 16 };
+  TRILHA_BUFFER_SCOPED yaml = {0};
+  if (trilha_cli_read_file(path, CONFIG_BYTES_MAX, &yaml, NULL) != TRILHA_OK) return true;
+  size_t top = SIZE_MAX;
+  for (const char *line = trilha_buffer_text(&yaml).data; *line != '\0';
+       line += strcspn(line, "\r\n"), line += strspn(line, "\r\n")) {
+    const size_t indent = strspn(line, " \t");
+    const char *first = line + indent;
+    if (strchr("#%-\r\n", *first) != NULL || indent > top) continue;
+    if (top == SIZE_MAX && *first == '{' && strstr(first, "stor") != NULL) return true;
+    top = indent;
+    first += strspn(first, "\"'");
+    char key[KEY_MAX] = {0};
+    for (size_t i = 0; i + 1 < KEY_MAX && isalpha((unsigned char)first[i]); i++)
+      key[i] = (char)tolower((unsigned char)first[i]);
+    if (trilha_cli_nearest(key, only_store, NULL) != NULL) return true;
+  }
+  return false;
+}
+
+/* A faulty file that may name the store stops the command: falling back to the default would write to the wrong store.
+ */
 int trilha_cli_apply_store(trilha_cli *cli) {
   if (cli->store_url != NULL || cli->config_path == NULL || cli->store_applied) return TRILHA_EXIT_OK;
   cli->store_applied = true;
+  if (!cli->config_named && !may_name_store(cli->config_path)) return TRILHA_EXIT_OK;
   trilha_config_sources sources = {.path = cli->config_path, .part = "store", .report = on_problem};
   trilha_config *config = NULL;
   int status = load(cli, &sources, &config);
