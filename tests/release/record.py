@@ -37,7 +37,8 @@ def without_redundant_nulls(facts: set[str]) -> set[str]:
 def main(folder: pathlib.Path, tree: pathlib.Path, build: pathlib.Path) -> None:
     program = build / "trilha"
     shutil.copytree(tree / "include", folder / "include", ignore=shutil.ignore_patterns("meson.build"), dirs_exist_ok=True)
-    save(folder, "migrations.sha256", {f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.relative_to(tree)}" for path in tree.glob("sql/*/*/[0-9]*.sql")})
+    migrations = tree.glob("sql/*/*/[0-9]*.sql")
+    save(folder, "migrations.sha256", {f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.relative_to(tree)}" for path in migrations})
     with Deployment("sqlite", program) as site:
         save(folder, "program.surface", surface.program_facts(site, build / "src/lib/libtrilha.so", tree))
     save(folder, "npm.surface", surface.npm(tree))
