@@ -1302,6 +1302,10 @@ components:
         datacontenttype: {const: application/json}
         aggregatetype: {type: string, description: the type of the aggregate whose key is subject}
         sequence: {$ref: '#/components/schemas/Sequence'}
+        logsequence: {$ref: '#/components/schemas/Sequence'}
+        aggregatesequence: {$ref: '#/components/schemas/Sequence'}
+        companyid: {type: string}
+        payloadstate: {type: string, description: the same as payloadestado}
         data: {type: object}
     ReprocessRequest:
       type: object

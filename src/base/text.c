@@ -181,6 +181,22 @@ void trilha_buffer_add_u64(trilha_buffer *b, uint64_t value) {
   trilha_buffer_append(b, digits + sizeof digits - n, n);
 }
 
+static bool is_unreserved(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '.' ||
+         c == '_' || c == '~';
+}
+
+void trilha_buffer_add_percent_encoded(trilha_buffer *b, trilha_text text, const char *kept) {
+  for (size_t at = 0; at < text.size; at++) {
+    const size_t start = at;
+    while (at < text.size &&
+           (is_unreserved(text.data[at]) || (text.data[at] != '\0' && strchr(kept, text.data[at]) != NULL)))
+      at++;
+    trilha_buffer_append(b, text.data + start, at - start);
+    if (at < text.size) trilha_buffer_add_format(b, "%%%02X", (unsigned char)text.data[at]);
+  }
+}
+
 void trilha_buffer_add_i64(trilha_buffer *b, int64_t value) {
   if (value < 0) trilha_buffer_add_char(b, '-');
   trilha_buffer_add_u64(b, value < 0 ? 0 - (uint64_t)value : (uint64_t)value);

@@ -67,6 +67,8 @@ static inline void trilha_buffer_add_char(trilha_buffer *b, char c) {
     trilha_buffer_append(b, &c, 1);
   }
 }
+/* Percent-encodes every byte but the unreserved characters of a URI and those in `kept`. */
+void trilha_buffer_add_percent_encoded(trilha_buffer *b, trilha_text text, const char *kept);
 void trilha_buffer_add_i64(trilha_buffer *b, int64_t value);
 void trilha_buffer_add_u64(trilha_buffer *b, uint64_t value);
 /* printf of the C locale is not promised for %f and friends: never format floating point with it. */

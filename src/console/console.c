@@ -88,9 +88,9 @@ static trilha_status take_secret(trilha_console *console, const char *path, tril
   if (status != TRILHA_OK) return status;
   trilha_text secret = trilha_buffer_text(&file);
   while (secret.size > 0 && (unsigned char)secret.data[secret.size - 1] <= ' ') secret.size--;
-  trilha_console_encode(&credentials, trilha_text_of(console->client_id));
+  trilha_buffer_add_percent_encoded(&credentials, trilha_text_of(console->client_id), "");
   trilha_buffer_add_char(&credentials, ':');
-  trilha_console_encode(&credentials, secret);
+  trilha_buffer_add_percent_encoded(&credentials, secret, "");
   add_basic(&header, trilha_buffer_text(&credentials));
   if (file.size > 0) explicit_bzero(file.data, file.size);
   if (credentials.size > 0) explicit_bzero(credentials.data, credentials.size);

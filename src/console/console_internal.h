@@ -57,8 +57,6 @@ bool trilha_console_parameter(const trilha_http_request *request, const char *na
 void trilha_console_oidc_begin(trilha_console *console, const trilha_http_request *request, trilha_http_answer *answer);
 void trilha_console_oidc_finish(trilha_console *console, const trilha_http_request *request,
                                 trilha_http_answer *answer);
-/* Appends the text with everything but RFC 3986's unreserved characters percent-encoded. */
-void trilha_console_encode(trilha_buffer *out, trilha_text text);
 /* https, or http to loopback. */
 bool trilha_console_url_is_safe(trilha_text url);
 

@@ -14,25 +14,15 @@
 
 enum { FETCH_MS = 5000 };
 
-void trilha_console_encode(trilha_buffer *out, trilha_text text) {
-  static const char unreserved[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~";
-  for (size_t i = 0; i < text.size; i++) {
-    if (memchr(unreserved, text.data[i], sizeof unreserved - 1) != NULL)
-      trilha_buffer_add_char(out, text.data[i]);
-    else
-      trilha_buffer_add_format(out, "%%%02X", (unsigned char)text.data[i]);
-  }
-}
-
 static void add_parameter(trilha_buffer *out, const char *name, const char *value) {
   trilha_buffer_add_format(out, "&%s=", name);
-  trilha_console_encode(out, trilha_text_of(value));
+  trilha_buffer_add_percent_encoded(out, trilha_text_of(value), "");
 }
 
 static void add_client(trilha_buffer *out, const trilha_console *console) {
   add_parameter(out, "client_id", console->client_id);
   add_parameter(out, "redirect_uri", console->origin);
-  trilha_console_encode(out, TRILHA_TEXT("/console/callback"));
+  trilha_buffer_add_percent_encoded(out, TRILHA_TEXT("/console/callback"), "");
 }
 
 typedef struct login {

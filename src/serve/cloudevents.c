@@ -48,35 +48,23 @@ bool trilha_wants_only_batches(const trilha_http_request *request) {
   return accepts(request, "application/cloudevents-batch+json") && !accepts(request, "application/cloudevents+json");
 }
 
-/* `source` is a URI reference: what cannot stand in one is percent-encoded. */
-static void write_source(trilha_buffer *out, const char *origem) {
-  trilha_buffer_add_string(out, ",\"source\":\"");
-  for (const char *at = origem; *at != '\0'; at++) {
-    unsigned char c = (unsigned char)*at;
-    bool plain =
-        (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || strchr("-._~", c) != NULL;
-    if (plain)
-      trilha_buffer_add_char(out, *at);
-    else
-      trilha_buffer_add_format(out, "%%%02X", c);
-  }
-  trilha_buffer_add_char(out, '"');
-}
-
 static void optional(trilha_buffer *out, const char *name, const char *text) {
   if (text != NULL) trilha_add_member(out, false, name, text);
 }
 
 void trilha_write_cloudevent(trilha_buffer *out, const trilha_event *event) {
-  TRILHA_BUFFER_SCOPED schema;
-  trilha_buffer_init(&schema, 0);
-  trilha_buffer_add_format(&schema, "urn:trilha:%s:%s", event->tipo, event->versao_schema);
   trilha_buffer_add_string(out, "{\"specversion\":\"1.0\"");
   trilha_add_member(out, false, "id", event->event_id);
-  write_source(out, event->origem);
+  trilha_buffer_add_string(out, ",\"source\":\"");
+  trilha_buffer_add_percent_encoded(out, trilha_text_of(event->origem), "");
+  trilha_buffer_add_char(out, '"');
   trilha_add_member(out, false, "type", event->tipo);
   trilha_add_member(out, false, "time", event->timestamp);
-  trilha_add_member(out, false, "dataschema", trilha_buffer_text(&schema).data);
+  trilha_buffer_add_string(out, ",\"dataschema\":\"urn:trilha:");
+  trilha_buffer_add_percent_encoded(out, trilha_text_of(event->tipo), "");
+  trilha_buffer_add_char(out, ':');
+  trilha_buffer_add_percent_encoded(out, trilha_text_of(event->versao_schema), "");
+  trilha_buffer_add_char(out, '"');
   trilha_add_member(out, false, "datacontenttype", "application/json");
   optional(out, "subject", event->aggregate_key);
   optional(out, "partitionkey", event->aggregate_key);
@@ -84,12 +72,17 @@ void trilha_write_cloudevent(trilha_buffer *out, const trilha_event *event) {
   optional(out, "correlationid", event->correlacao_id);
   optional(out, "causationid", event->causation_id);
   trilha_buffer_add_format(out, ",\"sequence\":\"%lld\"", (long long)event->sequence_number);
+  trilha_buffer_add_format(out, ",\"logsequence\":\"%lld\"", (long long)event->sequence_number);
+  if (event->aggregate_sequence > 0)
+    trilha_buffer_add_format(out, ",\"aggregatesequence\":\"%lld\"", (long long)event->aggregate_sequence);
   trilha_add_member(out, false, "recordedtime", event->criado_em);
   optional(out, "traceparent", event->traceparent);
   optional(out, "tracestate", event->tracestate);
   optional(out, "tenantid", event->tenant_id);
-  trilha_add_member(out, false, "payloadestado",
-                    event->payload_estado == TRILHA_PAYLOAD_COMPLETO ? "completo" : "redigido");
+  optional(out, "companyid", event->company_id);
+  const char *state = event->payload_estado == TRILHA_PAYLOAD_COMPLETO ? "completo" : "redigido";
+  trilha_add_member(out, false, "payloadestado", state);
+  trilha_add_member(out, false, "payloadstate", state);
   trilha_buffer_add_string(out, ",\"data\":");
   trilha_buffer_append(out, event->payload, event->payload_size);
   trilha_buffer_add_char(out, '}');

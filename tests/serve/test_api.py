@@ -110,6 +110,19 @@ def test_a_trace_is_in_the_order_of_the_log_and_at_most_500():
         assert server.get("/api/events/trace/" + NIL).json()["linhas"] == []
 
 
+def test_a_cloudevent_has_the_attributes_of_webhooks_and_kafka():
+    with Server() as server:
+        filled(server, 3)
+        kind = {"tipo": "pedido.criação", "versao": "1.0.0", "descricao": "x", "schema": {"type": "object", "x-redacao": "manter"}}
+        assert server.store.run("registry", "apply", "-", stdin=json.dumps(kind)).status == 0
+        assert server.store.run("publish", "--type", kind["tipo"], "--origin", "loja", "--tenant", "acme", "--company", "c1", "--aggregate-type", "order",
+                                "--aggregate-key", "7", "--aggregate-sequence", "1", stdin="{}").status == 0
+        events = sorted(server.get("/api/events", Accept="application/cloudevents+json").json(), key=lambda event: event["sequence"])
+        wanted = {"sequence": "4", "logsequence": "4", "aggregatesequence": "1", "companyid": "c1", "payloadstate": "redigido",
+                  "dataschema": "urn:trilha:pedido.cria%C3%A7%C3%A3o:1.0.0"}
+        assert wanted.items() <= events[3].items() and "aggregatesequence" not in events[0], events
+
+
 def test_cloudevents_come_by_accept():
     with Server() as server:
         filled(server, 2, origem="loja nº 1", correlacao_id=CORRELATION, aggregate_key="P 7")

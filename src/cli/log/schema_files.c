@@ -21,23 +21,12 @@ trilha_status trilha_cli_read_json_file(const char *path, size_t max, trilha_buf
   return status == TRILHA_OK ? trilha_yaml_to_json(trilha_buffer_text(&yaml), ret_text, NULL, error) : status;
 }
 
-/* What may stand in a path of a URI as it is (RFC 3986, pchar and the slash). */
-static bool stands_in_path(char c) {
-  bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-  return plain || (c != '\0' && strchr("-._~!$&'()*+,;=:@/", c) != NULL);
-}
-
 static trilha_text uri_of(trilha_arena *arena, trilha_text base, const char *below) {
   TRILHA_BUFFER_SCOPED uri;
   trilha_buffer_init(&uri, 0);
   trilha_buffer_add_text(&uri, base);
   if (base.size > 0 && base.data[base.size - 1] != '/') trilha_buffer_add_char(&uri, '/');
-  for (; *below != '\0'; below++) {
-    if (stands_in_path(*below))
-      trilha_buffer_add_char(&uri, *below);
-    else
-      trilha_buffer_add_format(&uri, "%%%02X", (unsigned)(unsigned char)*below);
-  }
+  trilha_buffer_add_percent_encoded(&uri, trilha_text_of(below), "!$&'()*+,;=:@/"); /* RFC 3986: pchar and the slash */
   const char *copy = uri.failed != TRILHA_OK ? NULL : trilha_arena_copy(arena, trilha_buffer_text(&uri));
   return (trilha_text){copy, copy == NULL ? 0 : uri.size};
 }

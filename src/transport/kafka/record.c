@@ -40,32 +40,17 @@ trilha_text trilha_kafka_digits(int64_t number, char out[TRILHA_KAFKA_DIGITS_SIZ
   return (trilha_text){at, (size_t)(end - at)};
 }
 
-static bool is_unreserved(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '.' ||
-         c == '_' || c == '~';
-}
-
-/* Percent-encodes all but the unreserved characters of a URI. */
-static void add_encoded(trilha_buffer *out, trilha_text text) {
-  for (size_t at = 0; at < text.size; at++) {
-    const size_t start = at;
-    while (at < text.size && is_unreserved(text.data[at])) at++;
-    trilha_buffer_add_text(out, (trilha_text){text.data + start, at - start});
-    if (at < text.size) trilha_buffer_add_format(out, "%%%02X", (unsigned char)text.data[at]);
-  }
-}
-
 void trilha_kafka_write_key(trilha_buffer *out, const trilha_kafka_record *record) {
   const trilha_text *f = record->fields;
   if (f[TRILHA_CE_SUBJECT].data == NULL) {
     trilha_buffer_add_text(out, f[f[TRILHA_CE_CORRELATION].data != NULL ? TRILHA_CE_CORRELATION : TRILHA_CE_ID]);
     return;
   }
-  add_encoded(out, f[TRILHA_CE_TENANT]);
+  trilha_buffer_add_percent_encoded(out, f[TRILHA_CE_TENANT], "");
   trilha_buffer_add_char(out, '/');
-  add_encoded(out, f[TRILHA_CE_AGGREGATE_TYPE]);
+  trilha_buffer_add_percent_encoded(out, f[TRILHA_CE_AGGREGATE_TYPE], "");
   trilha_buffer_add_char(out, '/');
-  add_encoded(out, f[TRILHA_CE_SUBJECT]);
+  trilha_buffer_add_percent_encoded(out, f[TRILHA_CE_SUBJECT], "");
 }
 
 static trilha_text header_value(const trilha_kafka_record *record, int field, trilha_buffer *scratch) {
@@ -75,10 +60,10 @@ static trilha_text header_value(const trilha_kafka_record *record, int field, tr
   const size_t start = scratch->size;
   if (field == TRILHA_CE_VERSION) {
     trilha_buffer_add_string(scratch, schema_prefix);
-    add_encoded(scratch, record->fields[TRILHA_CE_TYPE]);
+    trilha_buffer_add_percent_encoded(scratch, record->fields[TRILHA_CE_TYPE], "");
     trilha_buffer_add_char(scratch, ':');
   }
-  add_encoded(scratch, record->fields[field]);
+  trilha_buffer_add_percent_encoded(scratch, record->fields[field], "");
   return (trilha_text){trilha_buffer_text(scratch).data + start, scratch->size - start};
 }
 

@@ -21,22 +21,6 @@ static void add(attributes *a, const char *name, trilha_text value) {
   if (value.data != NULL) a->list[a->count++] = (attribute){name, value};
 }
 
-static bool is_unreserved(unsigned char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '.' ||
-         c == '_' || c == '~';
-}
-
-/* `source` and `dataschema` are URIs: what cannot stand in one is percent-encoded. */
-static void add_uri_part(trilha_buffer *out, trilha_text text) {
-  for (size_t i = 0; i < text.size; i++) {
-    unsigned char c = (unsigned char)text.data[i];
-    if (is_unreserved(c))
-      trilha_buffer_add_char(out, text.data[i]);
-    else
-      trilha_buffer_add_format(out, "%%%02X", c);
-  }
-}
-
 static trilha_text number(char out[NUMBER_SIZE], int64_t value) {
   char *end = out + NUMBER_SIZE, *at = end;
   uint64_t rest = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
@@ -53,11 +37,11 @@ static trilha_status collect(attributes *a, const trilha_envelope *e, trilha_err
   *a = (attributes){.count = 0};
   trilha_buffer_init(&a->source, 0);
   trilha_buffer_init(&a->schema, 0);
-  add_uri_part(&a->source, e->origin);
+  trilha_buffer_add_percent_encoded(&a->source, e->origin, "");
   trilha_buffer_add_string(&a->schema, "urn:trilha:");
-  add_uri_part(&a->schema, e->message_type);
+  trilha_buffer_add_percent_encoded(&a->schema, e->message_type, "");
   trilha_buffer_add_char(&a->schema, ':');
-  add_uri_part(&a->schema, e->version);
+  trilha_buffer_add_percent_encoded(&a->schema, e->version, "");
   trilha_status status = trilha_buffer_check(&a->source, err);
   if (status == TRILHA_OK) status = trilha_buffer_check(&a->schema, err);
   if (status != TRILHA_OK) return status;
@@ -90,13 +74,7 @@ static void attributes_done(attributes *a) {
 
 /* As section 3.1.3.2 of the HTTP binding says: exactly once, and only what it names. */
 static void add_encoded(trilha_buffer *out, trilha_text value) {
-  for (size_t i = 0; i < value.size; i++) {
-    unsigned char c = (unsigned char)value.data[i];
-    if (c <= ' ' || c > '~' || c == '"' || c == '%')
-      trilha_buffer_add_format(out, "%%%02X", c);
-    else
-      trilha_buffer_add_char(out, value.data[i]);
-  }
+  trilha_buffer_add_percent_encoded(out, value, "!#$&'()*+,/:;<=>?@[\\]^`{|}");
 }
 
 static trilha_status put_headers(const attributes *a, trilha_wire *wire, trilha_error *err) {
