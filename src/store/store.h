@@ -165,6 +165,9 @@ typedef struct trilha_store_operations {
   trilha_status (*types_apply)(trilha_store *store, const trilha_type_row *rows, size_t count,
                                const trilha_audit_row *audit, size_t audit_count, trilha_deadline deadline,
                                trilha_error *err);
+  /* Call it before reporting success for a change that a read found already made: waits until a synchronous standby
+   * has everything that is visible. NULL where there are no standbys. */
+  trilha_status (*confirm)(trilha_store *store, trilha_deadline deadline, trilha_error *err);
   trilha_status (*audit_insert)(trilha_store *store, const trilha_audit_row *row, trilha_deadline deadline,
                                 trilha_error *err);
   /* Up to `limit` rows by id ascending. */

@@ -6,15 +6,18 @@
 -- Everything runs with search_path = pg_catalog, pg_temp.
 
 -- name: recorded_duties
+/* acknowledges nothing */
 SELECT d.role_name, d.duty, d.granted FROM {{p}}{{n}}duty d;
 
 -- name: recorded_none
 -- For a log that has no trilha_duty yet.
+/* acknowledges nothing */
 SELECT NULL::text, NULL::text, NULL::boolean WHERE false;
 
 -- name: recorded_by_functions
 -- For an outbox that has no outbox_duty yet: the rows that 20261225010000_outbox_duties.sql and
 -- 20261227000000_outbox_duties_kept.sql are going to insert.
+/* acknowledges nothing */
 SELECT h.role_name, d.duty, true
 FROM (SELECT CASE a.grantee WHEN 0 THEN 'public' ELSE pg_catalog.pg_get_userbyid(a.grantee)::text END, pg_catalog.array_agg(p.proname::text)
     FROM pg_catalog.pg_proc p CROSS JOIN LATERAL pg_catalog.aclexplode(p.proacl) a
@@ -42,6 +45,7 @@ WHERE EXISTS (SELECT FROM pg_proc p, aclexplode(p.proacl) a
 -- One row per statement that is needed. $1 is a role that has just lost a duty, or NULL. Reads only the catalog and the duties.
 -- The stages: 1 change an owner, 2 revoke, 3 revoke what another role granted, 4 grant. Each can change what the later ones need.
 -- Stage 5 revokes a grant that somebody made by hand. It is reported and not run, unless its role is $1.
+/* acknowledges nothing */
 WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
 {{manifest}}),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
@@ -220,6 +224,7 @@ DO $repair$ BEGIN PERFORM {{p}}{{n}}rights_repair(NULL, NULL); END $repair$;
 
 -- name: state
 -- No locks. Is there an installed or adoptable object; the table of duties; may this role act as the owner?
+/* acknowledges nothing */
 SELECT count(*) FILTER (WHERE c.relname <> '{{n}}duty') > 0, count(*) FILTER (WHERE c.relname = '{{n}}duty') > 0,
     coalesce(bool_and(pg_has_role(c.relowner, 'USAGE')) FILTER (WHERE c.relname = '{{n}}migration'), true),
     set_config('jit', 'off', true), set_config('quote_all_identifiers', 'off', true)
@@ -228,11 +233,13 @@ WHERE n.nspname = '{{schema}}' AND (c.relname IN ('{{n}}migration', '{{n}}duty')
 
 -- name: missing_roles
 -- No locks. Duties of roles that were dropped or renamed.
+/* acknowledges nothing */
 SELECT d.role_name, string_agg(d.duty, ', ' ORDER BY d.duty) FROM {{p}}{{n}}duty d
 WHERE d.granted AND d.role_name <> 'public' AND NOT EXISTS (SELECT FROM pg_roles r WHERE r.rolname = d.role_name) GROUP BY 1 ORDER BY 1;
 
 -- name: shared_reach
 -- No locks. The cluster-wide roles that have privileges both here and in another database, and the first three such databases.
+/* acknowledges nothing */
 SELECT string_agg(DISTINCT r.rolname::text, ', '), array_to_string((array_agg(DISTINCT b.datname::text))[1:3], ', ')
 FROM pg_roles r JOIN pg_shdepend s ON s.refclassid = 'pg_authid'::regclass AND s.refobjid = r.oid AND s.deptype = 'a'
 JOIN pg_database b ON b.oid = s.dbid AND b.datname <> current_database()
@@ -250,10 +257,12 @@ SELECT {{p}}{{n}}revoke($1::text, $2::text);
 
 -- name: after_grant
 -- $1 role, $2 duty. No locks. A row if the role cannot use the schema, which happens when the schema has another owner.
+/* acknowledges nothing */
 SELECT format('GRANT USAGE ON SCHEMA {{schema}} TO %I', $1::text) WHERE NOT has_schema_privilege($1::text::name, '{{schema}}', 'USAGE');
 
 -- name: after_revoke
 -- $1 role, $2 duty or NULL. No locks. A row if the role still has the duty's privileges by way of other roles.
+/* acknowledges nothing */
 SELECT string_agg(DISTINCT h.role_name, ', ') FROM pg_roles me, (
     SELECT d.role_name, d.duty FROM {{p}}{{n}}duty d WHERE d.granted
     UNION SELECT 'trilha_' || s.duty, s.duty FROM unnest(ARRAY[{{duties}}]) s(duty)

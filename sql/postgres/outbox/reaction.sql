@@ -2,7 +2,9 @@
 -- In the transaction of a reaction, for it alone. $1 statement and lock time-out in ms; $2 the beginning of the names, else "trilha"; $3 tenant,
 -- $4 company, $5 correlation, $6 causation, $7 trace, $8 credential ("": none), for policies that ask nullif(current_setting('trilha.tenant_id', true), '').
 -- No locks. A role's or database's synchronous_commit = off would lose an effect whose message is settled.
-SELECT pg_catalog.set_config('statement_timeout', $1::int8::text, true), pg_catalog.set_config('lock_timeout', $1::int8::text, true),
+-- The first column is true if there is a synchronous standby.
+SELECT pg_catalog.current_setting('synchronous_standby_names') OPERATOR(pg_catalog.<>) '',
+    pg_catalog.set_config('statement_timeout', $1::int8::text, true), pg_catalog.set_config('lock_timeout', $1::int8::text, true),
     pg_catalog.set_config('synchronous_commit', coalesce(nullif(pg_catalog.current_setting('synchronous_commit'), 'off'), 'on'), true),
     pg_catalog.set_config($2::text || '.tenant_id', $3::text, true), pg_catalog.set_config($2::text || '.company_id', $4::text, true),
     pg_catalog.set_config($2::text || '.correlation_id', $5::text, true), pg_catalog.set_config($2::text || '.causation_id', $6::text, true),

@@ -1,5 +1,6 @@
 -- name: claim
 -- $1 destination, $2 owner, $3 after, $4 lanes, $5 quota, $6 lease in ms; arrays: $7 known tenants, $8 and $9 their floors; $10 failed before, or NULL.
+/* acknowledges nothing */
 SELECT c.aggregate_id, c.tenant_id, c.aggregate_type, c.aggregate_key, c.head_sequence, c.attempts, c.lease_token, c.due_at, c.since, c.leased_since, c.taken, c.more, c.place
 FROM {{p}}outbox_claim({{p}}outbox_destination_number($1::text), $2::text, $3::text, $4::int8, $5::int8, $6::int8, $7::text[], $8::timestamptz[],
     $9::timestamptz[], $10::timestamptz) c;
@@ -7,6 +8,7 @@ FROM {{p}}outbox_claim({{p}}outbox_destination_number($1::text), $2::text, $3::t
 -- name: fetch
 -- $1 destination, $2 aggregates, $3 heads, $4 run, $5 bytes of a run; arrays: $6 tenants, $7 types, $8 keys, $9 dues; $10 the server that granted the leases.
 -- The last columns: the outbox's id, and the numbers that are sent in place of the message's and of the previous one.
+/* acknowledges nothing */
 SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
     f.causation_id, f.traceparent, f.occurred_at, f.payload, f.revision, f.guarded, f.held_by, f.created_at, n.id,
     CASE WHEN n.id < 0 THEN {{p}}outbox_sent_sequence({{p}}outbox_destination_number($1::text), ($2::int8[])[f.lane + 1], f.aggregate_sequence) END,
@@ -26,6 +28,7 @@ SELECT s.settled FROM {{p}}outbox_settle({{p}}outbox_destination_number($1::text
 
 -- name: hint
 -- $1 the schema's name. In a transaction of its own: its commit takes a lock of the whole server.
+/* acknowledges nothing */
 SELECT pg_catalog.pg_notify('trilha_outbox', $1::text);
 
 -- name: listen
@@ -33,6 +36,7 @@ SELECT pg_catalog.pg_notify('trilha_outbox', $1::text);
 LISTEN trilha_outbox;
 
 -- name: breakers
+/* acknowledges nothing */
 SELECT b.destination, b.version, b.failing_since, b.failures, b.lanes, b.opened_at, b.probes, b.probe_at, b.retry_at, b.requested, b.error_code,
     b.error_text, b.read_at
 FROM {{p}}outbox_breakers() b;

@@ -23,6 +23,7 @@ SELECT core.dead_letter_resolve($1::uuid, $2::text);
 -- name: dead_letters_take
 -- Locks the rows it takes, skips locked ones. Index: dead_letter_queue_colonia_sequence_idx. In the order of their sequence. $7 to $12: the audit row,
 -- written when any was taken; a NULL action: none.
+/* acknowledges nothing */
 WITH t AS MATERIALIZED (SELECT * FROM core.dead_letters_take($1::text, $2::text[], $3::int8[], $4::int8, $5::text, $6::int8)),
 told AS (INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
     SELECT $7::text, $8::text, $9::text, $10::text, $11::text, $12::text::jsonb WHERE $10::text IS NOT NULL AND EXISTS (SELECT FROM t))
@@ -47,6 +48,7 @@ WHERE d.status = 'retrying' AND (l.dead_letter_id IS NULL OR l.expires_at <= clo
 
 -- name: dead_letters_recover
 -- Locks the rows it returns. Index: dead_letter_queue_status_idx.
+/* acknowledges nothing */
 SELECT core.dead_letters_recover();
 
 -- name: dead_letter_reopen
@@ -70,6 +72,7 @@ ORDER BY d.colonia COLLATE "C";
 
 -- name: lease_acquire
 -- Locks the lease's row. Index: consumer_lease_pkey.
+/* acknowledges nothing */
 SELECT a.token, a.held_by FROM core.lease_acquire($1::text, $2::text, $3::text, $4::text[], $5::int8) a;
 
 -- name: lease_renew
@@ -149,6 +152,7 @@ SELECT core.request_waiting($1::text, $2::text, $3::int8);
 
 -- name: request_take
 -- Share-locks the lease's row, locks the requests'. Index: reprocess_request_unfinished_idx.
+/* acknowledges nothing */
 SELECT core.request_take($1::text, $2::text, $3::int8);
 
 -- name: request_settle

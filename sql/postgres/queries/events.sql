@@ -35,9 +35,13 @@ SELECT CASE WHEN pg_catalog.pg_is_in_recovery() OR pg_catalog.pg_current_wal_flu
 -- $1: a position from log_position. No locks. Whether the WAL is on disk up to there.
 SELECT pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_flush_lsn(), '0/0') >= $1::int8;
 
--- name: log_make_durable
--- No locks. The COMMIT after it returns once everything written before is on disk.
-SELECT pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+-- name: log_positions_public
+-- No locks. Fails if this role cannot read the WAL positions. True if every role may.
+SELECT pg_catalog.has_function_privilege('public', 'pg_catalog.pg_current_wal_flush_lsn()', 'EXECUTE')
+    AND pg_catalog.has_function_privilege('public', 'pg_catalog.pg_current_wal_insert_lsn()', 'EXECUTE')
+    AND pg_catalog.has_function_privilege('public', 'pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_lsn, pg_catalog.pg_lsn)', 'EXECUTE'),
+    CASE WHEN NOT pg_catalog.pg_is_in_recovery()
+        THEN pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_insert_lsn(), pg_catalog.pg_current_wal_flush_lsn()) END;
 
 -- name: events_by_ids
 -- No locks. Index: event_log_event_id_key, one descent per id. In no order.

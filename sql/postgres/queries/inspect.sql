@@ -2,6 +2,7 @@
 
 -- name: database
 -- No locks; reads the catalog and the statistics views. Other roles' transactions show only with pg_read_all_stats.
+/* acknowledges nothing */
 SELECT 'server_version', pg_catalog.current_setting('server_version_num')::int8, pg_catalog.current_setting('server_version')
 UNION ALL SELECT 'fsync', pg_catalog.current_setting('fsync')::bool::int4, NULL
 UNION ALL SELECT 'full_page_writes', pg_catalog.current_setting('full_page_writes')::bool::int4, NULL
@@ -17,5 +18,6 @@ UNION ALL (SELECT 'slot_bytes', pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current
 
 -- name: aggregates
 -- No locks. One probe of outbox_message_pkey for each aggregate.
+/* acknowledges nothing */
 SELECT 'aggregates_behind', count(*), NULL::text FROM {{p}}outbox_aggregate a, {{p}}outbox_state s
 WHERE (SELECT max(m.aggregate_sequence) FROM {{p}}outbox_message m WHERE m.aggregate_id = a.aggregate_id) > greatest(a.last_sequence, s.minimum_sequence - 1);

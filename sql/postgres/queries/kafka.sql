@@ -30,10 +30,12 @@ WHERE $1::text IS NULL OR a.colonia = $1 ORDER BY a.at DESC LIMIT $2::int8;
 
 -- name: note_end
 -- Skips locked rows. Reads all of core.kafka_position, which has one row for each consumed partition.
+/* acknowledges nothing */
 SELECT core.kafka_note_end($1::text, $2::int8, $3::int8);
 
 -- name: purge
 -- Skips locked rows. Index: kafka_inbox_handled_idx, kafka_set_aside_at_idx.
+/* acknowledges nothing */
 SELECT core.kafka_purge($1::text, $2::int8, $3::int8, $4::int8);
 
 -- name: positions

@@ -2,6 +2,7 @@
 
 -- name: parts
 -- No locks; reads the catalog. One row for the log and one for each outbox.
+/* acknowledges nothing */
 SELECT c.relname = 'trilha_migration', n.nspname::text FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 WHERE c.relkind = 'r' AND (c.relname = 'outbox_migration' OR (c.relname = 'trilha_migration' AND n.nspname = 'core')) ORDER BY 1 DESC, n.nspname;
 
@@ -15,6 +16,7 @@ SELECT core.restore_apply($1::text, $2::text, $3::text, $4::int8);
 
 -- name: outbox_state
 -- No locks.
+/* acknowledges nothing */
 SELECT * FROM {{p}}outbox_restore_state();
 
 -- name: outbox_apply
@@ -23,10 +25,12 @@ SELECT {{p}}outbox_restore_apply($1::text, $2::text, $3::text, $4::int8, $5::tex
 
 -- name: destinations
 -- No locks.
+/* acknowledges nothing */
 SELECT * FROM {{p}}outbox_restore_destinations();
 
 -- name: unsettled
 -- No locks. $1 destination; after $2 aggregate and $3 sequence; $4 limit.
+/* acknowledges nothing */
 SELECT * FROM {{p}}outbox_restore_unsettled($1::text, $2::int8, $3::int8, $4::int8);
 
 -- name: clock

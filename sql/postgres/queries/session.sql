@@ -4,7 +4,7 @@
 -- No locks. Tells a transaction-mode pooler (another process answers than the one that greeted) and what we need of the server.
 SELECT pg_catalog.pg_backend_pid(), pg_catalog.current_setting('server_encoding'),
     pg_catalog.current_setting('server_version_num')::int4,
-    pg_catalog.current_setting('transaction_read_only')::bool, pg_catalog.pg_postmaster_start_time();
+    pg_catalog.current_setting('transaction_read_only')::bool, pg_catalog.pg_postmaster_start_time(), pg_catalog.pg_is_in_recovery();
 
 -- name: pooler_backend
 -- No locks. Which session serves this transaction.
@@ -28,8 +28,9 @@ WHERE channel OPERATOR(pg_catalog.=) 'trilha_pooler_test_PID';
 UNLISTEN trilha_pooler_test_PID;
 
 -- name: session_settings
--- Direct connections only: the server notices within about 25 s that a client's machine is gone. No locks.
-SELECT pg_catalog.set_config('tcp_keepalives_idle', '10', false),
+-- Direct connections only: the server notices within about 25 s that a client's machine is gone, and sends the warning
+-- about a cancelled wait for a standby. No locks.
+SELECT pg_catalog.set_config('client_min_messages', 'warning', false), pg_catalog.set_config('tcp_keepalives_idle', '10', false),
     pg_catalog.set_config('tcp_keepalives_interval', '5', false),
     pg_catalog.set_config('tcp_keepalives_count', '3', false),
     pg_catalog.set_config('tcp_user_timeout', '25000', false);
@@ -49,7 +50,8 @@ SELECT pg_catalog.set_config('default_transaction_isolation', 'read committed', 
     pg_catalog.set_config('enable_seqscan', 'off', false), pg_catalog.set_config('enable_bitmapscan', 'off', false),
     pg_catalog.set_config('enable_hashjoin', 'off', false), pg_catalog.set_config('enable_mergejoin', 'off', false),
     pg_catalog.set_config('jit', 'off', false),
-    pg_catalog.set_config('synchronous_commit', coalesce(nullif(pg_catalog.current_setting('synchronous_commit'), 'off'), 'on'), false);
+    pg_catalog.set_config('synchronous_commit', CASE WHEN pg_catalog.current_setting('synchronous_commit') OPERATOR(pg_catalog.=) ANY ('{off,local}') THEN 'on'
+        ELSE pg_catalog.current_setting('synchronous_commit') END, false);
 
 -- name: transaction_begin_read
 -- No locks. One snapshot for all that follows.
@@ -88,10 +90,46 @@ SELECT pg_catalog.set_config('enable_seqscan', 'on', true), pg_catalog.set_confi
     pg_catalog.set_config('enable_hashjoin', 'on', true), pg_catalog.set_config('enable_mergejoin', 'on', true);
 
 -- name: transaction_durable
--- $1: false only for the unsafe mode. A role's or database's synchronous_commit = off must not weaken an acknowledgement.
+-- $1: false only for the unsafe mode. A role's or database's settings must not weaken an acknowledgement, nor hide the warning about
+-- a cancelled wait for a standby.
 SELECT pg_catalog.set_config('synchronous_commit', CASE WHEN NOT $1::bool THEN 'off'
-    WHEN pg_catalog.current_setting('synchronous_commit') = 'off' THEN 'on'
-    ELSE pg_catalog.current_setting('synchronous_commit') END, true);
+    WHEN pg_catalog.current_setting('synchronous_commit') OPERATOR(pg_catalog.=) ANY ('{off,local}') THEN 'on'
+    ELSE pg_catalog.current_setting('synchronous_commit') END, true), pg_catalog.set_config('client_min_messages', 'warning', true);
+
+-- name: transaction_durable_again
+-- No locks. transaction_durable before the commit of a transaction in which the application's SQL has run. The first column is true
+-- if it could have written and did not.
+SELECT pg_catalog.pg_current_xact_id_if_assigned() IS NULL AND NOT pg_catalog.current_setting('transaction_read_only')::pg_catalog.bool,
+    pg_catalog.set_config('client_min_messages', 'warning', true),
+    pg_catalog.set_config('synchronous_commit', CASE WHEN pg_catalog.current_setting('synchronous_commit') OPERATOR(pg_catalog.=) ANY ('{off,local}') THEN 'on'
+        ELSE pg_catalog.current_setting('synchronous_commit') END, true);
+
+-- name: transaction_local_flush
+-- No locks. The commit waits for this server's disk and for no standby.
+SELECT pg_catalog.set_config('synchronous_commit', 'local', true);
+
+-- name: transaction_skips_standby
+-- No locks. True if there is a synchronous standby and this transaction's commit will not wait for it, because it wrote nothing.
+SELECT pg_catalog.pg_current_xact_id_if_assigned() IS NULL AND pg_catalog.current_setting('synchronous_standby_names') OPERATOR(pg_catalog.<>) ''
+    AND NOT pg_catalog.pg_is_in_recovery();
+
+-- name: wal_record
+-- No locks. The least that a transaction can write. Its commit then waits for all WAL before it.
+SELECT pg_catalog.pg_logical_emit_message(true, 'trilha', '');
+
+-- name: wal_record_fallback
+-- Locks only the empty large object that it creates and removes. Replaces wal_record where the server refuses that function.
+SELECT pg_catalog.lo_unlink(pg_catalog.lo_create(0));
+
+-- name: server_timeline
+-- No locks. On a primary: the cluster, and the timeline that it writes. Any WAL position gives a file name of that timeline.
+SELECT s.system_identifier, pg_catalog.concat('x', pg_catalog.left(pg_catalog.pg_walfile_name('0/1'), 8))::pg_catalog.bit(32)::pg_catalog.int8
+FROM pg_catalog.pg_control_system() s;
+
+-- name: server_timeline_fallback
+-- No locks. The same from the control file. Until the first checkpoint after a promotion, only the end of recovery has the new timeline.
+SELECT s.system_identifier, greatest(c.timeline_id, r.min_recovery_end_timeline)::pg_catalog.int8
+FROM pg_catalog.pg_control_system() s, pg_catalog.pg_control_checkpoint() c, pg_catalog.pg_control_recovery() r;
 
 -- name: transaction_encoding
 -- $1: what a caller's connection speaks from here on, within its transaction. No locks.

@@ -12,20 +12,11 @@ SELECT (extract(epoch FROM pg_catalog.transaction_timestamp()) OPERATOR(pg_catal
 -- No locks.
 SELECT (extract(epoch FROM pg_catalog.transaction_timestamp()) OPERATOR(pg_catalog.*) 1000000)::pg_catalog.int8;
 
--- name: unit_may_ask
--- No locks. Whether the session may ask what unit_server asks: an error there would cost an adopted transaction its life.
-SELECT pg_catalog.has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE')
-    AND pg_catalog.has_function_privilege('pg_catalog.pg_current_wal_lsn()', 'EXECUTE')
-    AND pg_catalog.has_function_privilege('pg_catalog.pg_walfile_name(pg_lsn)', 'EXECUTE')
-    AND pg_catalog.has_function_privilege('pg_catalog.pg_stat_get_bgwriter_stat_reset_time()', 'EXECUTE')
-    AND NOT pg_catalog.pg_is_in_recovery();
-
--- name: unit_server
--- No locks. Which cluster this is, on which timeline, and since when it has not crashed: every recovery resets the statistics, also one
--- that the postmaster outlives, and a clean restart does not.
-SELECT (SELECT system_identifier FROM pg_catalog.pg_control_system()),
-    pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8),
-    (extract(epoch FROM pg_catalog.pg_stat_get_bgwriter_stat_reset_time()) OPERATOR(pg_catalog.*) 1000000)::pg_catalog.int8;
+-- name: unit_recovered
+-- No locks. Since when the server has not crashed: every recovery resets the statistics, also one that the postmaster outlives, and a
+-- clean restart does not.
+SELECT (extract(epoch FROM pg_catalog.pg_stat_get_bgwriter_stat_reset_time()) OPERATOR(pg_catalog.*) 1000000)::pg_catalog.int8
+WHERE NOT pg_catalog.pg_is_in_recovery();
 
 -- name: unit_mark
 -- $1: the new mark. No locks. The first column is the mark before: the common table is read before its row is used.
@@ -34,10 +25,10 @@ SELECT earlier.mark, (extract(epoch FROM pg_catalog.transaction_timestamp()) OPE
     pg_catalog.set_config('trilha.unit_of_work', $1, true) FROM earlier;
 
 -- name: unit_last_mark
--- No locks. With it the transaction's number, NULL when it has written nothing.
+-- No locks. With it the transaction's number, NULL when it has written nothing, and the synchronous standbys.
 SELECT pg_catalog.current_setting('trilha.unit_of_work', true),
     (extract(epoch FROM pg_catalog.transaction_timestamp()) OPERATOR(pg_catalog.*) 1000000)::pg_catalog.int8,
-    pg_catalog.pg_current_xact_id_if_assigned();
+    pg_catalog.pg_current_xact_id_if_assigned(), pg_catalog.current_setting('synchronous_standby_names');
 
 -- name: unit_witness_take
 -- $1: the unit's random key. Takes a shared advisory lock, with the first event of an adopted transaction. A rollback that undoes
@@ -65,8 +56,5 @@ RELEASE SAVEPOINT {{p}};
 
 -- name: unit_verdict
 -- $1: the number of a transaction whose answer was lost. No locks. On another session of the same cluster.
-SELECT (SELECT system_identifier FROM pg_catalog.pg_control_system()),
-    CASE WHEN pg_catalog.pg_is_in_recovery() THEN NULL
-        ELSE pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8) END,
-    pg_catalog.pg_xact_status($1::pg_catalog.text::pg_catalog.xid8),
+SELECT pg_catalog.pg_xact_status($1::pg_catalog.text::pg_catalog.xid8),
     (extract(epoch FROM pg_catalog.pg_stat_get_bgwriter_stat_reset_time()) OPERATOR(pg_catalog.*) 1000000)::pg_catalog.int8;

@@ -353,15 +353,27 @@ static trilha_status judge_outcome(trilha_status status, trilha_pg_reach reach, 
 }
 
 /* A session of one's own is settled by its first append. Behind a pooler each transaction may meet another session. */
-static trilha_status choose_manner(const trilha_pg_store *s, const trilha_pg_connection *c, trilha_deadline deadline,
+static trilha_status choose_manner(const trilha_pg_store *s, trilha_pg_connection *c, trilha_deadline deadline,
                                    manner *m, trilha_error *err) {
   int64_t wait_ms = trilha_deadline_left_ms(deadline, s->lock_timeout_ms);
   if (wait_ms == 0)
     return trilha_error_set(err, TRILHA_TIMEOUT, "STORE_TIMEOUT", "the deadline passed before the append began");
   bool long_enough = wait_ms + TRILHA_PG_LOCK_SLACK_MS >= s->lock_timeout_ms;
-  *m = (manner){.durable = s->durable, .flush_late = s->durable && !is_alone(s), .stay = !c->pooled && long_enough};
+  *m = (manner){.durable = s->durable, .stay = !c->pooled && long_enough};
+  if (s->durable && !is_alone(s)) {
+    trilha_status status = trilha_pg_test_late_flush(c, deadline, err);
+    if (status != TRILHA_OK) return status;
+    m->flush_late = c->late_flush == TRILHA_PG_LATE_FLUSH_POSSIBLE;
+  }
   if (!c->settled || !long_enough) m->lock_timeout_ms = m->stay ? s->lock_timeout_ms : wait_ms;
   return TRILHA_OK;
+}
+
+/* A batch of duplicates commits nothing, and so has waited for no standby; without a late flush, not even for the disk. */
+static trilha_status confirm_duplicates(trilha_pg_connection *c, const manner *m, trilha_deadline deadline,
+                                        trilha_error *err) {
+  trilha_status status = m->flush_late ? trilha_pg_confirm(c, deadline, err) : trilha_pg_flush_wal(c, true, deadline, err);
+  return status == TRILHA_OK || status == TRILHA_OUTCOME_UNKNOWN ? status : judge_outcome(status, TRILHA_PG_LOST, err);
 }
 
 typedef struct appended {
@@ -392,6 +404,10 @@ static trilha_status exchange_batch(trilha_pg_store *s, trilha_pg_connection *c,
   status = trilha_pg_run(c, &step, 1, deadline, &answer, &reach, err);
   if (status != TRILHA_OK && strcmp(err->code, "SEQUENCE_BEHIND") == 0)
     trilha_pg_disconnect(c); /* a new session moves it */
+  if (status != TRILHA_OK && m.flush_late && strstr(err->text, "pg_logical_emit_message") != NULL) {
+    c->late_flush = TRILHA_PG_LATE_FLUSH_UNTESTED; /* revoked meanwhile; it is called after the commit */
+    reach = TRILHA_PG_LOST;
+  }
   if (status != TRILHA_OK) return judge_outcome(status, reach, err);
   if (m.stay) c->settled = true;
   size_t missing = 0;
@@ -406,6 +422,8 @@ static trilha_status exchange_batch(trilha_pg_store *s, trilha_pg_connection *c,
     trilha_error_while(err, "reading back what was appended");
     return status == TRILHA_CORRUPT ? status : judge_outcome(status, TRILHA_PG_LOST, err);
   }
+  if (missing == b->sent_count && m.durable) status = confirm_duplicates(c, &m, deadline, err);
+  if (status != TRILHA_OK) return status;
   ret->largest = missing < b->sent_count ? s->last_appended : 0;
   ret->registry_revision = trilha_pg_get_i64(answer, 0, one ? 2 : 3);
   return TRILHA_OK;

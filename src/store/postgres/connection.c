@@ -25,7 +25,8 @@ void trilha_pg_disconnect(trilha_pg_connection *c) {
   atomic_store(&c->watch.aborted, false);
   if (c->pg != NULL) PQfinish(c->pg);
   c->pg = NULL;
-  c->pooled = c->hung_up = c->settled = false;
+  c->pooled = c->hung_up = c->settled = c->without_positions = c->without_messages = false;
+  c->late_flush = TRILHA_PG_LATE_FLUSH_UNTESTED;
   memset(c->prepared, 0, sizeof c->prepared);
 }
 
@@ -34,6 +35,7 @@ static void hear_notice(void *user, const PGresult *result) {
   trilha_pg_connection *c = user;
   const char *severity = PQresultErrorField(result, PG_DIAG_SEVERITY_NONLOCALIZED);
   if (severity != NULL && (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0)) c->hung_up = true;
+  if (trilha_pg_is_cancelled_wait(result)) c->wait_cancelled = true;
 }
 
 static PGconn *start(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint, const char *attributes,
@@ -97,6 +99,7 @@ trilha_status trilha_pg_greet(trilha_pg_connection *c, trilha_deadline deadline,
   c->server.proxied = c->server.backend_pid != PQbackendPID(c->pg);
   c->server.read_only = trilha_pg_get_bool(greeting, 0, 3);
   c->server.started_us = trilha_pg_get_time(greeting, 0, 4);
+  c->server.in_recovery = trilha_pg_get_bool(greeting, 0, 5);
   if (!trilha_text_is(trilha_pg_get_text(greeting, 0, 1), "UTF8"))
     return trilha_error_set(err, TRILHA_UNSUPPORTED, "STORE_ENCODING", "the database's encoding must be UTF8");
   if (trilha_pg_get_i64(greeting, 0, 2) < TRILHA_PG_VERSION_MIN)

@@ -25,12 +25,10 @@ trilha_status trilha_pg_write_step(trilha_pg_store *s, const trilha_pg_step *ste
   steps[3] = *step;
   steps[4] = (trilha_pg_step){.sql = trilha_sql_postgres_transaction_commit};
   trilha_pg_connection *c = NULL;
-  trilha_pg_reach reach = TRILHA_PG_NOT_SENT;
   trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
   if (status == TRILHA_OK) {
-    status = trilha_pg_run(c, steps, STEPS, deadline, results, &reach, err);
+    status = trilha_pg_commit(c, steps, STEPS, s->durable, deadline, results, err);
     trilha_pg_give_back(s, c);
-    status = trilha_pg_after_commit(status, reach, err);
   }
   trilha_pg_write_transaction_done(&w);
   if (status == TRILHA_OK) {

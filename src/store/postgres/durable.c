@@ -27,19 +27,9 @@ static bool is_known_durable(trilha_pg_store *s, const trilha_pg_connection *c, 
   return known;
 }
 
-static trilha_status wait_for_the_disk(trilha_pg_store *s, trilha_pg_connection *c, trilha_deadline deadline,
-                                       trilha_error *err) {
-  enum { STEPS = 5 };
-  trilha_pg_write_transaction w;
-  trilha_pg_step steps[STEPS];
-  PGresult *results[STEPS] = {NULL};
-  trilha_pg_reach reach;
-  trilha_pg_begin_writing(s, deadline, &w, steps);
-  steps[3] = (trilha_pg_step){.sql = trilha_sql_postgres_log_make_durable};
-  steps[4] = (trilha_pg_step){.sql = trilha_sql_postgres_transaction_commit};
-  trilha_status status = trilha_pg_run(c, steps, STEPS, deadline, results, &reach, err);
-  trilha_pg_write_transaction_done(&w);
-  for (size_t i = 0; i < STEPS; i++) trilha_pg_clear(&results[i]);
+/* A reader needs no more than the local flush, and keeps working while a synchronous standby is away. */
+static trilha_status wait_for_the_disk(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) {
+  trilha_status status = trilha_pg_flush_wal(c, false, deadline, err);
   if (status != TRILHA_OK) trilha_error_while(err, "waiting until what was read is on disk");
   return status;
 }
@@ -83,7 +73,40 @@ trilha_status trilha_pg_show_durable(trilha_pg_store *s, trilha_pg_connection *c
   bool reached = position == 0;
   trilha_status status = TRILHA_OK;
   if (!reached) status = others_wait_for_the_disk(c, position, deadline, &reached, err);
-  if (status == TRILHA_OK && !reached) status = wait_for_the_disk(s, c, deadline, err);
+  if (status == TRILHA_OK && !reached) status = wait_for_the_disk(c, deadline, err);
   if (status == TRILHA_OK) trilha_pg_learn_durable(s, largest);
   return status;
+}
+
+/* --- servers that refuse WAL functions ---------------------------------------------------------------------------- */
+
+/* A late flush is safe only if every reader can check the WAL positions, whatever its role. So a reader that cannot
+ * knows that appends flush under the lock. */
+trilha_status trilha_pg_test_late_flush(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) {
+  if (c->late_flush != TRILHA_PG_LATE_FLUSH_UNTESTED || c->server.in_recovery) return TRILHA_OK;
+  enum { POSITIONS = 1, STEPS = 4 };
+  const trilha_pg_step steps[STEPS] = {{.sql = trilha_sql_postgres_transaction_begin_write_if_allowed, .once = true},
+                                       {.sql = trilha_sql_postgres_log_positions_public, .once = true},
+                                       {.sql = trilha_sql_postgres_wal_record, .once = true},
+                                       {.sql = trilha_sql_postgres_transaction_rollback, .once = true}};
+  PGresult *results[STEPS];
+  trilha_pg_reach reach;
+  trilha_error failure = {0};
+  bool possible = trilha_pg_run(c, steps, STEPS, deadline, results, &reach, &failure) == TRILHA_OK;
+  if (!possible && (c->pg == NULL || !trilha_pg_is_refusal(&failure))) return trilha_error_copy(err, &failure);
+  possible = possible && trilha_pg_get_bool(results[POSITIONS], 0, 0);
+  c->late_flush = possible ? TRILHA_PG_LATE_FLUSH_POSSIBLE : TRILHA_PG_LATE_FLUSH_IMPOSSIBLE;
+  for (size_t i = 0; i < STEPS; i++) trilha_pg_clear(&results[i]);
+  return TRILHA_OK;
+}
+
+bool trilha_pg_drop_positions(trilha_pg_connection *c, const trilha_error *failure, trilha_deadline deadline) {
+  if (c->pg == NULL || c->without_positions || !trilha_pg_is_refusal(failure)) return false;
+  const trilha_pg_step step = {.sql = trilha_sql_postgres_log_positions_public, .once = true};
+  TRILHA_PG_RESULT_SCOPED *result = NULL;
+  trilha_pg_reach reach;
+  trilha_error error = {0};
+  if (trilha_pg_run(c, &step, 1, deadline, &result, &reach, &error) == TRILHA_OK) return false;
+  c->without_positions = c->pg != NULL && trilha_pg_is_refusal(&error);
+  return c->without_positions;
 }

@@ -192,13 +192,6 @@ static void leave_transaction(trilha_pg_connection *c) {
   trilha_pg_disconnect(c);
 }
 
-/* The session is not the one we prepared on: start afresh, and believe in a pooler from now on. */
-static bool lost_its_statements(const PGresult *failed) {
-  const char *sqlstate = PQresultErrorField(failed, PG_DIAG_SQLSTATE);
-  return sqlstate != NULL &&
-         (strcmp(sqlstate, "26000") == 0 || strcmp(sqlstate, "42P05") == 0 || strcmp(sqlstate, "0A000") == 0);
-}
-
 static trilha_status broken(exchange *x, trilha_status how, trilha_error *err) {
   trilha_status status = how;
   if (x->failed != NULL) /* the server said why before it hung up */
@@ -222,17 +215,19 @@ static trilha_status check_parameters(const exchange *x, trilha_error *err) {
   return status;
 }
 
-/* BEGIN READ WRITE would write to a primary that an operator has just demoted with default_transaction_read_only. */
+/* BEGIN READ WRITE would write to a primary that an operator has just demoted with default_transaction_read_only. A
+ * standby would refuse it, and with it the statements that only read. */
 static void follow_read_only(exchange *x, trilha_pg_step copy[TRILHA_PG_STEPS_MAX]) {
-  if (!x->c->server.follows_read_only || x->steps[0].sql != trilha_sql_postgres_transaction_begin_write) return;
+  const trilha_pg_server *server = &x->c->server;
+  if (!server->follows_read_only && !server->in_recovery) return;
+  if (x->steps[0].sql != trilha_sql_postgres_transaction_begin_write) return;
   memcpy(copy, x->steps, x->count * sizeof *copy);
   copy[0].sql = trilha_sql_postgres_transaction_begin_write_if_allowed;
   x->steps = copy;
 }
 
 static bool shows_demotion(const exchange *x) {
-  const char *sqlstate = PQresultErrorField(x->failed, PG_DIAG_SQLSTATE);
-  return !x->c->server.read_only && sqlstate != NULL && strcmp(sqlstate, "25006") == 0;
+  return !x->c->server.read_only && trilha_pg_is_read_only(x->failed);
 }
 
 trilha_status trilha_pg_run(trilha_pg_connection *c, const trilha_pg_step *steps, size_t count,
@@ -252,6 +247,7 @@ trilha_status trilha_pg_run(trilha_pg_connection *c, const trilha_pg_step *steps
   if (TRILHA_FAULT("postgres.exchange.before_send"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", "fault point");
   *ret_reach = TRILHA_PG_LOST;
+  c->wait_cancelled = false;
   atomic_fetch_add(&c->watch.exchanges, 1);
   status = send_all(&x);
   if (status == TRILHA_OK) status = receive_all(&x);
@@ -261,14 +257,15 @@ trilha_status trilha_pg_run(trilha_pg_connection *c, const trilha_pg_step *steps
     status = broken(&x, status, err);
   } else if (x.failed != NULL) {
     *ret_reach = TRILHA_PG_ANSWERED;
-    status = trilha_pg_failure(x.failed, err);
+    status = c->wait_cancelled ? trilha_pg_cancelled_wait(err) : trilha_pg_failure(x.failed, err);
     if (shows_demotion(&x)) trilha_pg_monitor_demoted(c);
-    if (lost_its_statements(x.failed))
+    if (trilha_pg_lost_statements(x.failed))
       trilha_pg_disconnect(c);
     else
       leave_transaction(c);
   } else {
     *ret_reach = TRILHA_PG_ANSWERED;
+    if (c->wait_cancelled) status = trilha_pg_cancelled_wait(err);
   }
   trilha_pg_clear(&x.failed);
   for (size_t i = 0; status != TRILHA_OK && i < count; i++) trilha_pg_clear(&ret_results[i]);
@@ -277,9 +274,11 @@ trilha_status trilha_pg_run(trilha_pg_connection *c, const trilha_pg_step *steps
 
 trilha_status trilha_pg_script(trilha_pg_connection *c, const char *sql, trilha_error *err) {
   if (PQsetnonblocking(c->pg, 0) != 0) return trilha_error_no_memory(err);
+  c->wait_cancelled = false;
   TRILHA_PG_RESULT_SCOPED *result = PQexec(c->pg, sql);
   if (result == NULL || PQstatus(c->pg) == CONNECTION_BAD)
     return trilha_pg_lost(c->pg, NULL, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", err);
   if (!succeeded(result)) return trilha_pg_failure(result, err);
-  return PQsetnonblocking(c->pg, 1) == 0 ? TRILHA_OK : trilha_error_no_memory(err);
+  if (PQsetnonblocking(c->pg, 1) != 0) return trilha_error_no_memory(err);
+  return c->wait_cancelled ? trilha_pg_cancelled_wait(err) : TRILHA_OK;
 }

@@ -23,7 +23,6 @@ static const failure_kind kinds[] = {
     {"72000", TRILHA_UNAVAILABLE, "STORE_CONTENTION", NULL},
     {"26000", TRILHA_UNAVAILABLE, "STORE_SESSION_CHANGED", "a connection pooler reassigned the session"},
     {"42P05", TRILHA_UNAVAILABLE, "STORE_SESSION_CHANGED", "a connection pooler supplied another client's session"},
-    {"0A000", TRILHA_UNAVAILABLE, "STORE_SESSION_CHANGED", "the schema changed under a prepared statement"},
     {"42501", TRILHA_DENIED, "STORE_DENIED", NULL},
     {"42P01", TRILHA_NOT_FOUND, "STORE_NOT_INITIALIZED", "run: trilha init"},
     {"3F000", TRILHA_NOT_FOUND, "STORE_NOT_INITIALIZED", "run: trilha init"},
@@ -91,6 +90,45 @@ static bool is_sequence_behind(const PGresult *result) {
          strcmp(constraint, "outbox_sequence_behind_run_trilha_restore_acknowledge") == 0;
 }
 
+/* Messages are translated, and 0A000 has many causes. The name of the server's function tells them apart. */
+static bool is_unsupported_in(const PGresult *result, const char *function) {
+  return strcmp(field(result, PG_DIAG_SQLSTATE), "0A000") == 0 &&
+         strcmp(field(result, PG_DIAG_SOURCE_FUNCTION), function) == 0;
+}
+
+static bool is_stale_plan(const PGresult *result) {
+  return is_unsupported_in(result, "RevalidateCachedQuery");
+}
+
+bool trilha_pg_lost_statements(const PGresult *failed) {
+  const char *sqlstate = field(failed, PG_DIAG_SQLSTATE);
+  return strcmp(sqlstate, "26000") == 0 || strcmp(sqlstate, "42P05") == 0 || is_stale_plan(failed);
+}
+
+/* A standby refuses BEGIN READ WRITE as an invalid value of the setting transaction_read_only. */
+bool trilha_pg_is_read_only(const PGresult *failed) {
+  return strcmp(field(failed, PG_DIAG_SQLSTATE), "25006") == 0 || is_unsupported_in(failed, "call_bool_check_hook");
+}
+
+bool trilha_pg_is_refusal(const trilha_error *error) {
+  static const char *const refusals[] = {"42501", "42883", "55000", "0A000", "P0001"};
+  for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++)
+    if (strcmp(error->sqlstate, refusals[i]) == 0) return strcmp(error->code, "STORE_READ_ONLY") != 0;
+  return false;
+}
+
+/* The warning has no SQLSTATE of its own. Its text counts too, for a proxy that drops the function's name. */
+bool trilha_pg_is_cancelled_wait(const PGresult *notice) {
+  return strcmp(field(notice, PG_DIAG_SOURCE_FUNCTION), "SyncRepWaitForLSN") == 0 ||
+         strstr(field(notice, PG_DIAG_MESSAGE_PRIMARY), "wait for synchronous replication") != NULL;
+}
+
+trilha_status trilha_pg_cancelled_wait(trilha_error *err) {
+  return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
+                          "the primary committed, but its wait for the synchronous standby was cancelled, so a "
+                          "failover may lose the change: check the standby and repeat, a publish with the same event_id");
+}
+
 /* DETAIL and HINT are never shown: they repeat rows and keys. A data exception's own message repeats the value. */
 static void tell(const PGresult *result, const failure_kind *kind, const char *sqlstate, trilha_error *err) {
   trilha_status status = kind == NULL ? TRILHA_INTERNAL : kind->status;
@@ -110,7 +148,10 @@ static void tell(const PGresult *result, const failure_kind *kind, const char *s
 /* An error that ends the session is an outage unless its SQLSTATE says more. Proxies send XX000 for their own. */
 static const failure_kind *classify(const PGresult *result, const char *sqlstate) {
   static const failure_kind session_ended = {"", TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", NULL};
-  const failure_kind *kind = kind_of(sqlstate);
+  static const failure_kind stale_plan = {"", TRILHA_UNAVAILABLE, "STORE_SESSION_CHANGED",
+                                          "the schema changed under a prepared statement"};
+  if (is_stale_plan(result)) return &stale_plan;
+  const failure_kind *kind = kind_of(trilha_pg_is_read_only(result) ? "25006" : sqlstate);
   if (kind != NULL && strcmp(sqlstate, "XX000") != 0) return kind;
   const char *severity = field(result, PG_DIAG_SEVERITY_NONLOCALIZED);
   if (*severity == '\0') severity = field(result, PG_DIAG_SEVERITY);

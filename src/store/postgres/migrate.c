@@ -222,7 +222,7 @@ static trilha_status run_in_transaction(migration_run *m, trilha_error *err) {
   status = trilha_pg_rights_compare(&m->rights, m->c, migrating, err);
   if (status == TRILHA_OK && !m->dry_run) status = apply_all(m, err);
   if (status == TRILHA_OK) status = trilha_pg_rights_repair(&m->rights, m->c, err);
-  return status == TRILHA_OK ? tell(m, trilha_sql_postgres_transaction_commit, NULL, err) : status;
+  return status == TRILHA_OK ? trilha_pg_commit_migration(m->s, m->c, m->dry_run, err) : status;
 }
 
 static const char *word_of(migration_fate fate) {

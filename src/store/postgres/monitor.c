@@ -198,6 +198,16 @@ static void report_new_primary(const trilha_pg_monitor *m, const trilha_pg_host 
               "another server is the primary now; all connections move to it", &fields);
 }
 
+void trilha_pg_monitor_new_timeline(const trilha_pg_monitor *m, int64_t before, int64_t now) {
+  if (m == NULL) return;
+  trilha_fields fields = {0};
+  trilha_fields_string(&fields, "store", m->store);
+  trilha_fields_i64(&fields, "previous_timeline", before);
+  trilha_fields_i64(&fields, "timeline", now);
+  trilha_emit(m->diagnostics, TRILHA_WARNING, "postgres.timeline_changed",
+              "the database failed over or was restored, and its last commits may be lost: run `trilha doctor`", &fields);
+}
+
 /* Called with the lock held. Returns whether the primary has moved to another address; connections to the old one
  * are then closed, whatever they do. */
 static bool note_primary(trilha_pg_monitor *m, const trilha_pg_server *server) {

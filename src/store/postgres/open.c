@@ -47,6 +47,7 @@ static const trilha_store_operations operations = {
     .registry_revision = trilha_pg_registry_revision,
     .types_list = trilha_pg_types_list,
     .types_apply = trilha_pg_types_apply,
+    .confirm = trilha_pg_confirm_store,
     .audit_insert = trilha_pg_audit_insert,
     .audit_list = trilha_pg_audit_list,
     .restore = &trilha_postgres_restore,

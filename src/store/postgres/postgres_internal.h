@@ -15,7 +15,7 @@
 
 enum {
   TRILHA_PG_PARAMETERS_MAX = 21,         /* of one statement */
-  TRILHA_PG_STEPS_MAX = 8,               /* statements of one pipeline */
+  TRILHA_PG_STEPS_MAX = 10,              /* statements of one pipeline */
   TRILHA_PG_READERS_MAX = 64,            /* read connections of one store, whatever the option says */
   TRILHA_PG_BATCH_BYTES_MAX = 512 << 20, /* of one statement's parameters: a message of PostgreSQL holds at most 1 GB */
   TRILHA_PG_GRACE_MS = 500, /* past a deadline: the server's own time-out answers first, and keeps the connection */
@@ -52,6 +52,16 @@ trilha_status trilha_pg_url_display(const char *url, char **ret_display, trilha_
 
 /* A failed result. Texts of data exceptions are dropped: they repeat values. Returns the status set. */
 trilha_status trilha_pg_failure(const PGresult *result, trilha_error *err);
+/* The server refuses a function: it is revoked, disabled by the provider, or absent. */
+bool trilha_pg_is_refusal(const trilha_error *error);
+/* The server can no longer run the statements that this connection prepared. */
+bool trilha_pg_lost_statements(const PGresult *failed);
+/* A write was refused by a standby or a read-only server. */
+bool trilha_pg_is_read_only(const PGresult *failed);
+/* The warning with which PostgreSQL ends a commit's wait for a synchronous standby; the commit then reports success. */
+bool trilha_pg_is_cancelled_wait(const PGresult *notice);
+/* Sets OUTCOME_UNKNOWN (STORE_COMMIT_UNKNOWN) for such a commit. */
+trilha_status trilha_pg_cancelled_wait(trilha_error *err);
 /* A lost or refused connection, in libpq's words without anything of the URL's password. */
 trilha_status trilha_pg_lost(const PGconn *pg, const char *password, trilha_status status, const char *code,
                              trilha_error *err);
@@ -125,12 +135,22 @@ void trilha_pg_get_event(const PGresult *result, int row, trilha_event_row *out)
 /* Queries are numbered: those of trilha_sql_postgres_queries, then those of trilha_sql_postgres_outbox_queries. */
 enum { TRILHA_PG_QUERY_COUNT = TRILHA_SQL_POSTGRES_QUERY_COUNT + TRILHA_SQL_POSTGRES_OUTBOX_QUERY_COUNT };
 
+typedef enum trilha_pg_late_flush {
+  TRILHA_PG_LATE_FLUSH_UNTESTED,
+  TRILHA_PG_LATE_FLUSH_POSSIBLE,
+  TRILHA_PG_LATE_FLUSH_IMPOSSIBLE
+} trilha_pg_late_flush;
+
 struct trilha_pg_connection {
   PGconn *pg;                           /* NULL: not connected */
   bool pooled;                          /* a transaction-mode pooler is between: nothing may outlive a transaction */
   uint64_t generation;                  /* raised by each connecting */
   bool prepared[TRILHA_PG_QUERY_COUNT]; /* by their numbers, in this session */
   bool hung_up;                         /* the server's last words were read while it lay idle */
+  bool wait_cancelled;                  /* since the last exchange began, a commit stopped waiting for the standby */
+  bool without_positions;               /* the server refuses to report WAL positions */
+  bool without_messages;                /* the server refuses the query wal_record */
+  trilha_pg_late_flush late_flush;
   bool settled; /* the session brings along what an append relies on (core.event_log_settle), or a relay
                    (session_of_relay) */
   bool busy;    /* handed out; guarded by the pool's mutex */
@@ -167,7 +187,7 @@ typedef enum trilha_pg_reach {
 
 /* Runs the steps in one pipeline: one write, one round trip. ret_results[n] is step n's, the caller's to PQclear; on
  * failure all are NULL and a transaction left open is rolled back or its connection dropped. The connection must be
- * connected. */
+ * connected. OUTCOME_UNKNOWN: a commit stopped waiting for the synchronous standby. */
 trilha_status trilha_pg_run(trilha_pg_connection *c, const trilha_pg_step *steps, size_t count,
                             trilha_deadline deadline, PGresult **ret_results, trilha_pg_reach *ret_reach,
                             trilha_error *err) TRILHA_MUST_USE;
@@ -244,6 +264,24 @@ void trilha_pg_begin_writing(trilha_pg_store *s, trilha_deadline deadline, trilh
 void trilha_pg_write_transaction_done(trilha_pg_write_transaction *w);
 trilha_status trilha_pg_after_commit(trilha_status status, trilha_pg_reach reach, trilha_error *err);
 
+/* Runs the steps that end a writing transaction, with or without COMMIT as the last, and returns OK only when a
+ * synchronous standby has what the transaction wrote and what it found already written. A statement that only reads or
+ * polls begins with the comment "acknowledges nothing", and does not wait for a standby when it wrote nothing.
+ * `durable` is false in the unsafe mode. Results as trilha_pg_run(). */
+trilha_status trilha_pg_commit(trilha_pg_connection *c, const trilha_pg_step *steps, size_t count, bool durable,
+                               trilha_deadline deadline, PGresult **ret_results, trilha_error *err) TRILHA_MUST_USE;
+/* The same for the open transaction of a migration. */
+trilha_status trilha_pg_commit_migration(trilha_pg_store *s, trilha_pg_connection *c, bool dry_run,
+                                         trilha_error *err) TRILHA_MUST_USE;
+/* Waits until a synchronous standby, if there is one, has everything that is visible now. */
+trilha_status trilha_pg_confirm(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_pg_confirm_store(trilha_store *store, trilha_deadline deadline, trilha_error *err);
+
+/* Commits a WAL record, and so waits until everything that is visible now is on disk; with `on_standby` also on the
+ * synchronous standby. */
+trilha_status trilha_pg_flush_wal(trilha_pg_connection *c, bool on_standby, trilha_deadline deadline,
+                                  trilha_error *err) TRILHA_MUST_USE;
+
 /* durable.c. What is shown is on disk. show_durable() is called with every answer that came from the log, before
  * anybody sees it: rows of results whose first column is sequence_number. `position` is log_position's answer from
  * their transaction. learn: from an acknowledged append. forget: another server may answer from now on. */
@@ -252,6 +290,11 @@ trilha_status trilha_pg_show_durable(trilha_pg_store *s, trilha_pg_connection *c
                                      trilha_error *err) TRILHA_MUST_USE;
 void trilha_pg_learn_durable(trilha_pg_store *s, int64_t sequence);
 void trilha_pg_forget_durable(trilha_pg_store *s);
+/* Sets c->late_flush, unless it is known: whether an append may release the lock before its WAL flush. */
+trilha_status trilha_pg_test_late_flush(trilha_pg_connection *c, trilha_deadline deadline,
+                                        trilha_error *err) TRILHA_MUST_USE;
+/* After a read failed with `failure`: true if the WAL positions were the cause, which `c` then no longer asks for. */
+bool trilha_pg_drop_positions(trilha_pg_connection *c, const trilha_error *failure, trilha_deadline deadline);
 
 /* read.c. Runs queries in one REPEATABLE READ, READ ONLY transaction: one snapshot, one round trip; a second one when
  * rows of the log may not be on disk yet. results[n] is query n's. */

@@ -21,39 +21,48 @@ static void add_settings(trilha_pg_parameters *p, trilha_deadline deadline, int6
   trilha_pg_add_text(p, trilha_text_of(trilha_pg_plan_mode(anew)));
 }
 
-trilha_status trilha_pg_read(trilha_pg_store *s, const trilha_pg_step *queries, size_t count, trilha_deadline deadline,
-                             PGresult **ret_results, trilha_error *err) {
-  enum { BEFORE = 2, AFTER = 2 }; /* begin, settings; whether all of it is on disk, commit */
-  const size_t all = BEFORE + count + AFTER;
-  TRILHA_ASSERT(all <= TRILHA_PG_STEPS_MAX);
+static trilha_status read_on(trilha_pg_store *s, trilha_pg_connection *c, const trilha_pg_step *queries, size_t count,
+                             trilha_deadline deadline, PGresult **ret_results, trilha_error *err) {
+  enum { BEFORE = 2, AFTER = 3 }; /* begin, settings; the archive's boundary, the WAL position, commit */
+  TRILHA_ASSERT(BEFORE + count + AFTER <= TRILHA_PG_STEPS_MAX);
   TRILHA_PG_PARAMETERS_SCOPED settings;
   trilha_pg_parameters_init(&settings);
-  trilha_pg_connection *c = NULL;
-  trilha_status status = trilha_pg_take_reader(s, deadline, &c, err);
-  if (status != TRILHA_OK) return status;
   add_settings(&settings, deadline, s->lock_timeout_ms, any_planned_anew(queries, count));
   trilha_pg_step steps[TRILHA_PG_STEPS_MAX] = {
       {.sql = trilha_sql_postgres_transaction_begin_read},
       {.sql = trilha_sql_postgres_transaction_settings, .parameters = &settings}};
   memcpy(steps + BEFORE, queries, count * sizeof *queries);
-  steps[BEFORE + count] = (trilha_pg_step){.sql = s->archive_watch == NULL ? trilha_sql_postgres_log_position
-                                                                           : trilha_sql_postgres_log_position_archived};
-  steps[BEFORE + count + 1] = (trilha_pg_step){.sql = trilha_sql_postgres_transaction_commit};
+  size_t all = BEFORE + count;
+  if (s->archive_watch != NULL) steps[all++] = (trilha_pg_step){.sql = trilha_sql_postgres_archive_boundary};
+  if (!c->without_positions) steps[all++] = (trilha_pg_step){.sql = trilha_sql_postgres_log_position};
+  steps[all++] = (trilha_pg_step){.sql = trilha_sql_postgres_transaction_commit};
   PGresult *results[TRILHA_PG_STEPS_MAX] = {NULL};
   trilha_pg_reach reach;
-  status = trilha_pg_run(c, steps, all, deadline, results, &reach, err);
+  trilha_status status = trilha_pg_run(c, steps, all, deadline, results, &reach, err);
   if (status == TRILHA_OK && s->archive_watch != NULL)
-    trilha_archive_observe(s->archive_watch, trilha_pg_get_i64(results[BEFORE + count], 0, 1));
-  if (status == TRILHA_OK)
-    status = trilha_pg_show_durable(s, c, results + BEFORE, count, trilha_pg_get_i64(results[BEFORE + count], 0, 0),
-                                    deadline, err);
-  trilha_pg_give_back(s, c);
+    trilha_archive_observe(s->archive_watch, trilha_pg_get_i64(results[BEFORE + count], 0, 0));
+  if (status == TRILHA_OK && !c->without_positions)
+    status = trilha_pg_show_durable(s, c, results + BEFORE, count, trilha_pg_get_i64(results[all - 2], 0, 0), deadline,
+                                    err);
   for (size_t i = 0; i < all; i++) {
     if (status == TRILHA_OK && i >= BEFORE && i < BEFORE + count)
       ret_results[i - BEFORE] = results[i];
     else
       trilha_pg_clear(&results[i]);
   }
+  return status;
+}
+
+trilha_status trilha_pg_read(trilha_pg_store *s, const trilha_pg_step *queries, size_t count, trilha_deadline deadline,
+                             PGresult **ret_results, trilha_error *err) {
+  trilha_pg_connection *c = NULL;
+  trilha_error first = {0};
+  trilha_status status = trilha_pg_take_reader(s, deadline, &c, err);
+  if (status != TRILHA_OK) return status;
+  if (read_on(s, c, queries, count, deadline, ret_results, &first) != TRILHA_OK)
+    status = trilha_pg_drop_positions(c, &first, deadline) ? read_on(s, c, queries, count, deadline, ret_results, err)
+                                                           : trilha_error_copy(err, &first);
+  trilha_pg_give_back(s, c);
   return status;
 }
 

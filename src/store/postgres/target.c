@@ -13,12 +13,17 @@ static const char *value_of(const PQconninfoOption *options, const char *keyword
   return value == NULL ? "" : value;
 }
 
-/* The options after libpq has applied the service file and the environment. libpq reveals them only for a connection
- * object; the invalid sslmode makes it give up before it opens a socket. */
-static PQconninfoOption *effective_options(const char *conninfo) {
+/* The invalid sslmode makes libpq give up before it opens a socket. */
+PGconn *trilha_pg_unconnected(const char *conninfo) {
   const char *const names[] = {"dbname", "sslmode", NULL};
   const char *const values[] = {conninfo, "do-not-connect", NULL};
-  PGconn *pg = PQconnectStartParams(names, values, 1);
+  return PQconnectStartParams(names, values, 1);
+}
+
+/* The options after libpq has applied the service file and the environment. libpq reveals them only for a connection
+ * object. */
+static PQconninfoOption *effective_options(const char *conninfo) {
+  PGconn *pg = trilha_pg_unconnected(conninfo);
   if (pg == NULL) return NULL;
   PQconninfoOption *options = PQconninfo(pg);
   PQfinish(pg);

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/diagnostics.h"
 #include "base/text.h"
+#include "late_pq.h"
 
 enum {
   TRILHA_PG_ADDRESSES_MAX = 16,     /* tried of one host name */
@@ -53,6 +54,7 @@ typedef struct trilha_pg_target {
 
   atomic_size_t preferred_host;        /* the last one that was accepted is tried first */
   _Atomic uint64_t preferred_address;  /* the same among a name's addresses, as a hash */
+  _Atomic uint64_t newest_timeline; /* a hash of the system identifier, then the timeline; 32 bits each */
   atomic_bool seen_primary;            /* from then on a host list accepts no read-only server */
   atomic_bool seen_transaction_pooler; /* no need to test for session mode again */
 } trilha_pg_target;
@@ -62,8 +64,10 @@ typedef struct trilha_pg_server {
   trilha_pg_endpoint endpoint;
   int64_t started_us; /* identifies the server: one address may lead to another after a failover */
   int64_t backend_pid;
+  int64_t system_id, timeline; /* 0: a standby, or the server refuses to say */
   bool proxied;           /* a pooler answered the handshake */
   bool read_only;         /* a standby, or default_transaction_read_only */
+  bool in_recovery;       /* a standby */
   bool follows_read_only; /* writes do not override default_transaction_read_only: it may mark a demoted primary */
 } trilha_pg_server;
 
@@ -86,6 +90,8 @@ typedef struct trilha_pg_watch {
 trilha_status trilha_pg_target_init(trilha_pg_target *target, const char *conninfo, int64_t connect_timeout_ms,
                                     trilha_error *err) TRILHA_MUST_USE;
 void trilha_pg_target_done(trilha_pg_target *target);
+/* A connection object that has opened no socket; the caller's to PQfinish. NULL: out of memory. */
+PGconn *trilha_pg_unconnected(const char *conninfo);
 
 /* --- search.c ----------------------------------------------------------------------------------------------------- */
 
@@ -104,6 +110,15 @@ trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_p
 /* Fills c->server. UNSUPPORTED: the server's version or encoding. */
 trilha_status trilha_pg_greet(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) TRILHA_MUST_USE;
 
+/* --- timeline.c --------------------------------------------------------------------------------------------------- */
+
+/* Fills system_id and timeline of c->server, after the greeting. */
+trilha_status trilha_pg_read_timeline(trilha_pg_connection *c, trilha_deadline deadline,
+                                      trilha_error *err) TRILHA_MUST_USE;
+/* Records the server's timeline. UNAVAILABLE: the target has seen a newer one of the same cluster. */
+trilha_status trilha_pg_follow_timeline(trilha_pg_target *target, const trilha_pg_server *server,
+                                        trilha_error *err) TRILHA_MUST_USE;
+
 /* --- pooler.c ----------------------------------------------------------------------------------------------------- */
 
 /* Whether the pooler in front of `c` provably keeps one server session for it. `c` may be disconnected afterwards. */
@@ -120,6 +135,8 @@ void trilha_pg_monitor_free(trilha_pg_monitor *take_monitor);
 trilha_status trilha_pg_monitor_add(trilha_pg_monitor *monitor, trilha_pg_connection *c,
                                     trilha_error *err) TRILHA_MUST_USE;
 void trilha_pg_monitor_remove(trilha_pg_connection *c);
+/* Logs that the cluster has moved to a newer timeline. NULL is allowed. */
+void trilha_pg_monitor_new_timeline(const trilha_pg_monitor *monitor, int64_t before, int64_t now);
 /* The server of `c` turned read-only: every connection to it reconnects before its next use. */
 void trilha_pg_monitor_demoted(trilha_pg_connection *c);
 

@@ -96,20 +96,50 @@ static int64_t number(const PGresult *result, int column) {
 /* --- beginning
  * --------------------------------------------------------------------------------------------------------- */
 
-/* Once for each unit. Not being allowed to ask is no error: a lost answer then stays unknown. */
-static trilha_status know_server(trilha_pg_unit *u, trilha_error *err) {
-  TRILHA_PG_RESULT_SCOPED *may = NULL, *server = NULL;
+static trilha_status savepoint(trilha_unit_store *store, trilha_unit_savepoint_verb verb, int64_t generation,
+                               trilha_error *err) {
+  static const char *const queries[] = {[TRILHA_UNIT_SAVEPOINT] = trilha_sql_postgres_unit_unit_savepoint,
+                                        [TRILHA_UNIT_ROLLBACK_TO] = trilha_sql_postgres_unit_unit_rollback_to,
+                                        [TRILHA_UNIT_RELEASE] = trilha_sql_postgres_unit_unit_release};
+  char name[TRILHA_OUTBOX_PREFIX_SIZE];
+  TRILHA_BUFFER_SCOPED sql;
   bool answered = false;
+  trilha_buffer_init(&sql, 0);
+  snprintf(name, sizeof name, "trilha_savepoint_%lld", (long long)generation);
+  trilha_outbox_sql(&sql, queries[verb], name);
+  trilha_status status = trilha_buffer_check(&sql, err);
+  return status == TRILHA_OK ? ask(trilha_pg_unit_of(store), sql.data, NULL, NULL, &answered, err) : status;
+}
+
+/* A query that a hosted server may refuse: then *ret_result stays NULL, and an open transaction survives. */
+static trilha_status try_query(trilha_pg_unit *u, const char *sql, PGresult **ret_result, trilha_error *err) {
+  enum { OWN_SAVEPOINT = 0 }; /* the caller's are numbered from 1 */
+  const bool open = state(&u->port) == TRILHA_UNIT_OPEN;
+  bool answered = false;
+  trilha_error own = {0};
+  trilha_status status = open ? savepoint(&u->port, TRILHA_UNIT_SAVEPOINT, OWN_SAVEPOINT, err) : TRILHA_OK;
+  if (status != TRILHA_OK) return status;
+  if (ask(u, sql, NULL, ret_result, &answered, &own) != TRILHA_OK) {
+    if (!trilha_pg_is_refusal(&own)) return trilha_error_copy(err, &own);
+    if (open) status = savepoint(&u->port, TRILHA_UNIT_ROLLBACK_TO, OWN_SAVEPOINT, err);
+  }
+  return status == TRILHA_OK && open ? savepoint(&u->port, TRILHA_UNIT_RELEASE, OWN_SAVEPOINT, err) : status;
+}
+
+/* Once for each unit. A refusal is no error: a lost answer then stays unknown. */
+static trilha_status know_server(trilha_pg_unit *u, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *recovered = NULL, *server = NULL;
   if (u->asked) return TRILHA_OK;
-  trilha_status status = ask(u, trilha_sql_postgres_unit_unit_may_ask, NULL, &may, &answered, err);
+  trilha_status status = try_query(u, trilha_sql_postgres_unit_unit_recovered, &recovered, err);
+  bool is_primary = PQntuples(recovered) == 1;
+  if (status == TRILHA_OK && is_primary) status = try_query(u, trilha_sql_postgres_server_timeline, &server, err);
+  if (status == TRILHA_OK && is_primary && server == NULL)
+    status = try_query(u, trilha_sql_postgres_server_timeline_fallback, &server, err);
   if (status != TRILHA_OK) return status;
   u->asked = true;
-  if (strcmp(PQgetvalue(may, 0, 0), "t") != 0) return TRILHA_OK;
-  status = ask(u, trilha_sql_postgres_unit_unit_server, NULL, &server, &answered, err);
-  if (status != TRILHA_OK) return status;
   u->system_id = number(server, 0);
-  u->recovered_us = number(server, 2);
-  snprintf(u->timeline, sizeof u->timeline, "%s", PQgetvalue(server, 0, 1));
+  u->timeline = number(server, 1);
+  u->recovered_us = number(recovered, 0);
   return TRILHA_OK;
 }
 
@@ -153,21 +183,6 @@ static trilha_status adopt(trilha_unit_store *store, trilha_error *err) {
 
 /* --- inside
  * ------------------------------------------------------------------------------------------------------------ */
-
-static trilha_status savepoint(trilha_unit_store *store, trilha_unit_savepoint_verb verb, int64_t generation,
-                               trilha_error *err) {
-  static const char *const queries[] = {[TRILHA_UNIT_SAVEPOINT] = trilha_sql_postgres_unit_unit_savepoint,
-                                        [TRILHA_UNIT_ROLLBACK_TO] = trilha_sql_postgres_unit_unit_rollback_to,
-                                        [TRILHA_UNIT_RELEASE] = trilha_sql_postgres_unit_unit_release};
-  char name[TRILHA_OUTBOX_PREFIX_SIZE];
-  TRILHA_BUFFER_SCOPED sql;
-  bool answered = false;
-  trilha_buffer_init(&sql, 0);
-  snprintf(name, sizeof name, "trilha_savepoint_%lld", (long long)generation);
-  trilha_outbox_sql(&sql, queries[verb], name);
-  trilha_status status = trilha_buffer_check(&sql, err);
-  return status == TRILHA_OK ? ask(trilha_pg_unit_of(store), sql.data, NULL, NULL, &answered, err) : status;
-}
 
 /* TOKEN.NUMBER; another unit's, or none: 0. */
 static int64_t read_mark(const trilha_pg_unit *u, const PGresult *result) {
@@ -225,6 +240,7 @@ static trilha_status last_mark(trilha_unit_store *store, int64_t *ret_number, bo
   *ret_number = read_mark(u, r);
   *ret_same = number(r, 1) == u->began_us;
   snprintf(u->xid, sizeof u->xid, "%s", PQgetvalue(r, 0, 2));
+  u->has_standby = PQgetlength(r, 0, 3) > 0;
   return *ret_same ? check_not_reset(u, r, err) : TRILHA_OK;
 }
 
@@ -239,7 +255,7 @@ static trilha_status enqueue(trilha_unit_store *store, const char *schema, const
 static trilha_status resolve(trilha_pg_unit *u, trilha_unit_of_work_outcome *ret_outcome, bool *ret_resolved,
                              trilha_error *err) {
   trilha_error why = {0};
-  *ret_outcome = trilha_pg_unit_verdict(u, &why);
+  *ret_outcome = trilha_pg_unit_verdict(u, false, &why);
   *ret_resolved = *ret_outcome != TRILHA_UNIT_OF_WORK_UNKNOWN;
   switch (*ret_outcome) {
     case TRILHA_UNIT_OF_WORK_COMMITTED:
@@ -257,6 +273,53 @@ static trilha_status resolve(trilha_pg_unit *u, trilha_unit_of_work_outcome *ret
   }
 }
 
+/* Makes the commit wait for the synchronous standby, whatever the session's settings are. A retry that found its work
+ * already done has written nothing, and gets a WAL record to wait with. */
+static trilha_status require_standby(trilha_pg_unit *u, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL, *record = NULL;
+  bool answered = false;
+  trilha_status status = ask(u, trilha_sql_postgres_transaction_durable_again, NULL, &r, &answered, err);
+  if (status != TRILHA_OK) return status;
+  if (PQgetvalue(r, 0, 0)[0] != 't') {
+    u->has_standby = *u->xid != '\0'; /* a read-only transaction acknowledges nothing */
+    return TRILHA_OK;
+  }
+  status = try_query(u, trilha_sql_postgres_wal_record, &record, err);
+  if (status != TRILHA_OK || record != NULL) return status;
+  return ask(u, trilha_sql_postgres_wal_record_fallback, NULL, NULL, &answered, err);
+}
+
+static void hear_commit(void *user, const PGresult *notice) {
+  trilha_pg_unit *u = user;
+  if (trilha_pg_is_cancelled_wait(notice)) u->wait_cancelled = true;
+  u->default_receiver(NULL, notice);
+}
+
+/* libpq does not reveal a notice receiver's argument, so only its own, which has none, can be replaced and put back. */
+static bool listen_to_commit(trilha_pg_unit *u) {
+  if (u->default_receiver == NULL) {
+    PGconn *blank = trilha_pg_unconnected("");
+    u->default_receiver = PQsetNoticeReceiver(blank, NULL, NULL);
+    PQfinish(blank);
+  }
+  if (PQsetNoticeReceiver(u->pg, NULL, NULL) != u->default_receiver) return false;
+  PQsetNoticeReceiver(u->pg, hear_commit, u);
+  return true;
+}
+
+/* After a COMMIT that succeeded. Where its warning could not be heard, a connection of our own waits again. */
+static trilha_status check_standby(trilha_pg_unit *u, bool listened, trilha_unit_of_work_outcome *ret_outcome,
+                                   trilha_error *err) {
+  trilha_error why = {0};
+  *ret_outcome = u->wait_cancelled ? TRILHA_UNIT_OF_WORK_UNKNOWN : TRILHA_UNIT_OF_WORK_COMMITTED;
+  if (u->has_standby && !listened) *ret_outcome = trilha_pg_unit_verdict(u, true, &why);
+  if (*ret_outcome == TRILHA_UNIT_OF_WORK_COMMITTED) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "COMMIT_UNKNOWN",
+                          "the primary committed, but the synchronous standby did not confirm it (%s), so a failover "
+                          "may lose the transaction: check the standby, and retry it if it is idempotent",
+                          u->wait_cancelled ? "the wait was cancelled" : why.text);
+}
+
 static trilha_status commit(trilha_unit_store *store, trilha_unit_of_work_outcome *ret_outcome, bool *ret_resolved,
                             trilha_error *err) {
   trilha_pg_unit *u = trilha_pg_unit_of(store);
@@ -266,17 +329,24 @@ static trilha_status commit(trilha_unit_store *store, trilha_unit_of_work_outcom
   *ret_outcome = TRILHA_UNIT_OF_WORK_ROLLED_BACK;
   *ret_resolved = false;
   bool failed = state(store) == TRILHA_UNIT_FAILED; /* it could not be asked: u->xid is an earlier transaction's */
-  trilha_status status = ask(u, trilha_sql_postgres_transaction_commit, NULL, &r, &answered, &own);
+  u->has_standby = u->has_standby && !failed;
+  u->wait_cancelled = false;
+  trilha_status status = u->has_standby ? require_standby(u, err) : TRILHA_OK;
+  if (status != TRILHA_OK) {
+    if (rollback(store, &own) != TRILHA_OK) cut(u->pg);
+    return status;
+  }
+  bool listened = u->has_standby && listen_to_commit(u);
+  status = ask(u, trilha_sql_postgres_transaction_commit, NULL, &r, &answered, &own);
+  if (listened) PQsetNoticeReceiver(u->pg, u->default_receiver, NULL);
   if (!answered && failed)
     return trilha_error_set(err, TRILHA_INVALID, "TRANSACTION_FAILED",
                             "an earlier statement of the transaction had failed, and then the connection was lost: "
                             "nothing was stored; fix that and repeat the transaction on a new connection");
   if (!answered) return resolve(u, ret_outcome, ret_resolved, err);
   if (status != TRILHA_OK) return trilha_error_copy(err, &own);
-  if (strcmp(PQcmdStatus(r), trilha_sql_postgres_transaction_commit) == 0) { /* the tag is the command's own word */
-    *ret_outcome = TRILHA_UNIT_OF_WORK_COMMITTED;
-    return TRILHA_OK;
-  }
+  if (strcmp(PQcmdStatus(r), trilha_sql_postgres_transaction_commit) == 0) /* the tag is the command's own word */
+    return check_standby(u, listened, ret_outcome, err);
   return trilha_error_set(err, TRILHA_INVALID, "TRANSACTION_FAILED",
                           "PostgreSQL answered COMMIT with ROLLBACK, since an earlier statement of the transaction had "
                           "failed: nothing was stored; fix that and repeat the transaction");

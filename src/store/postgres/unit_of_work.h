@@ -20,9 +20,13 @@ typedef struct trilha_pg_unit {
   /* What a lost answer is resolved by. */
   bool asked;           /* for the server */
   int64_t system_id;    /* 0: it may not be asked */
-  char timeline[9];     /* hexadecimal */
+  int64_t timeline;
   int64_t recovered_us; /* changes with each crash of the server */
   char xid[24];         /* of the transaction whose COMMIT is next; "" when it has written nothing */
+
+  bool has_standby;                 /* a synchronous one, just before that COMMIT */
+  bool wait_cancelled;              /* the COMMIT stopped waiting for it */
+  PQnoticeReceiver default_receiver; /* libpq's own; NULL: not looked up yet */
 } trilha_pg_unit;
 
 static inline trilha_pg_unit *trilha_pg_unit_of(trilha_unit_store *store) {
@@ -30,7 +34,8 @@ static inline trilha_pg_unit *trilha_pg_unit_of(trilha_unit_store *store) {
 }
 
 /* unit_verdict.c: what became of u->xid, asked on a new connection until resolve_timeout_ms. UNKNOWN where that cannot
- * be known, with the reason in `err`. */
-trilha_unit_of_work_outcome trilha_pg_unit_verdict(const trilha_pg_unit *u, trilha_error *err);
+ * be known, with the reason in `err`. COMMITTED includes the synchronous standby; with `answered` the server has
+ * reported the commit, and only the standby is in question. */
+trilha_unit_of_work_outcome trilha_pg_unit_verdict(const trilha_pg_unit *u, bool answered, trilha_error *err);
 
 #endif

@@ -1,6 +1,11 @@
-/* store/postgres/write: what every short writing transaction begins and ends with. */
+/* store/postgres/write: what every short writing transaction begins and ends with.
+ *
+ * PostgreSQL makes a commit wait for a synchronous standby only if the transaction wrote WAL. What a transaction finds
+ * already written may be missing on the standby: it became visible when its own wait was cancelled, or at a restart. So
+ * a success that wrote nothing is followed by a commit that does write. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/error.h"
 #include "postgres_internal.h"
 
@@ -29,4 +34,120 @@ trilha_status trilha_pg_after_commit(trilha_status status, trilha_pg_reach reach
   trilha_error_clear(err);
   return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
                           "the reply to COMMIT was lost: the change may or may not be stored");
+}
+
+/* --- waiting for what others wrote -------------------------------------------------------------------------------- */
+
+static trilha_status commit_record(trilha_pg_connection *c, bool on_standby, trilha_deadline deadline,
+                                   trilha_error *err) {
+  enum { STEPS = 4 };
+  TRILHA_PG_PARAMETERS_SCOPED durable;
+  trilha_pg_parameters_init(&durable);
+  trilha_pg_add_bool(&durable, true);
+  const trilha_pg_step steps[STEPS] = {
+      {.sql = trilha_sql_postgres_transaction_begin_write},
+      on_standby ? (trilha_pg_step){.sql = trilha_sql_postgres_transaction_durable, .parameters = &durable}
+                 : (trilha_pg_step){.sql = trilha_sql_postgres_transaction_local_flush},
+      {.sql = c->without_messages ? trilha_sql_postgres_wal_record_fallback : trilha_sql_postgres_wal_record},
+      {.sql = trilha_sql_postgres_transaction_commit}};
+  PGresult *results[STEPS];
+  trilha_pg_reach reach;
+  trilha_status status = trilha_pg_run(c, steps, STEPS, deadline, results, &reach, err);
+  for (size_t i = 0; i < STEPS; i++) trilha_pg_clear(&results[i]);
+  return status;
+}
+
+trilha_status trilha_pg_flush_wal(trilha_pg_connection *c, bool on_standby, trilha_deadline deadline,
+                                  trilha_error *err) {
+  trilha_error first = {0};
+  if (commit_record(c, on_standby, deadline, &first) == TRILHA_OK) return TRILHA_OK;
+  if (c->pg == NULL || c->without_messages || !trilha_pg_is_refusal(&first)) return trilha_error_copy(err, &first);
+  c->without_messages = true;
+  return commit_record(c, on_standby, deadline, err);
+}
+
+static trilha_status wait_for_standby(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) {
+  trilha_error cause = {0};
+  if (trilha_pg_flush_wal(c, true, deadline, &cause) == TRILHA_OK) return TRILHA_OK;
+  if (cause.status == TRILHA_OUTCOME_UNKNOWN) return trilha_error_copy(err, &cause);
+  return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
+                          "the primary has the change, but the synchronous standby did not confirm it (%s): check the "
+                          "standby and repeat",
+                          cause.text);
+}
+
+trilha_status trilha_pg_confirm(trilha_pg_connection *c, trilha_deadline deadline, trilha_error *err) {
+  const trilha_pg_step step = {.sql = trilha_sql_postgres_transaction_skips_standby};
+  TRILHA_PG_RESULT_SCOPED *skips = NULL;
+  trilha_pg_reach reach;
+  trilha_status status = trilha_pg_run(c, &step, 1, deadline, &skips, &reach, err);
+  return status == TRILHA_OK && trilha_pg_get_bool(skips, 0, 0) ? wait_for_standby(c, deadline, err) : status;
+}
+
+trilha_status trilha_pg_confirm_store(trilha_store *store, trilha_deadline deadline, trilha_error *err) {
+  trilha_pg_store *s = trilha_pg_of(store);
+  trilha_pg_connection *c = NULL;
+  if (!s->durable) return TRILHA_OK;
+  deadline = trilha_deadline_earlier(deadline, trilha_deadline_in_ms(s->lock_timeout_ms));
+  trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
+  if (status != TRILHA_OK) return status;
+  status = trilha_pg_confirm(c, deadline, err);
+  trilha_pg_give_back(s, c);
+  return status;
+}
+
+/* --- committing --------------------------------------------------------------------------------------------------- */
+
+static bool acknowledges(const trilha_pg_step *steps, size_t count) {
+  static const char mark[] = "/* acknowledges nothing */";
+  for (size_t i = 0; i < count; i++)
+    if (strncmp(steps[i].sql, mark, sizeof mark - 1) == 0) return false;
+  return true;
+}
+
+/* Runs the steps, and asks just before the commit whether it will skip the wait for the standby. */
+static trilha_status run_and_ask(trilha_pg_connection *c, const trilha_pg_step *steps, size_t count,
+                                 trilha_deadline deadline, PGresult **ret_results, bool *ret_skipped,
+                                 trilha_error *err) {
+  TRILHA_ASSERT(count < TRILHA_PG_STEPS_MAX);
+  const size_t at = steps[count - 1].sql == trilha_sql_postgres_transaction_commit ? count - 1 : count;
+  trilha_pg_step all[TRILHA_PG_STEPS_MAX];
+  PGresult *results[TRILHA_PG_STEPS_MAX];
+  trilha_pg_reach reach;
+  for (size_t i = 0; i < count; i++) all[i < at ? i : i + 1] = steps[i];
+  all[at] = (trilha_pg_step){.sql = trilha_sql_postgres_transaction_skips_standby};
+  trilha_status status = trilha_pg_run(c, all, count + 1, deadline, results, &reach, err);
+  for (size_t i = 0; i < count; i++) ret_results[i] = results[i < at ? i : i + 1];
+  *ret_skipped = status == TRILHA_OK && trilha_pg_get_bool(results[at], 0, 0);
+  trilha_pg_clear(&results[at]);
+  return trilha_pg_after_commit(status, reach, err);
+}
+
+trilha_status trilha_pg_commit(trilha_pg_connection *c, const trilha_pg_step *steps, size_t count, bool durable,
+                               trilha_deadline deadline, PGresult **ret_results, trilha_error *err) {
+  if (!durable || !acknowledges(steps, count)) {
+    trilha_pg_reach reach;
+    trilha_status status = trilha_pg_run(c, steps, count, deadline, ret_results, &reach, err);
+    return trilha_pg_after_commit(status, reach, err);
+  }
+  bool skipped = false;
+  trilha_status status = run_and_ask(c, steps, count, deadline, ret_results, &skipped, err);
+  if (skipped) status = wait_for_standby(c, deadline, err);
+  for (size_t i = 0; status != TRILHA_OK && i < count; i++) trilha_pg_clear(&ret_results[i]);
+  return status;
+}
+
+/* A migration's commit has no deadline. The wait of one that had nothing to do has, since programs migrate at start. */
+trilha_status trilha_pg_commit_migration(trilha_pg_store *s, trilha_pg_connection *c, bool dry_run, trilha_error *err) {
+  enum { STEPS = 2 };
+  const trilha_pg_step steps[STEPS] = {{.sql = trilha_sql_postgres_transaction_durable_again, .once = true},
+                                       {.sql = trilha_sql_postgres_transaction_commit, .once = true}};
+  const trilha_pg_step rollback = {.sql = trilha_sql_postgres_transaction_rollback, .once = true};
+  PGresult *results[STEPS] = {NULL};
+  trilha_pg_reach reach;
+  bool skipped = false;
+  trilha_status status = dry_run ? trilha_pg_run(c, &rollback, 1, TRILHA_NO_DEADLINE, results, &reach, err)
+                                 : run_and_ask(c, steps, STEPS, TRILHA_NO_DEADLINE, results, &skipped, err);
+  for (size_t i = 0; i < STEPS; i++) trilha_pg_clear(&results[i]);
+  return skipped && s->durable ? wait_for_standby(c, trilha_deadline_in_ms(s->lock_timeout_ms), err) : status;
 }

@@ -82,7 +82,7 @@ static trilha_status install_in(outbox_installation *m, trilha_error *err) {
   for (int i = 0; i < MIGRATIONS && status == TRILHA_OK; i++)
     if (!m->present[i]) status = apply(m, i, err);
   if (status == TRILHA_OK) status = trilha_pg_rights_repair(&m->rights, m->c, err);
-  return status == TRILHA_OK ? tell(m, trilha_sql_postgres_transaction_commit, err) : status;
+  return status == TRILHA_OK ? trilha_pg_commit_migration(m->o->s, m->c, false, err) : status;
 }
 
 trilha_status trilha_pg_outbox_install(trilha_outbox_store *store, bool dry_run, trilha_migration_report report,

@@ -48,8 +48,7 @@ static trilha_status run_bare(trilha_pg_outbox *o, trilha_pg_connection *c, cons
     if (status != TRILHA_OK) return status;
     c->settled = true;
   }
-  trilha_status status = trilha_pg_run(c, step, 1, deadline, ret_result, &reach, err);
-  return trilha_pg_after_commit(status, reach, err);
+  return trilha_pg_commit(c, step, 1, o->s->durable, deadline, ret_result, err);
 }
 
 static trilha_status run_often(trilha_pg_outbox *o, const trilha_pg_step *step, trilha_deadline deadline,

@@ -15,6 +15,7 @@ typedef struct reaction {
   trilha_pg_store *s;         /* of which the writer is used */
   PGresult *found;            /* behind a pooler: the last answer to reaction_found; NULL: none yet */
   int socket;                 /* duplicate of the connection's while an abandonable transaction is open; else -1 */
+  bool has_standby;           /* a synchronous one, when the transaction began */
   pid_t pid;
   char schema[TRILHA_OUTBOX_SCHEMA_BYTES_MAX + 1];
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE];
@@ -93,6 +94,7 @@ static trilha_status open_and_ask(reaction *r, const trilha_scope *scope, const 
   steps[count++] = *question;
   if (PQsetnonblocking(connection(r), 1) != 0) return trilha_error_no_memory(err);
   status = trilha_pg_run(&r->s->writer, steps, count, deadline, results, &reach, err);
+  if (status == TRILHA_OK) r->has_standby = trilha_pg_get_bool(results[count - 2], 0, 0);
   if (status == TRILHA_OK) status = trilha_pg_inbox_answer(results[count - 1], ret_answer, err);
   if (status == TRILHA_OK && r->s->writer.pooled) {
     trilha_pg_clear(&r->found);
@@ -231,6 +233,7 @@ static trilha_status judge_commit(const reaction *r, PGresult *result, trilha_er
     return trilha_error_set(
         err, TRILHA_UNAVAILABLE, "REACTION_ROLLED_BACK",
         "the handler reported success, but one of its statements failed and aborted the transaction");
+  if (status == TRILHA_OK && r->s->writer.wait_cancelled) return trilha_pg_cancelled_wait(err);
   status = trilha_pg_after_commit(status, reach, &own);
   return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &own);
 }
@@ -238,6 +241,8 @@ static trilha_status judge_commit(const reaction *r, PGresult *result, trilha_er
 static trilha_status commit(trilha_reaction_store *store, trilha_error *err) {
   reaction *r = of(store);
   bool ends = may_be_ended(r);
+  /* The handler may have changed the settings. If this fails, so does the commit. */
+  if (r->has_standby && ends) PQclear(PQexec(connection(r), trilha_sql_postgres_transaction_durable_again));
   TRILHA_PG_RESULT_SCOPED *result = ends ? end_transaction(r, true) : NULL;
   trilha_status status = TRILHA_OK;
   if (ends)
