@@ -124,6 +124,7 @@ typedef struct trilha_async_counts {
   size_t items;                      /**< waiting to be taken */
   int64_t refused;                   /**< publishes refused so far because a bound was reached */
   int64_t diagnostics_dropped;       /**< so far, because 1,000 were waiting to be taken */
+  int64_t lost_first_sequence, lost_last_sequence; /**< as trilha_lost_events_get() */
 } trilha_async_counts;
 /** Counts what is in progress. Errors: USAGE. */
 TRILHA_API trilha_status trilha_async_count(trilha_async *async, trilha_async_counts *ret_counts,

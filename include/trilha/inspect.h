@@ -17,7 +17,9 @@ typedef trilha_status (*trilha_fact_visit)(void *user, const char *name, int64_t
  * "server_version" (as server_version_num), "fsync" and "full_page_writes" (1 or 0), "connections_free", "xid_age",
  * "transaction_seconds" (the oldest that the role may see; detail: its process id), "prepared_seconds" (detail: its
  * name as an SQL literal) and "slot_bytes" (WAL kept for an inactive replication slot; detail: its name). The last
- * three come only if there is one. Errors are those of trilha_outbox_open(). Thread-safe. */
+ * three come only if there is one. So do "standby" (the server is one), "standbys_connected" (it requires a synchronous
+ * standby) and, for a URL with several hosts or addresses, "primaries" and "hosts_unreachable" (detail: which).
+ * Errors are those of trilha_outbox_open(). Thread-safe. */
 TRILHA_API trilha_status trilha_inspect_database(const char *url, trilha_fact_visit visit, void *user,
                                                  trilha_error *error) TRILHA_MUST_USE;
 

@@ -263,6 +263,18 @@ TRILHA_API trilha_status trilha_last_sequence(trilha *handle, int64_t *ret_seque
 /** Id of the event with the largest sequence; NOT_FOUND for an empty log. out has at least 37 bytes. */
 TRILHA_API trilha_status trilha_last_event_id(trilha *handle, char *out, trilha_error *error) TRILHA_MUST_USE;
 
+/** Events that a handle acknowledged and that the database no longer has, as after a failover to an asynchronous
+ * standby. The range may include other publishers' events, and spans all losses if there were several. */
+typedef struct trilha_lost_events {
+  size_t size;
+  int64_t first_sequence, last_sequence; /**< 0: nothing was lost */
+} trilha_lost_events;
+/** Reports what this handle has found lost since it was opened. On PostgreSQL it checks its last acknowledged event
+ * whenever it reconnects, and logs a loss as `postgres.events_lost`. This call does no I/O: in a health check, call
+ * trilha_last_sequence() first. Errors: USAGE. Thread-safe. */
+TRILHA_API trilha_status trilha_lost_events_get(trilha *handle, trilha_lost_events *ret_lost,
+                                                trilha_error *error) TRILHA_MUST_USE;
+
 /* --- registry ------------------------------------------------------------------------------------------ */
 
 /** One version of an event type, to register. */

@@ -169,6 +169,7 @@ int trilha_async_fd(const trilha_async *async) {
 trilha_status trilha_async_count(trilha_async *async, trilha_async_counts *ret_counts, trilha_error *error) {
   const trilha_status status = trilha_async_check(async, ret_counts != NULL, "ret_counts", error);
   if (status != TRILHA_OK) return status;
+  const trilha_sequence_range lost = trilha_store_lost_events(async->parts.store);
   pthread_mutex_lock(&async->mutex);
   const trilha_async_counts counts = {.publishes = async->publishes.count,
                                       .publish_bytes = async->publishes.bytes,
@@ -176,7 +177,8 @@ trilha_status trilha_async_count(trilha_async *async, trilha_async_counts *ret_c
                                       .delivery_bytes = async->delivery_bytes,
                                       .items = async->items,
                                       .refused = async->refused,
-                                      .diagnostics_dropped = async->diagnostics_dropped};
+                                      .diagnostics_dropped = async->diagnostics_dropped,
+.lost_first_sequence = lost.first, .lost_last_sequence = lost.last};
   pthread_mutex_unlock(&async->mutex);
   return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_async_counts", error);
 }

@@ -28,7 +28,7 @@ typedef struct fact {
   char detail[DETAIL_SIZE];
 } fact;
 
-enum { SERVER_VERSION, FSYNC, FULL_PAGE_WRITES, CONNECTIONS, XID_AGE, TRANSACTION, PREPARED, SLOT, FILE_PATH, FACTS };
+enum { SERVER_VERSION, FSYNC, FULL_PAGE_WRITES, CONNECTIONS, XID_AGE, TRANSACTION, PREPARED, SLOT, STANDBY, STANDBYS, PRIMARIES, UNREACHABLE, FILE_PATH, FACTS };
 
 static trilha_status keep_fact(void *user, const char *name, int64_t value, trilha_text detail) {
   for (fact *f = user; f < (fact *)user + FACTS; f++) {
@@ -80,6 +80,43 @@ static void check_server(trilha_doctor *d, const fact *facts) {
     trilha_doctor_fix_sql(d, trilha_sql_fix_freeze, NULL);
     trilha_doctor_report(d, TRILHA_FINDING_WARNING, "transaction ids are halfway to wraparound, which stops all writes",
                          "os ids de transação estão a meio caminho do wraparound, que impede toda escrita");
+  }
+}
+
+static const char *hosts_of(const trilha_doctor *d, const fact *f) {
+  return d->options->may_name_places ? f->detail : "trilha doctor";
+}
+
+static void check_hosts(trilha_doctor *d, const fact *facts) {
+  if (facts[PRIMARIES].value > 1) {
+    trilha_buffer_add_string(&d->fix, "pg_rewind --help");
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "%lld hosts accept writes (%s), and a process that starts may take any of them. Stop the "
+                         "former primary, which has the lower timeline, and make it a standby",
+                         "%lld hosts aceitam escrita (%s), e um processo que inicia pode usar qualquer um. Pare o "
+                         "antigo primário, o de menor timeline, e torne-o um standby",
+                         (long long)facts[PRIMARIES].value, hosts_of(d, &facts[PRIMARIES]));
+  }
+  if (facts[UNREACHABLE].known) {
+    trilha_buffer_add_string(&d->fix, "pg_isready --help");
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "hosts that accept no connection: %lld (%s). Start them as standbys, or remove them from the URL",
+                         "hosts que não aceitam conexão: %lld (%s). Inicie-os como standby ou remova-os da URL",
+                         (long long)facts[UNREACHABLE].value, hosts_of(d, &facts[UNREACHABLE]));
+  }
+  if (facts[STANDBYS].known && facts[STANDBYS].value == 0) {
+    trilha_doctor_fix_sql(d, trilha_sql_fix_show_standby_names, NULL);
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "no synchronous standby is connected, so every write waits. Start the standby, or empty "
+                         "synchronous_standby_names and accept that a failover loses data",
+                         "nenhum standby síncrono está conectado, e toda escrita espera. Inicie o standby, ou esvazie "
+                         "synchronous_standby_names e aceite que um failover perca dados");
+  }
+  if (facts[STANDBY].known) {
+    trilha_buffer_add_string(&d->fix, "trilha doctor --store PRIMARY_URL");
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "this server is a standby: it refuses writes, and what it shows may be behind the primary",
+                         "este servidor é um standby: recusa escritas, e o que mostra pode estar atrás do primário");
   }
 }
 
@@ -142,7 +179,7 @@ void trilha_doctor_database(trilha_doctor *d, const char *url) {
     const char *name;
     void (*run)(trilha_doctor *d, const fact *facts);
   } checks[] = {
-      {"version", check_version}, {"server", check_server}, {"transactions", check_transactions}, {"disk", check_disk}};
+      {"version", check_version}, {"server", check_server}, {"hosts", check_hosts}, {"transactions", check_transactions}, {"disk", check_disk}};
   fact facts[FACTS] = {[SERVER_VERSION] = {.name = "server_version"},
                        [FSYNC] = {.name = "fsync"},
                        [FULL_PAGE_WRITES] = {.name = "full_page_writes"},
@@ -151,7 +188,11 @@ void trilha_doctor_database(trilha_doctor *d, const char *url) {
                        [TRANSACTION] = {.name = "transaction_seconds"},
                        [PREPARED] = {.name = "prepared_seconds"},
                        [SLOT] = {.name = "slot_bytes"},
-                       [FILE_PATH] = {.name = "file"}};
+[STANDBY] = {.name = "standby"},
+[STANDBYS] = {.name = "standbys_connected"},
+[PRIMARIES] = {.name = "primaries"},
+[UNREACHABLE] = {.name = "hosts_unreachable"},
+[FILE_PATH] = {.name = "file"}};
   trilha_error error = {0};
   if (trilha_inspect_database(url, keep_fact, facts, &error) != TRILHA_OK) {
     trilha_doctor_begin(d, "server");
@@ -159,7 +200,7 @@ void trilha_doctor_database(trilha_doctor *d, const char *url) {
     return;
   }
   for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
-    if (checks[i].run == check_server && !facts[SERVER_VERSION].known) continue;
+    if ((checks[i].run == check_server || checks[i].run == check_hosts) && !facts[SERVER_VERSION].known) continue;
     trilha_doctor_begin(d, checks[i].name);
     checks[i].run(d, facts);
     trilha_doctor_end(d);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/sized.h"
 #include "lib/handle.h"
 
 static trilha_status missing(trilha_error *error, const char *what) {
@@ -126,6 +127,15 @@ trilha_status trilha_last_sequence(trilha *handle, int64_t *ret_sequence, trilha
   if (status != TRILHA_OK) return status;
   if (ret_sequence == NULL) return missing(error, "the output pointer");
   return trilha_eventlog_last(handle->log, ret_sequence, id, &any, error);
+}
+
+trilha_status trilha_lost_events_get(trilha *handle, trilha_lost_events *ret_lost, trilha_error *error) {
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK) return status;
+  if (ret_lost == NULL) return missing(error, "the output pointer");
+  const trilha_sequence_range range = trilha_store_lost_events(handle->store);
+  const trilha_lost_events lost = {.first_sequence = range.first, .last_sequence = range.last};
+  return trilha_sized_write(ret_lost, &lost, sizeof lost, "trilha_lost_events", error);
 }
 
 trilha_status trilha_last_event_id(trilha *handle, char *out, trilha_error *error) {

@@ -111,6 +111,10 @@ typedef struct trilha_audit_query {
 struct trilha_restore_operations; /* store/restore.h */
 struct trilha_subject_call;       /* store/subjects.h */
 
+typedef struct trilha_sequence_range {
+  int64_t first, last; /* 0: empty */
+} trilha_sequence_range;
+
 typedef struct trilha_store_operations {
   const struct trilha_restore_operations *restore;
   const struct trilha_operator_operations *statements; /* store/operator.h */
@@ -151,6 +155,8 @@ typedef struct trilha_store_operations {
   /* Largest committed sequence, 0 for an empty log (ruling R9), and the id that carries it. */
   trilha_status (*last_event)(trilha_store *store, trilha_deadline deadline, int64_t *ret_sequence,
                               unsigned char ret_event_id[16], bool *ret_any, trilha_error *err);
+  /* See trilha_lost_events_get(). NULL where the database cannot change under an open store. */
+  trilha_sequence_range (*lost_events)(trilha_store *store);
   /* Blocks until an event beyond `after` may exist, the deadline passes (TIMEOUT, err untouched) or `wake` was called.
    * A hint: spurious returns are allowed; the declared worst latency is the adapter's scan interval. */
   trilha_status (*wait)(trilha_store *store, int64_t after, trilha_deadline deadline, trilha_error *err);
@@ -189,6 +195,10 @@ struct trilha_store { /* first member of an adapter's own struct */
   const trilha_store_operations *op;
   const struct trilha_delivery_operations *delivery;
 };
+
+static inline trilha_sequence_range trilha_store_lost_events(trilha_store *store) {
+  return store->op->lost_events == NULL ? (trilha_sequence_range){0} : store->op->lost_events(store);
+}
 
 typedef struct trilha_store_options {
   trilha_text url;            /* borrowed during open */

@@ -26,11 +26,13 @@ export interface Audited {
 
 export interface Health {
   status: 'up' | 'down';
-  /** Why it is down. */
+  /** Why it is down, or what was lost. */
   message?: string;
   pendingPublishes?: number;
   pendingDeliveries?: number;
   pendingDeadLetters?: number;
+  /** Events that this bus acknowledged and that a failover or restore has lost. The bus works, so the status stays 'up'. */
+  lostEvents?: { firstSequence: string; lastSequence: string };
 }
 
 const REPLAY_EVENTS_MAX = 100_000;
@@ -287,10 +289,12 @@ export class EventBus {
       if (this.#session.closing) return { status: 'down', message: 'the bus is closed' };
       const statistics = await Promise.race([this.obterEstatisticasDLQ(), sleep(timeoutMs, undefined, timer)]);
       if (statistics === undefined) return { status: 'down', message: `the store did not answer within ${timeoutMs} ms` };
-      const { publishes, deliveries } = this.#session.counts();
-      const counts = { pendingPublishes: publishes, pendingDeliveries: deliveries, pendingDeadLetters: statistics.total_pendentes };
+      const { publishes, deliveries, lostFirst, lostLast } = this.#session.counts();
+      const counts: Omit<Health, 'status'> = { pendingPublishes: publishes, pendingDeliveries: deliveries, pendingDeadLetters: statistics.total_pendentes };
+      if (lostFirst !== undefined && lostLast !== undefined) counts.lostEvents = { firstSequence: String(lostFirst), lastSequence: String(lostLast) };
       const failed = [...this.#workers].find((worker) => worker.failure !== undefined);
       if (this.#kafkaFailure !== undefined) return { status: 'down', message: `Kafka cannot be used: ${this.#kafkaFailure.code}`, ...counts };
+      if (failed === undefined && counts.lostEvents !== undefined) counts.message = `acknowledged events ${lostFirst} to ${lostLast} were lost`;
       if (failed === undefined) return { status: 'up', ...counts };
       return { status: 'down', message: `${failed.name} has stopped: ${failed.failure?.code}`, ...counts };
     } catch (error) {

@@ -15,7 +15,7 @@ export const enum ItemKind { Published = 1, Delivery, Abandoned, Diagnostic, End
 export type ItemSink = (kind: ItemKind, token: number, json: string | undefined, error: Failure | undefined, delivery: number,
   queue: number, attempt: number, depth: number, traceparent: string | undefined, publishToken: number | undefined) => void;
 
-export interface Counts { publishes: number; deliveries: number; items: number; refused: number }
+export interface Counts { publishes: number; deliveries: number; items: number; refused: number; lostFirst?: number; lostLast?: number }
 
 export interface Addon {
   create(onReadable: (items: boolean) => void): Handle | Failure;

@@ -27,3 +27,7 @@ ROLLBACK PREPARED {{argument}};
 -- name: drop_slot
 -- No locks. A slot name has only lower-case letters, digits and underscores.
 SELECT pg_drop_replication_slot('{{argument}}');
+
+-- name: show_standby_names
+-- No locks.
+SHOW synchronous_standby_names;

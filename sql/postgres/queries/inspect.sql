@@ -13,8 +13,16 @@ UNION ALL (SELECT 'transaction_seconds', extract(epoch FROM pg_catalog.clock_tim
     ORDER BY a.xact_start LIMIT 1)
 UNION ALL (SELECT 'prepared_seconds', extract(epoch FROM pg_catalog.clock_timestamp() - x.prepared)::int8, pg_catalog.quote_literal(x.gid)
     FROM pg_catalog.pg_prepared_xacts x WHERE x.database = pg_catalog.current_database() ORDER BY x.prepared LIMIT 1)
-UNION ALL (SELECT 'slot_bytes', pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), s.restart_lsn)::int8, s.slot_name::text
-    FROM pg_catalog.pg_replication_slots s WHERE NOT s.active AND s.restart_lsn IS NOT NULL ORDER BY s.restart_lsn LIMIT 1);
+UNION ALL SELECT 'standby', 1, NULL WHERE pg_catalog.pg_is_in_recovery()
+UNION ALL SELECT 'standbys_connected', (SELECT count(*) FROM pg_catalog.pg_stat_replication), NULL
+    WHERE pg_catalog.current_setting('synchronous_standby_names') <> '' AND NOT pg_catalog.pg_is_in_recovery();
+
+-- name: slots
+-- No locks. Apart from the rest, because a hosted server may refuse the WAL position.
+/* acknowledges nothing */
+SELECT 'slot_bytes', pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), s.restart_lsn)::int8, s.slot_name::text
+FROM pg_catalog.pg_replication_slots s WHERE NOT s.active AND s.restart_lsn IS NOT NULL AND NOT pg_catalog.pg_is_in_recovery()
+ORDER BY s.restart_lsn LIMIT 1;
 
 -- name: aggregates
 -- No locks. One probe of outbox_message_pkey for each aggregate.

@@ -446,9 +446,12 @@ trilha_status trilha_pg_append(trilha_store *store, const trilha_event_row *rows
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", "fault point");
   else
     status = exchange_batch(s, c, &b, deadline, &done, err);
+  if (status == TRILHA_OK) {
+    fill_repeats(&b);
+    trilha_pg_remember_append(s, results, count, deadline);
+  }
   trilha_pg_give_back(s, c);
   if (status != TRILHA_OK) return status;
-  fill_repeats(&b);
   *ret_registry_revision = done.registry_revision;
   trilha_pg_learn_durable(s, done.largest);
   trilha_pg_signals_stored(s->signals, done.largest);

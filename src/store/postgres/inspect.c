@@ -1,16 +1,30 @@
 /* store/postgres/inspect: runs the queries of queries/inspect.sql. */
 #include "store/inspect.h"
 
+#include "base/error.h"
 #include "postgres_inspect_queries.h"
 #include "store/postgres/outbox/outbox.h"
 
-trilha_status trilha_postgres_inspect(trilha_outbox_store *store, trilha_inspection what, trilha_fact_visit visit,
-                                      void *user, trilha_error *err) {
-  const char *query =
-      what == TRILHA_INSPECT_DATABASE ? trilha_sql_postgres_inspect_database : trilha_sql_postgres_inspect_aggregates;
+static trilha_status visit_facts(trilha_pg_outbox *o, const char *query, bool optional, trilha_fact_visit visit,
+                                 void *user, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
-  trilha_status status = trilha_pg_outbox_call(trilha_pg_outbox_of(store), query, NULL, &r, err);
+  trilha_error error = {0};
+  trilha_status status = trilha_pg_outbox_call(o, query, NULL, &r, &error);
+  if (status != TRILHA_OK) {
+    bool refused = trilha_pg_is_refusal(&error) || status == TRILHA_NOT_FOUND; /* as which an absent function comes */
+    return optional && refused ? TRILHA_OK : trilha_error_copy(err, &error);
+  }
   for (int i = 0; status == TRILHA_OK && i < PQntuples(r); i++)
     status = visit(user, trilha_pg_get_text(r, i, 0).data, trilha_pg_get_i64(r, i, 1), trilha_pg_get_text(r, i, 2));
   return status;
+}
+
+trilha_status trilha_postgres_inspect(trilha_outbox_store *store, trilha_inspection what, trilha_fact_visit visit,
+                                      void *user, trilha_error *err) {
+  trilha_pg_outbox *o = trilha_pg_outbox_of(store);
+  if (what == TRILHA_INSPECT_AGGREGATES)
+    return visit_facts(o, trilha_sql_postgres_inspect_aggregates, false, visit, user, err);
+  trilha_status status = visit_facts(o, trilha_sql_postgres_inspect_database, false, visit, user, err);
+  if (status == TRILHA_OK) status = visit_facts(o, trilha_sql_postgres_inspect_slots, true, visit, user, err);
+  return status == TRILHA_OK ? trilha_pg_inspect_hosts(&o->s->target, visit, user, err) : status;
 }

@@ -43,6 +43,7 @@ static const trilha_store_operations operations = {
     .answer_row = trilha_pg_answer_row,
     .answer_done = trilha_pg_answer_done,
     .last_event = trilha_pg_last_event,
+    .lost_events = trilha_pg_lost_events,
     .wait = trilha_pg_wait,
     .registry_revision = trilha_pg_registry_revision,
     .types_list = trilha_pg_types_list,

@@ -19,9 +19,7 @@ static trilha_status set_search_path(trilha_pg_connection *c, trilha_deadline de
   trilha_pg_reach reach;
   TRILHA_PG_RESULT_SCOPED *set = NULL;
   const trilha_pg_step step = {.sql = trilha_sql_postgres_session_search_path, .once = true};
-  trilha_status status = trilha_pg_run(c, &step, 1, deadline, &set, &reach, err);
-  if (status != TRILHA_OK) trilha_pg_disconnect(c); /* or it would be taken for one that is ready */
-  return status;
+  return trilha_pg_run(c, &step, 1, deadline, &set, &reach, err);
 }
 
 static trilha_status take(trilha_pg_store *s, trilha_pg_connection *connections, unsigned count,
@@ -35,9 +33,12 @@ static trilha_status take(trilha_pg_store *s, trilha_pg_connection *connections,
     return trilha_error_set(err, TRILHA_TIMEOUT, "STORE_BUSY", "timed out waiting for a free connection in the pool");
   uint64_t before = c->generation;
   trilha_status status = trilha_pg_connect(&s->target, c, deadline, err);
-  if (c->generation != before) trilha_pg_forget_durable(s);
-  if (c->generation != before && status == TRILHA_OK && !c->pooled) status = set_search_path(c, deadline, err);
+  const bool is_new = c->generation != before;
+  if (is_new) trilha_pg_forget_durable(s);
+  if (is_new && status == TRILHA_OK && !c->pooled) status = set_search_path(c, deadline, err);
+  if (status == TRILHA_OK) status = trilha_pg_check_losses(s, c, is_new, deadline, err);
   if (status != TRILHA_OK) {
+    trilha_pg_disconnect(c); /* or it would be taken for one that is ready */
     trilha_pg_give_back(s, c);
     return status;
   }

@@ -207,6 +207,15 @@ static inline void trilha_pg_clear(PGresult **result) {
 
 typedef struct trilha_pg_signals trilha_pg_signals;
 
+/* The newest event that a store has acknowledged. */
+typedef struct trilha_pg_acknowledged {
+  int64_t sequence; /* 0: none */
+  unsigned char event_id[16];
+  int64_t stored_us;      /* by its server's clock */
+  int64_t first_sequence; /* the lowest that was acknowledged */
+  trilha_deadline trusted_until; /* behind a pooler: no need to check it before */
+} trilha_pg_acknowledged;
+
 typedef struct trilha_pg_store {
   trilha_store port; /* first */
   trilha_pg_target target;
@@ -215,13 +224,15 @@ typedef struct trilha_pg_store {
   bool durable;
   trilha_diagnostics diagnostics;
 
-  pthread_mutex_t lock; /* guards busy flags, page_rows and durable_to; never held across I/O */
+  pthread_mutex_t lock; /* guards busy flags and the members down to `lost`; never held across I/O */
   pthread_cond_t freed; /* a connection came back */
   trilha_pg_connection writer;
   trilha_pg_connection readers[TRILHA_PG_READERS_MAX];
   unsigned reader_count;
   int64_t page_rows;  /* what events_after asks for at once, learned from row sizes */
   int64_t durable_to; /* rows up to this sequence are known to be on disk; 0: none */
+  trilha_pg_acknowledged acknowledged;
+  trilha_sequence_range lost;
 
   /* Whoever holds the writer: */
   int64_t last_appended; /* the largest number that an append of this store was given */
@@ -295,6 +306,15 @@ trilha_status trilha_pg_test_late_flush(trilha_pg_connection *c, trilha_deadline
                                         trilha_error *err) TRILHA_MUST_USE;
 /* After a read failed with `failure`: true if the WAL positions were the cause, which `c` then no longer asks for. */
 bool trilha_pg_drop_positions(trilha_pg_connection *c, const trilha_error *failure, trilha_deadline deadline);
+
+/* losses.c. Checks that the server of `c` has the last acknowledged event, and reports a loss. Call it on each new
+ * connection (`is_new`), and before other uses of a connection, since a pooler changes servers unseen. */
+trilha_status trilha_pg_check_losses(trilha_pg_store *s, trilha_pg_connection *c, bool is_new, trilha_deadline deadline,
+                                     trilha_error *err) TRILHA_MUST_USE;
+/* Remembers a successful append. Call it while holding the writer. */
+void trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_result *results, size_t count,
+                               trilha_deadline deadline);
+trilha_sequence_range trilha_pg_lost_events(trilha_store *store);
 
 /* read.c. Runs queries in one REPEATABLE READ, READ ONLY transaction: one snapshot, one round trip; a second one when
  * rows of the log may not be on disk yet. results[n] is query n's. */

@@ -94,6 +94,15 @@ static void resolve(search *s, const trilha_pg_host *host, endpoints *out) {
   note_failure(s, host, &error);
 }
 
+size_t trilha_pg_resolve(trilha_pg_target *target, const trilha_pg_host *host,
+                         trilha_pg_endpoint out[TRILHA_PG_ADDRESSES_MAX]) {
+  search s = {.target = target};
+  endpoints all;
+  resolve(&s, host, &all);
+  memcpy(out, all.items, all.count * sizeof *out);
+  return all.count;
+}
+
 /* --- one attempt -------------------------------------------------------------------------------------------------- */
 
 /* `left` counts this address and those still to be tried: each gets a share of the remaining time. */

@@ -9,6 +9,7 @@
 #include "base/diagnostics.h"
 #include "base/text.h"
 #include "late_pq.h"
+#include "trilha/inspect.h"
 
 enum {
   TRILHA_PG_ADDRESSES_MAX = 16,     /* tried of one host name */
@@ -99,6 +100,16 @@ PGconn *trilha_pg_unconnected(const char *conninfo);
  * is never accepted. */
 trilha_status trilha_pg_search(trilha_pg_target *target, bool primary_only, trilha_pg_connection *c,
                                trilha_deadline deadline, trilha_error *err) TRILHA_MUST_USE;
+
+/* The addresses of a host; returns how many, 0 if its name is unknown. */
+size_t trilha_pg_resolve(trilha_pg_target *target, const trilha_pg_host *host,
+                         trilha_pg_endpoint out[TRILHA_PG_ADDRESSES_MAX]);
+
+/* --- hosts.c ------------------------------------------------------------------------------------------------------ */
+
+/* Where the target has several hosts or addresses, connects to each and visits the facts about them. */
+trilha_status trilha_pg_inspect_hosts(trilha_pg_target *target, trilha_fact_visit visit, void *user,
+                                      trilha_error *err) TRILHA_MUST_USE;
 
 /* --- connection.c: the steps of connecting; after a failure the caller disconnects -------------------------------- */
 

@@ -32,6 +32,14 @@ export interface Connection {
   query(sql: string, values: Values): Promise<Row[]>;
   /** Prisma only: who commits the transaction, and its id there. */
   prisma?: { engine: PrismaEngine; id: string };
+  /** The driver's connection. Prisma hides it, and only that of `pg` emits notices. */
+  client?: Partial<NoticeSource>;
+}
+
+/** @internal */
+export interface NoticeSource {
+  on(event: 'notice', listener: (notice: { routine?: string }) => void): unknown;
+  off(event: 'notice', listener: (notice: { routine?: string }) => void): unknown;
 }
 
 /** @internal The private object through which a PrismaClient begins and ends transactions and savepoints. */
@@ -48,7 +56,8 @@ interface Shapes {
   createQueryBuilder?: unknown;
   queryRunner?: Shapes;
   isTransactionActive?: boolean;
-  session?: object;
+  session?: { client?: object };
+  databaseConnection?: object;
   rollback?: unknown;
   execute?(statement: unknown): PromiseLike<Row[] | { rows: Row[] }>;
   transaction?(...parts: unknown[]): Promise<unknown>;
@@ -106,15 +115,15 @@ export function connectionOf(transaction: object): Connection {
     case 'typeorm': {
       const runner = tx.queryRunner ?? tx;
       if (runner.isTransactionActive !== true) throw notInTransaction('this DataSource, EntityManager or QueryRunner');
-      return { key: runner, knownOpen: true, query: (sql, values) => tx.query(sql, values) as Promise<Row[]> };
+      return { key: runner, knownOpen: true, client: runner.databaseConnection, query: (sql, values) => tx.query(sql, values) as Promise<Row[]> };
     }
     case 'drizzle':
       if (tx.rollback === undefined) throw notInTransaction('the outer Drizzle database');
-      return { key: tx.session, knownOpen: false,
+      return { key: tx.session, knownOpen: false, client: tx.session.client,
         query: (sql, values) => start(tx.execute(drizzleStatement(sql, values))).then((result) => ('rows' in result ? result.rows : result)) };
     case 'pg':
       if (tx.totalCount !== undefined) throw notInTransaction('a Pool');
-      return { key: tx, knownOpen: tx.getTransactionStatus?.() === 'T',
+      return { key: tx, knownOpen: tx.getTransactionStatus?.() === 'T', client: transaction,
         query: async (sql, values) => (await tx.query(sql, values) as { rows: Row[] }).rows };
   }
 }

@@ -7,6 +7,7 @@ import {
   notInTransaction,
 } from './database.js';
 import { databaseError, isDatabaseError } from './database-errors.js';
+import { STANDBYS, StandbyWait } from './standby.js';
 
 export interface WatchedTransactionOptions extends TransactionOptions {
   /** Receives what an afterCommit() callback throws. Default: a process warning. */
@@ -135,18 +136,19 @@ export async function afterCommit(tx: object, callback: () => unknown): Promise<
 }
 
 /** Returns the callbacks that were not rolled back. It fails in an aborted transaction, whose COMMIT would not. */
-async function checkBeforeCommit(connection: Connection, watch: Watch): Promise<(() => unknown)[]> {
-  let last: number;
+async function checkBeforeCommit(connection: Connection, watch: Watch, standby?: StandbyWait): Promise<(() => unknown)[]> {
+  let row: Row;
   try {
-    last = Number((await queryRow('the commit', connection, true, LAST_CALLBACK, [])).mark);
+    row = await queryRow('the commit', connection, true, `${LAST_CALLBACK}, ${STANDBYS}`, []);
   } catch (error) {
     const { code, kind, message, sqlstate } = error as TrilhaError;
     if (code !== 'TRANSACTION_ABORTED' || watch.failure === undefined) throw error;
     throw new TrilhaError({ code, kind, sqlstate, retriable: watch.failure.retriable, message: `${message}; ${watch.failure.message}` },
       { cause: watch.failure });
   }
+  if (row.standbys) await standby?.start(connection);
   const survivors = [];
-  for (let entry = watch.callbacks[last - 1]; entry !== undefined; entry = watch.callbacks[entry.previous - 1]) survivors.push(entry.run);
+  for (let entry = watch.callbacks[Number(row.mark) - 1]; entry !== undefined; entry = watch.callbacks[entry.previous - 1]) survivors.push(entry.run);
   return survivors.reverse();
 }
 
@@ -159,12 +161,14 @@ function warn(error: unknown): void {
  * Runs `work` in a transaction of a pg Pool or Client, a PrismaClient, a TypeORM DataSource or a Drizzle database.
  *
  * It waits for enqueues that `work` did not await, and rejects with TRANSACTION_ABORTED if a failure was caught without
- * a savepoint. What `work` throws is passed on unchanged.
+ * a savepoint, and with COMMIT_UNKNOWN if the wait for a synchronous standby was cancelled.
+ * What `work` throws is passed on unchanged.
  */
 export async function transaction<D extends object, R>(db: D, work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
   options: WatchedTransactionOptions = {}): Promise<R> {
   refuseUnknownOptions('transaction', options, OPTIONS);
   const watch = newWatch();
+  const standby = new StandbyWait();
   let callbacks: (() => unknown)[] = [];
   const committed = await begin(db, async (tx) => {
     const connection = connectionOf(tx);
@@ -177,9 +181,10 @@ export async function transaction<D extends object, R>(db: D, work: (tx: Transac
       while (watch.pending !== undefined) await watch.pending;
       watches.delete(connection.key);
     }
-    callbacks = await checkBeforeCommit(connection, watch);
+    callbacks = await checkBeforeCommit(connection, watch, standby);
     return result;
-  }, options);
+  }, options).finally(() => standby.stop());
+  standby.check();
   for (const wake of watch.wakes) wake();
   for (const callback of callbacks) {
     try {
