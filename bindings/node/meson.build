@@ -45,6 +45,8 @@ if get_option('tests')
         protocol : 'tap', suite : program[2], timeout : 120)
     endforeach
   endforeach
+  test('node-failover', python, args : [files('../../tests/failover/test_node.py'), exe_trilha, node_addon], protocol : 'tap',
+    suite : ['node', 'processes'], timeout : 300)
   test('node-archive', python, args : [files('../../tests/archive/test_node.py'), exe_trilha, node_addon], protocol : 'tap',
     env : ['TRILHA_TEST_STORE=sqlite'], suite : ['node', 'processes'], timeout : 600)
 endif

@@ -2488,6 +2488,7 @@ CREATE FUNCTION core.trilha_rights_differences(leaving text) RETURNS TABLE(stage
     SET jit TO 'off'
     SET quote_all_identifiers TO 'off'
     AS $_$
+/* acknowledges nothing */
 WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'archive_part', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'archived_event', 'reader,writer,operator', 'SELECT', ''),
@@ -2694,7 +2695,8 @@ actual(label, owner, column_name, grantor, grantee, privilege, grantable) AS MAT
     UNION ALL
     SELECT o.label, o.owner, t.attname::text COLLATE "default", a.* FROM object o
     JOIN pg_attribute t ON t.attrelid = o.oid AND NOT o.is_routine AND NOT t.attisdropped, aclexplode(t.attacl) a),
-recorded(role_name, duty, granted) AS (SELECT d.role_name, d.duty, d.granted FROM "core".trilha_duty d),
+recorded(role_name, duty, granted) AS (/* acknowledges nothing */
+SELECT d.role_name, d.duty, d.granted FROM "core".trilha_duty d),
 holder(role, duty) AS MATERIALIZED (
     SELECT coalesce(r.oid, 0::oid), d.duty FROM recorded d LEFT JOIN pg_roles r ON r.rolname = d.role_name
     WHERE d.granted AND (r.oid IS NOT NULL OR d.role_name = 'public')

@@ -29,13 +29,6 @@ static void write_consumers(const trilha_consumer_states *states, trilha_buffer 
   trilha_buffer_add_char(out, ']');
 }
 
-static void write_lost_events(trilha *handle, trilha_buffer *out) {
-  trilha_lost_events lost = {.size = sizeof lost};
-  if (handle == NULL || trilha_lost_events_get(handle, &lost, NULL) != TRILHA_OK || lost.last_sequence == 0) return;
-  trilha_buffer_add_format(out, ",\"lost_events\":{\"first_sequence\":\"%lld\",\"last_sequence\":\"%lld\"}",
-                           (long long)lost.first_sequence, (long long)lost.last_sequence);
-}
-
 void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
   trilha_sample *sample = &serve->sample;
   char started[TRILHA_TIMESTAMP_SIZE];
@@ -65,7 +58,6 @@ void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
     trilha_serve_restore_write_status(&sample->restore, out);
   }
   pthread_mutex_unlock(&sample->mutex);
-  write_lost_events(serve->handle, out);
   trilha_outboxes_write_status(serve->outboxes, out);
   if (serve->extra.write_status != NULL) serve->extra.write_status(serve->extra.user, out);
   trilha_buffer_add_string(out, "}\n");

@@ -1,19 +1,25 @@
 /* failover: a long-lived application for test_failover.py.
  *
  *     service publish URL    publishes each line of standard input as an order; answers "ok" or the error's code
- *     service react URL      runs a relay whose reaction writes each message's key into the table `effect`
+ *                            and, for the line "lost?", the range of lost events
+ *     service unit URL       commits each line, an SQL statement, in an adopted unit of work; answers as above
+ *     service deaf-unit URL  the same on a connection with a notice receiver of its own
+ *     service react URL      runs a relay whose reaction writes each message's key into the table `effect`,
+ *                            in the database REACTION_URL if that is set
  *
- * Both end with standard input. */
+ * All end with standard input. */
 #include <libpq-fe.h>
 #include <netdb.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "trilha/reaction.h"
 #include "trilha/relay.h"
 #include "trilha/trilha.h"
+#include "trilha/unit_of_work.h"
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker's names for --wrap */
 int __real_getaddrinfo(const char *name, const char *port, const struct addrinfo *hints, struct addrinfo **ret_list);
@@ -32,6 +38,17 @@ static int fail(const trilha_error *error) {
   return 1;
 }
 
+static void print_lost(trilha *handle) {
+  trilha_lost_events lost = {.size = sizeof lost};
+  trilha_error error = {0};
+  int64_t last = 0;
+  if (trilha_last_sequence(handle, &last, &error) == TRILHA_OK &&
+      trilha_lost_events_get(handle, &lost, &error) == TRILHA_OK)
+    printf("%lld-%lld\n", (long long)lost.first_sequence, (long long)lost.last_sequence);
+  else
+    puts(error.code);
+}
+
 static int publish(const char *url) {
   const trilha_options options = {.store_url = url};
   trilha *handle = NULL;
@@ -39,6 +56,10 @@ static int publish(const char *url) {
   char line[64], payload[96];
   if (trilha_open(&options, &handle, &error) != TRILHA_OK) return fail(&error);
   while (fgets(line, sizeof line, stdin) != NULL) {
+    if (strcmp(line, "lost?\n") == 0) {
+      print_lost(handle);
+      continue;
+    }
     snprintf(payload, sizeof payload, "{\"pedido\":\"%.*s\"}", (int)strcspn(line, "\n"), line);
     const trilha_publication order = {
         .tipo = trilha_text_of("pedido.criado"), .origem = trilha_text_of("loja"), .payload = trilha_text_of(payload)};
@@ -79,7 +100,9 @@ static void *stop_at_end_of_input(void *relay) {
 static int react(const char *url) {
   atomic_bool slept = false;
   const trilha_outbox_options place = {.url = url, .schema = "billing"};
-  const trilha_reaction_options how = {.inbox = place, .react = write_effect, .user = &slept, .at_once = 1};
+  const char *other = getenv("REACTION_URL");
+  const trilha_outbox_options inbox = {.url = other == NULL ? url : other, .schema = "billing"};
+  const trilha_reaction_options how = {.inbox = inbox, .react = write_effect, .user = &slept, .at_once = 1};
   trilha_reaction *reaction = NULL;
   trilha_relay *relay = NULL;
   trilha_error error = {0};
@@ -96,7 +119,36 @@ static int react(const char *url) {
   return 0;
 }
 
+static trilha_status ignore_event(void *user, const trilha_post_commit_event *event) {
+  return TRILHA_OK;
+}
+
+static void ignore_notice(void *user, const PGresult *notice) {}
+
+static int commit_lines(const char *url, bool own_receiver) {
+  const trilha_unit_of_work_options options = {.handler = ignore_event, .answer_timeout_ms = 600000};
+  trilha_unit_of_work *unit = NULL;
+  trilha_error error = {0};
+  char line[256];
+  PGconn *pg = PQconnectdb(url);
+  if (own_receiver) PQsetNoticeReceiver(pg, ignore_notice, NULL);
+  if (trilha_unit_of_work_open_postgres(pg, &options, &unit, &error) != TRILHA_OK) return fail(&error);
+  while (fgets(line, sizeof line, stdin) != NULL) {
+    trilha_unit_of_work_result result = {0};
+    error = (trilha_error){0};
+    PQclear(PQexec(pg, "BEGIN"));
+    PQclear(PQexec(pg, line));
+    trilha_status status = trilha_unit_of_work_adopt(unit, 0, &error);
+    if (status == TRILHA_OK) status = trilha_unit_of_work_commit(unit, &result, &error);
+    puts(status == TRILHA_OK ? "ok" : error.code);
+  }
+  trilha_unit_of_work_close(unit);
+  PQfinish(pg);
+  return 0;
+}
+
 int main(int argc, char **argv) {
   if (argc != 3 || setvbuf(stdout, NULL, _IOLBF, 0) != 0) return 2;
+  if (strstr(argv[1], "unit") != NULL) return commit_lines(argv[2], strcmp(argv[1], "deaf-unit") == 0);
   return strcmp(argv[1], "publish") == 0 ? publish(argv[2]) : react(argv[2]);
 }

@@ -18,6 +18,7 @@ import urllib.request
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
 import program
 from forwarder import Forwarder
+from pair import CLEANUP, Pair, wait_until
 from program import tap
 from stores import CORRELATION
 from test_postgres import PostgresStore
@@ -26,40 +27,7 @@ import postgres  # isort: skip
 
 SERVICE = os.path.abspath(sys.argv[2])
 PROMISE_S = 30
-CLEANUP = contextlib.ExitStack()
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
-
-def wait_until(condition, what, end=None):
-    end = end or time.monotonic() + program.TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < end, f"not in time: {what}"
-        time.sleep(0.1)
-
-
-class Pair:
-    def __init__(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="trilha-failover-"))
-        self.folder.chmod(0o755)
-        CLEANUP.callback(self.do, "stop")
-        self.do("start", "--owner", str(os.getpid()))
-        self.primary, self.standby = "a", "b"
-
-    def do(self, command, *words):
-        subprocess.run([program.ROOT / "tools/private-replica", command, self.folder, *words], stdin=subprocess.DEVNULL,
-                       stdout=subprocess.DEVNULL, check=True, timeout=program.TIMEOUT_S)
-
-    def port(self, node):
-        return int((self.folder / node / "port").read_text())
-
-    def url(self, hosts):
-        return re.sub("@[^/]*/", f"@{hosts}/", (self.folder / "a/url").read_text().strip())
-
-    def direct(self, node):
-        return self.url(f"127.0.0.1:{self.port(node)}")
-
-    def sql(self, text):
-        return postgres.query(self.direct(self.primary), text)
 
 
 class Scene:

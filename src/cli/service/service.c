@@ -2,6 +2,9 @@
 #include "cli/service/service.h"
 #include "cli/archive/settings.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "base/diagnostics.h"
 #include "base/error.h"
 
@@ -14,9 +17,32 @@ static void write_metrics(void *user, trilha_buffer *out) {
                            atomic_load(&service->reload_refused) ? 1 : 0);
 }
 
+/* Each part has a handle of its own, which a restart of the part replaces. So their losses are kept here. */
+static void keep_loss(trilha_service *service, const trilha_field *field) {
+  char digits[24];
+  snprintf(digits, sizeof digits, "%.*s", (int)field->text.size, field->text.data);
+  const bool is_first = strcmp(field->name, "first_sequence") == 0;
+  if (!is_first && strcmp(field->name, "last_sequence") != 0) return;
+  _Atomic int64_t *bound = is_first ? &service->lost_first : &service->lost_last;
+  int64_t now = strtoll(digits, NULL, 10), known = atomic_load(bound);
+  while ((known == 0 || (is_first ? now < known : now > known)) && !atomic_compare_exchange_weak(bound, &known, now))
+    continue;
+}
+
+static void watch_parts(void *user, const trilha_diagnostic *diagnostic) {
+  trilha_service *service = user;
+  const bool is_loss = strcmp(diagnostic->name, "postgres.events_lost") == 0;
+  for (size_t i = 0; is_loss && i < diagnostic->field_count; i++) keep_loss(service, &diagnostic->fields[i]);
+  if (service->diagnostics.emit != NULL) service->diagnostics.emit(service->diagnostics.user, diagnostic);
+}
+
 static void write_status(void *user, trilha_buffer *out) {
   trilha_service *service = user;
+  const long long lost_last = atomic_load(&service->lost_last), lost_first = atomic_load(&service->lost_first);
   trilha_supervisor_write_status(service->supervisor, out);
+  if (lost_last != 0)
+    trilha_buffer_add_format(out, ",\"lost_events\":{\"first_sequence\":\"%lld\",\"last_sequence\":\"%lld\"}",
+                             lost_first, lost_last);
   trilha_buffer_add_format(out, ",\"reload_refused\":%s", atomic_load(&service->reload_refused) ? "true" : "false");
 }
 
@@ -43,7 +69,7 @@ static trilha_status open_log(trilha_service *service, bool is_first_try, trilha
 }
 
 trilha_status trilha_service_start(trilha_service *service, trilha_config *take_config, trilha_error *error) {
-  trilha_plan plan = {.cli = service->cli, .config = take_config, .sink = service->diagnostics};
+  trilha_plan plan = {.cli = service->cli, .config = take_config, .sink = {watch_parts, service}};
   service->config = take_config;
   trilha_status status = trilha_plan_make(&plan, error);
   service->runs_api = plan.runs_api;
@@ -139,7 +165,7 @@ static trilha_status prepare(trilha_service *service, trilha_plan *plan, trilha_
 }
 
 void trilha_service_reload(trilha_service *service, trilha_config *config) {
-  trilha_plan plan = {.cli = service->cli, .config = config, .sink = service->diagnostics};
+  trilha_plan plan = {.cli = service->cli, .config = config, .sink = {watch_parts, service}};
   trilha_error error = {0};
   trilha_status status = prepare(service, &plan, &error);
   if (status == TRILHA_OK) {

@@ -283,16 +283,19 @@ static size_t position_of(const batch *b, const unsigned char id[16]) {
 }
 
 /* What was in the log before: a second round trip, only when there is such a row. Committed rows never change, so any
- * later snapshot tells them. */
-static trilha_status fill_present(trilha_pg_connection *c, const batch *b, size_t missing, trilha_deadline deadline,
+ * later snapshot tells them. A batch of nothing else has committed nothing, and so has waited for no standby; without a
+ * late flush it has not waited for another publisher's flush either. */
+static trilha_status fill_present(trilha_pg_connection *c, const batch *b, const manner *m, size_t missing, trilha_deadline deadline,
                                   trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   trilha_pg_parameters_init(&p);
   add_missing(b, missing, &p);
   TRILHA_PG_RESULT_SCOPED *answer = NULL;
-  trilha_pg_reach reach;
   const trilha_pg_step step = {.sql = trilha_sql_postgres_events_by_ids, .parameters = &p};
-  trilha_status status = trilha_pg_run(c, &step, 1, deadline, &answer, &reach, err);
+  const bool confirms = m->durable && missing == b->sent_count;
+  trilha_status status = trilha_pg_commit(c, &step, 1, confirms, deadline, &answer, err);
+  if (status == TRILHA_OK && confirms && !m->flush_late && c->late_flush != TRILHA_PG_LATE_FLUSH_IMPOSSIBLE)
+    status = trilha_pg_flush_wal(c, false, deadline, err);
   if (status != TRILHA_OK) return status;
   for (int i = 0; i < PQntuples(answer); i++) {
     trilha_event_row row;
@@ -369,13 +372,6 @@ static trilha_status choose_manner(const trilha_pg_store *s, trilha_pg_connectio
   return TRILHA_OK;
 }
 
-/* A batch of duplicates commits nothing, and so has waited for no standby; without a late flush, not even for the disk. */
-static trilha_status confirm_duplicates(trilha_pg_connection *c, const manner *m, trilha_deadline deadline,
-                                        trilha_error *err) {
-  trilha_status status = m->flush_late ? trilha_pg_confirm(c, deadline, err) : trilha_pg_flush_wal(c, true, deadline, err);
-  return status == TRILHA_OK || status == TRILHA_OUTCOME_UNKNOWN ? status : judge_outcome(status, TRILHA_PG_LOST, err);
-}
-
 typedef struct appended {
   int64_t largest; /* of the numbers given; 0: nothing was stored */
   int64_t registry_revision;
@@ -417,13 +413,12 @@ static trilha_status exchange_batch(trilha_pg_store *s, trilha_pg_connection *c,
     fill_stored(b, answer, &missing);
   if (TRILHA_FAULT("postgres.append.after_answer")) status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
   if (status == TRILHA_OK) learn_company(s, b);
-  if (status == TRILHA_OK && missing > 0) status = fill_present(c, b, missing, deadline, err);
+  if (status == TRILHA_OK && missing > 0) status = fill_present(c, b, &m, missing, deadline, err);
+  if (status == TRILHA_OUTCOME_UNKNOWN) return status;
   if (status != TRILHA_OK) { /* stored, but we cannot tell what: the same for the caller as not knowing */
     trilha_error_while(err, "reading back what was appended");
     return status == TRILHA_CORRUPT ? status : judge_outcome(status, TRILHA_PG_LOST, err);
   }
-  if (missing == b->sent_count && m.durable) status = confirm_duplicates(c, &m, deadline, err);
-  if (status != TRILHA_OK) return status;
   ret->largest = missing < b->sent_count ? s->last_appended : 0;
   ret->registry_revision = trilha_pg_get_i64(answer, 0, one ? 2 : 3);
   return TRILHA_OK;

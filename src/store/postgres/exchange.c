@@ -220,7 +220,7 @@ static trilha_status check_parameters(const exchange *x, trilha_error *err) {
 static void follow_read_only(exchange *x, trilha_pg_step copy[TRILHA_PG_STEPS_MAX]) {
   const trilha_pg_server *server = &x->c->server;
   if (!server->follows_read_only && !server->in_recovery) return;
-  if (x->steps[0].sql != trilha_sql_postgres_transaction_begin_write) return;
+  if (strcmp(x->steps[0].sql, trilha_sql_postgres_transaction_begin_write) != 0) return;
   memcpy(copy, x->steps, x->count * sizeof *copy);
   copy[0].sql = trilha_sql_postgres_transaction_begin_write_if_allowed;
   x->steps = copy;

@@ -39,6 +39,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261226110100_partition_conversion.sql',
     '../../../sql/postgres/migrations/20261226140000_kafka_advance.sql',
     '../../../sql/postgres/migrations/20261226140100_colony_registration.sql',
+    '../../../sql/postgres/migrations/20261227010000_append_waits_for_standby.sql',
     '../../../sql/postgres/migrations/20261227020000_identity.sql',
     '../../../sql/postgres/migrations/20261227020100_outbox_progress.sql',
     '../../../sql/postgres/migrations/20261227040000_attachments.sql',

@@ -1,0 +1,108 @@
+# failover: running processes report what an asynchronous failover lost, and stay away from the former primary.
+"""The cases share one pair and run in order. Arguments: the program, and the application built from service.c."""
+import functools
+import json
+import os
+import pathlib
+import re
+import sys
+import urllib.request
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
+import program
+from pair import CLEANUP, ENQUEUE, Application, Pair, wait_until
+from program import tap
+from test_postgres import PostgresStore
+
+import postgres  # isort: skip
+
+SERVICE = os.path.abspath(sys.argv[2])
+HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+class Scene:
+    def __init__(self):
+        self.pair = Pair()
+        self.store = CLEANUP.enter_context(PostgresStore(self.pair.both()))
+        for words in (("outbox", "install", "-S", "billing"), ("outbox", "route", "*", "bus", "-S", "billing"),
+                      ("outbox", "install", "-S", "sales"), ("outbox", "route", "pedido.*", "log", "-S", "sales")):
+            assert self.store.run(*words).status == 0
+        self.early, self.late = (Application(SERVICE, "publish", self.pair.both()) for _ in range(2))
+
+    def start(self, name, *words):
+        process = self.store.start(*words, stderr=name)
+        CLEANUP.callback(process.communicate)
+        CLEANUP.callback(process.kill)
+        return process
+
+    def log(self, name):
+        return (self.store.path / name).read_text()
+
+    def findings(self, url):
+        outcome = self.store.run("doctor", "--json", "--store", url)
+        return [json.loads(line) for line in outcome.out.splitlines()]
+
+
+scene = functools.cache(Scene)
+
+
+def test_status_and_doctor_read_on_a_standby():
+    s = scene()
+    url = s.pair.direct("b")
+    wait_until(lambda: s.store.run("outbox", "routes", "-S", "billing", "--store", url).out.count("bus") == 1, "the standby answers")
+    for words in (("restore", "status"), ("outbox", "status", "-S", "billing"), ("events", "list")):
+        outcome = s.store.run(*words, "--store", url)
+        assert outcome.status == 0, outcome
+    findings = s.findings(url)
+    assert any("is a standby" in f["text"] for f in findings) and not [f for f in findings if "STORE_" in f["text"]], findings
+    assert "STORE_READ_ONLY" in s.store.run("outbox", "route", "x", "bus", "-S", "billing", "--store", url).err
+
+
+def test_each_process_reports_the_range_that_it_lost():
+    s = scene()
+    s.store.write("trilha.yaml", json.dumps({"serve": {"status": {"port": 0}}, "destinations": [{"name": "log", "types": ["pedido.*"], "log": {}}],
+                                             "sources": [{"name": "sales", "store": s.pair.both(), "schema": "sales"}]}))
+    serve = s.start("serve", "serve")
+    [port] = re.findall(r"port (\d+)", serve.stdout.readline().decode() or sys.exit(s.log("serve")))
+    (s.store.path / "trilha.yaml").unlink()
+    s.start("worker", "worker", "run", "-S", "billing", "-d", "bus", "--bus")
+
+    def relay(schema, key):
+        s.pair.sql(ENQUEUE.format(kind="pedido.criado", key=key).replace("billing.", f"{schema}."))
+        wait_until(lambda: s.pair.sql(f"SELECT FROM core.event_log WHERE aggregate_key = '{key}'") and not s.pair.sql(f"SELECT FROM {schema}.outbox_lane"), key)
+
+    def status():
+        with HTTP.open(f"http://127.0.0.1:{port}/statusz", timeout=program.TIMEOUT_S) as answer:
+            return json.load(answer)
+
+    assert [s.early.ask("kept"), s.late.ask("kept")] == ["ok", "ok"]
+    s.pair.cut_standby()
+    assert {s.late.ask("lost") for _ in range(3)} == {"ok"}
+    relay("sales", "lost by serve")
+    relay("billing", "lost by the worker")
+    assert "lost_events" not in status()
+    s.pair.fail_over()
+
+    wait_until(lambda: s.early.ask("new") == "ok", "publishing goes on")
+    assert s.early.ask("lost?") == "0-0"
+    assert s.late.ask("new") == "ok" and s.late.ask("lost?") == "3-5"
+    relay("sales", "new for serve")
+    relay("billing", "new for the worker")
+    assert status()["lost_events"] == {"first_sequence": "6", "last_sequence": "6"}
+    assert "postgres.events_lost" in s.log("worker") and "postgres.timeline_changed" in s.log("worker"), s.log("worker")
+
+
+def test_a_running_handle_refuses_the_former_primary_and_doctor_finds_it():
+    s = scene()
+    assert any(f["level"] == "warning" and "accept no connection" in f["text"] for f in s.findings(s.pair.both()))
+    s.pair.resume("a")
+    assert any(f["level"] == "problem" and "2 hosts accept writes" in f["text"] for f in s.findings(s.pair.both()))
+    s.pair.do("kill", "b")
+    assert {s.late.ask("misplaced") for _ in range(3)} == {"STORE_UNAVAILABLE"}
+    assert not postgres.query(s.pair.direct("a"), "SELECT FROM core.event_log WHERE payload->>'pedido' = 'misplaced'")
+    s.pair.resume("b")
+    wait_until(lambda: s.late.ask("new") == "ok", "publishing goes on")
+
+
+with CLEANUP:
+    tap.run(globals())
