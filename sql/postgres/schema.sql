@@ -935,11 +935,13 @@ BEGIN
             pg_catalog.set_config('enable_hashjoin', 'off', NOT stay),
             pg_catalog.set_config('enable_mergejoin', 'off', NOT stay),
             pg_catalog.set_config('jit', 'off', NOT stay),
+            pg_catalog.set_config('client_min_messages', 'warning', NOT stay),
             pg_catalog.set_config('synchronous_commit', CASE WHEN NOT durable THEN 'off'
-                WHEN pg_catalog.current_setting('synchronous_commit') = 'off' THEN 'on'
+                WHEN pg_catalog.current_setting('synchronous_commit') IN ('off', 'local') THEN 'on'
                 ELSE pg_catalog.current_setting('synchronous_commit') END, NOT stay);
     IF stay THEN
         PERFORM pg_catalog.set_config('default_transaction_isolation', 'read committed', false),
+                pg_catalog.set_config('statement_timeout', '0', false),
                 pg_catalog.set_config('idle_in_transaction_session_timeout', '30s', false); -- the trigger need not
     END IF;
     IF pg_catalog.current_setting('trilha.log_checked', true) IS NULL OR pg_catalog.current_setting('trilha.log_checked', true) = '' THEN
