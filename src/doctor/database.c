@@ -28,7 +28,22 @@ typedef struct fact {
   char detail[DETAIL_SIZE];
 } fact;
 
-enum { SERVER_VERSION, FSYNC, FULL_PAGE_WRITES, CONNECTIONS, XID_AGE, TRANSACTION, PREPARED, SLOT, STANDBY, STANDBYS, PRIMARIES, UNREACHABLE, FILE_PATH, FACTS };
+enum {
+  SERVER_VERSION,
+  FSYNC,
+  FULL_PAGE_WRITES,
+  CONNECTIONS,
+  XID_AGE,
+  TRANSACTION,
+  PREPARED,
+  SLOT,
+  STANDBY,
+  STANDBYS,
+  PRIMARIES,
+  UNREACHABLE,
+  FILE_PATH,
+  FACTS
+};
 
 static trilha_status keep_fact(void *user, const char *name, int64_t value, trilha_text detail) {
   for (fact *f = user; f < (fact *)user + FACTS; f++) {
@@ -99,10 +114,11 @@ static void check_hosts(trilha_doctor *d, const fact *facts) {
   }
   if (facts[UNREACHABLE].known) {
     trilha_buffer_add_string(&d->fix, "pg_isready --help");
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "hosts that accept no connection: %lld (%s). Start them as standbys, or remove them from the URL",
-                         "hosts que não aceitam conexão: %lld (%s). Inicie-os como standby ou remova-os da URL",
-                         (long long)facts[UNREACHABLE].value, hosts_of(d, &facts[UNREACHABLE]));
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING,
+        "hosts that accept no connection: %lld (%s). Start them as standbys, or remove them from the URL",
+        "hosts que não aceitam conexão: %lld (%s). Inicie-os como standby ou remova-os da URL",
+        (long long)facts[UNREACHABLE].value, hosts_of(d, &facts[UNREACHABLE]));
   }
   if (facts[STANDBYS].known && facts[STANDBYS].value == 0) {
     trilha_doctor_fix_sql(d, trilha_sql_fix_show_standby_names, NULL);
@@ -178,8 +194,11 @@ void trilha_doctor_database(trilha_doctor *d, const char *url) {
   static const struct {
     const char *name;
     void (*run)(trilha_doctor *d, const fact *facts);
-  } checks[] = {
-      {"version", check_version}, {"server", check_server}, {"hosts", check_hosts}, {"transactions", check_transactions}, {"disk", check_disk}};
+  } checks[] = {{"version", check_version},
+                {"server", check_server},
+                {"hosts", check_hosts},
+                {"transactions", check_transactions},
+                {"disk", check_disk}};
   fact facts[FACTS] = {[SERVER_VERSION] = {.name = "server_version"},
                        [FSYNC] = {.name = "fsync"},
                        [FULL_PAGE_WRITES] = {.name = "full_page_writes"},
@@ -188,11 +207,11 @@ void trilha_doctor_database(trilha_doctor *d, const char *url) {
                        [TRANSACTION] = {.name = "transaction_seconds"},
                        [PREPARED] = {.name = "prepared_seconds"},
                        [SLOT] = {.name = "slot_bytes"},
-[STANDBY] = {.name = "standby"},
-[STANDBYS] = {.name = "standbys_connected"},
-[PRIMARIES] = {.name = "primaries"},
-[UNREACHABLE] = {.name = "hosts_unreachable"},
-[FILE_PATH] = {.name = "file"}};
+                       [STANDBY] = {.name = "standby"},
+                       [STANDBYS] = {.name = "standbys_connected"},
+                       [PRIMARIES] = {.name = "primaries"},
+                       [UNREACHABLE] = {.name = "hosts_unreachable"},
+                       [FILE_PATH] = {.name = "file"}};
   trilha_error error = {0};
   if (trilha_inspect_database(url, keep_fact, facts, &error) != TRILHA_OK) {
     trilha_doctor_begin(d, "server");

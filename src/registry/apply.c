@@ -8,9 +8,9 @@
 static trilha_status write_plan(trilha_registry *registry, const trilha_registry_plan *plan, trilha_deadline deadline,
                                 trilha_error *err) {
   trilha_store *store = registry->store;
-  if (plan->write_count == 0) return store->op->confirm == NULL ? TRILHA_OK : store->op->confirm(store, deadline, err);
-  trilha_status status = store->op->types_apply(store, plan->writes, plan->write_count,
-                                                          plan->audits, plan->audit_count, deadline, err);
+  if (plan->write_count == 0) return trilha_store_confirm(store, deadline, err);
+  trilha_status status =
+      store->op->types_apply(store, plan->writes, plan->write_count, plan->audits, plan->audit_count, deadline, err);
   /* After a failure too: an unknown outcome may have changed it. */
   trilha_registry_expire(registry);
   return status;

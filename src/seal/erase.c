@@ -136,11 +136,20 @@ static trilha_status append_tombstone(trilha_store *log, const trilha_ledger_ent
   return log->op->append(log, &row, 1, trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS), &arena, &result, &revision, err);
 }
 
+/* An earlier attempt may have done everything, but only on the primary. */
+static trilha_status confirm(const worklist *w, trilha_error *err) {
+  trilha_store *log = w->sealer->parts.log;
+  const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS);
+  trilha_status status = w->keys == log ? TRILHA_OK : trilha_store_confirm(w->keys, deadline, err);
+  return status == TRILHA_OK ? trilha_store_confirm(log, deadline, err) : status;
+}
+
 static trilha_status complete(worklist *w, trilha_subject_request request, const char *action, trilha_error *err) {
   const erasure *all = TRILHA_ITEMS(const erasure, &w->erasures);
   const size_t count = TRILHA_ITEM_COUNT(erasure, &w->erasures);
   trilha_status status = find_pending(w, err);
-  if (status != TRILHA_OK || w->pending == 0) return status;
+  if (status != TRILHA_OK) return status;
+  if (w->pending == 0) return confirm(w, err);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (all[i].key_left) status = destroy_key(w->keys, &all[i].entry, err);
   if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.after_key")) status = fault(err);

@@ -196,6 +196,10 @@ struct trilha_store { /* first member of an adapter's own struct */
   const struct trilha_delivery_operations *delivery;
 };
 
+static inline trilha_status trilha_store_confirm(trilha_store *store, trilha_deadline deadline, trilha_error *err) {
+  return store->op->confirm == NULL ? TRILHA_OK : store->op->confirm(store, deadline, err);
+}
+
 static inline trilha_sequence_range trilha_store_lost_events(trilha_store *store) {
   return store->op->lost_events == NULL ? (trilha_sequence_range){0} : store->op->lost_events(store);
 }

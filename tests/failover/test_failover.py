@@ -1,7 +1,6 @@
 # failover: every kind of process follows the primary of a real streaming pair, without a restart.
 """One set of processes lives through all the failovers. Server a is reached through a forwarder, server b directly.
 Arguments: the program, and the application built from service.c."""
-import contextlib
 import functools
 import itertools
 import os
@@ -10,7 +9,6 @@ import re
 import socket
 import subprocess
 import sys
-import tempfile
 import time
 import urllib.error
 import urllib.request

@@ -8,9 +8,8 @@ import secrets
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
-import program
+from program import tap  # isort: skip
 from pair import CLEANUP, ENQUEUE, Application
-from program import tap
 from stores import order
 from test_postgres import SERVER, Database, PostgresStore
 

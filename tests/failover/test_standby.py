@@ -80,11 +80,18 @@ def test_commands_wait_also_when_they_find_their_work_done():
     primary, store = scene()
     store.write("other.json", json.dumps({**ORDER_TYPE, "tipo": "pedido.pago"}))
     primary.sql("CREATE ROLE auditor")
-    assert store.run("keyring", "add", "keys").status == 0
+    sealed = {"type": "object", "properties": {"citizen": {"type": "string", "x-redacao": {"selar": {"titular": "/citizen"}}}}}
+    store.write("sealed.json", json.dumps({**ORDER_TYPE, "tipo": "queixa.recebida", "schema": sealed}))
+    store.write("complaint.json", '{"citizen": "maria"}')
+    erase = ("subject", "erase", "maria", "-r", "asked", "--yes", "-k", "file:keys")
+    for words in (("keyring", "add", "keys"), ("registry", "apply", "sealed.json"),
+                  ("publish", "-t", "queixa.recebida", "-o", "app", "-k", "file:keys", "complaint.json"), erase):
+        outcome = store.run(*words)
+        assert outcome.status == 0, outcome
     with primary.standby_away():
         for words in (("init",), ("outbox", "install", "-S", "other"), ("registry", "apply", "other.json"),
                       ("registry", "deprecate", "pedido.pago", "1.0.0"), ("grant", "auditor", "--duty", "reader"),
-                      ("outbox", "route", "x.*", "bus", "-S", "billing"), ("subject", "erase", "maria", "-r", "asked", "--yes", "-k", "file:keys"),
+                      ("outbox", "route", "x.*", "bus", "-S", "billing"), erase,
                       ("outbox", "pause", "-d", "other", "-r", "test", "-S", "billing", "--store", primary.pooled)):
             expect_unknown(*words)
             expect_unknown(*words)

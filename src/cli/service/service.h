@@ -14,7 +14,7 @@ typedef struct trilha_service {
   trilha *handle;
   trilha_serve *server; /* NULL until trilha_service_listen() has succeeded */
   bool runs_api, declares_parts;
-  atomic_bool reload_refused; /* the last reload */
+  atomic_bool reload_refused;            /* the last reload */
   _Atomic int64_t lost_first, lost_last; /* events that parts had published and a failover lost; 0: none */
 } trilha_service;
 

@@ -285,8 +285,8 @@ static size_t position_of(const batch *b, const unsigned char id[16]) {
 /* What was in the log before: a second round trip, only when there is such a row. Committed rows never change, so any
  * later snapshot tells them. A batch of nothing else has committed nothing, and so has waited for no standby; without a
  * late flush it has not waited for another publisher's flush either. */
-static trilha_status fill_present(trilha_pg_connection *c, const batch *b, const manner *m, size_t missing, trilha_deadline deadline,
-                                  trilha_error *err) {
+static trilha_status fill_present(trilha_pg_connection *c, const batch *b, const manner *m, size_t missing,
+                                  trilha_deadline deadline, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   trilha_pg_parameters_init(&p);
   add_missing(b, missing, &p);

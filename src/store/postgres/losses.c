@@ -37,7 +37,8 @@ static void record_loss(trilha_pg_store *s, const trilha_pg_acknowledged *checke
     next.stored_us = trilha_pg_get_time(survivor, 0, 2);
   }
   if (next.sequence < next.first_sequence) next = (trilha_pg_acknowledged){0};
-  const trilha_sequence_range lost = {next.sequence > 0 ? next.sequence + 1 : checked->first_sequence, checked->sequence};
+  const trilha_sequence_range lost = {next.sequence > 0 ? next.sequence + 1 : checked->first_sequence,
+                                      checked->sequence};
   pthread_mutex_lock(&s->lock);
   const bool is_first = is_same(&s->acknowledged, checked); /* several connections may find it at once */
   if (is_first) {

@@ -205,7 +205,8 @@ void trilha_pg_monitor_new_timeline(const trilha_pg_monitor *m, int64_t before, 
   trilha_fields_i64(&fields, "previous_timeline", before);
   trilha_fields_i64(&fields, "timeline", now);
   trilha_emit(m->diagnostics, TRILHA_WARNING, "postgres.timeline_changed",
-              "the database failed over or was restored, and its last commits may be lost: run `trilha doctor`", &fields);
+              "the database failed over or was restored, and its last commits may be lost: run `trilha doctor`",
+              &fields);
 }
 
 /* Called with the lock held. Returns whether the primary has moved to another address; connections to the old one

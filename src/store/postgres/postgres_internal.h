@@ -211,8 +211,8 @@ typedef struct trilha_pg_signals trilha_pg_signals;
 typedef struct trilha_pg_acknowledged {
   int64_t sequence; /* 0: none */
   unsigned char event_id[16];
-  int64_t stored_us;      /* by its server's clock */
-  int64_t first_sequence; /* the lowest that was acknowledged */
+  int64_t stored_us;             /* by its server's clock */
+  int64_t first_sequence;        /* the lowest that was acknowledged */
   trilha_deadline trusted_until; /* behind a pooler: no need to check it before */
 } trilha_pg_acknowledged;
 

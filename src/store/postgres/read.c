@@ -42,8 +42,8 @@ static trilha_status read_on(trilha_pg_store *s, trilha_pg_connection *c, const 
   if (status == TRILHA_OK && s->archive_watch != NULL)
     trilha_archive_observe(s->archive_watch, trilha_pg_get_i64(results[BEFORE + count], 0, 0));
   if (status == TRILHA_OK && !c->without_positions)
-    status = trilha_pg_show_durable(s, c, results + BEFORE, count, trilha_pg_get_i64(results[all - 2], 0, 0), deadline,
-                                    err);
+    status =
+        trilha_pg_show_durable(s, c, results + BEFORE, count, trilha_pg_get_i64(results[all - 2], 0, 0), deadline, err);
   for (size_t i = 0; i < all; i++) {
     if (status == TRILHA_OK && i >= BEFORE && i < BEFORE + count)
       ret_results[i - BEFORE] = results[i];

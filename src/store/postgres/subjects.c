@@ -56,7 +56,7 @@ static trilha_status run(trilha_pg_store *s, const trilha_subject_call *call, co
       writes ? trilha_pg_take_writer(s, deadline, &c, err) : trilha_pg_take_reader(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   status = writes ? trilha_pg_commit(c, steps, count, s->durable, deadline, results, err)
- : trilha_pg_run(c, steps, count, deadline, results, &reach, err);
+                  : trilha_pg_run(c, steps, count, deadline, results, &reach, err);
   trilha_pg_give_back(s, c);
   if (status == TRILHA_OK) status = visit_rows(call, results[with_rows], err);
   for (size_t i = 0; i < count; i++) trilha_pg_clear(&results[i]);

@@ -55,7 +55,7 @@ typedef struct trilha_pg_target {
 
   atomic_size_t preferred_host;        /* the last one that was accepted is tried first */
   _Atomic uint64_t preferred_address;  /* the same among a name's addresses, as a hash */
-  _Atomic uint64_t newest_timeline; /* a hash of the system identifier, then the timeline; 32 bits each */
+  _Atomic uint64_t newest_timeline;    /* a hash of the system identifier, then the timeline; 32 bits each */
   atomic_bool seen_primary;            /* from then on a host list accepts no read-only server */
   atomic_bool seen_transaction_pooler; /* no need to test for session mode again */
 } trilha_pg_target;
@@ -66,10 +66,10 @@ typedef struct trilha_pg_server {
   int64_t started_us; /* identifies the server: one address may lead to another after a failover */
   int64_t backend_pid;
   int64_t system_id, timeline; /* 0: a standby, or the server refuses to say */
-  bool proxied;           /* a pooler answered the handshake */
-  bool read_only;         /* a standby, or default_transaction_read_only */
-  bool in_recovery;       /* a standby */
-  bool follows_read_only; /* writes do not override default_transaction_read_only: it may mark a demoted primary */
+  bool proxied;                /* a pooler answered the handshake */
+  bool read_only;              /* a standby, or default_transaction_read_only */
+  bool in_recovery;            /* a standby */
+  bool follows_read_only;      /* writes do not override default_transaction_read_only: it may mark a demoted primary */
 } trilha_pg_server;
 
 /* A connection's entry in the monitor's list. */

@@ -18,14 +18,14 @@ typedef struct trilha_pg_unit {
   bool marked;      /* an event was raised in it */
 
   /* What a lost answer is resolved by. */
-  bool asked;           /* for the server */
-  int64_t system_id;    /* 0: it may not be asked */
+  bool asked;        /* for the server */
+  int64_t system_id; /* 0: it may not be asked */
   int64_t timeline;
   int64_t recovered_us; /* changes with each crash of the server */
   char xid[24];         /* of the transaction whose COMMIT is next; "" when it has written nothing */
 
-  bool has_standby;                 /* a synchronous one, just before that COMMIT */
-  bool wait_cancelled;              /* the COMMIT stopped waiting for it */
+  bool has_standby;                  /* a synchronous one, just before that COMMIT */
+  bool wait_cancelled;               /* the COMMIT stopped waiting for it */
   PQnoticeReceiver default_receiver; /* libpq's own; NULL: not looked up yet */
 } trilha_pg_unit;
 

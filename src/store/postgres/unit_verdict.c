@@ -55,7 +55,8 @@ static trilha_status ask_once(const trilha_pg_unit *u, bool answered, trilha_pg_
 }
 
 /* Until somebody knows: the server ends what a lost client left as soon as it notices. */
-static trilha_unit_of_work_outcome ask_until(const trilha_pg_unit *u, bool answered, trilha_pg_target *target, trilha_error *err) {
+static trilha_unit_of_work_outcome ask_until(const trilha_pg_unit *u, bool answered, trilha_pg_target *target,
+                                             trilha_error *err) {
   trilha_unit_of_work_outcome outcome = TRILHA_UNIT_OF_WORK_UNKNOWN;
   trilha_deadline deadline = trilha_deadline_in_ms(u->resolve_timeout_ms);
   trilha_pg_connection c = {0};
