@@ -91,8 +91,8 @@ def test_commands_wait_also_when_they_find_their_work_done():
     with primary.standby_away():
         for words in (("init",), ("outbox", "install", "-S", "other"), ("registry", "apply", "other.json"),
                       ("registry", "deprecate", "pedido.pago", "1.0.0"), ("grant", "auditor", "--duty", "reader"),
-                      ("outbox", "route", "x.*", "bus", "-S", "billing"), erase,
-                      ("outbox", "pause", "-d", "other", "-r", "test", "-S", "billing", "--store", primary.pooled)):
+                      ("outbox", "route", "x.*", "spare", "-S", "billing"), erase,
+                      ("outbox", "pause", "-d", "spare", "-r", "test", "-S", "billing", "--store", primary.pooled)):
             expect_unknown(*words)
             expect_unknown(*words)
 
