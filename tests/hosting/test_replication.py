@@ -127,5 +127,30 @@ def test_a_partitioned_log_replicates_across_months_and_its_subscriber_takes_ove
         c.trilha("owner", "doctor", database="copy")
 
 
+def test_jumps_of_the_publisher_and_of_a_subscriber_that_takes_over_find_their_partitions():
+    enable_logical_decoding()
+    with Cluster() as c:
+        c.trilha("owner", "init")
+        c.publish("owner")
+        c.trilha("owner", "log", "partition", "--yes")
+        with subscription(c) as catch_up:
+            for step in ("begin", "finish"):
+                c.trilha("owner", "restore", step, "--reason", "drill")
+                c.publish("owner")
+            next_month(c)
+            catch_up()
+            c.sql(None, "ALTER SUBSCRIPTION copy DISABLE", "copy")
+            c.publish("owner")  # which the subscriber never gets
+            c.sql("owner", APPEND, "copy")
+            c.publish("owner", "copy")
+            c.trilha("owner", "restore", "acknowledge", "--reason", "took over", database="copy")
+            for _ in range(2):
+                next_month(c, "copy")
+                c.publish("owner", "copy")
+            assert json.loads(c.trilha("owner", "log", "status", "--json", database="copy").out)["maintenance_overdue"] is False
+        old, new = ([int(event["sequence_number"]) for event in replay(c, database)] for database in ("app", "copy"))
+        assert new[:3] == old[:3] and len(new) == 7 and old[3] < new[3], (old, new)
+
+
 if __name__ == "__main__":
     tap.run(globals())
