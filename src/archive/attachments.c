@@ -7,7 +7,7 @@
 #include "archive/archive_internal.h"
 #include "base/moment.h"
 
-enum { KIND_SIZE = 16, LOOK_AHEAD_EVENTS = 10000 };
+enum { KIND_SIZE = 16, LOOK_AHEAD_EVENTS = 1000 };
 
 static trilha_status notify(const trilha_archive_job *job, const char *kind, trilha_text text, trilha_error *err) {
   const trilha_archive_notice notice = {sizeof notice, kind, text};

@@ -48,7 +48,11 @@ ORDER BY sequence_number * ?7 LIMIT ?5 OFFSET ?6;
 
 -- name: attachments
 -- Kind and text of what the operation ?1 would affect. Rows never change, so a column that is added during a run has nothing to lose.
-SELECT kind, finding FROM (SELECT operation, kind, finding FROM core_log_attachment
+SELECT kind, finding FROM (SELECT operation, 'obstacle' AS kind, finding FROM core_log_attachment
+    UNION ALL SELECT 'remove', 'warning',
+        printf('%s %s reads core_event_log, and so will not see archived events: core_event_position has the id, type and time of all events', type, name)
+    FROM sqlite_master WHERE (type IN ('view', 'trigger') OR sql LIKE 'create virtual%') AND lower(sql) || ' ' GLOB '*[^a-z0-9_]core_event_log[^a-z0-9_]*'
+        AND lower(tbl_name) NOT IN ('core_event_log', 'core_archived_event', 'core_event_position', 'core_log_attachment')
     UNION ALL SELECT iif(t.name = 'core_event_log', 'remove', 'restore'), iif(t.name = 'core_event_log', 'column', 'obstacle'),
         printf('the values of the column %s of %s would be lost: move it to a table of your own', c.name, t.name)
     FROM (SELECT 'core_event_log' AS name UNION ALL SELECT 'core_archived_event') t, pragma_table_info(t.name) c
