@@ -196,15 +196,15 @@ trilha_status trilha_archive_reader_deliver(void *user, const trilha_event_row *
 trilha_status trilha_archive_seek_file(trilha_archive_reader *r, int64_t sequence) TRILHA_MUST_USE;
 trilha_status trilha_archive_seek(trilha_archive_reader *r, int64_t sequence, size_t *ret_index) TRILHA_MUST_USE;
 trilha_status trilha_archive_deliver_one(trilha_archive_reader *r, int64_t sequence) TRILHA_MUST_USE;
+/* Reads only these columns of a row group of r->footer, each verified by its own SHA-256. The rows are in `arena`. */
+trilha_status trilha_archive_read_columns(trilha_archive_reader *r, const trilha_parquet_group *group,
+                                          trilha_parquet_set columns, trilha_arena *arena,
+                                          trilha_event_row **ret_rows) TRILHA_MUST_USE;
 /* Removes r->group from the cache: a replay has passed it. */
 void trilha_archive_forget_group(trilha_archive_reader *r);
 void trilha_archive_cache_done(trilha_archive *a);
 
 /* --- filter.c, query.c -------------------------------------------------------------------------------------------- */
-
-bool trilha_archive_filter_matches(const trilha_event_filter *f, const trilha_event_row *row);
-/* Whether the filter has a condition other than type, correlation, sequence number and timestamp. */
-bool trilha_archive_filter_needs_rows(const trilha_event_filter *f);
 
 /* A filter, and what only the operators' search adds to it. Absent texts match all. */
 typedef struct trilha_archive_search {
@@ -212,8 +212,14 @@ typedef struct trilha_archive_search {
   trilha_text tenant_id, aggregate_type, aggregate_key;
   bool descends;
 } trilha_archive_search;
-bool trilha_archive_search_matches(const trilha_archive_search *s, const trilha_event_row *row);
-bool trilha_archive_search_needs_rows(const trilha_archive_search *s);
+/* The columns that have a condition. */
+trilha_parquet_set trilha_archive_search_columns(const trilha_archive_search *s);
+/* Tests the conditions on `columns`, which are some of those. */
+bool trilha_archive_search_matches(const trilha_archive_search *s, trilha_parquet_set columns, const trilha_event_row *row);
+/* By statistics and summary; `g` may also describe a whole file. False: no row matches. Otherwise every row meets the
+ * conditions on all columns but the undecided ones. */
+bool trilha_archive_search_may_match(const trilha_archive_search *s, const trilha_parquet_group *g,
+                                     trilha_parquet_set *ret_undecided);
 /* Delivers up to `limit` archived matches. After `until` it ends with the current row group, and shortens the search's
  * range of sequence numbers to what it has covered. */
 trilha_status trilha_archive_find(trilha_archive_reader *r, trilha_archive_search *search, int64_t limit,

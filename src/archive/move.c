@@ -168,6 +168,13 @@ static trilha_status confirm(run *r, const trilha_archive_record *part, trilha_e
   return trilha_archive_sql(r->archive, &statement, trilha_archive_soon(), err);
 }
 
+static trilha_status summarise(run *r, const build *b, trilha_error *err) {
+  const trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(b->part.first), TRILHA_ARCHIVE_NUMBER(b->part.last),
+                                    TRILHA_ARCHIVE_TEXT(trilha_parquet_writer_summary(b->writer))};
+  const trilha_archive_statement statement = {"summarise", TRILHA_ARCHIVE_WRITE_UNSYNCED, TRILHA_ARCHIVE_PARAMETERS(p)};
+  return trilha_archive_sql(r->archive, &statement, trilha_archive_soon(), err);
+}
+
 static trilha_status store_part(run *r, int64_t after, build *b, trilha_error *err) {
   TRILHA_BUFFER_SCOPED manifest = {0};
   char name[TRILHA_ARCHIVE_FILE_MAX];
@@ -176,6 +183,7 @@ static trilha_status store_part(run *r, int64_t after, build *b, trilha_error *e
       .location = r->location, .file = b->part.file, .deadline = trilha_deadline_in_ms(TRILHA_ARCHIVE_TRANSFER_MS)};
   trilha_status status = fault(TRILHA_FAULT("archive.move.planned"), err);
   if (status == TRILHA_OK) status = trilha_archive_put(r->archive, &object, b->file, err);
+  if (status == TRILHA_OK) status = summarise(r, b, err);
   trilha_parquet_writer_free(b->writer);
   b->writer = NULL;
   if (status == TRILHA_OK) status = fault(TRILHA_FAULT("archive.move.written"), err);

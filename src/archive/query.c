@@ -1,7 +1,8 @@
 /* archive/query: a filtered page and its total, across archive and database.
  *
- * Type and correlation are looked up in the database, which keeps them for archived events. Sequence numbers and times
- * skip or count whole files and row groups by their statistics. Only other conditions need every row in their range. */
+ * A query reads no more than it needs to skip, count or deliver. In order of cost, it asks the catalogue's summary of a
+ * file; the database, which keeps the type and correlation of archived events; the file's footer; the columns that have
+ * a condition; and last a whole row group. */
 #include <stdlib.h>
 
 #include "archive/archive_internal.h"
@@ -22,8 +23,11 @@ static bool is_done(const query *q) {
   return (q->left <= 0 && !q->counts) || q->paused_at != 0;
 }
 
-static bool has_key(const trilha_event_filter *f) {
-  return f->tipo.data != NULL || f->has_correlacao_id;
+#define SEQUENCE TRILHA_PARQUET_BIT(TRILHA_PARQUET_SEQUENCE)
+#define KEYS     (TRILHA_PARQUET_BIT(TRILHA_PARQUET_TYPE) | TRILHA_PARQUET_BIT(TRILHA_PARQUET_CORRELATION))
+
+static bool is_in_database(trilha_parquet_set columns) {
+  return (columns & KEYS) != 0 && (columns & ~(KEYS | SEQUENCE)) == 0;
 }
 
 static void pass(query *q, int64_t matches) {
@@ -62,17 +66,21 @@ static trilha_status add_number(void *user, const trilha_archive_value *columns,
   return trilha_buffer_check(user, err);
 }
 
+static trilha_status count_keys(const query *q, int64_t first, int64_t last, int64_t *ret_count) {
+  const trilha_archive_statement count = {
+      q->search->filter.has_correlacao_id ? "count_of_correlation" : "count_of_type",
+      .visit = trilha_archive_keep_number, .user = ret_count};
+  return ask(q, count, (page){first > q->first ? first : q->first, last < q->last ? last : q->last, 0, 0});
+}
+
 static trilha_status look_up(query *q) {
   TRILHA_BUFFER_SCOPED numbers = {0};
   int64_t matches = 0;
   const page wanted = {q->first, q->last, q->left, q->skip};
   const trilha_archive_statement list = {page_statement(q), .visit = add_number, .user = &numbers};
-  const trilha_archive_statement count = {
-      q->search->filter.has_correlacao_id ? "count_of_correlation" : "count_of_type",
-      .visit = trilha_archive_keep_number, .user = &matches};
   trilha_status status = q->left > 0 ? ask(q, list, wanted) : TRILHA_OK;
   if (numbers.size > 0) q->skip = 0;
-  if (status == TRILHA_OK && (q->counts || q->skip > 0)) status = ask(q, count, wanted);
+  if (status == TRILHA_OK && (q->counts || q->skip > 0)) status = count_keys(q, q->first, q->last, &matches);
   pass(q, matches);
   for (size_t at = 0; status == TRILHA_OK && at < numbers.size; at += sizeof(int64_t), q->left--) {
     int64_t sequence = 0;
@@ -84,30 +92,50 @@ static trilha_status look_up(query *q) {
 
 /* --- by statistics and rows --------------------------------------------------------------------------------------- */
 
-/* A file or a row group. */
+/* What is known of a file or a row group. */
 typedef struct range {
-  int64_t first, last, min_timestamp_us, max_timestamp_us, events;
+  int64_t first, last;
+  trilha_parquet_set undecided; /* the columns whose condition only some rows may meet */
+  int64_t matches;              /* -1: unknown */
 } range;
 
-/* Counts a range whose events all match and are all outside the page. */
-static trilha_status must_read(query *q, range r, bool *ret_read) {
-  const trilha_event_filter *f = &q->search->filter;
-  const int64_t from = f->has_timestamp_inicio ? f->timestamp_inicio_us : INT64_MIN;
-  const int64_t to = f->has_timestamp_fim ? f->timestamp_fim_us : INT64_MAX;
-  *ret_read = r.last >= q->first && r.first <= q->last && r.max_timestamp_us >= from && r.min_timestamp_us <= to;
-  if (!*ret_read) return TRILHA_OK;
-  if (has_key(f)) {
-    int64_t any = 0;
-    const trilha_archive_statement probe = {page_statement(q), .visit = trilha_archive_keep_number, .user = &any};
-    trilha_status status = ask(q, probe, (page){r.first, r.last, 1, 0});
-    *ret_read = any != 0;
-    return status;
-  }
-  const bool all_match = !trilha_archive_search_needs_rows(q->search) && r.first >= q->first && r.last <= q->last &&
-                         r.min_timestamp_us >= from && r.max_timestamp_us <= to;
-  *ret_read = !all_match || (q->left > 0 && q->skip < r.events);
-  if (!*ret_read) pass(q, r.events);
-  return TRILHA_OK;
+static range assess(const query *q, const trilha_parquet_group *g) {
+  range r = {.first = g->first_sequence, .last = g->last_sequence};
+  if (!trilha_archive_search_may_match(q->search, g, &r.undecided)) return r;
+  r.matches = r.undecided == 0 ? g->rows : -1;
+  if (r.undecided == TRILHA_PARQUET_BIT(TRILHA_PARQUET_ORIGIN))
+    r.matches = trilha_parquet_summary_count(g->summary, q->search->filter.origem);
+  return r;
+}
+
+static trilha_status count_in_database(const query *q, range *r) {
+  int64_t count = 0;
+  if (r->matches >= 0 || (r->undecided & KEYS) == 0) return TRILHA_OK;
+  const trilha_status status = count_keys(q, r->first, r->last, &count);
+  if (count == 0 || is_in_database(r->undecided)) r->matches = count;
+  return status;
+}
+
+/* Not when the whole row group will almost surely be needed: the page wants rows, and the summary has vouched for the
+ * one condition that is left. */
+static trilha_status count_in_columns(const query *q, const trilha_parquet_group *g, range *r) {
+  const trilha_parquet_set left = r->undecided & ~SEQUENCE;
+  const bool likely = (left & (left - 1)) == 0 && (left & ~TRILHA_PARQUET_SUMMARISED) == 0;
+  if (r->matches >= 0 || g->format == 1 || (likely && q->left > 0 && q->skip == 0)) return TRILHA_OK;
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_event_row *rows = NULL;
+  const trilha_status status = trilha_archive_read_columns(q->reader, g, r->undecided, &arena, &rows);
+  r->matches = 0;
+  for (int64_t i = 0; status == TRILHA_OK && i < g->rows; i++)
+    r->matches += trilha_archive_search_matches(q->search, r->undecided, &rows[i]);
+  return status;
+}
+
+/* Counts a range whose matches are all outside the page. */
+static bool passes_over(query *q, const range *r) {
+  if (r->matches < 0 || (q->left > 0 && q->skip < r->matches)) return false;
+  pass(q, r->matches);
+  return true;
 }
 
 static size_t nth(const query *q, size_t n, size_t count) {
@@ -117,14 +145,14 @@ static size_t nth(const query *q, size_t n, size_t count) {
 static trilha_status scan_group(query *q, const trilha_parquet_group *g) {
   trilha_archive_reader *r = q->reader;
   size_t unused = 0;
-  bool read = false;
-  trilha_status status = must_read(
-      q, (range){g->first_sequence, g->last_sequence, g->min_timestamp_us, g->max_timestamp_us, g->rows}, &read);
-  if (status != TRILHA_OK || !read) return status;
+  range known = assess(q, g);
+  trilha_status status = count_in_database(q, &known);
+  if (status == TRILHA_OK) status = count_in_columns(q, g, &known);
+  if (status != TRILHA_OK || passes_over(q, &known)) return status;
   status = trilha_archive_seek(r, g->first_sequence, &unused);
   for (size_t n = 0; status == TRILHA_OK && n < r->group->count && !is_done(q); n++) {
     const trilha_event_row *row = &r->group->rows[nth(q, n, r->group->count)];
-    if (!trilha_archive_search_matches(q->search, row)) continue;
+    if (!trilha_archive_search_matches(q->search, known.undecided, row)) continue;
     if (q->skip == 0 && q->left > 0) {
       status = trilha_archive_reader_deliver(r, row, &r->error);
       q->left--;
@@ -143,35 +171,56 @@ static trilha_status check_time(query *q, const trilha_parquet_group *g) {
                           "the query has read the archive for an hour; narrow it by time, type or sequence number");
 }
 
-static trilha_status scan_part(query *q, const trilha_archive_record *p) {
-  bool read = false;
-  trilha_status status =
-      must_read(q, (range){p->first, p->last, p->min_timestamp_us, p->max_timestamp_us, p->events}, &read);
-  if (status != TRILHA_OK || !read) return status;
-  status = trilha_archive_seek_file(q->reader, p->first);
+static trilha_status scan_file(query *q, range file) {
+  const int64_t total_before = q->total;
+  trilha_status status = count_in_database(q, &file);
+  if (status != TRILHA_OK || passes_over(q, &file)) return status;
+  status = trilha_archive_seek_file(q->reader, file.first);
   const trilha_archive_block *footer = q->reader->footer;
   for (size_t n = 0; status == TRILHA_OK && n < footer->count && !is_done(q); n++) {
     const trilha_parquet_group *g = &footer->groups[nth(q, n, footer->count)];
     status = scan_group(q, g);
     if (status == TRILHA_OK) status = check_time(q, g);
+    if (q->left > 0 || file.matches < 0) continue;
+    q->total = total_before + file.matches; /* the page is full, and the rest of the file need not be counted */
+    break;
   }
   return status;
 }
 
+typedef struct candidates {
+  const query *query;
+  trilha_buffer ranges;
+} candidates;
+
+static trilha_status add_candidate(void *user, const trilha_archive_value *c, trilha_error *err) {
+  candidates *files = user;
+  const trilha_parquet_group file = {.first_sequence = c[0].number,
+                                     .last_sequence = c[1].number,
+                                     .rows = c[2].number,
+                                     .min_timestamp_us = c[3].number,
+                                     .max_timestamp_us = c[4].number,
+                                     .summary = c[5].text};
+  const range known = assess(files->query, &file);
+  if (known.matches != 0) trilha_buffer_append(&files->ranges, &known, sizeof known);
+  return trilha_buffer_check(&files->ranges, err);
+}
+
 static trilha_status query_archive(query *q) {
-  const trilha_event_filter *f = &q->search->filter;
   trilha_archive_reader *r = q->reader;
   if (q->first > q->last || is_done(q)) return TRILHA_OK;
-  const trilha_status admitted = trilha_archive_admit(r);
-  if (admitted != TRILHA_OK) return admitted;
-  if (has_key(f) && !f->has_timestamp_inicio && !f->has_timestamp_fim && !trilha_archive_search_needs_rows(q->search) &&
-      q->until.monotonic_ns == TRILHA_NO_DEADLINE.monotonic_ns)
-    return look_up(q);
-  trilha_archive_records all = {0};
-  trilha_status status = trilha_archive_read_parts(r->archive, q->first, INT64_MAX, r->deadline, &all, &r->error);
-  for (size_t n = 0; status == TRILHA_OK && n < all.count && !is_done(q); n++)
-    status = scan_part(q, &all.parts[nth(q, n, all.count)]);
-  free(all.parts);
+  trilha_status status = trilha_archive_admit(r);
+  if (status != TRILHA_OK) return status;
+  const bool may_pause = q->until.monotonic_ns != TRILHA_NO_DEADLINE.monotonic_ns;
+  if (is_in_database(trilha_archive_search_columns(q->search)) && !may_pause) return look_up(q);
+  candidates files = {.query = q};
+  const trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(q->first), TRILHA_ARCHIVE_NUMBER(q->last)};
+  const trilha_archive_statement summaries = {"summaries", TRILHA_ARCHIVE_PARAMETERS(p), .visit = add_candidate, .user = &files};
+  status = trilha_archive_sql(r->archive, &summaries, r->deadline, &r->error);
+  const range *ranges = (const void *)files.ranges.data;
+  const size_t count = files.ranges.size / sizeof *ranges;
+  for (size_t n = 0; status == TRILHA_OK && n < count && !is_done(q); n++) status = scan_file(q, ranges[nth(q, n, count)]);
+  trilha_buffer_done(&files.ranges);
   return status;
 }
 

@@ -159,6 +159,25 @@ static trilha_status load_group(trilha_archive_reader *r, int64_t sequence, tril
                    trilha_parquet_read_group(group, trilha_buffer_text(&bytes), &b->arena, &b->rows, &r->error));
 }
 
+trilha_status trilha_archive_read_columns(trilha_archive_reader *r, const trilha_parquet_group *group,
+                                          trilha_parquet_set columns, trilha_arena *arena, trilha_event_row **ret_rows) {
+  TRILHA_BUFFER_SCOPED bytes = {0};
+  const trilha_archive_record *part = &r->footer->part;
+  *ret_rows = trilha_arena_array(arena, (size_t)group->rows, sizeof **ret_rows);
+  trilha_status status = *ret_rows == NULL ? trilha_error_no_memory(&r->error) : TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PARQUET_COLUMNS; i++) {
+    const trilha_parquet_chunk *chunk = &group->chunks[i];
+    char sha256[TRILHA_ARCHIVE_HEX_SIZE] = "";
+    if ((columns & TRILHA_PARQUET_BIT(i)) == 0) continue;
+    memcpy(sha256, chunk->sha256.data, chunk->sha256.size);
+    status = fetch(r, part, chunk->offset, chunk->size, sha256, &bytes);
+    if (status == TRILHA_OK)
+      status = name_file(r, part,
+                         trilha_parquet_read_column(group, i, trilha_buffer_text(&bytes), arena, *ret_rows, &r->error));
+  }
+  return status;
+}
+
 typedef trilha_status (*loader)(trilha_archive_reader *r, int64_t sequence, trilha_archive_block *b);
 
 static trilha_status hold(trilha_archive_reader *r, trilha_archive_block **held, trilha_archive_block **slots,

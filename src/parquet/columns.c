@@ -1,7 +1,7 @@
 /* parquet/columns: the schema of an archive file, and where each column is in a row. */
 #include <stddef.h>
 
-#include "parquet/parquet.h"
+#include "parquet/parquet_internal.h"
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "numbers are copied as Parquet stores them: little-endian");
 
@@ -30,6 +30,9 @@ const trilha_parquet_column trilha_parquet_columns[TRILHA_PARQUET_COLUMNS] = {
     {"digest", TRILHA_PARQUET_STRING, true, false, AT(digest), 0},
     {"sealed", TRILHA_PARQUET_STRING, true, false, AT(sealed), 0},
 };
+
+const char *const trilha_parquet_keys[TRILHA_PARQUET_KEYS] = {"trilha.format", "trilha.row_group_sha256",
+                                                              "trilha.column_sha256", "trilha.row_group_summaries"};
 
 trilha_text trilha_parquet_value(const trilha_parquet_column *column, const trilha_event_row *row) {
   const char *base = (const char *)row;

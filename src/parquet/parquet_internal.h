@@ -8,8 +8,37 @@
 #include "late/late.h"
 #include "parquet/parquet.h"
 
-#define TRILHA_PARQUET_MAGIC       "PAR1"
-#define TRILHA_PARQUET_DIGESTS_KEY "trilha.row_group_sha256"
+#define TRILHA_PARQUET_MAGIC "PAR1"
+
+/* The footer's key-value metadata, in the order of trilha_parquet_keys. Format 1 has only the row groups' digests. */
+enum {
+  TRILHA_PARQUET_KEY_FORMAT,
+  TRILHA_PARQUET_KEY_GROUP_DIGESTS,  /* 64 hexadecimal digits for each row group */
+  TRILHA_PARQUET_KEY_COLUMN_DIGESTS, /* the same for each of its TRILHA_PARQUET_FILTERED chunks */
+  TRILHA_PARQUET_KEY_SUMMARIES,      /* SIZE:SUMMARY for each row group */
+  TRILHA_PARQUET_KEYS
+};
+extern const char *const trilha_parquet_keys[TRILHA_PARQUET_KEYS];
+
+/* A summary while it is built. Zero-initialise all but values_max. */
+typedef struct trilha_parquet_summary {
+  size_t values_max;    /* with more distinct values the filter stays empty */
+  trilha_buffer hashes; /* uint64_t */
+  uint64_t recent[256]; /* spares most repeated values an entry in `hashes` */
+  struct {
+    char name[128];
+    size_t size, rows;
+  } origins[32];
+  size_t origin_count;
+  bool too_many_values, origins_unlisted;
+} trilha_parquet_summary;
+
+void trilha_parquet_summary_add(trilha_parquet_summary *summary, const trilha_event_row *row);
+/* Appends the text, and begins a new summary. Running out of memory marks `out` as failed. */
+void trilha_parquet_summary_finish(trilha_parquet_summary *summary, trilha_buffer *out);
+/* These take "NUMBER:" and "SIZE:TEXT" from the start of `text`. False: it has none. */
+bool trilha_parquet_take_number(trilha_text *text, size_t *ret_number);
+bool trilha_parquet_take_text(trilha_text *text, trilha_text *ret_value);
 
 enum { TRILHA_THRIFT_DEPTH_MAX = 12 };
 

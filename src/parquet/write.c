@@ -2,10 +2,12 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "base/uuid.h"
 #include "parquet/parquet_internal.h"
 
 enum { ZSTD_LEVEL = 1 }; /* higher levels gain nothing on ids and hashes */
-enum { TYPE_INT64 = 2, TYPE_BYTE_ARRAY = 6, TYPE_FIXED = 7, PLAIN = 0, RLE = 3, CODEC_ZSTD = 6 };
+enum { FILE_VALUES_MAX = 512 }; /* every query reads the files' summaries from the database */
+enum { TYPE_INT64 = 2, TYPE_BYTE_ARRAY = 6, PLAIN = 0, RLE = 3, CODEC_ZSTD = 6 };
 
 /* One column of the open row group. */
 typedef struct chunk {
@@ -16,7 +18,9 @@ typedef struct chunk {
 
 struct trilha_parquet_writer {
   const trilha_zstd *zstd;
-  trilha_buffer file, groups, digests, page, packed; /* groups: the footer's RowGroup structs */
+  trilha_buffer file, groups, page, packed; /* groups: the footer's RowGroup structs */
+  trilha_buffer values[TRILHA_PARQUET_KEYS], summary; /* of the footer's keys, and of the last group or the file */
+  trilha_parquet_summary of_group, of_file;
   chunk chunks[TRILHA_PARQUET_COLUMNS];
   size_t group_count, rows, group_rows, group_bytes;
 };
@@ -28,6 +32,9 @@ trilha_status trilha_parquet_writer_new(trilha_parquet_writer **ret_writer, tril
   trilha_parquet_writer *w = calloc(1, sizeof *w);
   if (w == NULL) return trilha_error_no_memory(err);
   w->zstd = zstd;
+  w->of_group.values_max = SIZE_MAX;
+  w->of_file.values_max = FILE_VALUES_MAX;
+  trilha_buffer_add_i64(&w->values[TRILHA_PARQUET_KEY_FORMAT], TRILHA_PARQUET_FORMAT);
   trilha_buffer_add_string(&w->file, TRILHA_PARQUET_MAGIC);
   *ret_writer = w;
   return TRILHA_OK;
@@ -43,7 +50,10 @@ void trilha_parquet_writer_free(trilha_parquet_writer *w) {
   }
   trilha_buffer_done(&w->file);
   trilha_buffer_done(&w->groups);
-  trilha_buffer_done(&w->digests);
+  for (size_t i = 0; i < TRILHA_PARQUET_KEYS; i++) trilha_buffer_done(&w->values[i]);
+  trilha_buffer_done(&w->summary);
+  trilha_buffer_done(&w->of_group.hashes);
+  trilha_buffer_done(&w->of_file.hashes);
   trilha_buffer_done(&w->page);
   trilha_buffer_done(&w->packed);
   free(w);
@@ -53,7 +63,16 @@ size_t trilha_parquet_writer_size(const trilha_parquet_writer *w) {
   return w->file.size;
 }
 
+trilha_text trilha_parquet_writer_summary(const trilha_parquet_writer *w) {
+  return trilha_buffer_text(&w->summary);
+}
+
 /* --- values ------------------------------------------------------------------------------------------------------- */
+
+/* Spark cannot read Parquet's type UUID, and Polars shows it as bytes. */
+static bool is_text(const trilha_parquet_column *column) {
+  return column->kind == TRILHA_PARQUET_STRING || column->kind == TRILHA_PARQUET_UUID;
+}
 
 static void add_length(trilha_buffer *out, size_t size) {
   uint32_t length = (uint32_t)size;
@@ -69,7 +88,7 @@ static void end_run(chunk *c) {
 
 static int compare(const trilha_parquet_column *column, trilha_text a, trilha_text b) {
   int64_t x = 0, y = 0;
-  if (column->kind == TRILHA_PARQUET_STRING || a.size != b.size) return trilha_text_compare(a, b);
+  if (is_text(column) || a.size != b.size) return trilha_text_compare(a, b);
   memcpy(&x, a.data, sizeof x);
   memcpy(&y, b.data, sizeof y);
   return (x > y) - (x < y);
@@ -92,7 +111,12 @@ static void add_value(const trilha_parquet_column *column, chunk *c, trilha_text
     c->nulls++;
     return;
   }
-  if (column->kind == TRILHA_PARQUET_STRING) add_length(&c->values, value.size);
+  char id[TRILHA_UUID_TEXT_SIZE];
+  if (column->kind == TRILHA_PARQUET_UUID) {
+    trilha_uuid_format((const unsigned char *)value.data, id);
+    value = trilha_text_of(id);
+  }
+  if (is_text(column)) add_length(&c->values, value.size);
   trilha_buffer_add_text(&c->values, value);
   if (!column->statistics) return;
   if (first || compare(column, value, trilha_buffer_text(&c->min)) < 0) replace(&c->min, value);
@@ -102,8 +126,7 @@ static void add_value(const trilha_parquet_column *column, chunk *c, trilha_text
 /* --- row groups --------------------------------------------------------------------------------------------------- */
 
 static int physical_type(const trilha_parquet_column *column) {
-  if (column->kind == TRILHA_PARQUET_STRING) return TYPE_BYTE_ARRAY;
-  return column->kind == TRILHA_PARQUET_UUID ? TYPE_FIXED : TYPE_INT64;
+  return is_text(column) ? TYPE_BYTE_ARRAY : TYPE_INT64;
 }
 
 static trilha_status pack_page(trilha_parquet_writer *w, size_t index, size_t *ret_size, trilha_error *err) {
@@ -167,6 +190,21 @@ static void put_column_chunk(trilha_parquet_writer *w, trilha_thrift_writer *t, 
   trilha_thrift_end(t);
 }
 
+/* Of the file's bytes from `start` on. */
+static void add_digest(trilha_parquet_writer *w, size_t key, size_t start) {
+  unsigned char digest[TRILHA_SHA256_SIZE];
+  char hex[2 * TRILHA_SHA256_SIZE + 1];
+  trilha_sha256((trilha_text){w->file.data + start, w->file.size - start}, digest);
+  trilha_hex(digest, sizeof digest, hex);
+  trilha_buffer_add_string(&w->values[key], hex);
+}
+
+static trilha_status summarise(trilha_parquet_writer *w, trilha_parquet_summary *rows, trilha_error *err) {
+  trilha_buffer_clear(&w->summary);
+  trilha_parquet_summary_finish(rows, &w->summary);
+  return w->summary.failed == TRILHA_OK ? TRILHA_OK : trilha_error_no_memory(err);
+}
+
 static trilha_status end_group(trilha_parquet_writer *w, trilha_error *err) {
   if (w->group_rows == 0) return TRILHA_OK;
   const size_t start = w->file.size;
@@ -181,6 +219,8 @@ static trilha_status end_group(trilha_parquet_writer *w, trilha_error *err) {
     put_page_header(w, packed_size);
     size_t unpacked_size = w->file.size - offset + w->page.size;
     trilha_buffer_append(&w->file, w->packed.data, packed_size);
+    if (w->file.failed != TRILHA_OK) return trilha_error_no_memory(err);
+    if ((TRILHA_PARQUET_FILTERED & TRILHA_PARQUET_BIT(i)) != 0) add_digest(w, TRILHA_PARQUET_KEY_COLUMN_DIGESTS, offset);
     put_column_chunk(w, &t, i, offset, unpacked_size);
     unpacked_total += unpacked_size;
     trilha_buffer_clear(&w->chunks[i].values);
@@ -190,15 +230,13 @@ static trilha_status end_group(trilha_parquet_writer *w, trilha_error *err) {
   trilha_thrift_put_i64(&t, 2, (int64_t)unpacked_total);
   trilha_thrift_put_i64(&t, 3, (int64_t)w->group_rows);
   trilha_thrift_end(&t);
-  if (w->file.failed != TRILHA_OK) return trilha_error_no_memory(err);
-  unsigned char digest[TRILHA_SHA256_SIZE];
-  char hex[2 * TRILHA_SHA256_SIZE + 1];
-  trilha_sha256((trilha_text){w->file.data + start, w->file.size - start}, digest);
-  trilha_hex(digest, sizeof digest, hex);
-  trilha_buffer_add_string(&w->digests, hex);
+  add_digest(w, TRILHA_PARQUET_KEY_GROUP_DIGESTS, start);
+  const trilha_status status = summarise(w, &w->of_group, err);
+  trilha_buffer_add_format(&w->values[TRILHA_PARQUET_KEY_SUMMARIES], "%zu:", w->summary.size);
+  trilha_buffer_add_text(&w->values[TRILHA_PARQUET_KEY_SUMMARIES], trilha_buffer_text(&w->summary));
   w->group_count++;
   w->group_rows = w->group_bytes = 0;
-  return TRILHA_OK;
+  return status;
 }
 
 trilha_status trilha_parquet_writer_add(trilha_parquet_writer *w, const trilha_event_row *row, trilha_error *err) {
@@ -207,6 +245,8 @@ trilha_status trilha_parquet_writer_add(trilha_parquet_writer *w, const trilha_e
     add_value(&trilha_parquet_columns[i], &w->chunks[i], value, w->group_rows);
     w->group_bytes += value.size;
   }
+  trilha_parquet_summary_add(&w->of_group, row);
+  trilha_parquet_summary_add(&w->of_file, row);
   w->rows++;
   bool full = ++w->group_rows == TRILHA_PARQUET_GROUP_ROWS_MAX || w->group_bytes >= TRILHA_PARQUET_GROUP_BYTES_AIM;
   return full ? end_group(w, err) : TRILHA_OK;
@@ -222,7 +262,7 @@ static void put_empty_struct(trilha_thrift_writer *t, int id) {
 static void put_logical_type(trilha_thrift_writer *t, trilha_parquet_kind kind) {
   enum { UTF8 = 0, TIMESTAMP_MICROS = 10 }; /* the older converted types */
   if (kind == TRILHA_PARQUET_INTEGER) return;
-  if (kind != TRILHA_PARQUET_UUID) trilha_thrift_put_i32(t, 6, kind == TRILHA_PARQUET_STRING ? UTF8 : TIMESTAMP_MICROS);
+  trilha_thrift_put_i32(t, 6, kind == TRILHA_PARQUET_TIMESTAMP ? TIMESTAMP_MICROS : UTF8);
   trilha_thrift_begin(t, 10);
   if (kind == TRILHA_PARQUET_TIMESTAMP) {
     trilha_thrift_begin(t, 8);
@@ -232,7 +272,7 @@ static void put_logical_type(trilha_thrift_writer *t, trilha_parquet_kind kind) 
     trilha_thrift_end(t);
     trilha_thrift_end(t);
   } else {
-    put_empty_struct(t, kind == TRILHA_PARQUET_STRING ? 1 : 14);
+    put_empty_struct(t, 1); /* a string */
   }
   trilha_thrift_end(t);
 }
@@ -247,7 +287,6 @@ static void put_schema(trilha_thrift_writer *t) {
     const trilha_parquet_column *column = &trilha_parquet_columns[i];
     trilha_thrift_begin(t, 0);
     trilha_thrift_put_i32(t, 1, physical_type(column));
-    if (column->kind == TRILHA_PARQUET_UUID) trilha_thrift_put_i32(t, 2, 16);
     trilha_thrift_put_i32(t, 3, column->optional ? 1 : 0);
     trilha_thrift_put_binary(t, 4, trilha_text_of(column->name));
     put_logical_type(t, column->kind);
@@ -258,6 +297,7 @@ static void put_schema(trilha_thrift_writer *t) {
 trilha_status trilha_parquet_writer_finish(trilha_parquet_writer *w, trilha_text *ret_file, trilha_text *ret_footer,
                                            trilha_error *err) {
   trilha_status status = end_group(w, err);
+  if (status == TRILHA_OK) status = summarise(w, &w->of_file, err);
   if (status != TRILHA_OK) return status;
   const size_t start = w->file.size;
   trilha_thrift_writer t = {.out = &w->file};
@@ -267,12 +307,15 @@ trilha_status trilha_parquet_writer_finish(trilha_parquet_writer *w, trilha_text
   trilha_thrift_put_i64(&t, 3, (int64_t)w->rows);
   trilha_thrift_put_list(&t, 4, TRILHA_THRIFT_STRUCT, w->group_count);
   trilha_buffer_add_text(&w->file, trilha_buffer_text(&w->groups));
-  trilha_thrift_put_list(&t, 5, TRILHA_THRIFT_STRUCT, 1);
-  trilha_thrift_begin(&t, 0);
-  trilha_thrift_put_binary(&t, 1, TRILHA_TEXT(TRILHA_PARQUET_DIGESTS_KEY));
-  trilha_thrift_put_binary(&t, 2, trilha_buffer_text(&w->digests));
-  trilha_thrift_end(&t);
-  trilha_thrift_put_binary(&t, 6, TRILHA_TEXT("trilha version 1"));
+  trilha_thrift_put_list(&t, 5, TRILHA_THRIFT_STRUCT, TRILHA_PARQUET_KEYS);
+  for (size_t i = 0; i < TRILHA_PARQUET_KEYS; i++) {
+    if (w->values[i].failed != TRILHA_OK) return trilha_error_no_memory(err);
+    trilha_thrift_begin(&t, 0);
+    trilha_thrift_put_binary(&t, 1, trilha_text_of(trilha_parquet_keys[i]));
+    trilha_thrift_put_binary(&t, 2, trilha_buffer_text(&w->values[i]));
+    trilha_thrift_end(&t);
+  }
+  trilha_thrift_put_binary(&t, 6, TRILHA_TEXT("trilha version 2"));
   trilha_thrift_put_list(&t, 7, TRILHA_THRIFT_STRUCT, TRILHA_PARQUET_COLUMNS); /* readers ignore statistics without */
   for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++) {
     trilha_thrift_begin(&t, 0);
@@ -282,7 +325,7 @@ trilha_status trilha_parquet_writer_finish(trilha_parquet_writer *w, trilha_text
   trilha_thrift_end(&t);
   add_length(&w->file, w->file.size - start);
   trilha_buffer_add_string(&w->file, TRILHA_PARQUET_MAGIC);
-  if (w->file.failed != TRILHA_OK || w->groups.failed != TRILHA_OK || w->digests.failed != TRILHA_OK)
+  if (w->file.failed != TRILHA_OK || w->groups.failed != TRILHA_OK)
     return trilha_error_no_memory(err);
   *ret_file = trilha_buffer_text(&w->file);
   *ret_footer = (trilha_text){w->file.data + start, w->file.size - start};

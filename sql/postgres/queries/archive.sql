@@ -6,6 +6,15 @@ SELECT p.first_sequence, p.last_sequence, p.month, p.state, p.events, p.min_time
     p.footer_bytes, p.footer_sha256, p.verified_at_us
 FROM core.archive_part p WHERE p.last_sequence >= $1::int8 ORDER BY p.last_sequence LIMIT $2::int8;
 
+-- name: summaries
+-- The files with events from $1 to $2. No locks. Index: archive_part_pkey.
+SELECT p.first_sequence, p.last_sequence, p.events, p.min_timestamp_us, p.max_timestamp_us, p.summary
+FROM core.archive_part p WHERE p.last_sequence >= $1::int8 AND p.first_sequence <= $2::int8 AND p.state <> 'planned' ORDER BY p.last_sequence;
+
+-- name: summarise
+-- Records the summary $3 of the part from $1 to $2. It follows from the events, so it holds for every archiver's file. Locks the part's row.
+UPDATE core.archive_part p SET summary = $3::text WHERE p.first_sequence = $1::int8 AND p.last_sequence = $2::int8 AND p.state = 'planned';
+
 -- name: locate
 -- The sequence number of the event $1. No locks. Index: archived_event_event_id_key.
 SELECT a.sequence_number FROM core.archived_event a WHERE a.event_id = $1::text::uuid;

@@ -7,6 +7,15 @@ SELECT first_sequence, last_sequence, month, state, events, min_timestamp_us, ma
     verified_at_us
 FROM core_archive_part WHERE last_sequence >= ?1 ORDER BY last_sequence LIMIT ?2;
 
+-- name: summaries
+-- The files with events from ?1 to ?2. Index: the table itself.
+SELECT first_sequence, last_sequence, events, min_timestamp_us, max_timestamp_us, summary
+FROM core_archive_part WHERE last_sequence >= ?1 AND first_sequence <= ?2 AND state <> 'planned' ORDER BY last_sequence;
+
+-- name: summarise
+-- Records the summary ?3 of the part from ?1 to ?2. It follows from the events, so it holds for every archiver's file. Index: the table itself.
+UPDATE core_archive_part SET summary = ?3 WHERE first_sequence = ?1 AND last_sequence = ?2 AND state = 'planned';
+
 -- name: locate
 -- The sequence number of the event ?1. Index: core_archived_event_event_id_key.
 SELECT sequence_number FROM core_archived_event WHERE event_id = ?1;

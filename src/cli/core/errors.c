@@ -192,6 +192,7 @@ static const explained explanations[] = {
      "o arquivamento deixou eventos para trás no banco; restaure-o e arquive de novo",
      {NULL, NULL}},
     {"ARCHIVE_COLUMN_UNKNOWN", "o log tem uma coluna que o arquivamento perderia", {NULL, NULL}},
+    {"ARCHIVE_FORMAT_NEWER", "uma versão mais nova gravou este arquivo; atualize o programa", {NULL, NULL}},
     {"ARCHIVE_STOPPED", "interrompido; repita o comando para continuar", {NULL, NULL}},
     {"NO_MEMORY", "memória esgotada", {NULL, NULL}},
 };
