@@ -78,7 +78,7 @@ class Cutter(contextlib.ExitStack):
 
 
 def test_a_bucket_holds_the_archive_and_its_faults_lose_nothing():
-    port, prefix = minio(), f"s3://events/{secrets.token_hex(4)}/Log_1"
+    port, prefix = minio(), f"s3://events/{secrets.token_hex(4)}/env=Log_1+@"
     with Scene((300, 20)) as s, Cutter(6000) as cutter:
         before, rows = s.log.replay(), s.log.rows()
         for settings, status, text in (((port, prefix, "wrong-secret"), 1, "SignatureDoesNotMatch"), ((port, "s3://absent"), 4, "NoSuchBucket"),
@@ -120,7 +120,7 @@ def test_pyarrow_and_duckdb_read_the_files():
         events = parsed(s.log.replay())[:8320]
         s.log.archive()
         cells = pyarrow.parquet.read_table(s.folder.path / "cold", partitioning=None).to_pylist()
-        assert len(cells) == len(events)
+        assert len(cells) == len(events) and all(isinstance(row["event_id"], str) for row in cells)
         for event, row in zip(events, cells, strict=True):
             assert json.loads(row.pop("payload")) == event["payload"] and row.pop("digest") is None and row.pop("sealed") is None
             assert {name: plain(value) for name, value in row.items() if value is not None} == \
@@ -133,6 +133,15 @@ def test_pyarrow_and_duckdb_read_the_files():
                                  "AND timestamp >= '2024-01-10 00:00:00+00' ORDER BY sequence_number", [f"{s.folder.path}/cold/*/*.parquet"]).fetchall()
         assert found == [(event["event_id"], event["payload"]["total"]) for event in events
                          if (event["tipo"], event.get("tenant_id")) == ("pedido.raro", "acme") and event["timestamp"] >= "2024-01-10"] != []
+        # A file of format 1, whose ids have the type UUID, as the first and as the last file of the folder.
+        [old] = (program.ROOT / "tests/release/0.2.0/sqlite.files").rglob("*.parquet")
+        ids = "SELECT event_id::text, correlacao_id::text FROM read_parquet(?)"
+        pattern = f"{s.folder.path}/cold/*/*.parquet"
+        expected = set(database.execute(ids, [str(old)]).fetchall()) | {(event["event_id"], event.get("correlacao_id")) for event in events}
+        for month in ("2000-01", "2999-01"):
+            copy = s.folder.write(f"cold/{month}/{old.name}", old.read_bytes())
+            assert set(database.execute(ids, [pattern]).fetchall()) == expected
+            (s.folder.path / copy).unlink()
 
 
 if __name__ == "__main__":

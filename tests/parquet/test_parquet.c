@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "parquet/parquet.h"
@@ -102,8 +103,72 @@ static void a_flipped_bit_is_refused_or_stays_within_the_file(void **state) {
   trilha_parquet_writer_free(f.writer);
 }
 
+static trilha_text name_of(int64_t n, char out[24]) {
+  snprintf(out, 24, "n %lld:", (long long)n);
+  return trilha_text_of(out);
+}
+
+/* Every second name is present. */
+static void check_summary(int64_t names, bool filters, bool counts) {
+  enum { ROWS = 4000 };
+  const int64_t day_us = INT64_C(86400000000);
+  TRILHA_ARENA_SCOPED arena = {0};
+  file f = {0};
+  char name[24];
+  assert_int_equal(trilha_parquet_writer_new(&f.writer, NULL), TRILHA_OK);
+  for (int64_t n = 0; n < ROWS; n++) {
+    trilha_event_row row = row_of(n, TRILHA_TEXT("{}"));
+    row.origem = row.tenant_id = name_of(n % names * 2, name);
+    row.timestamp_us = n % 2 == 0 ? -1 : 5 * day_us;
+    assert_int_equal(trilha_parquet_writer_add(f.writer, &row, NULL), TRILHA_OK);
+  }
+  assert_int_equal(trilha_parquet_writer_finish(f.writer, &f.bytes, &f.footer, NULL), TRILHA_OK);
+  trilha_parquet_group *g = NULL;
+  size_t count = 0;
+  assert_int_equal(trilha_parquet_read_footer(f.footer, &arena, &g, &count, NULL), TRILHA_OK);
+  const trilha_text of_file = trilha_parquet_writer_summary(f.writer);
+  int64_t excluded = 0;
+  for (int64_t n = 0; n < names; n++) {
+    assert_false(trilha_parquet_summary_lacks(g->summary, TRILHA_PARQUET_TENANT, name_of(2 * n, name)));
+    assert_false(trilha_parquet_summary_lacks(of_file, TRILHA_PARQUET_ORIGIN, name_of(2 * n, name)));
+    assert_int_equal(trilha_parquet_summary_count(of_file, name_of(2 * n, name)), counts ? ROWS / names : -1);
+    assert_int_equal(trilha_parquet_summary_count(g->summary, name_of(2 * n + 1, name)), counts ? 0 : -1);
+    excluded += trilha_parquet_summary_lacks(g->summary, TRILHA_PARQUET_TENANT, name_of(2 * n + 1, name));
+  }
+  assert_true(excluded >= names - names / 100);
+  assert_int_equal(trilha_parquet_summary_lacks(of_file, TRILHA_PARQUET_TYPE, TRILHA_TEXT("a.c")), filters);
+  assert_int_equal(trilha_parquet_summary_lacks_times(of_file, 0, 5 * day_us - 1), filters);
+  assert_false(trilha_parquet_summary_lacks_times(g->summary, -1, 0));
+  assert_false(trilha_parquet_summary_lacks_times(g->summary, 0, 5 * day_us));
+  trilha_parquet_writer_free(f.writer);
+}
+
+static void a_summary_excludes_absent_values_and_never_a_present_one(void **state) {
+  check_summary(4, true, true);
+  check_summary(200, true, false);
+  check_summary(4000, false, false);
+}
+
+static void a_later_format_is_refused_as_such(void **state) {
+  static const char format[] = "trilha.format\x18\x01";
+  TRILHA_ARENA_SCOPED arena = {0};
+  const file f = write_rows(1, TRILHA_TEXT("{}"));
+  char *footer = trilha_arena_copy(&arena, f.footer), *key = memmem(footer, f.footer.size, format, strlen(format));
+  trilha_parquet_group *g = NULL;
+  size_t count = 0;
+  trilha_error error = {0};
+  assert_non_null(key);
+  key[strlen(format)] = '3';
+  assert_int_equal(trilha_parquet_read_footer((trilha_text){footer, f.footer.size}, &arena, &g, &count, &error),
+                   TRILHA_UNSUPPORTED);
+  assert_string_equal(error.code, "ARCHIVE_FORMAT_NEWER");
+  trilha_parquet_writer_free(f.writer);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(row_groups_end_by_their_rows_or_their_bytes),
-                                     cmocka_unit_test(a_flipped_bit_is_refused_or_stays_within_the_file)};
+                                     cmocka_unit_test(a_summary_excludes_absent_values_and_never_a_present_one),
+ cmocka_unit_test(a_later_format_is_refused_as_such),
+ cmocka_unit_test(a_flipped_bit_is_refused_or_stays_within_the_file)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

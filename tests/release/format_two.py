@@ -73,6 +73,11 @@ def use(site):
     site.run("subject", "erase", "ana", "--yes", *WHY)
     assert site.read("erasures").startswith(ledger) and {state for state, _ in complaints(site)} == {"apagado"}
     whole = site.run("events", "replay", "--json").stdout
+    origin = ("events", "list", "--origin", records(whole)[0]["origem"], "--json")
+    page = site.run(*origin).stdout
+    site.json("archive", "run", "--to", "cold", "--before", "2999-01-01", "--yes")  # files of both formats
+    assert len(site.json("archive", "list")) > 1 and (site.run("events", "replay", "--json").stdout, site.run(*origin).stdout) == (whole, page)
+    site.run("archive", "verify")
     site.run("archive", "restore", "--all", "--yes")
     assert site.run("events", "replay", "--json").stdout == whole
     assert site.query("SELECT count(*) AS n FROM {core}event_log") == [{"n": len(whole.splitlines())}]
