@@ -179,6 +179,7 @@ CREATE TABLE core.archive_part (
     footer_sha256 text,
     verified_at_us bigint,
     removing_xid xid8,
+    summary text,
     CONSTRAINT archive_part_state_known CHECK ((state = ANY (ARRAY['planned'::text, 'verified'::text, 'archived'::text, 'restoring'::text])))
 );
 CREATE FUNCTION core.archive_require_whole(p_part core.archive_part) RETURNS void

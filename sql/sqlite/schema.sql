@@ -20,7 +20,7 @@ CREATE TABLE core_archive_part (
     footer_bytes     INTEGER,
     footer_sha256    TEXT,             -- the footer has a SHA-256 of each row group, so a partial read can be verified
     verified_at_us   INTEGER
-) STRICT;
+, summary TEXT) STRICT;
 
 CREATE TRIGGER core_archive_part_guard_plan BEFORE INSERT ON core_archive_part WHEN NEW.state = 'planned'
 BEGIN

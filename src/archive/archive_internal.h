@@ -215,7 +215,8 @@ typedef struct trilha_archive_search {
 /* The columns that have a condition. */
 trilha_parquet_set trilha_archive_search_columns(const trilha_archive_search *s);
 /* Tests the conditions on `columns`, which are some of those. */
-bool trilha_archive_search_matches(const trilha_archive_search *s, trilha_parquet_set columns, const trilha_event_row *row);
+bool trilha_archive_search_matches(const trilha_archive_search *s, trilha_parquet_set columns,
+                                   const trilha_event_row *row);
 /* By statistics and summary; `g` may also describe a whole file. False: no row matches. Otherwise every row meets the
  * conditions on all columns but the undecided ones. */
 bool trilha_archive_search_may_match(const trilha_archive_search *s, const trilha_parquet_group *g,

@@ -54,7 +54,8 @@ trilha_parquet_set trilha_archive_search_columns(const trilha_archive_search *s)
   return columns;
 }
 
-bool trilha_archive_search_matches(const trilha_archive_search *s, trilha_parquet_set columns, const trilha_event_row *row) {
+bool trilha_archive_search_matches(const trilha_archive_search *s, trilha_parquet_set columns,
+                                   const trilha_event_row *row) {
   const trilha_event_filter *f = &s->filter;
   for (size_t i = 0; i < TEXTS; i++) {
     if (!has(columns, texts[i].column)) continue;

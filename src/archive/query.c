@@ -215,11 +215,13 @@ static trilha_status query_archive(query *q) {
   if (is_in_database(trilha_archive_search_columns(q->search)) && !may_pause) return look_up(q);
   candidates files = {.query = q};
   const trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(q->first), TRILHA_ARCHIVE_NUMBER(q->last)};
-  const trilha_archive_statement summaries = {"summaries", TRILHA_ARCHIVE_PARAMETERS(p), .visit = add_candidate, .user = &files};
+  const trilha_archive_statement summaries = {"summaries", TRILHA_ARCHIVE_PARAMETERS(p), .visit = add_candidate,
+                                              .user = &files};
   status = trilha_archive_sql(r->archive, &summaries, r->deadline, &r->error);
   const range *ranges = (const void *)files.ranges.data;
   const size_t count = files.ranges.size / sizeof *ranges;
-  for (size_t n = 0; status == TRILHA_OK && n < count && !is_done(q); n++) status = scan_file(q, ranges[nth(q, n, count)]);
+  for (size_t n = 0; status == TRILHA_OK && n < count && !is_done(q); n++)
+    status = scan_file(q, ranges[nth(q, n, count)]);
   trilha_buffer_done(&files.ranges);
   return status;
 }

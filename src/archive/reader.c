@@ -160,7 +160,8 @@ static trilha_status load_group(trilha_archive_reader *r, int64_t sequence, tril
 }
 
 trilha_status trilha_archive_read_columns(trilha_archive_reader *r, const trilha_parquet_group *group,
-                                          trilha_parquet_set columns, trilha_arena *arena, trilha_event_row **ret_rows) {
+                                          trilha_parquet_set columns, trilha_arena *arena,
+                                          trilha_event_row **ret_rows) {
   TRILHA_BUFFER_SCOPED bytes = {0};
   const trilha_archive_record *part = &r->footer->part;
   *ret_rows = trilha_arena_array(arena, (size_t)group->rows, sizeof **ret_rows);

@@ -3,8 +3,8 @@
  * One flat schema with a column for each column of the log, PLAIN encoding, one zstd page a column chunk, and min/max
  * statistics. The reader takes only files of this shape, and trusts nothing in them.
  *
- * Format 1 has ids as 16 bytes and a SHA-256 of each row group. Format 2 has ids as text, and adds a summary of each row
- * group and a SHA-256 of each column chunk that a filter may need. The writer writes format 2. */
+ * Format 1 has ids as 16 bytes and a SHA-256 of each row group. Format 2 has ids as text, and adds a summary of each
+ * row group and a SHA-256 of each column chunk that a filter may need. The writer writes format 2. */
 #ifndef TRILHA_PARQUET_PARQUET_H
 #define TRILHA_PARQUET_PARQUET_H
 
@@ -52,10 +52,10 @@ enum {
 typedef uint32_t trilha_parquet_set; /* of columns */
 #define TRILHA_PARQUET_BIT(column) ((trilha_parquet_set)1 << (column))
 /* Both sets are part of format 2: the columns whose values a summary holds, and those that can be read alone. */
-#define TRILHA_PARQUET_SUMMARISED \
+#define TRILHA_PARQUET_SUMMARISED                                                        \
   (TRILHA_PARQUET_BIT(TRILHA_PARQUET_TYPE) | TRILHA_PARQUET_BIT(TRILHA_PARQUET_ORIGIN) | \
    TRILHA_PARQUET_BIT(TRILHA_PARQUET_TENANT) | TRILHA_PARQUET_BIT(TRILHA_PARQUET_AGGREGATE_TYPE))
-#define TRILHA_PARQUET_FILTERED \
+#define TRILHA_PARQUET_FILTERED                                                                                        \
   (TRILHA_PARQUET_SUMMARISED | TRILHA_PARQUET_BIT(TRILHA_PARQUET_SEQUENCE) | TRILHA_PARQUET_BIT(TRILHA_PARQUET_TIME) | \
    TRILHA_PARQUET_BIT(TRILHA_PARQUET_CORRELATION) | TRILHA_PARQUET_BIT(TRILHA_PARQUET_AGGREGATE_KEY))
 
@@ -119,6 +119,7 @@ trilha_status trilha_parquet_read_group(const trilha_parquet_group *group, trilh
                                         trilha_event_row **ret_rows, trilha_error *err) TRILHA_MUST_USE;
 /* `bytes` are one column's chunk. Sets that column in group->rows zero-initialised rows. */
 trilha_status trilha_parquet_read_column(const trilha_parquet_group *group, size_t column, trilha_text bytes,
-                                         trilha_arena *arena, trilha_event_row *rows, trilha_error *err) TRILHA_MUST_USE;
+                                         trilha_arena *arena, trilha_event_row *rows,
+                                         trilha_error *err) TRILHA_MUST_USE;
 
 #endif

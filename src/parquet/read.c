@@ -73,7 +73,8 @@ static void read_column_chunk(trilha_thrift_reader *r, trilha_parquet_group *g, 
     trilha_thrift_fail(r);
     return;
   }
-  g->chunks[index] = (trilha_parquet_chunk){.offset = c.offset, .size = c.size, .nulls = c.nulls, .min = c.min, .max = c.max};
+  g->chunks[index] =
+      (trilha_parquet_chunk){.offset = c.offset, .size = c.size, .nulls = c.nulls, .min = c.min, .max = c.max};
   g->size += c.size;
 }
 
@@ -209,8 +210,8 @@ static trilha_text get_prefixed(trilha_thrift_reader *r) {
   return trilha_thrift_get_bytes(r, length);
 }
 
-static void read_values(const trilha_parquet_column *column, int format, trilha_thrift_reader *r, trilha_event_row *rows,
-                        size_t count) {
+static void read_values(const trilha_parquet_column *column, int format, trilha_thrift_reader *r,
+                        trilha_event_row *rows, size_t count) {
   for (size_t i = 0; i < count && !r->failed; i++) {
     char *row = (char *)&rows[i];
     if (column->kind == TRILHA_PARQUET_STRING) {
@@ -229,7 +230,8 @@ static void read_values(const trilha_parquet_column *column, int format, trilha_
 }
 
 /* Definition levels are runs of present or of NULL values. */
-static bool read_page(const trilha_parquet_column *column, int format, trilha_text page, trilha_event_row *rows, size_t count) {
+static bool read_page(const trilha_parquet_column *column, int format, trilha_text page, trilha_event_row *rows,
+                      size_t count) {
   trilha_thrift_reader values = {.rest = page};
   if (!column->optional) {
     read_values(column, format, &values, rows, count);
@@ -263,8 +265,9 @@ static trilha_status read_chunk(const trilha_parquet_group *group, size_t column
   trilha_status status = trilha_zstd_load(&zstd, err);
   if (status == TRILHA_OK) status = unpack_page(zstd, chunk, room, arena, &page, err);
   if (status != TRILHA_OK) return status;
-  return read_page(&trilha_parquet_columns[column], group->format, page, rows, (size_t)group->rows) ? TRILHA_OK
-                                                                                                    : damaged("a page", err);
+  return read_page(&trilha_parquet_columns[column], group->format, page, rows, (size_t)group->rows)
+             ? TRILHA_OK
+             : damaged("a page", err);
 }
 
 trilha_status trilha_parquet_read_column(const trilha_parquet_group *group, size_t column, trilha_text bytes,

@@ -5,7 +5,7 @@
 #include "base/uuid.h"
 #include "parquet/parquet_internal.h"
 
-enum { ZSTD_LEVEL = 1 }; /* higher levels gain nothing on ids and hashes */
+enum { ZSTD_LEVEL = 1 };        /* higher levels gain nothing on ids and hashes */
 enum { FILE_VALUES_MAX = 512 }; /* every query reads the files' summaries from the database */
 enum { TYPE_INT64 = 2, TYPE_BYTE_ARRAY = 6, PLAIN = 0, RLE = 3, CODEC_ZSTD = 6 };
 
@@ -18,7 +18,7 @@ typedef struct chunk {
 
 struct trilha_parquet_writer {
   const trilha_zstd *zstd;
-  trilha_buffer file, groups, page, packed; /* groups: the footer's RowGroup structs */
+  trilha_buffer file, groups, page, packed;           /* groups: the footer's RowGroup structs */
   trilha_buffer values[TRILHA_PARQUET_KEYS], summary; /* of the footer's keys, and of the last group or the file */
   trilha_parquet_summary of_group, of_file;
   chunk chunks[TRILHA_PARQUET_COLUMNS];
@@ -220,7 +220,8 @@ static trilha_status end_group(trilha_parquet_writer *w, trilha_error *err) {
     size_t unpacked_size = w->file.size - offset + w->page.size;
     trilha_buffer_append(&w->file, w->packed.data, packed_size);
     if (w->file.failed != TRILHA_OK) return trilha_error_no_memory(err);
-    if ((TRILHA_PARQUET_FILTERED & TRILHA_PARQUET_BIT(i)) != 0) add_digest(w, TRILHA_PARQUET_KEY_COLUMN_DIGESTS, offset);
+    if ((TRILHA_PARQUET_FILTERED & TRILHA_PARQUET_BIT(i)) != 0)
+      add_digest(w, TRILHA_PARQUET_KEY_COLUMN_DIGESTS, offset);
     put_column_chunk(w, &t, i, offset, unpacked_size);
     unpacked_total += unpacked_size;
     trilha_buffer_clear(&w->chunks[i].values);
@@ -325,8 +326,7 @@ trilha_status trilha_parquet_writer_finish(trilha_parquet_writer *w, trilha_text
   trilha_thrift_end(&t);
   add_length(&w->file, w->file.size - start);
   trilha_buffer_add_string(&w->file, TRILHA_PARQUET_MAGIC);
-  if (w->file.failed != TRILHA_OK || w->groups.failed != TRILHA_OK)
-    return trilha_error_no_memory(err);
+  if (w->file.failed != TRILHA_OK || w->groups.failed != TRILHA_OK) return trilha_error_no_memory(err);
   *ret_file = trilha_buffer_text(&w->file);
   *ret_footer = (trilha_text){w->file.data + start, w->file.size - start};
   return TRILHA_OK;

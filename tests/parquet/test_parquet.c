@@ -168,7 +168,7 @@ static void a_later_format_is_refused_as_such(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(row_groups_end_by_their_rows_or_their_bytes),
                                      cmocka_unit_test(a_summary_excludes_absent_values_and_never_a_present_one),
- cmocka_unit_test(a_later_format_is_refused_as_such),
- cmocka_unit_test(a_flipped_bit_is_refused_or_stays_within_the_file)};
+                                     cmocka_unit_test(a_later_format_is_refused_as_such),
+                                     cmocka_unit_test(a_flipped_bit_is_refused_or_stays_within_the_file)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }
