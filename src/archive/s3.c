@@ -108,12 +108,7 @@ static bool make_headers(const exchange *e, struct curl_slist **headers) {
 
 static void add_key(trilha_buffer *url, const char *key) {
   trilha_buffer_add_char(url, '/');
-  for (; *key != '\0'; key++) {
-    if (strchr(UNRESERVED, *key) != NULL)
-      trilha_buffer_add_char(url, *key);
-    else
-      trilha_buffer_add_format(url, "%%%02X", (unsigned char)*key);
-  }
+  trilha_buffer_add_percent_encoded(url, trilha_text_of(key), "/");
 }
 
 #define SET(option, value) (code = code == CURLE_OK ? curl_easy_setopt(e->curl, option, value) : code)

@@ -92,7 +92,7 @@ static void put_filter(const trilha_parquet_summary *s, trilha_buffer *out) {
   const size_t count = s->hashes.size / sizeof *hashes, start = out->size;
   const size_t characters = count == 0 ? 0 : count <= FEW_VALUES ? 4 * count + 8 : 2 * count;
   for (size_t i = 0; i < characters; i++) trilha_buffer_add_char(out, ZERO);
-  for (size_t i = 0; out->failed == TRILHA_OK && i < count; i++) {
+  for (size_t i = 0; out->failed == TRILHA_OK && characters > 0 && i < count; i++) {
     uint64_t hash = hashes[i];
     for (int probe = 0; probe < PROBES; probe++) {
       const size_t bit = next_bit(&hash, characters);
