@@ -47,7 +47,8 @@ typedef struct trilha_archive_part {
   size_t size;
   int64_t first_sequence, last_sequence, events, bytes;
   const char *month; /**< in which its events were stored, in UTC: "2026-06" */
-  const char *state; /**< "planned", "verified" (its rows are being removed), "archived", "restoring" or "restored" */
+  const char *state; /**< "planned", "verified" (its rows are being removed), "archived", "restoring" or "restored";
+                          from trilha_archive_recover() "newer", "recovered" or "renumbered" */
   const char *location, *file, *sha256;
   const char *min_timestamp, *max_timestamp, *verified_at;
   const trilha_error *problem; /**< from trilha_archive_verify(); NULL: none */
@@ -77,14 +78,17 @@ typedef struct trilha_archive_job {
                            current month in UTC */
   int64_t part_bytes; /**< run: a file ends once it has this size; 0: 32 MiB; at most 1 GiB */
   const char *month;  /**< verify: only this month; restore: this month and all later ones; NULL: all */
-  bool dry_run;       /**< run, restore: visit what would be moved, and change nothing */
-  bool quick;         /**< verify: read only each file's footer */
+  bool dry_run;       /**< visit what would be moved, and change nothing */
+  bool quick;         /**< verify: read only each file's footer; recover: trust a marker that is up to date */
   trilha_archive_visit visit;      /**< called for each finished part; may be NULL */
   bool (*should_stop)(void *user); /**< asked between steps; true ends the call with CANCELLED. May be NULL. */
   void *user;
   /** run, restore, inspect: called for each notice, in a dry run too; it must not use the handle. Anything but
    * TRILHA_OK ends the call. May be NULL. */
   trilha_status (*notice)(void *user, const trilha_archive_notice *notice);
+  bool alone;         /**< verify: read every file at the configured location, and nowhere else */
+  bool take_over;     /**< adopt: although another copy of this database owns the archive */
+  bool allow_missing; /**< adopt: a file that is not at the location keeps its recorded one */
 } trilha_archive_job;
 
 /** Moves events to the configured location, oldest first. The newest event always stays in the database.
@@ -92,6 +96,7 @@ typedef struct trilha_archive_job {
  * Rows are removed only after their file was read back and compared with them. The call may be interrupted at any
  * point and repeated, and several processes may run it at once. On PostgreSQL it needs the owner of the log. Give it a
  * handle of its own, or it shares the write connection with that handle's publishers.
+ * A log's first run creates the archive. Later runs need the proof that trilha_archive_check_location() describes.
  * CONFLICT (ARCHIVE_OBSTACLE, ARCHIVE_RESTORING, ARCHIVE_OLDER_PROGRAM); UNSUPPORTED (ARCHIVE_COLUMN_UNKNOWN). */
 TRILHA_API trilha_status trilha_archive_run(trilha *handle, const trilha_archive_job *job,
                                             trilha_error *error) TRILHA_MUST_USE;
@@ -110,6 +115,35 @@ TRILHA_API trilha_status trilha_archive_restore(trilha *handle, const trilha_arc
  *
  * It reads no file, changes nothing and needs only the reader duty. Obstacles are notices here, not errors. */
 TRILHA_API trilha_status trilha_archive_inspect(trilha *handle, const trilha_archive_job *job,
+                                                trilha_error *error) TRILHA_MUST_USE;
+
+typedef struct trilha_archive_location {
+  size_t size;         /**< set to sizeof(trilha_archive_location) */
+  char location[1024]; /**< the configured location in full, or else the recorded one; "": neither is known */
+  char recorded[1024]; /**< where the database last archived to; "": nowhere */
+  char state[16];      /**< "own"; "new": a run creates it; "unmarked": proven by its files, and a run marks it;
+                            "moved": a copy, which a run verifies and records; "": refused or unknown */
+} trilha_archive_location;
+
+/** Finds out whether this database may archive to the location, and changes nothing. It fills `ret_location` also when
+ * it refuses. CONFLICT (ARCHIVE_NOT_PROVEN, ARCHIVE_FOREIGN, ARCHIVE_NOT_OWNER, ARCHIVE_AHEAD). */
+TRILHA_API trilha_status trilha_archive_check_location(trilha *handle, trilha_archive_location *ret_location,
+                                                       trilha_error *error) TRILHA_MUST_USE;
+
+/** Makes the configured location this database's archive: creates it, or verifies every file there and records the
+ * move.
+ *
+ * It also writes lost manifests again. It visits each part, with its location afterwards or with its problem, and
+ * records nothing if there is one. On PostgreSQL it needs the owner of the log. */
+TRILHA_API trilha_status trilha_archive_adopt(trilha *handle, const trilha_archive_job *job,
+                                              trilha_error *error) TRILHA_MUST_USE;
+
+/** Takes back the events that the archive has and the log lacks, as after a restore from an older backup.
+ *
+ * Events keep their numbers if those are above the log's end, and are otherwise appended with new ones. It visits each
+ * such file, with the number of lacking events in `events`. It writes nothing to the archive, and may be interrupted
+ * and repeated. A bucket must allow listing. On PostgreSQL all but a dry run need the owner of the log. */
+TRILHA_API trilha_status trilha_archive_recover(trilha *handle, const trilha_archive_job *job,
                                                 trilha_error *error) TRILHA_MUST_USE;
 
 /** Sizes are in bytes; -1: this store does not know. Times are RFC 3339; "" means none. */

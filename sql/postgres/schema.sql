@@ -84,6 +84,30 @@ BEGIN
     PERFORM core.refuse_obstacles(p_operation);
 END
 $$;
+CREATE FUNCTION core.archive_confirm_claim(p_token text, p_from text, p_moved jsonb, p_action text, p_user text) RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    claim core.archive_claim;
+    newest core.archive_claim;
+BEGIN
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    SELECT c.* INTO claim FROM core.archive_claim c WHERE c.token = p_token;
+    SELECT c.* INTO newest FROM core.archive_claim c WHERE c.confirmed IS NOT NULL ORDER BY c.confirmed DESC LIMIT 1;
+    IF claim.token IS NULL OR newest.location NOT IN (p_from, claim.location)
+        OR EXISTS (SELECT FROM core.archive_part p WHERE p.last_sequence > claim.last_sequence AND p.location <> claim.location) THEN
+        RETURN false;
+    END IF;
+    UPDATE core.archive_claim c SET confirmed = coalesce(newest.confirmed, 0) + 1 WHERE c.token = p_token;
+    DELETE FROM core.archive_claim c WHERE c.confirmed < newest.confirmed - 1000 OR (c.confirmed IS NULL AND c.location <> claim.location);
+    UPDATE core.archive_part p SET location = claim.location WHERE p.last_sequence IN (SELECT m::bigint FROM jsonb_array_elements_text(p_moved) m);
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    SELECT 'archive-location', 'event-log', 'Updated', p_action, p_user,
+        jsonb_strip_nulls(jsonb_build_object('location', claim.location, 'previous', nullif(p_from, ''))) WHERE p_action IS NOT NULL;
+    RETURN true;
+END
+$$;
 CREATE FUNCTION core.archive_guard_boundary() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -92,6 +116,39 @@ BEGIN
     LOCK TABLE core.event_log IN ACCESS SHARE MODE;
     PERFORM core.refuse_obstacles('remove'), core.archive_require_whole(NEW);
     RETURN NEW;
+END
+$$;
+CREATE FUNCTION core.archive_host() RETURNS jsonb
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    identity CONSTANT text := core.restore_identity();
+BEGIN
+    RETURN jsonb_strip_nulls(jsonb_build_object('system', substring(identity FROM 'system (-?\d+)'), 'timeline', substring(identity FROM 'timeline (\d+)'),
+        'database', substring(identity FROM 'database \d+, table \d+'), 'port', current_setting('port'),
+        'directory', (SELECT s.setting FROM pg_settings s WHERE s.name = 'data_directory'),
+        'started', (SELECT extract(epoch FROM pg_postmaster_start_time()) WHERE has_function_privilege('pg_postmaster_start_time()', 'EXECUTE'))));
+END
+$$;
+CREATE FUNCTION core.archive_kinship() RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    here CONSTANT jsonb := core.archive_host();
+    was jsonb := (SELECT c.host FROM core.archive_claim c WHERE c.confirmed IS NOT NULL ORDER BY c.confirmed DESC LIMIT 1);
+BEGIN
+    IF was IS NULL THEN
+        SELECT jsonb_build_object('system', substring(s.identity FROM 'system (-?\d+)'), 'database', substring(s.identity FROM 'database \d+, table \d+'))
+        INTO was FROM core.restore_step s WHERE s.action IN ('installed', 'finished', 'acknowledged') ORDER BY s.id DESC LIMIT 1;
+    END IF;
+    RETURN CASE WHEN here ->> 'system' <> was ->> 'system' OR here ->> 'database' <> was ->> 'database' THEN 'copy'
+        WHEN pg_is_in_recovery() OR (here ->> 'timeline')::bigint > (was ->> 'timeline')::bigint THEN 'successor'
+        WHEN (here ->> 'timeline')::bigint < (was ->> 'timeline')::bigint THEN 'copy'
+        WHEN here ->> 'started' = was ->> 'started' THEN 'same'
+        WHEN here ->> 'timeline' = was ->> 'timeline' AND (here ->> 'port' <> was ->> 'port' OR here ->> 'directory' <> was ->> 'directory') THEN 'copy'
+        ELSE 'successor' END;
 END
 $$;
 CREATE FUNCTION core.archive_plan(p_after bigint, p_first bigint, p_last bigint, p_month text) RETURNS void
@@ -125,6 +182,39 @@ BEGIN
             FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_archived_id();
         ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_archived_id;
     END IF;
+END
+$$;
+CREATE FUNCTION core.archive_recover_rows(p_rows json, OUT added bigint, OUT renumbered bigint) RETURNS record
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET row_security TO 'off'
+    AS $$
+DECLARE
+    given CONSTANT core.event_row[] := ARRAY(SELECT e FROM json_array_elements(p_rows) r
+        CROSS JOIN LATERAL jsonb_populate_record(NULL::core.event_row, r::jsonb || jsonb_build_object('payload', (r ->> 'payload')::jsonb)) e
+        WHERE NOT EXISTS (SELECT FROM core.event_position_of(e.event_id)));
+    lowest CONSTANT bigint := (SELECT min(e.sequence_number) FROM unnest(given) e);
+    highest CONSTANT bigint := (SELECT max(e.sequence_number) FROM unnest(given) e);
+    keep boolean := lowest > coalesce((SELECT n.sequence_number FROM core.newest_event() n), 0);
+BEGIN
+    added := 0;
+    renumbered := 0;
+    IF lowest IS NULL THEN RETURN; END IF;
+    LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    IF keep THEN
+        PERFORM core.partition_cover(highest);
+        PERFORM core.archive_before_restore(lowest, highest);
+    END IF;
+    LOCK TABLE core.event_log_turn IN SHARE UPDATE EXCLUSIVE MODE;
+    keep := keep AND lowest > coalesce((SELECT n.sequence_number FROM core.newest_event() n), 0);
+    INSERT INTO core.event_log (sequence_number, event_id, tipo, versao_schema, "timestamp", origem, correlacao_id, payload, criado_em, tenant_id, company_id,
+        aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest, sealed)
+    SELECT CASE WHEN keep THEN e.sequence_number ELSE nextval('core.event_log_sequence_number_seq') END, e.event_id, e.tipo, e.versao_schema, e.timestamp,
+        e.origem, e.correlacao_id, e.payload, e.criado_em, e.tenant_id, e.company_id, e.aggregate_type, e.aggregate_key, e.aggregate_sequence,
+        e.causation_id, e.traceparent, e.tracestate, e.digest, e.sealed
+    FROM (SELECT g.* FROM unnest(given) g WHERE NOT EXISTS (SELECT FROM core.event_position_of(g.event_id)) ORDER BY g.sequence_number OFFSET 0) e;
+    GET DIAGNOSTICS added = ROW_COUNT;
+    IF keep THEN PERFORM core.sequence_advance('core.event_log', 'sequence_number', true); ELSE renumbered := added; END IF;
 END
 $$;
 CREATE FUNCTION core.archive_remove(p_first bigint, p_limit bigint) RETURNS text
@@ -2506,6 +2596,11 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'archive_remove(bigint, bigint)', '', 'EXECUTE', ''),
     ('function', 'archive_restore_begin(bigint)', '', 'EXECUTE', ''),
     ('function', 'archive_restore_rows(bigint, json)', '', 'EXECUTE', ''),
+    ('table', 'archive_claim', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'archive_kinship()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'archive_host()', '', 'EXECUTE', ''),
+    ('function', 'archive_confirm_claim(text, text, jsonb, text, text)', '', 'EXECUTE', ''),
+    ('function', 'archive_recover_rows(json)', '', 'EXECUTE', ''),
     ('function', 'log_attachments(text)', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'log_tables()', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'log_publications(oid)', 'reader,writer,operator', 'EXECUTE', ''),
@@ -2775,6 +2870,13 @@ BEGIN
     RAISE EXCEPTION 'cannot repair the rights: have the object''s owner run: %', one USING ERRCODE = 'insufficient_privilege';
 END
 $$;
+CREATE TABLE core.archive_claim (
+    token text NOT NULL,
+    confirmed bigint,
+    location text NOT NULL,
+    last_sequence bigint NOT NULL,
+    host jsonb NOT NULL
+);
 CREATE TABLE core.audit_log (
     id bigint NOT NULL,
     entity text NOT NULL,
@@ -3015,6 +3117,8 @@ ALTER TABLE ONLY core.audit_log ALTER COLUMN id SET DEFAULT nextval('core.audit_
 ALTER TABLE ONLY core.dead_letter_queue ALTER COLUMN id SET DEFAULT nextval('core.dead_letter_queue_id_seq'::regclass);
 ALTER TABLE ONLY core.event_log ALTER COLUMN sequence_number SET DEFAULT nextval('core.event_log_sequence_number_seq'::regclass);
 ALTER TABLE ONLY core.event_type_version ALTER COLUMN seq SET DEFAULT nextval('core.event_type_version_seq_seq'::regclass);
+ALTER TABLE ONLY core.archive_claim
+    ADD CONSTRAINT archive_claim_pkey PRIMARY KEY (token);
 ALTER TABLE ONLY core.archive_part
     ADD CONSTRAINT archive_part_pkey PRIMARY KEY (last_sequence);
 ALTER TABLE ONLY core.archived_event
@@ -3138,9 +3242,16 @@ REVOKE ALL ON FUNCTION core.archive_aggregate_hash(p_origin text, p_tenant text,
 GRANT ALL ON FUNCTION core.archive_aggregate_hash(p_origin text, p_tenant text, p_type text, p_key text, p_sequence bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_before_restore(p_first bigint, p_last bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_begin_step(p_operation text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_confirm_claim(p_token text, p_from text, p_moved jsonb, p_action text, p_user text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_guard_boundary() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_host() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_kinship() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.archive_kinship() TO trilha_operator;
+GRANT ALL ON FUNCTION core.archive_kinship() TO trilha_reader;
+GRANT ALL ON FUNCTION core.archive_kinship() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_plan(p_after bigint, p_first bigint, p_last bigint, p_month text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_prepare() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_recover_rows(p_rows json, OUT added bigint, OUT renumbered bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_remove(p_first bigint, p_limit bigint) FROM PUBLIC;
 GRANT SELECT ON TABLE core.archive_part TO trilha_operator;
 GRANT SELECT ON TABLE core.archive_part TO trilha_reader;
@@ -3416,6 +3527,9 @@ REVOKE ALL ON FUNCTION core.trilha_grant(role_name text, duty text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_revoke(role_name text, duty text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_rights_differences(leaving text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_rights_repair(joining text, leaving text) FROM PUBLIC;
+GRANT SELECT ON TABLE core.archive_claim TO trilha_operator;
+GRANT SELECT ON TABLE core.archive_claim TO trilha_reader;
+GRANT SELECT ON TABLE core.archive_claim TO trilha_writer;
 GRANT SELECT ON TABLE core.audit_log TO trilha_operator;
 GRANT INSERT(entity) ON TABLE core.audit_log TO trilha_operator;
 GRANT INSERT(entity) ON TABLE core.audit_log TO trilha_writer;

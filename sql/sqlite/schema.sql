@@ -1,5 +1,14 @@
 -- What the migrations make, for review; a test compares it with a freshly migrated database.
 
+CREATE TABLE core_archive_claim (
+    token         TEXT PRIMARY KEY,
+    confirmed     INTEGER,          -- the largest plus one; NULL: the marker may not have been written
+    location      TEXT    NOT NULL,
+    last_sequence INTEGER NOT NULL, -- the end of the newest part, or of the part that was about to be written
+    file          TEXT    NOT NULL, -- the database's path and inode number
+    inode         INTEGER NOT NULL
+) STRICT;
+
 CREATE TABLE core_archive_clearance (
     id INTEGER PRIMARY KEY CONSTRAINT core_archive_clearance_single CHECK (id = 1)
 ) STRICT;

@@ -28,6 +28,12 @@ trilha_status trilha_archive_bring_back(trilha_archive *a, const trilha_archive_
                                         trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_archive_list_notices(trilha_archive *a, const trilha_archive_job *job,
                                           trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_archive_describe_place(trilha_archive *a, trilha_archive_location *out,
+                                            trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_archive_adopt_place(trilha_archive *a, const trilha_archive_job *job, const char *user,
+                                         trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_archive_recover_events(trilha_archive *a, const trilha_archive_job *job, const char *user,
+                                            trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_archive_log_status(trilha_archive *a, trilha_log_status *out, trilha_error *err) TRILHA_MUST_USE;
 
 /* Runs a statement of queries/archive.sql. */

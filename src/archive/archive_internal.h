@@ -41,6 +41,7 @@ typedef struct trilha_archive_settings {
   char problem[TRILHA_ERROR_TEXT_MAX]; /* why the caller could not load its settings */
   uint64_t generation;                 /* rises whenever the handle is configured */
   trilha_archive_credentials credentials;
+  const char *slip; /* why the location, as it was written, is probably a mistake; NULL: it is not */
 } trilha_archive_settings;
 
 /* A row of the catalogue. */
@@ -112,6 +113,8 @@ typedef struct trilha_archive_object {
   const char *location, *file;
   int64_t offset, size; /* of a read; a shorter file is ARCHIVE_DAMAGED */
   trilha_deadline deadline;
+  const char *query; /* of a read of a bucket itself, whose `file` is "": encoded, and sorted by name */
+  bool if_absent;    /* of a write to a bucket: CONFLICT if the file exists */
 } trilha_archive_object;
 
 void trilha_archive_hash(trilha_text bytes, char out[TRILHA_ARCHIVE_HEX_SIZE]);
@@ -121,20 +124,35 @@ void trilha_archive_settings_free(trilha_archive_settings *settings);
 /* Sets an error whose text begins with the file's full name. */
 trilha_status trilha_archive_fail(const trilha_archive_object *object, trilha_status status, const char *code,
                                   const char *what, trilha_error *err);
-/* Replaces the content of `out` with bytes that have this SHA-256. With `or_configured`, a failure is followed by a try
- * at the configured location. */
+/* Replaces the content of `out` with bytes that have this SHA-256; NULL accepts any, and a shorter file. With
+ * `or_moved`, a failure is followed by a try at the configured location and at the one that the catalogue has now. */
 trilha_status trilha_archive_get(trilha_archive *a, const trilha_archive_object *object, const char *sha256,
-                                 bool or_configured, trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
-/* Durable when it returns, and never visible in part. One name always gets the same bytes. */
+                                 bool or_moved, trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
+/* Durable when it returns, and never visible in part. A folder's location must exist. */
 trilha_status trilha_archive_put(trilha_archive *a, const trilha_archive_object *object, trilha_text bytes,
                                  trilha_error *err) TRILHA_MUST_USE;
 
+/* Copies the configured location, which may be "". Returns the settings' `slip`. */
+const char *trilha_archive_configured_location(trilha_archive *a, char out[TRILHA_ARCHIVE_LOCATION_MAX]);
+static inline bool trilha_archive_is_bucket(const char *location) {
+  return strncmp(location, "s3://", 5) == 0;
+}
+/* Visits the files in the month folders of a location, in any order. A location that does not exist has none. */
+typedef trilha_status (*trilha_archive_file_visit)(void *user, const char *file, int64_t bytes, trilha_error *err);
+trilha_status trilha_archive_list_files(trilha_archive *a, const char *location, trilha_archive_file_visit visit,
+                                        void *user, trilha_error *err) TRILHA_MUST_USE;
+
+trilha_status trilha_archive_folder_create(const char *location, trilha_error *err);
+trilha_status trilha_archive_folder_list(const char *location, trilha_archive_file_visit visit, void *user,
+                                         trilha_error *err);
 trilha_status trilha_archive_folder_get(const trilha_archive_object *object, trilha_buffer *out, trilha_error *err);
 trilha_status trilha_archive_folder_put(const trilha_archive_object *object, trilha_text bytes, trilha_error *err);
 trilha_status trilha_archive_s3_get(trilha_archive *a, const trilha_archive_object *object, trilha_buffer *out,
                                     trilha_error *err);
 trilha_status trilha_archive_s3_put(trilha_archive *a, const trilha_archive_object *object, trilha_text bytes,
                                     trilha_error *err);
+trilha_status trilha_archive_s3_list(trilha_archive *a, const char *location, trilha_archive_file_visit visit,
+                                     void *user, trilha_error *err);
 bool trilha_archive_s3_location_valid(const char *location);
 bool trilha_archive_s3_endpoint_valid(const char *endpoint);
 /* Sets the secret access key to the first line of a private file. */
@@ -144,14 +162,28 @@ void trilha_archive_s3_done(trilha_archive *a);
 
 /* --- verify.c ----------------------------------------------------------------------------------------------------- */
 
-/* The manifest's name and text. */
-trilha_status trilha_archive_manifest(const trilha_archive_record *part, char name[TRILHA_ARCHIVE_FILE_MAX],
-                                      trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
 /* Reads the whole file, checks it against `part`, and hands each row group to `visit`, which may be NULL. */
 typedef trilha_status (*trilha_archive_rows_visit)(void *user, const trilha_event_row *rows, size_t count,
                                                    trilha_error *err);
 trilha_status trilha_archive_read_whole(trilha_archive *a, const trilha_archive_record *part,
                                         trilha_archive_rows_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
+
+/* The same for a file that is not in the catalogue. Fills `part`, of which location, file and bytes are given. */
+trilha_status trilha_archive_read_found(trilha_archive *a, trilha_archive_record *part, trilha_archive_rows_visit visit,
+                                        void *user, trilha_error *err) TRILHA_MUST_USE;
+/* Checks the file at `location` and nowhere else; with `quick` only its footer. */
+trilha_status trilha_archive_check_file_at(trilha_archive *a, const trilha_archive_record *part, const char *location,
+                                           bool quick, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_archive_check_manifest_at(trilha_archive *a, const trilha_archive_record *part,
+                                               const char *location, trilha_error *err) TRILHA_MUST_USE;
+/* Writes the manifest beside the part's file, and reads it back. */
+trilha_status trilha_archive_write_manifest(trilha_archive *a, const trilha_archive_record *part,
+                                            trilha_error *err) TRILHA_MUST_USE;
+
+/* --- restore.c ---------------------------------------------------------------------------------------------------- */
+
+/* Adds a row to a JSON array that the caller closes, as the statements restore_rows and recover_rows take it. */
+void trilha_archive_add_row(trilha_buffer *out, const trilha_event_row *row);
 
 /* --- reader.c: rows by sequence number ---------------------------------------------------------------------------- */
 

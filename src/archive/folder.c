@@ -1,19 +1,25 @@
 /* archive/folder: archive files in a folder. */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "archive/archive_internal.h"
 #include "base/fault.h"
+#include "base/uuid.h"
 
-enum { PATH_SIZE = TRILHA_ARCHIVE_LOCATION_MAX + TRILHA_ARCHIVE_FILE_MAX + 16, FILE_MODE = 0640, FOLDER_MODE = 0750 };
+enum { PATH_SIZE = TRILHA_ARCHIVE_LOCATION_MAX + TRILHA_ARCHIVE_FILE_MAX + 32, FILE_MODE = 0640, FOLDER_MODE = 0750 };
+
+static const char *code_of(int cause) {
+  return cause == EACCES || cause == EPERM || cause == EROFS ? "ARCHIVE_DENIED" : "ARCHIVE_UNAVAILABLE";
+}
 
 static trilha_status fail(const trilha_archive_object *object, int cause, const char *doing, trilha_error *err) {
-  const bool denied = cause == EACCES || cause == EPERM || cause == EROFS;
-  return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, denied ? "ARCHIVE_DENIED" : "ARCHIVE_UNAVAILABLE", cause,
-                                "archive file %s/%s: cannot %s it", object->location, object->file, doing);
+  return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, code_of(cause), cause, "archive file %s/%s: cannot %s it",
+                                object->location, object->file, doing);
 }
 
 /* `out` has room for object->size bytes. */
@@ -46,10 +52,10 @@ static int sync_parent(char *path) {
   return cause;
 }
 
-/* `path` is absolute. */
-static int make_parents(char *path) {
+/* Makes the folders of an absolute path that end after its first `from` bytes. */
+static int make_parents(char *path, size_t from) {
   int cause = 0;
-  for (char *slash = strchr(path + 1, '/'); cause == 0 && slash != NULL; slash = strchr(slash + 1, '/')) {
+  for (char *slash = strchr(path + from + 1, '/'); cause == 0 && slash != NULL; slash = strchr(slash + 1, '/')) {
     *slash = '\0';
     if (access(path, F_OK) != 0) cause = mkdir(path, FOLDER_MODE) == 0 || errno == EEXIST ? sync_parent(path) : errno;
     *slash = '/';
@@ -67,12 +73,12 @@ static int write_all(int fd, trilha_text bytes) {
 }
 
 /* The file is not truncated: another archiver may be writing the same bytes to it. */
-static int write_file(const char *path, trilha_text bytes) {
+static int write_file(const char *path, trilha_text bytes, bool of_part) {
   const size_t half = bytes.size / 2;
   int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, FILE_MODE);
   if (fd < 0) return errno;
   int cause = write_all(fd, (trilha_text){bytes.data, half});
-  if (TRILHA_FAULT("archive.folder.half_written")) cause = ENOSPC;
+  if (of_part && TRILHA_FAULT("archive.folder.half_written")) cause = ENOSPC;
   if (cause == 0) cause = write_all(fd, (trilha_text){bytes.data + half, bytes.size - half});
   if (cause == 0 && fsync(fd) != 0) cause = errno;
   posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* so that reading it back reads the disk */
@@ -83,13 +89,73 @@ static int write_file(const char *path, trilha_text bytes) {
 trilha_status trilha_archive_folder_put(const trilha_archive_object *object, trilha_text bytes, trilha_error *err) {
   char path[PATH_SIZE], temporary[PATH_SIZE];
   snprintf(path, sizeof path, "%s/%s", object->location, object->file);
-  snprintf(temporary, sizeof temporary, "%s/%s.partial", object->location, object->file);
-  int cause = make_parents(path);
-  if (cause == 0) cause = write_file(temporary, bytes);
+  /* Two writers of the marker have different bytes, so they must not share a temporary file. */
+  const bool of_part = strchr(object->file, '/') != NULL;
+  unsigned long long suffix = 0;
+  if (!of_part && !trilha_random_bytes(&suffix, sizeof suffix)) return fail(object, EIO, "write", err);
+  snprintf(temporary, sizeof temporary, "%s/%s%.0llx.partial", object->location, object->file, suffix);
+  int cause = make_parents(path, strlen(object->location));
+  if (cause == 0) cause = write_file(temporary, bytes, of_part);
   /* ENOENT: another archiver has renamed it. */
   if (cause == 0 && rename(temporary, path) != 0 && (errno != ENOENT || access(path, F_OK) != 0)) cause = errno;
   if (cause == 0) cause = sync_parent(path);
   if (cause == 0) return TRILHA_OK;
   unlink(temporary);
   return fail(object, cause, "write", err);
+}
+
+static trilha_status fail_folder(const char *path, int cause, const char *doing, trilha_error *err) {
+  return trilha_error_set_errno(err, TRILHA_UNAVAILABLE, code_of(cause), cause, "cannot %s the archive's folder %s",
+                                doing, path);
+}
+
+trilha_status trilha_archive_folder_create(const char *location, trilha_error *err) {
+  char path[PATH_SIZE];
+  snprintf(path, sizeof path, "%s/", location);
+  const int cause = make_parents(path, 0);
+  return cause == 0 ? TRILHA_OK : fail_folder(location, cause, "create", err);
+}
+
+typedef struct listing {
+  const char *location;
+  trilha_archive_file_visit visit;
+  void *user;
+} listing;
+
+/* NULL at the end, or with *cause set. */
+static const char *next_name(DIR *folder, int *cause) {
+  errno = 0;
+  const struct dirent *entry = readdir(folder);
+  if (entry == NULL) *cause = errno;
+  return entry == NULL ? NULL : entry->d_name;
+}
+
+static trilha_status list_month(const listing *l, const char *month, trilha_error *err) {
+  char path[PATH_SIZE], file[TRILHA_ARCHIVE_FILE_MAX];
+  snprintf(path, sizeof path, "%s/%.7s", l->location, month);
+  DIR *folder = opendir(path);
+  if (folder == NULL) return errno == ENOTDIR ? TRILHA_OK : fail_folder(path, errno, "list", err);
+  trilha_status status = TRILHA_OK;
+  int cause = 0;
+  for (const char *name = NULL; status == TRILHA_OK && (name = next_name(folder, &cause)) != NULL;) {
+    struct stat about;
+    if (snprintf(file, sizeof file, "%.7s/%s", month, name) < (int)sizeof file &&
+        fstatat(dirfd(folder), name, &about, 0) == 0 && S_ISREG(about.st_mode))
+      status = l->visit(l->user, file, about.st_size, err);
+  }
+  closedir(folder);
+  return cause == 0 ? status : fail_folder(path, cause, "list", err);
+}
+
+trilha_status trilha_archive_folder_list(const char *location, trilha_archive_file_visit visit, void *user,
+                                         trilha_error *err) {
+  const listing l = {location, visit, user};
+  DIR *folder = opendir(location);
+  if (folder == NULL) return errno == ENOENT ? TRILHA_OK : fail_folder(location, errno, "list", err);
+  trilha_status status = TRILHA_OK;
+  int cause = 0;
+  for (const char *name = NULL; status == TRILHA_OK && (name = next_name(folder, &cause)) != NULL;)
+    if (fnmatch("[0-9][0-9][0-9][0-9]-[0-9][0-9]", name, 0) == 0) status = list_month(&l, name, err);
+  closedir(folder);
+  return cause == 0 ? status : fail_folder(location, cause, "list", err);
 }

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "archive/archive_internal.h"
+#include "archive/place.h"
 #include "base/fault.h"
 
 enum { PAGE_ROWS = 1000, REMOVE_ROWS = 500, PREPARE_ATTEMPTS = 20 };
@@ -175,23 +175,26 @@ static trilha_status summarise(run *r, const build *b, trilha_error *err) {
   return trilha_archive_sql(r->archive, &statement, trilha_archive_soon(), err);
 }
 
+static trilha_status enter(run *r, int64_t last, trilha_error *err) {
+  return trilha_archive_enter(r->archive, r->location, r->job, last, r->user, err);
+}
+
 static trilha_status store_part(run *r, int64_t after, build *b, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED manifest = {0};
-  char name[TRILHA_ARCHIVE_FILE_MAX];
   comparison c = {.run = r, .after = after};
   trilha_archive_object object = {
       .location = r->location, .file = b->part.file, .deadline = trilha_deadline_in_ms(TRILHA_ARCHIVE_TRANSFER_MS)};
   trilha_status status = fault(TRILHA_FAULT("archive.move.planned"), err);
+  if (status == TRILHA_OK) status = enter(r, b->part.last, err);
   if (status == TRILHA_OK) status = trilha_archive_put(r->archive, &object, b->file, err);
   if (status == TRILHA_OK) status = summarise(r, b, err);
   trilha_parquet_writer_free(b->writer);
   b->writer = NULL;
   if (status == TRILHA_OK) status = fault(TRILHA_FAULT("archive.move.written"), err);
   if (status == TRILHA_OK) status = trilha_archive_read_whole(r->archive, &b->part, compare_group, &c, err);
-  if (status == TRILHA_OK) status = trilha_archive_manifest(&b->part, name, &manifest, err);
-  object.file = name;
-  if (status == TRILHA_OK) status = trilha_archive_put(r->archive, &object, trilha_buffer_text(&manifest), err);
+  if (status == TRILHA_OK) status = trilha_archive_write_manifest(r->archive, &b->part, err);
   if (status == TRILHA_OK) status = fault(TRILHA_FAULT("archive.move.compared"), err);
+  /* The volume may have been unmounted, or the archive taken over, while the file was written. */
+  if (status == TRILHA_OK) status = trilha_archive_require_own(r->archive, r->location, err);
   if (status == TRILHA_OK) status = confirm(r, &b->part, err);
   return status == TRILHA_OK ? fault(TRILHA_FAULT("archive.move.confirmed"), err) : status;
 }
@@ -311,13 +314,8 @@ static trilha_status read_options(run *r, trilha_error *err) {
   if (job->part_bytes < 0 || job->part_bytes > TRILHA_ARCHIVE_PART_BYTES_MAX)
     return trilha_error_set(err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID", "a file's size must be at most 1 GiB");
   r->part_bytes = job->part_bytes == 0 ? TRILHA_ARCHIVE_PART_BYTES : (size_t)job->part_bytes;
-  pthread_mutex_lock(&r->archive->mutex);
-  if (r->archive->settings != NULL) memcpy(r->location, r->archive->settings->location, sizeof r->location);
-  pthread_mutex_unlock(&r->archive->mutex);
-  if (*r->location != '\0') return TRILHA_OK;
-  return trilha_error_set(
-      err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID",
-      "the archive has no location: pass --to FOLDER or --to s3://BUCKET/PREFIX, or set archive.to");
+  trilha_archive_configured_location(r->archive, r->location);
+  return *r->location != '\0' ? TRILHA_OK : trilha_archive_refuse_no_location("--to", err);
 }
 
 trilha_status trilha_archive_move(trilha_archive *a, const trilha_archive_job *job, const char *user,
@@ -329,6 +327,7 @@ trilha_status trilha_archive_move(trilha_archive *a, const trilha_archive_job *j
   trilha_status status = read_options(&r, err);
   if (status == TRILHA_OK) status = trilha_archive_refuse_obstacles(a, "remove", job, err);
   if (status == TRILHA_OK) status = trilha_archive_require_readable(a, 0, trilha_archive_soon(), err);
+  if (status == TRILHA_OK) status = enter(&r, 0, err);
   if (status == TRILHA_OK) status = a->database->last_event(a->store, trilha_archive_soon(), &newest, id, &any, err);
   if (status != TRILHA_OK) return status;
   if (job->dry_run) return preview(&r, newest - 1, err);

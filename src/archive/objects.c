@@ -4,11 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "archive/archive_internal.h"
-
-static bool is_bucket(const char *location) {
-  return strncmp(location, "s3://", 5) == 0;
-}
+#include "archive/place.h"
 
 /* --- settings ----------------------------------------------------------------------------------------------------- */
 
@@ -23,6 +19,14 @@ trilha_archive_settings *trilha_archive_settings_copy(trilha_archive *a) {
   if (copy != NULL && a->settings != NULL) *copy = *a->settings;
   pthread_mutex_unlock(&a->mutex);
   return copy;
+}
+
+const char *trilha_archive_configured_location(trilha_archive *a, char out[TRILHA_ARCHIVE_LOCATION_MAX]) {
+  pthread_mutex_lock(&a->mutex);
+  const char *slip = a->settings == NULL ? NULL : a->settings->slip;
+  snprintf(out, TRILHA_ARCHIVE_LOCATION_MAX, "%s", a->settings == NULL ? "" : a->settings->location);
+  pthread_mutex_unlock(&a->mutex);
+  return slip;
 }
 
 static trilha_status invalid(const char *name, const char *must, trilha_error *err) {
@@ -64,9 +68,10 @@ static trilha_status check(trilha_archive_settings *s, trilha_error *err) {
     return invalid("endpoint", "https://HOST[:PORT][/PATH] or the same with http://, without a user or a query", err);
   if (s->region[strspn(s->region, "abcdefghijklmnopqrstuvwxyz0123456789-")] != '\0')
     return invalid("region", "a name such as sa-east-1", err);
+  s->slip = trilha_archive_location_slip(s->location);
   const bool is_url = strstr(s->location, "://") != NULL;
   trim_slashes(s->location);
-  if (is_url && !(is_bucket(s->location) && trilha_archive_s3_location_valid(s->location)))
+  if (is_url && !(trilha_archive_is_bucket(s->location) && trilha_archive_s3_location_valid(s->location)))
     return invalid("location", "a folder, or s3://BUCKET/PREFIX made of letters, digits, '/' and any of ._-~=+,@!()",
                    err);
   return is_url || *s->location == '\0' || *s->location == '/' ? TRILHA_OK : make_absolute(s->location, err);
@@ -146,9 +151,9 @@ static trilha_status get_at(trilha_archive *a, const trilha_archive_object *obje
   char found[TRILHA_ARCHIVE_HEX_SIZE];
   trilha_buffer_clear(out);
   if (!trilha_buffer_reserve(out, (size_t)object->size)) return trilha_error_no_memory(err);
-  trilha_status status = is_bucket(object->location) ? trilha_archive_s3_get(a, object, out, err)
-                                                     : trilha_archive_folder_get(object, out, err);
-  if (status != TRILHA_OK) return status;
+  trilha_status status = trilha_archive_is_bucket(object->location) ? trilha_archive_s3_get(a, object, out, err)
+                                                                    : trilha_archive_folder_get(object, out, err);
+  if (status != TRILHA_OK || sha256 == NULL) return status;
   trilha_archive_hash(trilha_buffer_text(out), found);
   if (strcmp(found, sha256) == 0) return TRILHA_OK;
   return trilha_archive_fail(object, TRILHA_CORRUPT, "ARCHIVE_DAMAGED",
@@ -158,24 +163,48 @@ static trilha_status get_at(trilha_archive *a, const trilha_archive_object *obje
                              err);
 }
 
+/* A reader's cached record of a part may be older than a move of the archive. */
+static void find_current_location(trilha_archive *a, const trilha_archive_object *object,
+                                  char out[TRILHA_ARCHIVE_LOCATION_MAX]) {
+  trilha_archive_records found = {0};
+  const int64_t first = trilha_archive_first_in_name(object->file);
+  if (trilha_archive_read_parts(a, first, 1, object->deadline, &found, NULL) == TRILHA_OK && found.count == 1)
+    memcpy(out, found.parts->location, TRILHA_ARCHIVE_LOCATION_MAX);
+  free(found.parts);
+}
+
 trilha_status trilha_archive_get(trilha_archive *a, const trilha_archive_object *object, const char *sha256,
-                                 bool or_configured, trilha_buffer *out, trilha_error *err) {
+                                 bool or_moved, trilha_buffer *out, trilha_error *err) {
   trilha_error first = {0};
-  char configured[TRILHA_ARCHIVE_LOCATION_MAX] = "";
+  char others[2][TRILHA_ARCHIVE_LOCATION_MAX] = {"", ""};
   if (get_at(a, object, sha256, out, &first) == TRILHA_OK) return TRILHA_OK;
-  pthread_mutex_lock(&a->mutex);
-  if (or_configured && a->settings != NULL) memcpy(configured, a->settings->location, sizeof configured);
-  pthread_mutex_unlock(&a->mutex);
-  trilha_archive_object moved = *object;
-  moved.location = configured;
-  if (*configured != '\0' && strcmp(configured, object->location) != 0 &&
-      get_at(a, &moved, sha256, out, NULL) == TRILHA_OK)
-    return TRILHA_OK;
+  for (size_t i = 0; or_moved && i < 2; i++) {
+    if (i == 0) trilha_archive_configured_location(a, others[0]);
+    if (i == 1) find_current_location(a, object, others[1]);
+    trilha_archive_object moved = *object;
+    trilha_error next = {0};
+    moved.location = others[i];
+    if (*others[i] == '\0' || strcmp(others[i], object->location) == 0 || (i == 1 && strcmp(others[0], others[1]) == 0))
+      continue;
+    if (get_at(a, &moved, sha256, out, &next) == TRILHA_OK) return TRILHA_OK;
+    /* What is wrong with a copy that exists matters more than that the original is gone. */
+    const bool prefer = strcmp(first.code, "ARCHIVE_MISSING") == 0 && strcmp(next.code, first.code) != 0;
+    const trilha_error *chief = prefer ? &next : &first, *other = prefer ? &first : &next;
+    trilha_error both = {0};
+    trilha_error_set(&both, chief->status, chief->code, "%s. Also tried %s", chief->text, other->text);
+    first = both;
+  }
   return trilha_error_copy(err, &first);
 }
 
 trilha_status trilha_archive_put(trilha_archive *a, const trilha_archive_object *object, trilha_text bytes,
                                  trilha_error *err) {
-  return is_bucket(object->location) ? trilha_archive_s3_put(a, object, bytes, err)
-                                     : trilha_archive_folder_put(object, bytes, err);
+  return trilha_archive_is_bucket(object->location) ? trilha_archive_s3_put(a, object, bytes, err)
+                                                    : trilha_archive_folder_put(object, bytes, err);
+}
+
+trilha_status trilha_archive_list_files(trilha_archive *a, const char *location, trilha_archive_file_visit visit,
+                                        void *user, trilha_error *err) {
+  return trilha_archive_is_bucket(location) ? trilha_archive_s3_list(a, location, visit, user, err)
+                                            : trilha_archive_folder_list(location, visit, user, err);
 }

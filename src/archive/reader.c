@@ -117,8 +117,9 @@ static trilha_status name_file(trilha_archive_reader *r, const trilha_archive_re
 
 static trilha_status fetch(trilha_archive_reader *r, const trilha_archive_record *part, int64_t offset, int64_t size,
                            const char *sha256, trilha_buffer *out) {
-  const trilha_archive_object object = {part->location, part->file, offset, size,
-                                        r->strict ? r->deadline : trilha_deadline_in_ms(TRILHA_ARCHIVE_TRANSFER_MS)};
+  const trilha_archive_object object = {
+      part->location, part->file, offset, size,
+      .deadline = r->strict ? r->deadline : trilha_deadline_in_ms(TRILHA_ARCHIVE_TRANSFER_MS)};
   const trilha_status status = trilha_archive_get(r->archive, &object, sha256, true, out, &r->error);
   const trilha_deadline renewed = trilha_deadline_in_ms(TRILHA_STATEMENT_MS);
   if (!r->strict && renewed.monotonic_ns > r->deadline.monotonic_ns) r->deadline = renewed;

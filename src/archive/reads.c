@@ -197,14 +197,19 @@ static trilha_status events_due(trilha_store *store, trilha_text colonia, const 
 
 /* --- by id -------------------------------------------------------------------------------------------------------- */
 
-static trilha_status archived_by_id(trilha_archive_reader *r, const unsigned char event_id[16]) {
+static trilha_status locate(trilha_archive *a, const unsigned char event_id[16], trilha_deadline deadline,
+                            int64_t *ret_sequence, trilha_error *err) {
   char id[TRILHA_UUID_TEXT_SIZE];
-  int64_t sequence = 0;
   trilha_uuid_format(event_id, id);
   const trilha_archive_value p[] = {TRILHA_ARCHIVE_STRING(id)};
-  const trilha_archive_statement locate = {"locate", TRILHA_ARCHIVE_PARAMETERS(p), .visit = trilha_archive_keep_number,
-                                           .user = &sequence};
-  trilha_status status = trilha_archive_sql(r->archive, &locate, r->deadline, &r->error);
+  const trilha_archive_statement statement = {"locate", TRILHA_ARCHIVE_PARAMETERS(p),
+                                              .visit = trilha_archive_keep_number, .user = ret_sequence};
+  return trilha_archive_sql(a, &statement, deadline, err);
+}
+
+static trilha_status archived_by_id(trilha_archive_reader *r, const unsigned char event_id[16]) {
+  int64_t sequence = 0;
+  trilha_status status = locate(r->archive, event_id, r->deadline, &sequence, &r->error);
   if (status != TRILHA_OK) return status;
   if (sequence != 0) return trilha_archive_deliver_one(r, sequence);
   /* A restore may have put it back since the database was asked. */
@@ -260,6 +265,18 @@ static trilha_status read_duplicate(trilha_store *store, const unsigned char eve
   return read_by_id(r, event_id, err);
 }
 
+/* A duplicate is answered with the stored event and whether its content differs, and only the file has those. */
+static trilha_status unreadable_duplicate(trilha_store *store, const unsigned char event_id[16],
+                                          trilha_deadline deadline, const trilha_error *cause, trilha_error *err) {
+  int64_t sequence = 0;
+  if (locate(trilha_archive_of(store), event_id, deadline, &sequence, NULL) != TRILHA_OK || sequence == 0)
+    return trilha_error_copy(err, cause);
+  return trilha_error_set(
+      err, cause->status, cause->code,
+      "this id is already stored as event %lld, but comparing the two needs access to the archive: %s",
+      (long long)sequence, cause->text);
+}
+
 /* The database skipped these ids, and their rows were archived before it could read them. */
 static trilha_status complete(trilha_store *store, const trilha_event_row *rows, size_t count, trilha_deadline deadline,
                               trilha_arena *arena, trilha_append_result *results, trilha_error *err) {
@@ -271,7 +288,7 @@ static trilha_status complete(trilha_store *store, const trilha_event_row *rows,
     if (status == TRILHA_NOT_FOUND)
       return trilha_error_set(err, TRILHA_CORRUPT, "STORE_CORRUPT",
                               "the log neither stored nor holds an event it was given");
-    if (status != TRILHA_OK && count == 1) return trilha_error_copy(err, &cause);
+    if (status != TRILHA_OK && count == 1) return unreadable_duplicate(store, rows[i].event_id, deadline, &cause, err);
     if (status != TRILHA_OK)
       return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
                               "repeat with the same event_id: a duplicate in this batch could not be read: %s",
@@ -293,7 +310,7 @@ static trilha_status append(trilha_store *store, const trilha_event_row *rows, s
   trilha_status found = read_duplicate(store, rows->event_id, deadline, &d, &cause);
   if (found == TRILHA_NOT_FOUND) return status;
   trilha_error_clear(err);
-  if (found != TRILHA_OK) return trilha_error_copy(err, &cause);
+  if (found != TRILHA_OK) return unreadable_duplicate(store, rows->event_id, deadline, &cause, err);
   return database->registry_revision(store, deadline, ret_registry_revision, err);
 }
 

@@ -43,7 +43,7 @@ static void add_value(trilha_buffer *out, trilha_parquet_kind kind, trilha_text 
     trilha_buffer_add_i64(out, number);
 }
 
-static void add_row(trilha_buffer *out, const trilha_event_row *row) {
+void trilha_archive_add_row(trilha_buffer *out, const trilha_event_row *row) {
   trilha_buffer_add_char(out, out->size == 0 ? '[' : ',');
   for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++) {
     const trilha_parquet_column *column = &trilha_parquet_columns[i];
@@ -80,7 +80,7 @@ static trilha_status write_rows(restore *r, const trilha_archive_record *part) {
     if (status != TRILHA_OK) break;
     sequence = reader->group->first - 1;
     for (size_t left = reader->group->count; status == TRILHA_OK && left > 0;) {
-      add_row(&r->rows, &reader->group->rows[--left]);
+      trilha_archive_add_row(&r->rows, &reader->group->rows[--left]);
       if (left % BATCH_ROWS == 0 || r->rows.size >= BATCH_BYTES) status = write_batch(r, part, &reader->error);
     }
     trilha_archive_forget_group(reader);

@@ -102,7 +102,8 @@ static bool make_headers(const exchange *e, struct curl_slist **headers) {
   snprintf(range, sizeof range, "bytes=%lld-%lld", (long long)e->object->offset,
            (long long)(e->object->offset + e->object->size - 1));
   return add_header(headers, "x-amz-content-sha256", hash) &&
-         (gets ? add_header(headers, "Range", range) : add_checksum(headers, e->upload)) &&
+         (gets ? e->object->query != NULL || add_header(headers, "Range", range) : add_checksum(headers, e->upload)) &&
+         (!e->object->if_absent || add_header(headers, "If-None-Match", "*")) &&
          (*token == '\0' || add_header(headers, "x-amz-security-token", token));
 }
 
@@ -131,6 +132,7 @@ static CURLcode set_up(exchange *e, struct curl_slist *headers) {
                              strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
   add_key(&url, e->object->location + strlen("s3://"));
   add_key(&url, e->object->file);
+  if (e->object->query != NULL) trilha_buffer_add_format(&url, "?%s", e->object->query);
   snprintf(signature, sizeof signature, "aws:amz:%s:s3", region);
   curl_easy_reset(e->curl); /* it keeps its connection */
   CURLcode code = url.failed == TRILHA_OK ? trilha_curl_set_up(e->curl, &connection) : CURLE_OUT_OF_MEMORY;
@@ -207,7 +209,7 @@ static CURL *swap_idle(trilha_archive *a, CURL *curl) {
 }
 
 static trilha_status transfer(trilha_archive *a, exchange *e, trilha_error *err) {
-  if (!trilha_archive_s3_location_valid(e->object->location) || !is_key(e->object->file))
+  if (!trilha_archive_s3_location_valid(e->object->location) || (e->object->query == NULL && !is_key(e->object->file)))
     return trilha_archive_fail(e->object, TRILHA_CORRUPT, "ARCHIVE_DAMAGED", "the catalogue has an invalid key", err);
   trilha_status status = trilha_archive_credentials_get(a, e->settings, e->object, err);
   if (status == TRILHA_OK) status = trilha_curl_load(err);
@@ -219,21 +221,30 @@ static trilha_status transfer(trilha_archive *a, exchange *e, trilha_error *err)
   return status;
 }
 
-static trilha_status request(trilha_archive *a, exchange e, trilha_error *err) {
-  e.settings = trilha_archive_settings_copy(a);
-  trilha_status status = e.settings == NULL ? trilha_error_no_memory(err) : transfer(a, &e, err);
-  trilha_archive_settings_free(e.settings);
+static trilha_status request(trilha_archive *a, exchange *e, trilha_error *err) {
+  e->settings = trilha_archive_settings_copy(a);
+  trilha_status status = e->settings == NULL ? trilha_error_no_memory(err) : transfer(a, e, err);
+  trilha_archive_settings_free(e->settings);
   return status;
 }
 
 trilha_status trilha_archive_s3_get(trilha_archive *a, const trilha_archive_object *object, trilha_buffer *out,
                                     trilha_error *err) {
-  return request(a, (exchange){.object = object, .out = out}, err);
+  return request(a, &(exchange){.object = object, .out = out}, err);
 }
 
 trilha_status trilha_archive_s3_put(trilha_archive *a, const trilha_archive_object *object, trilha_text bytes,
                                     trilha_error *err) {
-  return request(a, (exchange){.object = object, .upload = bytes}, err);
+  enum { PRECONDITION_FAILED = 412, NOT_IMPLEMENTED = 501 };
+  exchange e = {.object = object, .upload = bytes};
+  trilha_error cause = {0};
+  if (request(a, &e, &cause) == TRILHA_OK) return TRILHA_OK;
+  if (object->if_absent && e.answer.status == PRECONDITION_FAILED)
+    return trilha_archive_fail(object, TRILHA_CONFLICT, "ARCHIVE_UNAVAILABLE", "it exists already", err);
+  if (!object->if_absent || e.answer.status != NOT_IMPLEMENTED) return trilha_error_copy(err, &cause);
+  trilha_archive_object plain = *object; /* for a server without conditional writes */
+  plain.if_absent = false;
+  return request(a, &(exchange){.object = &plain, .upload = bytes}, err);
 }
 
 void trilha_archive_s3_done(trilha_archive *a) {

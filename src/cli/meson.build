@@ -14,6 +14,7 @@ error_page = custom_target('error_page', output : ['error_codes_page.c', 'error_
 lib_cli = static_library('trilha_cli',
   files(
     'archive/archive.c',
+    'archive/newer.c',
     'archive/partition.c',
     'archive/settings.c',
     'archive/status.c',

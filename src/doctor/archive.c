@@ -1,4 +1,5 @@
-/* doctor/archive: whether the archive's files can be read, and whether archiving keeps up. */
+/* doctor/archive: whether the archive's files can be read, whether it agrees with the database, and whether archiving
+ * keeps up. */
 #include "doctor/check.h"
 #include "sources/archive_settings.h"
 
@@ -11,19 +12,63 @@ static trilha_status stop_at_problem(void *user, const trilha_archive_part *part
   return TRILHA_CANCELLED; /* an unreachable bucket would cost a timeout for each file */
 }
 
-static void check_files(trilha_doctor *d) {
+/* False: a problem was reported, or the settings of an archive that has no files yet cannot be used here. */
+static bool check_files(trilha_doctor *d, bool any) {
   trilha_error problem = {0}, error = {0};
   const trilha_archive_job job = {.size = sizeof job, .quick = true, .visit = stop_at_problem, .user = &problem};
   trilha_status status = trilha_archive_apply_settings(d->log, d->options->config, NULL, &error);
+  if (!any) return status == TRILHA_OK;
   if (status == TRILHA_OK) status = trilha_archive_verify(d->log, &job, &error);
-  if (status == TRILHA_OK || strcmp(error.code, "ARCHIVE_EVENTS_LEFT_BEHIND") == 0 ||
-      strcmp(error.code, "ARCHIVE_ROW_SECURITY") == 0)
-    return; /* the check of attachments reports these two */
+  if (status == TRILHA_OK) return true;
+  if (strcmp(error.code, "ARCHIVE_EVENTS_LEFT_BEHIND") == 0 || strcmp(error.code, "ARCHIVE_ROW_SECURITY") == 0)
+    return false; /* the check of attachments reports these two */
   const trilha_error *cause = problem.status == TRILHA_OK ? &error : &problem;
   const char *why = d->options->may_name_places ? cause->text : cause->code;
   trilha_doctor_fix(d, "archive verify");
   trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "archived events cannot be read: %s",
                        "eventos arquivados não podem ser lidos: %s", why);
+  return false;
+}
+
+static trilha_status add_events(void *user, const trilha_archive_part *part) {
+  *(int64_t *)user += part->events;
+  return TRILHA_OK;
+}
+
+static void fix_at(trilha_doctor *d, const char *subcommand, const char *option, const char *location) {
+  trilha_doctor_fix(d, subcommand);
+  if (d->options->may_name_places) trilha_doctor_fix_option(d, option, trilha_text_of(location));
+}
+
+/* The fixes that change the archive's owner or accept a loss are dry runs: only a person knows whether they are right.
+ */
+static void check_location(trilha_doctor *d) {
+  trilha_archive_location place = {.size = sizeof place};
+  trilha_error refusal = {0}, error = {0};
+  int64_t newer = 0;
+  const trilha_archive_job job = {
+      .size = sizeof job, .dry_run = true, .quick = true, .visit = add_events, .user = &newer};
+  const bool accepted = trilha_archive_check_location(d->log, &place, &refusal) == TRILHA_OK;
+  const bool searched = trilha_archive_recover(d->log, &job, &error) == TRILHA_OK;
+  const trilha_error *cause = !searched && (accepted || refusal.status == TRILHA_CONFLICT) ? &error : &refusal;
+  if (newer > 0) {
+    fix_at(d, "archive recover --yes", "from", place.location);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "the archive has newer files, with %lld events that the log lacks, as after a restore",
+        "o arquivamento tem arquivos mais novos, com %lld eventos que faltam no log, como após uma restauração",
+        (long long)newer);
+  } else if (cause->status != TRILHA_OK) {
+    const bool not_owner = strcmp(cause->code, "ARCHIVE_NOT_OWNER") == 0;
+    fix_at(d, not_owner ? "archive adopt --take-over" : "archive run", "to", place.location);
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "this database cannot archive: %s",
+                         "este banco não pode arquivar: %s", d->options->may_name_places ? cause->text : cause->code);
+  } else if (strcmp(place.state, "moved") == 0) {
+    fix_at(d, "archive adopt --yes", "to", place.location);
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "archive.to names a copy that is not verified and recorded yet; keep the original until it is",
+                         "archive.to indica uma cópia ainda não conferida e registrada; guarde o original até lá");
+  }
 }
 
 static bool is_overdue(const trilha_config *config, const trilha_log_status *log) {
@@ -45,13 +90,13 @@ void trilha_doctor_archive(trilha_doctor *d) {
     return;
   }
   if (!configured && log.archive_parts + log.unfinished_parts == 0) d->reported++;
-  if (log.archive_parts > 0 && !d->options->quick) check_files(d);
+  if (!d->options->quick && check_files(d, log.archive_parts > 0)) check_location(d);
   if (log.unfinished_parts > 0) {
     trilha_doctor_fix(d, "archive list");
     trilha_doctor_report(
         d, TRILHA_FINDING_WARNING, "a part of the archive is unfinished; unless its command is running, run it again",
         "uma parte do arquivamento está inacabada; se seu comando não está rodando, execute-o de novo");
-  } else if (configured && is_overdue(d->options->config, &log)) {
+  } else if (configured && d->reported == 0 && is_overdue(d->options->config, &log)) {
     trilha_doctor_fix_configured(d, "archive run --yes");
     trilha_doctor_report(d, TRILHA_FINDING_WARNING, "archiving is behind: the database still has events stored at %s",
                          "o arquivamento está atrasado: o banco ainda tem eventos gravados em %s", log.oldest_at);

@@ -62,6 +62,30 @@ trilha_status trilha_archive_inspect(trilha *handle, const trilha_archive_job *j
   return status == TRILHA_OK ? trilha_archive_list_notices(trilha_archive_of(handle->store), &own, error) : status;
 }
 
+trilha_status trilha_archive_check_location(trilha *handle, trilha_archive_location *ret_location,
+                                            trilha_error *error) {
+  trilha_archive_location own = {.size = sizeof own};
+  trilha_status status = check(handle, ret_location != NULL, "ret_location", error);
+  if (status != TRILHA_OK) return status;
+  status = trilha_archive_describe_place(trilha_archive_of(handle->store), &own, error);
+  const trilha_status written = trilha_sized_write(ret_location, &own, sizeof own, "trilha_archive_location", error);
+  return status == TRILHA_OK ? written : status;
+}
+
+trilha_status trilha_archive_adopt(trilha *handle, const trilha_archive_job *job, trilha_error *error) {
+  trilha_archive_job own;
+  trilha_status status = read_job(handle, job, &own, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_archive_adopt_place(trilha_archive_of(handle->store), &own, user_of(handle), error);
+}
+
+trilha_status trilha_archive_recover(trilha *handle, const trilha_archive_job *job, trilha_error *error) {
+  trilha_archive_job own;
+  trilha_status status = read_job(handle, job, &own, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_archive_recover_events(trilha_archive_of(handle->store), &own, user_of(handle), error);
+}
+
 trilha_status trilha_log_get_status(trilha *handle, trilha_log_status *ret_status, trilha_error *error) {
   trilha_log_status own = {.size = sizeof own};
   trilha_status status = check(handle, ret_status != NULL, "ret_status", error);

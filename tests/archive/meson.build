@@ -8,6 +8,8 @@ foreach store : stores_of_tests
     env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
   test('archive-reads-' + store, python, args : [files('test_reads.py'), exe_trilha], protocol : 'tap', suite : 'archive',
     env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
+  test('archive-place-' + store, python, args : [files('test_place.py'), exe_trilha], protocol : 'tap', suite : ['archive', 'gcc'],
+    env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
   test('archive-service-' + store, python, args : [files('test_service.py'), exe_trilha], protocol : 'tap', suite : 'archive',
     env : ['TRILHA_TEST_STORE=' + store], timeout : 900)
 endforeach

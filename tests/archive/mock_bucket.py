@@ -17,7 +17,7 @@ KEY, SECRET = "archiver", "first/secret+"
 def signature(request, secret, scope, names):
     path = urllib.parse.quote(urllib.parse.unquote(urllib.parse.urlsplit(request.path).path), safe="/~")
     headers = "".join(f"{name}:{request.headers[name].strip()}\n" for name in names.split(";"))
-    canonical = "\n".join((request.command, path, "", headers, names, request.headers["x-amz-content-sha256"]))
+    canonical = "\n".join((request.command, path, urllib.parse.urlsplit(request.path).query, headers, names, request.headers["x-amz-content-sha256"]))
     key = b"AWS4" + secret.encode()
     for part in (*scope.split("/"), f"AWS4-HMAC-SHA256\n{request.headers['x-amz-date']}\n{scope}\n{hashlib.sha256(canonical.encode()).hexdigest()}"):
         key = hmac.digest(key, part.encode(), "sha256")
@@ -51,6 +51,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return 403, "SignatureDoesNotMatch"
         return (400, "ExpiredToken") if self.headers["x-amz-security-token"] != token else bucket.before(self, key)
 
+    def list(self, bucket, root):
+        """Two keys a page."""
+        query = dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(self.path).query))
+        after = base64.b64decode(query.get("continuation-token", "")).decode() or query.get("start-after", "")
+        keys = [key for key in sorted(name.removeprefix(root) for name in bucket.objects) if key.startswith(query.get("prefix", "")) and key > after]
+        page = "".join(f"<Contents><Key>{key}</Key><Size>{len(bucket.objects[root + key])}</Size></Contents>" for key in keys[:2])
+        more = f"<NextContinuationToken>{base64.b64encode(keys[1].encode()).decode()}</NextContinuationToken>" if keys[2:] else ""
+        self.answer(200, f"<ListBucketResult>{more}{page}</ListBucketResult>".encode())
+
     def do_GET(self):
         bucket, key = self.server.bucket, urllib.parse.unquote(urllib.parse.urlsplit(self.path).path)
         body = self.rfile.read(int(self.headers["Content-Length"] or 0))
@@ -64,6 +73,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         elif self.command == "PUT":
             bucket.objects[key] = body
             self.answer(200)
+        elif "list-type=" in self.path or (key not in bucket.objects and not bucket.may_list):
+            self.list(bucket, key) if bucket.may_list else self.refuse(403, "AccessDenied")
         elif key not in bucket.objects:
             self.refuse(404, "NoSuchKey")
         else:
@@ -81,6 +92,7 @@ class Bucket(contextlib.ExitStack):
     def __init__(self):
         super().__init__()
         self.objects, self.requests, self.reads, self.keys = {}, [], [], {KEY: (SECRET, None)}
+        self.may_list = True  # without s3:ListBucket, Amazon S3 also refuses to say that a key is absent
         self.before = lambda request, key: None
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.server.bucket = self

@@ -17,6 +17,7 @@ import test_postgres  # noqa: E402
 
 tap = program.tap
 KIND = os.environ.get("TRILHA_TEST_STORE", "sqlite")
+MARKER = "_trilha-archive"
 MONTHS = ("2024-01", "2024-02", "2024-03", "2024-04")
 TYPES = ("pedido.criado", "pedido.pago", "pedido.raro")
 COLUMNS = ("event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em, tenant_id, company_id, aggregate_type, aggregate_key, "
@@ -140,4 +141,4 @@ class Scene(contextlib.ExitStack):
         return self.database(name, template)
 
     def files(self, pattern="*.parquet"):
-        return sorted(path for path in (self.folder.path / "cold").rglob(pattern) if path.is_file())
+        return sorted(path for path in (self.folder.path / "cold").rglob(pattern) if path.is_file() and path.name != MARKER)

@@ -85,7 +85,7 @@ def test_a_bucket_holds_the_archive_and_its_faults_lose_nothing():
                                        ((cutter.port, prefix), 4, "ARCHIVE_UNAVAILABLE")):
             configure(s, *settings)
             said = s.log.archive(to=None, status=status).err
-            assert text in said and settings[1] + "/2024-01/" in said and SECRET not in said and "wrong-secret" not in said, said
+            assert text in said and settings[1] + "/" in said and SECRET not in said and "wrong-secret" not in said, said
             assert s.log.rows() == rows
         assert cutter.cuts > 0
         configure(s, port, prefix)
@@ -103,6 +103,20 @@ def test_a_bucket_holds_the_archive_and_its_faults_lose_nothing():
         configure(s, port, prefix)
         s.log.run("archive", "restore", "--all", "--yes")
         assert s.log.rows() == rows
+
+
+def test_a_restored_backup_takes_back_the_events_of_a_bucket():
+    with Scene((3,)) as s:
+        configure(s, minio(), f"s3://events/{secrets.token_hex(4)}/env=prod")
+        backup = s.copy()
+        s.log.publish(4)
+        before = s.log.replay().splitlines()
+        s.log.archive("--before", "2999-01-01", to=None)
+        assert "3 events" in backup.run("restore", "begin", "--reason", "test").out
+        backup.run("archive", "recover", "--yes")
+        backup.run("archive", "adopt", "--take-over", "--yes")
+        backup.archive(to=None)
+        assert backup.replay().splitlines() == before[:-1] and "ARCHIVE_NOT_OWNER" in s.log.archive(to=None, status=1).err
 
 
 def plain(value):
@@ -142,6 +156,21 @@ def test_pyarrow_and_duckdb_read_the_files():
             copy = s.folder.write(f"cold/{month}/{old.name}", old.read_bytes())
             assert set(database.execute(ids, [pattern]).fetchall()) == expected
             (s.folder.path / copy).unlink()
+
+
+def test_the_query_of_the_manual_counts_an_event_in_two_files_once():
+    try:
+        import duckdb
+    except ImportError:
+        tap.skip("DuckDB is not installed: run tools/install-tools test")
+    query = (program.ROOT / "docs/operating/archive.md").read_text().split("```duckdb")[1].split("```")[0]
+    with Scene((10,)) as s:
+        s.log.archive("--before", "2024-01-15T10:00:00.05Z")
+        s.log.run("archive", "restore", "--all", "--yes")
+        s.log.archive()
+        query = query.replace("cold/", f"{s.folder.path}/cold/").replace("'canal' = 'web'", "'total' IS NOT NULL")
+        counts = duckdb.connect(config={"autoinstall_known_extensions": False, "threads": 1}).execute(query).fetchall()
+        assert len(s.files()) == 2 and sum(count for _, count in counts) == 10
 
 
 if __name__ == "__main__":

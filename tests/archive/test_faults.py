@@ -7,8 +7,8 @@ import uuid
 
 from rig import Scene, armed, paused, program, resumed, tap
 
-STEPS = ("archive.move.planned", "archive.folder.half_written", "archive.move.written", "archive.folder.half_written:2", "archive.move.compared",
-         "archive.move.confirmed", "archive.move.removed_some")
+STEPS = ("archive.move.planned", "archive.claim.written", "archive.folder.half_written", "archive.move.written", "archive.folder.half_written:2",
+         "archive.move.compared", "archive.move.confirmed", "archive.move.removed_some")
 
 
 def flip(path, at):

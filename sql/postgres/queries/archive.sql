@@ -139,11 +139,13 @@ SELECT core.archive_prepare();
 SELECT core.archive_plan($1::int8, $2::int8, $3::int8, $4::text);
 
 -- name: confirm
--- Records the file of a planned part: the columns of `parts` from first_sequence on, without month and state, then the user. Locks the part's row.
+-- Records the file of a planned part: the columns of `parts` from first_sequence on, without month and state, then the user. Does nothing when the
+-- archive has moved meanwhile. Locks the part's row.
 WITH confirmed AS (UPDATE core.archive_part p SET state = 'verified', events = $3::int8, min_timestamp_us = $4::int8, max_timestamp_us = $5::int8,
         location = $6::text, file = $7::text, bytes = $8::int8, sha256 = $9::text, footer_bytes = $10::int8, footer_sha256 = $11::text,
         verified_at_us = $12::int8
-    WHERE p.first_sequence = $1::int8 AND p.last_sequence = $2::int8 AND p.state = 'planned' RETURNING p.*)
+    WHERE p.first_sequence = $1::int8 AND p.last_sequence = $2::int8 AND p.state = 'planned'
+        AND $6::text = (SELECT c.location FROM core.archive_claim c WHERE c.confirmed IS NOT NULL ORDER BY c.confirmed DESC LIMIT 1) RETURNING p.*)
 INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
 SELECT 'archive', c.first_sequence || '-' || c.last_sequence, 'Created', 'trilha.archive.moved', $13::text,
     pg_catalog.jsonb_build_object('location', c.location, 'file', c.file, 'events', c.events, 'sha256', c.sha256) FROM confirmed c;
@@ -171,6 +173,44 @@ WITH restored AS (DELETE FROM core.archive_part p WHERE p.first_sequence = $1::i
 INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
 SELECT 'archive', r.first_sequence || '-' || r.last_sequence, 'Deleted', 'trilha.archive.restored', $2::text,
     pg_catalog.jsonb_build_object('location', r.location, 'file', r.file, 'events', r.events, 'sha256', r.sha256) FROM restored r;
+
+-- name: database_file
+-- The path of the database's file. PostgreSQL has none. Then -1 if the server is on this machine, else 0. No locks.
+SELECT ''::text, CASE WHEN a.address IS NULL OR a.address <<= '127.0.0.0/8' OR a.address = '::1' THEN -1 ELSE 0 END::int8
+FROM pg_catalog.inet_server_addr() a (address);
+
+-- name: place
+-- $1 the inode number of the database's file. The id and number of the log's first event, the archive's recorded location, and this database's kinship
+-- with the archive's owner. No locks. Index: both tables' primary keys.
+SELECT f.event_id::text, f.sequence_number, (SELECT c.location FROM core.archive_claim c WHERE c.confirmed IS NOT NULL ORDER BY c.confirmed DESC LIMIT 1),
+    core.archive_kinship()
+FROM (SELECT $1::int8) one LEFT JOIN (SELECT e.event_id, e.sequence_number FROM core.event_position e ORDER BY e.sequence_number LIMIT 1) f ON true;
+
+-- name: find_claim
+-- $1 token. Its location, if it was confirmed, and its last sequence. No locks. Index: archive_claim_pkey.
+SELECT CASE WHEN c.confirmed IS NOT NULL THEN c.location END, c.last_sequence FROM core.archive_claim c WHERE c.token = $1::text;
+
+-- name: claim
+-- $1 token, $2 location, $3 last sequence, $4 the inode number of the database's file. No locks.
+INSERT INTO core.archive_claim (token, location, last_sequence, host) SELECT $1::text, $2::text, $3::int8, core.archive_host() FROM (SELECT $4::int8) one;
+
+-- name: confirm_claim
+-- The function's parameters. Returns 1 if the claim was confirmed. Locks core.archive_part.
+SELECT core.archive_confirm_claim($1::text, $2::text, $3::text::jsonb, $4::text, $5::text)::int4::int8;
+
+-- name: count_lacking
+-- How many of the ids in the JSON array $1 the log lacks. No locks. Index: both tables' event_id, or event_key_pkey.
+SELECT count(*) FROM pg_catalog.json_array_elements_text($1::text::json) i (id) WHERE NOT EXISTS (SELECT FROM core.event_position_of(i.id::uuid));
+
+-- name: recover_begin
+-- $1 location, $2 file, $3 the number of its events that the log lacks, $4 user. No locks.
+INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+VALUES ('archive', $2::text, 'Updated', 'trilha.archive.recovered', $4::text,
+    pg_catalog.jsonb_build_object('location', $1::text, 'file', $2::text, 'events', $3::int8));
+
+-- name: recover_rows
+-- $1 rows as JSON. Returns how many were added, and how many of those got new numbers. Locks core.archive_part and takes the append lock.
+SELECT r.added, r.renumbered FROM core.archive_recover_rows($1::text::json) r;
 
 -- name: log_sizes
 -- Bytes of the log with its indexes, of what stays of archived events, and free bytes (unknown here). No locks.

@@ -136,14 +136,16 @@ WHERE (SELECT coalesce(max(last_sequence), 0) = ?1 AND coalesce(min(state = 'arc
     AND EXISTS (SELECT 1 FROM core_event_log WHERE sequence_number > ?3);
 
 -- name: confirm
--- Records the file of a planned part: the columns of `parts` from first_sequence on, without month and state, then the user.
+-- Records the file of a planned part: the columns of `parts` from first_sequence on, without month and state, then the user. Does nothing when the
+-- archive has moved meanwhile.
 INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata, created_at)
 SELECT 'archive', first_sequence || '-' || last_sequence, 'Created', 'trilha.archive.moved', ?13,
     json_object('location', ?6, 'file', ?7, 'events', ?3, 'sha256', ?9), substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'
-FROM core_archive_part WHERE first_sequence = ?1 AND last_sequence = ?2 AND state = 'planned';
+FROM core_archive_part WHERE first_sequence = ?1 AND last_sequence = ?2 AND state = 'planned'
+    AND ?6 = (SELECT location FROM core_archive_claim ORDER BY confirmed DESC LIMIT 1);
 UPDATE core_archive_part SET state = 'verified', events = ?3, min_timestamp_us = ?4, max_timestamp_us = ?5, location = ?6, file = ?7, bytes = ?8, sha256 = ?9,
     footer_bytes = ?10, footer_sha256 = ?11, verified_at_us = ?12
-WHERE first_sequence = ?1 AND last_sequence = ?2 AND state = 'planned';
+WHERE first_sequence = ?1 AND last_sequence = ?2 AND state = 'planned' AND ?6 = (SELECT location FROM core_archive_claim ORDER BY confirmed DESC LIMIT 1);
 
 -- name: remove
 -- ?1 first sequence of a verified part, ?2 limit. Moves its oldest events to core_archived_event and returns its state. Index: the tables themselves.
@@ -189,6 +191,75 @@ SELECT 'archive', first_sequence || '-' || last_sequence, 'Deleted', 'trilha.arc
     json_object('location', location, 'file', file, 'events', events, 'sha256', sha256), substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'
 FROM core_archive_part WHERE first_sequence = ?1 AND state = 'restoring' AND NOT EXISTS (SELECT 1 FROM core_archived_event WHERE sequence_number >= ?1);
 DELETE FROM core_archive_part WHERE first_sequence = ?1 AND state = 'restoring' AND NOT EXISTS (SELECT 1 FROM core_archived_event WHERE sequence_number >= ?1);
+
+-- name: database_file
+-- The path of the database's file, and -1 because it is on this machine. No index.
+SELECT file, -1 FROM pragma_database_list WHERE name = 'main';
+
+-- name: place
+-- ?1 the inode number of the database's file. The id and number of the log's first event, the archive's recorded location, and this database's kinship
+-- with the archive's owner. same: the very file. successor: it was renamed, or replaced under its name. copy: another file, or one that
+-- `trilha backup` made. Index: the tables themselves.
+SELECT f.event_id, f.sequence_number, c.location,
+    iif(EXISTS (SELECT 1 FROM core_restore_step WHERE action = 'copied' AND id > coalesce(c.restore_step, 0)), 'copy',
+        CASE (c.inode = ?1) + (c.file = (SELECT file FROM pragma_database_list WHERE name = 'main')) WHEN 2 THEN 'same' WHEN 0 THEN 'copy' ELSE 'successor' END)
+FROM (SELECT 1) LEFT JOIN (SELECT event_id, sequence_number FROM core_event_position ORDER BY sequence_number LIMIT 1) f ON 1
+LEFT JOIN (SELECT * FROM core_archive_claim WHERE confirmed IS NOT NULL ORDER BY confirmed DESC LIMIT 1) c ON 1;
+
+-- name: find_claim
+-- ?1 token. Its location, if it was confirmed, and its last sequence. Index: the primary key.
+SELECT iif(confirmed IS NULL, NULL, location), last_sequence FROM core_archive_claim WHERE token = ?1;
+
+-- name: claim
+-- ?1 token, ?2 location, ?3 last sequence, ?4 the inode number of the database's file. Index: the primary key.
+INSERT INTO core_archive_claim (token, location, last_sequence, file, inode, restore_step)
+SELECT ?1, ?2, ?3, file, ?4, (SELECT coalesce(max(id), 0) FROM core_restore_step) FROM pragma_database_list WHERE name = 'main';
+
+-- name: confirm_claim
+-- ?1 token, ?2 the location that was recorded, ?3 a JSON array of the last sequence numbers of parts that are now at the claim's location, ?4 an action for
+-- the audit trail or NULL, ?5 user. Returns 1, or nothing when another archiver has recorded a third location or added a part to the one that is being left.
+UPDATE core_archive_claim AS c SET confirmed = (SELECT coalesce(max(confirmed), 0) + 1 FROM core_archive_claim)
+WHERE token = ?1 AND coalesce((SELECT location FROM core_archive_claim WHERE confirmed IS NOT NULL ORDER BY confirmed DESC LIMIT 1), ?2) IN (?2, c.location)
+    AND NOT EXISTS (SELECT 1 FROM core_archive_part p WHERE p.last_sequence > c.last_sequence AND p.location <> c.location);
+DELETE FROM core_archive_claim WHERE confirmed < (SELECT confirmed FROM core_archive_claim WHERE token = ?1) - 1001
+    OR (confirmed IS NULL AND location <> (SELECT location FROM core_archive_claim WHERE token = ?1 AND confirmed IS NOT NULL));
+UPDATE core_archive_part SET location = (SELECT location FROM core_archive_claim WHERE token = ?1)
+WHERE last_sequence IN (SELECT value FROM json_each(?3)) AND EXISTS (SELECT 1 FROM core_archive_claim WHERE token = ?1 AND confirmed IS NOT NULL);
+INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata, created_at)
+SELECT 'archive-location', 'event-log', 'Updated', ?4, ?5, json_patch('{}', json_object('location', location, 'previous', nullif(?2, ''))),
+    substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'
+FROM core_archive_claim WHERE token = ?1 AND confirmed IS NOT NULL AND ?4 IS NOT NULL;
+SELECT 1 FROM core_archive_claim WHERE token = ?1 AND confirmed IS NOT NULL;
+
+-- name: count_lacking
+-- How many of the ids in the JSON array ?1 the log lacks. Index: both tables' event_id.
+SELECT count(*) FROM json_each(?1) i
+WHERE NOT EXISTS (SELECT 1 FROM core_event_log WHERE event_id = i.value) AND NOT EXISTS (SELECT 1 FROM core_archived_event WHERE event_id = i.value);
+
+-- name: recover_begin
+-- ?1 location, ?2 file, ?3 the number of its events that the log lacks, ?4 user. No index.
+INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata, created_at)
+VALUES ('archive', ?2, 'Updated', 'trilha.archive.recovered', ?4, json_object('location', ?1, 'file', ?2, 'events', ?3),
+    substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z');
+
+-- name: recover_rows
+-- ?1 rows as for restore_rows. Adds those that the log lacks. They keep their numbers if those are above the log's end. Otherwise they are appended with
+-- new ones, because a cursor may have passed the old ones. Returns how many were added, and how many got new numbers. Index: both tables' event_id.
+SELECT count(*), count(*) * (min(json_extract(r.value, '$.sequence_number')) <= (SELECT max(sequence_number) FROM core_event_log)) FROM json_each(?1) r
+WHERE NOT EXISTS (SELECT 1 FROM core_event_log WHERE event_id = json_extract(r.value, '$.event_id'))
+    AND NOT EXISTS (SELECT 1 FROM core_archived_event WHERE event_id = json_extract(r.value, '$.event_id'));
+WITH lacking AS MATERIALIZED (SELECT json_extract(r.value, '$.sequence_number') AS number, r.value FROM json_each(?1) r
+    WHERE NOT EXISTS (SELECT 1 FROM core_event_log WHERE event_id = json_extract(r.value, '$.event_id'))
+        AND NOT EXISTS (SELECT 1 FROM core_archived_event WHERE event_id = json_extract(r.value, '$.event_id')))
+INSERT INTO core_event_log (sequence_number, event_id, tipo, versao_schema, timestamp, origem, correlacao_id, payload, criado_em, tenant_id, company_id,
+    aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate, digest, sealed)
+SELECT iif((SELECT min(number) FROM lacking) <= (SELECT max(sequence_number) FROM core_event_log), NULL, number),
+    json_extract(value, '$.event_id'), json_extract(value, '$.tipo'), json_extract(value, '$.versao_schema'), json_extract(value, '$.timestamp'),
+    json_extract(value, '$.origem'), json_extract(value, '$.correlacao_id'), json_extract(value, '$.payload'), json_extract(value, '$.criado_em'),
+    json_extract(value, '$.tenant_id'), json_extract(value, '$.company_id'), json_extract(value, '$.aggregate_type'),
+    json_extract(value, '$.aggregate_key'), json_extract(value, '$.aggregate_sequence'), json_extract(value, '$.causation_id'),
+    json_extract(value, '$.traceparent'), json_extract(value, '$.tracestate'), json_extract(value, '$.digest'), json_extract(value, '$.sealed')
+FROM lacking ORDER BY number;
 
 -- name: log_sizes
 -- Bytes in use in the whole file, of what stays of archived events (unknown here), and free bytes in the file.

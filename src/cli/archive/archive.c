@@ -1,8 +1,9 @@
-/* cli/archive/archive: `trilha archive run`, `list`, `verify` and `restore`. */
+/* cli/archive/archive: `trilha archive run`, `list`, `verify`, `restore`, `adopt` and `recover`. */
 #include "view/archive.h"
 
 #include <stdio.h>
 
+#include "cli/archive/newer.h"
 #include "cli/archive/partition.h"
 #include "cli/archive/settings.h"
 #include "cli/core/record.h"
@@ -22,6 +23,18 @@
 #define SAY_FAILED        "%lld of %lld files failed verification", "%lld de %lld arquivos falharam na verificação"
 #define SAY_NO_PARTS      "no such part is archived\n", "não há tal parte arquivada\n"
 #define SAY_EMPTY         "nothing is archived", "nada está arquivado"
+#define SAY_PLACE         "archive: ", "arquivamento: "
+#define SAY_NEW_PLACE     "new archive: ", "novo arquivamento: "
+#define SAY_STAYS         "  not here; stays in ", "  não está aqui; continua em "
+#define SAY_WOULD_ADOPT   "files checked: %lld. Add --yes to make this location the database's archive.\n", \
+                          "arquivos conferidos: %lld. Acrescente --yes para tornar este local o arquivamento do banco.\n"
+#define SAY_ADOPTED       "files checked: %lld; this location is now the database's archive\n", \
+                          "arquivos conferidos: %lld; este local agora é o arquivamento do banco\n"
+#define SAY_NOTHING_NEWER "the archive has no event that the log lacks\n", "o arquivamento não tem evento que falte ao log\n"
+#define SAY_WOULD_RECOVER "events to take back: %lld. Add --yes to add them to the log.\n", "eventos a recuperar: %lld. Acrescente --yes para incluí-los no log.\n"
+#define SAY_RECOVERED     "events taken back: %lld\n", "eventos recuperados: %lld\n"
+#define SAY_RENUMBERED    "the log had gone on, so events were appended with new sequence numbers; their ids are unchanged\n", \
+                          "o log havia prosseguido, então eventos foram acrescentados com novos números de sequência; seus ids não mudaram\n"
 #define SAY_WHICH_MONTHS  "give either --month or --all", "indique --month ou --all"
 /* clang-format on */
 
@@ -31,6 +44,8 @@ typedef struct command {
   trilha_config *config;
   int64_t parts, events, bytes, problems;
   bool blocked;
+  bool renumbered;
+  const char *adopted; /* the location that is being adopted */
 } command;
 
 static int open_command(command *c, const trilha_cli_args *args, bool as_owner) {
@@ -66,6 +81,7 @@ static trilha_status show_part(void *user, const trilha_archive_part *part) {
   c->events += part->events;
   c->bytes += part->bytes;
   c->problems += part->problem != NULL;
+  c->renumbered |= strcmp(part->state, "renumbered") == 0;
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_archive_part, part);
   } else {
@@ -76,6 +92,10 @@ static trilha_status show_part(void *user, const trilha_archive_part *part) {
       trilha_cli_put_error(cli, &cli->out, part->problem);
     else
       trilha_cli_put_safe(&cli->out, trilha_text_of(part->file));
+    if (part->problem == NULL && c->adopted != NULL && strcmp(c->adopted, part->location) != 0) {
+      trilha_cli_tell(cli, SAY_STAYS);
+      trilha_cli_put_safe(&cli->out, trilha_text_of(part->location));
+    }
     trilha_cli_puts(&cli->out, "\n");
   }
   trilha_cli_flush(&cli->out);
@@ -97,12 +117,29 @@ static trilha_archive_job job_of(command *c, const trilha_cli_args *args, char b
   if (trilha_cli_has(args, "before")) job.before = trilha_cli_value(args, "before");
   job.month = trilha_cli_value(args, "month");
   job.quick = trilha_cli_has(args, "quick");
+  job.alone = trilha_cli_has(args, "from");
+  job.take_over = trilha_cli_has(args, "take-over");
+  job.allow_missing = trilha_cli_has(args, "allow-missing");
   job.dry_run = c->cli->dry_run || !trilha_cli_has(args, "yes");
   job.visit = show_part;
   job.notice = show_notice;
   job.should_stop = interrupted;
   job.user = c;
   return job;
+}
+
+/* A refusal is left to the command itself, which may be the one that overcomes it. */
+static void show_location(command *c, trilha_archive_location *ret_place) {
+  *ret_place = (trilha_archive_location){.size = sizeof *ret_place};
+  const bool accepted = trilha_archive_check_location(c->handle, ret_place, NULL) == TRILHA_OK;
+  if (c->cli->json || *ret_place->location == '\0') return;
+  if (accepted && strcmp(ret_place->state, "new") == 0)
+    trilha_cli_tell(c->cli, SAY_NEW_PLACE);
+  else
+    trilha_cli_tell(c->cli, SAY_PLACE);
+  trilha_cli_put_safe(&c->cli->out, trilha_text_of(ret_place->location));
+  trilha_cli_puts(&c->cli->out, "\n");
+  trilha_cli_flush(&c->cli->out);
 }
 
 static int run_run(trilha_cli *cli, const trilha_cli_args *args) {
@@ -112,6 +149,8 @@ static int run_run(trilha_cli *cli, const trilha_cli_args *args) {
   int code = open_command(&c, args, true);
   if (code != TRILHA_EXIT_OK) return close_command(&c, code);
   const trilha_archive_job job = job_of(&c, args, before);
+  trilha_archive_location place;
+  if (!cli->json) show_location(&c, &place);
   if (trilha_archive_run(c.handle, &job, &error) != TRILHA_OK) return close_command(&c, trilha_cli_fail(cli, &error));
   if (cli->json) return close_command(&c, code);
   if (c.parts == 0 && c.blocked)
@@ -142,6 +181,44 @@ static int run_restore(trilha_cli *cli, const trilha_cli_args *args) {
     trilha_cli_tell(cli, SAY_WOULD_RESTORE, (long long)c.events);
   else
     trilha_cli_tell(cli, SAY_RESTORED, (long long)c.events);
+  trilha_cli_archive_report_newer(cli, c.handle, false, NULL);
+  return close_command(&c, code);
+}
+
+static int run_adopt(trilha_cli *cli, const trilha_cli_args *args) {
+  command c = {.cli = cli};
+  trilha_error error = {0};
+  trilha_archive_location place;
+  char before[TRILHA_TIMESTAMP_SIZE];
+  int code = open_command(&c, args, true);
+  if (code != TRILHA_EXIT_OK) return close_command(&c, code);
+  const trilha_archive_job job = job_of(&c, args, before);
+  show_location(&c, &place);
+  c.adopted = place.location;
+  if (trilha_archive_adopt(c.handle, &job, &error) != TRILHA_OK) return close_command(&c, trilha_cli_fail(cli, &error));
+  if (!cli->json && job.dry_run) trilha_cli_tell(cli, SAY_WOULD_ADOPT, (long long)c.parts);
+  if (!cli->json && !job.dry_run) trilha_cli_tell(cli, SAY_ADOPTED, (long long)c.parts);
+  return close_command(&c, code);
+}
+
+static int run_recover(trilha_cli *cli, const trilha_cli_args *args) {
+  command c = {.cli = cli};
+  trilha_error error = {0};
+  char before[TRILHA_TIMESTAMP_SIZE];
+  int code = open_command(&c, args, true);
+  if (code != TRILHA_EXIT_OK) return close_command(&c, code);
+  const trilha_archive_job job = job_of(&c, args, before);
+  if (trilha_archive_recover(c.handle, &job, &error) != TRILHA_OK)
+    return close_command(&c, trilha_cli_fail(cli, &error));
+  if (cli->json) return close_command(&c, code);
+  if (c.parts == 0)
+    trilha_cli_tell(cli, SAY_NOTHING_NEWER);
+  else if (job.dry_run)
+    trilha_cli_tell(cli, SAY_WOULD_RECOVER, (long long)c.events);
+  else
+    trilha_cli_tell(cli, SAY_RECOVERED, (long long)c.events);
+  if (c.renumbered) trilha_cli_tell(cli, SAY_RENUMBERED);
+  if (c.parts == 0 || !job.dry_run) trilha_cli_archive_report_owner(cli, c.handle);
   return close_command(&c, code);
 }
 
@@ -248,7 +325,7 @@ const trilha_cli_verb trilha_cli_verb_archive_list =
 static const trilha_cli_option verify_options[] = {
     {"month", 0, TRILHA_CLI_TEXT, false, 0, "YYYY-MM", {"only this month", "só este mês"}},
     {"quick", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"read only each file's footer", "ler só o rodapé de cada arquivo"}},
-    FROM,
+    {"from", 0, TRILHA_CLI_FOLDER, false, 0, "LOCATION", {"check the copy at this location alone", "conferir só a cópia deste local"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_archive_verify =
@@ -285,4 +362,48 @@ const trilha_cli_verb trilha_cli_verb_archive_restore =
    .options = restore_options,
    .examples = {{"trilha archive restore --month 2026-06 --yes", {"June 2026 and later", "junho de 2026 em diante"}}},
    .run = run_restore};
+
+static const trilha_cli_option adopt_options[] = {
+    {"to", 0, TRILHA_CLI_FOLDER, false, 0, "LOCATION",
+     {"a folder or s3://BUCKET/PREFIX; default: archive.to, or the recorded location", "uma pasta ou s3://BUCKET/PREFIXO; padrão: archive.to, ou o local registrado"}},
+    {"take-over", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"this database has replaced the one that owns the archive", "este banco substituiu o que é dono do arquivamento"}},
+    {"allow-missing", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"a file that is not there keeps its recorded location", "um arquivo que não está lá mantém seu local registrado"}},
+    {"yes", 'y', TRILHA_CLI_FLAG, false, 0, NULL, {"do it; without this option only verify", "executar; sem esta opção, só conferir"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_archive_adopt =
+  {.noun = "archive",
+   .name = "adopt",
+   .summary = {"make a location this database's archive", "tornar um local o arquivamento deste banco"},
+   .explains = {"Creates an archive, or verifies a copy of it alone and records the move; the old location can then be deleted. It also writes lost "
+                "manifests again. After a restore, a dump and reload or pg_upgrade, add --take-over. Never do that on a copy for tests.",
+                "Cria um arquivamento, ou confere só a cópia dele e registra a mudança; o local antigo pode então ser apagado. Também regrava "
+                "manifestos perdidos. Após restauração, dump e recarga ou pg_upgrade, acrescente --take-over. Nunca o faça numa cópia de testes."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = adopt_options,
+   .examples = {{"trilha archive adopt --to archive --yes", {"after copying the files there", "depois de copiar os arquivos para lá"}}},
+   .run = run_adopt};
+
+static const trilha_cli_option recover_options[] = {
+    {"from", 0, TRILHA_CLI_FOLDER, false, 0, "LOCATION",
+     {"the archive; default: archive.to, or the recorded location", "o arquivamento; padrão: archive.to, ou o local registrado"}},
+    YES,
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_archive_recover =
+  {.noun = "archive",
+   .name = "recover",
+   .summary = {"take back archived events that a restored backup lacks", "recuperar eventos arquivados que faltam num backup restaurado"},
+   .explains = {"Reads the files that the catalogue lacks, and adds their events to the log unless it has their ids. Before anything new is published, "
+                "they keep their sequence numbers; later they are appended with new ones. It is safe to interrupt and to repeat.",
+                "Lê os arquivos que faltam no catálogo e inclui seus eventos no log, salvo se ele já tem seus ids. Antes de qualquer nova publicação, "
+                "eles mantêm seus números de sequência; depois são acrescentados com novos. Pode ser interrompido e repetido."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = recover_options,
+   .examples = {{"trilha archive recover --from archive", {"list the newer files", "listar os arquivos mais novos"}}},
+   .run = run_recover};
 /* clang-format on */

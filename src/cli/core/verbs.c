@@ -92,6 +92,8 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(archive_list) \
   X(archive_verify) \
   X(archive_restore) \
+  X(archive_adopt) \
+  X(archive_recover) \
   X(consume) \
   X(consumers_list) \
   X(consumers_pause) \

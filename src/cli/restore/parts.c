@@ -2,6 +2,7 @@
 #include "cli/restore/parts.h"
 
 #include <stdio.h>
+#include "cli/archive/settings.h"
 
 #include "base/error.h"
 #include "cli/outbox/outbox_internal.h"
@@ -36,6 +37,7 @@ static trilha_status open_part(trilha_cli *cli, const trilha_cli_args *args, boo
     trilha_options options = trilha_cli_options(cli);
     options.keyring = NULL; /* a restore must not wait for the redaction keys */
     trilha_status status = trilha_open(&options, &part->log, error);
+    if (status == TRILHA_OK) trilha_cli_archive_offer(cli, part->log);
     return status == TRILHA_OK ? trilha_restore_of_log(part->log, &part->restore, error) : status;
   }
   where.schema = part->schema;

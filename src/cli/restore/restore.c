@@ -2,6 +2,7 @@
 #include "view/restore.h"
 
 #include "base/error.h"
+#include "cli/archive/newer.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/outbox/outbox_options.h"
@@ -85,6 +86,7 @@ static trilha_status print_json(trilha_cli *cli, const trilha_cli_part *part, co
   trilha_status status = part->log != NULL ? list_cursors(cli, part->log, &json, error)
                                            : trilha_restore_destinations(part->restore, add_destination, &json, error);
   trilha_buffer_add_char(&json, ']');
+  if (part->log != NULL) trilha_cli_archive_report_newer(cli, part->log, false, &json);
   trilha_view_close(&json);
   if (status == TRILHA_OK) trilha_cli_put_record(cli, &json);
   return status;
@@ -106,6 +108,7 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_part *part, void *un
   if (s.identity_changed) trilha_cli_tell(cli, SAY_IDENTITY, s.recorded_identity, s.current_identity);
   if (s.sequences_behind > 0) trilha_cli_tell(cli, SAY_BEHIND, (long long)s.sequences_behind);
   if (!s.in_progress && (s.identity_changed || s.sequences_behind > 0)) trilha_cli_tell(cli, SAY_ANSWER);
+  if (part->log != NULL) trilha_cli_archive_report_newer(cli, part->log, s.in_progress, NULL);
   if (part->log != NULL) return list_cursors(cli, part->log, NULL, error);
   return s.in_progress ? trilha_restore_destinations(part->restore, print_destination, cli, error) : TRILHA_OK;
 }

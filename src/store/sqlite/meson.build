@@ -44,6 +44,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227020000_identity.sql',
     '../../../sql/sqlite/migrations/20261227020100_outbox_progress.sql',
     '../../../sql/sqlite/migrations/20261227040000_attachments.sql',
+    '../../../sql/sqlite/migrations/20261227050000_archive_identity.sql',
     '../../../sql/sqlite/migrations/20261227060000_archive_summary.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
   ),

@@ -1,0 +1,83 @@
+/* archive/location: locations that are probably mistakes. */
+#include <fnmatch.h>
+#include <linux/magic.h>
+#include <mntent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+
+#include "archive/place.h"
+
+static bool matches_any(const char *text, const char *const *patterns) {
+  while (*patterns != NULL && fnmatch(*patterns, text, FNM_NOESCAPE | FNM_CASEFOLD) != 0) patterns++;
+  return *patterns != NULL;
+}
+#define MATCHES(text, ...) matches_any(text, (const char *const[]){__VA_ARGS__, NULL})
+
+const char *trilha_archive_location_slip(const char *location) {
+  char first[TRILHA_ARCHIVE_LOCATION_MAX];
+  snprintf(first, sizeof first, "%.*s", (int)strcspn(location, "/"), location);
+  if (*location == '\0' || strncmp(location, "./", 2) == 0) return NULL;
+  if (MATCHES(location, "*$*", "*`*", "*%*%*", "*{*}*", "*<*>*") ||
+      MATCHES(first, "null", "undefined", "none", "nil", "false", "true"))
+    return "it looks like a variable that was not set or not expanded";
+  if (trilha_archive_is_bucket(location)) return NULL;
+  if (MATCHES(location, "[\"' ]*", "*[\"' ]")) return "it begins or ends with a quote or a space";
+  if (MATCHES(first, "*:*", "s3;*", "*.amazonaws.com", "*.googleapis.com", "*.cloudflarestorage.com") ||
+      MATCHES(location, "*/s3:*", "s3//*", "//*", "*\\*"))
+    return "it looks like a bucket or another machine's folder; a bucket is written s3://BUCKET/PREFIX";
+  if (MATCHES(first, "~*") || MATCHES(location, "*/~", "*/~/*"))
+    return "only a shell expands ~; write the home folder's full path";
+  if (*location == '-') return "it looks like an option";
+  if (location[strspn(location, "/")] == '\0' ||
+      (MATCHES(location, "/dev", "/dev/*", "/proc", "/proc/*", "/sys", "/sys/*") && !MATCHES(location, "/dev/shm/*")))
+    return "it is the root folder or belongs to the kernel";
+  return NULL;
+}
+
+static bool is_within(const char *path, const char *folder) {
+  const size_t size = strlen(folder);
+  return size > 1 && strncmp(path, folder, size) == 0 && (path[size] == '\0' || path[size] == '/');
+}
+
+/* The length of the longest mount point in a table that contains `path`. */
+static size_t deepest_mount(const char *table, const char *path) {
+  char line[4096];
+  struct mntent entry;
+  size_t deepest = 0;
+  FILE *file = setmntent(table, "re");
+  while (file != NULL && getmntent_r(file, &entry, line, sizeof line) != NULL) {
+    size_t size = strlen(entry.mnt_dir);
+    while (size > 1 && entry.mnt_dir[size - 1] == '/') entry.mnt_dir[--size] = '\0';
+    if (size > deepest && is_within(path, entry.mnt_dir)) deepest = size;
+  }
+  if (file != NULL) endmntent(file);
+  return deepest;
+}
+
+const char *trilha_archive_volume_doubt(const char *folder, int64_t database_device) {
+  char existing[TRILHA_ARCHIVE_LOCATION_MAX];
+  struct stat about = {0}, root = {0};
+  struct statfs volume = {0};
+  snprintf(existing, sizeof existing, "%s", folder);
+  for (char *slash = NULL; stat(existing, &about) != 0 && (slash = strrchr(existing, '/')) != NULL;) *slash = '\0';
+  const bool beside_database = database_device == (int64_t)about.st_dev;
+  const bool may_be_beside = beside_database || database_device < 0;
+  if (*existing == '\0') return "not even its topmost folder exists, as when a volume or a variable is missing";
+  const size_t expected = deepest_mount("/etc/fstab", folder);
+  if (expected > 0 && expected > deepest_mount("/proc/self/mounts", folder) && stat("/proc/self/mounts", &root) == 0)
+    return "/etc/fstab has a volume for it that is not mounted";
+  if ((is_within(folder, "/mnt") || is_within(folder, "/media")) && stat("/", &root) == 0 &&
+      root.st_dev == about.st_dev && deepest_mount("/proc/self/mounts", folder) == 0)
+    return "no volume is mounted there";
+  if (may_be_beside || statfs(existing, &volume) != 0) return NULL;
+  if (volume.f_type == OVERLAYFS_SUPER_MAGIC)
+    return "it is in a container's own file system, which ends with the container";
+  return volume.f_type == TMPFS_MAGIC ? "it is in memory, and ends with the next reboot" : NULL;
+}
+
+int64_t trilha_archive_first_in_name(const char *file) {
+  const char *name = strchr(file, '/');
+  return name == NULL ? 0 : strtoll(name + strspn(name, "/_"), NULL, 10);
+}

@@ -1,0 +1,173 @@
+/* archive/marker: the archive's marker file, and the claims in the database that it refers to. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "archive/place.h"
+#include "base/fault.h"
+#include "json/json.h"
+
+enum { MARKER_MAX = 4096 };
+/* Query engines skip files whose name begins with an underscore. */
+static const char marker_name[] = "_trilha-archive";
+
+#define COPY(out, value) snprintf(out, sizeof(out), "%.*s", (int)(value).size, (value).size == 0 ? "" : (value).data)
+
+static trilha_status keep_file(void *user, const trilha_archive_value *columns, trilha_error *err) {
+  trilha_archive_place *p = user;
+  char path[4096];
+  struct stat about;
+  (void)err;
+  COPY(path, columns[0].text);
+  p->device = columns[1].number;
+  if (stat(path, &about) != 0) return TRILHA_OK;
+  p->inode = (int64_t)about.st_ino;
+  p->device = (int64_t)about.st_dev;
+  return TRILHA_OK;
+}
+
+static trilha_status keep_place(void *user, const trilha_archive_value *columns, trilha_error *err) {
+  trilha_archive_place *p = user;
+  (void)err;
+  COPY(p->log, columns[0].text);
+  p->log_first = columns[1].number;
+  COPY(p->recorded, columns[2].text);
+  p->claimed = *p->recorded != '\0';
+  p->kinship = trilha_text_is(columns[3].text, "same")   ? TRILHA_ARCHIVE_SAME
+               : trilha_text_is(columns[3].text, "copy") ? TRILHA_ARCHIVE_COPY
+                                                         : TRILHA_ARCHIVE_SUCCESSOR;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_archive_read_record(trilha_archive *a, trilha_archive_place *p, trilha_archive_records *ret_parts,
+                                         trilha_error *err) {
+  char configured[TRILHA_ARCHIVE_LOCATION_MAX];
+  trilha_archive_records own = {0}, *all = ret_parts == NULL ? &own : ret_parts;
+  const trilha_archive_statement file = {"database_file", .visit = keep_file, .user = p};
+  trilha_status status = trilha_archive_sql(a, &file, trilha_archive_soon(), err);
+  const trilha_archive_value inode[] = {TRILHA_ARCHIVE_NUMBER(p->inode)};
+  const trilha_archive_statement place = {"place", TRILHA_ARCHIVE_PARAMETERS(inode), .visit = keep_place, .user = p};
+  if (status == TRILHA_OK) status = trilha_archive_read_parts(a, 0, INT64_MAX, trilha_archive_soon(), all, err);
+  if (status == TRILHA_OK) status = trilha_archive_sql(a, &place, trilha_archive_soon(), err);
+  for (size_t i = 0; status == TRILHA_OK && i < all->count; i++)
+    if (!trilha_archive_is(&all->parts[i], "planned")) p->newest = all->parts[i];
+  free(own.parts);
+  if (!p->claimed) memcpy(p->recorded, p->newest.location, sizeof p->recorded);
+  p->slip = trilha_archive_configured_location(a, configured);
+  if (*p->location == '\0') memcpy(p->location, *configured == '\0' ? p->recorded : configured, sizeof p->location);
+  return status;
+}
+
+/* --- reading ------------------------------------------------------------------------------------------------------ */
+
+static trilha_status keep_claim(void *user, const trilha_archive_value *columns, trilha_error *err) {
+  trilha_archive_place *p = user;
+  (void)err;
+  p->marker = TRILHA_ARCHIVE_MARKER_KNOWN;
+  COPY(p->claim_location, columns[0].text);
+  p->claim_last = columns[1].number;
+  return TRILHA_OK;
+}
+
+static trilha_status classify(trilha_archive *a, trilha_archive_place *p, trilha_text text, trilha_error *err) {
+  trilha_json_document *document = NULL;
+  unsigned char id[16];
+  trilha_status status = trilha_json_parse(text, &TRILHA_JSON_LIMITS, &document, NULL, NULL);
+  p->marker = TRILHA_ARCHIVE_MARKER_DAMAGED;
+  if (status != TRILHA_OK) return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : TRILHA_OK;
+  const trilha_text log = trilha_json_member_string(document->values, "log");
+  const trilha_archive_value token[] = {TRILHA_ARCHIVE_TEXT(trilha_json_member_string(document->values, "token"))};
+  const trilha_archive_statement find = {"find_claim", TRILHA_ARCHIVE_PARAMETERS(token), .visit = keep_claim,
+                                         .user = p};
+  if (log.data != NULL && trilha_uuid_parse(token->text, id)) {
+    /* A marker that was written while the log was empty names no log. */
+    const bool foreign = log.size > 0 && !trilha_text_is(log, p->log);
+    p->marker = foreign ? TRILHA_ARCHIVE_MARKER_FOREIGN : TRILHA_ARCHIVE_MARKER_AHEAD;
+    if (!foreign) status = trilha_archive_sql(a, &find, trilha_archive_soon(), err);
+  }
+  trilha_json_document_free(document);
+  return status;
+}
+
+bool trilha_archive_may_be_absent(const trilha_error *cause) {
+  return strcmp(cause->code, "ARCHIVE_MISSING") == 0 || strstr(cause->text, "403 AccessDenied") != NULL;
+}
+
+/* Leaves p->marker as it is if the file does not exist. */
+static trilha_status read_one(trilha_archive *a, trilha_archive_place *p, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED text = {0};
+  trilha_error cause = {0};
+  const trilha_archive_object object = {p->location, p->marker_file, .size = MARKER_MAX,
+                                        .deadline = trilha_archive_soon()};
+  if (trilha_archive_get(a, &object, NULL, false, &text, &cause) == TRILHA_OK)
+    return classify(a, p, trilha_buffer_text(&text), err);
+  return trilha_archive_may_be_absent(&cause) ? TRILHA_OK : trilha_error_copy(err, &cause);
+}
+
+trilha_status trilha_archive_read_marker(trilha_archive *a, trilha_archive_place *p, trilha_error *err) {
+  p->marker = TRILHA_ARCHIVE_MARKER_ABSENT;
+  snprintf(p->marker_file, sizeof p->marker_file, "%s", marker_name);
+  trilha_status status = read_one(a, p, err);
+  if (status != TRILHA_OK || p->marker != TRILHA_ARCHIVE_MARKER_FOREIGN) return status;
+  /* Logs that shared a location before it had a marker go on sharing it, each with a marker of its own. */
+  snprintf(p->marker_file, sizeof p->marker_file, "%s-%s", marker_name, p->log);
+  return read_one(a, p, err);
+}
+
+/* --- writing ------------------------------------------------------------------------------------------------------ */
+
+static trilha_status write_marker(trilha_archive *a, const trilha_archive_place *p, const char *token,
+                                  trilha_error *err) {
+  char text[256], now[TRILHA_TIMESTAMP_SIZE];
+  const bool absent = p->marker == TRILHA_ARCHIVE_MARKER_ABSENT || p->marker == TRILHA_ARCHIVE_MARKER_FOREIGN;
+  const trilha_archive_object object = {p->location, p->marker_file, .deadline = trilha_archive_soon(),
+                                        .if_absent = absent};
+  trilha_timestamp_format(trilha_clock_wall_us(), now);
+  snprintf(text, sizeof text, "{\"version\":1,\"log\":\"%s\",\"token\":\"%s\",\"written_at\":\"%s\"}\n", p->log, token,
+           now);
+  trilha_error cause = {0};
+  trilha_status status = trilha_archive_put(a, &object, trilha_text_of(text), &cause);
+  if (status != TRILHA_OK && status != TRILHA_CONFLICT) return trilha_error_copy(err, &cause);
+  /* Any known token will do: another archiver of this database may have written its own since. */
+  trilha_archive_place after = *p;
+  status = trilha_archive_read_marker(a, &after, err);
+  if (status != TRILHA_OK || after.marker == TRILHA_ARCHIVE_MARKER_KNOWN) return status;
+  if (after.marker != p->marker && after.marker == TRILHA_ARCHIVE_MARKER_AHEAD)
+    return trilha_archive_require_owner(&after, err);
+  return trilha_archive_fail(&object, TRILHA_UNAVAILABLE, "ARCHIVE_UNAVAILABLE",
+                             "it cannot be read back as it was written; check the storage and the right to read it",
+                             err);
+}
+
+trilha_status trilha_archive_write_claim(trilha_archive *a, const trilha_archive_place *p,
+                                         const trilha_archive_claim *claim, trilha_error *err) {
+  unsigned char id[16];
+  char token[TRILHA_UUID_TEXT_SIZE];
+  int64_t confirmed = 0;
+  if (!trilha_uuid_v4(id))
+    return trilha_error_set(err, TRILHA_IO, "ARCHIVE_UNAVAILABLE", "no random bytes for a token");
+  trilha_uuid_format(id, token);
+  const trilha_archive_value row[] = {
+      TRILHA_ARCHIVE_STRING(token), TRILHA_ARCHIVE_STRING(p->location),
+      TRILHA_ARCHIVE_NUMBER(claim->last > p->newest.last ? claim->last : p->newest.last),
+      TRILHA_ARCHIVE_NUMBER(p->inode)};
+  const trilha_archive_value change[] = {
+      TRILHA_ARCHIVE_STRING(token), TRILHA_ARCHIVE_STRING(p->recorded),
+      TRILHA_ARCHIVE_STRING(claim->moved == NULL ? "[]" : claim->moved),
+      TRILHA_ARCHIVE_TEXT(claim->action == NULL ? (trilha_text){0} : trilha_text_of(claim->action)),
+      TRILHA_ARCHIVE_STRING(claim->user)};
+  const trilha_archive_statement insert = {"claim", TRILHA_ARCHIVE_WRITE, TRILHA_ARCHIVE_PARAMETERS(row)};
+  const trilha_archive_statement confirm = {"confirm_claim", TRILHA_ARCHIVE_WRITE, TRILHA_ARCHIVE_PARAMETERS(change),
+                                            trilha_archive_keep_number, &confirmed};
+  trilha_status status = trilha_archive_sql(a, &insert, trilha_archive_soon(), err);
+  if (status != TRILHA_OK) trilha_error_while(err, "claiming the archive, which needs the log's owner");
+  if (status == TRILHA_OK) status = write_marker(a, p, token, err);
+  if (status == TRILHA_OK && TRILHA_FAULT("archive.claim.written"))
+    status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
+  if (status == TRILHA_OK) status = trilha_archive_sql(a, &confirm, trilha_archive_soon(), err);
+  if (status != TRILHA_OK || confirmed != 0) return status;
+  return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_NOT_PROVEN",
+                          "%s was not recorded, because another archiver has used another location meanwhile; stop it, "
+                          "copy any new files, and try again",
+                          p->location);
+}

@@ -1,0 +1,235 @@
+/* archive/recover: finds files that the catalogue lacks, and takes back their events that the log lacks.
+ *
+ * Events are compared by id: a restored database may have given their numbers to others. */
+#include <fnmatch.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "archive/place.h"
+#include "base/fault.h"
+
+enum { BATCH_ROWS = 200, BATCH_BYTES = 1 << 20 }; /* publishers wait for each batch */
+
+typedef struct stray {
+  trilha_archive_record part;
+  int64_t lacking;
+  bool ours;
+} stray;
+
+typedef struct survey {
+  trilha_archive *archive;
+  const trilha_archive_place *place;
+  const trilha_archive_job *job;
+  int64_t after; /* files that begin at or below this are left out, except one that may be another log's first */
+  trilha_archive_records catalogue;
+  bool has_catalogued;
+  stray *files, *current;
+  size_t count, capacity;
+  trilha_buffer json;
+  trilha_archive_pace pace;
+  int64_t added, renumbered;
+} survey;
+
+static void survey_done(survey *s) {
+  free(s->catalogue.parts);
+  free(s->files);
+  trilha_buffer_done(&s->json);
+}
+
+static bool is_catalogued(const survey *s, const char *file, int64_t first) {
+  size_t low = 0;
+  for (size_t high = s->catalogue.count; low < high;) {
+    const size_t middle = low + (high - low) / 2;
+    if (s->catalogue.parts[middle].first < first)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  return low < s->catalogue.count && strcmp(s->catalogue.parts[low].file, file) == 0;
+}
+
+static trilha_status add_file(void *user, const char *file, int64_t bytes, trilha_error *err) {
+  static const char shape[] =
+      "????"
+      "-??"
+      "/???????????????????"
+      "-????????????????.parquet";
+  survey *s = user;
+  const int64_t first = trilha_archive_first_in_name(file);
+  if (fnmatch(shape, file, FNM_PATHNAME) != 0 || first <= 0) return TRILHA_OK;
+  const bool catalogued = is_catalogued(s, file, first);
+  s->has_catalogued |= catalogued;
+  if (catalogued || (first <= s->after && first > s->place->log_first)) return TRILHA_OK;
+  if (s->count == s->capacity) {
+    stray *more = realloc(s->files, (s->capacity * 2 + 1) * sizeof *more);
+    if (more == NULL) return trilha_error_no_memory(err);
+    s->files = more;
+    s->capacity = s->capacity * 2 + 1;
+  }
+  stray *f = &s->files[s->count++];
+  *f = (stray){.part = {.first = first, .bytes = bytes, .state = "newer"}};
+  memcpy(f->part.location, s->place->location, sizeof f->part.location);
+  memcpy(f->part.month, file, sizeof f->part.month - 1);
+  snprintf(f->part.file, sizeof f->part.file, "%s", file);
+  return TRILHA_OK;
+}
+
+static int by_first(const void *left, const void *right) {
+  const trilha_archive_record *a = &((const stray *)left)->part, *b = &((const stray *)right)->part;
+  return a->first == b->first ? strcmp(a->file, b->file) : a->first < b->first ? -1 : 1;
+}
+
+static trilha_status run_with_json(survey *s, trilha_archive_statement statement, trilha_error *err) {
+  trilha_buffer_add_char(&s->json, ']');
+  const trilha_archive_value json = TRILHA_ARCHIVE_TEXT(trilha_buffer_text(&s->json));
+  statement.parameters = &json;
+  statement.parameter_count = 1;
+  trilha_status status = trilha_buffer_check(&s->json, err);
+  if (status == TRILHA_OK) status = trilha_archive_sql(s->archive, &statement, trilha_archive_soon(), err);
+  trilha_buffer_clear(&s->json);
+  return status;
+}
+
+static trilha_status count_lacking(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
+  survey *s = user;
+  char id[TRILHA_UUID_TEXT_SIZE];
+  int64_t lacking = 0;
+  for (size_t i = 0; i < count; i++) {
+    trilha_uuid_format(rows[i].event_id, id);
+    trilha_buffer_add_format(&s->json, "%c\"%s\"", i == 0 ? '[' : ',', id);
+  }
+  trilha_status status = run_with_json(
+      s, (trilha_archive_statement){"count_lacking", .visit = trilha_archive_keep_number, .user = &lacking}, err);
+  s->current->lacking += lacking;
+  return status == TRILHA_OK ? trilha_archive_go_on(s->job, err) : status;
+}
+
+/* A file that has an event of the log is the log's. One without any is the log's if the location is, unless another log
+ * shares the location. Every log's first file begins at its first event, which gives the other log away. */
+static void attribute(survey *s) {
+  const trilha_archive_place *p = s->place;
+  bool proven = s->has_catalogued || *p->log == '\0' || p->marker == TRILHA_ARCHIVE_MARKER_KNOWN ||
+                p->marker == TRILHA_ARCHIVE_MARKER_AHEAD;
+  bool shared = p->marker == TRILHA_ARCHIVE_MARKER_FOREIGN && *p->log != '\0';
+  for (size_t i = 0; i < s->count; i++) {
+    stray *f = &s->files[i];
+    f->ours = f->lacking < f->part.events;
+    proven |= f->ours;
+    shared |= !f->ours && f->part.first <= p->log_first;
+  }
+  for (size_t i = 0; i < s->count; i++) {
+    stray *f = &s->files[i];
+    f->ours = (f->ours || (proven && !shared)) && (s->after == 0 || f->part.first > s->after);
+  }
+}
+
+static trilha_status look(survey *s, bool must_list, trilha_error *err) {
+  trilha_error cause = {0};
+  trilha_status status = trilha_archive_read_parts(s->archive, 0, INT64_MAX, trilha_archive_soon(), &s->catalogue, err);
+  if (status != TRILHA_OK) return status;
+  status = trilha_archive_list_files(s->archive, s->place->location, add_file, s, &cause);
+  const bool unlisted =
+      status != TRILHA_OK && status != TRILHA_NO_MEMORY && trilha_archive_is_bucket(s->place->location);
+  if (unlisted && !must_list) s->count = 0;
+  if (unlisted && !must_list) return TRILHA_OK;
+  if (unlisted)
+    trilha_error_while(&cause, "looking for files that are newer than the database, which needs s3:ListBucket");
+  if (status != TRILHA_OK) return trilha_error_copy(err, &cause);
+  if (s->count > 1) qsort(s->files, s->count, sizeof *s->files, by_first);
+  for (size_t i = 0; status == TRILHA_OK && i < s->count; i++) {
+    s->current = &s->files[i];
+    status = trilha_archive_read_found(s->archive, &s->current->part, count_lacking, s, err);
+  }
+  attribute(s);
+  return status;
+}
+
+static trilha_archive_strays count_of(const survey *s) {
+  trilha_archive_strays strays = {0};
+  for (size_t i = 0; i < s->count; i++) {
+    strays.newer += s->files[i].lacking > 0 && s->files[i].ours;
+    strays.foreign += s->files[i].lacking > 0 && !s->files[i].ours;
+  }
+  return strays;
+}
+
+trilha_status trilha_archive_count_strays(trilha_archive *a, const trilha_archive_place *p,
+                                          const trilha_archive_job *job, trilha_archive_strays *out,
+                                          trilha_error *err) {
+  const bool ahead = p->marker == TRILHA_ARCHIVE_MARKER_AHEAD;
+  survey s = {.archive = a, .place = p, .job = job, .after = ahead ? 0 : p->newest.last};
+  trilha_status status = look(&s, ahead, err);
+  *out = count_of(&s);
+  survey_done(&s);
+  return status;
+}
+
+/* --- taking events back ------------------------------------------------------------------------------------------- */
+
+static trilha_status add_counts(void *user, const trilha_archive_value *columns, trilha_error *err) {
+  survey *s = user;
+  (void)err;
+  s->added += columns[0].number;
+  s->renumbered += columns[1].number;
+  return TRILHA_OK;
+}
+
+static trilha_status write_group(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
+  survey *s = user;
+  const trilha_archive_statement insert = {"recover_rows", TRILHA_ARCHIVE_WRITE, .visit = add_counts, .user = s};
+  trilha_status status = TRILHA_OK;
+  for (size_t done = 0; status == TRILHA_OK && done < count;) {
+    trilha_archive_add_row(&s->json, &rows[done++]);
+    if (done < count && done % BATCH_ROWS != 0 && s->json.size < BATCH_BYTES) continue;
+    status = trilha_archive_wait_turn(s->archive, &s->pace, s->job, err);
+    if (status == TRILHA_OK) status = run_with_json(s, insert, err);
+    s->pace.log_end = 0; /* the log has grown by this batch, which is no sign of a publisher */
+    if (status == TRILHA_OK && TRILHA_FAULT("archive.recover.inserted_some"))
+      status = trilha_error_set(err, TRILHA_IO, "FAULT", "fault point");
+  }
+  return status;
+}
+
+static trilha_status take_back(survey *s, stray *f, const char *user, trilha_error *err) {
+  const trilha_archive_value p[] = {TRILHA_ARCHIVE_STRING(f->part.location), TRILHA_ARCHIVE_STRING(f->part.file),
+                                    TRILHA_ARCHIVE_NUMBER(f->lacking), TRILHA_ARCHIVE_STRING(user)};
+  const trilha_archive_statement audit = {"recover_begin", TRILHA_ARCHIVE_WRITE, TRILHA_ARCHIVE_PARAMETERS(p)};
+  s->added = s->renumbered = 0;
+  trilha_status status = trilha_archive_sql(s->archive, &audit, trilha_archive_soon(), err);
+  if (status == TRILHA_OK) status = trilha_archive_read_found(s->archive, &f->part, write_group, s, err);
+  f->lacking = s->added;
+  snprintf(f->part.state, sizeof f->part.state, "%s", s->renumbered > 0 ? "renumbered" : "recovered");
+  return status;
+}
+
+static trilha_status require_archive(const survey *s, trilha_error *err) {
+  const trilha_archive_place *p = s->place;
+  const trilha_archive_strays strays = count_of(s);
+  const bool marked = p->marker == TRILHA_ARCHIVE_MARKER_KNOWN || p->marker == TRILHA_ARCHIVE_MARKER_AHEAD;
+  if (marked || s->has_catalogued || strays.newer > 0 || (int64_t)s->count > strays.foreign) return TRILHA_OK;
+  if (strays.foreign > 0 || p->marker == TRILHA_ARCHIVE_MARKER_FOREIGN) return trilha_archive_refuse_foreign(p, err);
+  return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_NOT_PROVEN",
+                          "%s has no archive; check the location, and mount its volume", p->location);
+}
+
+trilha_status trilha_archive_recover_events(trilha_archive *a, const trilha_archive_job *job, const char *user,
+                                            trilha_error *err) {
+  trilha_archive_place p = {0};
+  survey s = {.archive = a, .place = &p, .job = job};
+  trilha_status status = trilha_archive_read_record(a, &p, NULL, err);
+  if (status == TRILHA_OK && *p.location == '\0')
+    return job->quick ? TRILHA_OK : trilha_archive_refuse_no_location("--from", err);
+  if (status == TRILHA_OK) status = trilha_archive_read_marker(a, &p, err);
+  if (status != TRILHA_OK || (job->quick && p.marker == TRILHA_ARCHIVE_MARKER_KNOWN)) return status;
+  status = look(&s, !job->quick || p.marker == TRILHA_ARCHIVE_MARKER_AHEAD, err);
+  if (status == TRILHA_OK && !job->quick) status = require_archive(&s, err);
+  for (size_t i = 0; status == TRILHA_OK && i < s.count; i++) {
+    stray *f = &s.files[i];
+    if (!f->ours || f->lacking == 0) continue;
+    if (!job->dry_run) status = take_back(&s, f, user, err);
+    f->part.events = f->lacking;
+    if (status == TRILHA_OK && f->lacking > 0) status = trilha_archive_report(job, &f->part, NULL, err);
+  }
+  survey_done(&s);
+  return status;
+}

@@ -1,0 +1,310 @@
+# archive: rows leave only for this log's archive, from the database that owns it; an archive that is ahead gives its events back.
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import tempfile
+import uuid
+
+from mock_bucket import Bucket
+from rig import KIND, MARKER, TYPES, Log, Scene, on_postgresql, parsed, postgres, program, tap
+
+ALL = ("--before", "2999-01-01")
+ALL_TYPES = [word for name in TYPES for word in ("--type", name)]
+
+
+def contents(folder):
+    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def refused(log, code, *words, to="cold", status=1):
+    """The dry run and the run both refuse, and change neither the log nor a file."""
+    before = log.rows(), log.parts(), contents(log.folder.path / to)
+    said = [log.run("archive", "run", f"--to={to}", *ALL, *words, *more, status=status).err for more in ((), ("--yes",))]
+    assert said[0] == said[1] and code in said[0], said
+    assert (log.rows(), log.parts(), contents(log.folder.path / to)) == before
+    return said[0]
+
+
+def finding(log):
+    [found] = [f for f in parsed(log.folder.run("doctor", "--json", TRILHA_STORE=log.url).out) if f["check"] == "archive"]
+    return found
+
+
+def forget_identity(log, *folders):
+    """Leaves the archive as release 0.2.0 makes it."""
+    log.sql("DELETE FROM {core}archive_claim")
+    for folder in folders:
+        (folder / MARKER).unlink()
+
+
+def ids(log):
+    return [event["event_id"] for event in parsed(log.replay())]
+
+
+def test_a_volume_that_is_away_gets_no_events():
+    with Scene((4, 4)) as s:
+        before, cold, away = s.log.replay(), s.folder.path / "mnt/cold", s.folder.path / "away"
+        assert f"new archive: {cold}\n" in s.log.run("archive", "run", "--to", "mnt/cold").out and not cold.parent.exists()
+        assert f"new archive: {cold}\n" in s.log.archive("--before", "2024-02-01", to="mnt/cold").out
+        shutil.copytree(cold, s.folder.path / "outdated")
+        assert s.log.archive(to="mnt/cold").out.startswith(f"archive: {cold}\n")
+        cold.rename(away)
+        assert "mount its volume" in refused(s.log, "ARCHIVE_NOT_PROVEN", to="mnt/cold") and not cold.exists()
+        (s.folder.path / "outdated").rename(cold)
+        refused(s.log, "ARCHIVE_NOT_PROVEN", to="mnt/cold")
+        assert str(cold) in refused(s.log, "ARCHIVE_NOT_PROVEN", to="other")
+        shutil.rmtree(cold)
+        away.rename(cold)
+
+        process = s.log.start("archive", "run", "--to", "mnt/cold", "--yes", *ALL, TRILHA_FAULT="archive.move.compared=pause")
+        assert os.WIFSTOPPED(os.waitpid(process.pid, os.WUNTRACED)[1])
+        cold.rename(away)
+        process.send_signal(signal.SIGCONT)
+        assert b"ARCHIVE_NOT_PROVEN" in process.communicate(timeout=program.TIMEOUT_S)[1] and len(s.log.rows()) == 3
+        away.rename(cold)
+        s.log.archive(*ALL, to="mnt/cold")
+        assert s.log.replay() == before and len(s.log.rows()) == 1
+
+
+def test_a_location_that_is_probably_a_slip_is_refused():
+    with Scene((2,)) as s:
+        for slip in ("s3:/events/trilha", "s3:events", "S3:/events", "s3//events", "arn:aws:s3:::events", "events.s3.amazonaws.com/x", "gs:/x", "file:/x",
+                     "backup@host:cold", "C:\\cold", "~", "~/cold", "$COLD", "a/${COLD}/b", "%COLD%", "{{ cold }}",
+                     "undefined/cold", "'cold'", "cold ", "--yes"):
+            assert "ARCHIVE_SETTING_INVALID" in s.log.run("archive", "run", f"--to={slip}", "--yes", status=2).err, slip
+            assert not (s.folder.path / slip.split("/")[0]).exists()
+        assert str(s.folder.path / "s3:events") in s.log.run("archive", "adopt", "--to", "s3:events", "--yes", status=2).err
+        assert "topmost" in s.log.run("archive", "run", "--to", f"/{uuid.uuid4()}/cold", status=1).err
+        s.log.archive(to="./s3:events")
+
+
+@tap.only_if(KIND == "sqlite")
+def test_a_first_archive_in_memory_is_created_only_on_purpose():
+    with Scene((2,)) as s, tempfile.TemporaryDirectory(dir="/dev/shm") as memory:
+        if os.stat(memory).st_dev != s.folder.path.stat().st_dev:  # otherwise the database would be lost with it
+            assert "in memory" in refused(s.log, "ARCHIVE_NOT_PROVEN", to=memory)
+        s.log.run("archive", "adopt", "--to", memory, "--yes")
+        assert "events archived: 2" in s.log.archive(to=memory).out
+
+
+def test_a_copy_of_the_database_cannot_write_to_the_archive():
+    with Scene((4, 4)) as s:
+        before = s.log.replay()
+        s.log.archive("--before", "2024-02-01")
+        copy, heir = s.copy(), s.copy("heir")
+        refused(copy, "ARCHIVE_NOT_OWNER")
+        if s.log.is_sqlite:
+            s.log.sql("PRAGMA wal_checkpoint(TRUNCATE)")
+            refused(Log(s.folder, f"sqlite:{shutil.copy(s.log.path, s.folder.path / 'plain.db')}"), "ARCHIVE_NOT_OWNER")
+        (s.folder.path / "alias").symlink_to("cold")
+        refused(copy, "ARCHIVE_NOT_OWNER", to="alias")
+        assert "ARCHIVE_NOT_OWNER" in copy.run("archive", "adopt", "--to", "alias", "--yes", status=1).err
+        assert "--take-over" in finding(copy)["fix"] and "--yes" not in finding(copy)["fix"]
+        untouched = contents(s.folder.path / "cold")
+        assert "stays in" in copy.run("archive", "adopt", "--to", "own", "--allow-missing", "--yes").out
+        copy.archive(to="own")
+        assert copy.replay() == before and contents(s.folder.path / "cold") == untouched
+
+        s.log.archive()
+        heir.run("archive", "adopt", "--take-over", "--yes")
+        heir.archive(*ALL)
+        refused(s.log, "ARCHIVE_NOT_OWNER")
+        assert heir.replay() == s.log.replay() == before
+
+
+def test_another_log_is_refused_unless_it_has_always_shared_the_location():
+    with Scene((4, 4)) as s:
+        other, cold = s.database("other"), s.folder.path / "cold"
+        other.install_log()
+        other.publish(3)
+        s.log.archive("--before", "2024-02-01")
+        refused(other, "ARCHIVE_FOREIGN")
+        forget_identity(s.log, cold)
+        refused(other, "ARCHIVE_FOREIGN")
+        assert "ARCHIVE_FOREIGN" in other.run("archive", "recover", "--from", "cold", "--yes", status=1).err
+        other.archive(*ALL, to="second")
+        forget_identity(other, s.folder.path / "second")
+        shutil.copytree(s.folder.path / "second", cold, dirs_exist_ok=True)
+        other.sql(f"UPDATE {{core}}archive_part SET location = '{cold}'")
+        for log in (s.log, other, s.log, other):
+            log.publish(1)
+            assert "events archived" in log.archive(*ALL).out and "no event" in log.run("archive", "recover", "--yes").out
+
+
+def test_an_archive_without_a_marker_is_adopted_by_its_newest_file():
+    with Scene((4, 4, 4)) as s:
+        before, cold = s.log.replay(), s.folder.path / "cold"
+        s.log.archive("--before", "2024-02-01")
+        forget_identity(s.log, cold)
+        copy = s.copy()
+        cold.rename(s.folder.path / "moved")
+        refused(s.log, "ARCHIVE_NOT_PROVEN")
+        refused(copy, "ARCHIVE_NOT_OWNER", to="moved")
+        s.log.archive("--before", "2024-02-01", to="moved", status=-signal.SIGKILL, TRILHA_FAULT="archive.claim.written=kill")
+        s.log.archive(to="moved")
+        assert {part["location"] for part in s.log.parts()} == {str(s.folder.path / "moved")} and s.log.replay() == before
+        refused(copy, "ARCHIVE_NOT_OWNER", to="moved")
+
+
+def test_a_move_verifies_the_copy_alone_and_records_it():
+    with Scene((4, 4)) as s:
+        before, cold, new = s.log.replay(), s.folder.path / "cold", s.folder.path / "new"
+        s.log.archive()
+        shutil.copytree(cold, new)
+        damaged = new / s.files()[0].relative_to(cold)
+        damaged.write_bytes(damaged.read_bytes()[:-1])
+        assert str(damaged) in s.log.run("archive", "verify", "--from", "new", status=1).out
+        s.log.run("archive", "verify", "--from", "absent", status=1)
+        s.folder.write("trilha.yaml", "archive: {to: new}\n")
+        assert str(damaged) in s.log.run("archive", "verify", status=1).out and str(damaged) in finding(s.log)["text"]
+        assert str(damaged) in s.log.run("archive", "adopt", "--allow-missing", "--yes", status=1).err
+        refused(s.log, "ARCHIVE_DAMAGED", to="new")
+        cold.rename(s.folder.path / "away")
+        said = s.log.run("events", "replay", status=1).err
+        assert "ARCHIVE_DAMAGED" in said and str(damaged) in said and str(cold) in said
+        (s.folder.path / "away").rename(cold)
+
+        shutil.copy(s.files()[0], damaged)
+        next(new.rglob("_*.json")).unlink()
+        assert "archive adopt" in s.log.run("archive", "verify", status=1).out and "archive adopt" in finding(s.log)["fix"]
+        s.log.run("archive", "adopt")
+        assert {part["location"] for part in s.log.parts()} == {str(cold)}
+        s.log.run("archive", "adopt", "--yes")
+        assert str(new) in refused(s.log, "ARCHIVE_NOT_PROVEN"), "a job that still names the old location"
+        shutil.rmtree(cold)
+        (s.folder.path / "trilha.yaml").unlink()
+        s.log.run("archive", "verify")
+        assert s.log.replay() == before and finding(s.log)["level"] == "ok"
+
+
+def test_a_restored_backup_takes_back_newer_events_with_their_numbers():
+    with Scene((4,)) as s:
+        backup = s.copy()
+        if KIND != "sqlite":
+            s.log.run("log", "partition", "--yes")
+            backup.run("log", "partition", "--yes")
+            for _ in range(3):
+                s.log.sql("UPDATE core.event_log_partition SET month = month - interval '1 month'")
+                s.log.run("log", "maintain")
+        s.log.publish(251)
+        rows = s.log.rows()[:-1]
+        s.log.archive(*ALL)
+        assert "archive recover --from" in backup.run("restore", "begin", "--reason", "test").out
+        assert "250 events" in backup.run("archive", "restore", "--all", "--from", "cold").out
+        s.folder.write("trilha.yaml", "archive: {to: cold}\n")
+        assert s.files()[-1].name in backup.run("restore", "begin", "--reason", "test").out
+        assert [part["events"] for part in backup.restore("status")["log"]["newer_archive_files"]] == [250]
+        assert finding(backup)["level"] == "problem" and "archive recover" in finding(backup)["fix"]
+        refused(backup, "ARCHIVE_NOT_OWNER")
+        assert "ARCHIVE_AHEAD" in backup.run("archive", "adopt", "--take-over", "--yes", status=1).err
+        assert "events to take back: 250" in backup.run("archive", "recover").out and len(backup.rows()) == 7
+        if KIND != "sqlite":
+            backup.run("log", "maintain")
+
+        backup.run("archive", "recover", "--yes", status=-signal.SIGKILL, TRILHA_FAULT="archive.recover.inserted_some=kill")
+        assert "--take-over" in backup.run("archive", "recover", "--yes").out and backup.rows() == rows
+        backup.run("archive", "adopt", "--take-over", "--yes")
+        backup.restore("finish")
+        assert backup.publish(2)[0] > 10 ** 15
+        before = backup.replay()
+        backup.archive(*ALL)
+        assert backup.replay() == before and finding(backup)["level"] == "ok" and "no event" in backup.run("archive", "recover").out
+
+
+def test_newer_events_are_appended_when_the_restored_log_has_gone_on():
+    with Scene((3,)) as s:
+        s.log.archive()
+        backups = s.copy("jumped"), s.copy("reused")
+        kept = ids(s.log)
+        s.log.publish(6)
+        lost = ids(s.log)[len(kept):-1]
+        s.log.archive(*ALL)
+        backups[0].restore("begin")
+        backups[0].restore("finish")
+        for backup in backups:
+            backup.publish(2)
+            backup.sql(f"INSERT INTO {{core}}event_log (event_id, tipo, origem, payload) VALUES ('{lost[1]}', '{TYPES[0]}', 'sent again', '{{}}')")
+            known = ids(backup)
+            backup.consume("billing", *ALL_TYPES)
+            assert "4 events" in backup.run("restore", "status").out
+            assert "new sequence numbers" in backup.run("archive", "recover", "--yes").out
+            assert ids(backup) == [*known, lost[0], *lost[2:]]
+            assert backup.consume("billing", *ALL_TYPES) == [int(row[0]) for row in backup.rows()[-4:]], "no cursor skips them"
+            assert backup.publish(1) and "no event" in backup.run("archive", "recover", "--yes").out
+
+
+@tap.only_if(KIND == "sqlite")
+def test_a_bucket_has_one_owner_and_needs_listing_only_after_a_restore():
+    with Scene((3, 3)) as s, Bucket() as bucket:
+        s.folder.write("trilha.yaml", bucket.section(to="s3://events/env=prod"))
+        marker, backup, bucket.may_list = f"/events/env=prod/{MARKER}", s.copy(), False
+        assert "new archive: s3://events/env=prod" in s.log.archive("--before", "2024-02-01", to=None).out
+        del bucket.objects[marker]
+        s.log.sql("DELETE FROM {core}archive_claim")
+        s.log.archive("--before", "2024-02-01", to=None)
+        assert marker in bucket.objects
+
+        bucket.before = lambda request, key: request.command == "PUT" and key in bucket.objects and (403, "AccessDenied")
+        assert "events archived: 3" in s.log.archive(to=None).out, "storage that never overwrites"
+        s.log.publish(3)
+        bucket.before = lambda request, key: request.command == "PUT" and key.endswith(".json") and (200, "Dropped")
+        assert ".json" in s.log.archive(*ALL, to=None, status=1).err and len(s.log.rows()) == 6
+        bucket.before = lambda *_: None
+        s.log.archive(*ALL, to=None)
+        s.log.run("archive", "verify")
+
+        objects = dict(bucket.objects)
+        assert "ARCHIVE_NOT_OWNER" in backup.archive(to=None, status=1).err
+        bucket.before = lambda request, _: request.command == "GET" and (403, "AccessDenied")
+        backup.archive(to=None, status=4)
+        bucket.before = lambda *_: None
+        assert "s3:ListBucket" in backup.run("restore", "begin", "--reason", "test").err
+        assert "s3:ListBucket" in backup.run("archive", "adopt", "--take-over", "--yes", status=1).err
+        bucket.may_list = True
+        assert "events taken back: 2" in backup.run("archive", "recover", "--yes").out
+        assert ids(backup) == ids(s.log)[:-1] and bucket.objects == objects
+
+
+def test_a_publisher_that_cannot_read_the_archive_is_told_that_the_id_is_stored():
+    with Scene((3,)) as s:
+        s.log.archive()
+        shutil.rmtree(s.folder.path / "cold")
+        event = {"event_id": str(uuid.UUID(int=2)), "tipo": TYPES[0], "origem": "loja", "payload": {"pedido": "A", "total": 1}}
+        done = s.log.run("publish", "--ndjson", stdin=json.dumps(event) + "\n", status=1)
+        assert "already stored as event 2" in done.out + done.err, done
+
+
+@on_postgresql
+def test_a_promoted_standby_goes_on_and_a_copied_data_directory_does_not():
+    def tool(name, *words):
+        return subprocess.run([program.ROOT / "tools" / name, *words], check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+
+    with program.Folder() as folder, tempfile.TemporaryDirectory() as scratch:
+        os.chmod(scratch, 0o755)
+        pair = pathlib.Path(scratch) / "pair"
+        tool("private-replica", "start", pair, "--owner", str(os.getpid()))
+        try:
+            a, b = (Log(folder, (pair / node / "url").read_text().strip()) for node in "ab")
+            a.install_log()
+            a.fill((3, 3))
+            a.publish(2)
+            a.archive("--before", "2024-02-01")
+            tool("private-replica", "kill", pair, "a")
+            tool("private-replica", "promote", pair, "b")
+            untouched = contents(folder.path / "cold")
+            b.archive("--before", "2024-02-01")
+            assert contents(folder.path / "cold") == untouched, "a promoted copy for tests may look the same, so an idle run claims nothing"
+            assert "events archived: 3" in b.archive().out
+            b.sql("UPDATE core.archive_claim SET host = host || '{\"port\": \"1\", \"started\": 1}'")
+            refused(b, "ARCHIVE_NOT_OWNER")
+            b.sql("UPDATE core.archive_claim SET host = host || jsonb_build_object('port', current_setting('port'))")
+            assert "events archived: 1" in b.archive(*ALL).out, "after a restart"
+            postgres.disconnect(b.url)
+        finally:
+            tool("private-replica", "stop", pair)
+
+
+tap.run(globals())
