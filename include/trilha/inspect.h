@@ -13,7 +13,7 @@ typedef trilha_status (*trilha_fact_visit)(void *user, const char *name, int64_t
 
 /** Connects to the database at `url` and visits its facts. Later versions may add names.
  *
- * SQLite: "file" (detail: its path). PostgreSQL:
+ * SQLite: "file" (detail: its path). PostgreSQL: "address" (detail: HOST:PORT/DATABASE as connected),
  * "server_version" (as server_version_num), "fsync" and "full_page_writes" (1 or 0), "connections_free", "xid_age",
  * "transaction_seconds" (the oldest that the role may see; detail: its process id), "prepared_seconds" (detail: its
  * name as an SQL literal) and "slot_bytes" (WAL kept for an inactive replication slot; detail: its name). The last

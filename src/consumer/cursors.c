@@ -1,6 +1,7 @@
 /* consumer/cursors: where a consumer begins, and stopping it when a cursor was lost or does not fit the log. */
 #include "base/error.h"
 #include "consumer/consumer_internal.h"
+#include "store/operator.h"
 
 static trilha_deadline soon(void) {
   return trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);
@@ -84,6 +85,20 @@ static trilha_status store_seeds(trilha_consumer *c, const trilha_cursor *cursor
                                           c->options.from == TRILHA_FROM_NOW ? NULL : &audit, soon(), err);
 }
 
+/* In a detached copy of a database, production's configuration must not deliver production's events. */
+static trilha_status skip_inherited(trilha_consumer *c, trilha_cursor *cursors, size_t count, trilha_error *err) {
+  int64_t inherited = 0;
+  const trilha_statement_call call = {TRILHA_STATEMENT_log_inherited, NULL, 0, trilha_cells_first_number, &inherited};
+  trilha_status status = c->options.from == TRILHA_FROM_NOW ? TRILHA_OK : trilha_statement_on_log(c->store, &call, err);
+  if (status != TRILHA_OK || cursors->last_sequence >= inherited) return status;
+  for (size_t i = 0; i < count; i++) cursors[i].last_sequence = inherited;
+  trilha_fields fields = {0};
+  add_cursor(&fields, c, cursors);
+  trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.inherited_skipped",
+              "this database is a detached copy; a new cursor starts after the events that it inherited", &fields);
+  return TRILHA_OK;
+}
+
 static trilha_status seed(trilha_consumer *c, trilha_error *err) {
   const int64_t log_end = c->mark.sequence_number;
   int64_t sequence = c->options.from == TRILHA_FROM_NOW ? log_end : 0;
@@ -99,7 +114,8 @@ static trilha_status seed(trilha_consumer *c, trilha_error *err) {
     return trilha_error_set(err, TRILHA_USAGE, "CONSUMER_OPTION_INVALID",
                             "cannot start at event %lld: the log ends at %lld", (long long)sequence + 1,
                             (long long)log_end);
-  trilha_status status = store_seeds(c, absent, count, err);
+  trilha_status status = skip_inherited(c, absent, count, err);
+  if (status == TRILHA_OK) status = store_seeds(c, absent, count, err);
   if (status != TRILHA_OK) return status;
   warn_of_lost_cursors(c);
   return read_cursors(c, c->positions, err);

@@ -59,6 +59,10 @@ void trilha_doctor_workers(trilha_doctor *d);
 void trilha_doctor_lanes(trilha_doctor *d);
 void trilha_doctor_inbox(trilha_doctor *d);
 
+/* losses.c. They add to other checks: the first to an outbox's lanes, the second to a restore. */
+void trilha_doctor_losses(trilha_doctor *d);
+void trilha_doctor_receiver(trilha_doctor *d);
+
 /* Either of the two. */
 void trilha_doctor_rights(trilha_doctor *d);
 void trilha_doctor_restore(trilha_doctor *d);

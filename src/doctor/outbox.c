@@ -187,6 +187,7 @@ void trilha_doctor_lanes(trilha_doctor *d) {
     d->reported++;
     return;
   }
+  trilha_doctor_losses(d);
   dead_lanes dead = {.d = d};
   trilha_error error = {0};
   trilha_status status = trilha_outbox_status(d->outbox, check_standing, &dead, &error);

@@ -140,6 +140,7 @@ static void report_unreadable_identity(trilha_doctor *d, const char *identity) {
 void trilha_doctor_restore(trilha_doctor *d) {
   trilha_restore_state state = {.size = sizeof state};
   if (!read_restore_state(d, &state)) return;
+  if (state.in_progress || state.identity_changed) trilha_doctor_receiver(d);
   if (state.in_progress) {
     trilha_doctor_fix(d, "restore finish --reason 'restore reconciled'");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,

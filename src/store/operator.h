@@ -45,7 +45,24 @@
   X(messages_by_id, false, "utttntuw") /* lowest, highest, limit, tenant, type, key, message type, correlation, destination */ \
   X(messages_of_aggregate, false, "utttntuw") /* the same, aggregate id, sequence after which */ \
   X(trail, false, "nnwtttutttn") /* below this operation, below this upkeep row, limit, NULL */ \
-  X(trail_of_message, false, "nnwtttutttn") /* the same with a message */
+  X(trail_of_message, false, "nnwtttutttn") /* the same with a message */ \
+  /* Resends, in queries/resend.sql. Each starts with the destination; times are numbers. */ \
+  X(resend_range, false, "nn") /* after this aggregate, limit, lost only, message: (low, high]; no row: unknown destination */ \
+  X(resend_plan, false, "nnnnnnnn") /* low, high, tenant, since, lost only, message */ \
+  X(resend, true, "nn") /* lanes as JSON, user, reason, now: aggregate and new head of each lane that it handled */ \
+  X(delivered_page, false, "nnnutttn") /* since, after this aggregate, run and sequence, high, limit */ \
+  X(purged_page, false, "nnnutttn") /* since, low, high */ \
+  X(lost_set, true, "") /* answers as JSON, user */ \
+  X(losses, false, "tnn") /* no parameters */ \
+  X(inbox_position, false, "n") /* tenant, consumer, aggregate type, key */ \
+  X(inbox_history, false, "wnw") /* no parameters */ \
+  X(log_history, false, "wnw") /* on the log */ \
+  /* Copies of a database, in queries/copy.sql. */ \
+  X(log_activity, false, "n") \
+  X(log_detach, true, "nnn") /* dry run, user, reason, the log's end */ \
+  X(log_inherited, false, "n") \
+  X(outbox_activity, false, "n") \
+  X(outbox_detach, true, "nn") /* dry run, user, reason */
 /* clang-format on */
 
 #define TRILHA_STATEMENT_NUMBER(name, writes, columns) TRILHA_STATEMENT_##name,

@@ -30,3 +30,20 @@ void trilha_view_restore_destination(trilha_buffer *out, const trilha_restore_de
   else
     trilha_view_string(out, "missing", NULL);
 }
+
+void trilha_view_detached(trilha_buffer *out, const char *address, const char *schema,
+                          const trilha_copy_options *options, const trilha_copy_counts *counts) {
+  trilha_view_string(out, "database", address);
+  trilha_view_string(out, "part", options->log != NULL ? "log" : "outbox");
+  trilha_view_string(out, "schema", schema);
+  trilha_view_bool(out, "dry_run", options->dry_run);
+  if (options->log == NULL) {
+    trilha_view_number(out, "messages", counts->messages);
+    trilha_view_number(out, "unsettled", counts->unsettled);
+    return;
+  }
+  trilha_view_number(out, "cursors", counts->cursors);
+  trilha_view_number(out, "dead_letters", counts->dead_letters);
+  trilha_view_number(out, "requests", counts->requests);
+  trilha_view_number(out, "kafka_colonies", counts->kafka_colonies);
+}

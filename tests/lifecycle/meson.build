@@ -6,6 +6,10 @@ foreach store : stores_of_tests
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
   test('lifecycle-late-' + store, python, args : [files('test_late.py'), exe_trilha], protocol : 'tap', suite : 'lifecycle',
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
+  foreach name : ['resend', 'copy']
+    test('lifecycle-' + name + '-' + store, python, args : [files('test_' + name + '.py'), exe_trilha], protocol : 'tap', suite : 'lifecycle',
+      depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 600)
+  endforeach
   # The drill starts its own PostgreSQL server.
   test('lifecycle-drill-' + store, python, args : [files('drill.py'), exe_trilha, '--store', store, '--messages', '40', '--controls'],
     suite : ['lifecycle', 'plain'], depends : exe_trilha, timeout : 600)

@@ -83,7 +83,7 @@ def install_release(database):
               " applied_at TIMESTAMPTZ DEFAULT CURRENT_TIMESTAMP)"]
     for path in sorted((program.ROOT / "sql" / store / "outbox").glob("20261130*.sql")):
         script += [path.read_text().replace("{{p}}", "{p}"),
-                   f"INSERT INTO {{p}}outbox_migration VALUES ('{path.stem}', '{hashlib.sha256(path.read_bytes()).hexdigest()}', 0)"]
+                   f"INSERT INTO {{p}}outbox_migration VALUES ('{path.stem}', '{hashlib.sha256(path.read_bytes()).hexdigest()}', 0, NULL)"]
     database.script(";\n".join(script if database.is_sqlite else ["CREATE SCHEMA billing", *script]))
 
 
@@ -112,7 +112,7 @@ def test_a_restored_producer_is_refused_loudly_and_the_procedure_delivers_everyt
         for err in (app.run("outbox", "status", *BILLING).err, deliver(app, *receiver.worker).err):
             assert "restore" not in err, err
 
-        assert "restore begin" in careful.run("restore", "reconcile", *receiver.inbox, status=1).err
+        assert "restore begin" in careful.run("restore", "reconcile", *receiver.inbox).err
         jump = int(careful.restore("begin")["outbox"]["next_sequence"])
         careful.enqueue("y1", "y2")  # safe before finish, too
         for err in (deliver(careful, *receiver.worker).err, *(careful.run("outbox", name, *BILLING).err for name in ("status", "lanes"))):

@@ -134,6 +134,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(outbox_lanes) \
   X(outbox_breakers) \
   X(outbox_probe) \
+  X(outbox_resend) \
   X(outbox_pause) \
   X(outbox_resume) \
   X(outbox_guarantees) \
@@ -163,6 +164,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(restore_reconcile) \
   X(restore_finish) \
   X(restore_acknowledge) \
+  X(restore_detach) \
   X(kafka_topics) \
   X(kafka_forward) \
   X(kafka_lag) \

@@ -203,7 +203,9 @@ static trilha_status standing(trilha_cli *cli, const trilha_cli_args *args, tril
   if (status == TRILHA_OK && !cli->json) {
     tell_quotas(cli, &all.quotas);
     trilha_cli_hint_refusals(cli, outbox);
+    trilha_cli_hint_losses(cli, outbox);
     trilha_cli_hint_restore(cli, outbox);
+    trilha_cli_hint_receiver(cli, NULL, outbox);
   }
   trilha_quota_holders_done(&all.quotas);
   return status;
@@ -276,6 +278,7 @@ static void tell_holds(trilha_cli *cli, trilha_outbox *outbox, const lane_rows *
   if (l->gone) trilha_cli_hint(cli, SAY_HELD_GONE);
   if (l->open) trilha_cli_hint(cli, SAY_HELD_OPEN);
   if (l->open) trilha_cli_hint_refusals(cli, outbox);
+  if (l->open) trilha_cli_hint_losses(cli, outbox);
   if (l->restore) trilha_cli_hint(cli, SAY_HELD_RESTORE);
   if (l->route) trilha_cli_hint(cli, SAY_HELD_ROUTE);
   if (l->other) trilha_cli_hint(cli, SAY_HELD_OTHER);

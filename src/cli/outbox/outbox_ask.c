@@ -25,6 +25,7 @@ typedef struct asking {
   int64_t revision;  /* that it asks about */
   bool goes_there;   /* the message has the destination */
   int64_t recorded, known, failed;
+  const char **ret_fact; /* set: the answer's fact goes here, and is neither recorded nor printed */
 } asking;
 
 /* --- the question: one line of JSON, nothing of the payload but its digest ------------------------------------------
@@ -121,6 +122,15 @@ static trilha_status run_command(asking *a, trilha_cli_child *child, trilha_erro
   return judge(a, news, trilha_cli_child_end(child, 0), error);
 }
 
+static trilha_status return_fact(const asking *a, trilha_text says, trilha_error *error) {
+  static const char *const facts[] = {"Received", "Applied", "Refused", "Unknown", "Conflict"};
+  for (size_t i = 0; i < sizeof facts / sizeof facts[0]; i++) {
+    *a->ret_fact = facts[i];
+    if (trilha_text_is(says, facts[i])) return TRILHA_OK;
+  }
+  return refuse(error, "the answer is invalid");
+}
+
 static trilha_status record(asking *a, trilha_text id, const trilha_json_document *answer, trilha_error *error) {
   const trilha_json_value *root = answer->values;
   bool is_new = false;
@@ -134,6 +144,7 @@ static trilha_status record(asking *a, trilha_text id, const trilha_json_documen
                                          .user = a->user,
                                          .note = trilha_json_member_string(root, "note")};
   if (root->type != TRILHA_JSON_OBJECT || receipt.fact.data == NULL) return refuse(error, "the answer is invalid");
+  if (a->ret_fact != NULL) return return_fact(a, receipt.fact, error);
   trilha_status status = trilha_outbox_record(a->outbox, &receipt, &is_new, error);
   if (status != TRILHA_OK) return status;
   a->recorded += is_new ? 1 : 0;
@@ -219,11 +230,13 @@ static trilha_status ask_many(asking *a, const trilha_cli_args *args, trilha_err
                                            "%lld questions were not answered", (long long)a->failed);
 }
 
-trilha_status trilha_cli_outbox_ask(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
-                                    trilha_error *error) {
+/* `id` absent: the dead letters that the options select. */
+static trilha_status run(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_text id,
+                         const char **ret_fact, trilha_error *error) {
   char user[256];
   asking a = {.cli = cli,
               .outbox = outbox,
+              .ret_fact = ret_fact,
               .destination = trilha_cli_text(args, "destination"),
               .user = trilha_cli_user(user, sizeof user),
               .argv = calloc(args->command_count + 1, sizeof *a.argv),
@@ -233,10 +246,19 @@ trilha_status trilha_cli_outbox_ask(trilha_cli *cli, const trilha_cli_args *args
   trilha_buffer_init(&a.question, 0);
   trilha_buffer_init(&a.answer, 0);
   trilha_cli_interrupt_install();
-  trilha_status status =
-      args->operand_count > 0 ? ask(&a, trilha_text_of(args->operands[0]), error) : ask_many(&a, args, error);
+  trilha_status status = id.data != NULL ? ask(&a, id, error) : ask_many(&a, args, error);
   trilha_buffer_done(&a.question);
   trilha_buffer_done(&a.answer);
   free(a.argv);
   return status;
+}
+
+trilha_status trilha_cli_outbox_ask(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
+                                    trilha_error *error) {
+  return run(cli, args, outbox, trilha_text_of(args->operand_count > 0 ? args->operands[0] : NULL), NULL, error);
+}
+
+trilha_status trilha_cli_outbox_ask_fact(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
+                                         trilha_text id, const char **ret_fact, trilha_error *error) {
+  return run(cli, args, outbox, id, ret_fact, error);
 }

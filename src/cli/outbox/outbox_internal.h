@@ -19,11 +19,19 @@ int trilha_cli_with_outbox(trilha_cli *cli, const trilha_cli_args *args, trilha_
 /* outbox_ask.c: the command of --exec says what the destination knows of the messages. */
 trilha_status trilha_cli_outbox_ask(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                     trilha_error *error);
+/* Asks it about one message, and only returns the fact, which is a constant text. */
+trilha_status trilha_cli_outbox_ask_fact(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
+                                         trilha_text id, const char **ret_fact, trilha_error *error);
 
 /* worker_webhook.c: what --webhook and its options say; an exit status. */
 int trilha_cli_webhook_open(trilha_cli *cli, const trilha_cli_args *args, trilha_webhook **ret_webhook);
 
 /* Prints a hint for each breaker that a receiver's 4xx answers keep open. Prints nothing if it cannot read them. */
 void trilha_cli_hint_refusals(trilha_cli *cli, trilha_outbox *outbox);
+
+/* losses.c: hints at what a destination has lost, and on a receiver that went back in time (exactly one of `log` and
+ * `inbox`). They print nothing if they cannot read it. */
+void trilha_cli_hint_losses(trilha_cli *cli, trilha_outbox *outbox);
+void trilha_cli_hint_receiver(trilha_cli *cli, trilha *log, trilha_outbox *inbox);
 
 #endif

@@ -15,10 +15,9 @@
 #define SAY_HELD_GONE                                                                                            \
   "ENDPOINT_GONE: the receiver answered 410; correct its address, then start its workers (`trilha worker run`)", \
       "ENDPOINT_GONE: o receptor respondeu 410; corrija o endereço e inicie os workers (`trilha worker run`)"
-#define SAY_HELD_OPEN                                                                                                  \
-  "BREAKER_OPEN: the destination keeps failing (`trilha outbox breakers`); its lanes drain when it accepts a probe",   \
-      "BREAKER_OPEN: o destino continua falhando (`trilha outbox breakers`); as faixas escoam quando ele aceitar uma " \
-      "sondagem"
+#define SAY_HELD_OPEN                                                                                            \
+  "BREAKER_OPEN: the destination keeps failing; `trilha outbox breakers` shows why, and when it is probed next", \
+      "BREAKER_OPEN: o destino continua falhando; `trilha outbox breakers` mostra por quê, e a próxima sondagem"
 #define SAY_HELD_ROUTE                                                                                          \
   "ROUTE_REMOVED: the destination has no route and no worker; start a worker to send these, or `trilha outbox " \
   "discard`",                                                                                                   \

@@ -5,6 +5,7 @@
 #include "cli/archive/newer.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
+#include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/restore/parts.h"
 #include "cli/subject/subject.h"
@@ -109,6 +110,7 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_part *part, void *un
   if (s.sequences_behind > 0) trilha_cli_tell(cli, SAY_BEHIND, (long long)s.sequences_behind);
   if (!s.in_progress && (s.identity_changed || s.sequences_behind > 0)) trilha_cli_tell(cli, SAY_ANSWER);
   if (part->log != NULL) trilha_cli_archive_report_newer(cli, part->log, s.in_progress, NULL);
+  if (s.in_progress || s.identity_changed) trilha_cli_hint_receiver(cli, part->log, part->outbox);
   if (part->log != NULL) return list_cursors(cli, part->log, NULL, error);
   return s.in_progress ? trilha_restore_destinations(part->restore, print_destination, cli, error) : TRILHA_OK;
 }

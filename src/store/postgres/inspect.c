@@ -19,6 +19,20 @@ static trilha_status visit_facts(trilha_pg_outbox *o, const char *query, bool op
   return status;
 }
 
+/* As the client names it: the server knows neither its host name nor the port in front of a proxy. */
+static trilha_status visit_address(trilha_pg_outbox *o, trilha_fact_visit visit, void *user, trilha_error *err) {
+  trilha_pg_connection *c = NULL;
+  trilha_status status = trilha_pg_take_writer(o->s, trilha_deadline_in_ms(o->timeout_ms), &c, err);
+  if (status != TRILHA_OK) return status;
+  TRILHA_BUFFER_SCOPED address;
+  trilha_buffer_init(&address, 0);
+  trilha_buffer_add_format(&address, "%s:%s/%s", PQhost(c->pg), *PQport(c->pg) == '\0' ? "5432" : PQport(c->pg),
+                           PQdb(c->pg));
+  trilha_pg_give_back(o->s, c);
+  status = trilha_buffer_check(&address, err);
+  return status == TRILHA_OK ? visit(user, "address", 0, trilha_buffer_text(&address)) : status;
+}
+
 trilha_status trilha_postgres_inspect(trilha_outbox_store *store, trilha_inspection what, trilha_fact_visit visit,
                                       void *user, trilha_error *err) {
   trilha_pg_outbox *o = trilha_pg_outbox_of(store);
@@ -26,5 +40,6 @@ trilha_status trilha_postgres_inspect(trilha_outbox_store *store, trilha_inspect
     return visit_facts(o, trilha_sql_postgres_inspect_aggregates, false, visit, user, err);
   trilha_status status = visit_facts(o, trilha_sql_postgres_inspect_database, false, visit, user, err);
   if (status == TRILHA_OK) status = visit_facts(o, trilha_sql_postgres_inspect_slots, true, visit, user, err);
+  if (status == TRILHA_OK) status = visit_address(o, visit, user, err);
   return status == TRILHA_OK ? trilha_pg_inspect_hosts(&o->s->target, visit, user, err) : status;
 }

@@ -18,7 +18,7 @@
   F(PQisBusy) F(PQisnonblocking) F(PQnfields) F(PQnotifies) F(PQntuples) F(PQpipelineStatus) F(PQpipelineSync) \
   F(PQregisterEventProc) F(PQresultErrorField) F(PQresultStatus) F(PQsendFlushRequest) F(PQsendPrepare) F(PQsendQuery) \
   F(PQsendQueryParams) F(PQsendQueryPrepared) F(PQsetInstanceData) F(PQsetNoticeReceiver) F(PQsetnonblocking) \
-  F(PQparameterStatus) F(PQsocket) F(PQstatus) F(PQtransactionStatus)
+  F(PQdb) F(PQport) F(PQparameterStatus) F(PQsocket) F(PQstatus) F(PQtransactionStatus)
 /* clang-format on */
 
 typedef struct trilha_libpq {
@@ -57,6 +57,8 @@ const trilha_libpq *trilha_libpq_functions(void);
 #define PQgetlength          (trilha_libpq_functions()->PQgetlength)
 #define PQgetvalue           (trilha_libpq_functions()->PQgetvalue)
 #define PQhost               (trilha_libpq_functions()->PQhost)
+#define PQdb                 (trilha_libpq_functions()->PQdb)
+#define PQport               (trilha_libpq_functions()->PQport)
 #define PQinstanceData       (trilha_libpq_functions()->PQinstanceData)
 #define PQisBusy             (trilha_libpq_functions()->PQisBusy)
 #define PQisnonblocking      (trilha_libpq_functions()->PQisnonblocking)

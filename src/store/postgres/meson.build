@@ -42,6 +42,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227010000_append_waits_for_standby.sql',
     '../../../sql/postgres/migrations/20261227020000_identity.sql',
     '../../../sql/postgres/migrations/20261227020100_outbox_progress.sql',
+    '../../../sql/postgres/migrations/20261227030000_copy.sql',
     '../../../sql/postgres/migrations/20261227040000_attachments.sql',
     '../../../sql/postgres/migrations/20261227040100_partition_replication.sql',
     '../../../sql/postgres/migrations/20261227050000_archive_identity.sql',
@@ -102,6 +103,8 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261227000000_outbox_duties_kept.sql',
     '../../../sql/postgres/outbox/20261227020000_outbox_identity.sql',
     '../../../sql/postgres/outbox/20261227020100_outbox_numbering.sql',
+    '../../../sql/postgres/outbox/20261227030000_outbox_resend.sql',
+    '../../../sql/postgres/outbox/20261227030100_outbox_copy.sql',
     '../../../sql/postgres/outbox/20261227070000_outbox_wake_one.sql',
     '../../../sql/postgres/outbox/20261227235959_needs_0_3_0.sql',
   ),
@@ -127,7 +130,7 @@ postgres_search_queries = custom_target('postgres_search_queries', output : ['po
   command : [tool_embed_sql, 'queries', 'postgres_search', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_operator_queries = custom_target('postgres_operator_queries', output : ['postgres_operator_queries.c', 'postgres_operator_queries.h'],
-  input : files('../../../sql/postgres/queries/operator.sql'),
+  input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_unit_queries = custom_target('postgres_unit_queries', output : ['postgres_unit_queries.c', 'postgres_unit_queries.h'],

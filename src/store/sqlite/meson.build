@@ -43,6 +43,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261226110000_archive_clearance.sql',
     '../../../sql/sqlite/migrations/20261227020000_identity.sql',
     '../../../sql/sqlite/migrations/20261227020100_outbox_progress.sql',
+    '../../../sql/sqlite/migrations/20261227030000_copy.sql',
     '../../../sql/sqlite/migrations/20261227040000_attachments.sql',
     '../../../sql/sqlite/migrations/20261227050000_archive_identity.sql',
     '../../../sql/sqlite/migrations/20261227060000_archive_summary.sql',
@@ -89,6 +90,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261226130000_outbox_probe.sql',
     '../../../sql/sqlite/outbox/20261227020000_outbox_identity.sql',
     '../../../sql/sqlite/outbox/20261227020100_outbox_numbering.sql',
+    '../../../sql/sqlite/outbox/20261227030000_outbox_resend.sql',
     '../../../sql/sqlite/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -117,7 +119,7 @@ sqlite_search_queries = custom_target('sqlite_search_queries', output : ['sqlite
   command : [tool_embed_sql, 'queries', 'sqlite_search', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
-  input : files('../../../sql/sqlite/queries/operator.sql'),
+  input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_unit_queries = custom_target('sqlite_unit_queries', output : ['sqlite_unit_queries.c', 'sqlite_unit_queries.h'],

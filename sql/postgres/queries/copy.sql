@@ -1,0 +1,22 @@
+-- The statements of src/store/operator.h that detach a copy of a database.
+
+-- name: log_activity
+-- No locks. Reads the leases.
+SELECT coalesce((extract(epoch FROM max(l.expires_at)) * 1000000)::int8, 0) FROM core.consumer_lease l
+WHERE l.expires_at > pg_catalog.clock_timestamp() AND l.holder <> 'trilha restore';
+
+-- name: log_detach
+-- The function's migration names its locks and index.
+SELECT f.letters, f.requests, f.colonies FROM core.copy_detach($1::int8 <> 0, $2::text, $3::text, $4::int8) f;
+
+-- name: log_inherited
+-- No locks. Reads a table that is empty except in a copy.
+SELECT max(c.last_sequence) FROM core.copy_detached c;
+
+-- name: outbox_activity
+-- No locks. Reads the workers.
+SELECT coalesce((extract(epoch FROM max(w.expected_by)) * 1000000)::int8, 0) FROM {{p}}outbox_worker w WHERE w.expected_by > pg_catalog.clock_timestamp();
+
+-- name: outbox_detach
+-- The function's migration names its locks and index.
+SELECT f.messages, f.unsettled FROM {{p}}outbox_copy_detach($1::int8 <> 0, $2::text, $3::text) f;

@@ -1,0 +1,48 @@
+-- The statements of src/store/operator.h that detach a copy of a database. ?1 of a `detach` is true for a dry run.
+-- ?20 is the wall clock in microseconds, ?21 the boot id and ?22 the time since boot.
+
+-- name: log_activity
+-- No locks. Reads the leases.
+SELECT coalesce(max(l.boot_us), 0) FROM core_consumer_lease l WHERE l.boot_id IS ?21 AND l.boot_us > ?22 AND l.holder <> 'trilha restore';
+
+-- name: log_detach
+-- Needs the write transaction. Reads the dead letters.
+INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata)
+SELECT 'restore', 'event-log', 'Updated', 'trilha.restore.detached', ?2, json_object('reason', ?3, 'last_sequence', CAST(?4 AS TEXT),
+    'dead_letters', (SELECT count(*) FROM core_dead_letter_queue WHERE status <> 'resolved'),
+    'requests', (SELECT count(DISTINCT request) FROM core_reprocess_request WHERE status IN ('open', 'taken')),
+    'kafka_colonies', (SELECT count(DISTINCT colonia) FROM core_kafka_position)) WHERE NOT ?1;
+SELECT (SELECT count(*) FROM core_dead_letter_queue WHERE status <> 'resolved'),
+    (SELECT count(DISTINCT request) FROM core_reprocess_request WHERE status IN ('open', 'taken')), (SELECT count(DISTINCT colonia) FROM core_kafka_position);
+INSERT INTO core_copy_detached (at_us, last_sequence) SELECT ?20, ?4 WHERE NOT ?1;
+DELETE FROM core_dead_letter_lease WHERE NOT ?1;
+UPDATE core_dead_letter_queue SET status = 'resolved', resolvido_em = substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z' WHERE NOT ?1 AND status <> 'resolved';
+UPDATE core_reprocess_request SET status = 'withdrawn' WHERE NOT ?1 AND status IN ('open', 'taken');
+UPDATE core_consumer_lease SET working_token = NULL, running_sequence = NULL, running_since_us = NULL WHERE NOT ?1;
+INSERT OR IGNORE INTO core_consumer_pause (colonia, user_name, reason) SELECT DISTINCT colonia, ?2, ?3 FROM core_kafka_position WHERE NOT ?1;
+DELETE FROM core_kafka_position WHERE NOT ?1;
+
+-- name: log_inherited
+-- No locks. Reads a table that is empty except in a copy.
+SELECT max(last_sequence) FROM core_copy_detached;
+
+-- name: outbox_activity
+-- No locks. Reads the workers.
+SELECT coalesce(max(expected_us), 0) FROM {{p}}outbox_worker WHERE expected_us > ?20;
+
+-- name: outbox_detach
+-- Needs the write transaction. Reads every message. Aggregates keep their counters, and the audit trail stays.
+WITH counted (unsettled) AS (SELECT count(*) FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id
+    AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1)
+INSERT INTO {{p}}outbox_restore_step (at_us, action, unsettled, user_name, reason) SELECT ?20, 'detached', unsettled, ?2, ?3 FROM counted WHERE NOT ?1;
+SELECT (SELECT count(*) FROM {{p}}outbox_message), count(*) FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id
+    AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1;
+DELETE FROM {{p}}outbox_lane WHERE NOT ?1;
+DELETE FROM {{p}}outbox_purged WHERE NOT ?1;
+DELETE FROM {{p}}outbox_delivery WHERE NOT ?1;
+DELETE FROM {{p}}outbox_attempt WHERE NOT ?1;
+DELETE FROM {{p}}outbox_message WHERE NOT ?1;
+DELETE FROM {{p}}outbox_lost WHERE NOT ?1;
+DELETE FROM {{p}}outbox_worker WHERE NOT ?1;
+UPDATE {{p}}outbox_revision SET payload = NULL WHERE NOT ?1 AND payload IS NOT NULL;
+UPDATE {{p}}outbox_breaker SET probe_us = min(probe_us, ?20), retry_us = NULL, version = version + 1 WHERE NOT ?1 AND probe_us IS NOT NULL;

@@ -1,0 +1,104 @@
+/* cli/outbox/resend: `trilha outbox resend`. */
+#include "view/resend.h"
+
+#include "cli/core/messages.h"
+#include "cli/core/record.h"
+#include "cli/outbox/outbox_internal.h"
+#include "cli/outbox/outbox_options.h"
+
+/* clang-format off */
+#define SAY_SELECT    "give either a message id, or --lost or --since", "indique um id de mensagem, ou --lost ou --since"
+#define SAY_WOULD     "%lld messages in %lld lanes would be sent again\n", "%lld mensagens em %lld faixas seriam reenviadas\n"
+#define SAY_WILL      "%lld messages in %lld lanes will be sent again\n", "%lld mensagens em %lld faixas serão reenviadas\n"
+#define SAY_FOLLOWING "  not selected, but after a selected message in their lane: %lld\n", "  não selecionadas, mas após uma selecionada em sua faixa: %lld\n"
+#define SAY_CORRECTED "  corrected since their delivery; an inbox that has the earlier content answers conflict: %lld\n", \
+                      "  corrigidas após a entrega; um inbox com o conteúdo anterior responde conflict: %lld\n"
+#define SAY_DEAD      "  lanes whose dead letter is tried again: %lld\n", "  faixas cuja dead letter é tentada de novo: %lld\n"
+#define SAY_LEASED    "  lanes that start when a worker's lease has run out: %lld\n", "  faixas que começam quando o lease de um worker vencer: %lld\n"
+#define SAY_PURGED    "  aggregates whose purged messages cannot be sent: %lld; an ordered inbox waits for them until --abandon-purged\n", \
+                      "  agregados cujas mensagens removidas não podem ser enviadas: %lld; um inbox ordenado as espera até --abandon-purged\n"
+#define SAY_ABANDONED "  aggregates whose purged messages are abandoned: %lld\n", "  agregados cujas mensagens removidas são abandonadas: %lld\n"
+#define SAY_CONFIRM   "nothing was changed; add --reason and --yes to do it", "nada mudou; acrescente --reason e --yes para executar"
+#define SAY_NONE_LOST "no message is known to be lost; `trilha restore reconcile` finds them", "nenhuma mensagem consta como perdida; `trilha restore reconcile` as encontra"
+/* clang-format on */
+
+static void print_counts(trilha_cli *cli, const trilha_outbox_resend_options *o, const trilha_outbox_resend_counts *c) {
+  if (o->dry_run)
+    trilha_cli_tell(cli, SAY_WOULD, (long long)c->messages, (long long)c->lanes);
+  else
+    trilha_cli_tell(cli, SAY_WILL, (long long)c->messages, (long long)c->lanes);
+  if (c->messages > c->selected) trilha_cli_tell(cli, SAY_FOLLOWING, (long long)(c->messages - c->selected));
+  if (c->corrected > 0) trilha_cli_tell(cli, SAY_CORRECTED, (long long)c->corrected);
+  if (c->dead > 0) trilha_cli_tell(cli, SAY_DEAD, (long long)c->dead);
+  if (c->leased > 0) trilha_cli_tell(cli, SAY_LEASED, (long long)c->leased);
+  if (c->purged > 0 && o->abandon_purged) trilha_cli_tell(cli, SAY_ABANDONED, (long long)c->purged);
+  if (c->purged > 0 && !o->abandon_purged) trilha_cli_tell(cli, SAY_PURGED, (long long)c->purged);
+}
+
+static trilha_status resend(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
+  char name[256];
+  const trilha_outbox_resend_options options = {
+      .size = sizeof options,
+      .destination = trilha_cli_text(args, "destination"),
+      .message_id = trilha_text_of(args->operand_count > 0 ? args->operands[0] : NULL),
+      .since = trilha_cli_text(args, "since"),
+      .lost = trilha_cli_has(args, "lost"),
+      .tenant_id = trilha_cli_text(args, "tenant"),
+      .abandon_purged = trilha_cli_has(args, "abandon-purged"),
+      .dry_run = !trilha_cli_has(args, "yes"),
+      .user = trilha_cli_user(name, sizeof name),
+      .reason = trilha_cli_text(args, "reason")};
+  trilha_outbox_resend_counts counts = {.size = sizeof counts};
+  trilha_status status = trilha_outbox_resend(outbox, &options, &counts, error);
+  if (status != TRILHA_OK && (options.dry_run || counts.lanes == 0)) return status;
+  if (cli->json) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_resend, &options, &counts);
+    return status;
+  }
+  print_counts(cli, &options, &counts);
+  if (counts.lanes + counts.purged == 0 && options.lost) trilha_cli_hint(cli, SAY_NONE_LOST);
+  if (counts.lanes + counts.purged > 0 && options.dry_run) trilha_cli_hint(cli, SAY_CONFIRM);
+  return status;
+}
+
+static int run(trilha_cli *cli, const trilha_cli_args *args) {
+  if (trilha_cli_text(args, "destination").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
+  if ((args->operand_count > 0) == (trilha_cli_has(args, "lost") || trilha_cli_has(args, "since")))
+    return trilha_cli_usage(cli, SAY_SELECT);
+  if (trilha_cli_has(args, "yes") && trilha_cli_text(args, "reason").size == 0)
+    return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  return trilha_cli_with_outbox(cli, args, resend);
+}
+
+/* clang-format off */
+static const trilha_cli_option options[] = {
+    SCHEMA,
+    DESTINATION("the destination (required)", "o destino (obrigatório)"),
+    {"lost", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"the messages that 'trilha restore reconcile' listed as Lost", "as mensagens que 'trilha restore reconcile' listou como Lost"}},
+    {"since", 0, TRILHA_CLI_TEXT, false, 0, "TIME", {"the messages that were delivered from this time on", "as mensagens entregues a partir deste horário"}},
+    {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"only this tenant's messages", "só as mensagens deste tenant"}},
+    {"abandon-purged", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"give up selected messages that were purged, so that an ordered inbox accepts those after them",
+      "desistir das mensagens selecionadas já removidas, para que um inbox ordenado aceite as seguintes"}},
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT",
+     {"the reason, for the audit trail (required with --yes)", "o motivo, para a trilha de auditoria (obrigatório com --yes)"}},
+    {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"send them again; without it, only count", "reenviá-las; sem esta opção, só contar"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_resend =
+  {.noun = "outbox",
+   .name = "resend",
+   .summary = {"send delivered messages again", "reenviar mensagens já entregues"},
+   .explains = {"Moves each lane back to its first selected message. Workers then send that message and the later ones of its aggregate, in order and under "
+                "their ids, so an inbox drops those that it still has. Discarded messages are not sent. Without --yes it only counts. It is audited.",
+                "Volta cada faixa à sua primeira mensagem selecionada. Os workers então enviam essa mensagem e as seguintes do agregado, em ordem e com "
+                "seus ids, e um inbox ignora as que ainda tem. Mensagens descartadas não são enviadas. Sem --yes, só conta. É auditado."},
+   .operands = "[MESSAGE_ID]",
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = options,
+   .examples = {{"trilha outbox resend --schema billing --destination erp --since 2h", {"count what was delivered in two hours", "contar o que foi entregue em duas horas"}},
+                {"trilha outbox resend --schema billing --destination erp --lost --reason 'ERP restored' --yes", {"after reconciling", "depois de conciliar"}}},
+   .run = run};
+/* clang-format on */

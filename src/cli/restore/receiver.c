@@ -1,0 +1,302 @@
+/* cli/restore/receiver: asks an inbox, an event log, an exported list or a program what a destination has. */
+#include "cli/restore/receiver.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "base/uuid.h"
+#include "cli/outbox/outbox_internal.h"
+
+enum { PLACE_SIZE = 2400, RECEIVED_BYTES = 1 << 30, EVENTS_PAGE = 500, DIGEST_SIZE = 65, FIRST_ROOM = 1024 };
+
+/* --- what all ways share -------------------------------------------------------------------------------------- */
+
+static trilha_status add(trilha_cli_receiver *r, trilha_text id, int64_t sequence, trilha_error *error) {
+  trilha_cli_received entry = {.sequence = sequence};
+  if (!trilha_uuid_parse(id, entry.id)) return TRILHA_OK; /* no outbox has sent it */
+  if (r->count == r->room) {
+    const size_t room = r->room == 0 ? FIRST_ROOM : 2 * r->room;
+    trilha_cli_received *grown = realloc(r->received, room * sizeof *grown);
+    if (grown == NULL) return trilha_error_no_memory(error);
+    r->received = grown;
+    r->room = room;
+  }
+  r->received[r->count++] = entry;
+  return TRILHA_OK;
+}
+
+static int by_id(const void *a, const void *b) {
+  return memcmp(a, b, 16);
+}
+
+trilha_cli_received *trilha_cli_receiver_find(const trilha_cli_receiver *r, trilha_text id) {
+  unsigned char key[16];
+  if (r->count == 0 || !trilha_uuid_parse(id, key)) return NULL;
+  return bsearch(key, r->received, r->count, sizeof *r->received, by_id);
+}
+
+/* A receiver that an older release installed cannot answer everything. */
+static trilha_status unless_outdated(trilha_status status, const trilha_error *own, trilha_error *error) {
+  return status == TRILHA_OK || status == TRILHA_NOT_FOUND ? TRILHA_OK : trilha_error_copy(error, own);
+}
+
+static trilha_status read_history(trilha_cli_receiver *r, trilha_error *error) {
+  trilha_error own = {0};
+  r->history.size = sizeof r->history;
+  return unless_outdated(trilha_receiver_history_read(r->log, r->inbox, &r->history, &own), &own, error);
+}
+
+/* --- a Trilha inbox ------------------------------------------------------------------------------------------- */
+
+typedef struct inbox_visit {
+  trilha_cli_receiver *r;
+  trilha_error *error;
+  trilha_cli_answer answer;
+  char digest[DIGEST_SIZE], place[PLACE_SIZE];
+  int64_t since_us, rows;
+} inbox_visit;
+
+static trilha_inbox_filter filter_of(const trilha_cli_receiver *r) {
+  const char *option = trilha_cli_has(r->args, "consumer") ? "consumer" : "destination";
+  return (trilha_inbox_filter){.consumer = trilha_cli_text(r->args, option), .limit = TRILHA_INBOX_ROWS_MAX};
+}
+
+static trilha_status keep_digest(void *user, const trilha_outbox_entry *entry) {
+  (void)snprintf(user, DIGEST_SIZE, "%.*s", (int)entry->payload_sha256.size, entry->payload_sha256.data);
+  return TRILHA_OK;
+}
+
+static trilha_status keep_acceptance(void *user, const trilha_inbox_entry *entry) {
+  inbox_visit *v = user;
+  v->rows++;
+  v->answer.fact = trilha_text_is(entry->payload_sha256, v->digest) ? "Applied" : "Conflict";
+  (void)snprintf(v->answer.at, sizeof v->answer.at, "%.*s", (int)entry->accepted_at.size, entry->accepted_at.data);
+  return TRILHA_OK;
+}
+
+/* A mistyped consumer would look like a destination that has received nothing. */
+static trilha_status check_consumer(trilha_cli_receiver *r, trilha_error *error) {
+  const trilha_inbox_filter anybody = {.limit = 1}, named = {.consumer = filter_of(r).consumer, .limit = 1};
+  inbox_visit v = {.r = r};
+  trilha_status status = trilha_inbox_list(r->inbox, &named, keep_acceptance, &v, error);
+  if (status != TRILHA_OK || v.rows > 0) return status;
+  status = trilha_inbox_list(r->inbox, &anybody, keep_acceptance, &v, error);
+  if (status != TRILHA_OK || v.rows == 0) return status;
+  return trilha_error_set(error, TRILHA_NOT_FOUND, "RECONCILE_NO_MATCH",
+                          "the inbox holds nothing for the consumer %s: pass a name from `trilha inbox list` as "
+                          "--consumer. If it never received a message, skip this destination; if it lost them all, "
+                          "use `trilha outbox resend --since`",
+                          named.consumer.data);
+}
+
+static trilha_status open_inbox(trilha_cli_receiver *r, trilha_error *error) {
+  trilha_outbox_options where = trilha_cli_outbox_options(r->cli, r->args);
+  where.url = trilha_cli_value(r->args, "inbox");
+  where.schema = trilha_cli_value(r->args, "inbox-schema");
+  trilha_status status = trilha_outbox_open(&where, &r->inbox, error);
+  if (status == TRILHA_OK) status = check_consumer(r, error);
+  return status == TRILHA_OK ? read_history(r, error) : status;
+}
+
+static trilha_status ask_inbox(trilha_cli_receiver *r, trilha_text id, trilha_cli_answer *ret_answer,
+                               trilha_error *error) {
+  inbox_visit v = {.answer = {.fact = "Unknown"}};
+  trilha_inbox_filter filter = filter_of(r);
+  trilha_error own = {0};
+  filter.message_id = id;
+  trilha_status status = trilha_outbox_message(r->outbox, id, keep_digest, v.digest, &own);
+  if (status != TRILHA_OK && strcmp(own.code, "MESSAGE_NOT_FOUND") != 0) return trilha_error_copy(error, &own);
+  status = trilha_inbox_list(r->inbox, &filter, keep_acceptance, &v, error);
+  *ret_answer = v.answer;
+  return status;
+}
+
+/* Rows come newest first, so a page that is not full of recent ones ends the list. */
+static trilha_status add_acceptance(void *user, const trilha_inbox_entry *entry) {
+  inbox_visit *v = user;
+  int64_t accepted_us = 0;
+  if (trilha_timestamp_parse(entry->accepted_at, &accepted_us) && accepted_us < v->since_us) return TRILHA_OK;
+  v->rows++;
+  (void)snprintf(v->place, sizeof v->place, "%.*s", (int)entry->place.size, entry->place.data);
+  return add(v->r, entry->message_id, 0, v->error);
+}
+
+static trilha_status list_inbox(trilha_cli_receiver *r, int64_t since_us, trilha_error *error) {
+  char after[PLACE_SIZE];
+  inbox_visit v = {.r = r, .error = error, .since_us = since_us};
+  trilha_inbox_filter filter = filter_of(r);
+  r->listed = true;
+  for (;;) {
+    v.rows = 0;
+    trilha_status status = trilha_inbox_list(r->inbox, &filter, add_acceptance, &v, error);
+    if (status != TRILHA_OK || v.rows < filter.limit) return status;
+    memcpy(after, v.place, sizeof after);
+    filter.after = trilha_text_of(after);
+  }
+}
+
+/* --- an event log --------------------------------------------------------------------------------------------- */
+
+static trilha_status open_log(trilha_cli_receiver *r, trilha_error *error) {
+  trilha_options options = trilha_cli_options(r->cli);
+  options.store_url = trilha_cli_value(r->args, "log");
+  options.keyring = NULL;
+  const trilha_events_filter any = {.origem = trilha_cli_text(r->args, "origin"), .limite = 1, .without_total = true};
+  trilha_events_page *page = NULL;
+  trilha_status status = trilha_open(&options, &r->log, error);
+  if (status == TRILHA_OK) status = read_history(r, error);
+  if (status != TRILHA_OK || any.origem.data == NULL) return status;
+  status = trilha_events_query(r->log, &any, &page, error);
+  if (status == TRILHA_OK && page->count == 0)
+    status =
+        trilha_error_set(error, TRILHA_NOT_FOUND, "RECONCILE_NO_MATCH",
+                         "the log holds no event of the origin %s: correct --origin, or leave it out", any.origem.data);
+  trilha_events_page_free(page);
+  return status;
+}
+
+static trilha_status ask_log(trilha_cli_receiver *r, trilha_text id, trilha_cli_answer *ret_answer,
+                             trilha_error *error) {
+  trilha_event *event = NULL;
+  trilha_error own = {0};
+  trilha_status status = trilha_event_get(r->log, id, &event, &own);
+  *ret_answer = (trilha_cli_answer){.fact = strcmp(own.code, "EVENT_NOT_FOUND") == 0 ? "Unknown" : "Applied"};
+  if (strcmp(own.code, "EVENT_NOT_FOUND") == 0) return TRILHA_OK;
+  if (status != TRILHA_OK) return trilha_error_copy(error, &own);
+  (void)snprintf(ret_answer->at, sizeof ret_answer->at, "%s", event->criado_em);
+  trilha_event_free(event);
+  return TRILHA_OK;
+}
+
+/* Without --origin, the events of other producers could not be told from messages that the outbox lost. */
+static trilha_status list_log(trilha_cli_receiver *r, int64_t since_us, trilha_error *error) {
+  char since[TRILHA_TIMESTAMP_SIZE];
+  trilha_timestamp_format(since_us, since);
+  trilha_events_filter filter = {.origem = trilha_cli_text(r->args, "origin"),
+                                 .timestamp_inicio = trilha_text_of(since),
+                                 .limite = EVENTS_PAGE,
+                                 .without_total = true};
+  r->listed = filter.origem.data != NULL;
+  trilha_status status = TRILHA_OK;
+  for (bool more = r->listed; more && status == TRILHA_OK;) {
+    trilha_events_page *page = NULL;
+    status = trilha_events_query(r->log, &filter, &page, error);
+    for (size_t i = 0; status == TRILHA_OK && i < page->count; i++) {
+      const trilha_event *e = &page->linhas[i];
+      filter.sequence_inicio = e->sequence_number + 1;
+      if (e->aggregate_sequence > 0) status = add(r, trilha_text_of(e->event_id), e->aggregate_sequence, error);
+    }
+    more = status == TRILHA_OK && page->more;
+    trilha_events_page_free(page);
+  }
+  return status;
+}
+
+/* --- a list that the destination exported --------------------------------------------------------------------- */
+
+/* "ID" or "ID SEQUENCE"; a comma, a tab or a bar may stand for the blank. */
+static bool parse_line(const char *line, trilha_text *ret_id, int64_t *ret_sequence) {
+  unsigned char id[16];
+  *ret_id = (trilha_text){line, strcspn(line, " ,|\t")};
+  const char *rest = line + ret_id->size + strspn(line + ret_id->size, " ,|\t");
+  return trilha_uuid_parse(*ret_id, id) &&
+         (*rest == '\0' || (trilha_cli_whole_number(rest, ret_sequence) && *ret_sequence >= 0));
+}
+
+static trilha_status list_file(trilha_cli_receiver *r, int64_t since_us, trilha_error *error) {
+  const char *path = trilha_cli_value(r->args, "received");
+  TRILHA_BUFFER_SCOPED text;
+  trilha_status status = trilha_cli_read_file(path, RECEIVED_BYTES, &text, error);
+  r->listed = true;
+  for (size_t at = 0, number = 1; status == TRILHA_OK && at < text.size; number++) {
+    char *line = text.data + at;
+    size_t size = strcspn(line, "\n");
+    trilha_text id = {0};
+    int64_t sequence = 0;
+    at += size + 1;
+    line[size > 0 && line[size - 1] == '\r' ? size - 1 : size] = '\0';
+    if (*line != '\0' && !parse_line(line, &id, &sequence))
+      return trilha_error_set(error, TRILHA_INVALID, "RECEIVED_INVALID",
+                              "line %zu of %s must be a message id, optionally followed by its aggregate sequence",
+                              number, path);
+    if (*line != '\0') status = add(r, id, sequence, error);
+  }
+  return status;
+}
+
+static trilha_status ask_file(trilha_cli_receiver *r, trilha_text id, trilha_cli_answer *ret_answer,
+                              trilha_error *error) {
+  *ret_answer = (trilha_cli_answer){.fact = trilha_cli_receiver_find(r, id) != NULL ? "Received" : "Unknown"};
+  return TRILHA_OK;
+}
+
+/* --- a program, as for `trilha outbox reconcile --exec` ------------------------------------------------------- */
+
+static trilha_status ask_program(trilha_cli_receiver *r, trilha_text id, trilha_cli_answer *ret_answer,
+                                 trilha_error *error) {
+  *ret_answer = (trilha_cli_answer){.fact = NULL};
+  return trilha_cli_outbox_ask_fact(r->cli, r->args, r->outbox, id, &ret_answer->fact, error);
+}
+
+/* --- any of them ---------------------------------------------------------------------------------------------- */
+
+static const trilha_cli_receiver_way ways[] = {{"inbox", open_inbox, list_inbox, ask_inbox},
+                                               {"log", open_log, list_log, ask_log},
+                                               {"received", NULL, list_file, ask_file},
+                                               {"exec", NULL, NULL, ask_program}};
+
+const trilha_cli_receiver_way *trilha_cli_receiver_way_of(const trilha_cli_args *args) {
+  const trilha_cli_receiver_way *chosen = NULL;
+  for (size_t i = 0; i < sizeof ways / sizeof ways[0]; i++) {
+    if (!trilha_cli_has(args, ways[i].option)) continue;
+    if (chosen != NULL) return NULL;
+    chosen = &ways[i];
+  }
+  return chosen;
+}
+
+trilha_status trilha_cli_receiver_list(trilha_cli_receiver *r, int64_t since_us, trilha_error *error) {
+  trilha_status status = r->way->list == NULL ? TRILHA_OK : r->way->list(r, since_us, error);
+  if (status != TRILHA_OK || r->count == 0) return status;
+  qsort(r->received, r->count, sizeof *r->received, by_id);
+  size_t last = 0;
+  for (size_t i = 1; i < r->count; i++) {
+    if (by_id(&r->received[last], &r->received[i]) != 0)
+      r->received[++last] = r->received[i];
+    else if (r->received[i].sequence > r->received[last].sequence)
+      r->received[last].sequence = r->received[i].sequence;
+  }
+  r->count = last + 1;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_cli_receiver_has(trilha_cli_receiver *r, const trilha_outbox_delivered *message, bool *ret_has,
+                                      trilha_error *error) {
+  if (message->message_id.data == NULL) {
+    int64_t last = 0;
+    trilha_error own = {0};
+    trilha_status status = r->inbox == NULL
+                               ? TRILHA_OK
+                               : trilha_inbox_last_sequence(r->inbox, filter_of(r).consumer, message, &last, &own);
+    *ret_has = last >= message->aggregate_sequence;
+    return unless_outdated(status, &own, error);
+  }
+  trilha_cli_received *listed = trilha_cli_receiver_find(r, message->message_id);
+  *ret_has = listed != NULL;
+  if (listed != NULL) {
+    listed->in_outbox = true;
+    return TRILHA_OK;
+  }
+  /* It may have arrived before the list begins, or since the list was read. */
+  trilha_cli_answer answer;
+  trilha_status status = r->way->ask(r, message->message_id, &answer, error);
+  *ret_has = status == TRILHA_OK && strcmp(answer.fact, "Unknown") != 0;
+  return status;
+}
+
+void trilha_cli_receiver_done(trilha_cli_receiver *r) {
+  trilha_outbox_close(r->inbox);
+  trilha_close(r->log);
+  free(r->received);
+}

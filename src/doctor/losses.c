@@ -1,0 +1,69 @@
+/* doctor/losses: the checks for messages that a receiver lost by going back in time, on both sides. */
+#include "doctor/check.h"
+#include "view/resend.h"
+
+/* These checks add to others, which have already reported a role that may not look. */
+static void report_failure(trilha_doctor *d, trilha_status status, const trilha_error *error) {
+  if (status != TRILHA_OK && status != TRILHA_DENIED) trilha_doctor_report_error(d, error);
+}
+
+static trilha_status report_loss(void *user, const trilha_outbox_loss *loss) {
+  trilha_doctor *d = user;
+  if (loss->messages > 0) {
+    trilha_doctor_fix(d, "outbox resend --lost --reason 'destination went back in time' --yes");
+    trilha_doctor_fix_option(d, "destination", loss->destination);
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "delivered messages that %s has lost: %lld. Send them again",
+                         "mensagens entregues que %s perdeu: %lld. Reenvie-as", loss->destination.data,
+                         (long long)loss->messages);
+  }
+  if (loss->purged == 0) return TRILHA_OK;
+  trilha_doctor_fix(d, "outbox resend --lost --abandon-purged --reason 'repaired at the destination' --yes");
+  trilha_doctor_fix_option(d, "destination", loss->destination);
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "aggregates with purged messages that %s may have lost: %lld. `trilha restore reconcile` names "
+                       "them. Repair their effects at the destination, then abandon them",
+                       "agregados com mensagens removidas que %s pode ter perdido: %lld. `trilha restore reconcile` "
+                       "os lista. Repare seus efeitos no destino e então abandone-as",
+                       loss->destination.data, (long long)loss->purged);
+  return TRILHA_OK;
+}
+
+static trilha_status report_gap(void *user, const trilha_outbox_blocked_group *group) {
+  trilha_doctor *d = user;
+  if (!trilha_view_waits_for_earlier(group)) return TRILHA_OK;
+  trilha_doctor_fix(d, "restore reconcile");
+  trilha_doctor_fix_option(d, "destination", group->destination);
+  trilha_buffer_add_string(&d->fix, " --inbox URL");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "%s answers as an ordered inbox does when it lacks an earlier message. If it was restored or "
+                       "failed over, waiting and retrying cannot help: list what it lost, and send that again",
+                       "%s responde como um inbox ordenado ao qual falta uma mensagem anterior. Se ele foi restaurado "
+                       "ou sofreu failover, esperar e repetir não ajuda: liste o que ele perdeu e reenvie",
+                       group->destination.data);
+  return TRILHA_OK;
+}
+
+void trilha_doctor_losses(trilha_doctor *d) {
+  trilha_error error = {0};
+  const size_t before = d->reported;
+  trilha_status status = trilha_outbox_losses(d->outbox, report_loss, d, &error);
+  if (status == TRILHA_OK && d->reported == before)
+    status = trilha_outbox_blocked(d->outbox, (trilha_text){0}, report_gap, d, &error);
+  report_failure(d, status, &error);
+}
+
+void trilha_doctor_receiver(trilha_doctor *d) {
+  trilha_receiver_history history = {.size = sizeof history};
+  trilha_error error = {0};
+  const trilha_status status =
+      trilha_receiver_history_read(d->outbox != NULL ? NULL : d->log, d->outbox, &history, &error);
+  report_failure(d, status, &error);
+  if (status != TRILHA_OK || !history.unanswered || !history.receives) return;
+  trilha_buffer_add_format(&d->fix, "trilha restore reconcile --source PRODUCER --destination NAME --%s URL",
+                           d->outbox != NULL ? "inbox" : "log");
+  trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                       "this database receives messages, and may have lost some that their producers count as "
+                       "delivered. Reconcile on each producer, then send the lost ones again",
+                       "este banco recebe mensagens, e pode ter perdido algumas que seus produtores dão por "
+                       "entregues. Concilie em cada produtor e reenvie as perdidas");
+}

@@ -1,0 +1,93 @@
+/* lib/copy: detaches the log or an outbox in a copy of a database. */
+#include "trilha/copy.h"
+
+#include "base/error.h"
+#include "base/sized.h"
+#include "lib/handle.h"
+#include "outbox/outbox.h"
+#include "store/operator.h"
+#include "trilha/delivery.h"
+
+static trilha_status read_options(const trilha_copy_options *given, trilha_copy_options *o, trilha_error *err) {
+  trilha_status status = trilha_sized_read(o, sizeof *o, given, "trilha_copy_options", err);
+  if (status != TRILHA_OK) return status;
+  if ((o->log == NULL) == (o->outbox == NULL)) return trilha_outbox_missing(err, "exactly one of log and outbox");
+  return o->log == NULL ? TRILHA_OK : trilha_handle_check(o->log, err);
+}
+
+static trilha_status run(const trilha_copy_options *o, trilha_statement_call call, trilha_error *err) {
+  return o->log != NULL ? trilha_statement_on_log(o->log->store, &call, err)
+                        : trilha_statement_on_outbox(o->outbox->store, &call, err);
+}
+
+static trilha_status keep_outbox_counts(void *user, const trilha_cell *row, trilha_error *err) {
+  trilha_copy_counts *counts = user;
+  counts->messages = row[0].number;
+  counts->unsettled = row[1].number;
+  return TRILHA_OK;
+}
+
+static trilha_status keep_log_counts(void *user, const trilha_cell *row, trilha_error *err) {
+  trilha_copy_counts *counts = user;
+  counts->dead_letters = row[0].number;
+  counts->requests = row[1].number;
+  counts->kafka_colonies = row[2].number;
+  return TRILHA_OK;
+}
+
+/* The list also has subscriptions and consumers of Kafka topics, which have no cursor. */
+static trilha_status move_cursors(const trilha_copy_options *o, int64_t end, int64_t *ret_moved, trilha_error *err) {
+  trilha_consumer_states *states = NULL;
+  trilha_status status = trilha_consumers_list(o->log, (trilha_text){0}, &states, err);
+  for (size_t i = 0; status == TRILHA_OK && i < states->count; i++) {
+    const trilha_consumer_state *c = &states->items[i];
+    const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
+    trilha_error own = {0};
+    if (details->is_subscription || (c->last_sequence == end && !details->needs_repair)) continue;
+    if (!o->dry_run)
+      status = trilha_consumer_set_cursor(o->log, trilha_text_of(c->colonia), trilha_text_of(c->tipo), end, o->user,
+                                          o->reason, &own);
+    *ret_moved += status == TRILHA_OK;
+    if (status != TRILHA_OK)
+      status = strcmp(own.code, "CURSOR_NOT_FOUND") == 0 ? TRILHA_OK : trilha_error_copy(err, &own);
+  }
+  trilha_consumer_states_free(states);
+  return status;
+}
+
+static trilha_status detach(const trilha_copy_options *o, trilha_copy_counts *counts, trilha_error *err) {
+  trilha_value values[] = {trilha_value_number(o->dry_run), trilha_value_text(o->user), trilha_value_text(o->reason),
+                           trilha_value_number(0)};
+  if (o->outbox != NULL)
+    return run(o, (trilha_statement_call){TRILHA_STATEMENT_outbox_detach, values, 3, keep_outbox_counts, counts}, err);
+  const trilha_value any = trilha_value_number(INT64_MAX);
+  int64_t *end = &values[3].number;
+  trilha_status status =
+      run(o, (trilha_statement_call){TRILHA_STATEMENT_events_top, &any, 1, trilha_cells_first_number, end}, err);
+  if (status == TRILHA_OK)
+    status = run(o, (trilha_statement_call){TRILHA_STATEMENT_log_detach, values, 4, keep_log_counts, counts}, err);
+  return status == TRILHA_OK ? move_cursors(o, *end, &counts->cursors, err) : status;
+}
+
+trilha_status trilha_copy_detach(const trilha_copy_options *options, trilha_copy_counts *ret_counts,
+                                 trilha_error *error) {
+  if (ret_counts == NULL) return trilha_outbox_missing(error, "ret_counts");
+  trilha_copy_options o;
+  trilha_copy_counts counts = {.size = sizeof counts};
+  trilha_status status = read_options(options, &o, error);
+  if (status == TRILHA_OK && !o.dry_run) status = trilha_outbox_check_who(o.user, o.reason, error);
+  if (status == TRILHA_OK) status = trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_copy_counts", error);
+  if (status == TRILHA_OK) status = detach(&o, &counts, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_copy_counts", error);
+}
+
+trilha_status trilha_copy_activity(const trilha_copy_options *options, int64_t *ret_mark, trilha_error *error) {
+  if (ret_mark == NULL) return trilha_outbox_missing(error, "ret_mark");
+  trilha_copy_options o;
+  trilha_status status = read_options(options, &o, error);
+  if (status != TRILHA_OK) return status;
+  const trilha_statement statement = o.log != NULL ? TRILHA_STATEMENT_log_activity : TRILHA_STATEMENT_outbox_activity;
+  *ret_mark = 0;
+  return run(&o, (trilha_statement_call){statement, NULL, 0, trilha_cells_first_number, ret_mark}, error);
+}

@@ -1,0 +1,250 @@
+/* outbox/resend: sends delivered messages again by moving the heads of their lanes back. */
+#include "trilha/resend.h"
+
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "base/fault.h"
+#include "base/sized.h"
+#include "base/uuid.h"
+#include "outbox/resend.h"
+
+/* --- ranges --------------------------------------------------------------------------------------------------- */
+
+static trilha_status keep_range(void *user, const trilha_cell *row, trilha_error *err) {
+  trilha_aggregate_range *range = user;
+  range->low = row[0].number;
+  range->high = row[1].number;
+  range->ended = row[1].is_null;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_aggregate_range_next(trilha_outbox *outbox, trilha_aggregate_range *range, trilha_error *err) {
+  const trilha_value values[] = {trilha_value_text(range->destination), trilha_value_number(range->high),
+                                 trilha_value_number(range->message_id.data != NULL ? 1 : TRILHA_RESEND_AGGREGATES),
+                                 trilha_value_number(range->lost), trilha_value_text(range->message_id)};
+  range->low = -1;
+  trilha_status status = TRILHA_RESEND_RUN(outbox, resend_range, values, keep_range, range, err);
+  if (status != TRILHA_OK || range->low >= 0) return status;
+  return trilha_error_set(err, TRILHA_NOT_FOUND, "DESTINATION_UNKNOWN",
+                          "this outbox has no such destination; `trilha outbox routes` lists them");
+}
+
+trilha_status trilha_resend_read_since(trilha_text since, int64_t *ret_us, trilha_error *err) {
+  if (!trilha_timestamp_parse(since, ret_us))
+    return trilha_error_set(err, TRILHA_USAGE, "RESEND_OPTIONS", "since must be an ISO-8601 time with Z or an offset");
+  if (*ret_us < 0) *ret_us = 0;
+  return TRILHA_OK;
+}
+
+/* --- one range ------------------------------------------------------------------------------------------------ */
+
+typedef struct planned_lane {
+  int64_t aggregate_id, first; /* first 0: only purged messages are selected */
+  int64_t selected, messages, corrected;
+  bool dead, leased, purged;
+  bool handled;
+  int64_t head; /* where it was moved to; 0: nowhere */
+} planned_lane;
+
+typedef struct resend {
+  trilha_outbox *outbox;
+  trilha_outbox_resend_options options;
+  trilha_outbox_resend_counts counts;
+  trilha_aggregate_range range;
+  int64_t since_us, now_us;
+  planned_lane lanes[TRILHA_RESEND_AGGREGATES];
+  size_t count;
+} resend;
+
+static trilha_status keep_lane(void *user, const trilha_cell *row, trilha_error *err) {
+  resend *r = user;
+  /* An aggregate that was committed after the range was read can overfill it. The next range starts after the last. */
+  if (r->count == TRILHA_RESEND_AGGREGATES)
+    r->range.high = r->lanes[r->count - 1].aggregate_id;
+  else
+    r->lanes[r->count++] = (planned_lane){.aggregate_id = row[0].number,
+                                          .first = row[1].number,
+                                          .selected = row[2].number,
+                                          .messages = row[3].number,
+                                          .corrected = row[4].number,
+                                          .dead = row[5].number > 0,
+                                          .leased = row[6].number > 0,
+                                          .purged = row[7].number > 0};
+  return TRILHA_OK;
+}
+
+static trilha_status plan(resend *r, trilha_error *err) {
+  const trilha_value values[] = {trilha_value_text(r->range.destination), trilha_value_number(r->range.low),
+                                 trilha_value_number(r->range.high),      trilha_value_text(r->options.tenant_id),
+                                 trilha_value_number(r->since_us),        trilha_value_number(r->range.lost),
+                                 trilha_value_text(r->range.message_id)};
+  r->count = 0;
+  return TRILHA_RESEND_RUN(r->outbox, resend_plan, values, keep_lane, r, err);
+}
+
+static bool abandons(const resend *r, const planned_lane *lane) {
+  return lane->purged && r->options.abandon_purged;
+}
+
+static trilha_status keep_head(void *user, const trilha_cell *row, trilha_error *err) {
+  resend *r = user;
+  for (size_t i = 0; i < r->count; i++) {
+    if (r->lanes[i].aggregate_id != row[0].number) continue;
+    r->lanes[i].handled = true;
+    r->lanes[i].head = row[1].number;
+  }
+  return TRILHA_OK;
+}
+
+/* One transaction. It handles the first lane, and the others unless a producer holds their aggregates. */
+static trilha_status move_heads(resend *r, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED json;
+  trilha_buffer_init(&json, 0);
+  for (size_t i = 0; i < r->count; i++) {
+    const planned_lane *lane = &r->lanes[i];
+    trilha_buffer_add_format(&json, "%c[%lld,%lld,%d]", i == 0 ? '[' : ',', (long long)lane->aggregate_id,
+                             (long long)(lane->first > 0 ? lane->first : INT64_MAX), abandons(r, lane));
+  }
+  trilha_buffer_add_char(&json, ']');
+  const int64_t now_us = trilha_clock_wall_us();
+  r->now_us = now_us > r->now_us ? now_us : r->now_us + 1; /* identifies the transaction's audit rows */
+  const trilha_value values[] = {trilha_value_text(r->range.destination), trilha_value_text(trilha_buffer_text(&json)),
+                                 trilha_value_text(r->options.user), trilha_value_text(r->options.reason),
+                                 trilha_value_number(r->now_us)};
+  trilha_status status = trilha_buffer_check(&json, err);
+  if (status == TRILHA_OK && TRILHA_FAULT("outbox.resend.planned"))
+    status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point outbox.resend.planned");
+  if (status == TRILHA_OK) status = TRILHA_RESEND_RUN(r->outbox, resend, values, keep_head, r, err);
+  r->lanes[0].handled = true; /* also if its aggregate is gone */
+  return status;
+}
+
+/* Adds the handled lanes to the counts, and removes them from the plan. */
+static void count_handled(resend *r) {
+  size_t kept = 0;
+  for (size_t i = 0; i < r->count; i++) {
+    const planned_lane lane = r->lanes[i];
+    if (!lane.handled) {
+      r->lanes[kept++] = lane;
+      continue;
+    }
+    r->counts.purged += lane.purged || lane.head != lane.first; /* a purge may have come after the plan */
+    if (lane.head > 0 || abandons(r, &lane)) {
+      r->counts.dead += lane.dead;
+      r->counts.leased += lane.leased;
+    }
+    if (lane.head == 0) continue;
+    r->counts.lanes++;
+    r->counts.selected += lane.selected;
+    r->counts.messages += lane.messages;
+    r->counts.corrected += lane.corrected;
+  }
+  r->count = kept;
+}
+
+static trilha_status resend_range(resend *r, trilha_error *err) {
+  trilha_status status = plan(r, err);
+  for (size_t i = 0; i < r->count; i++) {
+    planned_lane *lane = &r->lanes[i];
+    lane->handled = r->options.dry_run || (lane->first == 0 && !abandons(r, lane));
+    lane->head = lane->first;
+  }
+  while (status == TRILHA_OK) {
+    count_handled(r);
+    if (r->count == 0) break;
+    status = move_heads(r, err);
+  }
+  return status;
+}
+
+/* --- the call ------------------------------------------------------------------------------------------------- */
+
+typedef struct search {
+  const trilha_outbox_resend_options *options;
+  char status[16]; /* "": not found */
+} search;
+
+static trilha_status keep_status(void *user, const trilha_outbox_entry *entry) {
+  search *s = user;
+  if (trilha_text_equal(entry->destination, s->options->destination) && entry->status.size < sizeof s->status &&
+      (s->options->tenant_id.data == NULL || trilha_text_equal(entry->tenant_id, s->options->tenant_id)))
+    memcpy(s->status, entry->status.data, entry->status.size);
+  return TRILHA_OK;
+}
+
+/* Another tenant's message gets the answer of one that does not exist. */
+static trilha_status explain_message(const resend *r, trilha_error *err) {
+  search s = {.options = &r->options};
+  trilha_error own = {0};
+  trilha_status status = trilha_outbox_message(r->outbox, r->range.message_id, keep_status, &s, &own);
+  if (status != TRILHA_OK && strcmp(own.code, "MESSAGE_NOT_FOUND") != 0) return trilha_error_copy(err, &own);
+  if (s.status[0] == '\0')
+    return trilha_error_set(err, TRILHA_NOT_FOUND, "MESSAGE_NOT_FOUND",
+                            "this outbox has no message with this id for this destination; it may have been purged");
+  return trilha_error_set(err, TRILHA_CONFLICT, "MESSAGE_NOT_DELIVERED",
+                          "the message is %s, and only a delivered one can be sent again: %s", s.status,
+                          strcmp(s.status, "Discarded") == 0      ? "enqueue a new one"
+                          : strcmp(s.status, "DeadLettered") == 0 ? "use `trilha outbox retry`"
+                                                                  : "a worker will send it");
+}
+
+static trilha_status read_options(resend *r, const trilha_outbox_resend_options *given, char id[TRILHA_UUID_TEXT_SIZE],
+                                  trilha_error *err) {
+  const trilha_outbox_resend_options *o = &r->options;
+  unsigned char bytes[16];
+  trilha_status status = trilha_sized_read(&r->options, sizeof r->options, given, "trilha_outbox_resend_options", err);
+  if (status == TRILHA_OK) status = trilha_outbox_check_destination(o->destination, err);
+  if (status == TRILHA_OK && !o->dry_run) status = trilha_outbox_check_who(o->user, o->reason, err);
+  if (status != TRILHA_OK) return status;
+  if ((o->message_id.data != NULL) == (o->since.data != NULL || o->lost))
+    return trilha_error_set(err, TRILHA_USAGE, "RESEND_OPTIONS",
+                            "select either one message, or the lost messages or those since a time");
+  r->range = (trilha_aggregate_range){.destination = o->destination, .lost = o->lost};
+  if (o->since.data != NULL) return trilha_resend_read_since(o->since, &r->since_us, err);
+  if (o->lost) return TRILHA_OK;
+  status = trilha_outbox_read_id(o->message_id, bytes, err);
+  if (status != TRILHA_OK) return status;
+  trilha_uuid_format(bytes, id);
+  r->range.message_id = trilha_text_of(id);
+  return TRILHA_OK;
+}
+
+/* Otherwise an open breaker would keep the repaired lanes waiting for its next probe. */
+static trilha_status probe(resend *r, trilha_error *err) {
+  const trilha_value values[] = {trilha_value_text(r->range.destination), trilha_value_text(r->options.user),
+                                 trilha_value_text(r->options.reason)};
+  int64_t was_failing = 0;
+  return TRILHA_RESEND_RUN(r->outbox, destination_probe, values, trilha_cells_first_number, &was_failing, err);
+}
+
+static trilha_status run(resend *r, trilha_error *err) {
+  trilha_status status = trilha_aggregate_range_next(r->outbox, &r->range, err);
+  while (status == TRILHA_OK && !r->range.ended) {
+    status = resend_range(r, err);
+    if (status == TRILHA_OK) status = trilha_aggregate_range_next(r->outbox, &r->range, err);
+  }
+  if (status != TRILHA_OK) return status;
+  if (r->range.message_id.data != NULL && r->counts.lanes == 0) return explain_message(r, err);
+  const bool changed = r->counts.lanes > 0 || (r->options.abandon_purged && r->counts.purged > 0);
+  return changed && !r->options.dry_run ? probe(r, err) : TRILHA_OK;
+}
+
+trilha_status trilha_outbox_resend(trilha_outbox *outbox, const trilha_outbox_resend_options *options,
+                                   trilha_outbox_resend_counts *ret_counts, trilha_error *error) {
+  if (outbox == NULL || options == NULL || ret_counts == NULL)
+    return trilha_outbox_missing(error, "the outbox, the options and ret_counts");
+  char id[TRILHA_UUID_TEXT_SIZE];
+  resend *r = calloc(1, sizeof *r);
+  if (r == NULL) return trilha_error_no_memory(error);
+  r->outbox = outbox;
+  const char *const name = "trilha_outbox_resend_counts";
+  trilha_status status = trilha_sized_write(ret_counts, &r->counts, sizeof r->counts, name, error);
+  if (status == TRILHA_OK) status = read_options(r, options, id, error);
+  if (status == TRILHA_OK) {
+    status = run(r, error);
+    (void)!trilha_sized_write(ret_counts, &r->counts, sizeof r->counts, name, NULL); /* its size was accepted above */
+  }
+  free(r);
+  return status;
+}

@@ -1,0 +1,31 @@
+/* outbox/resend: walking through an outbox by ranges of aggregates, for resends and comparisons. Room: outbox. */
+#ifndef TRILHA_OUTBOX_RESEND_H
+#define TRILHA_OUTBOX_RESEND_H
+
+#include "outbox/outbox.h"
+#include "store/operator.h"
+
+enum { TRILHA_RESEND_AGGREGATES = 500 }; /* of one range; SQLite's view outbox_resend_recent depends on it */
+
+typedef struct trilha_aggregate_range {
+  trilha_text destination;
+  trilha_text message_id; /* only this message's aggregate; in lower case */
+  bool lost;              /* skip aggregates without lost messages */
+  int64_t low, high;      /* the ids above low, up to high; 0 at first */
+  bool ended;
+} trilha_aggregate_range;
+
+/* Moves to the next range, or sets `ended`. NOT_FOUND (DESTINATION_UNKNOWN). */
+trilha_status trilha_aggregate_range_next(trilha_outbox *outbox, trilha_aggregate_range *range,
+                                          trilha_error *err) TRILHA_MUST_USE;
+
+/* USAGE (RESEND_OPTIONS) unless `since` is an ISO-8601 time. A time before 1970 gives 0. */
+trilha_status trilha_resend_read_since(trilha_text since, int64_t *ret_us, trilha_error *err) TRILHA_MUST_USE;
+
+#define TRILHA_RESEND_RUN(outbox, statement, values, visit, user, err)                                    \
+  trilha_statement_on_outbox((outbox)->store,                                                             \
+                             &(trilha_statement_call){TRILHA_STATEMENT_##statement, values,               \
+                                                      sizeof(values) / sizeof((values)[0]), visit, user}, \
+                             err)
+
+#endif

@@ -1,0 +1,328 @@
+# lifecycle: a receiver that goes back in time, and sending delivered messages again.
+import contextlib
+import json
+import os
+import signal
+import sqlite3
+import threading
+
+from scene import parsed, postgres, program, wait_until
+from test_restore import BILLING, PURGE, Scene, deliver, lanes, on_postgresql, tap
+
+ERP = (*BILLING, "--destination", "erp")
+
+
+def resend(database, *words, status=0):
+    return database.run("outbox", "resend", *ERP, "--json", *words, status=status)
+
+
+def apply(database, *words):
+    [counts] = parsed(resend(database, *words, "--reason", "test", "--yes").out)
+    return counts
+
+
+def ids(database):
+    return {json.loads(payload)["pedido"]: message for message, payload in database.sql("SELECT message_id, payload FROM {p}outbox_message")}
+
+
+def statuses(database):
+    names = {message: name for name, message in ids(database).items()}
+    return {names[message]: status for message, status in database.sql("SELECT message_id, status FROM {p}producer_outbox WHERE destination = 'erp'")}
+
+
+def report(outcome):
+    *lines, summary = outcome.out.splitlines()
+    return dict(line.rsplit(" ", 1) for line in lines), summary
+
+
+def snapshot(receiver):
+    """Returns a function that takes the receiver back to this moment."""
+    copy = sqlite3.connect(":memory:")
+    with receiver.lock:
+        receiver.connection.backup(copy)
+
+    def go_back():
+        with receiver.lock, contextlib.closing(copy):
+            copy.backup(receiver.connection)
+
+    return go_back
+
+
+def guided(receiver):
+    """Answers `held` with 409, as the guide says, and returns the list of all arrivals."""
+    arrivals, receive = [], receiver.receive
+
+    def answer(headers, body):
+        arrivals.append(json.loads(body)["pedido"])
+        status = receive(headers, body)
+        return 409 if status == 503 else status
+
+    receiver.receive = answer
+    return arrivals
+
+
+def doctor(database):
+    return database.run("doctor", "--json", status=1).out
+
+
+def of(names, letter):
+    return [name for name in names if name[0] == letter]
+
+
+def test_what_a_restored_inbox_lost_is_listed_and_sent_again_in_order():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        guided(receiver)
+        app.install()
+        for key in "xy":
+            app.enqueue(f"{key}1", key=key)
+        deliver(app, *receiver.worker)
+        go_back = snapshot(receiver)
+        for key in "xyz":
+            app.enqueue(f"{key}2", key=key)
+        deliver(app, *receiver.worker)
+        go_back()
+        app.enqueue("x3", key="x")
+        deliver(app, *receiver.worker, "--attempts", "1")
+        assert sorted(receiver.names()) == ["x1", "y1"]
+        assert "restore reconcile" in app.run("outbox", "status", *BILLING).err
+        assert "restore reconcile" in doctor(app)
+
+        refused = app.run("restore", "reconcile", *receiver.inbox, status=1)
+        assert "RECONCILE_START_UNKNOWN" in refused.err and "--since" in refused.err and refused.out == ""
+        receiver.database.restore("begin")
+        assert "restore reconcile" in receiver.database.run("outbox", "status", *BILLING).err
+        assert "on each producer" in doctor(receiver.database)
+        lost = {ids(app)[name]: "Lost" for name in ("x2", "y2", "z2")}
+        assert report(app.run("restore", "reconcile", *receiver.inbox)) == (lost, "3 lost by the destination")
+        receiver.database.restore("finish")
+        assert report(app.run("restore", "reconcile", *receiver.inbox)) == (lost, "3 lost by the destination")
+        assert "outbox resend" in doctor(app) and "outbox resend" in app.run("outbox", "status", *BILLING).err
+
+        before = statuses(app)
+        assert app.run("outbox", "resend", *ERP, "--lost").out.startswith("3 messages in 3 lanes would be sent again\n")
+        assert statuses(app) == before and app.number("SELECT count(*) FROM {p}outbox_operation") == 0
+        assert apply(app, "--lost")["messages"] == 3
+        assert apply(app, "--lost")["messages"] == 0
+        deliver(app, *receiver.worker)
+        assert [of(receiver.names(), key) for key in "xyz"] == [["x1", "x2", "x3"], ["y1", "y2"], ["z2"]]
+        assert lanes(app) == [] and "resend" not in app.run("outbox", "status", *BILLING).err
+        assert sorted(app.sql("SELECT message_id, action, reason FROM {p}outbox_operation")) == [
+            (message, "trilha.outbox-message.resent", "test") for message in sorted(lost)]
+        assert report(app.run("restore", "reconcile", *receiver.inbox)) == ({}, "0 lost by the destination")
+        app.enqueue("y3", key="y")
+        deliver(app, *receiver.worker)
+        assert receiver.names()[-1] == "y3"
+
+
+def test_reconciling_starts_at_the_last_write_under_the_old_identity():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        app.install()
+        app.enqueue("a1")
+        deliver(app, *receiver.worker)
+        column, hour = ("_us", "3600000000") if app.is_sqlite else ("_at", "interval '1 hour'")
+        app.run(*PURGE, "--messages", "0s")
+        app.sql(f"UPDATE {{p}}outbox_aggregate SET last_created{column} = last_created{column} - {hour}")
+        receiver.database.sql("UPDATE {p}inbox_message SET accepted_us = accepted_us - 7200000000")
+        restored = scene.backup()
+        app.enqueue("a2")
+        deliver(app, *receiver.worker)
+        receiver.database.sql("UPDATE {p}inbox_message SET accepted_us = accepted_us - 1800000000")  # the failover was half an hour ago
+        restored.enqueue("a3")
+        restored.restore("begin")
+        said, _ = report(restored.run("restore", "reconcile", *receiver.inbox))
+        assert said == {ids(restored)["a3"]: "Unknown", ids(app)["a2"]: "Missing"}
+
+
+def test_a_list_and_a_program_tell_what_was_lost_and_a_later_answer_corrects_it():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        app.install()
+        app.enqueue("a1", "a2", "a3")
+        deliver(app, *receiver.worker)
+        known, reconcile = ids(app), ("restore", "reconcile", *ERP, "--since", "1h")
+        listed = app.run(*reconcile, "--received", "-", stdin=known["a1"])
+        assert report(listed) == ({known["a2"]: "Lost", known["a3"]: "Lost"}, "2 lost by the destination")
+        script = f"""grep -q {known["a3"]} && echo '{{"says":"Unknown"}}' || echo '{{"says":"Applied"}}'"""
+        assert report(app.run(*reconcile, "--exec", "sh", "-c", script))[0] == {known["a3"]: "Lost"}
+        assert "ANSWER_INVALID" in app.run(*reconcile, "--exec", "sh", "-c", """cat >/dev/null; echo '{"says":"no"}'""", status=3).err
+        assert apply(app, "--lost")["messages"] == 1 and statuses(app) == {"a1": "Dispatched", "a2": "Dispatched", "a3": "Pending"}
+
+
+def test_a_restored_log_gets_its_lost_events_again():
+    with Scene() as scene:
+        log, app = scene.app, scene.database("producer")
+        log.install_log()
+        app.install()
+        app.enqueue("a1")
+        worker = ("worker", "run", *ERP, "--bus", "--log")
+        deliver(app, *worker, log.url)
+        restored = scene.backup()
+        app.enqueue("a2", "a3")
+        deliver(app, *worker, log.url)
+        restored.restore("begin")
+        restored.restore("finish")
+        known = ids(app)
+        assert report(app.run("restore", "reconcile", *ERP, "--log", restored.url))[0] == {known["a2"]: "Lost", known["a3"]: "Lost"}
+        apply(app, "--lost")
+        deliver(app, *worker, restored.url)
+        assert restored.sql("SELECT event_id FROM {core}event_log ORDER BY sequence_number") == [(known[name],) for name in ("a1", "a2", "a3")]
+
+
+def test_purged_losses_are_named_and_abandoning_them_frees_the_lane():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        guided(receiver)
+        app.install()
+        for key in "xy":
+            app.enqueue(f"{key}1", key=key)
+        deliver(app, *receiver.worker)
+        go_back = snapshot(receiver)
+        app.enqueue("x2", key="x")
+        deliver(app, *receiver.worker)
+        app.run(*PURGE, "--messages", "0s")
+        app.enqueue("x3", key="x")
+        deliver(app, *receiver.worker)
+        go_back()
+        said, summary = report(app.run("restore", "reconcile", *receiver.inbox, "--since", "1h"))
+        assert said == {"acme/order/x/2": "Purged", ids(app)["x3"]: "Lost"} and "1 lost by the destination, 1 aggregates" in summary
+        assert apply(app, "--lost")["purged"] == 1
+        deliver(app, *receiver.worker, "--attempts", "1")
+        assert "x3" not in receiver.names() and "--abandon-purged" in doctor(app)
+        assert apply(app, "--lost", "--abandon-purged")["purged"] == 1
+        deliver(app, *receiver.worker)
+        assert of(receiver.names(), "x") == ["x1", "x3"] and app.number("SELECT count(*) FROM {p}outbox_lost") == 0
+        assert app.sql("SELECT aggregate_sequence FROM {p}outbox_operation WHERE action = 'trilha.outbox-message.abandoned'") == [("2",)]
+
+        receiver.database.run(*PURGE, "--inbox", "0s")
+        compared = app.run("restore", "reconcile", *receiver.inbox, "--since", "1h")
+        assert report(compared)[0] == {} and "the inbox was purged" in compared.err
+
+
+def test_a_resend_skips_discards_and_other_destinations_and_crosses_a_jump():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        arrivals = guided(receiver)
+        app.install()
+        go_back = snapshot(receiver)
+        app.enqueue("a1")
+        app.enqueue("t1", tenant="other")
+        deliver(app, *receiver.worker)
+        app.enqueue("dropped")
+        app.run("outbox", "discard", ids(app)["dropped"], *ERP, "--reason", "test")
+        app.run("outbox", "route", *BILLING, "pedido.*", "shop")
+        app.enqueue("a2")
+        app.run("outbox", "route", "--remove", *BILLING, "*", "erp")
+        app.enqueue("elsewhere")
+        app.run("outbox", "route", *BILLING, "*", "erp")
+        app.restore("begin")
+        app.restore("finish")
+        app.enqueue("a3")
+        deliver(app, *receiver.worker)
+        known = ids(app)
+        scene.folder.write("fixed.json", '{"pedido":"a2"  }')
+        app.run("outbox", "correct", known["a2"], "fixed.json", *BILLING, "--reason", "test")
+        app.enqueue("a4")
+
+        for name, code in (("dropped", "MESSAGE_NOT_DELIVERED"), ("a4", "MESSAGE_NOT_DELIVERED"), ("elsewhere", "MESSAGE_NOT_FOUND")):
+            assert code in resend(app, known.get(name) or ids(app)[name], status=1).err
+        assert "MESSAGE_NOT_FOUND" in resend(app, known["a1"], "--tenant", "other", status=1).err
+        assert "DESTINATION_UNKNOWN" in app.run("outbox", "resend", *BILLING, "--destination", "nobody", "--lost", status=1).err
+        resend(app, known["a1"], "--lost", status=2)
+        resend(app, known["a1"], "--yes", status=2)
+        assert parsed(resend(app, "--since", "1h", "--tenant", "other").out)[0]["messages"] == 1
+        assert parsed(resend(app, "--since", "2999-01-01T00:00:00Z").out)[0]["messages"] == 0
+
+        counts = apply(app, known["a1"].upper())
+        assert (counts["selected"], counts["messages"], counts["lanes"], counts["corrected"]) == (1, 3, 1, 1)
+        go_back()
+        arrivals.clear()
+        deliver(app, *receiver.worker)
+        assert arrivals == receiver.names() == ["a1", "a2", "a3", "a4"]
+        assert statuses(app) == {**dict.fromkeys(("a1", "a2", "a3", "a4", "t1"), "Dispatched"), "dropped": "Discarded"}
+        apply(app, known["a3"])
+        deliver(app, *receiver.worker)
+        assert arrivals[4:] == ["a3", "a4"] and len(receiver.names()) == 4
+        shown = parsed(app.run("outbox", "show", known["a3"], *BILLING, "--json").out)
+        assert json.dumps(shown).count('"Dispatched"') == 1
+        assert [lane["message_id"] for lane in lanes(app)] == [known["a2"]], "the other destination's lane stays"
+
+
+def test_a_leased_lane_is_fenced_and_starts_when_its_lease_has_run_out():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        arrivals = guided(receiver)
+        app.install()
+        app.enqueue("a1")
+        deliver(app, *receiver.worker)
+        app.enqueue("a2")
+        receiver.answering.clear()
+        worker = threading.Thread(target=deliver, args=(app, *receiver.worker))
+        worker.start()
+        wait_until(lambda: "a2" in arrivals, "the worker is sending")
+        assert apply(app, ids(app)["a1"])["leased"] == 1
+        receiver.answering.set()
+        worker.join()
+        assert arrivals == ["a1", "a2"] and statuses(app) == {"a1": "Dispatching", "a2": "Pending"}
+        app.sql("UPDATE {p}outbox_lane SET " + ("due_us = 1" if app.is_sqlite else "due_at = now()"))
+        deliver(app, *receiver.worker)
+        assert arrivals == ["a1", "a2", "a1", "a2"] and lanes(app) == []
+
+
+def test_a_purge_between_the_count_and_the_move_is_reported():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        app.install()
+        app.enqueue("a1")
+        deliver(app, *receiver.worker)
+        running = app.start("outbox", "resend", *ERP, "--since", "1h", "--reason", "test", "--yes", "--json", TRILHA_FAULT="outbox.resend.planned=pause")
+        scene.callback(running.kill)
+        os.waitid(os.P_PID, running.pid, os.WSTOPPED)
+        app.run(*PURGE, "--messages", "0s")
+        running.send_signal(signal.SIGCONT)
+        counts = json.loads(running.communicate(timeout=program.TIMEOUT_S)[0])
+        assert (counts["messages"], counts["purged"]) == (0, 1) and lanes(app) == []
+
+
+def test_more_aggregates_and_messages_than_one_transaction_takes_are_all_found_and_sent():
+    with Scene() as scene:
+        app = scene.app
+        app.install()
+        app.sql(*(app.enqueue_sql("a", key=str(key)) for key in range(520)), *(app.enqueue_sql("b", key="7") for _ in range(2100)))
+        now = "1700000000000000" if app.is_sqlite else "now()"
+        app.sql(f"INSERT INTO {{p}}outbox_delivery SELECT aggregate_id, 0, 1, last_sequence, {now} FROM {{p}}outbox_aggregate", "DELETE FROM {p}outbox_lane",
+                *(() if app.is_sqlite else ("UPDATE {p}outbox_aggregate SET awake = 0",)))
+        said, _ = report(app.run("restore", "reconcile", *ERP, "--since", "2020-01-01T00:00:00Z", "--received", "-", stdin=""))
+        assert len(said) == 2620
+        counts = apply(app, "--lost")
+        assert (counts["messages"], counts["lanes"]) == (2620, 520)
+        assert app.sql("SELECT status, count(*) FROM {p}producer_outbox GROUP BY 1") == [("Pending", "2620")]
+
+
+@on_postgresql
+def test_a_resend_waits_for_an_open_producer_and_keeps_lane_keys_exact():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        arrivals = guided(receiver)
+        app.install()
+        app.enqueue("a1", key="a")
+        app.sql("BEGIN ISOLATION LEVEL REPEATABLE READ", app.enqueue_sql("b1", key="b"), app.enqueue_sql("c1", key="c"), "COMMIT")
+        deliver(app, *receiver.worker)
+        producer = app.url + ("&" if "?" in app.url else "?") + "application_name=producer"
+        scene.callback(postgres.disconnect, producer)
+        postgres.query(producer, "BEGIN; " + app.enqueue_sql("b2", key="b").replace("{p}", app.prefix))
+        running = app.start("outbox", "resend", *ERP, "--since", "1h", "--reason", "test", "--yes")
+        wait_until(lambda: app.number("SELECT count(*) FROM {p}outbox_operation") == 2, "the other aggregates are not held up")
+        postgres.query(producer, app.enqueue_sql("a2", key="a").replace("{p}", app.prefix) + "; COMMIT")
+        running.communicate(timeout=program.TIMEOUT_S)
+        assert running.returncode == 0
+        app.enqueue("c2", key="c")
+        assert len(lanes(app)) == 3
+        arrivals.clear()
+        deliver(app, *receiver.worker)
+        assert [of(arrivals, key) for key in "abc"] == [["a1", "a2"], ["b1", "b2"], ["c1", "c2"]] and lanes(app) == []
+
+
+if __name__ == "__main__":
+    tap.run(globals())
