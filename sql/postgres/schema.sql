@@ -201,6 +201,7 @@ BEGIN
     renumbered := 0;
     IF lowest IS NULL THEN RETURN; END IF;
     LOCK TABLE core.archive_part IN SHARE ROW EXCLUSIVE MODE;
+    PERFORM core.identity_notice(false); -- a jump that is due needs partitions, which cannot be added during the INSERT
     IF keep THEN
         PERFORM core.partition_cover(highest);
         PERFORM core.archive_before_restore(lowest, highest);

@@ -6,7 +6,8 @@ CREATE TABLE core_archive_claim (
     location      TEXT    NOT NULL,
     last_sequence INTEGER NOT NULL, -- the end of the newest part, or of the part that was about to be written
     file          TEXT    NOT NULL, -- the database's path and inode number
-    inode         INTEGER NOT NULL
+    inode         INTEGER NOT NULL,
+    restore_step  INTEGER NOT NULL  -- the last row of core_restore_step at that moment
 ) STRICT;
 
 CREATE TABLE core_archive_clearance (
