@@ -64,10 +64,11 @@ TRILHA_API trilha_status trilha_archive_list(trilha *handle, trilha_archive_visi
 /** Something about the log that matters for moving its events. Valid during the visit. */
 typedef struct trilha_archive_notice {
   size_t size;
-  /** "obstacle": an attached object prevents the operation. "warning": an object will not see archived events. "kept":
-   * an object keeps an emptied partition from being dropped. "blocked": an event's time of storage holds back later
-   * events. Only from trilha_archive_inspect(): "exposed" (row security does not cover archived events), "left_behind"
-   * (events below the boundary are still in the database) and "replication" (subscribers will miss partitions). */
+  /** "obstacle": an attached object prevents the operation. "warning": it goes on, but affects an object or may be
+   * stopped by it. "kept": an object keeps an emptied partition from being dropped. "blocked": an event's time of
+   * storage holds back later events. Only from trilha_archive_inspect(): "exposed" (row security does not cover
+   * archived events), "left_behind" (events below the boundary are still in the database) and "replication"
+   * (subscribers will miss partitions). */
   const char *kind;
   trilha_text text; /**< names the object or event, and the fix */
 } trilha_archive_notice;

@@ -1530,7 +1530,13 @@ BEGIN
         FROM pg_index i WHERE i.indrelid = ANY (left_behind) AND (i.indisunique OR i.indisexclusion) AND NOT i.indisprimary AND CASE p_operation
             WHEN 'convert' THEN i.indexrelid IS DISTINCT FROM to_regclass('core.event_log_event_id_key')
             WHEN 'remove' THEN i.indisexclusion OR NOT EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = i.indrelid
-                AND a.attname IN ('event_id', 'sequence_number') AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1])) END;
+                AND a.attname IN ('event_id', 'sequence_number') AND a.attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1])) END
+    UNION ALL SELECT 'warning', log::regclass, format('%s will check the returning events: if it refuses one, drop it and run the restore again', o.name)
+        FROM (SELECT format('constraint %I', c.conname) FROM pg_constraint c WHERE c.conrelid = log AND c.contype IN ('c', 'f', 'x') AND c.conparentid = 0
+                AND c.conname NOT IN ('event_log_timestamp_range', 'event_log_bound')
+            UNION ALL SELECT 'unique index ' || i.indexrelid::regclass FROM pg_index i WHERE i.indrelid = log AND i.indisunique AND NOT EXISTS (
+                SELECT FROM pg_attribute a WHERE a.attrelid = log AND a.attname IN ('event_id', 'sequence_number') AND a.attnum = ANY (i.indkey))) o (name)
+        WHERE p_operation = 'restore';
     -- Triggers that would fire, and rules. The bits of tgtype: 1 for each row, 4 INSERT, 8 DELETE. A partition's statement triggers do not fire.
     RETURN QUERY WITH firing AS (SELECT t.oid, t.tgparentid, t.tgname, t.tgrelid FROM pg_trigger t JOIN pg_proc f ON f.oid = t.tgfoid
         WHERE t.tgrelid = ANY (deleted || inserted) AND NOT t.tgisinternal AND t.tgtype & CASE WHEN t.tgrelid = ANY (deleted) THEN 8 ELSE 4 END <> 0

@@ -126,6 +126,18 @@ def test_a_restore_fires_no_trigger_and_deletes_nothing_of_the_application():
         refused(log, RESTORE, "on_insert", "on_side_table", "label", "remark")
         assert log.number("SELECT count(*) FROM label") == 1 and log.number("SELECT count(*) FROM fired") == 0
 
+        drop_trigger(log, "on_insert")
+        drop_trigger(log, "on_side_table", "archived_event")
+        log.sql("DROP TABLE label", "ALTER TABLE {core}archived_event DROP COLUMN remark",
+                "CREATE UNIQUE INDEX strict ON core_event_log (tipo) WHERE sequence_number < 7" if SQLITE
+                else "ALTER TABLE core.event_log ADD CONSTRAINT strict CHECK (sequence_number >= 7)")
+        for outcome in (log.run(*RESTORE), log.run(*RESTORE, "--yes", status=3)):
+            [warning] = lines(outcome, "trilha: warning: ")
+            assert "strict" in warning
+        log.sql("DROP INDEX strict" if SQLITE else "ALTER TABLE core.event_log DROP CONSTRAINT strict")
+        log.run(*RESTORE, "--yes")
+        assert len(log.rows()) == 10
+
 
 def test_an_object_that_is_attached_during_a_run_stops_the_next_step():
     with Scene((620,)) as s:

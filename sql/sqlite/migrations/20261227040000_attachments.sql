@@ -51,11 +51,10 @@ BEGIN
     SELECT RAISE(ABORT, 'an object that is attached to the log prevents archiving; see the view core_log_attachment')
     FROM core_log_attachment WHERE operation = 'remove';
 END;
-CREATE TRIGGER core_archive_part_guard_state BEFORE UPDATE OF state ON core_archive_part WHEN NEW.state IN ('verified', 'restoring')
+CREATE TRIGGER core_archive_part_guard_boundary BEFORE UPDATE OF sha256 ON core_archive_part WHEN OLD.state = 'planned'
 BEGIN
-    SELECT RAISE(ABORT, 'an object that is attached to the log prevents moving events; see the view core_log_attachment')
-    FROM core_log_attachment WHERE operation = iif(NEW.state = 'verified', 'remove', 'restore')
-        AND (NEW.state = 'verified' OR EXISTS (SELECT 1 FROM core_archived_event));
+    SELECT RAISE(ABORT, 'an object that is attached to the log prevents archiving; see the view core_log_attachment')
+    FROM core_log_attachment WHERE operation = 'remove';
 END;
 
 -- Each asks once for a batch: at its first removed row, and at its last restored one. The error ends the whole transaction.

@@ -58,6 +58,9 @@ ORDER BY sequence_number * ?7 LIMIT ?5 OFFSET ?6;
 -- name: attachments
 -- Kind and text of what the operation ?1 would affect. Rows never change, so a column that is added during a run has nothing to lose.
 SELECT kind, finding FROM (SELECT operation, 'obstacle' AS kind, finding FROM core_log_attachment
+    UNION ALL SELECT 'restore', 'warning', printf('unique index %s will check the returning events: if it refuses one, drop it and run the restore again', name)
+    FROM pragma_index_list('core_event_log') i
+    WHERE i."unique" AND NOT EXISTS (SELECT 1 FROM pragma_index_info(i.name) c WHERE c.name IN ('event_id', 'sequence_number'))
     UNION ALL SELECT 'remove', 'warning',
         printf('%s %s reads core_event_log, and so will not see archived events: core_event_position has the id, type and time of all events', type, name)
     FROM sqlite_master WHERE (type IN ('view', 'trigger') OR sql LIKE 'create virtual%') AND lower(sql) || ' ' GLOB '*[^a-z0-9_]core_event_log[^a-z0-9_]*'
