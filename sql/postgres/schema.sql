@@ -139,6 +139,7 @@ DECLARE
     here CONSTANT jsonb := core.archive_host();
     was jsonb := (SELECT c.host FROM core.archive_claim c WHERE c.confirmed IS NOT NULL ORDER BY c.confirmed DESC LIMIT 1);
 BEGIN
+    IF EXISTS (SELECT FROM core.copy_detached d WHERE d.archive_claim >= (SELECT coalesce(max(c.confirmed), 0) FROM core.archive_claim c)) THEN RETURN 'copy'; END IF;
     IF was IS NULL THEN
         SELECT jsonb_build_object('system', substring(s.identity FROM 'system (-?\d+)'), 'database', substring(s.identity FROM 'database \d+, table \d+'))
         INTO was FROM core.restore_step s WHERE s.action IN ('installed', 'finished', 'acknowledged') ORDER BY s.id DESC LIMIT 1;
@@ -409,6 +410,28 @@ BEGIN
     WHERE l.grupo LIKE 'live %' AND l.expires_at > clock_timestamp() AND (p_colonia IS NULL OR l.colonia = p_colonia)
         AND EXISTS (SELECT FROM core.event_position e WHERE e.sequence_number = l.running_sequence)
     ORDER BY l.colonia COLLATE "C", l.grupo COLLATE "C";
+END
+$$;
+CREATE FUNCTION core.copy_detach(p_dry_run boolean, p_user text, p_reason text, p_last bigint, OUT letters bigint, OUT requests bigint, OUT colonies bigint) RETURNS record
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'on'
+    AS $$
+BEGIN
+    SELECT count(*) INTO letters FROM core.dead_letter_queue d WHERE d.status <> 'resolved';
+    SELECT count(DISTINCT r.request) INTO requests FROM core.reprocess_request r WHERE r.status IN ('open', 'taken');
+    SELECT count(DISTINCT k.colonia) INTO colonies FROM core.kafka_position k;
+    IF p_dry_run THEN RETURN; END IF;
+    INSERT INTO core.copy_detached (last_sequence, archive_claim) SELECT p_last, coalesce(max(c.confirmed), 0) FROM core.archive_claim c;
+    DELETE FROM core.dead_letter_lease;
+    UPDATE core.dead_letter_queue d SET status = 'resolved', resolvido_em = clock_timestamp() WHERE d.status <> 'resolved';
+    UPDATE core.reprocess_request r SET status = 'withdrawn' WHERE r.status IN ('open', 'taken');
+    UPDATE core.consumer_lease l SET working_token = NULL, running_sequence = NULL, running_since = NULL;
+    INSERT INTO core.consumer_pause (colonia, user_name, reason) SELECT DISTINCT k.colonia, p_user, p_reason FROM core.kafka_position k ON CONFLICT DO NOTHING;
+    DELETE FROM core.kafka_position;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('restore', 'event-log', 'Updated', 'trilha.restore.detached', p_user, jsonb_build_object('reason', p_reason, 'last_sequence', p_last::text,
+        'dead_letters', letters, 'requests', requests, 'kafka_colonies', colonies));
 END
 $$;
 CREATE FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
@@ -2302,6 +2325,18 @@ CREATE FUNCTION core.partition_views() RETURNS SETOF pg_class
     SELECT v.* FROM pg_class v WHERE v.relkind = 'v' AND v.oid IN (SELECT r.ev_class FROM pg_depend d JOIN pg_rewrite r ON r.oid = d.objid
         WHERE d.classid = 'pg_rewrite'::regclass AND d.refclassid = 'pg_class'::regclass AND d.refobjid = 'core.event_log'::regclass) ORDER BY v.oid
 $$;
+CREATE FUNCTION core.receiver_history() RETURNS TABLE(went_back_at timestamp with time zone, receives boolean)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+    SELECT (SELECT min(coalesce(least((SELECT min(s.newest_at) FROM core.restore_step s WHERE s.id > a.previous_id AND s.id < a.id),
+            (SELECT min(c.newest_at) FROM core.identity_change c WHERE c.after_step >= a.previous_id AND c.after_step < a.id)), a.previous_at))
+        FROM (SELECT s.id, s.at, lag(s.id) OVER w AS previous_id, lag(s.at) OVER w AS previous_at FROM core.restore_step s
+            WHERE s.action IN ('installed', 'finished', 'acknowledged') WINDOW w AS (ORDER BY s.id)) a WHERE a.at > now() - interval '7 days'),
+        EXISTS (SELECT FROM core.event_log e WHERE e.aggregate_sequence IS NOT NULL)
+$$;
 CREATE FUNCTION core.refuse_archived_id() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET enable_seqscan TO 'off'
@@ -2615,6 +2650,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'archive_begin_step(text)', '', 'EXECUTE', ''),
     ('function', 'archive_require_whole(core.archive_part)', '', 'EXECUTE', ''),
     ('function', 'archive_guard_boundary()', '', 'EXECUTE', ''),
+    ('table', 'copy_detached', 'writer', 'SELECT', ''),
+    ('function', 'copy_detach(boolean, text, text, bigint)', '', 'EXECUTE', ''),
+    ('function', 'receiver_history()', 'reader,writer,operator', 'EXECUTE', ''),
     ('table', 'cursor_anchor', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'fencing_token_next()', '', 'EXECUTE', ''),
     ('function', 'lease_is_continuous(text, bigint, bigint, uuid, bigint[])', '', 'EXECUTE', ''),
@@ -2927,6 +2965,11 @@ CREATE TABLE core.consumer_pause (
     user_name text NOT NULL,
     reason text NOT NULL
 );
+CREATE TABLE core.copy_detached (
+    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    last_sequence bigint NOT NULL,
+    archive_claim bigint NOT NULL
+);
 CREATE TABLE core.cursor_anchor (
     colonia character varying(100) NOT NULL,
     tipo character varying(255) NOT NULL,
@@ -3140,6 +3183,8 @@ ALTER TABLE ONLY core.consumer_lease
     ADD CONSTRAINT consumer_lease_pkey PRIMARY KEY (colonia, grupo);
 ALTER TABLE ONLY core.consumer_pause
     ADD CONSTRAINT consumer_pause_pkey PRIMARY KEY (colonia);
+ALTER TABLE ONLY core.copy_detached
+    ADD CONSTRAINT copy_detached_pkey PRIMARY KEY (at);
 ALTER TABLE ONLY core.cursor_anchor
     ADD CONSTRAINT cursor_anchor_pkey PRIMARY KEY (colonia, tipo);
 ALTER TABLE ONLY core.dead_letter_lease
@@ -3279,6 +3324,7 @@ REVOKE ALL ON FUNCTION core.consumers_status(p_colonia text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumers_status(p_colonia text) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumers_status(p_colonia text) TO trilha_reader;
 GRANT ALL ON FUNCTION core.consumers_status(p_colonia text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.copy_detach(p_dry_run boolean, p_user text, p_reason text, p_last bigint, OUT letters bigint, OUT requests bigint, OUT colonies bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
@@ -3504,6 +3550,10 @@ GRANT ALL ON FUNCTION core.partition_state() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.partition_swap() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_table(p_id integer) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_views() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.receiver_history() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.receiver_history() TO trilha_operator;
+GRANT ALL ON FUNCTION core.receiver_history() TO trilha_reader;
+GRANT ALL ON FUNCTION core.receiver_history() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.refuse_archived_id() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.refuse_change() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.refuse_obstacles(p_operation text) FROM PUBLIC;
@@ -3561,6 +3611,7 @@ GRANT SELECT ON TABLE core.consumer_lease TO trilha_writer;
 GRANT SELECT ON TABLE core.consumer_pause TO trilha_operator;
 GRANT SELECT ON TABLE core.consumer_pause TO trilha_reader;
 GRANT SELECT ON TABLE core.consumer_pause TO trilha_writer;
+GRANT SELECT ON TABLE core.copy_detached TO trilha_writer;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_operator;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_reader;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_writer;

@@ -150,6 +150,12 @@ CREATE TABLE core_consumer_pause (
     reason    TEXT NOT NULL
 ) STRICT, WITHOUT ROWID;
 
+CREATE TABLE core_copy_detached (
+    at_us         INTEGER NOT NULL,
+    last_sequence INTEGER NOT NULL, -- the events up to here are inherited, and no new cursor starts before them
+    archive_claim INTEGER NOT NULL  -- the archive's claims up to this one are the original's
+) STRICT;
+
 CREATE TABLE core_cursor_anchor (
     colonia       TEXT NOT NULL,
     tipo          TEXT NOT NULL,

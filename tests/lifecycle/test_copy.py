@@ -97,5 +97,20 @@ def test_a_database_with_a_running_worker_is_never_detached_and_an_inherited_hea
         assert waiting.returncode == 0 and lanes(app) == []
 
 
+def test_a_detached_copy_that_looks_like_its_original_reads_the_archive_and_cannot_write_to_it():
+    with Scene() as scene:
+        app = scene.app
+        app.install_log()
+        app.publish(3)
+        archive = ("archive", "run", "--before", "2999-01-01T00:00:00Z", "--yes", "--to")
+        app.run(*archive, "production")
+        app.publish(3)
+        detach(app, "--force")
+        assert "ARCHIVE_NOT_OWNER" in app.run(*archive, "production", status=1).err
+        assert len(parsed(app.run("events", "replay").out)) == 6
+        app.run("archive", "adopt", "--to", "staging", "--allow-missing", "--yes")
+        app.run(*archive, "staging")
+
+
 if __name__ == "__main__":
     tap.run(globals())

@@ -4,6 +4,7 @@
 CREATE TABLE core.copy_detached (
     at            TIMESTAMPTZ NOT NULL DEFAULT clock_timestamp(),
     last_sequence BIGINT      NOT NULL, -- the events up to here are inherited, and no new cursor starts before them
+    archive_claim BIGINT      NOT NULL, -- the archive's claims up to this one are the original's
     CONSTRAINT copy_detached_pkey PRIMARY KEY (at)
 );
 
@@ -15,7 +16,7 @@ BEGIN
     SELECT count(DISTINCT r.request) INTO requests FROM core.reprocess_request r WHERE r.status IN ('open', 'taken');
     SELECT count(DISTINCT k.colonia) INTO colonies FROM core.kafka_position k;
     IF p_dry_run THEN RETURN; END IF;
-    INSERT INTO core.copy_detached (last_sequence) VALUES (p_last);
+    INSERT INTO core.copy_detached (last_sequence, archive_claim) SELECT p_last, coalesce(max(c.confirmed), 0) FROM core.archive_claim c;
     DELETE FROM core.dead_letter_lease;
     UPDATE core.dead_letter_queue d SET status = 'resolved', resolvido_em = clock_timestamp() WHERE d.status <> 'resolved';
     UPDATE core.reprocess_request r SET status = 'withdrawn' WHERE r.status IN ('open', 'taken');

@@ -14,7 +14,7 @@ SELECT 'restore', 'event-log', 'Updated', 'trilha.restore.detached', ?2, json_ob
     'kafka_colonies', (SELECT count(DISTINCT colonia) FROM core_kafka_position)) WHERE NOT ?1;
 SELECT (SELECT count(*) FROM core_dead_letter_queue WHERE status <> 'resolved'),
     (SELECT count(DISTINCT request) FROM core_reprocess_request WHERE status IN ('open', 'taken')), (SELECT count(DISTINCT colonia) FROM core_kafka_position);
-INSERT INTO core_copy_detached (at_us, last_sequence) SELECT ?20, ?4 WHERE NOT ?1;
+INSERT INTO core_copy_detached (at_us, last_sequence, archive_claim) SELECT ?20, ?4, (SELECT coalesce(max(confirmed), 0) FROM core_archive_claim) WHERE NOT ?1;
 DELETE FROM core_dead_letter_lease WHERE NOT ?1;
 UPDATE core_dead_letter_queue SET status = 'resolved', resolvido_em = substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z' WHERE NOT ?1 AND status <> 'resolved';
 UPDATE core_reprocess_request SET status = 'withdrawn' WHERE NOT ?1 AND status IN ('open', 'taken');
