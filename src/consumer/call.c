@@ -101,7 +101,10 @@ static trilha_status check_commit(const trilha_caller *caller, const trilha_call
     fail(outcome, "the consumer declares atomic, and the handler succeeded without trilha_delivery_advance_in()", NULL);
   }
   if (status != TRILHA_OK || outcome->success || call->op->fence == NULL) return status;
-  return call->op->fence(call, &outcome->success, err);
+  status = call->op->fence(call, &outcome->success, err);
+  if (status != TRILHA_OK && status != TRILHA_CONFLICT && call->confirmed)
+    trilha_error_while(err, "waiting for the handler's transaction, which must end before the handler returns");
+  return status;
 }
 
 static trilha_failed_delivery failure_of(const trilha_caller *caller, const trilha_event *event, trilha_text message) {
