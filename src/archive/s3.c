@@ -119,8 +119,7 @@ static CURLcode set_up(exchange *e, struct curl_slist *headers) {
   const char *region = *s->region == '\0' ? "us-east-1" : s->region;
   const trilha_curl_connection connection = {
       .ca_file = s->ca_file,
-      .proxy = s->proxy,
-      .proxy_ca_file = s->proxy_ca_file,
+      .proxy = {s->proxy, s->proxy_ca_file},
       .connect_ms = CONNECT_MS,
       .timeout_ms = trilha_deadline_left_ms(e->object->deadline, TRILHA_ARCHIVE_TRANSFER_MS) + 1,
       .stalled_s = STALLED_S};

@@ -298,7 +298,9 @@ static trilha_status take_text(loading *l, trilha_setting setting, const char *t
 }
 
 bool trilha_config_uses(const trilha_config_sources *sources, trilha_text section) {
-  return sources->part == NULL || trilha_text_is(section, sources->part);
+  if (sources->part == NULL || trilha_text_is(section, sources->part)) return true;
+  const bool sends_requests = strcmp(sources->part, "archive") == 0 || strcmp(sources->part, "telemetry") == 0;
+  return sends_requests && trilha_text_is(section, "proxy");
 }
 
 /* The setting's own variable, else the shared one; an empty one is as good as none. */
@@ -432,7 +434,7 @@ void trilha_config_show_url(trilha_text url, trilha_buffer *out) {
 void trilha_config_show(const trilha_config *config, trilha_setting setting, trilha_buffer *out) {
   const trilha_config_value *value = &config->values[setting];
   if (setting == TRILHA_SETTING_STORE || setting == TRILHA_SETTING_KEY_DATABASE ||
-      setting == TRILHA_SETTING_OTLP_ENDPOINT) {
+      setting == TRILHA_SETTING_OTLP_ENDPOINT || setting == TRILHA_SETTING_PROXY_URL) {
     trilha_config_show_url(value->text, out);
     return;
   }
@@ -448,4 +450,11 @@ void trilha_config_show(const trilha_config *config, trilha_setting setting, tri
     if (i != 0) trilha_buffer_add_char(out, ',');
     trilha_buffer_add_text(out, value->items[i]);
   }
+}
+
+trilha_proxy trilha_config_proxy(const trilha_config *config, const char *url) {
+  if (config == NULL || trilha_proxy_excepts(trilha_config_text(config, TRILHA_SETTING_PROXY_EXCEPT).data, url))
+    return (trilha_proxy){0};
+  const char *proxy = trilha_config_text(config, TRILHA_SETTING_PROXY_URL).data;
+  return (trilha_proxy){proxy, proxy == NULL ? NULL : trilha_config_text(config, TRILHA_SETTING_PROXY_CA_FILE).data};
 }

@@ -7,6 +7,7 @@
 #ifndef TRILHA_CONFIG_CONFIG_H
 #define TRILHA_CONFIG_CONFIG_H
 
+#include "base/proxy.h"
 #include "base/text.h"
 
 typedef enum trilha_setting {
@@ -60,6 +61,9 @@ typedef enum trilha_setting {
   TRILHA_SETTING_KEYRING,
   TRILHA_SETTING_KEY_DATABASE,
   TRILHA_SETTING_ERASURE_LEDGER,
+  TRILHA_SETTING_PROXY_URL,
+  TRILHA_SETTING_PROXY_CA_FILE,
+  TRILHA_SETTING_PROXY_EXCEPT,
   TRILHA_SETTING_COUNT
 } trilha_setting;
 
@@ -107,6 +111,8 @@ trilha_text trilha_config_text(const trilha_config *config, trilha_setting setti
 int64_t trilha_config_number(const trilha_config *config, trilha_setting setting);
 const trilha_text *trilha_config_list(const trilha_config *config, trilha_setting setting, size_t *ret_count);
 trilha_setting_origin trilha_config_origin(const trilha_config *config, trilha_setting setting);
+/* The proxy for requests to `url`. `config` may be NULL. */
+trilha_proxy trilha_config_proxy(const trilha_config *config, const char *url);
 
 /* --- what is known of a setting; constant texts ------------------------------------------------------------ */
 

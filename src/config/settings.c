@@ -57,6 +57,9 @@ const trilha_setting_row trilha_settings[TRILHA_SETTING_COUNT] = {
     [TRILHA_SETTING_OTLP_TIMEOUT_MS] = {"telemetry.otlp.timeout_ms", "TRILHA_TELEMETRY_OTLP_TIMEOUT_MS"},
     [TRILHA_SETTING_OTLP_QUEUE_MAX] = {"telemetry.otlp.queue_max", "TRILHA_TELEMETRY_OTLP_QUEUE_MAX"},
     [TRILHA_SETTING_OTLP_FLUSH_MS] = {"telemetry.otlp.flush_ms", "TRILHA_TELEMETRY_OTLP_FLUSH_MS"},
+    [TRILHA_SETTING_PROXY_URL] = {"proxy.url", "TRILHA_PROXY_URL"},
+    [TRILHA_SETTING_PROXY_CA_FILE] = {"proxy.ca_file", "TRILHA_PROXY_CA_FILE"},
+    [TRILHA_SETTING_PROXY_EXCEPT] = {"proxy.except", "TRILHA_PROXY_EXCEPT"},
 };
 
 const char *trilha_setting_name(trilha_setting setting) {

@@ -18,7 +18,7 @@ void trilha_console_free(trilha_console *console) {
   if (console == NULL) return;
   if (console->authorization != NULL) explicit_bzero(console->authorization, strlen(console->authorization));
   char *texts[] = {console->origin, console->issuer,     console->client_id, console->authorization,
-                   console->scope,  console->user_claim, console->ca_file};
+                   console->scope,  console->user_claim, console->ca_file, console->proxy, console->proxy_ca_file};
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) free(texts[i]);
   for (size_t i = 0; i < TRILHA_CONSOLE_SESSIONS_MAX; i++) free(console->sessions[i].identity);
   pthread_mutex_destroy(&console->mutex);
@@ -123,6 +123,12 @@ static trilha_status take_provider(trilha_console *console, const trilha_config_
   return secret_file == NULL ? TRILHA_OK : take_secret(console, secret_file, err);
 }
 
+static trilha_status take_proxy(trilha_console *console, trilha_proxy proxy, trilha_error *err) {
+  const bool copied = (proxy.url == NULL || (console->proxy = strdup(proxy.url)) != NULL) &&
+                      (proxy.ca_file == NULL || (console->proxy_ca_file = strdup(proxy.ca_file)) != NULL);
+  return copied ? TRILHA_OK : trilha_error_no_memory(err);
+}
+
 trilha_status trilha_console_new(const trilha_config *config, const trilha_token_rules *rules,
                                  const trilha_diagnostics *diagnostics, trilha_console **ret_console,
                                  trilha_error *err) {
@@ -135,6 +141,7 @@ trilha_status trilha_console_new(const trilha_config *config, const trilha_token
   console->session_s = trilha_node_number(section, "session_s");
   trilha_status status = take_origin(console, trilha_node_text(section, "url"), err);
   if (status == TRILHA_OK) status = take_provider(console, trilha_node_member(section, "oidc"), err);
+  if (status == TRILHA_OK) status = take_proxy(console, trilha_config_proxy(config, console->issuer), err);
   if (status == TRILHA_OK)
     *ret_console = console;
   else

@@ -18,7 +18,7 @@ struct trilha_console {
   int64_t session_s;
   bool local, secure; /* secure: the origin is https */
   /* OpenID Connect; owned, and NULL where not set. */
-  char *origin, *issuer, *client_id, *authorization, *scope, *user_claim, *ca_file;
+  char *origin, *issuer, *client_id, *authorization, *scope, *user_claim, *ca_file, *proxy, *proxy_ca_file;
   trilha_token_rules rules;
   trilha_token_identity local_identity;
 

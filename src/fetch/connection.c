@@ -3,7 +3,11 @@
 
 #include "trilha/version.h"
 
-#define SET(option, value) (code = code == CURLE_OK ? curl_easy_setopt(curl, option, value) : code)
+#define SET(option, value) (code = first_refusal(code, curl_easy_setopt(curl, option, value)))
+
+static CURLcode first_refusal(CURLcode earlier, CURLcode code) {
+  return earlier != CURLE_OK ? earlier : code;
+}
 
 static bool is_set(const char *text) {
   return text != NULL && *text != '\0';
@@ -27,10 +31,10 @@ CURLcode trilha_curl_set_up(CURL *curl, const trilha_curl_connection *c) {
     SET(CURLOPT_SSLKEY, c->client_key);
     SET(CURLOPT_KEYPASSWD, ""); /* or OpenSSL would prompt */
   }
-  SET(CURLOPT_PROXY, is_set(c->proxy) ? c->proxy : ""); /* with "" libcurl does not read https_proxy */
+  SET(CURLOPT_PROXY, is_set(c->proxy.url) ? c->proxy.url : ""); /* with "" libcurl does not read https_proxy */
   SET(CURLOPT_NOPROXY, "");                             /* nor no_proxy */
-  if (is_set(c->proxy_ca_file)) {
-    SET(CURLOPT_PROXY_CAINFO, c->proxy_ca_file);
+  if (is_set(c->proxy.ca_file)) {
+    SET(CURLOPT_PROXY_CAINFO, c->proxy.ca_file);
     SET(CURLOPT_PROXY_CAPATH, NULL);
   }
   SET(CURLOPT_CONNECTTIMEOUT_MS, (long)c->connect_ms);

@@ -4,8 +4,7 @@
 #include <stdio.h>
 
 #include "base/error.h"
-#include "fetch/late_curl.h"
-#include "trilha/version.h"
+#include "fetch/connection.h"
 
 typedef struct exchange {
   const trilha_fetch_request *request;
@@ -31,26 +30,19 @@ static int on_progress(void *user, curl_off_t a, curl_off_t b, curl_off_t c, cur
 /* The first option that is refused decides. */
 static CURLcode set_up(CURL *curl, exchange *e, struct curl_slist *headers) {
   const trilha_fetch_request *r = e->request;
-  CURLcode code = curl_easy_setopt(curl, CURLOPT_URL, r->url);
-  if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, r->https_only ? "https" : "http,https");
-  if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, 0L);
-  if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_PROXY, "");
-  if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_USERAGENT, "trilha/" TRILHA_VERSION);
-  if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-  if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
-  if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)r->timeout_ms);
+  const trilha_curl_connection connection = {.https_only = r->https_only,
+                                             .ca_file = r->ca_file,
+                                             .client_certificate = r->client_certificate,
+                                             .client_key = r->client_key,
+                                             .proxy = r->proxy,
+                                             .timeout_ms = r->timeout_ms};
+  CURLcode code = trilha_curl_set_up(curl, &connection);
+  if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_URL, r->url);
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_WRITEDATA, e);
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
   if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_XFERINFODATA, e);
-  if (code == CURLE_OK && r->ca_file != NULL) code = curl_easy_setopt(curl, CURLOPT_CAINFO, r->ca_file);
-  if (code == CURLE_OK && r->ca_file != NULL) code = curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
-  if (code == CURLE_OK && r->client_certificate != NULL) {
-    code = curl_easy_setopt(curl, CURLOPT_SSLCERT, r->client_certificate);
-    if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_SSLKEY, r->client_key);
-    if (code == CURLE_OK) code = curl_easy_setopt(curl, CURLOPT_KEYPASSWD, ""); /* or OpenSSL would prompt */
-  }
   if (code == CURLE_OK && r->body_type != NULL) code = curl_easy_setopt(curl, CURLOPT_POST, 1L);
   if (code == CURLE_OK && r->body_type != NULL) code = curl_easy_setopt(curl, CURLOPT_POSTFIELDS, r->body.data);
   if (code == CURLE_OK && r->body_type != NULL)
@@ -71,7 +63,8 @@ static trilha_status judge(CURL *curl, const exchange *e, CURLcode code, trilha_
     return trilha_error_set(err, TRILHA_INVALID, "FETCH_URL", "the URL is not allowed (%s)",
                             e->request->https_only ? "https only" : "http or https only");
   if (code != CURLE_OK)
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "FETCH_FAILED", "no answer: %s", curl_easy_strerror(code));
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "FETCH_FAILED", "no answer%s: %s",
+ e->request->proxy.url == NULL ? "" : " through the proxy", curl_easy_strerror(code));
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
   if (status < 200 || status > 299)
     return trilha_error_set(err, TRILHA_INVALID, "FETCH_STATUS", "the response has status %ld, not 2xx%s", status,

@@ -8,6 +8,7 @@
 
 #include <stdatomic.h>
 
+#include "base/proxy.h"
 #include "base/text.h"
 
 typedef struct trilha_fetch_request {
@@ -15,6 +16,7 @@ typedef struct trilha_fetch_request {
   bool https_only;
   const char *ca_file;                         /* PEM certificates to trust; NULL: the system's */
   const char *client_certificate, *client_key; /* PEM files for mutual TLS; NULL: none */
+  trilha_proxy proxy;
   const char *body_type;                       /* POST with `body` of this type; NULL: GET */
   trilha_text body;
   const char *const *headers; /* whole lines, "name: value" */

@@ -7,6 +7,7 @@
 
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "base/proxy.h"
 #include "base/uuid.h"
 #include "otlp/otlp_internal.h"
 
@@ -153,10 +154,20 @@ static void take_headers(reading *r, const char *signal, trilha_otlp_signal *s) 
     refuse_option(r, v.value != NULL ? v.name : "telemetry.otlp.headers", "OTLP_HEADERS", why.text);
 }
 
+/* trilha_otlp_options cannot grow, so the proxy comes from variables alone. */
+static void take_proxy(reading *r, trilha_otlp_signal *s) {
+  if (r->lookup == NULL || trilha_proxy_excepts(r->lookup(r->user, "TRILHA_PROXY_EXCEPT"), s->url)) return;
+  const char *url = r->lookup(r->user, "TRILHA_PROXY_URL");
+  if (url == NULL || *url == '\0') return;
+  s->proxy = copy(r, url);
+  s->proxy_ca_file = copy(r, r->lookup(r->user, "TRILHA_PROXY_CA_FILE"));
+}
+
 static void take_signal(reading *r, const char *signal, const char *path, trilha_otlp_signal *s) {
   if (is_exported(r, signal)) s->url = url_of(r, signal, path);
   if (s->url == NULL) return;
   take_headers(r, signal, s);
+  take_proxy(r, s);
   const char *ca_file = of_exporter(r, signal, "CERTIFICATE").value;
   s->ca_file = copy(r, ca_file != NULL ? ca_file : r->options->ca_file);
   s->client_certificate = copy(r, of_exporter(r, signal, "CLIENT_CERTIFICATE").value);
@@ -261,6 +272,8 @@ static void signal_done(trilha_otlp_signal *s) {
   free(s->ca_file);
   free(s->client_certificate);
   free(s->client_key);
+  free(s->proxy);
+  free(s->proxy_ca_file);
 }
 
 void trilha_otlp_settings_done(trilha_otlp_settings *settings) {

@@ -10,7 +10,7 @@ enum { TRILHA_OTLP_HEADERS_MAX = 32 /* of one signal */ };
 /* Where traces, or metrics, go. It owns its strings. */
 typedef struct trilha_otlp_signal {
   char *url; /* NULL: this signal is not exported */
-  char *ca_file, *client_certificate, *client_key;
+  char *ca_file, *client_certificate, *client_key, *proxy, *proxy_ca_file;
   char *headers[TRILHA_OTLP_HEADERS_MAX];
   size_t header_count;
   int64_t interval_ms, timeout_ms;

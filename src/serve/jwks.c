@@ -16,7 +16,7 @@
 enum { FETCH_MS = 10000, LEAST_S = 60, REFRESH_S = 300 };
 
 struct trilha_jwks {
-  char *url, *ca_file;
+  char *url, *ca_file, *proxy, *proxy_ca_file;
   const trilha_diagnostics *diagnostics;
   atomic_uint algorithms; /* allowed for tokens; only for warnings */
   pthread_t thread;
@@ -68,6 +68,7 @@ static void fetch_once(trilha_jwks *j) {
   const trilha_fetch_request request = {.url = j->url,
                                         .https_only = true,
                                         .ca_file = j->ca_file,
+.proxy = {j->proxy, j->proxy_ca_file},
                                         .answer_bytes_max = TRILHA_KEY_FILE_MAX,
                                         .timeout_ms = FETCH_MS,
                                         .stop = &j->ended};
@@ -121,7 +122,7 @@ static char *copy_of(trilha_text text) {
   return text.data == NULL ? NULL : strndup(text.data, text.size);
 }
 
-trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, unsigned algorithms,
+trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, trilha_proxy proxy, unsigned algorithms,
                                 const trilha_diagnostics *diagnostics, trilha_jwks **ret_jwks, trilha_error *err) {
   trilha_jwks *j = calloc(1, sizeof *j);
   if (j == NULL) return trilha_error_no_memory(err);
@@ -132,8 +133,11 @@ trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, unsigned a
   atomic_init(&j->algorithms, algorithms);
   j->url = copy_of(url);
   j->ca_file = copy_of(ca_file);
-  trilha_status status =
-      j->url == NULL || (ca_file.data != NULL && j->ca_file == NULL) ? trilha_error_no_memory(err) : TRILHA_OK;
+  j->proxy = proxy.url == NULL ? NULL : strdup(proxy.url);
+  j->proxy_ca_file = proxy.ca_file == NULL ? NULL : strdup(proxy.ca_file);
+  const bool copied = j->url != NULL && (ca_file.data == NULL || j->ca_file != NULL) &&
+                      (proxy.url == NULL || j->proxy != NULL) && (proxy.ca_file == NULL || j->proxy_ca_file != NULL);
+  trilha_status status = copied ? TRILHA_OK : trilha_error_no_memory(err);
   int failed = status == TRILHA_OK ? pthread_create(&j->thread, NULL, fetch_loop, j) : 0;
   if (failed != 0) status = trilha_error_set_errno(err, TRILHA_IO, "THREAD_FAILED", failed, "keys cannot be fetched");
   if (status == TRILHA_OK) {
@@ -142,6 +146,8 @@ trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, unsigned a
   }
   free(j->url);
   free(j->ca_file);
+  free(j->proxy);
+  free(j->proxy_ca_file);
   free(j);
   return status;
 }
@@ -185,5 +191,7 @@ void trilha_jwks_stop(trilha_jwks *j) {
   pthread_cond_destroy(&j->changed);
   free(j->url);
   free(j->ca_file);
+  free(j->proxy);
+  free(j->proxy_ca_file);
   free(j);
 }

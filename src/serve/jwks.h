@@ -5,12 +5,13 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/proxy.h"
 #include "access/token.h"
 #include "trilha/diagnostics.h"
 
 typedef struct trilha_jwks trilha_jwks;
 /* Begins to fetch and returns at once; texts are copied, the sink outlives it. */
-trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, unsigned algorithms,
+trilha_status trilha_jwks_start(trilha_text url, trilha_text ca_file, trilha_proxy proxy, unsigned algorithms,
                                 const trilha_diagnostics *diagnostics, trilha_jwks **ret_jwks,
                                 trilha_error *err) TRILHA_MUST_USE;
 /* Looks again at once (an operator asked). `algorithms` are those now allowed. NULL: nothing. */

@@ -13,17 +13,23 @@ const trilha_config_node *trilha_archive_section(const trilha_config *config) {
 trilha_status trilha_archive_apply_settings(trilha *handle, const trilha_config *config, const char *location,
                                             trilha_error *error) {
   const trilha_config_node *archive = trilha_archive_section(config), *s3 = trilha_node_member(archive, "s3");
+  const char *endpoint = trilha_node_text(s3, "endpoint"), *region = trilha_node_text(s3, "region");
+  char amazon[128];
+  snprintf(amazon, sizeof amazon, "https://s3.%s.amazonaws.com", region == NULL ? "" : region);
+  const trilha_proxy proxy = trilha_config_proxy(config, endpoint != NULL ? endpoint : amazon);
   const trilha_archive_options options = {.size = sizeof options,
                                           .location = location != NULL ? location : trilha_node_text(archive, "to"),
-                                          .endpoint = trilha_node_text(s3, "endpoint"),
-                                          .region = trilha_node_text(s3, "region"),
+                                          .endpoint = endpoint,
+                                          .region = region,
                                           .access_key_id = trilha_node_text(s3, "access_key_id"),
                                           .secret_access_key = trilha_node_text(s3, "secret_access_key"),
                                           .session_token = trilha_node_text(s3, "session_token"),
                                           .ca_file = trilha_node_text(s3, "ca_file"),
                                           .secret_access_key_file = trilha_node_text(s3, "secret_access_key_file"),
                                           .credentials_file = trilha_node_text(s3, "credentials_file"),
-                                          .credential_process = trilha_node_words(s3, "credential_process", NULL)};
+                                          .credential_process = trilha_node_words(s3, "credential_process", NULL),
+.proxy = proxy.url,
+.proxy_ca_file = proxy.ca_file};
   return trilha_archive_configure(handle, &options, error);
 }
 

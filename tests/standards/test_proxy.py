@@ -1,5 +1,7 @@
 # standards: webhooks through tinyproxy. Every address here is loopback, and no name needs DNS.
 import contextlib
+import http.client
+import json
 import re
 import selectors
 import shutil
@@ -9,6 +11,7 @@ import threading
 
 from rig import Receiver, certificate, program, tap, tls, until
 from outbox import Outbox, failure
+from stores import ORDER_TYPE, order
 
 
 @contextlib.contextmanager
@@ -79,6 +82,43 @@ def test_the_proxy_gets_the_checked_address_and_the_receiver_its_name():
                            "--client-key", client[1], no_proxy="*", NO_PROXY="*")
             assert [each.headers["host"] for each in receiver.requests] == [f"shop.localhost:{port}"] * 12 and not outbox.lanes(), outbox.lanes()
             assert set(proxy.asked()) == {f"CONNECT 127.0.0.1:{port}"} and len(proxy.asked()) < 12, "tunnels are reused"
+
+
+def test_the_configured_proxy_serves_webhooks_but_for_its_exceptions():
+    with Outbox() as outbox, Proxy() as proxy, Receiver() as receiver:
+        url, tunnel = f"http://shop.localhost:{receiver.server_port}/hook", f"CONNECT 127.0.0.1:{receiver.server_port}"
+        for number, (exceptions, tunnels) in enumerate((("other, .LOCALHOST", 0), ("*", 0), ("hop.localhost,shop", 1)), 1):
+            outbox.write("trilha.yaml", f"proxy: {{url: '{proxy.url}', except: '{exceptions}'}}\n")
+            outbox.enqueue("a")
+            outbox.deliver(url)
+            assert len(receiver.requests) == number and proxy.asked() == [tunnel] * tunnels
+
+
+def test_the_configured_proxy_serves_telemetry_a_bucket_keys_and_the_login():
+    with program.Folder() as folder, Proxy("BasicAuth ana secret") as proxy, Receiver() as receiver, reserved_port() as keys_port:
+        target = f"http://127.0.0.1:{receiver.server_port}"
+        settings = {"proxy": {"url": proxy.url.replace("//", "//ana:secret@")}, "telemetry": {"otlp": {"endpoint": target}},
+                    "archive": {"to": "s3://events", "interval_s": 0, "s3": {"endpoint": target, "access_key_id": "a", "secret_access_key": "b"}},
+                    "console": {"url": "https://console.localhost", "oidc": {"issuer": target, "client_id": "trilha"}},
+                    "serve": {"api": {"port": 0, "allow": ["127.0.0.0/8"]}, "status": {"port": 0},
+                              "access": {"jwks_url": f"https://127.0.0.1:{keys_port}/"}}}
+        folder.write("trilha.yaml", json.dumps(settings))
+        folder.run("init")
+        folder.run("registry", "apply", folder.write("order.json", json.dumps(ORDER_TYPE)))
+        assert folder.run("publish", "--ndjson", stdin="".join(json.dumps(order(n)) + "\n" for n in range(2))).status == 0
+        assert f"POST {target}/v1/traces" in proxy.asked() and receiver.requests
+        folder.run("archive", "run", "--before", "2999-01-01", "--yes")
+        assert any(f" {target}/events/" in request for request in proxy.asked())
+        assert "ana:****@" in folder.run("config", "show").out
+        with folder.start("serve", stderr="serve.log") as service:
+            try:
+                port = re.search(rb"port (\d+)", program.read_lines(service, 1)[0])[1]
+                with contextlib.closing(http.client.HTTPConnection("127.0.0.1", int(port), timeout=program.TIMEOUT_S)) as connection:
+                    connection.request("GET", "/console/login", headers={"Host": "console.localhost"})
+                    connection.getresponse()
+                until(lambda: {f"CONNECT 127.0.0.1:{keys_port}", f"GET {target}/.well-known/openid-configuration"} <= set(proxy.asked()))
+            finally:
+                service.terminate()
 
 
 def test_the_guard_refuses_before_the_proxy_hears_of_it():

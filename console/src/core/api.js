@@ -12,7 +12,7 @@ export const V1 = '/api/v1';
 export const PAGE_ROWS = 50;
 /** For lists whose every request writes an audit row. */
 export const ONCE = Infinity;
-const RETRY_MS = 3000, TIMEOUT_MS = 90_000, SEARCH_WINDOWS = 3;
+const RETRY_MS = 3000, TIMEOUT_MS = 90_000, ARCHIVE_TIMEOUT_MS = 3_600_000, SEARCH_WINDOWS = 3;
 
 export class ApiError extends Error {
   /** @param {number} status 0: no answer @param {string} [code] @param {string} [detail] @param {number} [done] rows that a bulk action changed before it failed */
@@ -46,8 +46,9 @@ export const outbox = (source, ...parts) => `${V1}/outbox/${[source, ...parts].m
 /** @template T @param {string} url @param {RequestInit} [options] @returns {Promise<T>} */
 async function request(url, options) {
   let response, text;
+  const timeoutMs = /^[^?]*\/events\b/.test(url) ? ARCHIVE_TIMEOUT_MS : TIMEOUT_MS; // events may come from a slow bucket
   try {
-    response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS), ...options, headers: { 'Accept-Language': state.language, ...options?.headers } });
+    response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout(timeoutMs), ...options, headers: { 'Accept-Language': state.language, ...options?.headers } });
     text = await response.text();
   } catch {
     throw new ApiError(0);

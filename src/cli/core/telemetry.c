@@ -19,6 +19,9 @@ static const char *lookup(void *user, const char *name) {
                 {"OTEL_BSP_SCHEDULE_DELAY", TRILHA_SETTING_OTLP_INTERVAL_MS},
                 {"OTEL_METRIC_EXPORT_INTERVAL", TRILHA_SETTING_OTLP_INTERVAL_MS},
                 {"OTEL_BSP_MAX_QUEUE_SIZE", TRILHA_SETTING_OTLP_QUEUE_MAX}};
+  const trilha_config *const *config = user;
+  for (trilha_setting s = TRILHA_SETTING_PROXY_URL; s <= TRILHA_SETTING_PROXY_EXCEPT; s++)
+    if (strcmp(name, trilha_setting_variable(s)) == 0) return trilha_config_text(*config, s).data;
   const char *own = getenv(trilha_setting_variable(TRILHA_SETTING_TELEMETRY_SERVICE_NAME));
   if (strcmp(name, "OTEL_SERVICE_NAME") == 0 && own != NULL && own[0] != '\0') return own;
   const char *value = getenv(name);
@@ -42,5 +45,5 @@ trilha_status trilha_cli_open_with_telemetry(const trilha_options *options, cons
                             .timeout_ms = (unsigned)trilha_config_number(config, TRILHA_SETTING_OTLP_TIMEOUT_MS),
                             .queue_max = (unsigned)trilha_config_number(config, TRILHA_SETTING_OTLP_QUEUE_MAX),
                             .flush_ms = (unsigned)trilha_config_number(config, TRILHA_SETTING_OTLP_FLUSH_MS)};
-  return trilha_open_with_otel(&all, lookup, NULL, ret_handle, error);
+  return trilha_open_with_otel(&all, lookup, &config, ret_handle, error);
 }

@@ -85,6 +85,13 @@ int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *arg
   return read_headers(args, out) ? TRILHA_EXIT_OK : trilha_cli_usage(cli, SAY_NO_MEMORY);
 }
 
+void trilha_cli_webhook_default_proxy(trilha_webhook_settings *settings, const trilha_config *config, const char *url) {
+  if (settings->proxy != NULL) return;
+  const trilha_proxy proxy = trilha_config_proxy(config, url);
+  settings->proxy = proxy.url;
+  if (settings->proxy_ca_file == NULL) settings->proxy_ca_file = proxy.ca_file;
+}
+
 void trilha_cli_webhook_settings_done(trilha_cli_webhook_settings *settings) {
   if (settings->header_lines != NULL) explicit_bzero(settings->header_lines, settings->header_bytes);
   free(settings->header_lines);

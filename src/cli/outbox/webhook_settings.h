@@ -3,6 +3,7 @@
 #define TRILHA_CLI_OUTBOX_WEBHOOK_SETTINGS_H
 
 #include "cli/core/cli_internal.h"
+#include "config/config.h"
 #include "trilha/webhook.h"
 
 enum { TRILHA_CLI_STATUS_FIRST = 300, TRILHA_CLI_STATUS_LAST = 599 };
@@ -18,6 +19,8 @@ typedef struct trilha_cli_webhook_settings {
 
 /* Returns an exit status. `out` must be zeroed; call _done() afterwards, also on failure. */
 int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_webhook_settings *out);
+/* Gives a webhook to `url` that has no proxy of its own the configuration's, which must outlive `settings`. */
+void trilha_cli_webhook_default_proxy(trilha_webhook_settings *settings, const trilha_config *config, const char *url);
 void trilha_cli_webhook_settings_done(trilha_cli_webhook_settings *settings);
 
 /* clang-format off */

@@ -8,6 +8,7 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/webhook_settings.h"
+#include "cli/serve/serve_internal.h"
 
 typedef struct words { /* of a text that they cut up in place */
   const char *list[TRILHA_WEBHOOK_SECRETS_MAX + 1];
@@ -40,6 +41,9 @@ int trilha_cli_webhook_open(trilha_cli *cli, const trilha_cli_args *args, trilha
   int status = read_secrets(cli, args, &text, &secrets);
   trilha_cli_webhook_settings more = {0};
   if (status == TRILHA_EXIT_OK) status = trilha_cli_webhook_settings_read(cli, args, &more);
+  trilha_config *config = NULL;
+  if (status == TRILHA_EXIT_OK) status = trilha_cli_load_optional(cli, "proxy", &config);
+  trilha_cli_webhook_default_proxy(&more.settings, config, trilha_cli_value(args, "webhook"));
   trilha_text *list = trilha_cli_values(args, "allow-network", &given);
   size_t count = given > TRILHA_WEBHOOK_NETWORKS_MAX ? TRILHA_WEBHOOK_NETWORKS_MAX + 1 : given;
   for (size_t i = 0; i < count; i++) networks[i] = list[i].data; /* words of the command line: terminated */
@@ -57,6 +61,7 @@ int trilha_cli_webhook_open(trilha_cli *cli, const trilha_cli_args *args, trilha
       trilha_webhook_new_with_settings(&options, &more.settings, ret_webhook, &error) != TRILHA_OK)
     status = trilha_cli_fail(cli, &error);
   trilha_cli_webhook_settings_done(&more);
+  trilha_config_free(config);
   free(list);
   if (text.data != NULL) explicit_bzero(text.data, text.size);
   return status;

@@ -89,9 +89,7 @@ int trilha_cli_load_section(trilha_cli *cli, const char *name, trilha_config **r
   return load(cli, &sources, ret_config);
 }
 
-/* Loads a section that a command can do without. A fault in a file that nobody named is a warning, because the command
- * may have nothing to do with the service that the file configures. */
-static int load_optional(trilha_cli *cli, const char *part, trilha_config **ret_config) {
+int trilha_cli_load_optional(trilha_cli *cli, const char *part, trilha_config **ret_config) {
   trilha_config_sources sources = {.path = cli->config_path, .part = part, .report = on_problem};
   if (sources.path == NULL || cli->config_named) return load(cli, &sources, ret_config);
   trilha_config_sources environment = {.part = part, .report = on_problem};
@@ -186,7 +184,7 @@ int trilha_cli_apply_store(trilha_cli *cli) {
 
 static int apply_keyring(trilha_cli *cli) {
   trilha_config *config = NULL;
-  int status = load_optional(cli, "keyring", &config);
+  int status = trilha_cli_load_optional(cli, "keyring", &config);
   if (status == TRILHA_EXIT_OK) status = take_setting(cli, config, TRILHA_SETTING_KEYRING, &cli->configured_keyring);
   cli->keyring = cli->configured_keyring;
   return status;

@@ -23,6 +23,9 @@ int trilha_cli_apply_store(trilha_cli *cli);
 /* Only the section `telemetry`, of the same file and of the environment. Faults are reported and never fail it;
  * *ret_config may stay NULL. */
 int trilha_cli_load_telemetry(trilha_cli *cli, trilha_config **ret_config);
+/* Loads a section that a command can do without. A fault in a file that nobody named is a warning, because the command
+ * may have nothing to do with the service that the file configures. */
+int trilha_cli_load_optional(trilha_cli *cli, const char *part, trilha_config **ret_config);
 
 /* A service has read what it is told and waits: the reader of YAML, and what the start left free, go back to the
  * system.

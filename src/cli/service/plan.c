@@ -91,6 +91,7 @@ static void take_digest(trilha_planned_part *planned) {
   if (part->spec.source != NULL) mix_node(planned->digest, trilha_config_source_node(part->config, part->spec.source));
   mix_node(planned->digest, trilha_config_section(part->config, "telemetry"));
   mix_node(planned->digest, trilha_config_section(part->config, "kafka"));
+  mix_node(planned->digest, trilha_config_section(part->config, "proxy"));
   mix_node(planned->digest, trilha_node_member(trilha_archive_section(part->config), "to"));
   mix_node(planned->digest, trilha_node_member(trilha_archive_section(part->config), "s3"));
   mix(planned->digest, trilha_config_text(part->config, TRILHA_SETTING_KEYRING));

@@ -4,6 +4,7 @@
 #include "access/signature.h"
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "cli/outbox/webhook_settings.h"
 #include "cli/consumer/exec.h"
 #include "cli/outbox/webhook_settings.h"
 #include "cli/service/transport.h"
@@ -72,7 +73,8 @@ static trilha_status open_webhook(const trilha_part *part, const trilha_config_n
                                   void **ret_state, trilha_error *error) {
   const char *secrets[TRILHA_WEBHOOK_SECRETS_MAX + 1];
   unsigned statuses[STATUSES_MAX];
-  const trilha_webhook_settings settings = settings_of(node, statuses);
+  trilha_webhook_settings settings = settings_of(node, statuses);
+  trilha_cli_webhook_default_proxy(&settings, part->config, trilha_node_text(node, "url"));
   trilha_webhook_options options = {.url = trilha_node_text(node, "url"),
                                     .secrets = secrets,
                                     .authorization = trilha_node_text(node, "authorization"),

@@ -67,12 +67,7 @@ static void use_proxy(trilha_webhook_request *r) {
   trilha_webhook_handle *h = r->handle;
   r->route = TRILHA_WEBHOOK_PROXIED;
   curl_easy_setopt(h->easy, CURLOPT_PROXY, proxy->url);
-  curl_easy_setopt(h->easy, CURLOPT_NOPROXY, ""); /* or no_proxy could make an unguarded direct connection */
   curl_easy_setopt(h->easy, CURLOPT_FRESH_CONNECT, 0L);
-  if (proxy->ca_file != NULL) {
-    curl_easy_setopt(h->easy, CURLOPT_PROXY_CAINFO, proxy->ca_file);
-    curl_easy_setopt(h->easy, CURLOPT_PROXY_CAPATH, NULL);
-  }
   if (!proxy->pins) return;
   char address[TRILHA_ADDRESS_SIZE];
   r->turn = proxy->turn;

@@ -6,8 +6,8 @@
 
 #include "base/assert.h"
 #include "base/error.h"
+#include "fetch/connection.h"
 #include "transport/webhook/webhook_internal.h"
-#include "trilha/version.h"
 
 /* An answer is a status and little more: a handle that is kept need not hold 16 KiB for it. */
 enum { HANDLE_BUFFER_BYTES = 4096 };
@@ -114,29 +114,19 @@ static trilha_status add_headers(trilha_webhook_request *r, trilha_text *ret_bod
 
 /* What holds for every request of the webhook. */
 static void set_safety(CURL *easy, const trilha_webhook *w) {
-  curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-  curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
-  curl_easy_setopt(easy, CURLOPT_FOLLOWLOCATION, 0L);
-  curl_easy_setopt(easy, CURLOPT_PROXY, ""); /* also says that the environment is not asked */
+  /* proxy.c routes each request, and the time limits are each message's own. */
+  const trilha_curl_connection connection = {.ca_file = w->ca_file,
+                                             .client_certificate = w->client_certificate,
+                                             .client_key = w->client_key,
+                                             .proxy = {.ca_file = w->proxy.ca_file}};
+  trilha_curl_set_up(easy, &connection);
   curl_easy_setopt(easy, CURLOPT_DISALLOW_USERNAME_IN_URL, 1L);
-  curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, 1L);
-  curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 2L);
-  if (w->ca_file != NULL) {
-    curl_easy_setopt(easy, CURLOPT_CAINFO, w->ca_file);
-    curl_easy_setopt(easy, CURLOPT_CAPATH, NULL); /* or the system's folder is searched too */
-  }
-  if (w->client_certificate != NULL) {
-    curl_easy_setopt(easy, CURLOPT_SSLCERT, w->client_certificate);
-    curl_easy_setopt(easy, CURLOPT_SSLKEY, w->client_key);
-    curl_easy_setopt(easy, CURLOPT_KEYPASSWD, ""); /* or OpenSSL would prompt */
-  }
   curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, open_socket);
 }
 
 static void set_up(CURL *easy, const trilha_webhook *w) {
   curl_easy_setopt(easy, CURLOPT_URL, w->url);
   curl_easy_setopt(easy, CURLOPT_POST, 1L);
-  curl_easy_setopt(easy, CURLOPT_USERAGENT, "trilha/" TRILHA_VERSION);
   curl_easy_setopt(easy, CURLOPT_BUFFERSIZE, (long)HANDLE_BUFFER_BYTES);
   curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, hear_body);
   curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, hear_header);
