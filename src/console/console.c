@@ -17,8 +17,8 @@ static trilha_console *console_new(void) {
 void trilha_console_free(trilha_console *console) {
   if (console == NULL) return;
   if (console->authorization != NULL) explicit_bzero(console->authorization, strlen(console->authorization));
-  char *texts[] = {console->origin, console->issuer,     console->client_id, console->authorization,
-                   console->scope,  console->user_claim, console->ca_file, console->proxy, console->proxy_ca_file};
+  char *texts[] = {console->origin,     console->issuer,  console->client_id, console->authorization, console->scope,
+                   console->user_claim, console->ca_file, console->proxy,     console->proxy_ca_file};
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) free(texts[i]);
   for (size_t i = 0; i < TRILHA_CONSOLE_SESSIONS_MAX; i++) free(console->sessions[i].identity);
   pthread_mutex_destroy(&console->mutex);

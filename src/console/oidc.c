@@ -64,7 +64,7 @@ static trilha_status fetch(const trilha_console *console, trilha_text url, const
   const char *authorization = console->authorization;
   const trilha_fetch_request request = {.url = trilha_buffer_text(&terminated).data,
                                         .ca_file = console->ca_file,
-.proxy = {console->proxy, console->proxy_ca_file},
+                                        .proxy = {console->proxy, console->proxy_ca_file},
                                         .body_type = form == NULL ? NULL : "application/x-www-form-urlencoded",
                                         .body = form == NULL ? (trilha_text){0} : trilha_buffer_text(form),
                                         .headers = &authorization,

@@ -32,7 +32,7 @@ CURLcode trilha_curl_set_up(CURL *curl, const trilha_curl_connection *c) {
     SET(CURLOPT_KEYPASSWD, ""); /* or OpenSSL would prompt */
   }
   SET(CURLOPT_PROXY, is_set(c->proxy.url) ? c->proxy.url : ""); /* with "" libcurl does not read https_proxy */
-  SET(CURLOPT_NOPROXY, "");                             /* nor no_proxy */
+  SET(CURLOPT_NOPROXY, "");                                     /* nor no_proxy */
   if (is_set(c->proxy.ca_file)) {
     SET(CURLOPT_PROXY_CAINFO, c->proxy.ca_file);
     SET(CURLOPT_PROXY_CAPATH, NULL);

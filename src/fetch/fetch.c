@@ -64,7 +64,7 @@ static trilha_status judge(CURL *curl, const exchange *e, CURLcode code, trilha_
                             e->request->https_only ? "https only" : "http or https only");
   if (code != CURLE_OK)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FETCH_FAILED", "no answer%s: %s",
- e->request->proxy.url == NULL ? "" : " through the proxy", curl_easy_strerror(code));
+                            e->request->proxy.url == NULL ? "" : " through the proxy", curl_easy_strerror(code));
   curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
   if (status < 200 || status > 299)
     return trilha_error_set(err, TRILHA_INVALID, "FETCH_STATUS", "the response has status %ld, not 2xx%s", status,

@@ -17,7 +17,7 @@ typedef struct trilha_fetch_request {
   const char *ca_file;                         /* PEM certificates to trust; NULL: the system's */
   const char *client_certificate, *client_key; /* PEM files for mutual TLS; NULL: none */
   trilha_proxy proxy;
-  const char *body_type;                       /* POST with `body` of this type; NULL: GET */
+  const char *body_type; /* POST with `body` of this type; NULL: GET */
   trilha_text body;
   const char *const *headers; /* whole lines, "name: value" */
   size_t header_count;

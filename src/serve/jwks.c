@@ -68,7 +68,7 @@ static void fetch_once(trilha_jwks *j) {
   const trilha_fetch_request request = {.url = j->url,
                                         .https_only = true,
                                         .ca_file = j->ca_file,
-.proxy = {j->proxy, j->proxy_ca_file},
+                                        .proxy = {j->proxy, j->proxy_ca_file},
                                         .answer_bytes_max = TRILHA_KEY_FILE_MAX,
                                         .timeout_ms = FETCH_MS,
                                         .stop = &j->ended};

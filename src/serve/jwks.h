@@ -5,8 +5,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "base/proxy.h"
 #include "access/token.h"
+#include "base/proxy.h"
 #include "trilha/diagnostics.h"
 
 typedef struct trilha_jwks trilha_jwks;

@@ -47,8 +47,9 @@ static trilha_status gate_start(trilha_serve *serve, trilha_config *config, tril
   if (status == TRILHA_OK) status = trilha_rate_new(1, 1, &serve->gate.reprocesses, err);
   trilha_text url = trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_URL);
   if (status == TRILHA_OK && url.data != NULL && !serve->without_api && serve->local == NULL)
-    status = trilha_jwks_start(url, trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_CA), trilha_config_proxy(config, url.data),
-                               serve->gate.rules->token.algorithms, &serve->diagnostics, &serve->gate.jwks, err);
+    status = trilha_jwks_start(url, trilha_config_text(config, TRILHA_SETTING_ACCESS_JWKS_CA),
+                               trilha_config_proxy(config, url.data), serve->gate.rules->token.algorithms,
+                               &serve->diagnostics, &serve->gate.jwks, err);
   return status;
 }
 

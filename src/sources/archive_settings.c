@@ -28,8 +28,8 @@ trilha_status trilha_archive_apply_settings(trilha *handle, const trilha_config 
                                           .secret_access_key_file = trilha_node_text(s3, "secret_access_key_file"),
                                           .credentials_file = trilha_node_text(s3, "credentials_file"),
                                           .credential_process = trilha_node_words(s3, "credential_process", NULL),
-.proxy = proxy.url,
-.proxy_ca_file = proxy.ca_file};
+                                          .proxy = proxy.url,
+                                          .proxy_ca_file = proxy.ca_file};
   return trilha_archive_configure(handle, &options, error);
 }
 

@@ -127,7 +127,8 @@ static void warn_of_fixed_settings(const trilha_service *service, const trilha_p
                                       "serve.status.address",
                                       "serve.status.port",
                                       "serve.status.tenant_metrics",
-                                      "serve.access.jwks_", "proxy."};
+                                      "serve.access.jwks_",
+                                      "proxy."};
   for (trilha_setting s = 0; s < TRILHA_SETTING_COUNT; s++)
     for (size_t i = 0; i < sizeof fixed / sizeof fixed[0]; i++)
       if (strncmp(trilha_setting_name(s), fixed[i], strlen(fixed[i])) == 0 &&

@@ -4,7 +4,6 @@
 #include "access/signature.h"
 #include "base/diagnostics.h"
 #include "base/error.h"
-#include "cli/outbox/webhook_settings.h"
 #include "cli/consumer/exec.h"
 #include "cli/outbox/webhook_settings.h"
 #include "cli/service/transport.h"
