@@ -18,6 +18,9 @@ const read = (bus) => bus.replayDeSequence(0).then((events) => events.map((event
   answers.wrong = await read(later);
   await later.configureArchive(archive);
   answers.renewed = await read(later);
+  const { endpoint, accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey } = archive;
+  await later.configureArchive({ endpoint, credentialProcess: ['echo', JSON.stringify({ Version: 1, AccessKeyId, SecretAccessKey })] });
+  answers.program = await read(later);
   const refusal = (wrong) => openBus({ store, archive: wrong }).catch((error) => error.code);
   answers.refused = await Promise.all([{ access_key_id: 'a' }, { endpoint: 'nonsense' }].map(refusal));
   await Promise.all([given.close(), later.close()]);
@@ -37,7 +40,7 @@ def test_credentials_are_given_at_opening_or_renewed_later():
         archive = {"endpoint": f"http://127.0.0.1:{minio()}", "accessKeyId": KEY, "secretAccessKey": SECRET}
         env = program.environment(PACKAGE=str(PACKAGE), STORE=s.log.url, ARCHIVE=json.dumps(archive), TRILHA_NODE_ADDON=os.path.abspath(sys.argv[2]))
         answers = json.loads(subprocess.run(["node", "-e", READER], env=env, stdout=subprocess.PIPE, check=True).stdout)
-        assert answers["given"] == answers["renewed"] == ids, answers
+        assert answers["given"] == answers["renewed"] == answers["program"] == ids, answers
         assert answers["none"][0] == answers["wrong"][0] == "ARCHIVE_DENIED" and "openBus()" in answers["none"][1], answers
         assert "wrong-secret" not in answers["wrong"][1] and answers["refused"] == ["ARGUMENT_INVALID", "ARCHIVE_SETTING_INVALID"], answers
 
