@@ -84,7 +84,7 @@ def test_unsupported_functions():
 
 
 def test_absent_functions():
-    expect_working((*POSITIONS, "pg_wal_lsn_diff", "pg_logical_emit_message", "pg_stat_get_bgwriter_stat_reset_time"), "absent")
+    expect_working(ALL, "absent")
 
 
 def test_a_writer_flushes_under_the_lock_when_some_reader_cannot_check_the_wal():

@@ -155,10 +155,22 @@ def test_reading_needs_no_standby_and_doctor_names_the_cause():
         writer.stdin.write("BEGIN; INSERT INTO effect VALUES ('not flushed');\n")
         wait_until(lambda: primary.sql("SELECT FROM pg_stat_activity WHERE state = 'idle in transaction' AND backend_xid IS NOT NULL"), "the write")
         for words in (("events", "list"), ("status",), ("restore", "status"), ("outbox", "status", "-S", "billing"), ("dlq", "list"),
-                      ("outbox", "lanes", "-S", "billing"), ("outbox", "routes", "-S", "billing"), ("init", "--dry-run"), ("doctor",)):
+                      ("outbox", "lanes", "-S", "billing"), ("outbox", "routes", "-S", "billing"), ("worker", "list", "-S", "billing"),
+                      ("init", "--dry-run"), ("doctor",)):
             outcome, waits = run_cancelled(*words)
             assert waits == 0 and (outcome.status == 0 or words[0] in ("status", "doctor")), (words, outcome)
     assert "no synchronous standby is connected" in outcome.out, outcome
+
+
+def test_a_loss_is_found_behind_a_pooler_whose_client_never_reconnects():
+    """Deleting the log's end stands for the pooler's switch to a promoted standby."""
+    primary, _ = scene()
+    publisher = Application(SERVICE, "publish", primary.pooled)
+    assert {publisher.ask("P") for _ in range(3)} == {"ok"} and publisher.ask("lost?") == "0-0"
+    last = int(primary.sql("SELECT max(sequence_number) FROM core.event_log")[0][0])
+    primary.sql(f"""ALTER TABLE core.event_log DISABLE TRIGGER event_log_append_only; DELETE FROM core.event_log WHERE sequence_number >= {last - 1};
+        ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_append_only; SELECT setval('core.event_log_sequence_number_seq', {last - 2})""")
+    assert publisher.ask("P") == "ok" and publisher.ask("lost?") == f"{last - 1}-{last}"
 
 
 with CLEANUP:

@@ -111,13 +111,11 @@ SELECT core.consumer_set_paused($1::text, $2::int8 <> 0, $3::text, $4::text, $5:
 
 -- name: attempts
 -- The function's migration names its locks and index.
-/* acknowledges nothing */
 SELECT f.destination, f.attempt, f.at, f.worker, f.error_code, f.error_text
 FROM {{p}}outbox_attempts($1::uuid) f;
 
 -- name: destinations
 -- The function's migration names its locks and index.
-/* acknowledges nothing */
 SELECT f.destination, f.paused_at, f.paused_by, f.pause_reason
 FROM {{p}}outbox_destinations() f;
 
@@ -131,46 +129,38 @@ SELECT {{p}}outbox_probe($1::text, $2::text, $3::text)::int::int8;
 
 -- name: blocked
 -- The function's migration names its locks and index.
-/* acknowledges nothing */
 SELECT f.destination, f.state, f.code, f.lanes, f.since, f.error_text
 FROM {{p}}outbox_blocked($1::text, $2::int8) f;
 
 -- name: tenants
 -- The function's migration names its locks and index.
-/* acknowledges nothing */
 SELECT f.tenant_id, f.destination, f.lanes, f.dead, f.leased, f.backlog
 FROM {{p}}outbox_tenants($1::text, $2::int8) f;
 
 -- name: aggregate_id
 -- The function's migration names its locks and index.
-/* acknowledges nothing */
 SELECT {{p}}outbox_aggregate_id($1::text, $2::text, $3::text);
 
 -- name: messages_boundary
 -- The function's migration names its locks and index.
-/* acknowledges nothing */
 SELECT {{p}}outbox_message_boundary($1::uuid, $2::uuid, $3::int8);
 
 -- name: messages_by_id
 -- The function's migration names its locks and index.
-/* acknowledges nothing */
 SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type, f.correlation_id, f.created_at
 FROM {{p}}outbox_messages($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text, NULL, NULL) f;
 
 -- name: messages_of_aggregate
 -- The function's migration names its locks and index.
-/* acknowledges nothing */
 SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type, f.correlation_id, f.created_at
 FROM {{p}}outbox_messages($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text, $10::int8, $11::int8) f;
 
 -- name: trail
 -- The function's migration names its locks and index.
-/* acknowledges nothing */
 SELECT f.kind, f.id, f.at, f.action, f.user_name, f.reason, f.message_id, f.destination, f.reconciliation, f.subject, f.row_count
 FROM {{p}}outbox_trail($1::int8, $2::int8, $3::int8, $4::uuid) f;
 
 -- name: trail_of_message
 -- The function's migration names its locks and index.
-/* acknowledges nothing */
 SELECT f.kind, f.id, f.at, f.action, f.user_name, f.reason, f.message_id, f.destination, f.reconciliation, f.subject, f.row_count
 FROM {{p}}outbox_trail($1::int8, $2::int8, $3::int8, $4::uuid) f;

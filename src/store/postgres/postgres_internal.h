@@ -275,9 +275,11 @@ void trilha_pg_begin_writing(trilha_pg_store *s, trilha_deadline deadline, trilh
 void trilha_pg_write_transaction_done(trilha_pg_write_transaction *w);
 trilha_status trilha_pg_after_commit(trilha_status status, trilha_pg_reach reach, trilha_error *err);
 
+#define TRILHA_PG_ACKNOWLEDGES_NOTHING "/* acknowledges nothing */"
+
 /* Runs the steps that end a writing transaction, with or without COMMIT as the last, and returns OK only when a
  * synchronous standby has what the transaction wrote and what it found already written. A statement that only reads or
- * polls begins with the comment "acknowledges nothing", and does not wait for a standby when it wrote nothing.
+ * polls begins with the comment above, and does not wait for a standby when it wrote nothing.
  * `durable` is false in the unsafe mode. Results as trilha_pg_run(). */
 trilha_status trilha_pg_commit(trilha_pg_connection *c, const trilha_pg_step *steps, size_t count, bool durable,
                                trilha_deadline deadline, PGresult **ret_results, trilha_error *err) TRILHA_MUST_USE;

@@ -80,7 +80,13 @@ static trilha_status on_outbox(trilha_outbox_store *store, const trilha_statemen
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   add_values(&p, call);
-  trilha_status status = trilha_pg_outbox_call(trilha_pg_outbox_of(store), QUERIES[call->statement].sql, &p, &r, err);
+  const query *q = &QUERIES[call->statement];
+  TRILHA_BUFFER_SCOPED sql;
+  trilha_buffer_init(&sql, 0);
+  if (!q->writes) trilha_buffer_add_string(&sql, TRILHA_PG_ACKNOWLEDGES_NOTHING);
+  trilha_buffer_add_string(&sql, q->sql);
+  trilha_status status = trilha_buffer_check(&sql, err);
+  if (status == TRILHA_OK) status = trilha_pg_outbox_call(trilha_pg_outbox_of(store), sql.data, &p, &r, err);
   return status == TRILHA_OK ? visit_rows(r, call, err) : status;
 }
 

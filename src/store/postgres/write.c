@@ -99,7 +99,7 @@ trilha_status trilha_pg_confirm_store(trilha_store *store, trilha_deadline deadl
 /* --- committing --------------------------------------------------------------------------------------------------- */
 
 static bool acknowledges(const trilha_pg_step *steps, size_t count) {
-  static const char mark[] = "/* acknowledges nothing */";
+  static const char mark[] = TRILHA_PG_ACKNOWLEDGES_NOTHING;
   for (size_t i = 0; i < count; i++)
     if (strncmp(steps[i].sql, mark, sizeof mark - 1) == 0) return false;
   return true;

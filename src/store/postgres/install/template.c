@@ -8,12 +8,18 @@
 
 enum { TO_THE_END = 1 << 20 };
 
-/* Lines of released migrations that are never run. They create the schema and roles, grant to roles that may not exist,
- * or revoke by pattern and so reach the application's objects. The rights step does their job. The files cannot change,
- * because databases hold their checksums, so the line numbers are stable. */
+#define CATCH_ABSENT_TOO                                                                                       \
+  "    EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_prerequisite_state OR " \
+  "undefined_function THEN\n"
+
+/* Lines of released migrations that are never run. Most create the schema and roles, grant to roles that may not exist,
+ * or revoke by pattern and so reach the application's objects; the rights step does their job. Two would stop the
+ * installation on a server that lacks a control function. The files cannot change, because databases hold their
+ * checksums, so the line numbers are stable. */
 static const struct {
   const char *migration;
   int first, last;
+  const char *instead; /* NULL: nothing */
 } omitted[] = {
     {"20260808112047_init_core", 2, 2},
     {"20261130010400_roles", 1, TO_THE_END},
@@ -22,6 +28,8 @@ static const struct {
     {"20261130027000_handler_guarantees", 40, TO_THE_END},
     {"20261130030200_outbox_grants", 29, TO_THE_END},
     {"20261130030210_outbox_quotas", 84, 107},
+    {"20261225030100_restore", 24, 24, CATCH_ABSENT_TOO},
+    {"20261225030100_outbox_restore", 32, 32, CATCH_ABSENT_TOO},
 };
 
 static const char *line_start(const char *text, int number) {
@@ -42,6 +50,7 @@ void trilha_pg_add_migration(trilha_buffer *out, const char *outbox, const trilh
   for (size_t i = 0; i < sizeof omitted / sizeof omitted[0]; i++) {
     if (strcmp(omitted[i].migration, migration->name) != 0) continue;
     trilha_buffer_append(&kept, rest, (size_t)(line_start(rest, omitted[i].first) - rest));
+    if (omitted[i].instead != NULL) trilha_buffer_add_string(&kept, omitted[i].instead);
     rest = line_start(rest, omitted[i].last + 1);
   }
   trilha_buffer_add_string(&kept, rest);
