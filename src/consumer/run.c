@@ -265,6 +265,8 @@ static void prefer_cursor_problem(trilha_consumer *c, trilha_error *error) {
 static trilha_status hold(trilha_consumer *c, page *p, trilha_error *err) {
   trilha_error own = {0};
   trilha_status status = trilha_heartbeat_start(&c->heartbeat, c->options.lease_ms / 3, renew, c, &own);
+  /* Again for each turn: a failover may have lost the colony's registration. */
+  if (status == TRILHA_OK) status = c->store->delivery->cursors_prepare(c->store, c->options.colonia, soon(), &own);
   if (status == TRILHA_OK) status = c->forwarder != NULL ? trilha_kafka_forward(c, &own) : follow(c, p, &own);
   trilha_error ignored = {0};
   /* Successes before whatever ended the turn are kept: what is not stored is delivered again. */

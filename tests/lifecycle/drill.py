@@ -156,10 +156,11 @@ def drill(store, receiver, messages, without):
     destroyed = time.monotonic()
     store.restore()
     listed = set()
+    assert database.restore("status")["outbox"]["identity_changed"], "the new timeline, or the backup, must be noticed"
     if without == "restore":
+        database.restore("acknowledge")  # or the numbers would jump by themselves
         database.sql("UPDATE {p}outbox_lane SET " + ("due_us = 0" if database.is_sqlite else "due_at = now()"))
     else:
-        assert database.restore("status")["outbox"]["identity_changed"] != database.is_sqlite, "PostgreSQL's new timeline must be noticed"
         database.restore("begin")
         report = database.run("restore", "reconcile", *receiver.inbox).out
         listed = {line.split()[0] for line in report.splitlines() if line.endswith(" Missing")}

@@ -1,4 +1,5 @@
-test_lifecycle_api = executable('test_lifecycle_api', 'test_api.c', dependencies : dep_outbox_producer)
+test_lifecycle_api = executable('test_lifecycle_api', 'test_api.c', dependencies : dep_outbox_producer,
+  link_args : ['-Wl,--wrap=clock_gettime'])
 foreach store : stores_of_tests
   test('lifecycle-api-' + store, test_lifecycle_api, protocol : 'tap', suite : 'lifecycle', timeout : 300,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
@@ -14,3 +15,6 @@ foreach store : stores_of_tests
   test('lifecycle-drill-' + store, python, args : [files('drill.py'), exe_trilha, '--store', store, '--messages', '40', '--controls'],
     suite : ['lifecycle', 'plain'], depends : exe_trilha, timeout : 600)
 endforeach
+# It starts its own PostgreSQL server and PgBouncer.
+test('lifecycle-unattended', python, args : [files('test_unattended.py'), exe_trilha], protocol : 'tap', suite : ['lifecycle', 'plain'],
+  depends : exe_trilha, timeout : 600, priority : 1)

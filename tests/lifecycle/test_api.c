@@ -6,9 +6,24 @@
 /* cmocka.h needs the headers above. */
 #include <cmocka.h>
 
+#include <stdatomic.h>
+#include <time.h>
+
 #include "outbox/producer.h"
 #include "support/cases.h"
 #include "trilha/restore.h"
+
+/* The wall clock of this process alone is set off by --wrap=clock_gettime. */
+static _Atomic int64_t offset_s;
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker chooses these names */
+int __real_clock_gettime(clockid_t clock, struct timespec *ret);
+int __wrap_clock_gettime(clockid_t clock, struct timespec *ret);
+int __wrap_clock_gettime(clockid_t clock, struct timespec *ret) {
+  int failed = __real_clock_gettime(clock, ret);
+  if (failed == 0 && clock == CLOCK_REALTIME) ret->tv_sec += (time_t)atomic_load(&offset_s);
+  return failed;
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
 
 static trilha_inbox_outcome accept_at(const trilha_producer *p, const char *id, int64_t sequence) {
   const trilha_inbox_message message = {.tenant_id = trilha_text_of("acme"),
@@ -89,6 +104,33 @@ static void steps_check_their_options_and_every_unsettled_message_is_listed(void
   trilha_producer_close(&p);
 }
 
+static void begin_refuses_a_wrong_clock_unless_it_is_given_a_number(void **state) {
+  const int64_t offsets_s[] = {-3600, 60 - (int64_t)time(NULL), INT64_C(300) * 365 * 86400};
+  trilha_producer p = trilha_producer_open(*state, true);
+  trilha_outbox *outbox = trilha_producer_outbox(*state);
+  trilha_restore *restore = NULL;
+  trilha_restore_options options = {sizeof options, trilha_text_of("ana"), trilha_text_of("disk failure")};
+  trilha_producer_say(&p, "acme", "1");
+  assert_int_equal(trilha_restore_of_outbox(outbox, &restore, NULL), TRILHA_OK);
+  for (size_t i = 0; i < sizeof offsets_s / sizeof offsets_s[0]; i++) {
+    trilha_error error = {0};
+    atomic_store(&offset_s, offsets_s[i]);
+    trilha_status status = trilha_restore_begin(restore, &options, &error);
+    atomic_store(&offset_s, 0);
+    assert_int_equal(status, TRILHA_CONFLICT);
+    assert_string_equal(error.code, "RESTORE_CLOCK");
+  }
+  options.next_sequence = 50;
+  atomic_store(&offset_s, offsets_s[0]);
+  trilha_status status = trilha_restore_begin(restore, &options, NULL);
+  atomic_store(&offset_s, 0);
+  assert_int_equal(status, TRILHA_OK);
+  assert_int_equal(trilha_producer_say(&p, "acme", "1").aggregate_sequence, 50);
+  trilha_restore_free(restore);
+  trilha_outbox_close(outbox);
+  trilha_producer_close(&p);
+}
+
 static void an_enqueue_names_the_sequence_that_is_behind(void **state) {
   trilha_producer p = trilha_producer_open(*state, true);
   const trilha_message message = trilha_producer_message("beta", "1");
@@ -135,6 +177,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       TEST(an_unseen_id_below_the_last_sequence_is_a_conflict_unless_purged),
       TEST(steps_check_their_options_and_every_unsettled_message_is_listed),
+      TEST(begin_refuses_a_wrong_clock_unless_it_is_given_a_number),
       ON_POSTGRES(TEST(a_running_publisher_recovers_from_a_sequence_that_was_restarted)),
       ON_POSTGRES(TEST(an_enqueue_names_the_sequence_that_is_behind)),
   };

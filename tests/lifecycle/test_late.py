@@ -145,6 +145,28 @@ def test_a_message_that_is_refused_under_a_new_number_too_gets_its_own_back():
         assert [sequence for _, _, sequence in receiver.booked()] == [1, 2]
 
 
+def test_a_discard_that_the_restore_undid_can_be_made_again():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        app.install()
+        app.enqueue("bad", "good")
+        restored = scene.snapshot()
+        [(bad,)] = app.sql("SELECT message_id FROM {p}outbox_message WHERE aggregate_sequence = 1")
+        discard = ("outbox", "discard", bad, *BILLING, "--destination", "erp", "--reason", "test", "--reconciliation", "never applied")
+        app.sql("UPDATE {p}outbox_lane SET state = 'X'")
+        app.run(*discard)
+        deliver(app, *receiver.worker)
+        deliver(restored, *receiver.worker)
+        restored.restore("begin")
+        restored.restore("finish")
+        assert restored.number("SELECT count(*) FROM {p}outbox_renumbered") == 2
+        restored.sql("UPDATE {p}outbox_lane SET state = 'X'")
+        restored.run(*discard)
+        restored.enqueue("next")
+        deliver(restored, *receiver.worker)
+        assert receiver.names() == ["good", "next"] and lanes(restored) == []
+
+
 def test_the_log_stops_only_a_number_that_the_same_outbox_gave_out():
     with Scene() as scene:
         app, log = scene.app, scene.database("log")

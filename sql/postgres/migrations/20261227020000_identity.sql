@@ -68,6 +68,12 @@ CREATE FUNCTION core.newest_write() RETURNS timestamptz LANGUAGE sql STABLE SET 
     SELECT e.criado_em FROM core.event_position e ORDER BY e.sequence_number DESC LIMIT 1
 $$;
 
+-- The identity of the installation may lack parts that can be read now. Left to the first write, they would be lost with it.
+INSERT INTO core.identity_change (generation, after_step, previous, identity)
+SELECT 1, (SELECT pg_catalog.max(s.id) FROM core.restore_step s), k.known, i.present
+FROM core.identity_known() k (known), core.restore_identity() i (present)
+WHERE k.known <> i.present AND core.identity_difference(k.known, i.present) IS NULL AND pg_catalog.length(i.present) > pg_catalog.length(k.known);
+
 -- The change that nobody has answered with `restore finish` or `restore acknowledge`: the identity before it, and the last write under that identity. No row:
 -- there is none. It need not have been noticed by a writer yet.
 CREATE FUNCTION core.identity_unanswered(p_current text) RETURNS TABLE (previous text, newest_at timestamptz)

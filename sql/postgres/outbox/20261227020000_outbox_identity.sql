@@ -70,6 +70,12 @@ CREATE FUNCTION {{p}}outbox_newest_write() RETURNS timestamptz LANGUAGE sql STAB
             ORDER BY o.message_id DESC LIMIT 100) m))
 $$;
 
+-- The identity of the installation may lack parts that can be read now. Left to the first write, they would be lost with it.
+INSERT INTO {{p}}outbox_identity_change (generation, after_step, previous, identity)
+SELECT 1, (SELECT pg_catalog.max(s.id) FROM {{p}}outbox_restore_step s), k.known, i.present
+FROM {{p}}outbox_identity_known() k (known), {{p}}outbox_restore_identity() i (present)
+WHERE k.known <> i.present AND {{p}}outbox_identity_difference(k.known, i.present) IS NULL AND pg_catalog.length(i.present) > pg_catalog.length(k.known);
+
 -- The change that nobody has answered with `restore finish` or `restore acknowledge`: the identity before it, and the last write under that identity. No row:
 -- there is none. It need not have been noticed by a writer yet.
 CREATE FUNCTION {{p}}outbox_identity_unanswered(p_current text) RETURNS TABLE (previous text, newest_at timestamptz)

@@ -101,3 +101,13 @@ END
 $$;
 CREATE TRIGGER outbox_restore_renumbers AFTER INSERT ON {{p}}outbox_restore_step FOR EACH ROW WHEN (NEW.action = 'finished')
     EXECUTE FUNCTION {{p}}outbox_renumber_refused();
+
+-- A head that is discarded was never accepted under its new number, so nothing shows that the messages behind it need theirs.
+CREATE FUNCTION {{p}}outbox_renumber_undo() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    DELETE FROM {{p}}outbox_renumbered r WHERE r.aggregate_id = NEW.aggregate_id AND r.destination = NEW.destination AND r.refused_sequence = NEW.aggregate_sequence;
+    RETURN NULL;
+END
+$$;
+CREATE TRIGGER outbox_discard_undoes_renumbering AFTER INSERT ON {{p}}outbox_operation FOR EACH ROW WHEN (NEW.action = 'trilha.outbox-message.discarded')
+    EXECUTE FUNCTION {{p}}outbox_renumber_undo();

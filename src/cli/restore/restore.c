@@ -202,10 +202,11 @@ const trilha_cli_verb trilha_cli_verb_restore_status =
    .name = "status",
    .summary = {"show whether the database was restored or moved", "mostrar se o banco foi restaurado ou movido"},
    .explains = {"Shows, for the log and each outbox, the restore in progress and what remains to be done. On PostgreSQL it also reports another server, "
-                "timeline or database than the recorded one, and sequences that are behind their tables. A copied file cannot be recognised.",
+                "timeline or database than the recorded one, and sequences that are behind their tables. On SQLite it reports a file that "
+                "'trilha backup' made; no other copy can be recognised.",
                 "Mostra, para o log e cada outbox, a restauração em andamento e o que falta fazer. No "
                 "PostgreSQL também informa um servidor, timeline ou banco diferente do anotado, e sequências "
-                "atrás de suas tabelas. Um arquivo copiado não pode ser reconhecido."},
+                "atrás de suas tabelas. No SQLite informa um arquivo feito por 'trilha backup'; nenhuma outra cópia pode ser reconhecida."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = status_options,
@@ -263,9 +264,11 @@ const trilha_cli_verb trilha_cli_verb_restore_acknowledge =
    .name = "acknowledge",
    .summary = {"confirm that a move of the database lost nothing", "confirmar que uma mudança do banco nada perdeu"},
    .explains = {"For a clean failover, pg_upgrade, a dump and reload, or logical replication. Records the new identity, which ends the alert, and moves "
-                "sequences that are behind their tables. If committed data may have been lost, run 'trilha restore begin' instead.",
+                "sequences that are behind their tables. Before the first write, it also keeps sequence numbers from jumping. "
+                "If committed data may have been lost, run 'trilha restore begin' instead.",
                 "Para failover limpo, pg_upgrade, dump e recarga, ou replicação lógica. Anota a nova identidade, o que encerra o alerta, e avança "
-                "sequências atrás de suas tabelas. Se dados confirmados podem ter sido perdidos, execute 'trilha restore begin'."},
+                "sequências atrás de suas tabelas. Antes da primeira escrita, também evita o salto dos números de sequência. "
+                "Se dados confirmados podem ter sido perdidos, execute 'trilha restore begin'."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = acknowledge_options,
