@@ -62,7 +62,7 @@ def test_each_settings_variable_is_named_as_the_configuration_page_says():
     assert len(table) >= 40, table
     assert [(name, variable) for name, variable in table if variable != "TRILHA_" + name.upper().replace(".", "_")] == []
     page = (ROOT / "docs/reference/configuration.md").read_text(encoding="utf-8")
-    promised = re.findall(r"^\| `((?:(?:dead_letters|telemetry|serve)\.[\w.]+)|\w+)` \|", page.split("<!-- end -->")[0], re.M)
+    promised = re.findall(r"^\| `((?:(?:dead_letters|telemetry|proxy|serve)\.[\w.]+)|\w+)` \|", page.split("<!-- end -->")[0], re.M)
     assert set(promised) == {name for name, _ in table}
 
 
