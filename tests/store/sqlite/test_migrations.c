@@ -126,7 +126,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "DROP TABLE core_kafka_position; DROP TABLE core_kafka_inbox; DROP TABLE core_kafka_set_aside;"
               "DROP VIEW core_event_position; DROP TABLE core_archived_event; DROP TABLE core_archive_part;"
               "DROP TABLE core_archive_clearance; DROP VIEW core_log_attachment;"
-              "DROP TABLE core_archive_claim;"
+              "DROP TABLE core_archive_claim; DROP TABLE core_copy_detached;"
               "ALTER TABLE core_event_log DROP COLUMN sealed;"
               "DELETE FROM core_trilha_migration WHERE name > '20261130010200'",
               said);
