@@ -97,7 +97,8 @@ def test_what_keeps_its_meaning_is_not_refused():
         add_trigger(log, "on_delete", "DELETE", when=when.format("OLD"))
         add_trigger(log, "/* DELETE */ on_update", "UPDATE")
         log.sql("CREATE VIEW report AS SELECT tipo FROM {core}event_log", "CREATE VIEW everything AS SELECT tipo FROM {core}event_position",
-                "CREATE INDEX by_tenant ON {core}event_log (tenant_id)", "CREATE UNIQUE INDEX by_both ON {core}event_log (tenant_id, event_id)",
+                "CREATE INDEX by_tenant ON {core}event_log (tenant_id)",
+                "CREATE UNIQUE INDEX by_both ON {core}event_log (tenant_id, " + ("sequence_number)" if KIND == "partitioned" else "event_id)"),
                 "CREATE TABLE customer (id integer PRIMARY KEY)",
                 "CREATE TABLE note (customer integer REFERENCES customer, core_event_log text DEFAULT 'references core_event_log' "
                 "-- REFERENCES core_event_log\n)",

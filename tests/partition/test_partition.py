@@ -262,7 +262,7 @@ def test_schema_changes_and_a_dump_work_on_a_partitioned_log():
         subprocess.run(["psql", "-Xq", "-v", "ON_ERROR_STOP=1", copy.url], input=dump, check=True, stdout=subprocess.DEVNULL)
         assert copy.rows() == s.log.rows()
         next_month(copy)
-        assert copy.publish(1) == [3 * SPAN + 1]
+        assert copy.publish(1)[0] > 10**15  # a reloaded dump is another database, so its numbers jump
         copy.refuses(insert(FIRST_ID), "event_log_event_id_key")
 
 
@@ -283,6 +283,7 @@ def test_a_backup_of_a_partitioned_and_archived_log_is_restored():
         assert copy.consume("billing", "--type", "pedido.criado")[-3:] == [2 * SPAN + 1, 2 * SPAN + 2, after]
         copy.refuses(insert(FIRST_ID), "event_log_event_id_key")
         copy.run("log", "maintain")
+        copy.run("archive", "adopt", "--to", "cold", "--take-over", "--yes")
         copy.archive("--before", "2999-01-01")
         copy.run("archive", "restore", "--all", "--yes")
         assert_every_id_has_its_key(copy)
