@@ -220,10 +220,7 @@ trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned 
                                     trilha_error *err) {
   const trilha_deadline end = trilha_deadline_in_ms(SLICE_MS);
   trilha_status status = TRILHA_OK;
-  dispatch d; /* too large to clear for each run */
-  d.feed = f;
-  d.from = a;
-  d.next = 0;
+  dispatch d = {.feed = f, .from = a};
   while (status == TRILHA_OK && d.next < f->run->count && !trilha_consumer_must_end(f->consumer) &&
          (d.next == 0 || !trilha_deadline_passed(end)))
     status = step(&d, err);
