@@ -1,12 +1,17 @@
 # lifecycle: a receiver that goes back in time, and sending delivered messages again.
 import contextlib
+import hashlib
 import json
 import os
+import pathlib
+import secrets
 import signal
 import sqlite3
+import subprocess
+import tempfile
 import threading
 
-from scene import parsed, postgres, program, wait_until
+from scene import Database, parsed, postgres, program, wait_until
 from test_restore import BILLING, PURGE, Scene, deliver, lanes, on_postgresql, tap
 
 ERP = (*BILLING, "--destination", "erp")
@@ -322,6 +327,60 @@ def test_a_resend_waits_for_an_open_producer_and_keeps_lane_keys_exact():
         arrivals.clear()
         deliver(app, *receiver.worker)
         assert [of(arrivals, key) for key in "abc"] == [["a1", "a2"], ["b1", "b2"], ["c1", "c2"]] and lanes(app) == []
+
+
+@on_postgresql
+def test_an_operator_repairs_a_receiver_that_failed_over_while_nobody_was_there():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        pair = tempfile.mkdtemp(prefix="trilha-pair-")
+        os.chmod(pair, 0o755)  # under root, the servers run as another user
+
+        def replica(verb, *words):
+            subprocess.run([program.ROOT / "tools/private-replica", verb, pair, *words], check=True, capture_output=True)
+
+        scene.callback(replica, "stop")
+        replica("start", "--owner", str(os.getpid()))
+        inbox, standby = (Database(scene.folder, pathlib.Path(pair, node, "url").read_text().strip()) for node in "ab")
+        for server in (inbox, standby):
+            scene.callback(postgres.disconnect, server.url)
+
+        def receive(headers, body):
+            values = f"'acme', 'erp', '{headers['ce-id']}', '{hashlib.sha256(body).hexdigest()}', 'order', '{headers['ce-subject']}'"
+            [(outcome,)] = inbox.sql(f"SELECT outcome FROM {{p}}inbox_accept_ordered({values}, {headers['ce-sequence']}, {headers['ce-previoussequence'] or 0})")
+            return {"new": 200, "duplicate": 200, "held": 409}[outcome]
+
+        receiver.receive = receive
+        inbox.install()
+        app.install()
+        app.sql(*(app.enqueue_sql(f"{key}1", key=key) for key in "xy"))
+        deliver(app, *receiver.worker)
+        for server, setting in ((inbox, "synchronous_standby_names"), (standby, "primary_conninfo")):
+            server.sql(f"ALTER SYSTEM SET {setting} = ''")
+            server.sql("SELECT pg_reload_conf()")
+        wait_until(lambda: standby.number("SELECT count(*) FROM pg_stat_wal_receiver") == 0, "the standby is cut off")
+        app.sql(*(app.enqueue_sql(f"{key}2", key=key) for key in "xyz"))
+        deliver(app, *receiver.worker)
+        replica("kill", "a")
+        replica("promote", "b")
+        inbox = standby
+        app.sql(app.enqueue_sql("x3", key="x"), app.enqueue_sql("w1", key="w"))
+        deliver(app, *receiver.worker, "--attempts", "1")
+
+        role = "operator_" + secrets.token_hex(6)
+        app.sql(f"CREATE ROLE {role}")
+        scene.callback(lambda: app.sql(f"DROP OWNED BY {role}", f"DROP ROLE {role}"))
+        app.run("outbox", "grant", role, "--duty", "operator", *BILLING)
+        operator = Database(scene.folder, app.url + ("&" if "?" in app.url else "?") + f"options=-crole%3D{role}")
+        reconcile = ("restore", "reconcile", *ERP, "--inbox", inbox.url, "--inbox-schema", "billing")
+        lost = {ids(app)[name]: "Lost" for name in ("x2", "y2", "z2")}
+        assert report(operator.run(*reconcile))[0] == lost
+        inbox.restore("acknowledge")
+        assert report(operator.run(*reconcile))[0] == lost
+        operator.run("restore", "detach", status=1)
+        apply(operator, "--lost")
+        deliver(app, *receiver.worker)
+        assert lanes(app) == [] and inbox.number("SELECT count(*) FROM {p}inbox_message") == 7
 
 
 if __name__ == "__main__":

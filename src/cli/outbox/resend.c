@@ -56,6 +56,7 @@ static trilha_status resend(trilha_cli *cli, const trilha_cli_args *args, trilha
     return status;
   }
   print_counts(cli, &options, &counts);
+  trilha_cli_flush(&cli->out); /* before the hints */
   if (counts.lanes + counts.purged == 0 && options.lost) trilha_cli_hint(cli, SAY_NONE_LOST);
   if (counts.lanes + counts.purged > 0 && options.dry_run) trilha_cli_hint(cli, SAY_CONFIRM);
   return status;

@@ -126,6 +126,7 @@ static int run(trilha_cli *cli, const trilha_cli_args *args) {
   if (status == TRILHA_EXIT_OK) status = trilha_cli_each_part(cli, args, detach, &d);
   if (status != TRILHA_EXIT_OK) return status;
   if (!d.options.dry_run) return trilha_cli_each_part(cli, args, acknowledge, &d);
+  trilha_cli_flush(&cli->out); /* before the hint */
   if (!cli->json) trilha_cli_hint(cli, SAY_CONFIRM);
   return TRILHA_EXIT_OK;
 }

@@ -187,6 +187,7 @@ static void print_summary(const reconciler *r) {
   if (r->purged > 0) trilha_cli_tell(cli, SAY_PURGED, (long long)r->purged);
   if (r->restoring && !missing) trilha_cli_tell(cli, SAY_NO_LIST);
   trilha_cli_puts(&cli->out, "\n");
+  trilha_cli_flush(&cli->out); /* before the hints */
   if (!r->restoring) trilha_cli_hint(cli, SAY_NOT_BEGUN);
   if (r->lost > 0) trilha_cli_hint(cli, SAY_RESEND, r->found.destination.data);
   if (r->purged > 0) trilha_cli_hint(cli, SAY_ABANDON, r->found.destination.data);
