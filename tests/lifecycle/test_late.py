@@ -164,7 +164,7 @@ def test_a_discard_that_the_restore_undid_can_be_made_again():
         restored.run(*discard)
         restored.enqueue("next")
         deliver(restored, *receiver.worker)
-        assert receiver.names() == ["good", "next"] and lanes(restored) == []
+        assert receiver.names() == ["good", "next"] and lanes(restored) == [], (receiver.names(), lanes(restored))
 
 
 def test_the_log_stops_only_a_number_that_the_same_outbox_gave_out():

@@ -67,11 +67,10 @@ class Server:
 def refuse(database, functions):
     """As a hosted server does."""
     for function in functions:
-        name, arguments = function.split("(")
-        result = "pg_lsn" if name.endswith("_lsn") else "text"
-        database.sql(f"ALTER FUNCTION pg_catalog.{function} RENAME TO real_{name}",
-                     f"CREATE FUNCTION pg_catalog.{name}({arguments} RETURNS {result} LANGUAGE plpgsql "
-                     "AS $$BEGIN RAISE object_not_in_prerequisite_state; END$$")
+        name = function.split("(")[0]
+        [(arguments, result)] = database.sql(f"SELECT pg_get_function_arguments(f), pg_get_function_result(f) FROM to_regprocedure('{function}') f")
+        database.sql(f"ALTER FUNCTION pg_catalog.{function} RENAME TO real_{name}", f"CREATE FUNCTION pg_catalog.{name}({arguments}) RETURNS {result} "
+                     "LANGUAGE plpgsql AS $$BEGIN RAISE object_not_in_prerequisite_state; END$$")
 
 
 def allow(database, functions):

@@ -61,8 +61,3 @@ CREATE TRIGGER {{p}}outbox_restore_renumbers AFTER INSERT ON {{p}}outbox_restore
     UPDATE {{p}}outbox_breaker SET version = version + 1, probe_us = NEW.at_us
     WHERE probe_us IS NOT NULL AND destination IN (SELECT destination FROM {{p}}outbox_renumbered WHERE step = NEW.id);
 END;
-
--- A head that is discarded was never accepted under its new number, so nothing shows that the messages behind it need theirs.
-CREATE TRIGGER {{p}}outbox_discard_undoes_renumbering AFTER INSERT ON {{p}}outbox_operation WHEN NEW.action = 'trilha.outbox-message.discarded' BEGIN
-    DELETE FROM {{p}}outbox_renumbered WHERE aggregate_id = NEW.aggregate_id AND destination = NEW.destination AND refused_sequence = NEW.aggregate_sequence;
-END;

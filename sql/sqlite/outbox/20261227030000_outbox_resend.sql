@@ -23,6 +23,11 @@ CREATE TABLE {{p}}outbox_operation (
 ) STRICT;
 INSERT INTO {{p}}outbox_operation SELECT * FROM {{p}}outbox_operation_copy;
 DROP TABLE {{p}}outbox_operation_copy;
+
+-- A head that is discarded was never accepted under its new number, so nothing shows that the messages behind it need theirs.
+CREATE TRIGGER {{p}}outbox_discard_undoes_renumbering AFTER INSERT ON {{p}}outbox_operation WHEN NEW.action = 'trilha.outbox-message.discarded' BEGIN
+    DELETE FROM {{p}}outbox_renumbered WHERE aggregate_id = NEW.aggregate_id AND destination = NEW.destination AND refused_sequence = NEW.aggregate_sequence;
+END;
 CREATE UNIQUE INDEX {{p}}outbox_operation_discarded ON {{p}}outbox_operation (aggregate_id, aggregate_sequence, destination)
     WHERE action = 'trilha.outbox-message.discarded';
 CREATE INDEX {{p}}outbox_operation_message ON {{p}}outbox_operation (message_id);

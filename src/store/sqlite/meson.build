@@ -41,7 +41,6 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261225130000_kafka.sql',
     '../../../sql/sqlite/migrations/20261225140000_archive.sql',
     '../../../sql/sqlite/migrations/20261226110000_archive_clearance.sql',
-    '../../../sql/sqlite/migrations/20261227020000_identity.sql',
     '../../../sql/sqlite/migrations/20261227020100_outbox_progress.sql',
     '../../../sql/sqlite/migrations/20261227030000_copy.sql',
     '../../../sql/sqlite/migrations/20261227040000_attachments.sql',

@@ -195,6 +195,8 @@ static trilha_status apply(trilha_restore_target target, const trilha_restore_st
   trilha_sqlite_connection *c = NULL;
   TRILHA_BUFFER_SCOPED script;
   trilha_buffer_init(&script, 0);
+  if (target.log != NULL && (strcmp(step->action, "started") == 0 || strcmp(step->action, "acknowledged") == 0))
+    trilha_buffer_add_format(&script, "%s;\n", trilha_sql_sqlite_restore_log_disarm);
   trilha_outbox_sql(&script,
                     target.log != NULL ? trilha_sql_sqlite_restore_log_apply : trilha_sql_sqlite_restore_outbox_apply,
                     prefix_of(target));
@@ -269,7 +271,10 @@ static trilha_status mark_part(trilha_sqlite_connection *copy, sqlite3_stmt *par
       err);
   if (status != TRILHA_OK) return status;
   sqlite3_bind_int64(mark, 1, at_us);
-  return trilha_sqlite_execute(copy, mark, err);
+  status = trilha_sqlite_execute(copy, mark, err);
+  if (status != TRILHA_OK || !is_log) return status;
+  int rc = sqlite3_exec(copy->db, trilha_sql_sqlite_restore_log_arm, NULL, NULL, NULL);
+  return rc == SQLITE_OK ? TRILHA_OK : trilha_sqlite_fail(copy, rc, err, "marking the backup");
 }
 
 trilha_status trilha_sqlite_mark_copy(trilha_sqlite_connection *copy, int64_t at_us, trilha_error *err) {

@@ -119,7 +119,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "core_consumer_lease;"
               "DROP TABLE core_dead_letter_lease; DROP TABLE core_reprocess_request; DROP TABLE core_handler_guarantee;"
               "DROP INDEX core_dead_letter_queue_colonia_sequence_idx;"
-              "DROP TRIGGER core_event_log_copy_jumps; DROP TABLE core_outbox_progress;"
+              "DROP TABLE core_outbox_progress;"
               "DROP TABLE core_restore_step; DROP INDEX core_event_log_aggregate_sequence_idx;"
               "DROP TABLE core_cursor_anchor; DROP TABLE core_consumer_pause;"
               "DROP TABLE core_subject_key; DROP TABLE core_subject_key_state; DROP TABLE core_sealed_grant;"
