@@ -104,6 +104,8 @@ void trilha_http_renewal_abandon(trilha_http_engine *take_engine);
 /* Accepts no more, lets requests under way end for at most wait_ms, then ends the rest. A handler that runs is waited
  * for in any case: it must have a bound of its own. */
 void trilha_http_stop(trilha_http_server *server, int64_t wait_ms);
+/* Only the first step of that: refuses new requests and waits. False: some are still under way. */
+bool trilha_http_drain(trilha_http_server *server, int64_t wait_ms);
 
 /* --- targets (query.c) -------------------------------------------------------------------------------------------- */
 

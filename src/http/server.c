@@ -369,12 +369,18 @@ static void wake(trilha_http_server *s) {
   (void)!write(s->wake, &one, sizeof one);
 }
 
-void trilha_http_stop(trilha_http_server *s, int64_t wait_ms) {
-  if (s == NULL) return;
+bool trilha_http_drain(trilha_http_server *s, int64_t wait_ms) {
+  if (s == NULL) return true;
   trilha_deadline deadline = trilha_deadline_in_ms(wait_ms);
   atomic_store(&s->stopping, true);
   if (s->acceptor_runs) wake(s);
   while (atomic_load(&s->under_way) > 0 && !trilha_deadline_passed(deadline)) trilha_clock_sleep_ms(POLL_MS);
+  return atomic_load(&s->under_way) == 0;
+}
+
+void trilha_http_stop(trilha_http_server *s, int64_t wait_ms) {
+  if (s == NULL) return;
+  trilha_http_drain(s, wait_ms);
   trilha_http_workers_stop(s); /* nothing is suspended any more */
   if (s->acceptor_runs) {
     atomic_store(&s->accepting_ended, true);

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "config/node.h"
 #include "serve/serve_internal.h"
+#include "trilha/archive.h"
 #include "trilha/audit.h"
 
 enum { LOCAL_REQUESTS_PER_MINUTE = 60000 };
@@ -223,7 +224,10 @@ unsigned trilha_serve_status_port(const trilha_serve *serve) {
 
 void trilha_serve_stop(trilha_serve *serve) {
   if (serve == NULL) return;
-  trilha_http_stop(serve->api, serve->stop_ms);
+  /* A query of a slow bucket could take an hour. Without settings it ends at its next transfer. */
+  const trilha_archive_options ended = {.size = sizeof ended, .problem = "the service is stopping"};
+  if (!trilha_http_drain(serve->api, serve->stop_ms)) (void)!trilha_archive_configure(serve->handle, &ended, NULL);
+  trilha_http_stop(serve->api, 0);
   trilha_http_stop(serve->status, 0);
   trilha_alerts_stop(serve->alerts);
   trilha_outboxes_stop(serve->outboxes);

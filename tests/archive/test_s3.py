@@ -195,4 +195,20 @@ def test_the_service_takes_new_credentials():
         assert not server.log("serve.restart_needed")
 
 
+def test_a_slow_query_does_not_hold_up_the_end_of_the_service():
+    with Server() as server, Bucket() as bucket, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        folder = server.store
+        log = Log(folder, server.database.url if server.database else "sqlite:trilha.db")
+        log.fill((1, 1, 1, 1))
+        log.publish(1)
+        folder.write("trilha.yaml", (folder.path / "trilha.yaml").read_text().replace("stop_ms: 5000", "stop_ms: 100") + bucket.section())
+        log.archive(to=None)
+        server.stop()
+        server.start()
+        bucket.before, bucket.requests = lambda *_: time.sleep(2), []
+        pool.submit(server.get, "/api/events")
+        wait_until(lambda: bucket.requests, "the query reaches the bucket")
+        assert server.stop() == 0 and len(bucket.requests) < 2 * len(bucket.files())
+
+
 tap.run(globals())
