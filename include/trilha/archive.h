@@ -123,7 +123,8 @@ typedef struct trilha_archive_location {
   char location[1024]; /**< the configured location in full, or else the recorded one; "": neither is known */
   char recorded[1024]; /**< where the database last archived to; "": nowhere */
   char state[16];      /**< "own"; "new": a run creates it; "unmarked": proven by its files, and a run marks it;
-                            "moved": a copy, which a run verifies and records; "": refused or unknown */
+                            "moved": a copy, which a run verifies and records; "detached": refused, because the
+                            database is a copy for staging; "": refused or unknown */
 } trilha_archive_location;
 
 /** Finds out whether this database may archive to the location, and changes nothing. It fills `ret_location` also when

@@ -94,7 +94,8 @@ trilha_status trilha_archive_adopt_place(trilha_archive *a, const trilha_archive
   const bool is_free = p.marker == TRILHA_ARCHIVE_MARKER_ABSENT && !stays &&
                        (p.claimed || p.newest.last == 0 ||
                         trilha_archive_check_file_at(a, &p.newest, p.location, true, NULL) != TRILHA_OK);
-  if (status == TRILHA_OK && !job->take_over && !is_free) status = trilha_archive_require_owner(&p, err);
+  const bool takes_over = job->take_over && (p.kinship != TRILHA_ARCHIVE_DETACHED || (!stays && *p.recorded != '\0'));
+  if (status == TRILHA_OK && !takes_over && !is_free) status = trilha_archive_require_owner(&p, err);
   if (status == TRILHA_OK && p.marker != TRILHA_ARCHIVE_MARKER_KNOWN)
     status = trilha_archive_require_no_other_files(a, &p, job, err);
   if (status != TRILHA_OK) return status;

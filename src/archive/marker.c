@@ -33,9 +33,9 @@ static trilha_status keep_place(void *user, const trilha_archive_value *columns,
   p->log_first = columns[1].number;
   COPY(p->recorded, columns[2].text);
   p->claimed = *p->recorded != '\0';
-  p->kinship = trilha_text_is(columns[3].text, "same")   ? TRILHA_ARCHIVE_SAME
-               : trilha_text_is(columns[3].text, "copy") ? TRILHA_ARCHIVE_COPY
-                                                         : TRILHA_ARCHIVE_SUCCESSOR;
+  static const char *const kinships[] = {"same", "successor", "copy", "detached"};
+  for (size_t i = 0; i < sizeof kinships / sizeof *kinships; i++)
+    if (trilha_text_is(columns[3].text, kinships[i])) p->kinship = (trilha_archive_kinship)i;
   return TRILHA_OK;
 }
 

@@ -20,6 +20,11 @@ trilha_status trilha_archive_refuse_slip(const trilha_archive_place *p, trilha_e
 }
 
 trilha_status trilha_archive_require_owner(const trilha_archive_place *p, trilha_error *err) {
+  if (p->kinship == TRILHA_ARCHIVE_DETACHED)
+    return trilha_error_set(
+        err, TRILHA_CONFLICT, "ARCHIVE_NOT_OWNER",
+        "this database is a detached copy, and only reads its original's archive; remove archive.to, or "
+        "give it an empty location with `trilha archive adopt --to OTHER --allow-missing --yes`");
   const bool has_archive = p->marker == TRILHA_ARCHIVE_MARKER_KNOWN || p->newest.last != 0;
   const char *why = p->marker == TRILHA_ARCHIVE_MARKER_DAMAGED ? "has a damaged marker file, so its owner is unknown"
                     : p->marker == TRILHA_ARCHIVE_MARKER_AHEAD
@@ -64,7 +69,8 @@ static trilha_status refuse_unproven(const trilha_archive_place *p, trilha_error
   if (strcmp(p->location, p->recorded) == 0)
     return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_NOT_PROVEN",
                             "%s lacks the marker or the newest file of this log's archive; mount its volume or put the "
-                            "files back. If they are lost for good, run `trilha archive adopt --allow-missing --yes`",
+                            "files back (they may be hidden beneath a mount point). If they are lost for good, run "
+                            "`trilha archive adopt --allow-missing --yes`",
                             p->location);
   return trilha_error_set(
       err, TRILHA_CONFLICT, "ARCHIVE_NOT_PROVEN",
@@ -127,7 +133,8 @@ trilha_status trilha_archive_describe_place(trilha_archive *a, trilha_archive_lo
   trilha_status status = decide(a, &p, &(trilha_archive_job){0}, &found, err);
   snprintf(out->location, sizeof out->location, "%s", p.location);
   snprintf(out->recorded, sizeof out->recorded, "%s", p.recorded);
-  snprintf(out->state, sizeof out->state, "%s", names[status == TRILHA_OK ? found : REFUSED]);
+  snprintf(out->state, sizeof out->state, "%s",
+           p.kinship == TRILHA_ARCHIVE_DETACHED ? "detached" : names[status == TRILHA_OK ? found : REFUSED]);
   return status;
 }
 

@@ -12,7 +12,8 @@
 typedef enum trilha_archive_kinship {
   TRILHA_ARCHIVE_SAME,      /* the server process or file that made the last claim */
   TRILHA_ARCHIVE_SUCCESSOR, /* restarted, promoted or renamed; a copy that looks like that cannot be ruled out */
-  TRILHA_ARCHIVE_COPY
+  TRILHA_ARCHIVE_COPY,
+  TRILHA_ARCHIVE_DETACHED /* a copy for staging, which has not adopted a location of its own */
 } trilha_archive_kinship;
 
 typedef enum trilha_archive_marker {

@@ -219,6 +219,9 @@ trilha_status trilha_archive_recover_events(trilha_archive *a, const trilha_arch
   trilha_status status = trilha_archive_read_record(a, &p, NULL, err);
   if (status == TRILHA_OK && *p.location == '\0')
     return job->quick ? TRILHA_OK : trilha_archive_refuse_no_location("--from", err);
+  /* The consumers of a copy for staging would act on the original's new events. */
+  if (status == TRILHA_OK && p.kinship == TRILHA_ARCHIVE_DETACHED)
+    return job->quick ? TRILHA_OK : trilha_archive_require_owner(&p, err);
   if (status == TRILHA_OK) status = trilha_archive_read_marker(a, &p, err);
   if (status != TRILHA_OK || (job->quick && p.marker == TRILHA_ARCHIVE_MARKER_KNOWN)) return status;
   status = look(&s, !job->quick || p.marker == TRILHA_ARCHIVE_MARKER_AHEAD, err);

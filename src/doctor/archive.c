@@ -42,13 +42,15 @@ static void fix_at(trilha_doctor *d, const char *subcommand, const char *option,
 
 /* The fixes that change the archive's owner or accept a loss are dry runs: only a person knows whether they are right.
  */
-static void check_location(trilha_doctor *d) {
+static void check_location(trilha_doctor *d, bool configured) {
   trilha_archive_location place = {.size = sizeof place};
   trilha_error refusal = {0}, error = {0};
   int64_t newer = 0;
   const trilha_archive_job job = {
       .size = sizeof job, .dry_run = true, .quick = true, .visit = add_events, .user = &newer};
   const bool accepted = trilha_archive_check_location(d->log, &place, &refusal) == TRILHA_OK;
+  const bool detached = strcmp(place.state, "detached") == 0;
+  if (detached && !configured) return;
   const bool searched = trilha_archive_recover(d->log, &job, &error) == TRILHA_OK;
   const trilha_error *cause = !searched && (accepted || refusal.status == TRILHA_CONFLICT) ? &error : &refusal;
   if (newer > 0) {
@@ -59,7 +61,7 @@ static void check_location(trilha_doctor *d) {
         "o arquivamento tem arquivos mais novos, com %lld eventos que faltam no log, como após uma restauração",
         (long long)newer);
   } else if (cause->status != TRILHA_OK) {
-    const bool not_owner = strcmp(cause->code, "ARCHIVE_NOT_OWNER") == 0;
+    const bool not_owner = strcmp(cause->code, "ARCHIVE_NOT_OWNER") == 0 && !detached;
     fix_at(d, not_owner ? "archive adopt --take-over" : "archive run", "to", place.location);
     trilha_doctor_report(d, TRILHA_FINDING_WARNING, "this database cannot archive: %s",
                          "este banco não pode arquivar: %s", d->options->may_name_places ? cause->text : cause->code);
@@ -90,7 +92,7 @@ void trilha_doctor_archive(trilha_doctor *d) {
     return;
   }
   if (!configured && log.archive_parts + log.unfinished_parts == 0) d->reported++;
-  if (!d->options->quick && check_files(d, log.archive_parts > 0)) check_location(d);
+  if (!d->options->quick && check_files(d, log.archive_parts > 0)) check_location(d, configured);
   if (log.unfinished_parts > 0) {
     trilha_doctor_fix(d, "archive list");
     trilha_doctor_report(

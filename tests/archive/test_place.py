@@ -115,6 +115,22 @@ def test_a_copy_of_the_database_cannot_write_to_the_archive():
         assert heir.replay() == s.log.replay() == before
 
 
+def test_a_detached_copy_neither_takes_the_archive_over_nor_takes_its_newer_events():
+    with Scene((4,)) as s:
+        s.log.archive()
+        copy = s.copy()
+        name = copy.run("restore", "detach").out.splitlines()[0].removeprefix("dry run on ")
+        copy.run("restore", "detach", "--confirm", name, "--reason", "test")
+        s.log.publish(2)
+        s.log.archive(*ALL)
+        refused(copy, "detached copy")
+        for words in (("adopt", "--take-over"), ("recover",)):
+            assert "detached copy" in copy.run("archive", *words, "--yes", status=1).err
+        assert finding(copy)["level"] == "ok" and "archive" not in copy.run("restore", "status").out
+        copy.run("archive", "adopt", "--to", "own", "--allow-missing", "--yes")
+        assert "events archived: 2" in copy.archive(*ALL, to="own").out
+
+
 def test_another_log_is_refused_unless_it_has_always_shared_the_location():
     with Scene((4, 4)) as s:
         other, cold = s.database("other"), s.folder.path / "cold"

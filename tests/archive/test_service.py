@@ -40,6 +40,24 @@ def test_the_service_archives_and_serves_archived_events():
         assert server.get("/api/events").status >= 500
 
 
+def test_the_service_follows_a_move_and_outlives_a_refused_location():
+    with Server() as server:
+        folder = server.store
+        log = Log(folder, server.database.url if server.database else "sqlite:trilha.db")
+        log.fill((8200,))
+        log.publish(1)
+        log.archive()
+        assert server.get(f"/api/events/{uuid.UUID(int=1)}").status == 200
+        (folder.path / "cold").rename(folder.path / "moved")
+        log.run("archive", "adopt", "--to", "moved", "--yes")
+        assert server.get(f"/api/events/{uuid.UUID(int=8200)}").status == 200, "the second row group, by a footer that was read before the move"
+        with open(folder.path / "trilha.yaml", "a", encoding="utf-8") as config:
+            config.write("archive: {to: cold}\n")
+        assert server.reload()
+        server.until(lambda: "ARCHIVE_NOT_PROVEN" in str(server.log("serve.part_failed")))
+        assert server.get(f"/api/events/{uuid.UUID(int=2)}").status == 200 and not (folder.path / "cold").exists()
+
+
 def test_doctor_reports_late_unfinished_and_lost_parts():
     with Scene((4,)) as s:
         assert findings(s.log, 0) == []

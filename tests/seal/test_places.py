@@ -91,6 +91,23 @@ def test_reports_exports_and_erasure_reach_archived_events():
         assert log.db.number("SELECT count(*) FROM {core}event_log") == 5 and log.opened()[:3] == left
 
 
+def test_events_that_a_restored_backup_takes_back_stay_erased():
+    with Scene() as scene:
+        log = Log(scene)
+        log.publish(ANA, BIA)
+        backup = scene.backup()
+        log.publish(ANA, BIA)
+        log.erase("ana")
+        log.publish({"kind": "the newest event stays"})
+        log.run("archive", "run", "--to", "cold", "--before", "now", "--yes")
+        log.db = backup
+        log.run("restore", "begin", "--reason", "test")
+        log.run("archive", "recover", "--from", "cold", "--yes")
+        assert log.opened() == ERASED * 2
+        log.run("restore", "finish", "--reason", "test")
+        assert log.opened() == ERASED * 2 and len(log.tombstones()) == 1 and "subject reapply" not in log.run("doctor").out
+
+
 @contextlib.contextmanager
 def logins(database, *others):
     """The database as a login for each set of duties. The logins have the same duties in the other databases."""

@@ -40,7 +40,7 @@ static trilha_status show_file(void *user, const trilha_archive_part *part) {
 }
 
 static void advise_owner(trilha_cli *cli, const trilha_archive_location *place, const trilha_error *refusal) {
-  if (strcmp(refusal->code, "ARCHIVE_NOT_OWNER") != 0) return;
+  if (strcmp(refusal->code, "ARCHIVE_NOT_OWNER") != 0 || strcmp(place->state, "detached") == 0) return;
   trilha_cli_tell(cli, SAY_TAKE_OVER);
   end_line(cli, place->location);
 }
