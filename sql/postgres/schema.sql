@@ -139,7 +139,9 @@ DECLARE
     here CONSTANT jsonb := core.archive_host();
     was jsonb := (SELECT c.host FROM core.archive_claim c WHERE c.confirmed IS NOT NULL ORDER BY c.confirmed DESC LIMIT 1);
 BEGIN
-    IF EXISTS (SELECT FROM core.copy_detached d WHERE d.archive_claim >= (SELECT coalesce(max(c.confirmed), 0) FROM core.archive_claim c)) THEN RETURN 'copy'; END IF;
+    IF EXISTS (SELECT FROM core.copy_detached d WHERE d.archive_claim >= (SELECT coalesce(max(c.confirmed), 0) FROM core.archive_claim c)) THEN
+        RETURN 'detached';
+    END IF;
     IF was IS NULL THEN
         SELECT jsonb_build_object('system', substring(s.identity FROM 'system (-?\d+)'), 'database', substring(s.identity FROM 'database \d+, table \d+'))
         INTO was FROM core.restore_step s WHERE s.action IN ('installed', 'finished', 'acknowledged') ORDER BY s.id DESC LIMIT 1;
