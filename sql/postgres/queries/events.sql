@@ -45,10 +45,10 @@ SELECT pg_catalog.has_function_privilege('public', 'pg_catalog.pg_current_wal_fl
 
 -- name: event_is_lost
 -- $1 sequence number, $2 id and $3 criado_em of an acknowledged event. No locks. Index: event_log_pkey. No row if the log or its archive has the
--- event, or if this is a standby, which may only be behind. Otherwise the last event before it that is no younger, or NULLs.
+-- event, or if this is a standby, which may only be behind. Otherwise the last event below $4 that is no younger, or NULLs.
 SELECT s.sequence_number, s.event_id, s.criado_em
 FROM (SELECT) AS one LEFT JOIN LATERAL (SELECT e.sequence_number, e.event_id, e.criado_em FROM core.event_log e
-    WHERE e.sequence_number < $1::int8 AND e.criado_em <= $3::timestamptz ORDER BY e.sequence_number DESC LIMIT 1) s ON true
+    WHERE e.sequence_number < $4::int8 AND e.criado_em <= $3::timestamptz ORDER BY e.sequence_number DESC LIMIT 1) s ON true
 WHERE NOT pg_catalog.pg_is_in_recovery()
     AND (SELECT e.event_id FROM core.event_log e WHERE e.sequence_number = $1::int8) IS DISTINCT FROM $2::uuid
     AND coalesce((SELECT p.last_sequence FROM core.archive_part p WHERE p.state <> 'planned' ORDER BY p.last_sequence DESC LIMIT 1), 0) < $1::int8;

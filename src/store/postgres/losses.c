@@ -50,8 +50,9 @@ static void record_loss(trilha_pg_store *s, const trilha_pg_acknowledged *checke
   if (is_first) report(s, lost);
 }
 
+/* `reused`: a number that is known to have been given again; else the last acknowledged one. */
 static trilha_status check(trilha_pg_store *s, trilha_pg_connection *c, const trilha_pg_acknowledged *last,
-                           trilha_deadline deadline, trilha_error *err) {
+                           int64_t reused, trilha_deadline deadline, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *gone = NULL;
   trilha_pg_reach reach;
@@ -59,6 +60,7 @@ static trilha_status check(trilha_pg_store *s, trilha_pg_connection *c, const tr
   trilha_pg_add_i64(&p, last->sequence);
   trilha_pg_add_uuid(&p, last->event_id);
   trilha_pg_add_time(&p, last->stored_us);
+  trilha_pg_add_i64(&p, reused);
   const trilha_pg_step step = {.sql = trilha_sql_postgres_event_is_lost, .parameters = &p, .once = true};
   trilha_status status = trilha_pg_run(c, &step, 1, deadline, &gone, &reach, err);
   if (status == TRILHA_OK && PQntuples(gone) > 0) record_loss(s, last, gone);
@@ -70,7 +72,7 @@ trilha_status trilha_pg_check_losses(trilha_pg_store *s, trilha_pg_connection *c
   if (!is_new && (!c->pooled || c == &s->writer)) return TRILHA_OK; /* an append checks afterwards */
   const trilha_pg_acknowledged last = last_acknowledged(s);
   if (last.sequence == 0 || (!is_new && !trilha_deadline_passed(last.trusted_until))) return TRILHA_OK;
-  trilha_status status = check(s, c, &last, deadline, err);
+  trilha_status status = check(s, c, &last, last.sequence, deadline, err);
   if (status != TRILHA_OK) return status;
   pthread_mutex_lock(&s->lock);
   s->acknowledged.trusted_until = trilha_deadline_in_ms(TRUSTED_MS);
@@ -84,7 +86,7 @@ static bool check_behind_pooler(trilha_pg_store *s, int64_t first_stored, trilha
   const trilha_pg_acknowledged last = last_acknowledged(s);
   const bool went_back = first_stored != 0 && first_stored <= last.sequence;
   if (last.sequence == 0 || (!went_back && !trilha_deadline_passed(last.trusted_until))) return true;
-  return check(s, &s->writer, &last, deadline, NULL) == TRILHA_OK;
+  return check(s, &s->writer, &last, went_back ? first_stored : last.sequence, deadline, NULL) == TRILHA_OK;
 }
 
 void trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_result *results, size_t count,
