@@ -75,6 +75,8 @@ def use(site):
     whole = site.run("events", "replay", "--json").stdout
     origin = ("events", "list", "--origin", records(whole)[0]["origem"], "--json")
     page = site.run(*origin).stdout
+    if "ARCHIVE_NOT_OWNER" in site.run("archive", "run", "--to", "cold", status=None).stderr:  # PostgreSQL knows that it was loaded from a dump
+        site.run("archive", "adopt", "--take-over", "--yes")
     site.json("archive", "run", "--to", "cold", "--before", "2999-01-01", "--yes")  # files of both formats
     assert len(site.json("archive", "list")) > 1 and (site.run("events", "replay", "--json").stdout, site.run(*origin).stdout) == (whole, page)
     site.run("archive", "verify")
