@@ -117,6 +117,7 @@ def test_a_restored_producer_cannot_reuse_an_archived_aggregate_sequence():
         outboxes = [s.database(name) for name in ("original", "restored")]
         for outbox in outboxes:
             outbox.install("log")
+            outbox.sql("UPDATE {p}outbox_state SET outbox_id = 7")  # a backup has the id of its outbox
             outbox.enqueue("A")
         worker = ("worker", "run", "--schema", "billing", "--destination", "log", "--once", "--bus", "--log", s.log.url)
         outboxes[0].run(*worker)
