@@ -303,6 +303,7 @@ def test_control_a_restore_without_the_procedure_is_caught():
         soak.back_up()
         soak.catch_up()
         soak.destroy_and_put_back()
+        soak.store.restore("acknowledge")  # or the numbers would jump by themselves
         soak.history.check_listed(set(), soak.destination.effects(), soak.backup)
         soak.store.expire_leases()
         soak.store.expire_consumer_lease()
