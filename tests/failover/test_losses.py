@@ -10,6 +10,7 @@ import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
 import program
+from forwarder import Forwarder
 from pair import CLEANUP, ENQUEUE, Application, Pair, wait_until
 from program import tap
 from test_postgres import PostgresStore
@@ -27,7 +28,11 @@ class Scene:
         for words in (("outbox", "install", "-S", "billing"), ("outbox", "route", "*", "bus", "-S", "billing"),
                       ("outbox", "install", "-S", "sales"), ("outbox", "route", "pedido.*", "log", "-S", "sales")):
             assert self.store.run(*words).status == 0
-        self.early, self.late = (Application(SERVICE, "publish", self.pair.both()) for _ in range(2))
+        assert self.store.run("outbox", "install", "-S", "quiet").status == 0
+        assert self.store.run("outbox", "route", "*", "bus", "-S", "quiet").status == 0
+        self.early, self.late, self.idle = (Application(SERVICE, "publish", self.pair.both()) for _ in range(3))
+        self.address = Forwarder(self.pair.port("a"))
+        self.switched = Application(SERVICE, "publish", self.pair.url(f"127.0.0.1:{self.address.port}"))
 
     def start(self, name, *words):
         process = self.store.start(*words, stderr=name)
@@ -67,6 +72,9 @@ def test_each_process_reports_the_range_that_it_lost():
     (s.store.path / "trilha.yaml").unlink()
     s.start("worker", "worker", "run", "-S", "billing", "-d", "bus", "--bus")
 
+    s.start("quiet", "worker", "run", "-S", "quiet", "-d", "bus", "--bus")
+    wait_until(lambda: s.pair.sql("SELECT FROM quiet.outbox_worker"), "the worker runs")
+
     def relay(schema, key):
         s.pair.sql(ENQUEUE.format(kind="pedido.criado", key=key).replace("billing.", f"{schema}."))
         wait_until(lambda: s.pair.sql(f"SELECT FROM core.event_log WHERE aggregate_key = '{key}'") and not s.pair.sql(f"SELECT FROM {schema}.outbox_lane"), key)
@@ -81,7 +89,12 @@ def test_each_process_reports_the_range_that_it_lost():
     relay("sales", "lost by serve")
     relay("billing", "lost by the worker")
     assert "lost_events" not in status()
+    assert s.switched.ask("lost") == "ok"
+    s.pair.do("kill", "a")
+    s.address.server_port = s.pair.port("b")  # the address moves before the promotion, which the session survives
+    wait_until(lambda: s.switched.ask("early") == "STORE_READ_ONLY", "the standby answers")
     s.pair.fail_over()
+    assert s.switched.ask("new") == "ok" and s.switched.ask("lost?") == "8-8"
 
     wait_until(lambda: s.early.ask("new") == "ok", "publishing goes on")
     assert s.early.ask("lost?") == "0-0"
@@ -97,6 +110,10 @@ def test_a_running_handle_refuses_the_former_primary_and_doctor_finds_it():
     assert any(f["level"] == "warning" and "accept no connection" in f["text"] for f in s.findings(s.pair.both()))
     s.pair.resume("a")
     assert any(f["level"] == "problem" and "2 hosts accept writes" in f["text"] for f in s.findings(s.pair.both()))
+    assert s.idle.ask("idle") == "ok" and s.pair.sql("SELECT FROM core.event_log WHERE payload->>'pedido' = 'idle'")
+    s.pair.sql(ENQUEUE.format(kind="pedido.criado", key="quiet").replace("billing.", "quiet."))
+    wait_until(lambda: not s.pair.sql("SELECT FROM quiet.outbox_lane"), "the message is settled")
+    assert s.pair.sql("SELECT FROM core.event_log WHERE aggregate_key = 'quiet'")  # its log's handle slept through the failover
     s.pair.do("kill", "b")
     assert {s.late.ask("misplaced") for _ in range(3)} == {"STORE_UNAVAILABLE"}
     assert not postgres.query(s.pair.direct("a"), "SELECT FROM core.event_log WHERE payload->>'pedido' = 'misplaced'")

@@ -35,4 +35,5 @@ SELECT * FROM {{p}}outbox_restore_unsettled($1::text, $2::int8, $3::int8, $4::in
 
 -- name: clock
 -- No locks.
+/* acknowledges nothing */
 SELECT pg_catalog.clock_timestamp();

@@ -128,8 +128,13 @@ static bool needs_monitor(trilha_pg_target *target, const trilha_pg_connection *
          (c->server.read_only && target->wanted == TRILHA_PG_WANTS_PRIMARY && atomic_load(&target->seen_primary));
 }
 
-/* The server reports a change of this setting with its next answer, so checking it costs no round trip. */
+/* The server reports a change of these settings with its next answer, so checking them costs no round trip. A session
+ * survives its standby's promotion; the next one reads the new timeline and looks for lost events. */
 static bool still_suitable(trilha_pg_connection *c) {
+  if (c->server.in_recovery && !c->server.proxied) {
+    const char *standby = PQparameterStatus(c->pg, "in_hot_standby");
+    if (standby != NULL && strcmp(standby, "off") == 0) return false;
+  }
   if (c->server.follows_read_only && !c->server.read_only && !c->pooled) {
     const char *read_only = PQparameterStatus(c->pg, "default_transaction_read_only");
     if (read_only != NULL && strcmp(read_only, "on") == 0) trilha_pg_monitor_demoted(c);

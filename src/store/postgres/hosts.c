@@ -24,17 +24,24 @@ static void add_primary(survey *v, const trilha_pg_server *server) {
   if (server->timeline != 0) trilha_buffer_add_format(&v->primaries, " (timeline %lld)", (long long)server->timeline);
 }
 
-static bool ask(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint, survey *v) {
+bool trilha_pg_ask_server(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint, trilha_deadline deadline,
+                          trilha_pg_server *ret_server) {
   trilha_pg_connection c = {0};
-  int64_t ms = target->host_timeout_ms > 0 ? target->host_timeout_ms : TRILHA_PG_HOST_TIMEOUT_MS;
-  trilha_deadline deadline = trilha_deadline_in_ms(ms);
   bool silent = false;
   bool answered = trilha_pg_handshake(target, endpoint, "any", &c, deadline, &silent, NULL) == TRILHA_OK &&
                   trilha_pg_greet(&c, deadline, NULL) == TRILHA_OK &&
                   trilha_pg_read_timeline(&c, deadline, NULL) == TRILHA_OK;
-  if (answered && !c.server.read_only) add_primary(v, &c.server);
+  *ret_server = c.server;
   trilha_pg_disconnect(&c);
   return answered;
+}
+
+static bool ask(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint, survey *v) {
+  const int64_t ms = target->host_timeout_ms > 0 ? target->host_timeout_ms : TRILHA_PG_HOST_TIMEOUT_MS;
+  trilha_pg_server server;
+  if (!trilha_pg_ask_server(target, endpoint, trilha_deadline_in_ms(ms), &server)) return false;
+  if (!server.read_only) add_primary(v, &server);
+  return true;
 }
 
 /* A host is unreachable only if all its addresses are: a server may listen on IPv4 alone. */

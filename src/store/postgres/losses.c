@@ -67,22 +67,28 @@ static trilha_status check(trilha_pg_store *s, trilha_pg_connection *c, const tr
   return status;
 }
 
+/* A pooler changes servers, and a standby is promoted, while the connection stays open. */
+static bool may_change_unseen(const trilha_pg_connection *c) {
+  return c->pooled || c->server.in_recovery;
+}
+
 trilha_status trilha_pg_check_losses(trilha_pg_store *s, trilha_pg_connection *c, bool is_new, trilha_deadline deadline,
                                      trilha_error *err) {
-  if (!is_new && (!c->pooled || c == &s->writer)) return TRILHA_OK; /* an append checks afterwards */
+  if (!is_new && (!may_change_unseen(c) || c == &s->writer)) return TRILHA_OK; /* an append checks afterwards */
   const trilha_pg_acknowledged last = last_acknowledged(s);
-  if (last.sequence == 0 || (!is_new && !trilha_deadline_passed(last.trusted_until))) return TRILHA_OK;
+  const bool is_due = trilha_deadline_passed(last.trusted_until) && trilha_deadline_passed(last.next_check);
+  if (last.sequence == 0 || (!is_new && !is_due)) return TRILHA_OK;
   trilha_status status = check(s, c, &last, last.sequence, deadline, err);
   if (status != TRILHA_OK) return status;
   pthread_mutex_lock(&s->lock);
-  s->acknowledged.trusted_until = trilha_deadline_in_ms(TRUSTED_MS);
+  s->acknowledged.next_check = trilha_deadline_in_ms(TRUSTED_MS);
   pthread_mutex_unlock(&s->lock);
   return TRILHA_OK;
 }
 
-/* Behind a pooler the append may have reached another server than the one before it. That shows as a pause, or as a
+/* The append may have reached another primary than the one before it. That shows as a pause, or as a
  * number that was given before. False: the earlier event could not be checked, and stays the one to check. */
-static bool check_behind_pooler(trilha_pg_store *s, int64_t first_stored, trilha_deadline deadline) {
+static bool check_after_append(trilha_pg_store *s, int64_t first_stored, trilha_deadline deadline) {
   const trilha_pg_acknowledged last = last_acknowledged(s);
   const bool went_back = first_stored != 0 && first_stored <= last.sequence;
   if (last.sequence == 0 || (!went_back && !trilha_deadline_passed(last.trusted_until))) return true;
@@ -100,7 +106,7 @@ void trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_result *r
     if (first_stored == 0 && results[i].stored) first_stored = sequence;
   }
   if (newest->sequence_number == 0) return; /* all are in the archive */
-  if (s->writer.pooled && !check_behind_pooler(s, first_stored, deadline)) return;
+  if (may_change_unseen(&s->writer) && !check_after_append(s, first_stored, deadline)) return;
   pthread_mutex_lock(&s->lock);
   trilha_pg_acknowledged *last = &s->acknowledged;
   if (last->first_sequence == 0 || lowest < last->first_sequence) last->first_sequence = lowest;

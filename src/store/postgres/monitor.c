@@ -60,6 +60,7 @@ static void abort_connection(trilha_pg_connection *c) {
 }
 
 static void retire_server(trilha_pg_monitor *m, const trilha_pg_server *server, finding found) {
+  atomic_store(&m->target->trusted_start_us, 0);
   pthread_mutex_lock(&m->lock);
   for (trilha_pg_connection *c = m->first; c != NULL; c = c->watch.next) {
     if (c->server.started_us != server->started_us) continue;

@@ -213,7 +213,8 @@ typedef struct trilha_pg_acknowledged {
   unsigned char event_id[16];
   int64_t stored_us;             /* by its server's clock */
   int64_t first_sequence;        /* the lowest that was acknowledged */
-  trilha_deadline trusted_until; /* behind a pooler: no need to check it before */
+  trilha_deadline trusted_until; /* behind a pooler: set by appends, since only they prove that a primary answered */
+  trilha_deadline next_check;    /* by a reader whose server may change unseen */
 } trilha_pg_acknowledged;
 
 typedef struct trilha_pg_store {
@@ -310,7 +311,7 @@ trilha_status trilha_pg_test_late_flush(trilha_pg_connection *c, trilha_deadline
 bool trilha_pg_drop_positions(trilha_pg_connection *c, const trilha_error *failure, trilha_deadline deadline);
 
 /* losses.c. Checks that the server of `c` has the last acknowledged event, and reports a loss. Call it on each new
- * connection (`is_new`), and before other uses of a connection, since a pooler changes servers unseen. */
+ * connection (`is_new`), and before other uses of a connection, whose server may have changed unseen. */
 trilha_status trilha_pg_check_losses(trilha_pg_store *s, trilha_pg_connection *c, bool is_new, trilha_deadline deadline,
                                      trilha_error *err) TRILHA_MUST_USE;
 /* Remembers a successful append. Call it while holding the writer. */

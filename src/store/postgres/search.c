@@ -143,7 +143,7 @@ static bool try_endpoint(search *s, const trilha_pg_endpoint *endpoint, size_t l
   trilha_status status = trilha_pg_handshake(s->target, endpoint, s->attributes, s->c, deadline, &silent, &error);
   if (status == TRILHA_OK) status = trilha_pg_greet(s->c, deadline, &error);
   if (status == TRILHA_OK) status = trilha_pg_read_timeline(s->c, deadline, &error);
-  if (status == TRILHA_OK) status = trilha_pg_follow_timeline(s->target, &s->c->server, &error);
+  if (status == TRILHA_OK) status = trilha_pg_follow_timeline(s->target, &s->c->server, deadline, &error);
   if (status == TRILHA_OK && accept_server(s)) return true;
   if (status != TRILHA_OK) note_failure(s, endpoint->host, &error);
   trilha_pg_disconnect(s->c);

@@ -56,6 +56,7 @@ typedef struct trilha_pg_target {
   atomic_size_t preferred_host;        /* the last one that was accepted is tried first */
   _Atomic uint64_t preferred_address;  /* the same among a name's addresses, as a hash */
   _Atomic uint64_t newest_timeline;    /* a hash of the system identifier, then the timeline; 32 bits each */
+  _Atomic int64_t trusted_start_us;    /* of the server that has that timeline; 0: it has been away since */
   atomic_bool seen_primary;            /* from then on a host list accepts no read-only server */
   atomic_bool seen_transaction_pooler; /* no need to test for session mode again */
 } trilha_pg_target;
@@ -107,6 +108,9 @@ size_t trilha_pg_resolve(trilha_pg_target *target, const trilha_pg_host *host,
 
 /* --- hosts.c ------------------------------------------------------------------------------------------------------ */
 
+/* Connects once, only to learn what the server is. False: it did not answer. */
+bool trilha_pg_ask_server(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint, trilha_deadline deadline,
+                          trilha_pg_server *ret_server);
 /* Where the target has several hosts or addresses, connects to each and visits the facts about them. */
 trilha_status trilha_pg_inspect_hosts(trilha_pg_target *target, trilha_fact_visit visit, void *user,
                                       trilha_error *err) TRILHA_MUST_USE;
@@ -126,9 +130,10 @@ trilha_status trilha_pg_greet(trilha_pg_connection *c, trilha_deadline deadline,
 /* Fills system_id and timeline of c->server, after the greeting. */
 trilha_status trilha_pg_read_timeline(trilha_pg_connection *c, trilha_deadline deadline,
                                       trilha_error *err) TRILHA_MUST_USE;
-/* Records the server's timeline. UNAVAILABLE: the target has seen a newer one of the same cluster. */
+/* Records the server's timeline. If the server was away meanwhile, asks the list's other hosts for theirs first.
+ * UNAVAILABLE: the cluster has a newer one. */
 trilha_status trilha_pg_follow_timeline(trilha_pg_target *target, const trilha_pg_server *server,
-                                        trilha_error *err) TRILHA_MUST_USE;
+                                        trilha_deadline deadline, trilha_error *err) TRILHA_MUST_USE;
 
 /* --- pooler.c ----------------------------------------------------------------------------------------------------- */
 
