@@ -156,6 +156,8 @@ def roll(store):
     previous()
     with Deployment(store, PROGRAM) as site:
         site.load_fixture(RELEASE)
+        if RELEASE != "0.1.0":  # or the numbers would jump after the upgrade
+            site.run("restore", "acknowledge", "--reason", "loaded from a dump", program=previous().program)
         scenario.make_lanes_due(site)
         old = OldProcesses(site)
         old.must_work_or_stop_clearly()

@@ -70,7 +70,7 @@ def use_outbox(site):
     assert sorted(names) == sorted(["dead", "behind", "failed", "corrected", "retried", "leased", "pending", "next"]), names
     by_name = dict(zip(names, sent, strict=True))
     assert names.index("dead") < names.index("behind") and all(message["message_id"] == identifier(name) for name, message in by_name.items())
-    assert int(by_name["next"]["aggregate_sequence"]) >= 2 and by_name["next"]["previous_sequence"] == "1"  # numbers jump in a database from a dump
+    assert (by_name["next"]["aggregate_sequence"], by_name["next"]["previous_sequence"]) == ("2", "1")
     assert (by_name["corrected"]["payload"]["text"], by_name["pending"]["payload"]["text"]) == ("fixed", "ação")
     assert set(statuses(site).values()) == {"Dispatched", "Discarded"}
 

@@ -34,7 +34,8 @@ WHERE c.head < c.next_sequence AND NOT EXISTS (SELECT 1 FROM {{p}}outbox_receipt
 -- the number was not the cause: the messages get their own back, because the destination may have them.
 CREATE TRIGGER {{p}}outbox_conflict_renumbers INSTEAD OF UPDATE ON {{p}}outbox_conflict WHEN NOT OLD.renumbered BEGIN
     DELETE FROM {{p}}outbox_renumbered WHERE aggregate_id = OLD.aggregate_id AND destination = OLD.destination AND aggregate_sequence >= OLD.head;
-    INSERT INTO {{p}}outbox_renumbered SELECT OLD.aggregate_id, OLD.destination, m.aggregate_sequence,
+    INSERT INTO {{p}}outbox_renumbered (aggregate_id, destination, aggregate_sequence, sent_sequence, refused_sequence, step)
+    SELECT OLD.aggregate_id, OLD.destination, m.aggregate_sequence,
         max(a.last_sequence, OLD.next_sequence - 1) + row_number() OVER (ORDER BY m.aggregate_sequence), OLD.head, OLD.step
     FROM {{p}}outbox_aggregate a JOIN {{p}}outbox_message m ON m.aggregate_id = a.aggregate_id
     WHERE a.aggregate_id = OLD.aggregate_id AND m.aggregate_sequence >= OLD.head AND (m.destinations >> OLD.destination) & 1 = 1;

@@ -86,7 +86,8 @@ WHERE p.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE
 
 -- name: lost_set
 -- Needs the write transaction. Index: the primary keys. Finding an aggregate's last purged message clears the purged ones before it.
-INSERT OR IGNORE INTO {{p}}outbox_lost SELECT (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1), json_extract(j.value, '$[0]'), json_extract(j.value, '$[1]') FROM json_each(?2) j WHERE json_extract(j.value, '$[2]');
+INSERT OR IGNORE INTO {{p}}outbox_lost (destination, aggregate_id, aggregate_sequence)
+SELECT (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1), json_extract(j.value, '$[0]'), json_extract(j.value, '$[1]') FROM json_each(?2) j WHERE json_extract(j.value, '$[2]');
 INSERT INTO {{p}}outbox_receipt (message_id, aggregate_id, aggregate_sequence, destination, revision, fact, stated_us, recorded_us, source, user_name, note)
 SELECT m.message_id, m.aggregate_id, m.aggregate_sequence, d.destination,
     coalesce((SELECT min(f.revision) FROM {{p}}outbox_receipt f WHERE f.message_id = m.message_id AND f.destination = d.destination AND f.source = 'correction'),
