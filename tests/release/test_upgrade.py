@@ -126,6 +126,20 @@ def test_a_database_with_sealed_fields_an_archive_and_kafka_positions_is_upgrade
     upgrade_and_use("0.2.0")
 
 
+@tap.only_if(STORE == "sqlite")
+def test_an_upgrade_refuses_to_drop_what_the_application_attached_to_a_rebuilt_table():
+    with Deployment(STORE, PROGRAM) as site:
+        site.load_fixture("0.2.0")
+        site.run("init")
+        for create, drop in (("CREATE TRIGGER mine AFTER INSERT ON {p}outbox_operation BEGIN SELECT 1; END", "DROP TRIGGER mine"),
+                             ("CREATE TABLE mine (id INTEGER REFERENCES {p}outbox_operation ON DELETE CASCADE)", "DROP TABLE mine")):
+            site.execute(create)
+            done = site.run("outbox", "install", *OUTBOX, status=None)
+            assert done.returncode > 0 and "drop your own indexes" in done.stderr, done.stderr
+            site.execute(drop)
+        site.run("outbox", "install", *OUTBOX)
+
+
 def test_a_changed_value_a_lost_column_and_a_repeated_row_are_found():
     before = {"t": [{"a": 1, "b": "x"}]}
     assert not differences(before, {"t": [{"a": 1, "b": "x", "added": 0}]})

@@ -1,5 +1,14 @@
 -- Sending delivered messages again. The head of a lane is moved back, so claims, fetches and settles need to know nothing of it.
 
+-- Dropping the table below would take the application's indexes and triggers with it, and act on its foreign keys. The constraint's name is the error's text.
+CREATE TABLE {{p}}outbox_operation_attached (objects INTEGER
+    CONSTRAINT "drop your own indexes, triggers and foreign keys on outbox_operation, upgrade, and create them again" CHECK (objects = 0));
+INSERT INTO {{p}}outbox_operation_attached SELECT count(*) FROM sqlite_master s
+WHERE CASE s.type WHEN 'table' THEN EXISTS (SELECT 1 FROM pragma_foreign_key_list(s.name) k WHERE lower(k."table") = '{{p}}outbox_operation')
+    ELSE lower(s.tbl_name) = '{{p}}outbox_operation'
+        AND replace(s.name, '{{p}}outbox_operation_', '') NOT IN ('discarded', 'message', 'no_update', 'no_delete', 'forgets_lane') END;
+DROP TABLE {{p}}outbox_operation_attached;
+
 -- Two more actions. SQLite cannot change a CHECK, and a RENAME would parse the application's views too, so the rows are copied twice.
 CREATE TABLE {{p}}outbox_operation_copy AS SELECT * FROM {{p}}outbox_operation;
 DROP TABLE {{p}}outbox_operation;
