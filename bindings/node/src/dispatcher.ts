@@ -1,8 +1,9 @@
 // Runs handlers in the order that C prescribes, and reports their results.
-import type { AsyncResource } from 'node:async_hooks';
+import { AsyncResource } from 'node:async_hooks';
 import { type Delivery, type Query, deliveries } from './delivery.js';
 import type { TrilhaError } from './errors.js';
 import type { Arguments } from './native.js';
+import { completionOf } from './observable.js';
 import { PendingTable } from './pending.js';
 import { withTrace } from './tracing.js';
 
@@ -122,10 +123,19 @@ function failureOf(thrown: unknown): Arguments {
   }
 }
 
-function invoke({ subject, delivery }: Task): unknown {
-  const { handler, value, tracestate } = subject;
-  if (delivery.traceparent === undefined) return deliveries.run(delivery, handler, value as never, delivery);
-  return withTrace(delivery.traceparent, tracestate, () => deliveries.run(delivery, handler, value as never, delivery));
+function call({ subject: { handler, value }, delivery }: Task): unknown {
+  return completionOf(handler(value as never, delivery), delivery);
+}
+
+function callTraced(task: Task): unknown {
+  const { traceparent } = task.delivery;
+  if (traceparent === undefined) return deliveries.run(task.delivery, call, task);
+  return withTrace(traceparent, task.subject.tracestate, () => deliveries.run(task.delivery, call, task));
+}
+
+/** Each delivery has an asynchronous resource of its own. Otherwise a handler's `enterWith()` would reach later deliveries. */
+function invoke(task: Task): unknown {
+  return new AsyncResource('TrilhaDelivery', { requireManualDestroy: true }).runInAsyncScope(callTraced, undefined, task);
 }
 
 export class Dispatcher {

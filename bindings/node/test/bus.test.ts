@@ -8,7 +8,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import Database from 'libsql';
+import { NEVER, defer } from 'rxjs';
 import { type Delivery, type OutboxEnvelope, currentDelivery, openBus, outsideDelivery } from 'trilha';
+import { enqueue } from './enqueue.js';
 import { KEYS, PATIENCE_MS, counterType, freshBus, gate, onPostgres, publish, range, scratch, settled, sql, until, withClient } from './fixture.js';
 
 test('a colony gets one event at a time, in call order, and the publisher does not wait for it', async (t) => {
@@ -235,6 +237,41 @@ test('a durable consumer catches up, follows other publishers, repairs dead lett
   assert.equal((await bus.listConsumers('D-4')).find(({ tipo }) => tipo === 'b')?.last_sequence, 3n);
 });
 
+test('what a handler enters in an AsyncLocalStorage reaches no other delivery', async (t) => {
+  const { bus } = await freshBus(t);
+  const tenant = new AsyncLocalStorage<string>(), found: unknown[] = [];
+  const handler = (): void => {
+    found.push(tenant.getStore());
+    tenant.enterWith('acme');
+  };
+  for (const colonia of ['D-2', 'D-3']) {
+    await bus.consume({ colonia, tipos: ['a'], handler });
+    bus.inscrever('b', colonia, handler);
+  }
+  for (const n of range(3)) await Promise.all([publish(bus, 'a', n), publish(bus, 'b', n)]);
+  await settled(bus);
+  assert.deepEqual(found, range(12).map(() => undefined));
+});
+
+test('an Observable that a handler returns is subscribed and awaited', async (t) => {
+  const { bus } = await freshBus(t);
+  const done: unknown[] = [];
+  const work = ({ payload }: { payload: Record<string, unknown> }) => defer(async () => {
+    await nextTurn();
+    if (payload.n === 1) throw new Error('refused');
+    done.push(currentDelivery()?.colonia);
+  });
+  await bus.consume({ colonia: 'plain', tipos: ['a'], handler: work });
+  bus.inscrever('a', 'promised', (event) => Promise.resolve(work(event)));
+  bus.inscrever('b', 'endless', () => NEVER);
+  bus.setHandlerTimeout('endless', 20);
+  await Promise.all([publish(bus, 'a', 0), publish(bus, 'a', 1), publish(bus, 'b', 0)]);
+  await settled(bus);
+  await until(async () => (await bus.obterEstatisticasDLQ()).total_pendentes === 3);
+  assert.deepEqual(done.sort(), ['plain', 'promised']);
+  assert.match((await bus.obterPendentesDLQ('plain'))[0].mensagem_erro, /refused/);
+});
+
 test('a new consumer misses nothing that is published after consume() resolves, also in batches', async (t) => {
   const { bus } = await freshBus(t);
   await publish(bus, 'a', -1);
@@ -334,15 +371,6 @@ if (onPostgres) {
     assert.deepEqual(second.prepare('PRAGMA integrity_check').raw().all(), [['ok']]);
     second.close();
   });
-}
-
-async function enqueue(store: string, key: string, tipo: string, n: number): Promise<void> {
-  const columns = ['tenant_id', 'aggregate_type', 'aggregate_key', 'message_type', 'version', 'payload', 'origin', 'correlation_id'];
-  const values = ['default', 'order', key, tipo, '1.0.0', JSON.stringify({ n }), 'D-1', randomUUID()].map((value) => `'${value}'`);
-  if (onPostgres) return void (await sql(store, `SELECT shop.outbox_enqueue(${values.join()})`));
-  const database = new Database(store.slice('sqlite:'.length));
-  database.exec(`PRAGMA busy_timeout = 60000; INSERT INTO shop_outbox_enqueue (${columns.join()}) VALUES (${values.join()})`);
-  database.close();
 }
 
 test('the relay delivers each aggregate in order to a handler and to the bus, and a permanent failure blocks only its own', async (t) => {

@@ -8,9 +8,12 @@ import { context, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import { SignJWT } from 'jose';
 import Database from 'libsql';
+import { defer } from 'rxjs';
 import { EventBusHealthIndicator, EventBusModule, EventBusOperatorModule, EventBusService, type OperatorOptions } from 'trilha/nestjs';
+import { OnOutboxMessage, OutboxModule } from 'trilha/outbox/nestjs';
 import { openTestBus, testBusOptions } from 'trilha/testing';
-import { TYPES, counterType, publish, settled } from './fixture.js';
+import { enqueue } from './enqueue.js';
+import { TYPES, counterType, freshOptions, publish, settled, until } from './fixture.js';
 
 declare module 'trilha' {
   interface EventTypes { typed: { n: number; secret?: string }; 'typed@2.0.0': { m: string } }
@@ -168,4 +171,25 @@ test('each test bus has a fresh store, and declared payload types are enforced b
   await assert.rejects(one.publicar({ tipo: 'typed', versao_schema: '2.0.0', origem: 'D-1', payload: { n: 2 } }));
   const stored: number = (await one.replayDeSequence(0, ['typed']))[0].payload.n;
   assert.deepEqual([total, stored, await two.obterMaiorSequence()], [2, 2, 0n]);
+});
+
+test('a method with two @OnOutboxMessage decorators serves both destinations', async (t) => {
+  const { options, store } = await freshOptions();
+  const seen: string[] = [];
+  @Injectable()
+  class Notifier {
+    @OnOutboxMessage('mail')
+    @OnOutboxMessage('sms')
+    send(message: { destination: string }) {
+      return defer(() => [seen.push(message.destination)]);
+    }
+  }
+  const outbox = OutboxModule.register({ schema: 'shop', origin: 'shop', install: { routes: { 'a*': 'mail', a: 'sms' } } });
+  @Module({ imports: [EventBusModule.forRoot(options), outbox], providers: [Notifier] })
+  class AppModule {}
+  const app = await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false });
+  t.after(() => app.close());
+  await enqueue(store, 'key', 'a', 1);
+  await until(() => seen.length === 2);
+  assert.deepEqual(seen.sort(), ['mail', 'sms']);
 });

@@ -5,6 +5,7 @@ import { DiscoveryModule, DiscoveryService, MetadataScanner, Reflector } from '@
 import { invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import { EventBusService } from '../nestjs/event-bus.service.js';
+import { completionOf } from '../observable.js';
 import type { InstallOutboxOptions, OutboxHandler, RelayOptions } from '../relay.js';
 import { Outbox, type OutboxOptions } from './outbox.js';
 import { withoutData } from './transaction.js';
@@ -23,8 +24,18 @@ export interface OutboxModuleOptions extends OutboxOptions {
 const OPTIONS: OptionNames<OutboxModuleOptions> = { schema: true, origin: true, tenant_id: true, url: true, install: true, relay: true };
 const DESTINATION = 'trilha:outbox-destination';
 
-/** Makes a provider's method the handler of a destination. With several outboxes, `schema` says whose. */
-export const OnOutboxMessage = (destination: string, schema?: string): MethodDecorator => SetMetadata(DESTINATION, { destination, schema });
+interface Target {
+  destination: string;
+  schema?: string;
+}
+
+function targetsOf(method: unknown): Target[] {
+  return new Reflector().get<Target[] | undefined>(DESTINATION, method as () => void) ?? [];
+}
+
+/** Makes a provider's method the handler of a destination; repeat it for more. With several outboxes, `schema` says whose. */
+export const OnOutboxMessage = (destination: string, schema?: string): MethodDecorator => (target, name, descriptor) =>
+  SetMetadata(DESTINATION, [...targetsOf(descriptor.value), { destination, schema }])(target, name, descriptor);
 
 const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<OutboxModuleOptions>({ moduleName: 'Outbox' })
   .setFactoryMethodName('createOutboxOptions')
@@ -55,7 +66,7 @@ class RelayStarter implements OnApplicationBootstrap {
     const handlers = new Map(Object.entries(relay?.handlers ?? {}));
     for (const [destination, handler] of this.#decoratedHandlers()) {
       if (handlers.has(destination)) throw invalidArgument(`the destination '${destination}' has two handlers: route the type to two destinations`);
-      handlers.set(destination, (envelope, delivery) => withoutData((async () => handler(envelope, delivery))()));
+      handlers.set(destination, (envelope, delivery) => withoutData((async () => completionOf(handler(envelope, delivery), delivery))()));
     }
     if (handlers.size === 0 && relay?.busDestination === undefined) {
       throw invalidArgument('the relay has no destination: add an @OnOutboxMessage() method or relay.busDestination, or set relay: false');
@@ -65,7 +76,6 @@ class RelayStarter implements OnApplicationBootstrap {
 
   * #decoratedHandlers(): Generator<[string, OutboxHandler]> {
     const scanner = new MetadataScanner();
-    const reflector = new Reflector();
     const seen = new Set<unknown>();
     for (const wrapper of [...this.discovery.getProviders(), ...this.discovery.getControllers()]) {
       const instance = wrapper.instance as Record<string, OutboxHandler> | null | undefined;
@@ -73,12 +83,13 @@ class RelayStarter implements OnApplicationBootstrap {
       seen.add(instance);
       const prototype = Object.getPrototypeOf(instance) as Record<string, OutboxHandler> | null;
       for (const name of scanner.getAllMethodNames(prototype)) {
-        const target = prototype && reflector.get<{ destination: string; schema?: string } | undefined>(DESTINATION, prototype[name]);
-        if (!target || (target.schema ?? this.options.schema) !== this.options.schema) continue;
-        if (!wrapper.isDependencyTreeStatic() || wrapper.isTransient) {
-          throw invalidArgument(`the handler of '${target.destination}' must belong to a singleton provider`);
+        for (const { destination, schema } of prototype === null ? [] : targetsOf(prototype[name])) {
+          if ((schema ?? this.options.schema) !== this.options.schema) continue;
+          if (!wrapper.isDependencyTreeStatic() || wrapper.isTransient) {
+            throw invalidArgument(`the handler of '${destination}' must belong to a singleton provider`);
+          }
+          yield [destination, instance[name].bind(instance)];
         }
-        yield [target.destination, instance[name].bind(instance)];
       }
     }
   }
