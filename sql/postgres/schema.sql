@@ -100,7 +100,8 @@ BEGIN
         RETURN false;
     END IF;
     UPDATE core.archive_claim c SET confirmed = coalesce(newest.confirmed, 0) + 1 WHERE c.token = p_token;
-    DELETE FROM core.archive_claim c WHERE c.confirmed < newest.confirmed - 1000 OR (c.confirmed IS NULL AND c.location <> claim.location);
+    -- An unconfirmed token must not lead back to the location that is being left. Elsewhere it belongs to an interrupted move, which may be repeated.
+    DELETE FROM core.archive_claim c WHERE c.confirmed < newest.confirmed - 1000 OR (c.confirmed IS NULL AND c.location = p_from AND p_from <> claim.location);
     UPDATE core.archive_part p SET location = claim.location WHERE p.last_sequence IN (SELECT m::bigint FROM jsonb_array_elements_text(p_moved) m);
     INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
     SELECT 'archive-location', 'event-log', 'Updated', p_action, p_user,
@@ -150,7 +151,8 @@ BEGIN
         WHEN pg_is_in_recovery() OR (here ->> 'timeline')::bigint > (was ->> 'timeline')::bigint THEN 'successor'
         WHEN (here ->> 'timeline')::bigint < (was ->> 'timeline')::bigint THEN 'copy'
         WHEN here ->> 'started' = was ->> 'started' THEN 'same'
-        WHEN here ->> 'timeline' = was ->> 'timeline' AND (here ->> 'port' <> was ->> 'port' OR here ->> 'directory' <> was ->> 'directory') THEN 'copy'
+        -- The port tells a copy from the original only for a role that may not see the data directory.
+        WHEN here ->> 'timeline' = was ->> 'timeline' AND coalesce(here ->> 'directory' <> was ->> 'directory', here ->> 'port' <> was ->> 'port') THEN 'copy'
         ELSE 'successor' END;
 END
 $$;
@@ -219,6 +221,15 @@ BEGIN
     FROM (SELECT g.* FROM unnest(given) g WHERE NOT EXISTS (SELECT FROM core.event_position_of(g.event_id)) ORDER BY g.sequence_number OFFSET 0) e;
     GET DIAGNOSTICS added = ROW_COUNT;
     IF keep THEN PERFORM core.sequence_advance('core.event_log', 'sequence_number', true); ELSE renumbered := added; END IF;
+END
+$$;
+CREATE FUNCTION core.archive_refuse_hiding() RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RAISE EXCEPTION 'row level security of core.archived_event would hide archived events from this role; %',
+        'run `trilha archive restore --all --yes` as the log''s owner, or disable it' USING ERRCODE = 'TL066';
 END
 $$;
 CREATE FUNCTION core.archive_remove(p_first bigint, p_limit bigint) RETURNS text
@@ -1532,9 +1543,18 @@ DECLARE
     inserted CONSTANT oid[] := CASE p_operation WHEN 'remove' THEN ARRAY[archived] WHEN 'restore' THEN tree WHEN 'convert' THEN ARRAY[keys] ELSE '{}' END;
     left_behind CONSTANT oid[] := CASE p_operation WHEN 'convert' THEN ARRAY[log] ELSE deleted END;
     own_triggers CONSTANT name[] := '{refuse_change, take_event_log_turn, keep_event_key, refuse_archived_id}';
+    opt_out CONSTANT text := '(current_setting(''trilha.archiving''::text, true) IS DISTINCT FROM ''on''::text)';
     again CONSTANT text := CASE p_operation WHEN 'convert' THEN ', and create it again afterwards' ELSE '' END;
 BEGIN
     IF p_operation = 'convert' AND tree <> ARRAY[log] THEN RETURN; END IF;
+    IF p_operation = 'recover' THEN
+        RETURN QUERY SELECT 'warning', o.relation::regclass, format('%s on %s applies to each event that is taken back, as to a published one', o.name, o.relation::regclass)
+            FROM (SELECT t.tgrelid, format('trigger %I', t.tgname) FROM pg_trigger t JOIN pg_proc f ON f.oid = t.tgfoid
+                WHERE t.tgrelid = ANY (tree) AND NOT t.tgisinternal AND t.tgparentid = 0 AND t.tgtype & 4 <> 0 AND t.tgenabled IN ('A', 'O')
+                    AND NOT (f.pronamespace = 'core'::regnamespace AND f.proname = ANY (own_triggers))
+                UNION ALL SELECT log, format('rule %I', r.rulename) FROM pg_rewrite r WHERE r.ev_class = log AND r.ev_type = '3' AND r.ev_enabled <> 'D') o (relation, name);
+        RETURN;
+    END IF;
     IF p_operation = 'restore' AND NOT row_security_active(archived) AND NOT EXISTS (SELECT FROM core.archived_event) THEN RETURN; END IF;
     -- Constraints. Trilha replaces the foreign key of its own dead letters. Uniqueness that includes a key of the log holds by itself.
     RETURN QUERY SELECT 'obstacle', c.conrelid::regclass, format('foreign key %I of %s %s: run ALTER TABLE %2$s DROP CONSTRAINT %1$I%4$s', c.conname,
@@ -1563,12 +1583,14 @@ BEGIN
                 SELECT FROM pg_attribute a WHERE a.attrelid = log AND a.attname IN ('event_id', 'sequence_number') AND a.attnum = ANY (i.indkey))) o (name)
         WHERE p_operation = 'restore';
     -- Triggers that would fire, and rules. The bits of tgtype: 1 for each row, 4 INSERT, 8 DELETE. A partition's statement triggers do not fire.
+    -- The opt-out counts as the whole condition, or as the first or last operand of its outermost AND: each other operator adds parentheses.
     RETURN QUERY WITH firing AS (SELECT t.oid, t.tgparentid, t.tgname, t.tgrelid FROM pg_trigger t JOIN pg_proc f ON f.oid = t.tgfoid
         WHERE t.tgrelid = ANY (deleted || inserted) AND NOT t.tgisinternal AND t.tgtype & CASE WHEN t.tgrelid = ANY (deleted) THEN 8 ELSE 4 END <> 0
             AND (t.tgtype & 1 = 1 OR t.tgrelid <> ALL (tree) OR t.tgrelid = log)
             AND t.tgenabled IN ('A', CASE current_setting('session_replication_role') WHEN 'replica' THEN 'R' ELSE 'O' END::"char")
             AND NOT (f.pronamespace = 'core'::regnamespace AND f.proname = ANY (own_triggers))
-            AND (p_operation = 'convert' OR pg_get_triggerdef(t.oid) !~ ' WHEN .*''trilha\.archiving''.* EXECUTE FUNCTION '))
+            AND (p_operation = 'convert' OR replace(pg_get_triggerdef(t.oid), opt_out, '#')
+                !~ ' FOR EACH (ROW|STATEMENT) WHEN \((#\) EXECUTE FUNCTION |\(# AND |\(.* AND #\)\) EXECUTE FUNCTION )'))
         SELECT 'obstacle', t.tgrelid::regclass, format('trigger %I on %s would fire for events that are only moved: %s', t.tgname, t.tgrelid::regclass,
             CASE p_operation WHEN 'convert' THEN 'drop it' || again
                 ELSE 'drop it, or create it with WHEN (current_setting(''trilha.archiving'', true) IS DISTINCT FROM ''on'')' END)
@@ -1658,7 +1680,13 @@ BEGIN
                 ELSE d.deptype = 'n' OR d.classid IN ('pg_rewrite'::regclass, 'pg_policy'::regclass, 'pg_publication_rel'::regclass) END
         UNION ALL SELECT 'kept', c.oid::regclass, format('the partition %s has row level security, and therefore stays when archiving has emptied it: '
                 'disable it, and maintenance drops the partition', c.oid::regclass)
-            FROM pg_class c WHERE c.oid = ANY (tree) AND c.oid <> log AND row_security_active(c.oid);
+            FROM pg_class c WHERE c.oid = ANY (tree) AND c.oid <> log AND row_security_active(c.oid)
+        -- Most event triggers only watch, so one is named only while an emptied partition is there.
+        UNION ALL SELECT 'kept', e.name, format('the emptied partition %s is still there: if the event trigger %I refuses DROP TABLE, exempt that table',
+                e.name, g.evtname)
+            FROM pg_event_trigger g, LATERAL (SELECT core.log_emptied_partition()) e (name)
+            WHERE p_operation = 'remove' AND g.evtenabled IN ('A', 'O') AND g.evtevent IN ('ddl_command_start', 'ddl_command_end', 'sql_drop')
+                AND (g.evttags IS NULL OR 'DROP TABLE' = ANY (g.evttags)) AND e.name IS NOT NULL;
     END IF;
     -- What a partitioned table cannot have, and what the conversion must be allowed to change.
     IF p_operation = 'convert' THEN
@@ -1680,6 +1708,13 @@ BEGIN
     END IF;
 END
 $_$;
+CREATE FUNCTION core.log_emptied_partition() RETURNS regclass
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT core.partition_table(p.id) FROM core.event_log_partition p WHERE core.partition_table(p.id) IS NOT NULL
+        AND p.end_sequence <= (SELECT min(e.sequence_number) FROM core.event_log e) AND EXISTS (SELECT FROM core.archive_part) ORDER BY p.id LIMIT 1
+$$;
 CREATE FUNCTION core.log_publications(p_table oid) RETURNS TABLE(publication oid, filter text, whole boolean)
     LANGUAGE sql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1914,6 +1949,7 @@ DECLARE
     oldest CONSTANT bigint := (SELECT min(e.sequence_number) FROM core.event_log e WHERE e.sequence_number > p_archived);
     part record;
     held bigint;
+    dropping boolean := false;
 BEGIN
     FOR part IN SELECT p.id, t.name FROM core.event_log_partition p CROSS JOIN core.partition_table(p.id) t (name)
         WHERE p.end_sequence <= oldest AND t.name IS NOT NULL AND t.name NOT IN (SELECT a.relation FROM core.log_attachments('drop') a)
@@ -1926,12 +1962,17 @@ BEGIN
         IF NOT core.partition_outwait_readers() THEN RAISE lock_not_available; END IF;
         PERFORM core.partition_lock('core.event_log', part.name::text);
         IF EXISTS (SELECT FROM core.log_attachments('drop') a WHERE a.relation = part.name) THEN RAISE lock_not_available; END IF;
+        dropping := true;
         EXECUTE format('DROP TABLE %s', part.name);
         RETURN part.id;
     END LOOP;
     RETURN NULL;
-EXCEPTION WHEN dependent_objects_still_exist THEN
-    RETURN NULL;
+EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+    RAISE;
+WHEN OTHERS THEN
+    -- A dependent object or an event trigger has refused the drop, with any SQLSTATE. That must not undo the removal of the rows.
+    IF dropping THEN RETURN NULL; END IF;
+    RAISE;
 END
 $$;
 CREATE FUNCTION core.partition_end_after(p_number bigint) RETURNS bigint
@@ -2648,6 +2689,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'log_attachments(text)', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'log_tables()', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'log_publications(oid)', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'log_emptied_partition()', 'reader,writer,operator', 'EXECUTE', ''),
+    ('function', 'archive_refuse_hiding()', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'refuse_obstacles(text)', '', 'EXECUTE', ''),
     ('function', 'archive_begin_step(text)', '', 'EXECUTE', ''),
     ('function', 'archive_require_whole(core.archive_part)', '', 'EXECUTE', ''),
@@ -3286,6 +3329,8 @@ ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_fkey FOREIGN KEY (dead_letter_id) REFERENCES core.dead_letter_queue(id);
 ALTER TABLE ONLY core.dead_letter_queue
     ADD CONSTRAINT dead_letter_queue_event_id_fkey FOREIGN KEY (event_id) REFERENCES core.event_log(event_id);
+CREATE POLICY trilha_never_skip ON core.archive_part FOR SELECT USING (true);
+CREATE POLICY trilha_never_skip ON core.archived_event FOR SELECT USING (core.archive_refuse_hiding());
 GRANT USAGE ON SCHEMA core TO trilha_operator;
 GRANT USAGE ON SCHEMA core TO trilha_reader;
 GRANT USAGE ON SCHEMA core TO trilha_writer;
@@ -3306,6 +3351,10 @@ GRANT ALL ON FUNCTION core.archive_kinship() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_plan(p_after bigint, p_first bigint, p_last bigint, p_month text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_prepare() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_recover_rows(p_rows json, OUT added bigint, OUT renumbered bigint) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.archive_refuse_hiding() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.archive_refuse_hiding() TO trilha_operator;
+GRANT ALL ON FUNCTION core.archive_refuse_hiding() TO trilha_reader;
+GRANT ALL ON FUNCTION core.archive_refuse_hiding() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_remove(p_first bigint, p_limit bigint) FROM PUBLIC;
 GRANT SELECT ON TABLE core.archive_part TO trilha_operator;
 GRANT SELECT ON TABLE core.archive_part TO trilha_reader;
@@ -3481,6 +3530,10 @@ REVOKE ALL ON FUNCTION core.log_attachments(p_operation text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.log_attachments(p_operation text) TO trilha_operator;
 GRANT ALL ON FUNCTION core.log_attachments(p_operation text) TO trilha_reader;
 GRANT ALL ON FUNCTION core.log_attachments(p_operation text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.log_emptied_partition() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.log_emptied_partition() TO trilha_operator;
+GRANT ALL ON FUNCTION core.log_emptied_partition() TO trilha_reader;
+GRANT ALL ON FUNCTION core.log_emptied_partition() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.log_publications(p_table oid) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.log_publications(p_table oid) TO trilha_operator;
 GRANT ALL ON FUNCTION core.log_publications(p_table oid) TO trilha_reader;

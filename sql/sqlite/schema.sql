@@ -373,16 +373,17 @@ CREATE TABLE core_kafka_set_aside (
 CREATE INDEX core_kafka_set_aside_at_idx ON core_kafka_set_aside (at_us);
 
 CREATE VIEW core_log_attachment AS
-WITH RECURSIVE token (type, name, tbl_name, depth, previous, word, rest, size) AS (
-    SELECT type, name, lower(tbl_name), 0, '', '', lower(sql) || char(10), NULL FROM sqlite_master
+WITH RECURSIVE token (type, name, tbl_name, depth, previous, word, condition, rest, size) AS (
+    SELECT type, name, lower(tbl_name), 0, '', '', NULL, lower(sql) || char(10), NULL FROM sqlite_master
     WHERE CASE type
         WHEN 'table' THEN sql LIKE '%references%core_event_log%' OR sql LIKE '%references%core_archived_event%'
         ELSE lower(tbl_name) IN ('core_event_log', 'core_archived_event') AND (type = 'trigger' OR sql LIKE 'create unique%')
             AND name NOT IN ('core_event_log_event_id_key', 'core_archived_event_event_id_key', 'core_event_log_refuse_delete', 'core_event_log_refuse_disorder',
                 'core_event_log_refuse_replace', 'core_event_log_refuse_update', 'core_event_log_refuse_archived_id', 'core_archived_event_guard_remove',
                 'core_archived_event_guard_restore', 'core_event_log_copy_jumps') END
-    -- Measures the next token: a comment, a quoted name or string, a word, or one character.
-    UNION ALL SELECT type, name, tbl_name, depth, iif(word = '', previous, word), '', rest, CASE
+    -- Measures the next token: a comment, a quoted name or string, a word, or one character. `condition` collects the words after a trigger's WHEN.
+    UNION ALL SELECT type, name, tbl_name, depth, iif(word = '', previous, word), '',
+        coalesce(condition || iif(word = '', '', ' ' || trim(word, '"`[]')), iif((type, word) = ('trigger', 'when'), '', NULL)), rest, CASE
         WHEN rest GLOB '--*' THEN instr(rest, char(10))
         WHEN rest GLOB '/[*]*' THEN instr(substr(rest, 3) || '*/', '*/') + 3
         WHEN rest GLOB '[[]*' THEN max(1, instr(rest, ']'))
@@ -391,9 +392,9 @@ WITH RECURSIVE token (type, name, tbl_name, depth, previous, word, rest, size) A
     FROM token WHERE size IS NULL AND rest <> '' AND (type, word) <> ('trigger', 'begin') AND (type, word) <> ('index', 'where')
     -- Takes it. A comment is no word.
     UNION ALL SELECT type, name, tbl_name, depth + (rest GLOB '(*') - (rest GLOB ')*'), previous,
-        iif(rest GLOB '--*' OR rest GLOB '/[*]*', '', substr(rest, 1, size)), ltrim(substr(rest, size + 1), char(32, 9, 10, 12, 13)), NULL
+        iif(rest GLOB '--*' OR rest GLOB '/[*]*', '', substr(rest, 1, size)), condition, ltrim(substr(rest, size + 1), char(32, 9, 10, 12, 13)), NULL
     FROM token WHERE size IS NOT NULL),
-word AS (SELECT type, name, tbl_name, depth, previous, word, trim(word, '"''`[]') AS bare FROM token WHERE word <> '')
+word AS (SELECT type, name, tbl_name, depth, previous, word, condition, trim(word, '"''`[]') AS bare FROM token WHERE word <> '')
 SELECT DISTINCT iif(bare = 'core_event_log', 'remove', 'restore') AS operation,
     printf('a foreign key of the table %s refers to %s, whose rows move: create the table again without that foreign key', name, bare) AS finding
 FROM word w WHERE type = 'table' AND previous = 'references' AND bare IN ('core_event_log', 'core_archived_event')
@@ -406,7 +407,10 @@ SELECT iif(max(word = 'delete') = (tbl_name = 'core_event_log'), 'remove', 'rest
         printf(', or create it with WHEN NOT EXISTS (SELECT 1 FROM core_archived_event WHERE sequence_number = %s.sequence_number)',
             iif(max(word = 'delete'), 'OLD', 'NEW'))))
 FROM word WHERE type = 'trigger' GROUP BY name
-HAVING max(word IN ('delete', 'insert')) AND NOT (tbl_name = 'core_event_log' AND max(previous = 'from' AND bare = 'core_archived_event'))
+-- The opt-out counts as the whole condition, or as an operand of its outermost AND.
+HAVING max(word IN ('delete', 'insert')) AND NOT (tbl_name = 'core_event_log' AND NOT max(depth = 0 AND word IN ('or', 'case', 'between'))
+    AND max(depth = 0 AND word IN ('and', 'begin') AND ' and' || replace(coalesce(condition, ''), ' old . ', ' new . ')
+        GLOB '* and not exists ( select ? from core_archived_event where sequence_number = new . sequence_number )'))
 UNION ALL
 -- Uniqueness that includes a key of the log holds by itself.
 SELECT 'remove', printf('unique index %s would accept a repetition of an archived event: drop it, and keep that key in a table of your own', name)

@@ -1,5 +1,6 @@
 /* archive/adopt: makes a location this database's archive, after verifying its files there and nowhere else. */
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "archive/place.h"
 
@@ -81,6 +82,11 @@ trilha_status trilha_archive_follow_move(trilha_archive *a, const trilha_archive
   return adopt(&d, "trilha.archive.relocated", user, err);
 }
 
+static bool is_same_folder(const char *one, const char *other) {
+  struct stat a, b;
+  return stat(one, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
 trilha_status trilha_archive_adopt_place(trilha_archive *a, const trilha_archive_job *job, const char *user,
                                          trilha_error *err) {
   trilha_archive_place p = {0};
@@ -94,7 +100,8 @@ trilha_status trilha_archive_adopt_place(trilha_archive *a, const trilha_archive
   const bool is_free = p.marker == TRILHA_ARCHIVE_MARKER_ABSENT && !stays &&
                        (p.claimed || p.newest.last == 0 ||
                         trilha_archive_check_file_at(a, &p.newest, p.location, true, NULL) != TRILHA_OK);
-  const bool takes_over = job->take_over && (p.kinship != TRILHA_ARCHIVE_DETACHED || (!stays && *p.recorded != '\0'));
+  const bool is_elsewhere = !stays && *p.recorded != '\0' && !is_same_folder(p.location, p.recorded);
+  const bool takes_over = job->take_over && (p.kinship != TRILHA_ARCHIVE_DETACHED || is_elsewhere);
   if (status == TRILHA_OK && !takes_over && !is_free) status = trilha_archive_require_owner(&p, err);
   if (status == TRILHA_OK && p.marker != TRILHA_ARCHIVE_MARKER_KNOWN)
     status = trilha_archive_require_no_other_files(a, &p, job, err);

@@ -30,7 +30,7 @@ trilha_status trilha_archive_require_owner(const trilha_archive_place *p, trilha
                     : p->marker == TRILHA_ARCHIVE_MARKER_AHEAD
                         ? "was last written by another copy of this database, or after the backup that this one is from"
                     : has_archive && p->kinship == TRILHA_ARCHIVE_COPY
-                        ? "belongs to the database that this one was copied, restored or upgraded from"
+                        ? "belongs to the database that this one was copied, restored, upgraded or moved from"
                         : NULL;
   if (why == NULL) return TRILHA_OK;
   return trilha_error_set(

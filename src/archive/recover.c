@@ -197,6 +197,15 @@ static trilha_status take_back(survey *s, stray *f, const char *user, trilha_err
   s->added = s->renumbered = 0;
   trilha_status status = trilha_archive_sql(s->archive, &audit, trilha_archive_soon(), err);
   if (status == TRILHA_OK) status = trilha_archive_read_found(s->archive, &f->part, write_group, s, err);
+  /* A trigger or rule may have discarded rows without an error. */
+  s->current = f;
+  f->lacking = 0;
+  if (status == TRILHA_OK) status = trilha_archive_read_found(s->archive, &f->part, count_lacking, s, err);
+  if (status == TRILHA_OK && f->lacking > 0)
+    return trilha_error_set(err, TRILHA_CONFLICT, "ARCHIVE_OBSTACLE",
+                            "a trigger or rule of the log discarded %lld events of %s/%s; drop it, and run `trilha "
+                            "archive recover --yes` again",
+                            (long long)f->lacking, f->part.location, f->part.file);
   f->lacking = s->added;
   snprintf(f->part.state, sizeof f->part.state, "%s", s->renumbered > 0 ? "renumbered" : "recovered");
   return status;
@@ -226,6 +235,8 @@ trilha_status trilha_archive_recover_events(trilha_archive *a, const trilha_arch
   if (status != TRILHA_OK || (job->quick && p.marker == TRILHA_ARCHIVE_MARKER_KNOWN)) return status;
   status = look(&s, !job->quick || p.marker == TRILHA_ARCHIVE_MARKER_AHEAD, err);
   if (status == TRILHA_OK && !job->quick) status = require_archive(&s, err);
+  if (status == TRILHA_OK && !job->quick && count_of(&s).newer > 0)
+    status = trilha_archive_refuse_obstacles(a, "recover", job, err);
   for (size_t i = 0; status == TRILHA_OK && i < s.count; i++) {
     stray *f = &s.files[i];
     if (!f->ours || f->lacking == 0) continue;

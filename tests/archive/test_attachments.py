@@ -116,6 +116,87 @@ def test_what_keeps_its_meaning_is_not_refused():
         assert log.number("SELECT count(*) FROM fired") == 1
 
 
+def test_a_trigger_is_accepted_only_if_its_condition_skips_all_moved_events():
+    skips = ("NOT EXISTS (SELECT 1 FROM core_archived_event WHERE sequence_number = OLD.sequence_number)" if SQLITE
+             else "current_setting('trilha.archiving', true) IS DISTINCT FROM 'on'")
+    inverted = skips.removeprefix("NOT ").replace("IS DISTINCT FROM", "=")
+    other = "OLD.tipo <> 'a or b'"
+    firing = (inverted, f"NOT ({skips})", f"{skips} OR {other}", f"{other} OR {other} AND {skips}", f"{skips} AND {other} OR {other}",
+              f"({other} AND {skips}) IS FALSE", f"NOT ({other} AND {skips})", skips.replace("OLD.sequence_number", "0").replace("'on'", "'off'"))
+    skipping = (skips, f"{skips} AND ({other} OR {other})", f"{other} AND {skips}")
+    with Scene((2,)) as s:
+        for name, conditions in (("fires", firing), ("skips", skipping)):
+            for n, condition in enumerate(conditions):
+                add_trigger(s.log, f"{name}_{n}", "DELETE", when=f"WHEN {condition}" if SQLITE else f"WHEN ({condition})")
+        refused(s.log, RUN, *(f"fires_{n}" for n in range(len(firing))))
+        for n in range(len(firing)):
+            drop_trigger(s.log, f"fires_{n}")
+        s.log.archive(*ALL)
+        assert len(s.log.rows()) == 1 and s.log.number("SELECT count(*) FROM fired") == 0
+
+
+def test_recovering_names_the_triggers_that_fire_and_fails_if_one_discards_events():
+    with Scene((2,)) as s:
+        backup = s.copy()
+        s.log.publish(4)
+        s.log.archive(*ALL)
+        add_trigger(backup, "on_insert", "INSERT")
+        add_trigger(backup, "on_delete", "DELETE")
+        recover = ("archive", "recover", "--from", "cold")
+        [warning] = lines(backup.run(*recover), "trilha: warning: ")
+        assert "on_insert" in warning
+        backup.sql("CREATE TRIGGER discard BEFORE INSERT ON core_event_log BEGIN SELECT RAISE(IGNORE); END" if SQLITE
+                   else "CREATE TRIGGER discard BEFORE INSERT ON core.event_log FOR EACH ROW EXECUTE FUNCTION fire()")
+        assert "discarded 3 events" in backup.run(*recover, "--yes", status=1).err
+        drop_trigger(backup, "discard")
+        backup.sql("DELETE FROM fired")
+        assert "events taken back: 3" in backup.run(*recover, "--yes").out and backup.number("SELECT count(*) FROM fired") == 3
+
+
+@on_postgresql
+def test_an_event_trigger_that_refuses_the_drop_keeps_only_the_empty_partition():
+    with Scene((2,)) as s:
+        log = s.log
+        log.run("log", "partition", "--yes")
+        log.sql("UPDATE core.event_log_partition SET month = month - interval '1 month'")
+        log.run("log", "maintain")
+        log.publish(1)
+        log.sql("CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN RAISE feature_not_supported; END'",
+                "CREATE EVENT TRIGGER no_drops ON sql_drop WHEN TAG IN ('DROP TABLE') EXECUTE FUNCTION refuse()")
+        assert not lines(log.run(*RUN), "trilha: warning: ")
+        log.archive(*ALL)
+        log.run("log", "maintain")
+        [(level, text)] = findings(log)
+        assert len(log.rows()) == 1 and level == "warning" and "no_drops" in text and "event_log_0" in text
+        log.sql("DROP EVENT TRIGGER no_drops")
+        assert "dropped" in log.run("log", "maintain").out
+
+
+@on_postgresql
+def test_row_security_on_the_tables_of_the_archive_never_shortens_a_result():
+    def secure(change, *tables):
+        s.log.sql(*(f"ALTER TABLE core.{table} {change} ROW LEVEL SECURITY" for table in tables))
+
+    reads = (("events", "replay"), ("events", "list", "--type", "pedido.criado"), ("events", "show", str(uuid.UUID(int=1))))
+    with Scene((5,)) as s, role_of(s, s.log) as (role, reader):
+        s.log.sql(f"SELECT core.trilha_grant('{role}', 'writer')", "CREATE POLICY own ON core.event_log USING (true)")
+        everything = [s.log.run(*words).out for words in reads]
+        secure("ENABLE", "event_log", "archive_part", "archived_event")
+        assert [reader.run(*words).out for words in reads] == everything, "nothing is archived yet"
+        secure("DISABLE", "event_log", "archive_part", "archived_event")
+        s.log.archive()
+        secure("ENABLE", "archive_part")
+        assert [reader.run(*words).out for words in reads] == everything
+        secure("ENABLE", "archived_event")
+        assert "ARCHIVE_ROW_SECURITY" in reader.run(*reads[2], status=1).err
+        secure("ENABLE", "event_log")
+        for words in reads:
+            assert "ARCHIVE_ROW_SECURITY" in reader.run(*words, status=1).err
+        assert reader.publish(1) and findings(s.log)[0][0] == "problem"
+        s.log.run(*RESTORE, "--yes")
+        assert reader.replay() == s.log.replay()
+
+
 def test_a_restore_fires_no_trigger_and_deletes_nothing_of_the_application():
     with Scene((7,)) as s:
         log = s.log

@@ -124,7 +124,8 @@ def test_a_detached_copy_neither_takes_the_archive_over_nor_takes_its_newer_even
         s.log.publish(2)
         s.log.archive(*ALL)
         refused(copy, "detached copy")
-        for words in (("adopt", "--take-over"), ("recover",)):
+        (s.folder.path / "alias").symlink_to("cold")
+        for words in (("adopt", "--take-over"), ("adopt", "--take-over", "--to", "alias"), ("recover",)):
             assert "detached copy" in copy.run("archive", *words, "--yes", status=1).err
         assert finding(copy)["level"] == "ok" and "archive" not in copy.run("restore", "status").out
         copy.run("archive", "adopt", "--to", "own", "--allow-missing", "--yes")
@@ -194,6 +195,42 @@ def test_a_move_verifies_the_copy_alone_and_records_it():
         (s.folder.path / "trilha.yaml").unlink()
         s.log.run("archive", "verify")
         assert s.log.replay() == before and finding(s.log)["level"] == "ok"
+
+
+def test_a_move_that_was_killed_is_repeated_after_a_run_at_the_old_location():
+    with Scene((2,)) as s:
+        s.log.archive()
+        shutil.copytree(s.folder.path / "cold", s.folder.path / "vault")
+        adopt = ("archive", "adopt", "--to", "vault", "--yes")
+        s.log.run(*adopt, status=-signal.SIGKILL, TRILHA_FAULT="archive.claim.written=kill")
+        s.log.archive()
+        s.log.archive(status=-signal.SIGKILL, TRILHA_FAULT="archive.claim.written=kill")
+        s.log.run(*adopt)
+        s.log.archive(*ALL, status=1)
+        assert "events archived: 2" in s.log.archive(*ALL, to="vault").out
+
+
+def test_no_change_of_the_archive_is_recorded_without_its_audit_row():
+    def audited(log, action, *words):
+        state = "SELECT count(*) FROM {core}archive_claim WHERE confirmed IS NOT NULL"
+        before = log.rows(), log.sql(state)
+        log.sql(f"CREATE TRIGGER unaudited BEFORE INSERT ON core_audit_log WHEN NEW.action = '{action}' BEGIN SELECT RAISE(ABORT, 'unaudited'); END"
+                if log.is_sqlite else f"ALTER TABLE core.audit_log ADD CONSTRAINT unaudited CHECK (action <> '{action}')")
+        assert log.folder.run("archive", *words, "--yes", TRILHA_STORE=log.url).status != 0 and (log.rows(), log.sql(state)) == before, action
+        log.sql("DROP TRIGGER unaudited" if log.is_sqlite else "ALTER TABLE core.audit_log DROP CONSTRAINT unaudited")
+        log.run("archive", *words, "--yes")
+        assert log.number(f"SELECT count(*) FROM {{core}}audit_log WHERE action = '{action}'") == 1
+
+    with Scene((2,)) as s:
+        backup = s.copy()
+        s.log.publish(2)
+        audited(s.log, "trilha.archive.created", "adopt", "--to", "cold")
+        s.log.archive(*ALL)
+        audited(s.log, "trilha.archive.adopted", "adopt")
+        shutil.copytree(s.folder.path / "cold", s.folder.path / "vault")
+        audited(s.log, "trilha.archive.relocated", "adopt", "--to", "vault")
+        audited(backup, "trilha.archive.recovered", "recover", "--from", "vault")
+        audited(backup, "trilha.archive.taken-over", "adopt", "--take-over", "--to", "vault")
 
 
 def test_a_restored_backup_takes_back_newer_events_with_their_numbers():
@@ -314,10 +351,11 @@ def test_a_promoted_standby_goes_on_and_a_copied_data_directory_does_not():
             b.archive("--before", "2024-02-01")
             assert contents(folder.path / "cold") == untouched, "a promoted copy for tests may look the same, so an idle run claims nothing"
             assert "events archived: 3" in b.archive().out
-            b.sql("UPDATE core.archive_claim SET host = host || '{\"port\": \"1\", \"started\": 1}'")
-            refused(b, "ARCHIVE_NOT_OWNER")
-            b.sql("UPDATE core.archive_claim SET host = host || jsonb_build_object('port', current_setting('port'))")
-            assert "events archived: 1" in b.archive(*ALL).out, "after a restart"
+            for host in ("host || '{\"directory\": \"/other\", \"started\": 1}'", "host - 'directory' || '{\"port\": \"1\"}'"):
+                b.sql("UPDATE core.archive_claim SET host = " + host)
+                refused(b, "ARCHIVE_NOT_OWNER")
+            b.sql("UPDATE core.archive_claim SET host = host || jsonb_build_object('directory', current_setting('data_directory'))")
+            assert "events archived: 1" in b.archive(*ALL).out, "after a restart on another port"
             postgres.disconnect(b.url)
         finally:
             tool("private-replica", "stop", pair)

@@ -31,6 +31,7 @@ SEALED = {"trilha.sealed.granted", "trilha.sealed.revoked", "trilha.sealed.repla
           "trilha.subject.erased", "trilha.erasure.requested", "trilha.erasure.reapplied", "trilha.rotation.started"}
 ELSEWHERE = SEALED | {"trilha.audit-log.promoted", "trilha.event.redelivered", "trilha.audit-log.restored", "trilha.audit-log.probed"}
 ELSEWHERE |= {"trilha.archive.moved", "trilha.archive.restored"}  # tests/archive/test_faults.py
+ELSEWHERE |= {f"trilha.archive.{action}" for action in ("created", "adopted", "relocated", "recovered", "taken-over")}  # tests/archive/test_place.py
 ELSEWHERE |= {"trilha.outbox-message.resent", "trilha.outbox-message.abandoned", "trilha.restore.detached"}  # tests/lifecycle
 ELSEWHERE |= {"trilha.hashed-field.searched"}  # tests/search/test_api.py
 ELSEWHERE |= {"trilha.partition.started", "trilha.partition.converted", "trilha.partition.opened"}  # tests/partition/test_partition.py

@@ -17,9 +17,15 @@ CREATE FUNCTION core.log_publications(p_table oid) RETURNS TABLE (publication oi
         OR EXISTS (SELECT FROM pg_publication_namespace n JOIN pg_class c ON c.relnamespace = n.pnnspid WHERE n.pnpubid = p.oid AND c.oid = p_table)
 $$;
 
+-- The oldest partition that archiving has emptied; NULL: none. Index: the primary keys.
+CREATE FUNCTION core.log_emptied_partition() RETURNS regclass LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT core.partition_table(p.id) FROM core.event_log_partition p WHERE core.partition_table(p.id) IS NOT NULL
+        AND p.end_sequence <= (SELECT min(e.sequence_number) FROM core.event_log e) AND EXISTS (SELECT FROM core.archive_part) ORDER BY p.id LIMIT 1
+$$;
+
 -- What an operation would affect, each with its fix. Reads only catalogs, and takes no lock that blocks.
 --   p_operation  remove, restore: moving events to and from the archive. convert: making partitions. drop: dropping an emptied partition.
---                read: what is wrong with the log as it is.
+--                recover: adding events that a restored backup lacks. read: what is wrong with the log as it is.
 --   kind         obstacle, column: the operation is refused. warning: it goes on, and the object keeps working. kept: `relation` is not dropped.
 --                exposed: a protection of the log does not cover archived events. replication: subscribers will miss events.
 -- A migration that adds a trigger to the log or a column to core.archived_event must add it here.
@@ -37,9 +43,18 @@ DECLARE
     inserted CONSTANT oid[] := CASE p_operation WHEN 'remove' THEN ARRAY[archived] WHEN 'restore' THEN tree WHEN 'convert' THEN ARRAY[keys] ELSE '{}' END;
     left_behind CONSTANT oid[] := CASE p_operation WHEN 'convert' THEN ARRAY[log] ELSE deleted END;
     own_triggers CONSTANT name[] := '{refuse_change, take_event_log_turn, keep_event_key, refuse_archived_id}';
+    opt_out CONSTANT text := '(current_setting(''trilha.archiving''::text, true) IS DISTINCT FROM ''on''::text)';
     again CONSTANT text := CASE p_operation WHEN 'convert' THEN ', and create it again afterwards' ELSE '' END;
 BEGIN
     IF p_operation = 'convert' AND tree <> ARRAY[log] THEN RETURN; END IF;
+    IF p_operation = 'recover' THEN
+        RETURN QUERY SELECT 'warning', o.relation::regclass, format('%s on %s applies to each event that is taken back, as to a published one', o.name, o.relation::regclass)
+            FROM (SELECT t.tgrelid, format('trigger %I', t.tgname) FROM pg_trigger t JOIN pg_proc f ON f.oid = t.tgfoid
+                WHERE t.tgrelid = ANY (tree) AND NOT t.tgisinternal AND t.tgparentid = 0 AND t.tgtype & 4 <> 0 AND t.tgenabled IN ('A', 'O')
+                    AND NOT (f.pronamespace = 'core'::regnamespace AND f.proname = ANY (own_triggers))
+                UNION ALL SELECT log, format('rule %I', r.rulename) FROM pg_rewrite r WHERE r.ev_class = log AND r.ev_type = '3' AND r.ev_enabled <> 'D') o (relation, name);
+        RETURN;
+    END IF;
     IF p_operation = 'restore' AND NOT row_security_active(archived) AND NOT EXISTS (SELECT FROM core.archived_event) THEN RETURN; END IF;
 
     -- Constraints. Trilha replaces the foreign key of its own dead letters. Uniqueness that includes a key of the log holds by itself.
@@ -70,12 +85,14 @@ BEGIN
         WHERE p_operation = 'restore';
 
     -- Triggers that would fire, and rules. The bits of tgtype: 1 for each row, 4 INSERT, 8 DELETE. A partition's statement triggers do not fire.
+    -- The opt-out counts as the whole condition, or as the first or last operand of its outermost AND: each other operator adds parentheses.
     RETURN QUERY WITH firing AS (SELECT t.oid, t.tgparentid, t.tgname, t.tgrelid FROM pg_trigger t JOIN pg_proc f ON f.oid = t.tgfoid
         WHERE t.tgrelid = ANY (deleted || inserted) AND NOT t.tgisinternal AND t.tgtype & CASE WHEN t.tgrelid = ANY (deleted) THEN 8 ELSE 4 END <> 0
             AND (t.tgtype & 1 = 1 OR t.tgrelid <> ALL (tree) OR t.tgrelid = log)
             AND t.tgenabled IN ('A', CASE current_setting('session_replication_role') WHEN 'replica' THEN 'R' ELSE 'O' END::"char")
             AND NOT (f.pronamespace = 'core'::regnamespace AND f.proname = ANY (own_triggers))
-            AND (p_operation = 'convert' OR pg_get_triggerdef(t.oid) !~ ' WHEN .*''trilha\.archiving''.* EXECUTE FUNCTION '))
+            AND (p_operation = 'convert' OR replace(pg_get_triggerdef(t.oid), opt_out, '#')
+                !~ ' FOR EACH (ROW|STATEMENT) WHEN \((#\) EXECUTE FUNCTION |\(# AND |\(.* AND #\)\) EXECUTE FUNCTION )'))
         SELECT 'obstacle', t.tgrelid::regclass, format('trigger %I on %s would fire for events that are only moved: %s', t.tgname, t.tgrelid::regclass,
             CASE p_operation WHEN 'convert' THEN 'drop it' || again
                 ELSE 'drop it, or create it with WHEN (current_setting(''trilha.archiving'', true) IS DISTINCT FROM ''on'')' END)
@@ -170,7 +187,13 @@ BEGIN
                 ELSE d.deptype = 'n' OR d.classid IN ('pg_rewrite'::regclass, 'pg_policy'::regclass, 'pg_publication_rel'::regclass) END
         UNION ALL SELECT 'kept', c.oid::regclass, format('the partition %s has row level security, and therefore stays when archiving has emptied it: '
                 'disable it, and maintenance drops the partition', c.oid::regclass)
-            FROM pg_class c WHERE c.oid = ANY (tree) AND c.oid <> log AND row_security_active(c.oid);
+            FROM pg_class c WHERE c.oid = ANY (tree) AND c.oid <> log AND row_security_active(c.oid)
+        -- Most event triggers only watch, so one is named only while an emptied partition is there.
+        UNION ALL SELECT 'kept', e.name, format('the emptied partition %s is still there: if the event trigger %I refuses DROP TABLE, exempt that table',
+                e.name, g.evtname)
+            FROM pg_event_trigger g, LATERAL (SELECT core.log_emptied_partition()) e (name)
+            WHERE p_operation = 'remove' AND g.evtenabled IN ('A', 'O') AND g.evtevent IN ('ddl_command_start', 'ddl_command_end', 'sql_drop')
+                AND (g.evttags IS NULL OR 'DROP TABLE' = ANY (g.evttags)) AND e.name IS NOT NULL;
     END IF;
 
     -- What a partitioned table cannot have, and what the conversion must be allowed to change.
@@ -208,6 +231,17 @@ END
 $$;
 
 -- --- archiving ------------------------------------------------------------------------------------------------------------
+
+-- Row security that is enabled on the archive's tables would hide the archive, and readers would skip its events without an error. These policies have no
+-- effect until then. The catalogue has no event's data, and every read asks it, so it stays readable. A hidden row of core.archived_event is an error.
+CREATE FUNCTION core.archive_refuse_hiding() RETURNS boolean LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RAISE EXCEPTION 'row level security of core.archived_event would hide archived events from this role; %',
+        'run `trilha archive restore --all --yes` as the log''s owner, or disable it' USING ERRCODE = 'TL066';
+END
+$$;
+CREATE POLICY trilha_never_skip ON core.archive_part FOR SELECT USING (true);
+CREATE POLICY trilha_never_skip ON core.archived_event FOR SELECT USING (core.archive_refuse_hiding());
 
 -- Begins each step of the archive. Creating a foreign key, trigger, rule, policy, index or column waits for the second lock; publishers do not.
 CREATE FUNCTION core.archive_begin_step(p_operation text) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -320,13 +354,44 @@ $$;
 -- --- partitions -----------------------------------------------------------------------------------------------------------
 
 -- The conversion asks again once it holds its exclusive lock, and its copy of the ids fails rather than be filtered.
-DO $$
+CREATE OR REPLACE FUNCTION core.partition_swap() RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-    definition CONSTANT text := pg_catalog.pg_get_functiondef('core.partition_swap()'::pg_catalog.regprocedure);
-    locked CONSTANT text := 'LOCK TABLE core.dead_letter_queue, core.event_log IN ACCESS EXCLUSIVE MODE;';
+    owner CONSTANT regrole := (SELECT c.relowner FROM pg_class c WHERE c.oid = 'core.event_log'::regclass);
+    statements text[];
+    one text;
 BEGIN
-    IF pg_catalog.strpos(definition, locked) = 0 THEN RAISE EXCEPTION 'core.partition_swap was altered'; END IF;
-    EXECUTE pg_catalog.replace(definition, locked, locked || E'\n    PERFORM core.refuse_obstacles(''convert'');');
+    PERFORM core.partition_adapt_routines();
+    LOCK TABLE core.event_log, core.dead_letter_queue IN SHARE UPDATE EXCLUSIVE MODE;
+    PERFORM set_config('lock_timeout', '100ms', true);
+    -- Readers lock a view before its tables. LOCK TABLE would take the tables too.
+    FOR one IN SELECT format('ALTER VIEW %s OWNER TO %s', v.oid::regclass, v.relowner::regrole) FROM core.partition_views() v LOOP EXECUTE one; END LOOP;
+    LOCK TABLE core.dead_letter_queue, core.event_log IN ACCESS EXCLUSIVE MODE;
+    PERFORM core.refuse_obstacles('convert');
+
+    ALTER TABLE core.dead_letter_queue DROP CONSTRAINT IF EXISTS dead_letter_queue_event_id_fkey;
+    DROP TRIGGER IF EXISTS dead_letter_queue_event ON core.dead_letter_queue;
+    ALTER TABLE core.dead_letter_queue RENAME CONSTRAINT dead_letter_queue_key_fkey TO dead_letter_queue_event_id_fkey;
+
+    statements := core.partition_parent_statements();
+    ALTER TABLE core.event_log RENAME TO event_log_0;
+    -- The unique index keeps its name, which a repeated id reports. The partition keeps the two statement triggers that guard direct access.
+    FOR one IN SELECT format('ALTER INDEX %s RENAME TO %I', c.oid::regclass, 'event_log_0_' || regexp_replace(c.relname, '^event_log_', ''))
+        FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid WHERE i.indrelid = 'core.event_log_0'::regclass AND c.relname <> 'event_log_event_id_key'
+        UNION ALL SELECT format('DROP TRIGGER %I ON core.event_log_0', t.tgname) FROM pg_trigger t
+        WHERE t.tgrelid = 'core.event_log_0'::regclass AND NOT t.tgisinternal AND t.tgname NOT IN ('event_log_turn', 'event_log_append_only')
+    LOOP
+        EXECUTE one;
+    END LOOP;
+    CREATE TABLE core.event_log (LIKE core.event_log_0 INCLUDING ALL EXCLUDING INDEXES EXCLUDING CONSTRAINTS EXCLUDING STATISTICS) PARTITION BY RANGE (sequence_number);
+    PERFORM core.partition_reset_rights('core.event_log'::text::regclass, owner);
+    FOREACH one IN ARRAY statements LOOP EXECUTE one; END LOOP;
+    ALTER SEQUENCE core.event_log_sequence_number_seq OWNED BY core.event_log.sequence_number;
+    EXECUTE format('ALTER TABLE core.event_log ATTACH PARTITION core.event_log_0 FOR VALUES FROM (MINVALUE) TO (%s)',
+        (SELECT p.end_sequence FROM core.event_log_partition p));
+    ALTER TABLE core.event_log_0 DROP CONSTRAINT event_log_bound;
+    PERFORM core.partition_reset_rights('core.event_log_0', (SELECT c.relowner FROM pg_class c WHERE c.oid = 'core.event_log_partition'::regclass));
+    UPDATE core.event_log_partition SET month = core.partition_month();
+    DELETE FROM core.event_log_conversion;
 END
 $$;
 ALTER FUNCTION core.partition_convert(bigint) SET row_security = off;
@@ -338,6 +403,7 @@ DECLARE
     oldest CONSTANT bigint := (SELECT min(e.sequence_number) FROM core.event_log e WHERE e.sequence_number > p_archived);
     part record;
     held bigint;
+    dropping boolean := false;
 BEGIN
     FOR part IN SELECT p.id, t.name FROM core.event_log_partition p CROSS JOIN core.partition_table(p.id) t (name)
         WHERE p.end_sequence <= oldest AND t.name IS NOT NULL AND t.name NOT IN (SELECT a.relation FROM core.log_attachments('drop') a)
@@ -350,11 +416,16 @@ BEGIN
         IF NOT core.partition_outwait_readers() THEN RAISE lock_not_available; END IF;
         PERFORM core.partition_lock('core.event_log', part.name::text);
         IF EXISTS (SELECT FROM core.log_attachments('drop') a WHERE a.relation = part.name) THEN RAISE lock_not_available; END IF;
+        dropping := true;
         EXECUTE format('DROP TABLE %s', part.name);
         RETURN part.id;
     END LOOP;
     RETURN NULL;
-EXCEPTION WHEN dependent_objects_still_exist THEN
-    RETURN NULL;
+EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+    RAISE;
+WHEN OTHERS THEN
+    -- A dependent object or an event trigger has refused the drop, with any SQLSTATE. That must not undo the removal of the rows.
+    IF dropping THEN RETURN NULL; END IF;
+    RAISE;
 END
 $$;

@@ -41,7 +41,8 @@ BEGIN
         WHEN pg_is_in_recovery() OR (here ->> 'timeline')::bigint > (was ->> 'timeline')::bigint THEN 'successor'
         WHEN (here ->> 'timeline')::bigint < (was ->> 'timeline')::bigint THEN 'copy'
         WHEN here ->> 'started' = was ->> 'started' THEN 'same'
-        WHEN here ->> 'timeline' = was ->> 'timeline' AND (here ->> 'port' <> was ->> 'port' OR here ->> 'directory' <> was ->> 'directory') THEN 'copy'
+        -- The port tells a copy from the original only for a role that may not see the data directory.
+        WHEN here ->> 'timeline' = was ->> 'timeline' AND coalesce(here ->> 'directory' <> was ->> 'directory', here ->> 'port' <> was ->> 'port') THEN 'copy'
         ELSE 'successor' END;
 END
 $$;
@@ -62,7 +63,8 @@ BEGIN
         RETURN false;
     END IF;
     UPDATE core.archive_claim c SET confirmed = coalesce(newest.confirmed, 0) + 1 WHERE c.token = p_token;
-    DELETE FROM core.archive_claim c WHERE c.confirmed < newest.confirmed - 1000 OR (c.confirmed IS NULL AND c.location <> claim.location);
+    -- An unconfirmed token must not lead back to the location that is being left. Elsewhere it belongs to an interrupted move, which may be repeated.
+    DELETE FROM core.archive_claim c WHERE c.confirmed < newest.confirmed - 1000 OR (c.confirmed IS NULL AND c.location = p_from AND p_from <> claim.location);
     UPDATE core.archive_part p SET location = claim.location WHERE p.last_sequence IN (SELECT m::bigint FROM jsonb_array_elements_text(p_moved) m);
     INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
     SELECT 'archive-location', 'event-log', 'Updated', p_action, p_user,

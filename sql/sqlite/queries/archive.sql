@@ -65,13 +65,16 @@ SELECT kind, finding FROM (SELECT operation, 'obstacle' AS kind, finding FROM co
         printf('%s %s reads core_event_log, and so will not see archived events: core_event_position has the id, type and time of all events', type, name)
     FROM sqlite_master WHERE (type IN ('view', 'trigger') OR sql LIKE 'create virtual%') AND lower(sql) || ' ' GLOB '*[^a-z0-9_]core_event_log[^a-z0-9_]*'
         AND lower(tbl_name) NOT IN ('core_event_log', 'core_archived_event', 'core_event_position', 'core_log_attachment')
+    UNION ALL SELECT 'recover', 'warning', printf('trigger %s on core_event_log applies to each event that is taken back, as to a published one', name)
+    FROM sqlite_master WHERE type = 'trigger' AND lower(tbl_name) = 'core_event_log' AND name NOT GLOB 'core_event_log_*'
+        AND lower(sql) GLOB '*[^a-z0-9_]insert[^a-z0-9_]*on[^a-z0-9_]*begin[^a-z0-9_]*'
     UNION ALL SELECT iif(t.name = 'core_event_log', 'remove', 'restore'), iif(t.name = 'core_event_log', 'column', 'obstacle'),
         printf('the values of the column %s of %s would be lost: move it to a table of your own', c.name, t.name)
     FROM (SELECT 'core_event_log' AS name UNION ALL SELECT 'core_archived_event') t, pragma_table_info(t.name) c
     WHERE c.name NOT IN ('sequence_number', 'event_id', 'tipo', 'versao_schema', 'timestamp', 'origem', 'correlacao_id', 'payload', 'criado_em', 'tenant_id',
         'company_id', 'aggregate_type', 'aggregate_key', 'aggregate_sequence', 'causation_id', 'traceparent', 'tracestate', 'digest', 'sealed')
         AND (t.name, c.name) <> ('core_archived_event', 'aggregate'))
-WHERE operation = ?1 AND (?1 = 'remove' OR EXISTS (SELECT 1 FROM core_archived_event)) ORDER BY 1, 2;
+WHERE operation = ?1 AND (?1 <> 'restore' OR EXISTS (SELECT 1 FROM core_archived_event)) ORDER BY 1, 2;
 
 -- name: readable
 -- 0 (SQLite has no roles); the boundary; and the first event above ?1 that is in the log although its part is archived, with that part's month.
@@ -227,7 +230,7 @@ UPDATE core_archive_claim AS c SET confirmed = (SELECT coalesce(max(confirmed), 
 WHERE token = ?1 AND coalesce((SELECT location FROM core_archive_claim WHERE confirmed IS NOT NULL ORDER BY confirmed DESC LIMIT 1), ?2) IN (?2, c.location)
     AND NOT EXISTS (SELECT 1 FROM core_archive_part p WHERE p.last_sequence > c.last_sequence AND p.location <> c.location);
 DELETE FROM core_archive_claim WHERE confirmed < (SELECT confirmed FROM core_archive_claim WHERE token = ?1) - 1001
-    OR (confirmed IS NULL AND location <> (SELECT location FROM core_archive_claim WHERE token = ?1 AND confirmed IS NOT NULL));
+    OR (confirmed IS NULL AND location = ?2 AND ?2 <> (SELECT location FROM core_archive_claim WHERE token = ?1 AND confirmed IS NOT NULL));
 UPDATE core_archive_part SET location = (SELECT location FROM core_archive_claim WHERE token = ?1)
 WHERE last_sequence IN (SELECT value FROM json_each(?3)) AND EXISTS (SELECT 1 FROM core_archive_claim WHERE token = ?1 AND confirmed IS NOT NULL);
 INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata, created_at)
