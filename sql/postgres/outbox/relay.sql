@@ -7,7 +7,15 @@ FROM {{p}}outbox_claim({{p}}outbox_destination_number($1::text), $2::text, $3::t
 
 -- name: fetch
 -- $1 destination, $2 aggregates, $3 heads, $4 run, $5 bytes of a run; arrays: $6 tenants, $7 types, $8 keys, $9 dues; $10 the server that granted the leases.
--- The last columns: the outbox's id, and the numbers that are sent in place of the message's and of the previous one.
+-- The last column is the outbox's id, negated if a message is renumbered: fetch_renumbered then replaces this result.
+/* acknowledges nothing */
+SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
+    f.causation_id, f.traceparent, f.occurred_at, f.payload, f.revision, f.guarded, f.held_by, f.created_at, (SELECT {{p}}outbox_numbering($2::int8[]))
+FROM {{p}}outbox_fetch({{p}}outbox_destination_number($1::text), $2::int8[], $3::int8[], $4::int8, $5::int8, $6::text[], $7::text[], $8::text[],
+    $9::timestamptz[], $10::timestamptz) f;
+
+-- name: fetch_renumbered
+-- As fetch, with two more columns: the numbers that are sent in place of the message's and of the previous one.
 /* acknowledges nothing */
 SELECT f.lane, f.aggregate_sequence, f.previous_sequence, f.message_id, f.company_id, f.message_type, f.version, f.origin, f.correlation_id,
     f.causation_id, f.traceparent, f.occurred_at, f.payload, f.revision, f.guarded, f.held_by, f.created_at, n.id,
@@ -22,7 +30,8 @@ SELECT {{p}}outbox_renew({{p}}outbox_destination_number($1::text), $2::text, $3:
 
 -- name: settle
 -- $1 destination; arrays: $2 places, $3 tenants, $4 dues, $5 aggregates, $6 tokens, $7 nexts, $8 drained, $9 delays, $10 codes, $11 texts, $12 messages;
--- $13 the server that granted the leases.
+-- $13 the server that granted the leases. It writes for every lane that it reports as settled, so that commit waits by itself.
+/* acknowledges nothing */
 SELECT s.settled FROM {{p}}outbox_settle({{p}}outbox_destination_number($1::text), $2::tid[], $3::text[], $4::timestamptz[], $5::int8[], $6::int8[],
     $7::int8[], $8::int8[], $9::int8[], $10::text[], $11::text[], $12::uuid[], $13::timestamptz) s;
 

@@ -37,7 +37,10 @@ static void *run_one(void *user) {
   one->held_by_restore = trilha_cli_log_restore(&one->outbox, one->source);
   if (trilha_relay_run(one->relay, &one->error) == TRILHA_OK) {
     trilha_outbox *outbox = NULL;
-    if (one->destination.data != NULL && trilha_outbox_open(&one->outbox, &outbox, NULL) == TRILHA_OK)
+    trilha_relay_counts counts = {0};
+    trilha_relay_counted(one->relay, &counts);
+    const bool all_sent = counts.sent > 0 && counts.failed + counts.dead == 0; /* saves a connection */
+    if (one->destination.data != NULL && !all_sent && trilha_outbox_open(&one->outbox, &outbox, NULL) == TRILHA_OK)
       (void)!trilha_outbox_breakers(outbox, note_breaker, one, NULL);
     trilha_outbox_close(outbox);
     return NULL;
