@@ -146,5 +146,6 @@ trilha_status trilha_archive_bring_back(trilha_archive *a, const trilha_archive_
   }
   trilha_buffer_done(&r.rows);
   free(all.parts);
-  return status;
+  /* The files may be deleted after this answer, also if an earlier call did the work. */
+  return status == TRILHA_OK && !job->dry_run ? trilha_store_confirm(a->store, trilha_archive_soon(), err) : status;
 }

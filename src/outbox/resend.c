@@ -101,6 +101,7 @@ static trilha_status keep_head(void *user, const trilha_cell *row, trilha_error 
 static trilha_status move_heads(resend *r, trilha_error *err) {
   TRILHA_BUFFER_SCOPED json;
   trilha_buffer_init(&json, 0);
+  if (r->count == 0) trilha_buffer_add_char(&json, '[');
   for (size_t i = 0; i < r->count; i++) {
     const planned_lane *lane = &r->lanes[i];
     trilha_buffer_add_format(&json, "%c[%lld,%lld,%d]", i == 0 ? '[' : ',', (long long)lane->aggregate_id,
@@ -227,7 +228,9 @@ static trilha_status run(resend *r, trilha_error *err) {
   if (status != TRILHA_OK) return status;
   if (r->range.message_id.data != NULL && r->counts.lanes == 0) return explain_message(r, err);
   const bool changed = r->counts.lanes > 0 || (r->options.abandon_purged && r->counts.purged > 0);
-  return changed && !r->options.dry_run ? probe(r, err) : TRILHA_OK;
+  if (r->options.dry_run) return TRILHA_OK;
+  /* Moving no head waits for a synchronous standby, which may lack what an earlier call did. */
+  return changed ? probe(r, err) : move_heads(r, err);
 }
 
 trilha_status trilha_outbox_resend(trilha_outbox *outbox, const trilha_outbox_resend_options *options,

@@ -112,9 +112,11 @@ trilha_status trilha_sealer_rotate(trilha_sealer *sealer, trilha_text audit_user
   *ret_count = 0;
   trilha_status status = trilha_sealer_need_keyring(sealer, err);
   if (status == TRILHA_OK) status = count_keys(sealer, &index, &state, err);
-  if (status != TRILHA_OK || state.old_root + state.missing_root == 0) return status;
-  status = trilha_sealer_key_store(sealer, &r.store, err);
-  if (status == TRILHA_OK && state.old_root != 0) status = audit_rotation(sealer, audit_user, state.old_root, err);
+  if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &r.store, err);
+  if (status != TRILHA_OK) return status;
+  /* The old root key is deleted after this answer, so a standby must have what an earlier call did. */
+  if (state.old_root + state.missing_root == 0) return trilha_store_confirm(r.store, TRILHA_NO_DEADLINE, err);
+  if (state.old_root != 0) status = audit_rotation(sealer, audit_user, state.old_root, err);
   while (status == TRILHA_OK && !r.finished) {
     status = rotate_batch(&r, err);
     if (status == TRILHA_OK && !r.finished && progress != NULL)

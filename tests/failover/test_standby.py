@@ -84,8 +84,11 @@ def test_commands_wait_also_when_they_find_their_work_done():
     store.write("sealed.json", json.dumps({**ORDER_TYPE, "tipo": "queixa.recebida", "schema": sealed}))
     store.write("complaint.json", '{"citizen": "maria"}')
     erase = ("subject", "erase", "maria", "-r", "asked", "--yes", "-k", "file:keys")
+    idle = (("subject", "rotate", "-k", "file:keys"), ("subject", "reapply", "-k", "file:keys"), ("log", "index"),
+            ("outbox", "resend", "-d", "bus", "--lost", "-r", "test", "--yes", "-S", "billing"),
+            ("archive", "restore", "--month", "2024-01", "--yes"))
     for words in (("keyring", "add", "keys"), ("registry", "apply", "sealed.json"),
-                  ("publish", "-t", "queixa.recebida", "-o", "app", "-k", "file:keys", "complaint.json"), erase):
+                  ("publish", "-t", "queixa.recebida", "-o", "app", "-k", "file:keys", "complaint.json"), erase, *idle):
         outcome = store.run(*words)
         assert outcome.status == 0, outcome
     with primary.standby_away():
@@ -94,6 +97,8 @@ def test_commands_wait_also_when_they_find_their_work_done():
                       ("outbox", "route", "x.*", "spare", "-S", "billing"), erase,
                       ("outbox", "pause", "-d", "spare", "-r", "test", "-S", "billing", "--store", primary.pooled)):
             expect_unknown(*words)
+            expect_unknown(*words)
+        for words in idle:
             expect_unknown(*words)
 
 
@@ -156,7 +161,7 @@ def test_reading_needs_no_standby_and_doctor_names_the_cause():
         wait_until(lambda: primary.sql("SELECT FROM pg_stat_activity WHERE state = 'idle in transaction' AND backend_xid IS NOT NULL"), "the write")
         for words in (("events", "list"), ("status",), ("restore", "status"), ("outbox", "status", "-S", "billing"), ("dlq", "list"),
                       ("outbox", "lanes", "-S", "billing"), ("outbox", "routes", "-S", "billing"), ("worker", "list", "-S", "billing"),
-                      ("init", "--dry-run"), ("doctor",)):
+                      ("init", "--dry-run"), ("restore", "detach"), ("outbox", "resend", "-d", "bus", "--lost", "-S", "billing"), ("doctor",)):
             outcome, waits = run_cancelled(*words)
             assert waits == 0 and (outcome.status == 0 or words[0] in ("status", "doctor")), (words, outcome)
     assert "no synchronous standby is connected" in outcome.out, outcome

@@ -80,9 +80,9 @@
   "make a keyring with 'trilha keyring add FILE' and give it with --keyring file:FILE or TRILHA_KEYRING", \
       "crie um chaveiro com 'trilha keyring add ARQUIVO' e informe-o com --keyring file:ARQUIVO ou TRILHA_KEYRING"
 #define REMEDY_RAISE_VERSION "register the change under a higher versao", "registre a mudança sob uma versao maior"
-#define REMEDY_REPEAT                                                  \
-  "publish it again with the same event id; it is never stored twice", \
-      "publique de novo com o mesmo id de evento; ele nunca é gravado duas vezes"
+#define REMEDY_REPEAT                                                           \
+  "repeat the command; a publish with the same event id is never stored twice", \
+      "repita o comando; uma publicação com o mesmo id de evento nunca é gravada duas vezes"
 #define REMEDY_KEYRING_SOURCE                                             \
   "write 'file:' before the path, such as --keyring file:trilha.keyring", \
       "escreva 'file:' antes do caminho, como em --keyring file:trilha.keyring"

@@ -125,10 +125,9 @@ bool trilha_pg_is_cancelled_wait(const PGresult *notice) {
 }
 
 trilha_status trilha_pg_cancelled_wait(trilha_error *err) {
-  return trilha_error_set(
-      err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
-      "the primary committed, but its wait for the synchronous standby was cancelled, so a "
-      "failover may lose the change: check the standby and repeat, a publish with the same event_id");
+  return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
+                          "the primary committed, but its wait for the synchronous standby was cancelled, so a "
+                          "failover may lose the change: check the standby, then repeat the call");
 }
 
 /* DETAIL and HINT are never shown: they repeat rows and keys. A data exception's own message repeats the value. */

@@ -13,6 +13,13 @@ typedef struct query {
 #define QUERY(name, writes, columns) {trilha_sql_postgres_operator_##name, columns, writes},
 static const query QUERIES[] = {TRILHA_STATEMENTS(QUERY)};
 
+/* The first value of a detach says that it is a dry run, which must not wait for a synchronous standby. */
+static bool writes(const trilha_statement_call *call) {
+  if (call->statement == TRILHA_STATEMENT_log_detach || call->statement == TRILHA_STATEMENT_outbox_detach)
+    return call->values[0].number == 0;
+  return QUERIES[call->statement].writes;
+}
+
 static void add_values(trilha_pg_parameters *p, const trilha_statement_call *call) {
   trilha_pg_parameters_init(p);
   for (size_t i = 0; i < call->value_count; i++) {
@@ -67,7 +74,7 @@ static trilha_status on_log(trilha_store *store, const trilha_statement_call *ca
   const trilha_pg_step step = {.sql = q->sql, .parameters = &p, .plan_anew = true, .once = true};
   const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_STATEMENT_MS);
   trilha_status status;
-  if (q->writes)
+  if (writes(call))
     status = trilha_pg_write_step(trilha_pg_of(store), &step, deadline, &r, err);
   else if (call->statement == TRILHA_STATEMENT_events_page_of_type)
     status = read_unsorted(store, &step, deadline, &r, err);
@@ -83,7 +90,7 @@ static trilha_status on_outbox(trilha_outbox_store *store, const trilha_statemen
   const query *q = &QUERIES[call->statement];
   TRILHA_BUFFER_SCOPED sql;
   trilha_buffer_init(&sql, 0);
-  if (!q->writes) trilha_buffer_add_string(&sql, TRILHA_PG_ACKNOWLEDGES_NOTHING);
+  if (!writes(call)) trilha_buffer_add_string(&sql, TRILHA_PG_ACKNOWLEDGES_NOTHING);
   trilha_buffer_add_string(&sql, q->sql);
   trilha_status status = trilha_buffer_check(&sql, err);
   if (status == TRILHA_OK) status = trilha_pg_outbox_call(trilha_pg_outbox_of(store), sql.data, &p, &r, err);
