@@ -4,9 +4,12 @@ import os
 import pathlib
 import re
 import select
+import shutil
+import socket
 import subprocess
 import tempfile
 import time
+import urllib.parse
 
 import program
 
@@ -20,7 +23,7 @@ def wait_until(condition, what, end=None):
     end = end or time.monotonic() + program.TIMEOUT_S
     while not condition():
         assert time.monotonic() < end, f"not in time: {what}"
-        time.sleep(0.1)
+        time.sleep(0.02)
 
 
 class Pair:
@@ -62,6 +65,25 @@ class Pair:
     def resume(self, node):
         subprocess.run([program.ROOT / "tools/private-postgres", "resume", self.folder / node], stdin=subprocess.DEVNULL,
                        stdout=subprocess.DEVNULL, check=True, timeout=program.TIMEOUT_S)
+
+    def pooler(self, server_port):
+        """Starts PgBouncer in transaction mode, and returns the URL through it."""
+        login = urllib.parse.urlparse(self.direct("a"))
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            port = free.getsockname()[1]
+        (self.folder / "users").write_text(f'"{login.username}" "{login.password}"\n')
+        (self.folder / "pooler.ini").write_text(
+            f"[databases]\n* = host=127.0.0.1 port={server_port}\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n"
+            f"auth_type = scram-sha-256\nauth_file = {self.folder}/users\npool_mode = transaction\nserver_login_retry = 0.1\n")
+        owner = (self.folder / "a").stat().st_uid  # PgBouncer refuses root
+        for name in ("users", "pooler.ini"):
+            os.chown(self.folder / name, owner, -1)
+        process = subprocess.Popen([shutil.which("pgbouncer") or "/usr/sbin/pgbouncer", "-q", self.folder / "pooler.ini"], user=owner)
+        CLEANUP.callback(process.wait)
+        CLEANUP.callback(process.kill)
+        url = self.url(f"127.0.0.1:{port}")
+        wait_until(lambda: subprocess.run(["psql", "-Xqc", "", url], stderr=subprocess.DEVNULL, check=False).returncode == 0, "the pooler answers")
+        return url
 
     def both(self):
         return self.url(f"127.0.0.1:{self.port('a')},127.0.0.1:{self.port('b')}")

@@ -53,7 +53,17 @@ def run(store, *words):
     return outcome.out
 
 
-def expect_working(names, how):
+def expect_maintenance(store, admin):
+    postgres.query(admin, "ALTER TABLE core.event_log DISABLE TRIGGER event_log_append_only; UPDATE core.event_log SET criado_em = '2024-01-15' "
+                          "WHERE sequence_number < 3; ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_append_only")
+    for words in (("log", "partition", "--yes"), ("archive", "run", "--to", "cold", "--yes"), ("archive", "verify"),
+                  ("archive", "restore", "--month", "2024-01", "--yes"), ("log", "maintain"), ("log", "index"), ("status",),
+                  ("outbox", "resend", "-S", "billing", "-d", "bus", "--since", "1h", "-r", "test", "--yes"),
+                  ("restore", "detach", "-r", "test", "--force", "--confirm", admin.rsplit("@", 1)[-1].partition("?")[0])):
+        run(store, *words)
+
+
+def expect_working(names, how, maintains=False):
     with hosted() as (admin, url):
         refuse(admin, names, how)
         with PostgresStore(url) as store:
@@ -69,6 +79,8 @@ def expect_working(names, how):
             assert len(run(store, "events", "replay").splitlines()) == 5
             run(store, "restore", "status")
             assert "SQLSTATE" not in store.run("doctor").out
+            if maintains:
+                expect_maintenance(store, admin)
 
 
 def test_revoked_functions():
@@ -76,7 +88,7 @@ def test_revoked_functions():
 
 
 def test_functions_that_need_another_wal_level():
-    expect_working(ALL, "55000")
+    expect_working(ALL, "55000", maintains=True)
 
 
 def test_unsupported_functions():

@@ -33,6 +33,8 @@ class Scene:
         self.early, self.late, self.idle = (Application(SERVICE, "publish", self.pair.both()) for _ in range(3))
         self.address = Forwarder(self.pair.port("a"))
         self.switched = Application(SERVICE, "publish", self.pair.url(f"127.0.0.1:{self.address.port}"))
+        self.pooler = self.pair.pooler(self.address.port)
+        self.pooled = Application(SERVICE, "publish", self.pooler)
 
     def start(self, name, *words):
         process = self.store.start(*words, stderr=name)
@@ -89,12 +91,14 @@ def test_each_process_reports_the_range_that_it_lost():
     relay("sales", "lost by serve")
     relay("billing", "lost by the worker")
     assert "lost_events" not in status()
-    assert s.switched.ask("lost") == "ok"
+    assert [s.switched.ask("lost"), s.pooled.ask("lost")] == ["ok", "ok"]
     s.pair.do("kill", "a")
     s.address.server_port = s.pair.port("b")  # the address moves before the promotion, which the session survives
     wait_until(lambda: s.switched.ask("early") == "STORE_READ_ONLY", "the standby answers")
     s.pair.fail_over()
     assert s.switched.ask("new") == "ok" and s.switched.ask("lost?") == "8-8"
+    wait_until(lambda: s.pooled.ask("new") == "ok", "the pooler has moved")
+    assert s.pooled.ask("lost?") == "9-9"
 
     wait_until(lambda: s.early.ask("new") == "ok", "publishing goes on")
     assert s.early.ask("lost?") == "0-0"
@@ -117,6 +121,9 @@ def test_a_running_handle_refuses_the_former_primary_and_doctor_finds_it():
     s.pair.do("kill", "b")
     assert {s.late.ask("misplaced") for _ in range(3)} == {"STORE_UNAVAILABLE"}
     assert not postgres.query(s.pair.direct("a"), "SELECT FROM core.event_log WHERE payload->>'pedido' = 'misplaced'")
+    s.address.server_port = s.pair.port("a")
+    wait_until(lambda: s.store.run("events", "list", "--store", s.pooler).status == 0, "the pooler has moved")
+    assert "ok" not in {s.pooled.ask("behind the pooler") for _ in range(3)}
     s.pair.resume("b")
     wait_until(lambda: s.late.ask("new") == "ok", "publishing goes on")
 

@@ -51,13 +51,13 @@ def expect_unknown(*words, **more):
 
 def test_a_publish_and_its_repetition_are_unknown_until_the_standby_has_the_event():
     primary, store = scene()
-    for url in (primary.url, primary.pooled):
-        words = (*publish(uuid.uuid4()), "--store", url)
-        with primary.standby_away():
+    both = [(*publish(uuid.uuid4()), "--store", url) for url in (primary.url, primary.pooled)]
+    with primary.standby_away():
+        for words in both:
             expect_unknown(*words)
             expect_unknown(*words)  # a duplicate, which writes nothing
             expect_unknown(*words, how="pg_terminate_backend")
-        assert store.run(*words).status == 0
+    assert [store.run(*words).status for words in both] == [0, 0]
 
 
 def test_a_statement_timeout_does_not_acknowledge_a_publish():
@@ -128,14 +128,16 @@ def test_a_reaction_whose_wait_was_cancelled_is_not_settled():
 
 def test_a_unit_of_work_and_its_empty_retry_are_unknown():
     primary, _ = scene()
-    for mode, url in (("unit", primary.url), ("unit", primary.pooled), ("deaf-unit", primary.url)):
-        unit, insert = Application(SERVICE, mode, url), f"INSERT INTO effect VALUES ('{uuid.uuid4()}') ON CONFLICT DO NOTHING"
-        with primary.standby_away():
+    units = [(Application(SERVICE, mode, url), f"INSERT INTO effect VALUES ('{uuid.uuid4()}') ON CONFLICT DO NOTHING")
+             for mode, url in (("unit", primary.url), ("unit", primary.pooled), ("deaf-unit", primary.url))]
+    with primary.standby_away():
+        for unit, insert in units:
             assert unit.ask_cancelled(primary, insert) == "COMMIT_UNKNOWN"
             assert unit.ask_cancelled(primary, insert) == "COMMIT_UNKNOWN"
             assert unit.ask("SET TRANSACTION READ ONLY") == "ok"
-        assert unit.ask(insert) == "ok"
-        with primary.standby_away():  # the server reports the transaction as committed to whoever asks afterwards
+    assert {unit.ask(insert) for unit, insert in units} == {"ok"}
+    with primary.standby_away():  # the server reports the transaction as committed to whoever asks afterwards
+        for unit, _ in units:
             assert unit.ask_cancelled(primary, "INSERT INTO effect VALUES (random())", "pg_terminate_backend") == "COMMIT_UNKNOWN"
 
 

@@ -443,7 +443,7 @@ trilha_status trilha_pg_append(trilha_store *store, const trilha_event_row *rows
     status = exchange_batch(s, c, &b, deadline, &done, err);
   if (status == TRILHA_OK) {
     fill_repeats(&b);
-    trilha_pg_remember_append(s, results, count, deadline);
+    status = trilha_pg_remember_append(s, results, count, deadline, err);
   }
   trilha_pg_give_back(s, c);
   if (status != TRILHA_OK) return status;

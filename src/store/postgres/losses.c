@@ -5,7 +5,10 @@
 #include "base/error.h"
 #include "postgres_internal.h"
 
-enum { TRUSTED_MS = 250 }; /* shorter than any failover */
+enum {
+  TRUSTED_MS = 250, /* shorter than any failover */
+  JUMP_MIN = 100000 /* a gap in the numbers that suggests one */
+};
 
 static trilha_pg_acknowledged last_acknowledged(trilha_pg_store *s) {
   pthread_mutex_lock(&s->lock);
@@ -95,8 +98,26 @@ static bool check_after_append(trilha_pg_store *s, int64_t first_stored, trilha_
   return check(s, &s->writer, &last, went_back ? first_stored : last.sequence, deadline, NULL) == TRILHA_OK;
 }
 
-void trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_result *results, size_t count,
-                               trilha_deadline deadline) {
+/* Numbers jump on a new primary and go back on a former one. Only then is the timeline worth reading behind a pooler.
+ */
+static trilha_status check_timeline(trilha_pg_store *s, int64_t first_stored, trilha_deadline deadline,
+                                    trilha_error *err) {
+  const int64_t last = last_acknowledged(s).sequence;
+  if (first_stored == 0 || (last != 0 && first_stored > last && first_stored - last < JUMP_MIN)) return TRILHA_OK;
+  trilha_pg_connection *c = &s->writer;
+  trilha_error cause = {0};
+  c->server.in_recovery = false; /* it has just written */
+  if (trilha_pg_read_timeline(c, deadline, &cause) == TRILHA_OK &&
+      trilha_pg_follow_timeline(&s->target, &c->server, deadline, &cause) == TRILHA_OK)
+    return TRILHA_OK;
+  trilha_pg_disconnect(c);
+  return trilha_error_set(err, TRILHA_OUTCOME_UNKNOWN, "STORE_COMMIT_UNKNOWN",
+                          "the pooler may have changed servers, so publish again with the same event_id: %s",
+                          cause.text);
+}
+
+trilha_status trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_result *results, size_t count,
+                                        trilha_deadline deadline, trilha_error *err) {
   const trilha_event_row *newest = &results[0].row;
   int64_t lowest = INT64_MAX, first_stored = 0;
   for (size_t i = 0; i < count; i++) {
@@ -105,8 +126,10 @@ void trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_result *r
     if (sequence > 0 && sequence < lowest) lowest = sequence;
     if (first_stored == 0 && results[i].stored) first_stored = sequence;
   }
-  if (newest->sequence_number == 0) return; /* all are in the archive */
-  if (may_change_unseen(&s->writer) && !check_after_append(s, first_stored, deadline)) return;
+  if (newest->sequence_number == 0) return TRILHA_OK; /* all are in the archive */
+  trilha_status status = s->writer.pooled ? check_timeline(s, first_stored, deadline, err) : TRILHA_OK;
+  if (status != TRILHA_OK) return status;
+  if (may_change_unseen(&s->writer) && !check_after_append(s, first_stored, deadline)) return TRILHA_OK;
   pthread_mutex_lock(&s->lock);
   trilha_pg_acknowledged *last = &s->acknowledged;
   if (last->first_sequence == 0 || lowest < last->first_sequence) last->first_sequence = lowest;
@@ -117,6 +140,7 @@ void trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_result *r
   }
   if (s->writer.pooled) last->trusted_until = trilha_deadline_in_ms(TRUSTED_MS);
   pthread_mutex_unlock(&s->lock);
+  return TRILHA_OK;
 }
 
 trilha_sequence_range trilha_pg_lost_events(trilha_store *store) {

@@ -314,9 +314,10 @@ bool trilha_pg_drop_positions(trilha_pg_connection *c, const trilha_error *failu
  * connection (`is_new`), and before other uses of a connection, whose server may have changed unseen. */
 trilha_status trilha_pg_check_losses(trilha_pg_store *s, trilha_pg_connection *c, bool is_new, trilha_deadline deadline,
                                      trilha_error *err) TRILHA_MUST_USE;
-/* Remembers a successful append. Call it while holding the writer. */
-void trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_result *results, size_t count,
-                               trilha_deadline deadline);
+/* Remembers a successful append. Call it while holding the writer. OUTCOME_UNKNOWN: a pooler led it to a former
+ * primary. */
+trilha_status trilha_pg_remember_append(trilha_pg_store *s, const trilha_append_result *results, size_t count,
+                                        trilha_deadline deadline, trilha_error *err) TRILHA_MUST_USE;
 trilha_sequence_range trilha_pg_lost_events(trilha_store *store);
 
 /* read.c. Runs queries in one REPEATABLE READ, READ ONLY transaction: one snapshot, one round trip; a second one when
