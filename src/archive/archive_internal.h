@@ -114,6 +114,8 @@ typedef struct trilha_archive_object {
   int64_t offset, size; /* of a read; a shorter file is ARCHIVE_DAMAGED */
   trilha_deadline deadline;
   const char *query; /* of a read of a bucket itself, whose `file` is "": encoded, and sorted by name */
+  /* Of a read: these adjacent row groups make up the bytes, and each must have its SHA-256. */
+  const trilha_parquet_group *first_group, *last_group;
   bool if_absent;    /* of a write to a bucket: CONFLICT if the file exists */
 } trilha_archive_object;
 
@@ -187,7 +189,7 @@ void trilha_archive_add_row(trilha_buffer *out, const trilha_event_row *row);
 
 /* --- reader.c: rows by sequence number ---------------------------------------------------------------------------- */
 
-/* A file's footer or one of its row groups. Immutable and shared. */
+/* A file's footer, or the rows of a batch of row groups or of one rare event. Immutable and shared. */
 struct trilha_archive_block {
   size_t users;
   uint64_t changes;    /* of the watch when it was read */
@@ -206,6 +208,7 @@ typedef struct trilha_archive_reader {
   trilha_archive *archive;
   trilha_deadline deadline;
   bool strict; /* the deadline bounds transfers too, because other work waits behind this read */
+  bool sequential; /* it wants every event, so it reads no rare one alone */
   int64_t boundary;
   uint64_t changes;
   trilha_archive_block *footer, *group;

@@ -146,16 +146,27 @@ trilha_status trilha_archive_fail(const trilha_archive_object *object, trilha_st
   return trilha_error_set(err, status, code, "archive file %s/%s: %s", object->location, object->file, what);
 }
 
+static bool has_hash(trilha_text bytes, const char *sha256) {
+  char found[TRILHA_ARCHIVE_HEX_SIZE];
+  trilha_archive_hash(bytes, found);
+  return strcmp(found, sha256) == 0;
+}
+
+static bool is_sound(const trilha_archive_object *object, const char *sha256, trilha_text bytes) {
+  if (object->first_group == NULL) return sha256 == NULL || has_hash(bytes, sha256);
+  bool sound = bytes.size == (size_t)object->size;
+  for (const trilha_parquet_group *g = object->first_group; sound && g <= object->last_group; g++)
+    sound = has_hash((trilha_text){bytes.data + (g->offset - object->offset), (size_t)g->size}, g->sha256);
+  return sound;
+}
+
 static trilha_status get_at(trilha_archive *a, const trilha_archive_object *object, const char *sha256,
                             trilha_buffer *out, trilha_error *err) {
-  char found[TRILHA_ARCHIVE_HEX_SIZE];
   trilha_buffer_clear(out);
   if (!trilha_buffer_reserve(out, (size_t)object->size)) return trilha_error_no_memory(err);
   trilha_status status = trilha_archive_is_bucket(object->location) ? trilha_archive_s3_get(a, object, out, err)
                                                                     : trilha_archive_folder_get(object, out, err);
-  if (status != TRILHA_OK || sha256 == NULL) return status;
-  trilha_archive_hash(trilha_buffer_text(out), found);
-  if (strcmp(found, sha256) == 0) return TRILHA_OK;
+  if (status != TRILHA_OK || is_sound(object, sha256, trilha_buffer_text(out))) return status;
   return trilha_archive_fail(object, TRILHA_CORRUPT, "ARCHIVE_DAMAGED",
                              out->size < (size_t)object->size
                                  ? "it is shorter than recorded; replace it with a good copy"

@@ -144,14 +144,14 @@ static size_t nth(const query *q, size_t n, size_t count) {
 
 static trilha_status scan_group(query *q, const trilha_parquet_group *g) {
   trilha_archive_reader *r = q->reader;
-  size_t unused = 0;
+  size_t start = 0;
   range known = assess(q, g);
   trilha_status status = count_in_database(q, &known);
   if (status == TRILHA_OK) status = count_in_columns(q, g, &known);
   if (status != TRILHA_OK || passes_over(q, &known)) return status;
-  status = trilha_archive_seek(r, g->first_sequence, &unused);
-  for (size_t n = 0; status == TRILHA_OK && n < r->group->count && !is_done(q); n++) {
-    const trilha_event_row *row = &r->group->rows[nth(q, n, r->group->count)];
+  status = trilha_archive_seek(r, g->first_sequence, &start);
+  for (size_t n = 0; status == TRILHA_OK && n < (size_t)g->rows && !is_done(q); n++) {
+    const trilha_event_row *row = &r->group->rows[start + nth(q, n, (size_t)g->rows)];
     if (!trilha_archive_search_matches(q->search, known.undecided, row)) continue;
     if (q->skip == 0 && q->left > 0) {
       status = trilha_archive_reader_deliver(r, row, &r->error);
@@ -200,7 +200,7 @@ static trilha_status add_candidate(void *user, const trilha_archive_value *c, tr
                                      .rows = c[2].number,
                                      .min_timestamp_us = c[3].number,
                                      .max_timestamp_us = c[4].number,
-                                     .summary = c[5].text};
+                                     .summary = trilha_parquet_summary_checked(c[5].text, c[0].number, c[1].number)};
   const range known = assess(files->query, &file);
   if (known.matches != 0) trilha_buffer_append(&files->ranges, &known, sizeof known);
   return trilha_buffer_check(&files->ranges, err);

@@ -115,11 +115,12 @@ static trilha_status name_file(trilha_archive_reader *r, const trilha_archive_re
   return status;
 }
 
-static trilha_status fetch(trilha_archive_reader *r, const trilha_archive_record *part, int64_t offset, int64_t size,
+/* `object` has the range of bytes. */
+static trilha_status fetch(trilha_archive_reader *r, const trilha_archive_record *part, trilha_archive_object object,
                            const char *sha256, trilha_buffer *out) {
-  const trilha_archive_object object = {
-      part->location, part->file, offset, size,
-      .deadline = r->strict ? r->deadline : trilha_deadline_in_ms(TRILHA_ARCHIVE_TRANSFER_MS)};
+  object.location = part->location;
+  object.file = part->file;
+  object.deadline = r->strict ? r->deadline : trilha_deadline_in_ms(TRILHA_ARCHIVE_TRANSFER_MS);
   const trilha_status status = trilha_archive_get(r->archive, &object, sha256, true, out, &r->error);
   const trilha_deadline renewed = trilha_deadline_in_ms(TRILHA_STATEMENT_MS);
   if (!r->strict && renewed.monotonic_ns > r->deadline.monotonic_ns) r->deadline = renewed;
@@ -135,7 +136,8 @@ static trilha_status load_footer(trilha_archive_reader *r, int64_t sequence, tri
   if (status != TRILHA_OK) return status;
   const trilha_archive_record *part = &b->part;
   if (part->bytes == 0) return not_archived(r, sequence);
-  status = fetch(r, part, part->bytes - part->footer_bytes, part->footer_bytes, part->footer_sha256, &bytes);
+  const trilha_archive_object footer = {.offset = part->bytes - part->footer_bytes, .size = part->footer_bytes};
+  status = fetch(r, part, footer, part->footer_sha256, &bytes);
   if (status != TRILHA_OK) return status;
   b->first = sequence < part->first ? sequence : part->first;
   b->last = part->last;
@@ -149,15 +151,22 @@ static trilha_status load_group(trilha_archive_reader *r, int64_t sequence, tril
   trilha_status status = trilha_archive_seek_file(r, sequence);
   if (status != TRILHA_OK) return status;
   const trilha_archive_record *part = &r->footer->part;
-  const trilha_parquet_group *group = r->footer->groups;
-  while (group->last_sequence < sequence) group++;
-  status = fetch(r, part, group->offset, group->size, group->sha256, &bytes);
+  const trilha_parquet_group *first = r->footer->groups, *end = first + r->footer->count;
+  while (first->last_sequence < sequence) first++;
+  const trilha_parquet_group *last = first;
+  if (first->rows > 1 || r->sequential) {
+    while (first->continues) first--;
+    while (last + 1 < end && last[1].continues) last++;
+  }
+  const trilha_archive_object groups = {.offset = first->offset,
+                                        .size = last->offset + last->size - first->offset,
+                                        .first_group = first,
+                                        .last_group = last};
+  status = fetch(r, part, groups, NULL, &bytes);
   if (status != TRILHA_OK) return status;
-  b->first = group == r->footer->groups ? r->footer->first : group[-1].last_sequence + 1;
-  b->last = group->last_sequence;
-  b->count = (size_t)group->rows;
-  return name_file(r, part,
-                   trilha_parquet_read_group(group, trilha_buffer_text(&bytes), &b->arena, &b->rows, &r->error));
+  b->first = first == r->footer->groups ? r->footer->first : first[-1].last_sequence + 1;
+  b->last = last->last_sequence;
+  return name_file(r, part, trilha_parquet_read_groups(first, last, trilha_buffer_text(&bytes), &b->arena, &b->rows, &b->count, &r->error));
 }
 
 trilha_status trilha_archive_read_columns(trilha_archive_reader *r, const trilha_parquet_group *group,
@@ -172,7 +181,7 @@ trilha_status trilha_archive_read_columns(trilha_archive_reader *r, const trilha
     char sha256[TRILHA_ARCHIVE_HEX_SIZE] = "";
     if ((columns & TRILHA_PARQUET_BIT(i)) == 0) continue;
     memcpy(sha256, chunk->sha256.data, chunk->sha256.size);
-    status = fetch(r, part, chunk->offset, chunk->size, sha256, &bytes);
+    status = fetch(r, part, (trilha_archive_object){.offset = chunk->offset, .size = chunk->size}, sha256, &bytes);
     if (status == TRILHA_OK)
       status = name_file(r, part,
                          trilha_parquet_read_column(group, i, trilha_buffer_text(&bytes), arena, *ret_rows, &r->error));

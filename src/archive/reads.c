@@ -75,6 +75,7 @@ static trilha_status replay_types(trilha_archive_reader *r, const trilha_text *t
 
 static trilha_status replay_group(trilha_archive_reader *r, int64_t limit, int64_t *after) {
   size_t i = 0;
+  r->sequential = true;
   trilha_status status = trilha_archive_seek(r, *after + 1, &i);
   for (; status == TRILHA_OK && i < r->group->count && r->delivered < limit; i++)
     status = trilha_archive_reader_deliver(r, &r->group->rows[i], &r->error);
@@ -246,15 +247,7 @@ typedef struct duplicate {
 static trilha_status keep_duplicate(void *user, const trilha_event_row *row, trilha_error *err) {
   const duplicate *d = user;
   *d->result = (trilha_append_result){.row = *row};
-  for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++) {
-    const trilha_parquet_column *column = &trilha_parquet_columns[i];
-    trilha_text value = trilha_parquet_value(column, row);
-    if (column->kind != TRILHA_PARQUET_STRING || value.data == NULL) continue;
-    value.data = trilha_arena_copy(d->arena, value);
-    if (value.data == NULL) return trilha_error_no_memory(err);
-    memcpy((char *)&d->result->row + column->value_at, &value, sizeof value);
-  }
-  return TRILHA_OK;
+  return trilha_parquet_row_keep(&d->result->row, d->arena) ? TRILHA_OK : trilha_error_no_memory(err);
 }
 
 /* Other publishers wait behind this read, so it keeps the append's deadline. */

@@ -1,5 +1,4 @@
 /* archive/s3_list: the files of an archive in a bucket, by ListObjectsV2. */
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -13,29 +12,19 @@ static trilha_text element(const char *from, const char *tag) {
   return at == NULL ? (trilha_text){0} : (trilha_text){at + strlen(tag), strcspn(at + strlen(tag), "<")};
 }
 
-static void add_encoded(trilha_buffer *query, trilha_text text) {
-  for (size_t i = 0; i < text.size; i++) {
-    const unsigned char c = (unsigned char)text.data[i];
-    if (c < 0x80 && (isalnum(c) || strchr("-._~", c) != NULL))
-      trilha_buffer_add_char(query, (char)c);
-    else
-      trilha_buffer_add_format(query, "%%%02X", c);
-  }
-}
-
 /* Keys are sorted and a month begins with a digit, so the listing starts at "0" and ends behind "9". */
 static void make_query(trilha_buffer *query, const char *prefix, trilha_text token) {
   trilha_buffer_clear(query);
   if (token.size > 0) {
     trilha_buffer_add_string(query, "continuation-token=");
-    add_encoded(query, token);
+    trilha_buffer_add_percent_encoded(query, token, "");
     trilha_buffer_add_char(query, '&');
   }
   trilha_buffer_add_string(query, "list-type=2");
   if (*prefix != '\0') trilha_buffer_add_string(query, "&prefix=");
-  add_encoded(query, trilha_text_of(prefix));
+  trilha_buffer_add_percent_encoded(query, trilha_text_of(prefix), "");
   trilha_buffer_add_string(query, "&start-after=");
-  add_encoded(query, trilha_text_of(prefix));
+  trilha_buffer_add_percent_encoded(query, trilha_text_of(prefix), "");
   trilha_buffer_add_char(query, '0');
 }
 

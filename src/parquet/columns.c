@@ -32,7 +32,7 @@ const trilha_parquet_column trilha_parquet_columns[TRILHA_PARQUET_COLUMNS] = {
 };
 
 const char *const trilha_parquet_keys[TRILHA_PARQUET_KEYS] = {"trilha.format", "trilha.row_group_sha256",
-                                                              "trilha.column_sha256", "trilha.row_group_summaries"};
+                                                              "trilha.column_sha256", "trilha.row_group_summaries", "trilha.row_group_batches"};
 
 trilha_text trilha_parquet_value(const trilha_parquet_column *column, const trilha_event_row *row) {
   const char *base = (const char *)row;
@@ -42,6 +42,18 @@ trilha_text trilha_parquet_value(const trilha_parquet_column *column, const tril
     return value.data == NULL && !column->optional ? TRILHA_TEXT("") : value;
   }
   return column->optional && base[column->present_at] == 0 ? (trilha_text){0} : value;
+}
+
+bool trilha_parquet_row_keep(trilha_event_row *row, trilha_arena *arena) {
+  for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++) {
+    const trilha_parquet_column *column = &trilha_parquet_columns[i];
+    trilha_text value = trilha_parquet_value(column, row);
+    if (column->kind != TRILHA_PARQUET_STRING || value.data == NULL) continue;
+    value.data = trilha_arena_copy(arena, value);
+    if (value.data == NULL) return false;
+    memcpy((char *)row + column->value_at, &value, sizeof value);
+  }
+  return true;
 }
 
 __attribute__((nonnull)) bool trilha_parquet_rows_equal(const trilha_event_row *a, const trilha_event_row *b) {

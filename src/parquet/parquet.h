@@ -4,7 +4,10 @@
  * statistics. The reader takes only files of this shape, and trusts nothing in them.
  *
  * Format 1 has ids as 16 bytes and a SHA-256 of each row group. Format 2 has ids as text, and adds a summary of each
- * row group and a SHA-256 of each column chunk that a filter may need. The writer writes format 2. */
+ * row group and a SHA-256 of each column chunk that a filter may need. The writer writes format 2.
+ *
+ * A batch is a run of row groups that is read in one request. It has one row group, unless events of rare types have
+ * been given their own. The limits of a row group hold for a batch. */
 #ifndef TRILHA_PARQUET_PARQUET_H
 #define TRILHA_PARQUET_PARQUET_H
 
@@ -61,6 +64,8 @@ typedef uint32_t trilha_parquet_set; /* of columns */
 
 /* The bytes of a row's value, borrowed from the row: an int64_t, 16 bytes or a string. Absent for NULL. */
 trilha_text trilha_parquet_value(const trilha_parquet_column *column, const trilha_event_row *row);
+/* Replaces the row's strings with copies in `arena`. False: out of memory. */
+bool trilha_parquet_row_keep(trilha_event_row *row, trilha_arena *arena);
 bool trilha_parquet_rows_equal(const trilha_event_row *a, const trilha_event_row *b);
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
@@ -80,11 +85,14 @@ size_t trilha_parquet_writer_size(const trilha_parquet_writer *writer);
 trilha_status trilha_parquet_writer_finish(trilha_parquet_writer *writer, trilha_text *ret_file,
                                            trilha_text *ret_footer, trilha_error *err) TRILHA_MUST_USE;
 
-/* The summary of the whole file, after trilha_parquet_writer_finish(). Borrowed from the writer. */
+/* The summary of the whole file with a checksum, after trilha_parquet_writer_finish(). Borrowed from the writer. */
 trilha_text trilha_parquet_writer_summary(const trilha_parquet_writer *writer);
 
 /* --- summaries ---------------------------------------------------------------------------------------------------- */
 
+/* The summary within a text of trilha_parquet_writer_summary(). Empty if the text has been changed, or is that of
+ * another range of sequence numbers. */
+trilha_text trilha_parquet_summary_checked(trilha_text stored, int64_t first, int64_t last);
 /* True: no row has this value, or a timestamp in this range. False proves nothing. An empty summary lacks nothing. */
 bool trilha_parquet_summary_lacks(trilha_text summary, size_t column, trilha_text value);
 bool trilha_parquet_summary_lacks_times(trilha_text summary, int64_t from_us, int64_t to_us);
@@ -105,6 +113,7 @@ typedef struct trilha_parquet_group {
   int64_t first_sequence, last_sequence, min_timestamp_us, max_timestamp_us;
   char sha256[2 * TRILHA_SHA256_SIZE + 1]; /* of its bytes, in hexadecimal */
   int format;                              /* of its file */
+  bool continues;                          /* it is in the batch of the row group before it */
   trilha_text summary;                     /* empty in format 1 */
   trilha_parquet_chunk chunks[TRILHA_PARQUET_COLUMNS];
 } trilha_parquet_group;
@@ -117,6 +126,10 @@ trilha_status trilha_parquet_read_footer(trilha_text footer, trilha_arena *arena
 /* `bytes` are the group->size bytes at group->offset. Returns group->rows rows. */
 trilha_status trilha_parquet_read_group(const trilha_parquet_group *group, trilha_text bytes, trilha_arena *arena,
                                         trilha_event_row **ret_rows, trilha_error *err) TRILHA_MUST_USE;
+/* The same for the adjacent row groups of a batch, from `first` to `last`. */
+trilha_status trilha_parquet_read_groups(const trilha_parquet_group *first, const trilha_parquet_group *last,
+                                         trilha_text bytes, trilha_arena *arena, trilha_event_row **ret_rows,
+                                         size_t *ret_count, trilha_error *err) TRILHA_MUST_USE;
 /* `bytes` are one column's chunk. Sets that column in group->rows zero-initialised rows. */
 trilha_status trilha_parquet_read_column(const trilha_parquet_group *group, size_t column, trilha_text bytes,
                                          trilha_arena *arena, trilha_event_row *rows,

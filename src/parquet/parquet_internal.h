@@ -16,9 +16,22 @@ enum {
   TRILHA_PARQUET_KEY_GROUP_DIGESTS,  /* 64 hexadecimal digits for each row group */
   TRILHA_PARQUET_KEY_COLUMN_DIGESTS, /* the same for each of its TRILHA_PARQUET_FILTERED chunks */
   TRILHA_PARQUET_KEY_SUMMARIES,      /* SIZE:SUMMARY for each row group */
+  TRILHA_PARQUET_KEY_BATCHES,        /* for each row group '|' if it begins a batch, or else '+' */
   TRILHA_PARQUET_KEYS
 };
 extern const char *const trilha_parquet_keys[TRILHA_PARQUET_KEYS];
+
+/* The rows of the open batch. Zero-initialised. */
+typedef struct trilha_parquet_batch {
+  trilha_buffer rows; /* trilha_event_row */
+  trilha_arena texts;
+  size_t count, bytes;
+} trilha_parquet_batch;
+
+/* Both return false when out of memory. `rare` has a zero-initialised element for each row. */
+bool trilha_parquet_batch_add(trilha_parquet_batch *batch, const trilha_event_row *row);
+bool trilha_parquet_batch_mark_rare(const trilha_parquet_batch *batch, bool *rare);
+void trilha_parquet_batch_clear(trilha_parquet_batch *batch);
 
 /* A summary while it is built. Zero-initialise all but values_max. */
 typedef struct trilha_parquet_summary {
@@ -36,6 +49,8 @@ typedef struct trilha_parquet_summary {
 void trilha_parquet_summary_add(trilha_parquet_summary *summary, const trilha_event_row *row);
 /* Appends the text, and begins a new summary. Running out of memory marks `out` as failed. */
 void trilha_parquet_summary_finish(trilha_parquet_summary *summary, trilha_buffer *out);
+/* Appends a checksum to a file's summary. */
+void trilha_parquet_summary_add_checksum(trilha_buffer *summary, int64_t first, int64_t last);
 /* These take "NUMBER:" and "SIZE:TEXT" from the start of `text`. False: it has none. */
 bool trilha_parquet_take_number(trilha_text *text, size_t *ret_number);
 bool trilha_parquet_take_text(trilha_text *text, trilha_text *ret_value);

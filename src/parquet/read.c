@@ -137,6 +137,21 @@ static bool take_values(trilha_text values[TRILHA_PARQUET_KEYS], trilha_parquet_
   return trilha_parquet_take_text(&values[TRILHA_PARQUET_KEY_SUMMARIES], &g->summary);
 }
 
+/* Without the key every row group is a batch. */
+static bool mark_batches(trilha_text marks, trilha_parquet_group *groups, size_t count) {
+  int64_t rows = 0, size = 0;
+  for (size_t i = 0; i < count && i < marks.size; i++) {
+    trilha_parquet_group *g = &groups[i];
+    g->continues = marks.data[i] == '+';
+    rows = g->rows + (g->continues ? rows : 0);
+    size = g->size + (g->continues ? size : 0);
+    if (rows > TRILHA_PARQUET_GROUP_ROWS_MAX || size > TRILHA_PARQUET_GROUP_BYTES_MAX ||
+        (g->continues && (i == 0 || g->offset != g[-1].offset + g[-1].size)))
+      return false;
+  }
+  return marks.data == NULL || marks.size == count;
+}
+
 static bool has_trailer(trilha_text footer) {
   uint32_t length = 0;
   if (footer.size < TRAILER_SIZE) return false;
@@ -171,7 +186,7 @@ trilha_status trilha_parquet_read_footer(trilha_text footer, trilha_arena *arena
   for (size_t i = 0; i < count; i++)
     if ((i > 0 && groups[i].first_sequence <= groups[i - 1].last_sequence) || !take_values(values, &groups[i]))
       return damaged("the footer", err);
-  if (values[TRILHA_PARQUET_KEY_GROUP_DIGESTS].size != 0) return damaged("the footer", err);
+  if (values[TRILHA_PARQUET_KEY_GROUP_DIGESTS].size != 0 || !mark_batches(values[TRILHA_PARQUET_KEY_BATCHES], groups, count)) return damaged("the footer", err);
   *ret_groups = groups;
   *ret_count = count;
   return TRILHA_OK;
@@ -276,18 +291,36 @@ trilha_status trilha_parquet_read_column(const trilha_parquet_group *group, size
   return read_chunk(group, column, bytes, &room, arena, rows, err);
 }
 
-trilha_status trilha_parquet_read_group(const trilha_parquet_group *group, trilha_text bytes, trilha_arena *arena,
-                                        trilha_event_row **ret_rows, trilha_error *err) {
-  if (bytes.size != (size_t)group->size) return damaged("a row group", err);
-  trilha_event_row *rows = trilha_arena_array(arena, (size_t)group->rows, sizeof *rows);
-  if (rows == NULL) return trilha_error_no_memory(err);
-  int64_t room = TRILHA_PARQUET_GROUP_BYTES_MAX;
+static trilha_status read_rows(const trilha_parquet_group *group, const char *bytes, int64_t *room, trilha_arena *arena,
+                               trilha_event_row *rows, trilha_error *err) {
   for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS && group->chunks[i].size > 0; i++) {
-    const trilha_text chunk = {bytes.data + (group->chunks[i].offset - group->offset), (size_t)group->chunks[i].size};
-    const trilha_status status = read_chunk(group, i, chunk, &room, arena, rows, err);
+    const trilha_text chunk = {bytes + (group->chunks[i].offset - group->offset), (size_t)group->chunks[i].size};
+    const trilha_status status = read_chunk(group, i, chunk, room, arena, rows, err);
     if (status != TRILHA_OK) return status;
   }
-  if (!fits_statistics(group, rows)) return damaged("a row group", err);
+  return fits_statistics(group, rows) ? TRILHA_OK : damaged("a row group", err);
+}
+
+trilha_status trilha_parquet_read_groups(const trilha_parquet_group *first, const trilha_parquet_group *last,
+                                         trilha_text bytes, trilha_arena *arena, trilha_event_row **ret_rows,
+                                         size_t *ret_count, trilha_error *err) {
+  if (bytes.size != (size_t)(last->offset + last->size - first->offset)) return damaged("a row group", err);
+  size_t count = 0;
+  for (const trilha_parquet_group *g = first; g <= last; g++) count += (size_t)g->rows;
+  trilha_event_row *rows = trilha_arena_array(arena, count, sizeof *rows), *next = rows;
+  if (rows == NULL) return trilha_error_no_memory(err);
+  int64_t room = TRILHA_PARQUET_GROUP_BYTES_MAX;
+  for (const trilha_parquet_group *g = first; g <= last; next += g->rows, g++) {
+    const trilha_status status = read_rows(g, bytes.data + (g->offset - first->offset), &room, arena, next, err);
+    if (status != TRILHA_OK) return status;
+  }
   *ret_rows = rows;
+  *ret_count = count;
   return TRILHA_OK;
+}
+
+trilha_status trilha_parquet_read_group(const trilha_parquet_group *group, trilha_text bytes, trilha_arena *arena,
+                                        trilha_event_row **ret_rows, trilha_error *err) {
+  size_t count = 0;
+  return trilha_parquet_read_groups(group, group, bytes, arena, ret_rows, &count, err);
 }

@@ -6,7 +6,11 @@
  *
  * FILTER is a Bloom filter of the summarised columns' values, with six bits in each character from '?' to '~'. A time
  * is entered as its day. The filter is empty when there are too many values, and the origins are listed all or not at
- * all. */
+ * all.
+ *
+ * A footer's SHA-256 covers its summaries. A file's summary is kept in the database, and ends with a checksum. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "parquet/parquet_internal.h"
@@ -111,6 +115,29 @@ void trilha_parquet_summary_finish(trilha_parquet_summary *s, trilha_buffer *out
                              s->origins[i].name);
   trilha_buffer_done(&s->hashes);
   *s = (trilha_parquet_summary){.values_max = s->values_max};
+}
+
+/* --- the checksum ------------------------------------------------------------------------------------------------- */
+
+enum { CHECKSUM_SIZE = 16 };
+
+static void checksum_of(trilha_text summary, int64_t first, int64_t last, char out[CHECKSUM_SIZE + 1]) {
+  const uint64_t parts[] = {hash_of(0, summary), (uint64_t)first, (uint64_t)last};
+  snprintf(out, CHECKSUM_SIZE + 1, "%016" PRIx64, hash_of(0, (trilha_text){(const char *)parts, sizeof parts}));
+}
+
+void trilha_parquet_summary_add_checksum(trilha_buffer *summary, int64_t first, int64_t last) {
+  char checksum[CHECKSUM_SIZE + 1];
+  checksum_of(trilha_buffer_text(summary), first, last, checksum);
+  trilha_buffer_add_string(summary, checksum);
+}
+
+trilha_text trilha_parquet_summary_checked(trilha_text stored, int64_t first, int64_t last) {
+  char checksum[CHECKSUM_SIZE + 1];
+  if (stored.size < CHECKSUM_SIZE) return TRILHA_TEXT("");
+  const trilha_text summary = {stored.data, stored.size - CHECKSUM_SIZE};
+  checksum_of(summary, first, last, checksum);
+  return memcmp(summary.data + summary.size, checksum, CHECKSUM_SIZE) == 0 ? summary : TRILHA_TEXT("");
 }
 
 /* --- asking ------------------------------------------------------------------------------------------------------- */

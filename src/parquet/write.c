@@ -22,7 +22,9 @@ struct trilha_parquet_writer {
   trilha_buffer values[TRILHA_PARQUET_KEYS], summary; /* of the footer's keys, and of the last group or the file */
   trilha_parquet_summary of_group, of_file;
   chunk chunks[TRILHA_PARQUET_COLUMNS];
-  size_t group_count, rows, group_rows, group_bytes;
+  trilha_parquet_batch batch;
+  size_t group_count, rows, group_rows;
+  int64_t first, last; /* sequence numbers */
 };
 
 trilha_status trilha_parquet_writer_new(trilha_parquet_writer **ret_writer, trilha_error *err) {
@@ -54,6 +56,8 @@ void trilha_parquet_writer_free(trilha_parquet_writer *w) {
   trilha_buffer_done(&w->summary);
   trilha_buffer_done(&w->of_group.hashes);
   trilha_buffer_done(&w->of_file.hashes);
+  trilha_buffer_done(&w->batch.rows);
+  trilha_arena_done(&w->batch.texts);
   trilha_buffer_done(&w->page);
   trilha_buffer_done(&w->packed);
   free(w);
@@ -206,7 +210,6 @@ static trilha_status summarise(trilha_parquet_writer *w, trilha_parquet_summary 
 }
 
 static trilha_status end_group(trilha_parquet_writer *w, trilha_error *err) {
-  if (w->group_rows == 0) return TRILHA_OK;
   const size_t start = w->file.size;
   size_t unpacked_total = 0;
   trilha_thrift_writer t = {.out = &w->groups};
@@ -236,21 +239,40 @@ static trilha_status end_group(trilha_parquet_writer *w, trilha_error *err) {
   trilha_buffer_add_format(&w->values[TRILHA_PARQUET_KEY_SUMMARIES], "%zu:", w->summary.size);
   trilha_buffer_add_text(&w->values[TRILHA_PARQUET_KEY_SUMMARIES], trilha_buffer_text(&w->summary));
   w->group_count++;
-  w->group_rows = w->group_bytes = 0;
+  w->group_rows = 0;
+  return status;
+}
+
+static void add_row(trilha_parquet_writer *w, const trilha_event_row *row) {
+  for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++)
+    add_value(&trilha_parquet_columns[i], &w->chunks[i], trilha_parquet_value(&trilha_parquet_columns[i], row),
+              w->group_rows);
+  trilha_parquet_summary_add(&w->of_group, row);
+  trilha_parquet_summary_add(&w->of_file, row);
+  w->group_rows++;
+}
+
+static trilha_status end_batch(trilha_parquet_writer *w, trilha_error *err) {
+  const trilha_event_row *rows = (const void *)w->batch.rows.data;
+  const size_t count = w->batch.count, earlier_groups = w->group_count;
+  bool rare[TRILHA_PARQUET_GROUP_ROWS_MAX] = {false};
+  trilha_status status = trilha_parquet_batch_mark_rare(&w->batch, rare) ? TRILHA_OK : trilha_error_no_memory(err);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
+    add_row(w, &rows[i]);
+    if (i + 1 < count && !rare[i] && !rare[i + 1]) continue;
+    trilha_buffer_add_char(&w->values[TRILHA_PARQUET_KEY_BATCHES], w->group_count == earlier_groups ? '|' : '+');
+    status = end_group(w, err);
+  }
+  trilha_parquet_batch_clear(&w->batch);
   return status;
 }
 
 trilha_status trilha_parquet_writer_add(trilha_parquet_writer *w, const trilha_event_row *row, trilha_error *err) {
-  for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++) {
-    trilha_text value = trilha_parquet_value(&trilha_parquet_columns[i], row);
-    add_value(&trilha_parquet_columns[i], &w->chunks[i], value, w->group_rows);
-    w->group_bytes += value.size;
-  }
-  trilha_parquet_summary_add(&w->of_group, row);
-  trilha_parquet_summary_add(&w->of_file, row);
-  w->rows++;
-  bool full = ++w->group_rows == TRILHA_PARQUET_GROUP_ROWS_MAX || w->group_bytes >= TRILHA_PARQUET_GROUP_BYTES_AIM;
-  return full ? end_group(w, err) : TRILHA_OK;
+  if (!trilha_parquet_batch_add(&w->batch, row)) return trilha_error_no_memory(err);
+  if (w->rows++ == 0) w->first = row->sequence_number;
+  w->last = row->sequence_number;
+  const bool full = w->batch.count == TRILHA_PARQUET_GROUP_ROWS_MAX || w->batch.bytes >= TRILHA_PARQUET_GROUP_BYTES_AIM;
+  return full ? end_batch(w, err) : TRILHA_OK;
 }
 
 /* --- the footer --------------------------------------------------------------------------------------------------- */
@@ -297,9 +319,11 @@ static void put_schema(trilha_thrift_writer *t) {
 
 trilha_status trilha_parquet_writer_finish(trilha_parquet_writer *w, trilha_text *ret_file, trilha_text *ret_footer,
                                            trilha_error *err) {
-  trilha_status status = end_group(w, err);
+  trilha_status status = end_batch(w, err);
   if (status == TRILHA_OK) status = summarise(w, &w->of_file, err);
   if (status != TRILHA_OK) return status;
+  trilha_parquet_summary_add_checksum(&w->summary, w->first, w->last);
+  if (w->summary.failed != TRILHA_OK) return trilha_error_no_memory(err);
   const size_t start = w->file.size;
   trilha_thrift_writer t = {.out = &w->file};
   trilha_thrift_begin(&t, 0);

@@ -17,7 +17,7 @@ resources = contextlib.ExitStack()
 COLUMNS = "event_id, tipo, versao_schema, timestamp, origem, payload, criado_em, tenant_id, aggregate_type, aggregate_key, aggregate_sequence"
 
 
-def rows_of(sizes, rare):
+def rows_of(sizes, rare, every):
     """A file for each size. In every row group the values of the event `rare` lie between common ones."""
     dice, n = random.Random(1), 0
     for index, size in enumerate(sizes):
@@ -26,16 +26,17 @@ def rows_of(sizes, rare):
             at = datetime.datetime(2020, 1 + n % 2 * 4, 1) + datetime.timedelta(seconds=n)
             common = "az"[n % 2] + ".common", "az"[n // 2 % 2], "az"[n // 4 % 2], at.isoformat()
             kind, origin, tenant, at = ("m.rare", "shop", "m", "2020-03-03T12:00:00") if n == rare else common
+            kind = "m.spread" if n % every == 1 else kind
             yield (str(uuid.UUID(int=dice.getrandbits(128))), kind, "1.0.0", at + ".00Z", origin, json.dumps({"n": n % 10, "text": dice.randbytes(40).hex()}),
                    f"{2010 + index // 12}-{index % 12 + 1:02}-15T10:00:00.00Z", tenant, "order", f"k{n // 1000}", n)
 
 
 class Archive:
-    def __init__(self, sizes, rare):
+    def __init__(self, sizes, rare, every=1):
         self.server, self.bucket, self.rare, self.events = resources.enter_context(Server()), resources.enter_context(Bucket()), rare, sum(sizes)
         folder = self.server.store
         self.log = Log(folder, self.server.database.url if self.server.database else "sqlite:trilha.db")
-        self.rows = list(rows_of(sizes, rare))
+        self.rows = list(rows_of(sizes, rare, every))
         self.log.sql(f"INSERT INTO {{core}}event_log ({COLUMNS}) VALUES " + ", ".join(map(str, self.rows)))
         self.log.publish(1)
         folder.write("trilha.yaml", (folder.path / "trilha.yaml").read_text() + self.bucket.section())
@@ -59,7 +60,7 @@ class Archive:
 
 @functools.cache
 def large_files():
-    return Archive((8192 * 2 + 100, 300), rare=8192 * 2 + 50)
+    return Archive((8192 * 2 + 100, 300), rare=8192 * 2 + 50, every=5000)
 
 
 def test_a_selective_read_downloads_at_most_a_tenth():
@@ -73,6 +74,22 @@ def test_a_selective_read_downloads_at_most_a_tenth():
                                (f"events list --limit 1 --offset {archive.events - 1}", [archive.events])):
             found, share = archive.found(read)
             assert found == expected and share <= 0.1, (read, found, share)
+
+
+def test_a_rare_type_is_read_alone_and_costs_a_full_replay_no_request():
+    archive = large_files()
+    for read in ("events replay --type m.spread", "events list --type m.spread", "events list --type m.spread --where n=1"):
+        found, share = archive.found(read)
+        assert found == [1, 5001, 10001, 15001] and share <= 0.1 and len(archive.bucket.reads) == 1 + 4, (read, found, share)
+    assert archive.found("events replay")[0] == list(range(1, archive.events + 2)) and len(archive.bucket.reads) == 2 + 4, "two footers, four batches"
+
+
+def test_a_changed_summary_hides_no_event():
+    archive = large_files()
+    [(summary,), (other,)] = archive.log.sql("SELECT summary FROM {core}archive_part ORDER BY first_sequence")
+    for wrong in (other, "?" * 20 + summary[20:], summary.replace(":shop", ":shoq"), summary[:-30], summary):
+        archive.log.sql(f"UPDATE {{core}}archive_part SET summary = '{wrong}' WHERE first_sequence = 1")
+        assert archive.found("events list --origin shop")[0] == archive.found("/api/v1/events?tenant=m")[0] == [archive.rare], wrong
 
 
 def chunks_of(archive, *columns):
