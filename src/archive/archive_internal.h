@@ -116,7 +116,7 @@ typedef struct trilha_archive_object {
   const char *query; /* of a read of a bucket itself, whose `file` is "": encoded, and sorted by name */
   /* Of a read: these adjacent row groups make up the bytes, and each must have its SHA-256. */
   const trilha_parquet_group *first_group, *last_group;
-  bool if_absent;    /* of a write to a bucket: CONFLICT if the file exists */
+  bool if_absent; /* of a write to a bucket: CONFLICT if the file exists */
 } trilha_archive_object;
 
 void trilha_archive_hash(trilha_text bytes, char out[TRILHA_ARCHIVE_HEX_SIZE]);
@@ -126,6 +126,8 @@ void trilha_archive_settings_free(trilha_archive_settings *settings);
 /* Sets an error whose text begins with the file's full name. */
 trilha_status trilha_archive_fail(const trilha_archive_object *object, trilha_status status, const char *code,
                                   const char *what, trilha_error *err);
+/* The error of a transfer that its caller has ended. */
+trilha_status trilha_archive_stopped(const trilha_archive_object *object, trilha_error *err);
 /* Replaces the content of `out` with bytes that have this SHA-256; NULL accepts any, and a shorter file. With
  * `or_moved`, a failure is followed by a try at the configured location and at the one that the catalogue has now. */
 trilha_status trilha_archive_get(trilha_archive *a, const trilha_archive_object *object, const char *sha256,
@@ -207,7 +209,7 @@ struct trilha_archive_block {
 typedef struct trilha_archive_reader {
   trilha_archive *archive;
   trilha_deadline deadline;
-  bool strict; /* the deadline bounds transfers too, because other work waits behind this read */
+  bool strict;     /* the deadline bounds transfers too, because other work waits behind this read */
   bool sequential; /* it wants every event, so it reads no rare one alone */
   int64_t boundary;
   uint64_t changes;

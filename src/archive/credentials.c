@@ -53,7 +53,9 @@ trilha_status trilha_archive_read_secret_file(const char *path, trilha_archive_c
   trilha_buffer text = {0};
   trilha_status status = read_private_file("secret_access_key_file", path, &text, err);
   const char *line = status == TRILHA_OK ? trilha_buffer_text(&text).data : "";
-  const trilha_text secret = {line, strcspn(line, "\r\n")};
+  line += strspn(line, " \t\r\n"); /* a pasted key often has blanks around it */
+  trilha_text secret = {line, strcspn(line, "\r\n")};
+  while (secret.size > 0 && (line[secret.size - 1] == ' ' || line[secret.size - 1] == '\t')) secret.size--;
   if (status == TRILHA_OK &&
       (secret.size == 0 || !copy_value(c->secret_access_key, sizeof c->secret_access_key, secret)))
     status = trilha_error_set(err, TRILHA_USAGE, "ARCHIVE_SETTING_INVALID",

@@ -146,6 +146,10 @@ trilha_status trilha_archive_fail(const trilha_archive_object *object, trilha_st
   return trilha_error_set(err, status, code, "archive file %s/%s: %s", object->location, object->file, what);
 }
 
+trilha_status trilha_archive_stopped(const trilha_archive_object *object, trilha_error *err) {
+  return trilha_archive_fail(object, TRILHA_UNAVAILABLE, "ARCHIVE_UNAVAILABLE", "the reader is stopping", err);
+}
+
 static bool has_hash(trilha_text bytes, const char *sha256) {
   char found[TRILHA_ARCHIVE_HEX_SIZE];
   trilha_archive_hash(bytes, found);
@@ -163,6 +167,7 @@ static bool is_sound(const trilha_archive_object *object, const char *sha256, tr
 static trilha_status get_at(trilha_archive *a, const trilha_archive_object *object, const char *sha256,
                             trilha_buffer *out, trilha_error *err) {
   trilha_buffer_clear(out);
+  if (trilha_deadline_stopped(object->deadline)) return trilha_archive_stopped(object, err);
   if (!trilha_buffer_reserve(out, (size_t)object->size)) return trilha_error_no_memory(err);
   trilha_status status = trilha_archive_is_bucket(object->location) ? trilha_archive_s3_get(a, object, out, err)
                                                                     : trilha_archive_folder_get(object, out, err);

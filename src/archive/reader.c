@@ -96,7 +96,7 @@ bool trilha_archive_reader_must_repeat(trilha_archive_reader *r, trilha_status s
 trilha_status trilha_archive_reader_deliver(void *user, const trilha_event_row *row, trilha_error *err) {
   trilha_archive_reader *r = user;
   if (is_stale(r)) return TRILHA_CANCELLED;
-  trilha_status status = r->visit(r->user, row, err);
+  trilha_status status = r->visit == NULL ? TRILHA_OK : r->visit(r->user, row, err);
   r->visitor_failed = status != TRILHA_OK;
   r->delivered++;
   r->last_delivered = row->sequence_number;
@@ -120,10 +120,11 @@ static trilha_status fetch(trilha_archive_reader *r, const trilha_archive_record
                            const char *sha256, trilha_buffer *out) {
   object.location = part->location;
   object.file = part->file;
-  object.deadline = r->strict ? r->deadline : trilha_deadline_in_ms(TRILHA_ARCHIVE_TRANSFER_MS);
+  object.deadline = r->deadline;
+  if (!r->strict) object.deadline.monotonic_ns = trilha_deadline_in_ms(TRILHA_ARCHIVE_TRANSFER_MS).monotonic_ns;
   const trilha_status status = trilha_archive_get(r->archive, &object, sha256, true, out, &r->error);
   const trilha_deadline renewed = trilha_deadline_in_ms(TRILHA_STATEMENT_MS);
-  if (!r->strict && renewed.monotonic_ns > r->deadline.monotonic_ns) r->deadline = renewed;
+  if (!r->strict && renewed.monotonic_ns > r->deadline.monotonic_ns) r->deadline.monotonic_ns = renewed.monotonic_ns;
   return status;
 }
 
@@ -166,7 +167,9 @@ static trilha_status load_group(trilha_archive_reader *r, int64_t sequence, tril
   if (status != TRILHA_OK) return status;
   b->first = first == r->footer->groups ? r->footer->first : first[-1].last_sequence + 1;
   b->last = last->last_sequence;
-  return name_file(r, part, trilha_parquet_read_groups(first, last, trilha_buffer_text(&bytes), &b->arena, &b->rows, &b->count, &r->error));
+  return name_file(
+      r, part,
+      trilha_parquet_read_groups(first, last, trilha_buffer_text(&bytes), &b->arena, &b->rows, &b->count, &r->error));
 }
 
 trilha_status trilha_archive_read_columns(trilha_archive_reader *r, const trilha_parquet_group *group,

@@ -212,7 +212,7 @@ static trilha_status archived_by_id(trilha_archive_reader *r, const unsigned cha
   int64_t sequence = 0;
   trilha_status status = locate(r->archive, event_id, r->deadline, &sequence, &r->error);
   if (status != TRILHA_OK) return status;
-  if (sequence != 0) return trilha_archive_deliver_one(r, sequence);
+  if (sequence != 0) return r->visit == NULL ? TRILHA_OK : trilha_archive_deliver_one(r, sequence);
   /* A restore may have put it back since the database was asked. */
   return r->archive->database->event_by_id(r->archive->store, event_id, r->deadline, trilha_archive_reader_deliver, r,
                                            &r->error);

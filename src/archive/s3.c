@@ -16,11 +16,12 @@ enum {
   ANSWERED_ATTEMPTS = 7,
   UNANSWERED_ATTEMPTS = 4
 };
-enum { CONNECT_MS = 10000, STALLED_S = 60, BEYOND_THE_END = 416 };
+enum { CONNECT_MS = 10000, STALLED_S = 60, STOP_POLL_MS = 100, BEYOND_THE_END = 416 };
 
 #define UNRESERVED "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-~/"
 
 typedef struct exchange {
+  trilha_archive *archive;
   CURL *curl;
   const trilha_archive_object *object;
   trilha_archive_settings *settings;
@@ -71,6 +72,20 @@ static size_t on_upload(char *data, size_t one, size_t room, void *user) {
   if (size > 0) memcpy(data, e->upload.data + e->uploaded, size);
   e->uploaded += size;
   return size;
+}
+
+/* Settings with a problem, such as those of a service that stops, also end the requests under way. */
+static bool must_stop(const exchange *e) {
+  pthread_mutex_lock(&e->archive->mutex);
+  const bool withdrawn = e->archive->settings != NULL && *e->archive->settings->problem != '\0';
+  pthread_mutex_unlock(&e->archive->mutex);
+  return withdrawn || trilha_deadline_stopped(e->object->deadline);
+}
+
+/* libcurl calls it at least once a second. */
+static int on_progress(void *user, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d) {
+  (void)a, (void)b, (void)c, (void)d;
+  return must_stop(user);
 }
 
 static bool add_header(struct curl_slist **headers, const char *name, const char *value) {
@@ -142,6 +157,9 @@ static CURLcode set_up(exchange *e, struct curl_slist *headers) {
   SET(CURLOPT_HTTPHEADER, headers);
   SET(CURLOPT_WRITEFUNCTION, on_data);
   SET(CURLOPT_WRITEDATA, e);
+  SET(CURLOPT_NOPROGRESS, 0L);
+  SET(CURLOPT_XFERINFOFUNCTION, on_progress);
+  SET(CURLOPT_XFERINFODATA, e);
   SET(CURLOPT_READFUNCTION, on_upload);
   SET(CURLOPT_READDATA, e);
   SET(CURLOPT_UPLOAD, e->upload.data == NULL ? 0L : 1L);
@@ -181,6 +199,7 @@ static trilha_status perform(trilha_archive *a, exchange *e, trilha_error *err) 
   trilha_deadline retry_until = TRILHA_NO_DEADLINE;
   bool renewed = false;
   for (int attempts = 1; !attempt(e); attempts++) {
+    if (must_stop(e)) return trilha_archive_stopped(e->object, err);
     const trilha_s3_fault fault = trilha_s3_classify(&e->answer);
     if (fault == TRILHA_S3_CREDENTIALS && !renewed) {
       const trilha_status status = trilha_archive_credentials_renew(a, e->settings, e->object, &renewed, err);
@@ -193,7 +212,8 @@ static trilha_status perform(trilha_archive *a, exchange *e, trilha_error *err) 
         attempts >= (e->answer.code == CURLE_OK ? ANSWERED_ATTEMPTS : UNANSWERED_ATTEMPTS) ||
         trilha_deadline_left_ms(e->object->deadline, ms + 1) <= ms)
       return trilha_s3_explain(&e->answer, e->object, trilha_archive_credentials_have_source(e->settings), err);
-    trilha_clock_sleep_ms(ms);
+    for (const trilha_deadline end = trilha_deadline_in_ms(ms); !trilha_deadline_passed(end) && !must_stop(e);)
+      trilha_clock_sleep_ms(trilha_deadline_left_ms(end, STOP_POLL_MS));
   }
   return TRILHA_OK;
 }
@@ -221,6 +241,7 @@ static trilha_status transfer(trilha_archive *a, exchange *e, trilha_error *err)
 }
 
 static trilha_status request(trilha_archive *a, exchange *e, trilha_error *err) {
+  e->archive = a;
   e->settings = trilha_archive_settings_copy(a);
   trilha_status status = e->settings == NULL ? trilha_error_no_memory(err) : transfer(a, e, err);
   trilha_archive_settings_free(e->settings);

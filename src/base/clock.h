@@ -45,8 +45,17 @@ static inline int64_t trilha_stopwatch_ns(trilha_stopwatch *watch) {
 /* A point on the monotonic clock; never INT64_MAX unless "no deadline". */
 typedef struct trilha_deadline {
   int64_t monotonic_ns;
+  /* Optional: a bool or atomic_bool that another thread sets. It ends the archive's transfers, which no time bounds. */
+  const volatile void *stop;
 } trilha_deadline;
-#define TRILHA_NO_DEADLINE ((trilha_deadline){INT64_MAX})
+#define TRILHA_NO_DEADLINE ((trilha_deadline){.monotonic_ns = INT64_MAX})
+static inline trilha_deadline trilha_deadline_or_stop(trilha_deadline d, const volatile void *stop) {
+  d.stop = stop;
+  return d;
+}
+static inline bool trilha_deadline_stopped(trilha_deadline d) {
+  return d.stop != NULL && __atomic_load_n((const volatile bool *)d.stop, __ATOMIC_RELAXED);
+}
 trilha_deadline trilha_deadline_in_ms(int64_t ms);
 bool trilha_deadline_passed(trilha_deadline d);
 /* Milliseconds left, rounded up, at least 0; `cap` bounds it (and is the answer without a deadline). */

@@ -59,7 +59,16 @@ trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const tril
   trilha_reprocess_how chosen = *how;
   chosen.ids = (const int64_t *)(const void *)ids.data;
   chosen.id_count = ids.size / sizeof *chosen.ids;
-  for (size_t i = 0; i < chosen.id_count; i++)
-    if (chosen.ids[i] == 0) return trilha_reprocess_rows(r, how, ret_done, err);
-  return trilha_reprocess_rows(r, &chosen, ret_done, err);
+  bool all = false;
+  for (size_t i = 0; i < chosen.id_count; i++) all |= chosen.ids[i] == 0;
+  trilha_error own = {0};
+  status = trilha_reprocess_rows(r, all ? how : &chosen, ret_done, &own);
+  if (status == TRILHA_OK || !trilha_reprocess_left_unreadable(&own)) return trilha_error_copy(err, &own);
+  /* A consumer that has caught up must not end because an old file is out of reach. */
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", how->colonia);
+  trilha_fields_error(&fields, &own);
+  trilha_emit(r->diagnostics, TRILHA_WARNING, "dlq.event_unreadable",
+              "dead letters stay pending, because their archived events could not be read", &fields);
+  return TRILHA_OK;
 }

@@ -23,6 +23,8 @@ trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, tri
 trilha_status trilha_chosen_request(const trilha_reprocessor *r, trilha_text colonia, const int64_t *ids, size_t count,
                                     const trilha_audit_row *audit, unsigned wait_ms, trilha_reprocessed *ret_done,
                                     trilha_error *err) TRILHA_MUST_USE;
+/* Whether this error of trilha_reprocess_rows() only says that some archived events could not be read. */
+bool trilha_reprocess_left_unreadable(const trilha_error *error);
 /* trilha_reprocess_rows() for the requests that the lease's holder has just taken: all pending dead letters, or only
  * the chosen ones. */
 trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const trilha_lease *lease,

@@ -14,7 +14,7 @@
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
 
-enum { TAKE_LEASE_MS = 30000, POLL_MS = 50, WAIT_DEFAULT_MS = 30000 };
+enum { TAKE_LEASE_MS = 30000, POLL_MS = 50, WAIT_DEFAULT_MS = 30000, SLOW_FAILURE_MS = 2000 };
 
 static trilha_deadline soon(void) {
   return trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);
@@ -70,7 +70,9 @@ static void holding_end(holding *h) {
 /* The row that is being run again. */
 typedef struct retry {
   const trilha_reprocessor *r;
+  const trilha_reprocess_how *how;
   trilha_reprocessed *done;
+  bool wanted;
   int64_t id, token, lease_ms, attempts; /* id 0: none was taken */
   unsigned char event_id[16];
   trilha_arena arena;
@@ -78,11 +80,18 @@ typedef struct retry {
   trilha_due_event due;
 } retry;
 
+static trilha_status note_event(void *user, const trilha_dead_letter_row *row, trilha_error *err) {
+  retry *t = user;
+  t->wanted = t->how->type_count == 0;
+  for (size_t i = 0; i < t->how->type_count; i++) t->wanted |= trilha_text_equal(t->how->types[i], row->tipo);
+  memcpy(t->event_id, row->event_id, sizeof t->event_id);
+  return TRILHA_OK;
+}
+
 static trilha_status take_row(void *user, const trilha_dead_letter_row *row, trilha_error *err) {
   retry *t = user;
   t->id = row->id;
   t->attempts = row->tentativas;
-  memcpy(t->event_id, row->event_id, sizeof t->event_id);
   return TRILHA_OK;
 }
 
@@ -150,12 +159,11 @@ static trilha_status run_row(const trilha_reprocess_how *how, retry *t, trilha_e
   trilha_caller caller = {.bus = r->bus, .store = r->store, .options = &options, .current = how->current};
   trilha_call call = {
       .op = &retry_feed, .feed = t, .events = &t->event, .due = &t->due, .count = 1, .attempt = t->attempts};
-  trilha_status status = r->store->op->event_by_id(r->store, t->event_id, soon(), load, t, err);
-  if (status == TRILHA_OK && t->attempts >= trilha_deadletter_max_attempts(r->deadletter, how->max_attempts))
+  trilha_status status = TRILHA_OK;
+  if (t->attempts >= trilha_deadletter_max_attempts(r->deadletter, how->max_attempts))
     status = r->store->delivery->dead_letter_last_attempt(r->store, t->id, t->token, soon(), err);
   if (status == TRILHA_OK) status = trilha_call_deliver(&caller, &call, err);
   trilha_caller_done(&caller);
-  trilha_arena_done(&t->arena);
   return status;
 }
 
@@ -200,38 +208,70 @@ static void say_overtaken(const trilha_reprocessor *r, const retry *t, const tri
               "a retry took longer than its lease and changed nothing", &fields);
 }
 
+/* The event is read before its row is taken, so that an unreadable archive costs the row no attempt. */
+static trilha_status read_event(retry *t, int64_t id, const atomic_bool *stop, trilha_error *err) {
+  trilha_store *store = t->r->store;
+  const trilha_dead_letter_filter filter = {.colonia = t->how->colonia, .status = TRILHA_TEXT("pendente"), .id = id};
+  const trilha_status status =
+      store->delivery->dead_letters_list(store, &filter, id - 1, 1, soon(), note_event, t, err);
+  if (status != TRILHA_OK || !t->wanted) return status;
+  return store->op->event_by_id(store, t->event_id, trilha_deadline_or_stop(soon(), stop), load, t, err);
+}
+
 /* *audit: written with the first row that is taken, NULL from there on. */
-static trilha_status run_id(const trilha_reprocessor *r, const trilha_reprocess_how *how, holding *held, int64_t id,
-                            const trilha_audit_row **audit, trilha_reprocessed *done, trilha_error *err) {
-  retry t = {.r = r, .done = done, .lease_ms = held->lease_ms};
+static trilha_status run_id(retry *t, holding *held, int64_t id, const trilha_audit_row **audit, trilha_error *err) {
+  const trilha_reprocessor *r = t->r;
+  const trilha_reprocess_how *how = t->how;
   trilha_error own = {0};
-  trilha_status status = trilha_bus_can_call(r->bus, how->colonia, err);
-  if (status != TRILHA_OK) return status;
-  status = r->store->delivery->dead_letters_take(r->store, how->colonia, how->types, how->type_count, &id, 1, 1,
-                                                 TRILHA_TEXT("reprocess"), t.lease_ms, *audit, soon(), take_row, &t,
-                                                 &t.token, err);
-  if (status != TRILHA_OK || t.id == 0) return status;
+  trilha_status status = r->store->delivery->dead_letters_take(r->store, how->colonia, how->types, how->type_count, &id,
+                                                               1, 1, TRILHA_TEXT("reprocess"), t->lease_ms, *audit,
+                                                               soon(), take_row, t, &t->token, err);
+  if (status != TRILHA_OK || t->id == 0) return status;
   *audit = NULL;
-  hold(held, t.id, t.token);
-  status = run_row(how, &t, &own);
+  hold(held, t->id, t->token);
+  status = run_row(how, t, &own);
   hold(held, 0, 0);
   if (status != TRILHA_CONFLICT) return trilha_error_copy(err, &own);
-  say_overtaken(r, &t, &own); /* stopped or cut off past the lease: somebody else has the row now */
+  say_overtaken(r, t, &own); /* stopped or cut off past the lease: somebody else has the row now */
   return TRILHA_OK;
 }
 
+bool trilha_reprocess_left_unreadable(const trilha_error *error) {
+  return strncmp(error->code, "ARCHIVE_", strlen("ARCHIVE_")) == 0;
+}
+
+/* Rows whose archived event cannot be read stay pending, and the first such error is returned after the other rows.
+ * After a slow failure no more files are tried, because each could take as long. */
 static trilha_status run_all(const trilha_reprocessor *r, const trilha_reprocess_how *how, const int64_t *ids,
                              size_t count, const trilha_audit_row **audit, trilha_reprocessed *done,
                              trilha_error *err) {
   holding held;
+  trilha_error unreadable = {0};
+  atomic_bool skips_files = false;
   trilha_status status = holding_begin(&held, r, how->lease_ms, err);
   if (status != TRILHA_OK) return status;
   for (size_t at = 0; status == TRILHA_OK && at < count; at++) {
     if (how->stop != NULL && atomic_load(how->stop)) break;
-    status = run_id(r, how, &held, ids[at], audit, done, err);
+    retry t = {.r = r, .how = how, .done = done, .lease_ms = held.lease_ms};
+    trilha_error own = {0};
+    const trilha_deadline slow = trilha_deadline_in_ms(SLOW_FAILURE_MS);
+    status = trilha_bus_can_call(r->bus, how->colonia, &own);
+    if (status == TRILHA_OK && ids[at] > 0)
+      status = read_event(&t, ids[at], atomic_load(&skips_files) ? &skips_files : how->stop, &own);
+    if (status != TRILHA_OK && trilha_reprocess_left_unreadable(&own)) {
+      if (unreadable.status == TRILHA_OK) unreadable = own;
+      if (trilha_deadline_passed(slow)) atomic_store(&skips_files, true);
+      done->failed++;
+      status = TRILHA_OK;
+    } else if (status != TRILHA_OK) {
+      trilha_error_copy(err, &own);
+    } else if (t.wanted) {
+      status = run_id(&t, &held, ids[at], audit, err);
+    }
+    trilha_arena_done(&t.arena);
   }
   holding_end(&held);
-  return status;
+  return status == TRILHA_OK ? trilha_error_copy(err, &unreadable) : status;
 }
 
 trilha_status trilha_reprocess_rows(const trilha_reprocessor *r, const trilha_reprocess_how *how,

@@ -52,9 +52,9 @@ static trilha_status read_page(trilha_consumer *c, page *p, trilha_error *err) {
   p->events = trilha_arena_array(&p->arena, TRILHA_CONSUMER_PAGE_ROWS, sizeof *p->events);
   p->due = trilha_arena_array(&p->arena, TRILHA_CONSUMER_PAGE_ROWS, sizeof *p->due);
   if (p->events == NULL || p->due == NULL) return trilha_error_no_memory(err);
-  trilha_status status =
-      c->store->delivery->events_due(c->store, c->options.colonia, c->positions, c->options.type_count, &c->mark,
-                                     TRILHA_CONSUMER_PAGE_ROWS, soon(), take, p, p->scanned_to, &own);
+  trilha_status status = c->store->delivery->events_due(
+      c->store, c->options.colonia, c->positions, c->options.type_count, &c->mark, TRILHA_CONSUMER_PAGE_ROWS,
+      trilha_deadline_or_stop(soon(), &c->stopping), take, p, p->scanned_to, &own);
   if (p->full) return TRILHA_OK;
   return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(err, &own);
 }
@@ -309,7 +309,7 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
     }
     ended = !passes_by_itself(&own);
     if (ended) break;
-    say_retry(c, &own);
+    if (!atomic_load(&c->stopping)) say_retry(c, &own);
     trilha_consumer_pause(c, RETRY_MS);
     status = TRILHA_OK;
   }

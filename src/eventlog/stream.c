@@ -55,9 +55,10 @@ static trilha_status read_page(trilha_eventlog *log, const trilha_stream_options
   p->count = 0;
   p->bytes = 0;
   p->full = false;
-  trilha_status status =
-      log->store->op->events_after(log->store, cursor, options->types, options->type_count, STREAM_PAGE_ROWS,
-                                   trilha_deadline_in_ms(TRILHA_READ_TIMEOUT_MS), take, p, ret_scanned_to, err);
+  trilha_status status = log->store->op->events_after(
+      log->store, cursor, options->types, options->type_count, STREAM_PAGE_ROWS,
+      trilha_deadline_or_stop(trilha_deadline_in_ms(TRILHA_READ_TIMEOUT_MS), options->stop), take, p, ret_scanned_to,
+      err);
   /* The events before a file that cannot be read are delivered; the next page meets that file again. */
   if (status != TRILHA_OK && p->count > 0 && strncmp(err->code, "ARCHIVE_", strlen("ARCHIVE_")) == 0) p->full = true;
   if (p->full) {
@@ -167,6 +168,7 @@ static trilha_status stream(trilha_eventlog *log, const trilha_stream_options *o
     if (options->until != 0 && *cursor >= options->until) return TRILHA_OK;
     int64_t scanned_to = *cursor;
     trilha_status status = read_page(log, options, *cursor, p, &scanned_to, err);
+    if (status == TRILHA_UNAVAILABLE && asked_to_stop(options)) break;
     if (status == TRILHA_OK && options->follow) status = check_log(log, &mark, *cursor, err);
     if (trilha_eventlog_waits_out(log, options, status, &in_outage, err)) continue;
     if (status == TRILHA_OK) status = deliver(p, options, handler, user, cursor, err);

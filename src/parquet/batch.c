@@ -10,7 +10,8 @@ enum { RARE_EVENTS_MAX = 4, ROWS_PER_RARE_EVENT = 256 };
 
 bool trilha_parquet_batch_add(trilha_parquet_batch *b, const trilha_event_row *row) {
   trilha_event_row copy = *row;
-  for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++) b->bytes += trilha_parquet_value(&trilha_parquet_columns[i], row).size;
+  for (size_t i = 0; i < TRILHA_PARQUET_COLUMNS; i++)
+    b->bytes += trilha_parquet_value(&trilha_parquet_columns[i], row).size;
   if (!trilha_parquet_row_keep(&copy, &b->texts)) return false;
   trilha_buffer_append(&b->rows, &copy, sizeof copy);
   b->count++;

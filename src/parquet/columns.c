@@ -32,7 +32,8 @@ const trilha_parquet_column trilha_parquet_columns[TRILHA_PARQUET_COLUMNS] = {
 };
 
 const char *const trilha_parquet_keys[TRILHA_PARQUET_KEYS] = {"trilha.format", "trilha.row_group_sha256",
-                                                              "trilha.column_sha256", "trilha.row_group_summaries", "trilha.row_group_batches"};
+                                                              "trilha.column_sha256", "trilha.row_group_summaries",
+                                                              "trilha.row_group_batches"};
 
 trilha_text trilha_parquet_value(const trilha_parquet_column *column, const trilha_event_row *row) {
   const char *base = (const char *)row;

@@ -186,7 +186,9 @@ trilha_status trilha_parquet_read_footer(trilha_text footer, trilha_arena *arena
   for (size_t i = 0; i < count; i++)
     if ((i > 0 && groups[i].first_sequence <= groups[i - 1].last_sequence) || !take_values(values, &groups[i]))
       return damaged("the footer", err);
-  if (values[TRILHA_PARQUET_KEY_GROUP_DIGESTS].size != 0 || !mark_batches(values[TRILHA_PARQUET_KEY_BATCHES], groups, count)) return damaged("the footer", err);
+  if (values[TRILHA_PARQUET_KEY_GROUP_DIGESTS].size != 0 ||
+      !mark_batches(values[TRILHA_PARQUET_KEY_BATCHES], groups, count))
+    return damaged("the footer", err);
   *ret_groups = groups;
   *ret_count = count;
   return TRILHA_OK;

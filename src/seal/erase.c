@@ -73,10 +73,6 @@ static trilha_status load(worklist *w, const trilha_key_row *index, trilha_error
   return status == TRILHA_OK ? trilha_ledger_read(w->sealer->ledger, add_entry, w, err) : status;
 }
 
-static trilha_status ignore_row(void *user, const trilha_event_row *row, trilha_error *err) {
-  return TRILHA_OK;
-}
-
 static trilha_status find_pending(worklist *w, trilha_error *err) {
   TRILHA_BUFFER_SCOPED rows = {0};
   trilha_store *log = w->sealer->parts.log;
@@ -86,7 +82,7 @@ static trilha_status find_pending(worklist *w, trilha_error *err) {
     tombstone_id(&e->entry.name, id);
     trilha_status status = trilha_key_rows_of(w->keys, &e->entry.name, &rows, err);
     if (status != TRILHA_OK) return status;
-    status = log->op->event_by_id(log, id, trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS), ignore_row, NULL, err);
+    status = log->op->event_by_id(log, id, trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS), NULL, NULL, err);
     if (status != TRILHA_OK && status != TRILHA_NOT_FOUND) return status;
     const trilha_key_row *row = trilha_key_rows_find(&rows, &e->entry.name);
     e->key_left = row == NULL || row->erased_at[0] == '\0';

@@ -139,6 +139,32 @@ static bool concerns_all_tenants(const route *r) {
          strncmp(r->path, outboxes, sizeof outboxes - 1) != 0;
 }
 
+/* A slow archive can hold a request for an hour, so readers of events leave one worker to the other routes. */
+static void run_reader(trilha_call *call, const route *r) {
+  enum { WAIT_MS = 2000, POLL_MS = 2 };
+  trilha_serve *serve = call->serve;
+  const trilha_deadline gives_up = trilha_deadline_in_ms(WAIT_MS);
+  pthread_mutex_lock(&serve->sample.mutex);
+  const bool has_archive = serve->sample.log.log.archive_parts > 0;
+  pthread_mutex_unlock(&serve->sample.mutex);
+  while (atomic_fetch_add(&serve->readers, 1) >= serve->readers_most && has_archive) {
+    atomic_fetch_sub(&serve->readers, 1);
+    if (trilha_deadline_passed(gives_up)) {
+      trilha_answer_problem(call->answer, 503, "ARCHIVE_UNAVAILABLE", "too many slow reads of events; retry later");
+      trilha_http_answer_header_add(call->answer, "Retry-After", "5");
+      return;
+    }
+    trilha_clock_sleep_ms(POLL_MS);
+  }
+  r->run(call);
+  atomic_fetch_sub(&serve->readers, 1);
+}
+
+static bool reads_events(const route *r) {
+  return r->route == TRILHA_ROUTE_EVENTS || r->route == TRILHA_ROUTE_EVENT || r->route == TRILHA_ROUTE_TRACE ||
+         r->route == TRILHA_ROUTE_EVENTS_SEARCH || r->route == TRILHA_ROUTE_PAYLOAD_SEARCH;
+}
+
 static trilha_route run(trilha_call *call) {
   const route *r = find(call->request, call->operands);
   TRILHA_BUFFER_SCOPED memory;
@@ -154,7 +180,7 @@ static trilha_route run(trilha_call *call) {
   else if (!trilha_operands_decode(call->operands, &memory))
     trilha_answer_problem(call->answer, 400, "PATH_INVALID", "the path is not percent-encoded UTF-8");
   else if (!concerns_all_tenants(r) || trilha_api_all_tenants(call))
-    r->run(call);
+    reads_events(r) ? run_reader(call, r) : r->run(call);
   return r->route;
 }
 

@@ -118,6 +118,7 @@ trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_ser
   serve->stop_ms = trilha_config_number(config, TRILHA_SETTING_LIMITS_STOP_MS);
   serve->alert_at = trilha_config_number(config, TRILHA_SETTING_DEAD_LETTERS_ALERT_AT);
   serve->reprocess_wait_ms = (unsigned)trilha_config_number(config, TRILHA_SETTING_API_REPROCESS_WAIT_MS);
+  serve->readers_most = workers < 2 ? 1 : workers - 1;
   serve->reprocess_most = workers < 2 ? 1 : workers / 2;
   trilha_status status = gate_start(serve, config, err);
   if (status == TRILHA_OK) status = trilha_error_map_new(&serve->errors, err);
@@ -224,7 +225,7 @@ unsigned trilha_serve_status_port(const trilha_serve *serve) {
 
 void trilha_serve_stop(trilha_serve *serve) {
   if (serve == NULL) return;
-  /* A query of a slow bucket could take an hour. Without settings it ends at its next transfer. */
+  /* A query of a slow bucket could take an hour. Settings with a problem end its transfers. */
   const trilha_archive_options ended = {.size = sizeof ended, .problem = "the service is stopping"};
   if (!trilha_http_drain(serve->api, serve->stop_ms)) (void)!trilha_archive_configure(serve->handle, &ended, NULL);
   trilha_http_stop(serve->api, 0);

@@ -284,9 +284,9 @@ struct trilha_serve {
   trilha_error_map *errors; /* codes to statuses */
   trilha_http_server *api, *status;
   int64_t started_us, stop_ms, alert_at;
-  unsigned reprocess_wait_ms, reprocess_most;
+  unsigned reprocess_wait_ms, reprocess_most, readers_most;
   const trilha_serve_local *local; /* NULL: a service */
-  atomic_uint findings_running;
+  atomic_uint findings_running, readers;
   atomic_uint reprocesses; /* running now */
 };
 

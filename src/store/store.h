@@ -131,7 +131,7 @@ typedef struct trilha_store_operations {
                           trilha_arena *arena, trilha_append_result *results, int64_t *ret_registry_revision,
                           trilha_error *err);
 
-  /* NOT_FOUND when there is none (err untouched). */
+  /* NOT_FOUND when there is none (err untouched). A handle's store takes a NULL visitor, and then reads no archive. */
   trilha_status (*event_by_id)(trilha_store *store, const unsigned char event_id[16], trilha_deadline deadline,
                                trilha_event_visit visit, void *user, trilha_error *err);
   /* Total and rows from one snapshot, by sequence ascending. NULL for the total: nothing is counted. */

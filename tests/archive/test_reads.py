@@ -121,7 +121,7 @@ def test_a_count_is_exact_and_reads_no_payload():
 
 def test_a_column_that_is_read_alone_is_verified():
     archive = large_files()
-    key, at, size = next(chunks_of(archive, "timestamp"))
+    key, at, size = list(chunks_of(archive, "timestamp"))[1]  # the first row group is one rare event
     sound = archive.bucket.objects[key]
     archive.bucket.objects[key] = sound[:at + size - 1] + bytes([sound[at + size - 1] ^ 1]) + sound[at + size:]
     try:

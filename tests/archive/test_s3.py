@@ -93,6 +93,39 @@ def test_followers_deliver_up_to_an_unreadable_file_and_wait_for_it():
         assert numbers(out.read_text()) == expected
 
 
+def test_a_stalled_bucket_does_not_hold_up_the_end_of_a_follower():
+    with Scene((2,)) as s, Bucket() as bucket:
+        archived(s, bucket)
+        ended = threading.Event()
+        s.callback(ended.set)
+        for before in (lambda *_: ended.wait() and None, lambda *_: (503, "SlowDown", "Wait.", {"Retry_After": 19})):
+            bucket.before, bucket.requests = before, []
+            followers = s.log.start(*CONSUME), s.log.start("events", "tail", "--after", "0")
+            for follower in followers:
+                s.callback(follower.kill)
+            wait_until(lambda: len(bucket.requests) == 2, "both reach the bucket")
+            for follower in followers:
+                follower.terminate()
+            assert [(*follower.communicate(timeout=15), follower.returncode)[::2] for follower in followers] == [(b"", 0)] * 2
+
+
+def test_an_unreadable_file_costs_a_dead_letter_no_attempt_and_stops_no_consumer():
+    with Scene((2,)) as s, Bucket() as bucket:
+        s.log.consume("new", *(f"--type={name}" for name in TYPES), handler="exit 1")
+        for name in TYPES:
+            s.log.run("consumers", "repair", "--colony", "new", "--type", name, "--after", s.log.rows()[-1][0], "--reason", "test")
+        archived(s, bucket)
+        letters = "SELECT status, tentativas FROM {core}dead_letter_queue ORDER BY sequence_number"
+        bucket.before = lambda *_: (403, "AccessDenied")
+        refused = s.log.run("dlq", "reprocess", "--colony", "new", "--each", "--shell", "exit 1", status=1)
+        assert "ARCHIVE_DENIED" in refused.err and s.log.sql(letters) == [("pendente", "1")] * 2 + [("pendente", "2")] * 3, refused
+        consumer = s.log.start(*CONSUME, stderr="consumer.log")
+        s.callback(consumer.kill)
+        wait_until(lambda: '"failed":2' in s.folder.run("dlq", "reprocess", "--colony", "new", "--json", TRILHA_STORE=s.log.url).out, "the consumer answers")
+        assert s.log.sql(letters) == [("pendente", "1")] * 2 + [("resolved", "3")] * 3
+        assert consumer.poll() is None and "s3:GetObject" in (s.folder.path / "consumer.log").read_text()
+
+
 def test_transient_refusals_are_repeated_with_growing_pauses():
     with Scene((5,)) as s, Bucket() as bucket:
         refusals, times = [(400, "RequestTimeout"), (503, "SlowDown"), (503, "SlowDown"), (503, "SlowDown")], []
@@ -182,7 +215,7 @@ def test_the_service_takes_new_credentials():
         assert reload(KEY)
         server.until(lambda: server.get(f"/api/events/{ids[0]}").status == 200 and out.read_text().count("\n") == 2)
 
-        write_private(folder, "secret", "second")
+        write_private(folder, "secret", "\n second \t\n")
         bucket.keys, bucket.before = {KEY: ("second", None)}, lambda _, key: key == bucket.files()[2] and (403, "InvalidObjectState")
         assert server.get(f"/api/events/{ids[2]}").status == 200
 
@@ -195,8 +228,8 @@ def test_the_service_takes_new_credentials():
         assert not server.log("serve.restart_needed")
 
 
-def test_a_slow_query_does_not_hold_up_the_end_of_the_service():
-    with Server() as server, Bucket() as bucket, concurrent.futures.ThreadPoolExecutor(1) as pool:
+def test_a_stalled_query_holds_up_neither_other_routes_nor_the_end_of_the_service():
+    with Server(limits=", workers: 2") as server, Bucket() as bucket, concurrent.futures.ThreadPoolExecutor(1) as pool:
         folder = server.store
         log = Log(folder, server.database.url if server.database else "sqlite:trilha.db")
         log.fill((1, 1, 1, 1))
@@ -205,10 +238,14 @@ def test_a_slow_query_does_not_hold_up_the_end_of_the_service():
         log.archive(to=None)
         server.stop()
         server.start()
-        bucket.before, bucket.requests = lambda *_: time.sleep(2), []
+        ended = threading.Event()
+        bucket.callback(ended.set)
+        bucket.before, bucket.requests = lambda *_: ended.wait() and None, []
+        server.until(lambda: server.metric("trilha_archive_files") == 4)
         pool.submit(server.get, "/api/events")
         wait_until(lambda: bucket.requests, "the query reaches the bucket")
-        assert server.stop() == 0 and len(bucket.requests) < 2 * len(bucket.files())
+        assert server.get("/api/v1/events").status == 503 and server.get("/api/v1/dead-letters").status == 200
+        assert server.stop() == 0 and len(bucket.requests) == 1
 
 
 tap.run(globals())

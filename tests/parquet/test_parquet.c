@@ -126,7 +126,8 @@ static void check_summary(int64_t names, bool filters, bool counts) {
   trilha_parquet_group *g = NULL;
   size_t count = 0;
   assert_int_equal(trilha_parquet_read_footer(f.footer, &arena, &g, &count, NULL), TRILHA_OK);
-  const trilha_text of_file = trilha_parquet_summary_checked(trilha_parquet_writer_summary(f.writer), g->first_sequence, g->last_sequence);
+  const trilha_text of_file =
+      trilha_parquet_summary_checked(trilha_parquet_writer_summary(f.writer), g->first_sequence, g->last_sequence);
   int64_t excluded = 0;
   for (int64_t n = 0; n < names; n++) {
     assert_false(trilha_parquet_summary_lacks(g->summary, TRILHA_PARQUET_TENANT, name_of(2 * n, name)));

@@ -90,6 +90,13 @@ def test_reports_exports_and_erasure_reach_archived_events():
         log.run("archive", "restore", "--all", "--yes")
         assert log.db.number("SELECT count(*) FROM {core}event_log") == 5 and log.opened()[:3] == left
 
+        log.publish({"kind": "now the tombstone is archived"})
+        log.run("archive", "run", "--before", "now", "--yes")
+        (log.folder.path / "cold").rename(log.folder.path / "away")
+        assert log.keys()["ledger_pending"] == 0
+        log.erase("bia")
+        assert len(log.db.sql("SELECT 1 FROM {core}event_position WHERE tipo = 'trilha.titular_apagado'")) == 2, "erasing needs no file"
+
 
 def test_events_that_a_restored_backup_takes_back_stay_erased():
     with Scene() as scene:

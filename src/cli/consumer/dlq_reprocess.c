@@ -82,17 +82,28 @@ static bool must_end(const reprocess *r) {
 
 /* One at a time, so that a wish to stop is heard between two of them and no row is left half done. */
 static trilha_status run_here(reprocess *r, trilha_error *error) {
+  enum { SLOW_FAILURE_MS = 2000 };
+  trilha_error unreadable = {0};
   trilha_status status = gather(r, error);
   if (status == TRILHA_OK && trilha_cli_has(r->args, "require-full"))
     status = trilha_require_full_payload(r->handle, r->colony, (trilha_text){0}, error);
   for (size_t i = 0; status == TRILHA_OK && i < r->count && !must_end(r); i++) {
     trilha_reprocessed one = {0};
+    const trilha_deadline slow = trilha_deadline_in_ms(SLOW_FAILURE_MS);
     status = trilha_reprocess_with(r->handle, r->colony, &r->ids[i], 1, trilha_text_of(r->exec.name),
                                    trilha_cli_exec_handle, &r->exec, &one, error);
     r->done.reprocessados += one.reprocessados;
     r->done.failed += one.failed;
+    /* An unreadable archived event does not hold back the others, unless each might take as long to fail. */
+    if (status == TRILHA_OK || strncmp(error->code, "ARCHIVE_", strlen("ARCHIVE_")) != 0 ||
+        trilha_deadline_passed(slow))
+      continue;
+    if (unreadable.status == TRILHA_OK) unreadable = *error;
+    trilha_error_clear(error);
+    status = TRILHA_OK;
   }
   if (status == TRILHA_OK && r->exec.broken) status = trilha_error_copy(error, &r->exec.error);
+  if (status == TRILHA_OK) status = trilha_error_copy(error, &unreadable);
   if (r->done.reprocessados + r->done.failed == 0)
     r->done.reason = *trilha_cli_interrupted() ? "stopped" : "nothing pending";
   return status;

@@ -58,7 +58,8 @@ static void *fill_spare_page(void *user) {
   memcpy(from, r->after, types * sizeof *from);
   const trilha_status status = c->store->delivery->events_due(
       c->store, c->options.colonia, from, types, &r->mark, TRILHA_KAFKA_PAGE_ROWS,
-      trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), keep_row, r, scanned_to, &page->error);
+      trilha_deadline_or_stop(trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), &c->stopping), keep_row, r, scanned_to,
+      &page->error);
   if (status == TRILHA_CANCELLED) trilha_error_clear(&page->error);
   for (size_t i = 0; status == TRILHA_OK && page->count == 0 && i < types; i++)
     if (scanned_to[i] > r->after[i].last_sequence) r->after[i].last_sequence = scanned_to[i];
