@@ -91,7 +91,7 @@ def test_reports_exports_and_erasure_reach_archived_events():
         assert log.db.number("SELECT count(*) FROM {core}event_log") == 5 and log.opened()[:3] == left
 
         log.publish({"kind": "now the tombstone is archived"})
-        log.run("archive", "run", "--before", "now", "--yes")
+        log.run("archive", "run", "--to", "cold", "--before", "now", "--yes")
         (log.folder.path / "cold").rename(log.folder.path / "away")
         assert log.keys()["ledger_pending"] == 0
         log.erase("bia")
