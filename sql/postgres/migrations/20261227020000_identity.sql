@@ -184,19 +184,30 @@ BEGIN
 END
 $$;
 
--- The append procedures call core.event_log_settle before a session's first insert, which is where a partition can still be attached.
-DO $$
-DECLARE
-    routine record;
+-- The append procedures call this before a session's first insert, which is where a partition can still be attached.
+CREATE OR REPLACE FUNCTION core.event_log_settle(lock_timeout_ms bigint, durable boolean, stay boolean) RETURNS void
+    LANGUAGE plpgsql AS $$
 BEGIN
-    FOR routine IN SELECT p.oid, p.prosrc FROM pg_catalog.pg_proc p WHERE p.pronamespace = 'core'::pg_catalog.regnamespace AND p.proname = 'event_log_settle' LOOP
-        EXECUTE pg_catalog.replace(pg_catalog.pg_get_functiondef(routine.oid), routine.prosrc, pg_catalog.regexp_replace(routine.prosrc, 'END[[:space:]]*$',
-            $check$    IF pg_catalog.current_setting('trilha.log_checked', true) IS NULL OR pg_catalog.current_setting('trilha.log_checked', true) = '' THEN
+    PERFORM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', NOT stay),
+            pg_catalog.set_config('lock_timeout', lock_timeout_ms::text, NOT stay),
+            pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', NOT stay), -- planned once a session
+            pg_catalog.set_config('enable_seqscan', 'off', NOT stay),
+            pg_catalog.set_config('enable_bitmapscan', 'off', NOT stay),
+            pg_catalog.set_config('enable_hashjoin', 'off', NOT stay),
+            pg_catalog.set_config('enable_mergejoin', 'off', NOT stay),
+            pg_catalog.set_config('jit', 'off', NOT stay),
+            pg_catalog.set_config('client_min_messages', 'warning', NOT stay),
+            pg_catalog.set_config('synchronous_commit', CASE WHEN NOT durable THEN 'off'
+                WHEN pg_catalog.current_setting('synchronous_commit') IN ('off', 'local') THEN 'on'
+                ELSE pg_catalog.current_setting('synchronous_commit') END, NOT stay);
+    IF stay THEN
+        PERFORM pg_catalog.set_config('default_transaction_isolation', 'read committed', false),
+                pg_catalog.set_config('statement_timeout', '0', false),
+                pg_catalog.set_config('idle_in_transaction_session_timeout', '30s', false); -- the trigger need not
+    END IF;
+    IF pg_catalog.current_setting('trilha.log_checked', true) IS NULL OR pg_catalog.current_setting('trilha.log_checked', true) = '' THEN
         PERFORM core.identity_notice(false);
     END IF;
-END
-$check$));
-    END LOOP;
 END
 $$;
 
