@@ -29,6 +29,7 @@ typedef struct trilha_copy_counts {
   int64_t dead_letters;   /**< log: closed */
   int64_t requests;       /**< log: requests to reprocess, withdrawn */
   int64_t kafka_colonies; /**< log: colonies that are fed from Kafka, paused and without positions */
+  bool written;           /**< it was written to since its identity changed, as production is after a failover */
 } trilha_copy_counts;
 
 /** Removes what the log or an outbox would deliver, and audits that. No new cursor starts before the present end of

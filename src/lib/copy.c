@@ -69,6 +69,14 @@ static trilha_status detach(const trilha_copy_options *o, trilha_copy_counts *co
   return status == TRILHA_OK ? move_cursors(o, *end, &counts->cursors, err) : status;
 }
 
+static trilha_status read_written(const trilha_copy_options *o, bool *ret_written, trilha_error *err) {
+  const trilha_statement statement = o->log != NULL ? TRILHA_STATEMENT_log_written : TRILHA_STATEMENT_outbox_written;
+  int64_t count = 0;
+  trilha_status status = run(o, (trilha_statement_call){statement, NULL, 0, trilha_cells_first_number, &count}, err);
+  *ret_written = count > 0;
+  return status;
+}
+
 trilha_status trilha_copy_detach(const trilha_copy_options *options, trilha_copy_counts *ret_counts,
                                  trilha_error *error) {
   if (ret_counts == NULL) return trilha_outbox_missing(error, "ret_counts");
@@ -77,6 +85,7 @@ trilha_status trilha_copy_detach(const trilha_copy_options *options, trilha_copy
   trilha_status status = read_options(options, &o, error);
   if (status == TRILHA_OK && !o.dry_run) status = trilha_outbox_check_who(o.user, o.reason, error);
   if (status == TRILHA_OK) status = trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_copy_counts", error);
+  if (status == TRILHA_OK) status = read_written(&o, &counts.written, error);
   if (status == TRILHA_OK) status = detach(&o, &counts, error);
   if (status != TRILHA_OK) return status;
   return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_copy_counts", error);

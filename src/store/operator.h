@@ -59,9 +59,11 @@
   X(log_history, false, "wnw") /* on the log */ \
   /* Copies of a database, in queries/copy.sql. */ \
   X(log_activity, false, "n") \
+  X(log_written, false, "n") \
   X(log_detach, true, "nnn") /* dry run, user, reason, the log's end */ \
   X(log_inherited, false, "n") \
   X(outbox_activity, false, "n") \
+  X(outbox_written, false, "n") \
   X(outbox_detach, true, "nn") /* dry run, user, reason */
 /* clang-format on */
 

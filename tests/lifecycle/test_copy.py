@@ -76,6 +76,22 @@ def test_a_detached_copy_sends_nothing_that_it_inherited_and_everything_new():
         assert seen.read_text().count("\n") == 2
 
 
+def test_a_database_that_was_written_to_since_its_identity_changed_may_be_production():
+    with Scene() as scene:
+        scene.app.install_log()
+        scene.app.install()
+        scene.app.enqueue("inherited")
+        scene.app.publish(1)
+        enqueued, published = scene.backup("enqueued"), scene.backup("published")
+        enqueued.enqueue("new")
+        published.publish(1)
+        for database in (enqueued, published):
+            assert "COPY_NOT_RECOGNISED" in detach(database, status=1).err and len(lanes(database)) == 1
+        scene.app = enqueued
+        detach(scene.backup("copy_of_it"))
+        detach(published, "--force")
+
+
 def test_a_database_with_a_running_worker_is_never_detached_and_an_inherited_heartbeat_is_waited_out():
     with Scene() as scene:
         app, receiver = scene.app, scene.receiver()

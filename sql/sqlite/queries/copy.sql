@@ -5,6 +5,10 @@
 -- No locks. Reads the leases.
 SELECT coalesce(max(l.boot_us), 0) FROM core_consumer_lease l WHERE l.boot_id IS ?21 AND l.boot_us > ?22 AND l.holder <> 'trilha restore';
 
+-- name: log_written
+-- Whether it was written to since it was copied or promoted. No locks. Reads a small table.
+SELECT action = 'jumped' FROM core_restore_step WHERE action IN ('copied', 'jumped') ORDER BY id DESC LIMIT 1;
+
 -- name: log_detach
 -- Needs the write transaction. Reads the dead letters.
 INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata)
@@ -29,6 +33,10 @@ SELECT max(last_sequence) FROM core_copy_detached;
 -- name: outbox_activity
 -- No locks. Reads the workers.
 SELECT coalesce(max(expected_us), 0) FROM {{p}}outbox_worker WHERE expected_us > ?20;
+
+-- name: outbox_written
+-- Whether it was written to since it was copied or promoted. No locks. Reads a small table.
+SELECT action = 'jumped' FROM {{p}}outbox_restore_step WHERE action IN ('copied', 'jumped') ORDER BY id DESC LIMIT 1;
 
 -- name: outbox_detach
 -- Needs the write transaction. Reads every message. Aggregates keep their counters, and the audit trail stays.

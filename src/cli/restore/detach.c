@@ -26,6 +26,7 @@ typedef struct detachment {
   trilha_copy_options options;
   char user[256], address[ADDRESS_SIZE];
   bool recognised; /* a part knows that it is not where it was */
+  bool written;    /* and has been used since */
 } detachment;
 
 static trilha_copy_options options_of(const detachment *d, const trilha_cli_part *part) {
@@ -47,6 +48,15 @@ static trilha_status note_identity(trilha_cli *cli, const trilha_cli_part *part,
   trilha_restore_state state = {.size = sizeof state};
   trilha_status status = trilha_restore_status(part->restore, &state, error);
   ((detachment *)user)->recognised |= state.identity_changed;
+  return status;
+}
+
+static trilha_status note_writes(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
+  trilha_copy_options options = options_of(user, part);
+  trilha_copy_counts counts = {.size = sizeof counts};
+  options.dry_run = true;
+  trilha_status status = trilha_copy_detach(&options, &counts, error);
+  ((detachment *)user)->written |= counts.written;
   return status;
 }
 
@@ -76,10 +86,16 @@ static int check(trilha_cli *cli, const trilha_cli_args *args, detachment *d) {
                      d->address);
     return trilha_cli_fail(cli, &error);
   }
-  if (d->recognised || trilha_cli_has(args, "force")) return trilha_cli_each_part(cli, args, await_silence, d);
-  trilha_error_set(&error, TRILHA_CONFLICT, "COPY_NOT_RECOGNISED",
-                   "this database has the identity that it recorded, so it may be the original; nothing was changed. "
-                   "A copied file, disk or data directory looks the same: if it is one, add --force");
+  const bool forced = trilha_cli_has(args, "force");
+  const int status = forced || !d->recognised ? TRILHA_EXIT_OK : trilha_cli_each_part(cli, args, note_writes, d);
+  if (status != TRILHA_EXIT_OK) return status;
+  if (forced || (d->recognised && !d->written)) return trilha_cli_each_part(cli, args, await_silence, d);
+  trilha_error_set(&error, TRILHA_CONFLICT, "COPY_NOT_RECOGNISED", "%s",
+                   d->written
+                       ? "this database was written to since its identity changed, so it may be the original "
+                         "after a failover; nothing was changed. If it is a copy, add --force"
+                       : "this database has the identity that it recorded, so it may be the original; nothing was "
+                         "changed. A copied file, disk or data directory looks the same: if it is one, add --force");
   return trilha_cli_fail(cli, &error);
 }
 
@@ -138,7 +154,7 @@ static const trilha_cli_option options[] = {
     {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT",
      {"the reason, for the audit trail (required with --confirm)", "o motivo, para a trilha de auditoria (obrigatório com --confirm)"}},
     {"force", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"although the database's identity is unchanged, as in a copied file or disk", "mesmo que a identidade do banco seja a mesma, como num arquivo ou disco copiado"}},
+     {"although it may be the original: a copied file or disk, or a copy that was written to", "mesmo que possa ser o original: arquivo ou disco copiado, ou cópia que já recebeu escritas"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_restore_detach =
