@@ -54,7 +54,7 @@ typedef struct trilha_outbox_delivered {
   size_t size;            /**< set by the library */
   trilha_text message_id; /**< absent: the aggregate's messages up to this one were purged */
   trilha_text tenant_id, aggregate_type, aggregate_key;
-  int64_t aggregate_sequence;
+  int64_t aggregate_sequence; /**< of a purged message: the number under which it was sent */
 } trilha_outbox_delivered;
 /** Sets *ret_has if the destination has the message. It may use the outbox's handle. Anything but TRILHA_OK ends the
  * comparison and is returned. */

@@ -103,6 +103,39 @@ void trilha_doctor_rights(trilha_doctor *d) {
 
 /* --- restore and counters ------------------------------------------------------------------------------------- */
 
+/* The steps of a restore are for the whole database, so an outbox in the store is not named. */
+static void fix_by_restore_step(trilha_doctor *d, const char *step) {
+  const trilha_doctor_outbox *where = d->where;
+  const char *store = d->options->store_url;
+  if (where != NULL && (where->source == NULL || (store != NULL && strcmp(where->url, store) == 0))) d->where = NULL;
+  trilha_doctor_fix(d, step);
+  d->where = where;
+}
+
+static trilha_status report_unreconciled(void *user, const trilha_restore_destination *destination) {
+  trilha_doctor *d = user;
+  if (destination->reconciled_at.data != NULL) return TRILHA_OK;
+  trilha_doctor_fix(d, "restore reconcile");
+  trilha_doctor_fix_option(d, "destination", destination->name);
+  trilha_buffer_add_string(&d->fix, " --inbox URL");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "%.*s may have messages whose transactions this database has lost. List them before you finish. "
+                       "If it has no Trilha inbox, use --log, --received or --exec",
+                       "%.*s pode ter mensagens cujas transações este banco perdeu. Liste-as antes de concluir. Se ele "
+                       "não tem inbox Trilha, use --log, --received ou --exec",
+                       (int)destination->name.size, destination->name.data);
+  return TRILHA_OK;
+}
+
+static void report_destinations(trilha_doctor *d) {
+  trilha_restore *restore = NULL;
+  trilha_error error = {0};
+  trilha_status status = trilha_restore_of_outbox(d->outbox, &restore, &error);
+  if (status == TRILHA_OK) status = trilha_restore_destinations(restore, report_unreconciled, d, &error);
+  trilha_restore_free(restore);
+  if (status != TRILHA_OK && status != TRILHA_DENIED) trilha_doctor_report_error(d, &error);
+}
+
 static bool read_restore_state(trilha_doctor *d, trilha_restore_state *state) {
   trilha_restore *restore = NULL;
   trilha_error error = {0};
@@ -142,7 +175,8 @@ void trilha_doctor_restore(trilha_doctor *d) {
   if (!read_restore_state(d, &state)) return;
   if (state.in_progress || state.identity_changed) trilha_doctor_receiver(d);
   if (state.in_progress) {
-    trilha_doctor_fix(d, "restore finish --reason 'restore reconciled'");
+    if (d->outbox != NULL && !d->options->quick) report_destinations(d);
+    fix_by_restore_step(d, "restore finish --reason 'restore reconciled'");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "a restore began at %s and holds all delivery. Reconcile each destination (`trilha restore "
                          "status`), then finish it",
@@ -150,7 +184,7 @@ void trilha_doctor_restore(trilha_doctor *d) {
                          "status`) e conclua-a",
                          state.started_at);
   } else if (state.identity_changed) {
-    trilha_doctor_fix(d, "restore begin --reason 'database restored'");
+    fix_by_restore_step(d, "restore begin --reason 'database restored'");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "the database was restored, promoted or moved, and what was written after %s may be lost. "
                          "Delivery goes on, under higher sequence numbers. "

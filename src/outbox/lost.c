@@ -10,7 +10,7 @@ enum { PAGE_ROWS = 2000 };
 typedef struct entry {
   struct entry *next;
   trilha_outbox_delivered message;
-  int64_t aggregate_id, run; /* run: the first sequence of the delivery that had it */
+  int64_t aggregate_id, run; /* run: the first sequence of the delivery that had it; if purged, its own */
   bool was_lost;
 } entry;
 
@@ -70,7 +70,8 @@ static trilha_status compare_page(comparison *c, trilha_error *err) {
     status = c->has(c->user, &e->message, &has, err);
     if (status == TRILHA_OK && has == e->was_lost)
       trilha_buffer_add_format(&json, "%c[%lld,%lld,%d]", json.size == 0 ? '[' : ',', (long long)e->aggregate_id,
-                               (long long)e->message.aggregate_sequence, !has);
+                               (long long)(e->message.message_id.data == NULL ? e->run : e->message.aggregate_sequence),
+                               !has);
   }
   if (json.size > 0) trilha_buffer_add_char(&json, ']');
   const trilha_value values[] = {trilha_value_text(c->range.destination), trilha_value_text(trilha_buffer_text(&json)),

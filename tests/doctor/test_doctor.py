@@ -105,7 +105,9 @@ def outbox_faults_are_found_and_repaired(kind):
         i.sql(f"UPDATE {i.prefix}outbox_aggregate SET last_sequence = 1")
         i.fix(*i.findings("counters"))
         assert not i.findings("counters")
-        i.fix(*i.findings("restore"))
+        *reconcile, finish = i.findings("restore")
+        assert reconcile and all("restore reconcile" in finding["fix"] for finding in reconcile)
+        i.fix(finish)
         assert not i.findings("restore")
         i.enqueue()
 

@@ -1,6 +1,7 @@
 # lifecycle: a producer's database on either store, and an ordered receiver that lives outside it.
 """Shared by the restore tests and the drill. The program is the first argument of both."""
 import contextlib
+import functools
 import hashlib
 import http.server
 import json
@@ -97,12 +98,22 @@ class Database:
         return {row["part"]: row for row in parsed(self.run("restore", step, "--json", *reason, *words, status=status).out)}
 
 
+@functools.cache
+def empty_inbox():
+    """An installed SQLite file, made once."""
+    with program.Folder() as folder:
+        database = Database(folder, "sqlite:erp.db")
+        database.run("outbox", "install", "--schema", "billing")
+        database.sql("PRAGMA wal_checkpoint(TRUNCATE)")
+        return database.path.read_bytes()
+
+
 class Receiver:
     """A webhook that books each order in the transaction in which its ordered inbox accepts the message."""
 
     def __init__(self, folder, with_inbox=True):
         self.database = Database(folder, "sqlite:erp.db")
-        self.database.run("outbox", "install", "--schema", "billing")
+        self.database.path.write_bytes(empty_inbox())
         self.connection = sqlite3.connect(self.database.path, timeout=program.TIMEOUT_S, check_same_thread=False)
         self.connection.execute("PRAGMA synchronous = OFF")
         self.connection.execute("CREATE TABLE booked (name, message_id, sequence)")

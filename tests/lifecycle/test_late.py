@@ -79,7 +79,7 @@ def test_a_late_begin_delivers_everything_in_order_to_an_inbox_and_to_a_log():
         restored.enqueue("b3", "b4", key="untried")
         restored.restore("begin")
         restored.enqueue("a8")
-        restored.run("restore", "reconcile", *receiver.inbox)
+        assert "did not notice" in restored.run("restore", "reconcile", *receiver.inbox).err
         restored.restore("finish")
         for _ in range(2):
             wait_until(lambda: deliver(restored, *receiver.worker) and deliver(restored, *to_log(log)) and lanes(restored) == [], "all is delivered")
@@ -165,6 +165,24 @@ def test_a_discard_that_the_restore_undid_can_be_made_again():
         restored.enqueue("next")
         deliver(restored, *receiver.worker)
         assert receiver.names() == ["good", "next"] and lanes(restored) == [], (receiver.names(), lanes(restored))
+
+
+def test_a_duplicate_under_a_new_number_moves_an_ordered_inbox_on():
+    """The restore undid a discard. That message is accepted under a new number, and the one behind it is known."""
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        app.install()
+        app.enqueue("dropped", "known")
+        restored = scene.snapshot()
+        [(dropped,)] = app.sql("SELECT message_id FROM {p}outbox_message WHERE aggregate_sequence = 1")
+        app.run("outbox", "discard", dropped, *BILLING, "--destination", "erp", "--reason", "test")
+        deliver(app, *receiver.worker)
+        deliver(restored, *receiver.worker)
+        restored.restore("begin")
+        restored.restore("finish")
+        restored.enqueue("next")
+        deliver(restored, *receiver.worker)
+        assert receiver.names() == ["known", "dropped", "next"] and lanes(restored) == [], lanes(restored)
 
 
 def test_the_log_stops_only_a_number_that_the_same_outbox_gave_out():

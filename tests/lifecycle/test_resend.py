@@ -4,6 +4,7 @@ import hashlib
 import json
 import os
 import pathlib
+import re
 import secrets
 import signal
 import sqlite3
@@ -104,6 +105,8 @@ def test_what_a_restored_inbox_lost_is_listed_and_sent_again_in_order():
         assert report(app.run("restore", "reconcile", *receiver.inbox)) == (lost, "3 lost by the destination")
         assert "outbox resend" in doctor(app) and "outbox resend" in app.run("outbox", "status", *BILLING).err
 
+        app.run(*PURGE, "--messages", "0s")
+        assert sorted(ids(app)) == ["x2", "x3", "y2", "z2"], "a purge keeps what is lost"
         before = statuses(app)
         assert app.run("outbox", "resend", *ERP, "--lost").out.startswith("3 messages in 3 lanes would be sent again\n")
         assert statuses(app) == before and app.number("SELECT count(*) FROM {p}outbox_operation") == 0
@@ -138,6 +141,49 @@ def test_reconciling_starts_at_the_last_write_under_the_old_identity():
         restored.restore("begin")
         said, _ = report(restored.run("restore", "reconcile", *receiver.inbox))
         assert said == {ids(restored)["a3"]: "Unknown", ids(app)["a2"]: "Missing"}
+
+
+def test_doctor_leads_through_a_restore_and_what_is_missing_can_be_listed_after_it():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        app.install_log()
+        app.install()
+        app.enqueue("a1")
+        restored = scene.backup()
+        app.enqueue("a2")
+        deliver(app, *receiver.worker)
+
+        def advice():
+            return [row["fix"] for row in parsed(doctor(restored)) if row["check"] == "restore"]
+
+        assert set(advice()) == {"trilha restore begin --reason 'database restored'"}
+        restored.restore("begin")
+        assert "trilha restore reconcile --schema billing --destination erp --inbox URL" in advice()
+        [since] = re.findall("restore reconcile --since ([^`]+)`", restored.run("restore", "finish", "--reason", "too early").err)
+        assert "restore begin" not in restored.run("restore", "finish", "--reason", "again", status=1).err
+        assert report(restored.run("restore", "reconcile", *receiver.inbox, "--since", since))[0] == {ids(app)["a2"]: "Missing"}
+
+
+def test_a_lost_message_is_noticed_after_it_was_renumbered_and_purged():
+    with Scene() as scene:
+        app, receiver = scene.app, scene.receiver()
+        app.install()
+        restored = scene.snapshot()
+        app.enqueue("undone")
+        deliver(app, *receiver.worker)
+        go_back = snapshot(receiver)
+        restored.enqueue("renumbered")
+        deliver(restored, *receiver.worker)
+        restored.restore("begin", "--next-sequence", "100")
+        restored.restore("finish")
+        deliver(restored, *receiver.worker)
+        restored.run(*PURGE, "--messages", "0s")
+        go_back()
+        assert report(restored.run("restore", "reconcile", *receiver.inbox, "--since", "1h"))[0].get("acme/order/42/100") == "Purged"
+        assert apply(restored, "--lost", "--abandon-purged")["purged"] == 1
+        restored.enqueue("next")
+        deliver(restored, *receiver.worker)
+        assert receiver.names() == ["undone", "next"] and restored.number("SELECT count(*) FROM {p}outbox_lost") == 0
 
 
 def test_a_list_and_a_program_tell_what_was_lost_and_a_later_answer_corrects_it():

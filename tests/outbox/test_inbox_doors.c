@@ -49,6 +49,13 @@ static const step STEPS[] = {
     {PURGE, ""},
     {ACCEPT, "duplicate:", ID "3", "{}", "k", 3, 1},
     {ACCEPT, "new:", ID "4", "{}", "k", 4, 3},
+    /* Under a new number, only a duplicate that is next in order moves the aggregate on. */
+    {ACCEPT, "duplicate:", ID "4", "{}", "k", 7, 6},
+    {ACCEPT, "conflict:", ID "4", "{ }", "k", 7, 4},
+    {ACCEPT, "held:", ID "5", "{}", "k", 8, 7},
+    {ACCEPT, "duplicate:", ID "4", "{}", "k", 7, 4},
+    {ACCEPT, "duplicate:", ID "4", "{}", "k", 4, 3},
+    {ACCEPT, "new:", ID "5", "{}", "k", 8, 7},
 };
 
 /* How a statement on SQLite begins; NULL: the door is the library. */
@@ -142,7 +149,7 @@ static void one_sequence_is_answered_and_kept_alike_through_every_door(void **st
     assert_all_consumers_keep(&p, "repeat", "message_id, payload_sha256, outcome");
     assert_all_consumers_keep(&p, "order", "aggregate_type, aggregate_key, last_sequence");
   }
-  assert_int_equal(trilha_producer_count(&p, "SELECT count(*) FROM {p}inbox_repeat"), 6 * (DOOR_COUNT + 1));
+  assert_int_equal(trilha_producer_count(&p, "SELECT count(*) FROM {p}inbox_repeat"), 10 * (DOOR_COUNT + 1));
   trilha_producer_close(&p);
 }
 

@@ -20,7 +20,7 @@ FROM {{p}}outbox_delivered_page($1::text, timestamptz 'epoch' + $2::int8 * inter
 
 -- name: purged_page
 -- The function's migration names its locks and index.
-SELECT f.aggregate_id, 0::int8, f.last_sequence, NULL::uuid, f.tenant_id, f.aggregate_type, f.aggregate_key, f.lost
+SELECT f.aggregate_id, f.last_sequence, f.sent_sequence, NULL::uuid, f.tenant_id, f.aggregate_type, f.aggregate_key, f.lost
 FROM {{p}}outbox_purged_page($1::text, timestamptz 'epoch' + $2::int8 * interval '1 microsecond', $3::int8, $4::int8) f;
 
 -- name: lost_set

@@ -4,13 +4,15 @@ INSERT INTO {{p}}outbox_upkeep (at_us, action, subject, older_than_us, row_count
 
 -- name: purge_page
 -- ?1 aggregate, ?2 sequence behind which, ?3 batch, ?4 settled before this. The last column: it goes, as every earlier one of its aggregate. Indexes:
--- outbox_message_pkey, outbox_lane_pkey, outbox_delivery_pkey, outbox_operation_discarded.
+-- outbox_message_pkey, outbox_lane_pkey, outbox_delivery_pkey, outbox_operation_discarded, outbox_lost_pkey. A message that a destination has lost stays.
 SELECT p.aggregate_id, p.aggregate_sequence, p.created_us, p.message_id,
     min(p.settled) OVER (PARTITION BY p.aggregate_id ORDER BY p.aggregate_sequence)
 FROM (SELECT m.aggregate_id, m.aggregate_sequence, m.created_us, m.message_id,
         coalesce(m.aggregate_sequence < (SELECT min(l.head_sequence) FROM {{p}}outbox_lane l WHERE l.aggregate_id = m.aggregate_id
             AND l.destination IN (SELECT t.destination FROM {{p}}outbox_destination t)), 1) AND NOT EXISTS (
             SELECT 1 FROM {{p}}outbox_destination d WHERE (m.destinations >> d.destination) & 1 = 1 AND coalesce(
+                (SELECT ?4 FROM {{p}}outbox_lost x WHERE x.destination = d.destination AND x.aggregate_id = m.aggregate_id
+                    AND x.aggregate_sequence = m.aggregate_sequence),
                 (SELECT o.at_us FROM {{p}}outbox_operation o WHERE o.aggregate_id = m.aggregate_id AND o.aggregate_sequence = m.aggregate_sequence
                     AND o.destination = d.destination AND o.action = 'trilha.outbox-message.discarded'),
                 (SELECT y.delivered_us FROM {{p}}outbox_delivery y WHERE y.aggregate_id = m.aggregate_id AND y.destination = d.destination

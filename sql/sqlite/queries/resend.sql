@@ -80,7 +80,8 @@ ORDER BY v.aggregate_id, v.destination, v.sequence_from, v.aggregate_sequence LI
 
 -- name: purged_page
 -- No locks. Index: the primary keys.
-SELECT p.aggregate_id, 0, p.last_sequence, NULL, a.tenant_id, a.aggregate_type, a.aggregate_key, p.lost
+SELECT p.aggregate_id, p.last_sequence, coalesce((SELECT r.sent_sequence FROM {{p}}outbox_renumbered r WHERE r.aggregate_id = p.aggregate_id
+    AND r.destination = p.destination AND r.aggregate_sequence = p.last_sequence), p.last_sequence), NULL, a.tenant_id, a.aggregate_type, a.aggregate_key, p.lost
 FROM {{p}}outbox_purged_last p CROSS JOIN {{p}}outbox_aggregate a ON a.aggregate_id = p.aggregate_id
 WHERE p.destination = (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?1) AND p.aggregate_id > ?3 AND p.aggregate_id <= ?4 AND p.delivered_us >= ?2 ORDER BY 1;
 

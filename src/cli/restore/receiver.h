@@ -7,6 +7,8 @@
 #include "trilha/resend.h"
 #include "trilha/restore.h"
 
+#define TRILHA_CLI_CLOCK_SKEW_US INT64_C(300000000) /* between the producer's clock and the destination's */
+
 typedef struct trilha_cli_received {
   unsigned char id[16]; /* first: sorted and searched by it */
   int64_t sequence;     /* 0: unknown */

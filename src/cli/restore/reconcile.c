@@ -17,6 +17,10 @@
 #define SAY_NOT_BEGUN "unsettled messages were not compared. If this outbox went back in time, run `trilha restore begin` and reconcile again", \
                       "mensagens pendentes não foram comparadas. Se este outbox voltou no tempo, execute `trilha restore begin` e concilie de novo"
 #define SAY_START     "comparing from %s; --since sets another start", "comparando a partir de %s; --since define outro início"
+#define SAY_UNNOTICED "this database did not notice its restore. If anything was enqueued between the restore and `trilha restore begin`, that start " \
+                      "is too late and messages are overlooked: pass the time of the backup as --since", \
+                      "este banco não percebeu sua restauração. Se algo foi enfileirado entre a restauração e `trilha restore begin`, esse início " \
+                      "é tardio e mensagens passam despercebidas: indique o horário do backup em --since"
 #define SAY_FORGOTTEN "the inbox was purged up to %s, so earlier deliveries are not compared", \
                       "o inbox foi limpo até %s, então entregas anteriores não são comparadas"
 #define SAY_RESEND    "send the lost messages again with `trilha outbox resend --lost --destination %s`", \
@@ -27,7 +31,6 @@
                       "ser reenviadas: repare seus efeitos lá e execute `trilha outbox resend --lost --abandon-purged --destination %s`"
 /* clang-format on */
 
-static const int64_t CLOCK_SKEW_US = INT64_C(300000000); /* between the producer's clock and the destination's */
 static const int64_t NEVER = INT64_MAX;
 
 typedef struct reconciler {
@@ -57,26 +60,30 @@ static trilha_status choose_start(reconciler *r, const trilha_restore_state *pro
   if (trilha_timestamp_parse(trilha_cli_text(receiver->args, "since"), &us)) {
     r->lost_since_us = us;
     /* Otherwise purged messages, and those of other producers, would be reported as undone transactions. */
-    r->missing_since_us = producer->in_progress || producer->identity_changed ? us : NEVER;
-    return TRILHA_OK;
+    trilha_receiver_history own = {.size = sizeof own};
+    trilha_status status = trilha_receiver_history_read(NULL, receiver->outbox, &own, error);
+    r->missing_since_us = own.went_back_at[0] != '\0' ? us : NEVER;
+    return status;
   }
   r->missing_since_us = r->lost_since_us = NEVER;
   if (trilha_timestamp_parse(trilha_text_of(producer->newest_at), &us)) {
-    r->missing_since_us = us - CLOCK_SKEW_US;
+    r->missing_since_us = us - TRILHA_CLI_CLOCK_SKEW_US;
     /* An exported list may begin right there, and what it leaves out would look lost. */
     r->lost_since_us = trilha_cli_has(receiver->args, "received") ? us : r->missing_since_us;
   } else if (producer->in_progress) { /* it went back to before its first message */
     r->missing_since_us = r->lost_since_us = 0;
   }
   if (trilha_timestamp_parse(trilha_text_of(receiver->history.went_back_at), &us) &&
-      us - CLOCK_SKEW_US < r->lost_since_us)
-    r->lost_since_us = us > CLOCK_SKEW_US ? us - CLOCK_SKEW_US : 0;
+      us - TRILHA_CLI_CLOCK_SKEW_US < r->lost_since_us)
+    r->lost_since_us = us > TRILHA_CLI_CLOCK_SKEW_US ? us - TRILHA_CLI_CLOCK_SKEW_US : 0;
   if (r->lost_since_us == NEVER)
-    return trilha_error_set(error, TRILHA_CONFLICT, "RECONCILE_START_UNKNOWN",
-                            "neither side knows when it went back in time: run `trilha restore begin` on the database "
-                            "that was restored, or pass a time before its backup or failover as --since");
+    return trilha_error_set(
+        error, TRILHA_CONFLICT, "RECONCILE_START_UNKNOWN",
+        "neither side has a restore or failover to start from: run `trilha restore begin` on the database "
+        "that was restored, or pass a time before its backup or failover as --since");
   trilha_timestamp_format(r->lost_since_us < r->missing_since_us ? r->lost_since_us : r->missing_since_us, text);
   trilha_cli_hint(receiver->cli, SAY_START, text);
+  if (producer->in_progress && !producer->identity_changed) trilha_cli_hint(receiver->cli, SAY_UNNOTICED);
   return TRILHA_OK;
 }
 

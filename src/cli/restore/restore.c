@@ -8,6 +8,7 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/restore/parts.h"
+#include "cli/restore/receiver.h"
 #include "cli/subject/subject.h"
 #include "trilha/delivery.h"
 
@@ -26,8 +27,10 @@
 #define SAY_RECONCILED  "reconciled\n", "conciliado\n"
 #define SAY_MISSING     "reconciled, %lld missing from the outbox\n", "conciliado, %lld ausentes do outbox\n"
 #define SAY_CURSOR      "; see `trilha consumers repair`\n", "; veja `trilha consumers repair`\n"
-#define SAY_NOT_ASKED   "destination %.*s was not reconciled; its unsettled messages (%lld) are sent again all the same", \
-                        "o destino %.*s não foi conciliado; suas mensagens pendentes (%lld) são reenviadas mesmo assim"
+#define SAY_NOT_ASKED   "destination %.*s was not reconciled; its unsettled messages (%lld) are sent again all the same. " \
+                        "`trilha restore reconcile --since %s` can still list what only it has, for seven days", \
+                        "o destino %.*s não foi conciliado; suas mensagens pendentes (%lld) são reenviadas mesmo assim. " \
+                        "`trilha restore reconcile --since %s` ainda pode listar o que só ele tem, por sete dias"
 #define SAY_GRANTS_WORD "--grants must be confirm or revoke", "--grants deve ser confirm ou revoke"
 /* clang-format on */
 
@@ -133,10 +136,25 @@ static trilha_status acknowledge(trilha_cli *cli, const trilha_cli_part *part, v
   return status == TRILHA_OK ? show(cli, part, NULL, error) : status;
 }
 
+typedef struct warning {
+  trilha_cli *cli;
+  char since[TRILHA_TIMESTAMP_SIZE];
+} warning;
+
 static trilha_status warn_unreconciled(void *user, const trilha_restore_destination *d) {
+  const warning *w = user;
   if (d->reconciled_at.data == NULL)
-    trilha_cli_say(user, SAY_NOT_ASKED, (int)d->name.size, d->name.data, (long long)d->unsettled);
+    trilha_cli_say(w->cli, SAY_NOT_ASKED, (int)d->name.size, d->name.data, (long long)d->unsettled, w->since);
   return TRILHA_OK;
+}
+
+static trilha_status warn_of_destinations(trilha_cli *cli, const trilha_cli_part *part, const char *newest_at,
+                                          trilha_error *error) {
+  warning w = {.cli = cli};
+  int64_t us = 0;
+  const bool known = trilha_timestamp_parse(trilha_text_of(newest_at), &us) && us > TRILHA_CLI_CLOCK_SKEW_US;
+  trilha_timestamp_format(known ? us - TRILHA_CLI_CLOCK_SKEW_US : 0, w.since);
+  return trilha_restore_destinations(part->restore, warn_unreconciled, &w, error);
 }
 
 /* Skips a part that is not in a restore, so that the command can be repeated after one part has failed. */
@@ -147,8 +165,7 @@ static trilha_status finish(trilha_cli *cli, const trilha_cli_part *part, void *
   if (status != TRILHA_OK || !state.in_progress) return status;
   r->in_progress++;
   bool refused = state.restored_grants > 0 && r->options.grants == TRILHA_RESTORE_GRANTS_UNDECIDED;
-  if (part->outbox != NULL && !refused)
-    status = trilha_restore_destinations(part->restore, warn_unreconciled, cli, error);
+  if (part->outbox != NULL && !refused) status = warn_of_destinations(cli, part, state.newest_at, error);
   if (part->log != NULL)
     status = trilha_cli_subject_restored(cli, part->log, r->options.reason,
                                          r->options.grants == TRILHA_RESTORE_GRANTS_REVOKE, error);
@@ -170,8 +187,9 @@ static int run_step(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_par
   int exit_status = trilha_cli_each_part(cli, args, step, &r);
   if (exit_status != TRILHA_EXIT_OK || step != finish || r.in_progress > 0) return exit_status;
   trilha_error error = {0};
-  trilha_error_set(&error, TRILHA_CONFLICT, "RESTORE_NOT_BEGUN",
-                   "no restore is in progress: run `trilha restore begin` first");
+  trilha_error_set(
+      &error, TRILHA_CONFLICT, "RESTORE_NOT_BEGUN",
+      "no restore is in progress: it was finished already, or never begun. `trilha restore status` shows what remains");
   return trilha_cli_fail(cli, &error);
 }
 

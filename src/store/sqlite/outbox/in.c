@@ -292,6 +292,10 @@ trilha_status trilha_sqlite_inbox_accept(sqlite3 *db, const char *schema, const 
       status = classify_unknown(&i, &answer.outcome, err);
     else if (m->previous_sequence > last)
       answer.outcome = TRILHA_INBOX_HELD;
+  } else if (status == TRILHA_OK && answer.outcome == TRILHA_INBOX_DUPLICATE && ordered) {
+    /* A restored producer may send a known message under a new number, which its next message names. */
+    status = last_of(&i, &last, err);
+    if (status == TRILHA_OK && m->previous_sequence <= last && last < m->aggregate_sequence) status = advance(&i, err);
   }
   if (status == TRILHA_OK && answer.outcome == 0) {
     answer.outcome = TRILHA_INBOX_NEW;
