@@ -194,7 +194,7 @@ trilha_status trilha_archive_get(trilha_archive *a, const trilha_archive_object 
   trilha_error first = {0};
   char others[2][TRILHA_ARCHIVE_LOCATION_MAX] = {"", ""};
   if (get_at(a, object, sha256, out, &first) == TRILHA_OK) return TRILHA_OK;
-  for (size_t i = 0; or_moved && i < 2; i++) {
+  for (size_t i = 0; or_moved && i < 2 && !trilha_deadline_passed(object->deadline); i++) {
     if (i == 0) trilha_archive_configured_location(a, others[0]);
     if (i == 1) find_current_location(a, object, others[1]);
     trilha_archive_object moved = *object;

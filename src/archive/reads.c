@@ -9,7 +9,7 @@
 #include "base/uuid.h"
 #include "json/json.h"
 
-enum { HITS_MAX = 1000, PAGE_MS = 1000 };
+enum { HITS_MAX = 1000, PAGE_MS = 1000, LATER_TRANSFER_MS = 2000 };
 
 trilha_archive *trilha_archive_of(const trilha_store *store) {
   union {
@@ -140,7 +140,8 @@ static trilha_status deliver_due(void *user, const trilha_due_row *row, trilha_e
 }
 
 /* Delivers nothing when the cursors have passed all archived events of their types. The page ends before a file that
- * cannot be read, and before the next transfer once PAGE_MS have passed. */
+ * cannot be read, and before the next transfer once PAGE_MS have passed. A transfer that stalls is given up if the
+ * page has events; the next page begins with it, and waits. */
 static trilha_status due_in_archive(due_read *d, trilha_text colonia, const trilha_cursor *cursors, size_t count,
                                     trilha_log_mark *mark, int64_t limit) {
   trilha_archive_reader *r = &d->reader;
@@ -155,6 +156,8 @@ static trilha_status due_in_archive(due_read *d, trilha_text colonia, const tril
   const trilha_deadline page_ends = trilha_deadline_in_ms(PAGE_MS);
   for (int64_t i = 0; status == TRILHA_OK && i < found.count; i++) {
     if (i > 0 && found.items[i].sequence > r->group->last && trilha_deadline_passed(page_ends)) break;
+    r->strict = i > 0;
+    if (i == 1) r->deadline.monotonic_ns = trilha_deadline_in_ms(PAGE_MS + LATER_TRANSFER_MS).monotonic_ns;
     d->row = (trilha_due_row){.closed = found.items[i].closed, .attempts = found.items[i].attempts};
     status = trilha_archive_deliver_one(r, found.items[i].sequence);
   }

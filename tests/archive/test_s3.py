@@ -93,6 +93,19 @@ def test_followers_deliver_up_to_an_unreadable_file_and_wait_for_it():
         assert numbers(out.read_text()) == expected
 
 
+def test_a_consumer_delivers_the_events_before_a_stalled_file():
+    with Scene((2, 2)) as s, Bucket() as bucket:
+        expected = numbers(archived(s, bucket))
+        out, delivered = s.folder.path / "out", threading.Event()
+        bucket.before = lambda _, key: key == bucket.files()[1] and delivered.wait() and None
+        out.write_text("")
+        consumer = s.log.start(*CONSUME, "--once")
+        s.callback(lambda: (consumer.kill(), delivered.set()))
+        wait_until(lambda: out.read_text().count("\n") == 2, "the consumer handles the first file")
+        delivered.set()
+        assert consumer.wait(program.TIMEOUT_S) == 0 and numbers(out.read_text()) == expected
+
+
 def test_a_stalled_bucket_does_not_hold_up_the_end_of_a_follower():
     with Scene((2,)) as s, Bucket() as bucket:
         archived(s, bucket)
