@@ -10,10 +10,12 @@ import uuid
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
 import program
-from pair import CLEANUP, Application, Pair, Primary, wait_until
+from pair import CLEANUP, ENQUEUE, Application, Pair, Primary, wait_until
 from program import tap
 from stores import CORRELATION
 from test_postgres import PostgresStore
+
+import postgres  # isort: skip
 
 PACKAGE = program.ROOT / "bindings/node"
 MODULES = program.ROOT / "tests/orm/node_modules"
@@ -65,6 +67,38 @@ def test_nothing_resolves_that_the_standby_lacks_nor_does_its_retry():
             answer = node.ask_cancelled(primary, line)
             assert answer.endswith("COMMIT_UNKNOWN"), (line, answer)
     assert {node.ask(line) for line in lines} == {"ok"}
+
+
+def test_a_role_with_a_statement_timeout_and_local_commits_loses_nothing_in_a_failover():
+    compile_package()
+    pair = Pair()
+    store = CLEANUP.enter_context(PostgresStore(pair.both()))
+    for words in (("outbox", "install", "-S", "billing"), ("outbox", "route", "*", "bus", "-S", "billing")):
+        assert store.run(*words).status == 0
+    store.write("order.json", '{"pedido": "P"}')
+    pair.sql(ENQUEUE.format(kind="pedido.criado", key="relayed"))
+    pair.sql("ALTER ROLE CURRENT_USER SET statement_timeout = '1s'; ALTER ROLE CURRENT_USER SET synchronous_commit = local")
+    lsn = pair.sql("SELECT pg_current_wal_insert_lsn()")[0][0]
+    pair.sql("SET statement_timeout = 0; SET synchronous_commit = remote_apply; SELECT lo_unlink(lo_create(0))")
+    assert postgres.query(pair.direct("b"), f"SELECT pg_last_wal_replay_lsn() >= '{lsn}'") == [("t",)]
+    postgres.query(pair.direct("b"), "ALTER SYSTEM SET primary_conninfo = ''")
+    postgres.query(pair.direct("b"), "SELECT pg_reload_conf()")
+    wait_until(lambda: pair.sql("SELECT count(*) FROM pg_stat_replication") == [("0",)], "the standby disconnects")
+
+    node, event_id = start(pair.both()), uuid.uuid4()
+    assert node.ask(f"publish {event_id}") == "STORE_COMMIT_UNKNOWN"
+    outcome = store.run("publish", "-t", "pedido.criado", "-o", "loja", "order.json")
+    assert outcome.status != 0 and "STORE_COMMIT_UNKNOWN" in outcome.err, outcome
+    worker = store.start("worker", "run", "-S", "billing", "-d", "bus", "--bus", stderr="worker.log")
+    CLEANUP.callback(worker.communicate)
+    CLEANUP.callback(worker.kill)
+    waiting = "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query_start < now() - interval '1.5 s'"
+    wait_until(lambda: pair.sql(waiting), "the worker waits beyond the time-out")
+
+    pair.fail_over()
+    wait_until(lambda: node.ask(f"publish {event_id}") == "ok", "the repeated publish succeeds")
+    wait_until(lambda: not pair.sql("SELECT FROM billing.outbox_lane"), "the message is delivered")
+    assert pair.sql(f"SELECT count(*) FILTER (WHERE event_id = '{event_id}'), count(*) FILTER (WHERE aggregate_key = 'relayed') FROM core.event_log") == [("1", "1")]
 
 
 def test_health_shows_the_events_that_a_failover_lost():
