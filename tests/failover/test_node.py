@@ -98,7 +98,8 @@ def test_a_role_with_a_statement_timeout_and_local_commits_loses_nothing_in_a_fa
     pair.fail_over()
     wait_until(lambda: node.ask(f"publish {event_id}") == "ok", "the repeated publish succeeds")
     wait_until(lambda: not pair.sql("SELECT FROM billing.outbox_lane"), "the message is delivered")
-    assert pair.sql(f"SELECT count(*) FILTER (WHERE event_id = '{event_id}'), count(*) FILTER (WHERE aggregate_key = 'relayed') FROM core.event_log") == [("1", "1")]
+    for condition in (f"event_id = '{event_id}'", "aggregate_key = 'relayed'"):
+        assert pair.sql(f"SELECT count(*) FROM core.event_log WHERE {condition}") == [("1",)]
 
 
 def test_health_shows_the_events_that_a_failover_lost():
