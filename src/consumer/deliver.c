@@ -1,7 +1,7 @@
 /* consumer/deliver: one page of due events, to the handler and into the cursors (specification 000, section 3.6).
  *
  * A success moves its type's cursor under the lease's token. A failure becomes a dead letter and the cursor stays; the
- * position goes on only when that dead letter is stored (ruling R14), else the same event comes again. If you change
+ * position advances only when that dead letter is stored; otherwise the event is delivered again. If you change
  * this: the position of a type may never pass an event that neither succeeded, nor has a stored dead letter, nor was
  * closed before.
  */

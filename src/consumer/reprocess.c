@@ -232,7 +232,7 @@ static trilha_status run_id(retry *t, holding *held, int64_t id, const trilha_au
   status = run_row(how, t, &own);
   hold(held, 0, 0);
   if (status != TRILHA_CONFLICT) return trilha_error_copy(err, &own);
-  say_overtaken(r, t, &own); /* stopped or cut off past the lease: somebody else has the row now */
+  say_overtaken(r, t, &own); /* the lease expired, and another process has the row */
   return TRILHA_OK;
 }
 

@@ -6,7 +6,7 @@
 typedef struct inspection {
   trilha_doctor *d;
   bool configured; /* the service archives */
-  bool in_use;     /* or somebody has archived */
+  bool in_use;     /* or events have been archived */
 } inspection;
 
 static trilha_status report_notice(void *user, const trilha_archive_notice *notice) {

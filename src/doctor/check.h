@@ -4,6 +4,8 @@
 
 #include "doctor/doctor.h"
 
+enum { TRILHA_DOCTOR_LOCK_TIMEOUT_MS = 5000 };
+
 typedef struct trilha_doctor {
   const trilha_doctor_options *options;
   const char *check, *subject; /* of the findings that follow */

@@ -5,7 +5,7 @@
 #include "doctor/check.h"
 #include "trilha/restore.h"
 
-enum { LOCK_TIMEOUT_MS = 5000, SUBJECT_SIZE = 128 };
+enum { SUBJECT_SIZE = 128 };
 
 typedef struct check {
   const char *name; /* NULL ends a list */
@@ -112,7 +112,7 @@ static void check_database_once(walk *w, const char *url) {
 static void check_log(walk *w) {
   trilha_doctor *d = &w->d;
   /* Without the keyring, so that a faulty one is a finding of its own and hides no other. */
-  const trilha_options options = {.store_url = d->options->store_url, .lock_timeout_ms = LOCK_TIMEOUT_MS};
+  const trilha_options options = {.store_url = d->options->store_url, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
   trilha_error error = {0};
   d->subject = "log";
   trilha_status status = trilha_open(&options, &d->log, &error);
@@ -127,7 +127,7 @@ static void check_log(walk *w) {
 static void check_outbox(void *user, const trilha_doctor_outbox *where) {
   walk *w = user;
   trilha_doctor *d = &w->d;
-  const trilha_outbox_options options = {where->url, where->schema, .lock_timeout_ms = LOCK_TIMEOUT_MS};
+  const trilha_outbox_options options = {where->url, where->schema, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
   trilha_error error = {0};
   char subject[SUBJECT_SIZE];
   snprintf(subject, sizeof subject, "outbox %s", where->name);

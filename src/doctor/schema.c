@@ -136,6 +136,47 @@ static void report_destinations(trilha_doctor *d) {
   if (status != TRILHA_OK && status != TRILHA_DENIED) trilha_doctor_report_error(d, &error);
 }
 
+typedef struct later_outboxes {
+  const char *after; /* the outbox that is being checked; NULL once the walk has passed it */
+  bool unreconciled;
+} later_outboxes;
+
+static trilha_status note_unreconciled(void *user, const trilha_restore_destination *destination) {
+  *(bool *)user |= destination->reconciled_at.data == NULL;
+  return TRILHA_OK;
+}
+
+/* An outbox that cannot be read is left to its own checks. */
+static void ask_later_outbox(void *user, const trilha_doctor_outbox *where) {
+  later_outboxes *later = user;
+  if (later->after != NULL) {
+    if (strcmp(later->after, where->name) == 0) later->after = NULL;
+    return;
+  }
+  const trilha_outbox_options options = {where->url, where->schema, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
+  trilha_outbox *outbox = NULL;
+  trilha_restore *restore = NULL;
+  trilha_restore_state state = {.size = sizeof state};
+  trilha_error error = {0};
+  bool unreconciled = false;
+  trilha_status status = trilha_outbox_open(&options, &outbox, &error);
+  if (status == TRILHA_OK) status = trilha_restore_of_outbox(outbox, &restore, &error);
+  if (status == TRILHA_OK) status = trilha_restore_status(restore, &state, &error);
+  if (status == TRILHA_OK && state.in_progress)
+    status = trilha_restore_destinations(restore, note_unreconciled, &unreconciled, &error);
+  later->unreconciled |= status == TRILHA_OK && unreconciled;
+  trilha_restore_free(restore);
+  trilha_outbox_close(outbox);
+}
+
+/* `restore finish` ends the restore of every part, so it must not be printed above a `restore reconcile`. */
+static bool has_reconciling_below(const trilha_doctor *d) {
+  later_outboxes later = {.after = d->where == NULL ? NULL : d->where->name};
+  if (!d->options->quick && !d->options->without_outboxes)
+    trilha_doctor_each_outbox(d->options, ask_later_outbox, &later);
+  return later.unreconciled;
+}
+
 static bool read_restore_state(trilha_doctor *d, trilha_restore_state *state) {
   trilha_restore *restore = NULL;
   trilha_error error = {0};
@@ -176,7 +217,8 @@ void trilha_doctor_restore(trilha_doctor *d) {
   if (state.in_progress || state.identity_changed) trilha_doctor_receiver(d);
   if (state.in_progress) {
     if (d->outbox != NULL && !d->options->quick) report_destinations(d);
-    fix_by_restore_step(d, "restore finish --reason 'restore reconciled'");
+    fix_by_restore_step(d,
+                        has_reconciling_below(d) ? "restore status" : "restore finish --reason 'restore reconciled'");
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "a restore began at %s and holds all delivery. Reconcile each destination (`trilha restore "
                          "status`), then finish it",

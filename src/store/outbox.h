@@ -70,7 +70,7 @@ typedef struct trilha_breaker_change {
   trilha_stored_breaker state; /* with the version that was read */
   int64_t revive_since_us;     /* heads that died of state.code since then get that attempt back; 0: none */
   enum { TRILHA_WAKE_NONE, TRILHA_WAKE_ONE, TRILHA_WAKE_ALL } wake; /* ends the backoff of the destination's lanes */
-  bool stored;     /* out: false if somebody else changed the breaker; then nothing was done */
+  bool stored;     /* out: false if another worker changed the breaker; then nothing was done */
   int64_t revived; /* out */
 } trilha_breaker_change;
 

@@ -107,6 +107,11 @@ def outbox_faults_are_found_and_repaired(kind):
         assert not i.findings("counters")
         *reconcile, finish = i.findings("restore")
         assert reconcile and all("restore reconcile" in finding["fix"] for finding in reconcile)
+        for words in (("install",), ("route", "*", "crm")):
+            i.ok("outbox", *words, "--schema", "sales")
+        i.ok("restore", "begin", "--reason", "all parts")
+        fixes = [finding["fix"] for finding in i.findings("restore")]
+        assert "restore finish" in fixes[-1] and not any("restore finish" in fix for fix in fixes[:-1]), fixes
         i.fix(finish)
         assert not i.findings("restore")
         i.enqueue()

@@ -48,7 +48,7 @@ class Scene(contextlib.ExitStack):
         return self.database(name, template)
 
     def snapshot(self, name="snapshot"):
-        """A copy that cannot be told from the original, as a disk snapshot is."""
+        """A copy that looks like the original, as a disk snapshot is."""
         if KIND == "sqlite":
             copy = self.database(name)
             with contextlib.closing(sqlite3.connect(self.app.path)) as source, contextlib.closing(sqlite3.connect(copy.path)) as target:

@@ -169,7 +169,7 @@ static trilha_status ask_log(trilha_cli_receiver *r, trilha_text id, trilha_cli_
   return TRILHA_OK;
 }
 
-/* Without --origin, the events of other producers could not be told from messages that the outbox lost. */
+/* Without --origin, the events of other producers would look like messages that the outbox lost. */
 static trilha_status list_log(trilha_cli_receiver *r, int64_t since_us, trilha_error *error) {
   char since[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(since_us, since);

@@ -307,7 +307,7 @@ static bool listen_to_commit(trilha_pg_unit *u) {
   return true;
 }
 
-/* After a COMMIT that succeeded. Where its warning could not be heard, a connection of our own waits again. */
+/* After a COMMIT that succeeded. Where its warning could not be received, a connection of our own waits again. */
 static trilha_status check_standby(trilha_pg_unit *u, bool listened, trilha_unit_of_work_outcome *ret_outcome,
                                    trilha_error *err) {
   trilha_error why = {0};
