@@ -2,6 +2,7 @@
 `tools/private-kafka start DIR --secure`; otherwise one is started on first use."""
 import atexit
 import contextlib
+import fcntl
 import functools
 import json
 import os
@@ -58,6 +59,23 @@ def start_cluster(*options):
 def cluster():
     folder = pathlib.Path(os.environ.get("TRILHA_TEST_KAFKA") or start_cluster("--secure"))
     return {**json.loads((folder / "cluster.json").read_text()), "folder": folder}
+
+
+@contextlib.contextmanager
+def proxy_port():
+    """Reserves the port of cluster()["proxy"]: the groups of cases run side by side, and the broker has only one."""
+    with open(cluster()["folder"] / "proxy.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+@functools.cache
+def unreachable():
+    """An address that refuses connections: its port stays bound, and nothing listens."""
+    held = socket.socket()
+    held.bind(("127.0.0.1", 0))
+    atexit.register(held.close)
+    return f"127.0.0.1:{held.getsockname()[1]}"
 
 
 def until(condition, what="", seconds=TIMEOUT_S):

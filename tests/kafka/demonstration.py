@@ -2,6 +2,7 @@
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -22,6 +23,16 @@ def build_copy(app, env):
     subprocess.run([app / "build", app / "trilha.tgz", "--noCheck"], env=env, stdout=sys.stderr, check=True)
 
 
+def preload_sanitizer(folder, env):
+    """Node needs the runtime of AddressSanitizer to load such an addon; the demonstration's other programs must not get it."""
+    wrapper = folder / "node"
+    folder.mkdir()
+    wrapper.write_text(f'#!/bin/sh\nLD_PRELOAD="$TRILHA_TEST_ASAN" ASAN_OPTIONS="$ASAN_OPTIONS:detect_leaks=0" '
+                       f'exec {shlex.quote(shutil.which("node", path=env["PATH"]))} "$@"\n')
+    wrapper.chmod(0o755)
+    env["PATH"] = f"{folder}:{env['PATH']}"
+
+
 def processes_in(folder):
     return [link.parent.name for link in pathlib.Path("/proc").glob("[0-9]*/cwd") if os.path.isdir(link) and os.path.realpath(link) == str(folder)]
 
@@ -35,6 +46,8 @@ def test_the_examples_colonies_run_as_separate_services_and_print_what_its_readm
     with tempfile.TemporaryDirectory() as scratch:
         app = pathlib.Path(scratch).resolve()
         build_copy(app, env)
+        if "TRILHA_TEST_ASAN" in env:
+            preload_sanitizer(app / "sanitized", env)
         done = subprocess.run([sys.executable, app / "demo-kafka", sys.argv[1], "--brokers", cluster()["brokers"], "--postgres", server], env=env,
                               capture_output=True, encoding="utf-8", timeout=5 * TIMEOUT_S, check=False)
         assert done.returncode == 0 and not processes_in(app), done.stdout + done.stderr

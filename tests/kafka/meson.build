@@ -1,6 +1,7 @@
 kafka_member = executable('kafka_member', 'member.c', dependencies : [dep_trilha_static, dep_pq, dep_sqlite])
-# One test, so that all cases share one broker. librdkafka starts C11 threads, which ThreadSanitizer cannot follow.
+# One test, so that all cases share one broker; it runs their groups in parallel. CI runs it under AddressSanitizer.
+# librdkafka starts C11 threads, which ThreadSanitizer cannot follow.
 test('kafka', find_program('python3'), args : [files('test_kafka.py'), exe_trilha, kafka_member, kafka_conformance, node_addon],
-  protocol : 'tap', suite : ['kafka', 'processes'], timeout : 600, priority : 2)
+  env : node_env, protocol : 'tap', suite : ['kafka'], timeout : 600, priority : 2)
 test('consumer-feeds', find_program('python3'), args : [files('feeds.py'), exe_trilha, kafka_member],
   protocol : 'tap', suite : ['consumer'], timeout : 300)

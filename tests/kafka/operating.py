@@ -6,7 +6,7 @@ import subprocess
 import sys
 import urllib.request
 
-from cluster import ROOT, SCHEMA, TIMEOUT_S, TYPE, Service, Topic, cluster, consume, parsed, tap, until
+from cluster import ROOT, SCHEMA, TIMEOUT_S, TYPE, Service, Topic, consume, parsed, tap, unreachable, until
 from program import read_lines
 
 
@@ -61,7 +61,7 @@ def test_doctor_checks_topics_partitions_replication_and_size():
         for level, words in (("problem", "3 partitions"), ("warning", "1000000 bytes"), ("problem", "compacted"),
                              ("problem", f"{absent.name} does not exist"), ("warning", "set aside")):
             assert any(level == given and words in text for given, text in found), (words, found)
-        s.configure(brokers=[cluster()["proxy"]])
+        s.configure(brokers=[unreachable()])
         assert any(level == "problem" and "can be reached" in text for level, text in findings())
         assert "last stored" in s.ok("kafka", "lag").err
 

@@ -4,7 +4,8 @@ import subprocess
 import sys
 import uuid
 
-from cluster import SCHEMA, TIMEOUT_S, TOOL, TYPE, Service, Topic, cluster, consume, in_order, until
+from cluster import SCHEMA, TIMEOUT_S, TOOL, TYPE, Service, Topic, cluster, consume, in_order, proxy_port, unreachable, until
+from program import environment
 
 WORKER = ("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka")
 FORWARD = {"forward": {"types": [TYPE]}}
@@ -22,8 +23,9 @@ def cursor(service):
 
 def test_the_transport_passes_the_conformance_suite():
     ports = [cluster()[name].split(":")[1] for name in ("proxy", "proxied")]
-    done = subprocess.run([sys.argv[3], cluster()["brokers"], *ports], capture_output=True, text=True, timeout=3 * TIMEOUT_S,
-                          env={"CMOCKA_MESSAGE_OUTPUT": "TAP"}, check=False)
+    with proxy_port():
+        done = subprocess.run([sys.argv[3], cluster()["brokers"], *ports], capture_output=True, text=True, timeout=3 * TIMEOUT_S,
+                              env=environment(CMOCKA_MESSAGE_OUTPUT="TAP"), check=False)
     assert done.returncode == 0 and done.stdout.count("\nok ") >= 13 and "SKIP" not in done.stdout, done.stdout + done.stderr
 
 
@@ -71,7 +73,7 @@ def test_an_unreachable_broker_a_missing_topic_and_a_new_partition_count_hold_th
         s.enqueue([("k", {})])
         topic.grow(3)
         for change, code in (({}, "KAFKA_PARTITIONS_CHANGED"), ({"topics": Topic().settings()["topics"]}, "KAFKA_TOPIC_MISSING"),
-                             ({"brokers": [cluster()["proxy"]]}, "KAFKA_UNAVAILABLE")):
+                             ({"brokers": [unreachable()]}, "KAFKA_UNAVAILABLE")):
             s.configure(**change)
             assert code in s.ok(*WORKER, "--once").err
             assert [(lane["attempts"], lane["error_code"]) for lane in s.lanes()] == [(0, None)]
@@ -149,7 +151,7 @@ def test_the_forwarders_cursor_stays_while_the_broker_is_unreachable():
     topic = Topic(1)
     with Service(topic.settings(**FORWARD), schema=SCHEMA) as s:
         s.publish(["a"])
-        s.configure(brokers=[cluster()["proxy"]])
+        s.configure(brokers=[unreachable()])
         forwarder = s.spawn("kafka", "forward")
         until(lambda: "KAFKA_UNAVAILABLE" in s.log(), s.log)
         s.stop(forwarder)

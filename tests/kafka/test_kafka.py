@@ -1,11 +1,58 @@
-"""Kafka against a real broker: test_kafka.py TRILHA KAFKA_MEMBER CONFORMANCE_PROGRAM [NODE_ADDON]."""
-import demonstration
+"""Kafka against a real broker: test_kafka.py TRILHA KAFKA_MEMBER CONFORMANCE_PROGRAM [NODE_ADDON].
+
+The groups run side by side on one broker, each in a process of its own. TRILHA_TEST_GROUP=NAME runs only that one."""
+import concurrent.futures
+import importlib
+import os
+import re
+import subprocess
+import sys
+
 import feeds
-import operating
-import receiving
-import sealing
-import sending
-from cluster import tap
+from cluster import cluster, tap
+
+# A case that listens on the broker's proxy port takes it with cluster.proxy_port().
+GROUPS = {
+    "sending": ["sending", "demonstration"],
+    "receiving": ["receiving"],
+    "feeds": ["feeds", "sealing"],
+    "operating": ["operating"],
+}
+
+
+def cases(group):
+    found = {}
+    for module in GROUPS[group]:
+        found.update(feeds.cases("kafka") if module == "feeds" else vars(importlib.import_module(module)))
+    return found
+
+
+def run_group(group):
+    return subprocess.run([sys.executable, *sys.argv], env={**os.environ, "TRILHA_TEST_GROUP": group}, stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, text=True, check=False)
+
+
+def run_all():
+    """Prints the groups' results as one TAP stream. A group that ends early leaves the plan unfulfilled."""
+    counts = {group: len(tap.selected(cases(group))) for group in GROUPS}
+    try:
+        os.environ["TRILHA_TEST_KAFKA"] = str(cluster()["folder"])
+    except tap.Skipped as reason:
+        print(f"1..0 # SKIP {reason}")
+        return 0
+    print(f"1..{sum(counts.values())}", flush=True)
+    number = failed = 0
+    with concurrent.futures.ThreadPoolExecutor(len(GROUPS)) as pool:
+        for future in concurrent.futures.as_completed(pool.submit(run_group, group) for group in GROUPS if counts[group]):
+            failed |= future.result().returncode != 0
+            for line in future.result().stdout.splitlines()[1:]:
+                result = re.match(r"((?:not )?ok) \d+(.*)", line)
+                number += result is not None
+                print(f"{result[1]} {number}{result[2]}" if result else line, flush=True)
+    return failed
+
 
 if __name__ == "__main__":
-    tap.run({**vars(sending), **vars(receiving), **feeds.cases("kafka"), **vars(sealing), **vars(operating), **vars(demonstration)})
+    if "TRILHA_TEST_GROUP" in os.environ:
+        tap.run(cases(os.environ["TRILHA_TEST_GROUP"]))
+    sys.exit(run_all())

@@ -20,10 +20,14 @@ def only_if(condition):
     return lambda test: test if condition else None
 
 
-def run(names):
+def selected(names):
     wanted = os.environ.get("TRILHA_TEST", "")
-    tests = [(name[5:], value) for name, value in names.items()
-             if name.startswith("test_") and callable(value) and wanted in name]
+    return [(name[5:], value) for name, value in names.items()
+            if name.startswith("test_") and callable(value) and wanted in name]
+
+
+def run(names):
+    tests = selected(names)
     print(f"1..{len(tests)}", flush=True)
     failed = 0
     for number, (name, test) in enumerate(tests, 1):
