@@ -29,7 +29,7 @@ if get_option('fuzz')
 endif
 
 include_public = include_directories('include')
-include_rooms = include_directories('src')
+include_modules = include_directories('src', 'src/foundation', 'src/net', 'src/log', 'src/outbox', 'src/api', 'src/program')
 include_tests = include_directories('tests')
 python = find_program('python3')
 tool_embed_sql = find_program('tools/embed-sql')
@@ -50,7 +50,7 @@ dep_gnutls = dependency('gnutls')
 dep_rdkafka = dependency('rdkafka', version : '>=2.0')
 dep_dl = dependency('dl', required : false)
 
-# What src/late loads when it is first needed: compiled with its headers, not linked, and found by the name that these have.
+# What src/foundation/late loads when it is first needed: compiled with its headers, not linked, and found by the name that these have.
 tool_soname = find_program('tools/soname')
 foreach library : [['pq', 'LIBPQ', dep_pq], ['curl', 'CURL', dep_curl], ['microhttpd', 'MICROHTTPD', dep_microhttpd],
     ['gnutls', 'GNUTLS', dep_gnutls], ['fyaml', 'FYAML', dep_fyaml], ['pcre2', 'PCRE2', dep_pcre2], ['zstd', 'ZSTD', dep_zstd],
@@ -65,8 +65,8 @@ endforeach
 subdir('include/trilha')
 subdir('console')
 subdir('src')
-# Here and not in its room, so that it is found as build/trilha.
-exe_trilha = executable('trilha', files('src/cli/main.c'), dependencies : [dep_cli, dep_trilha_static],
+# Here and not in its module, so that it is found as build/trilha.
+exe_trilha = executable('trilha', files('src/program/cli/main.c'), dependencies : [dep_cli, dep_trilha_static],
   install : true)
 subdir('man')
 subdir('tests')

@@ -1,6 +1,6 @@
 /* store/archive: what the archive needs of a database. Room: store (ports). Module header.
  *
- * The rules are in src/archive and in each store's queries/archive.sql, whose statements have the same names,
+ * The rules are in src/log/archive and in each store's queries/archive.sql, whose statements have the same names,
  * parameters and results. An adapter runs them, and reports the archive's boundary as each read's snapshot has it. */
 #ifndef TRILHA_STORE_ARCHIVE_H
 #define TRILHA_STORE_ARCHIVE_H

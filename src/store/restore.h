@@ -1,6 +1,6 @@
 /* store/restore: what a restore needs of a database. Room: store (ports). Module header.
  *
- * The rules are in src/lifecycle; an adapter only reads the state and applies a step. */
+ * The rules are in src/api/lifecycle; an adapter only reads the state and applies a step. */
 #ifndef TRILHA_STORE_RESTORE_H
 #define TRILHA_STORE_RESTORE_H
 

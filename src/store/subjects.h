@@ -1,6 +1,6 @@
 /* store/subjects: the tables of subject keys and of grants to open sealed fields. Room: store (ports). Module header.
  *
- * The rules are in src/seal. An adapter runs the statements of the same name in its queries/subjects.sql; parameters
+ * The rules are in src/log/seal. An adapter runs the statements of the same name in its queries/subjects.sql; parameters
  * and columns are texts, and absent texts are NULL. */
 #ifndef TRILHA_STORE_SUBJECTS_H
 #define TRILHA_STORE_SUBJECTS_H

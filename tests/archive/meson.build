@@ -1,4 +1,4 @@
-archive_twin = executable('twin', 'twin.c', include_directories : include_rooms, dependencies : [dep_trilha_static, dep_threads])
+archive_twin = executable('twin', 'twin.c', include_directories : include_modules, dependencies : [dep_trilha_static, dep_threads])
 foreach store : stores_of_tests
   test('archive-' + store, python, args : [files('test_archive.py'), exe_trilha, archive_twin], protocol : 'tap', suite : 'archive',
     env : ['TRILHA_TEST_STORE=' + store], timeout : 900)

@@ -86,7 +86,7 @@ def test_every_action_that_the_program_writes_is_of_the_vocabulary():
     written = set()
     for folder in ("src", "examples", "include"):
         for path in (ROOT / folder).rglob("*.[ch]*"):
-            if path.is_relative_to(ROOT / "src/otlp") or "nestjs" in path.parts: # names of metrics look alike; npm installs there
+            if path.is_relative_to(ROOT / "src/net/otlp") or "nestjs" in path.parts: # names of metrics look alike; npm installs there
                 continue
             text = path.read_text(encoding="utf-8")
             # Constants by their look, and whatever an entry's action is set to, so that a wrong form is not overlooked.

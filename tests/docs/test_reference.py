@@ -37,7 +37,7 @@ def test_the_reference_pages_list_and_describe_everything_in_the_sources():
 
 def test_a_new_entry_fails_the_check_until_the_pages_are_refreshed():
     with copy_of_the_sources() as root:
-        append(root / "src/base/error.c", 'x = trilha_error_set(err, TRILHA_LIMIT, "SAMPLE_TOO_LONG", "more than %d samples", n);\n')
+        append(root / "src/foundation/base/error.c", 'x = trilha_error_set(err, TRILHA_LIMIT, "SAMPLE_TOO_LONG", "more than %d samples", n);\n')
         append(root / "include/trilha/version.h", "/** Takes a sample. More follows. */\nTRILHA_API void trilha_sample(void);\n")
         append(root / "sql/postgres/outbox/29990101000000_sample.sql", "-- Counts samples.\nCREATE FUNCTION {{p}}outbox_sample() RETURNS bigint LANGUAGE sql\n")
         append(root / "sql/postgres/rights/outbox/outbox.rights", "function outbox_sample operator\n")
@@ -52,13 +52,13 @@ def test_a_new_entry_fails_the_check_until_the_pages_are_refreshed():
         assert reference(root, "--check").returncode == 0
         assert "| `trilha_sample` | Takes a sample. |" in (root / "docs/reference/c-api.md").read_text(encoding="utf-8")
 
-        append(root / "src/base/error.c", 'const char *code = "SAMPLE_UNEXPLAINED";\n')
+        append(root / "src/foundation/base/error.c", 'const char *code = "SAMPLE_UNEXPLAINED";\n')
         done = reference(root)
         assert done.returncode == 1 and "SAMPLE_UNEXPLAINED needs a description" in done.stdout, done
 
 
 def test_each_settings_variable_is_named_as_the_configuration_page_says():
-    table = re.findall(r'\{"([a-z_.]+)",\s*"(TRILHA_\w+)"', (ROOT / "src/config/settings.c").read_text(encoding="utf-8"))
+    table = re.findall(r'\{"([a-z_.]+)",\s*"(TRILHA_\w+)"', (ROOT / "src/program/config/settings.c").read_text(encoding="utf-8"))
     assert len(table) >= 40, table
     assert [(name, variable) for name, variable in table if variable != "TRILHA_" + name.upper().replace(".", "_")] == []
     page = (ROOT / "docs/reference/configuration.md").read_text(encoding="utf-8")
@@ -69,7 +69,7 @@ def test_each_settings_variable_is_named_as_the_configuration_page_says():
 def test_every_other_variable_that_the_program_reads_is_on_the_configuration_page():
     page = (ROOT / "docs/reference/configuration.md").read_text(encoding="utf-8")
     read = {name for path in (ROOT / "src").rglob("*.[ch]") for name in re.findall(r'"(TRILHA_[A-Z_]+)"', path.read_text(encoding="utf-8"))}
-    settings = set(re.findall(r'"(TRILHA_\w+)"', (ROOT / "src/config/settings.c").read_text(encoding="utf-8")))
+    settings = set(re.findall(r'"(TRILHA_\w+)"', (ROOT / "src/program/config/settings.c").read_text(encoding="utf-8")))
     others = read - settings - {"TRILHA_FAULT"}  # only test builds read that one
     assert len(others) >= 5 and [name for name in others if f"`{name}`" not in page] == []
 

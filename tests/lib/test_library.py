@@ -10,7 +10,7 @@ import tap  # pylint: disable=wrong-import-position
 
 ROOT, SHARED, STATIC = (pathlib.Path(path) for path in sys.argv[1:4])
 CC, CXX = sys.argv[4:6]
-LISTED = (ROOT / "src/lib/exports.txt").read_text(encoding="utf-8").split()
+LISTED = (ROOT / "src/api/lib/exports.txt").read_text(encoding="utf-8").split()
 
 
 def output(*command):

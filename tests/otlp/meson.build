@@ -1,7 +1,7 @@
 test('otlp encode', executable('test_otlp_encode', 'test_encode.c', dependencies : [dep_otlp, dep_cmocka]), protocol : 'tap',
   env : ['CMOCKA_MESSAGE_OUTPUT=TAP'], suite : 'otlp')
 test_otlp_export = executable('test_otlp_export', 'test_export.c', 'collector.c', dependencies : [dep_store_fixture, dep_json],
-  include_directories : [include_rooms, include_tests])
+  include_directories : [include_modules, include_tests])
 foreach store : stores_of_tests
   test('otlp-export-' + store, test_otlp_export, protocol : 'tap', suite : ['otlp', 'threads'], timeout : 300,
     env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])

@@ -40,7 +40,7 @@ def main(folder: pathlib.Path, tree: pathlib.Path, build: pathlib.Path) -> None:
     migrations = tree.glob("sql/*/*/[0-9]*.sql")
     save(folder, "migrations.sha256", {f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.relative_to(tree)}" for path in migrations})
     with Deployment("sqlite", program) as site:
-        save(folder, "program.surface", surface.program_facts(site, build / "src/lib/libtrilha.so", tree))
+        save(folder, "program.surface", surface.program_facts(site, build / "src/api/lib/libtrilha.so", tree))
     save(folder, "npm.surface", surface.npm(tree))
     documented = set(re.findall(r"(?m)^  (/\S+):$", (tree / "docs/openapi.yaml").read_text(encoding="utf-8")))
     found = {}

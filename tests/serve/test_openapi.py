@@ -151,7 +151,7 @@ def test_generated_requests_get_documented_answers():
 
 def test_the_document_and_the_routes_name_each_other():
     api = document()
-    source = (program.ROOT / "src/serve/api.c").read_text(encoding="utf-8")
+    source = (program.ROOT / "src/program/serve/api.c").read_text(encoding="utf-8")
     text_of = {}
     for name, base, text in re.findall(r'#define (\w+) +(\w+ )?"([^"]*)"', source):
         text_of[name] = text_of.get(base.strip(), "") + text

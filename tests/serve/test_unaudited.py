@@ -284,7 +284,7 @@ def test_an_action_of_the_program_is_not_done_when_its_row_cannot_be_written():
             done.add(refused_then_done(scene, *each))
     written = set(re.findall(r"trilha\.[a-z-]+\.[a-z-]+(?=['\"])", "\n".join(
         path.read_text(encoding="utf-8") for folder in ("src", "sql") for path in (program.ROOT / folder).rglob("*.[chs]*")
-        if not path.is_relative_to(program.ROOT / "src/otlp")))) - {"trilha.yaml.txt"}  # a file name
+        if not path.is_relative_to(program.ROOT / "src/net/otlp")))) - {"trilha.yaml.txt"}  # a file name
     assert done | ELSEWHERE | {"trilha.configuration.reloaded"} | set(VIEWED.values()) == written, (written ^ done)
 
 

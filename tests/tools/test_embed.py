@@ -22,7 +22,7 @@ def embed(folder, tool, *arguments):
 def printed(folder, main, *sources):
     """What a program of the generated sources prints."""
     pathlib.Path(folder, "main.c").write_text(f"#include <stdio.h>\n{main}", encoding="utf-8")
-    subprocess.run([*CC, "-std=gnu17", "-Wall", "-Wextra", "-Wpedantic", "-Werror", f"-I{ROOT / 'src'}", "-o", "main", "main.c", *sources],
+    subprocess.run([*CC, "-std=gnu17", "-Wall", "-Wextra", "-Wpedantic", "-Werror", f"-I{ROOT / 'src/foundation'}", "-o", "main", "main.c", *sources],
                    cwd=folder, check=True)
     return subprocess.run([str(pathlib.Path(folder, "main"))], stdout=subprocess.PIPE, check=True).stdout
 

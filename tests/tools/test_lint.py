@@ -73,7 +73,7 @@ def test_only_files_of_the_release_are_exempt():
 
 
 def test_a_new_file_cannot_be_listed_or_passed_off_as_a_moved_one():
-    for entry in ("tools/lint", "tools/lint <- tools/tidy", "tools/lint <- src/lib/outbox_moving.c", "tools/lint # tools/tidy"):
+    for entry in ("tools/lint", "tools/lint <- tools/tidy", "tools/lint <- src/api/lib/outbox_moving.c", "tools/lint # tools/tidy"):
         assert wrong_entries([entry]) == [entry]
 
 

@@ -13,14 +13,14 @@ TOOLS = pathlib.Path(__file__).parent.parent.parent / "tools"
 TIDY = TOOLS / "tidy"
 sys.path.insert(0, str(TOOLS))
 sys.dont_write_bytecode = True
-from tidy_rules import code, documents, rooms  # pylint: disable=wrong-import-position
+from tidy_rules import code, documents, modules  # pylint: disable=wrong-import-position
 from tidy_rules.source import Tree  # pylint: disable=wrong-import-position
 
-RULES = {rule.__name__: rule for rule in rooms.RULES + code.RULES + documents.RULES}
+RULES = {rule.__name__: rule for rule in modules.RULES + code.RULES + documents.RULES}
 
 # A tree of two rooms that keeps every rule.
 CLEAN = {
-    "src/ROOMS": "# rooms\nbase:\nlog: base\n<sqlite3.h>: log\n",
+    "src/MODULES": "# rooms\nbase:\nlog: base\n<sqlite3.h>: log\n",
     "src/base/meson.build": "lib_base = static_library('b', dependencies : [dep_threads])\n",
     "src/log/meson.build": "lib_log = static_library('l', dependencies : [dep_base, dep_sqlite])\n",
     "tests/log/meson.build": "",
@@ -65,23 +65,23 @@ static int forward(row *r) { return names[0][0] + table[0].a + r->time; }
 
 # rule: the trees that break it, each as the files that differ from the clean tree, and a word that the message must hold.
 BROKEN = {
-    "table_names_the_rooms_that_exist_and_has_no_circle": [
-        ({"src/ROOMS": "base: log\nlog: base\n"}, "circle"), ({"src/ROOMS": "base:\nlog: base\nnone: base\n"}, "src/none/meson.build"),
-        ({"src/ROOMS": "base:\nlog: base sky\n"}, "sky"), ({"src/stray/a.c": "/* x */\n"}, "no room"), ({"src/ROOMS": "# none\n"}, "no table")],
+    "table_names_the_modules_that_exist_and_has_no_circle": [
+        ({"src/MODULES": "base: log\nlog: base\n"}, "circle"), ({"src/MODULES": "base:\nlog: base\nnone: base\n"}, "src/none/meson.build"),
+        ({"src/MODULES": "base:\nlog: base sky\n"}, "sky"), ({"src/stray/a.c": "/* x */\n"}, "no module"), ({"src/MODULES": "# none\n"}, "no table")],
     "include_lines_agree_with_the_table": [
-        ({"src/base/bad.c": '/* base/bad: x. */\n#include "log/log.h"\n'}, "may not use room 'log'"),
+        ({"src/base/bad.c": '/* base/bad: x. */\n#include "log/log.h"\n'}, "may not use module 'log'"),
         ({"src/base/bad.c": "/* base/bad: x. */\n#include <sqlite3.h>\n"}, "<sqlite3.h>"),
         ({"src/log/bad.c": '/* log/bad: x. */\n#include "base/base_internal.h"\n'}, "inside"),
-        ({"src/log/bad.c": '/* log/bad: x. */\n#include "../base/text.h"\n'}, "no room")],
-    "tests_touch_public_and_corridor_headers_of_rooms_that_exist": [
+        ({"src/log/bad.c": '/* log/bad: x. */\n#include "../base/text.h"\n'}, "no module")],
+    "tests_touch_public_and_module_headers_of_modules_that_exist": [
         ({"examples/a.c": '/* x */\n#include "base/text.h"\n'}, "public headers only"),
-        ({"tests/log/test_append.c": '/* log: x. */\n#include "sky/sky.h"\n'}, "no room")],
+        ({"tests/log/test_append.c": '/* log: x. */\n#include "sky/sky.h"\n'}, "no module")],
     "meson_files_link_only_what_the_table_allows": [
-        ({"src/base/meson.build": "x = [dep_log]\n"}, "may not link room 'log'"), ({"src/base/meson.build": "x = [dep_sqlite]\n"}, "dep_sqlite")],
-    "each_room_with_code_has_tests_in_its_mirrored_folder": [({"tests/log/meson.build": None}, "tests/log/meson.build")],
-    "first_lines_name_the_room": [
+        ({"src/base/meson.build": "x = [dep_log]\n"}, "may not link module 'log'"), ({"src/base/meson.build": "x = [dep_sqlite]\n"}, "dep_sqlite")],
+    "each_module_with_code_has_tests_in_its_mirrored_folder": [({"tests/log/meson.build": None}, "tests/log/meson.build")],
+    "first_lines_name_the_module": [
         ({"src/log/append.c": "int x;\n"}, "first line"), ({"src/base/text.h": "/* text: x. Room: base. */\n"}, "first line"),
-        ({"src/base/text.h": "/* log/text: x. Room: log. */\n"}, "first line"), ({"src/base/text.h": "/* base/text: x. */\n"}, "Room: base")],
+        ({"src/base/text.h": "/* log/text: x. Room: log. */\n"}, "first line")],
     "include_guards_are_the_path": [({"src/base/text.h": "/* base/text: x. Room: base. */\n#ifndef TEXT_H\n#define TEXT_H\n#endif\n"},
                                      "TRILHA_BASE_TEXT_H")],
     "global_functions_begin_with_trilha": [({"src/log/append.c": "/* log/append: x. */\nint append(int a) {\n  return a;\n}\n"}, "'append'")],

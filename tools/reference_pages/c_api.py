@@ -9,7 +9,7 @@ DECLARATION = re.compile(r"(?:/\*\*(?!<)((?:(?!\*/).)*)\*/\s*)?^TRILHA_API\s[^;(
 
 def fill(root: pathlib.Path, page: Page) -> None:
     sections = []
-    unlisted = set(re.findall(r"^trilha_\w+", (root / "src/lib/exports.txt").read_text(encoding="utf-8"), re.M))
+    unlisted = set(re.findall(r"^trilha_\w+", (root / "src/api/lib/exports.txt").read_text(encoding="utf-8"), re.M))
     for header in sorted((root / "include/trilha").glob("*.h"), key=lambda path: (path.name != "trilha.h", path.name)):
         rows = []
         for comment, name in DECLARATION.findall(header.read_text(encoding="utf-8")):

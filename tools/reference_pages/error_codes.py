@@ -11,7 +11,7 @@ RAISED = re.compile(rf'\bTRILHA_([A-Z_]+),\s*"({CODE}*)"(?:,\s*(?:\w*errno,\s*)?
 # Codes also reach an error through variables and tables.
 NAMED = re.compile(rf'(?<!getenv\()"((?!TRILHA_|OTEL_){CODE}+)"')
 # In these, such literals are column headings or names of environment variables.
-OTHER_NAMES = ("src/cli/", "src/otlp/settings.c")
+OTHER_NAMES = ("src/program/cli/", "src/net/otlp/settings.c")
 IN_SQL = re.compile(rf"'({CODE}+)[:']")
 IN_TYPESCRIPT = re.compile(rf"(?:code: |\[)'((?!TRILHA_){CODE}+)'")
 # The first advice for a new code, by its status.
@@ -38,7 +38,7 @@ def codes(root: pathlib.Path) -> dict[str, list[str]]:
                 continue
             message = re.sub(r"%[-.*\d]*(?:ll|z|l)?[a-z]", "…", "".join(part[1:-1] for part in re.findall(LITERAL, literals))).replace('\\"', '"')
             found[code] = [f"{message[:1].upper()}{message[1:]}." if message else "", ADVICE.get(status, "")]
-        if not path.relative_to(root).as_posix().startswith(OTHER_NAMES) or path == root / "src/cli/core/errors.c":
+        if not path.relative_to(root).as_posix().startswith(OTHER_NAMES) or path == root / "src/program/cli/core/errors.c":
             for code in NAMED.findall(text):
                 found.setdefault(code, ["", ""])
     for path in (root / "sql").rglob("*.sql"):

@@ -9,14 +9,14 @@ FUNCTION_LINES_MAX = 70
 
 # Variables that may change although they live as long as the process. A signal handler and a fault point can reach nothing else.
 # What a library that is loaded late calls its functions becomes known once, for the whole process.
-MUTABLE = {("src/base/fault.c", "counts"), ("src/cli/core/interrupt.c", "stop_wanted"), ("src/fetch/late_curl.c", "curl"),
+MUTABLE = {("src/foundation/base/fault.c", "counts"), ("src/program/cli/core/interrupt.c", "stop_wanted"), ("src/net/fetch/late_curl.c", "curl"),
            ("src/store/sqlite/vfs/descriptors.c", "databases"), ("src/store/sqlite/vfs/vfs.c", "registration"),
-           ("src/config/late_fyaml.c", "fyaml"), ("src/transport/kafka/late_rdkafka.c", "rdkafka"), ("src/schema/late_pcre2.c", "pcre2"), ("src/parquet/late_zstd.c", "zstd"),
-           ("src/http/late_gnutls.c", "gnutls"), ("src/http/late_microhttpd.c", "microhttpd"), ("src/store/postgres/late_pq.c", "libpq")}
+           ("src/program/config/late_fyaml.c", "fyaml"), ("src/outbox/transport/kafka/late_rdkafka.c", "rdkafka"), ("src/foundation/schema/late_pcre2.c", "pcre2"), ("src/log/parquet/late_zstd.c", "zstd"),
+           ("src/net/http/late_gnutls.c", "gnutls"), ("src/net/http/late_microhttpd.c", "microhttpd"), ("src/store/postgres/late_pq.c", "libpq")}
 # The one door to time, and the one that may talk when our own assertions fail.
-CLOCK = "src/base/clock.c"
+CLOCK = "src/foundation/base/clock.c"
 # Surfaces print; libraries return or emit diagnostics.
-PRINTING_ROOMS = ("src/cli/",)
+PRINTING_ROOMS = ("src/program/cli/",)
 
 VAGUE = re.compile(r"(^|_|-)(utils?|commons?|helpers?|managers?|misc|stuff)(_|-|\.|$)")
 PRINTING = re.compile(r"\b(v?printf|puts|putchar|perror)\s*\(|\b(stdout|stderr)\b")

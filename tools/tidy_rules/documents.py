@@ -136,7 +136,7 @@ def emitted_names(tree):
     """(path, line, name) of each diagnostic. A name that a variable holds stands in its file as a constant."""
     dotted = r"[a-z0-9_]+(\.[a-z0-9_]+)+\Z"
     for source in tree.c_files("src/"):
-        if source.path == "src/base/diagnostics.c" or source.path.endswith(".h"):
+        if source.path == "src/foundation/base/diagnostics.c" or source.path.endswith(".h"):
             continue
         for index, line in enumerate(source.without_preprocessor()):
             for match in re.finditer(r"\btrilha_emit\s*\(", line):

@@ -305,7 +305,7 @@ static trilha_status fill_present(trilha_pg_connection *c, const batch *b, const
     if (!copy_texts(b->arena, &row)) return trilha_error_no_memory(err);
     b->results[at].row = row;
   }
-  return TRILHA_OK; /* a row that was archived meanwhile keeps sequence number 0, and src/archive fills it in */
+  return TRILHA_OK; /* a row that was archived meanwhile keeps sequence number 0, and src/log/archive fills it in */
 }
 
 static void fill_repeats(const batch *b) {

@@ -1,4 +1,4 @@
-/* store/postgres: the PostgreSQL 15+ adapter. Room: store/postgres. Corridor (for src/lib only). */
+/* store/postgres: the PostgreSQL 15+ adapter. Room: store/postgres. Corridor (for src/api/lib only). */
 #ifndef TRILHA_STORE_POSTGRES_POSTGRES_H
 #define TRILHA_STORE_POSTGRES_POSTGRES_H
 

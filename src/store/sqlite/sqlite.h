@@ -1,4 +1,4 @@
-/* store/sqlite: the embedded adapter. Room: store/sqlite. Corridor (for src/lib only). */
+/* store/sqlite: the embedded adapter. Room: store/sqlite. Corridor (for src/api/lib only). */
 #ifndef TRILHA_STORE_SQLITE_SQLITE_H
 #define TRILHA_STORE_SQLITE_SQLITE_H
 

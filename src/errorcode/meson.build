@@ -1,4 +1,0 @@
-lib_errorcode = static_library('trilha_errorcode', files('map.c'), include_directories : [include_public, include_rooms],
-  dependencies : dep_base)
-dep_errorcode = declare_dependency(link_with : lib_errorcode, include_directories : [include_public, include_rooms],
-  dependencies : dep_base)

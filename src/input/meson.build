@@ -1,4 +1,0 @@
-lib_input = static_library('trilha_input', files('encoding.c', 'files.c', 'records.c'),
-  include_directories : [include_public, include_rooms], dependencies : [dep_base])
-dep_input = declare_dependency(link_with : lib_input, include_directories : [include_public, include_rooms],
-  dependencies : [dep_base])

@@ -1,0 +1,21 @@
+import_schema = custom_target('import_schema', output : ['import_schema.c', 'import_schema.h'],
+  input : files('../../../docs/outbox-import.schema.json'),
+  command : [tool_embed_file, 'trilha_import_schema', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
+outbox_rooms = [dep_base, dep_json, dep_schema, dep_store]
+lib_outbox = static_library('trilha_outbox',
+  files(
+    'breaker.c',
+    'browse.c',
+    'lost.c',
+    'moving.c',
+    'operator.c',
+    'outbox.c',
+    'pause.c',
+    'resend.c',
+    'service.c',
+    'upkeep.c',
+  ), import_schema,
+  include_directories : [include_public, include_modules], dependencies : outbox_rooms)
+dep_outbox = declare_dependency(link_with : lib_outbox, include_directories : [include_public, include_modules],
+  dependencies : outbox_rooms)

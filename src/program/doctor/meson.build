@@ -1,0 +1,23 @@
+doctor_fixes = custom_target('doctor_fixes', output : ['doctor_fixes.c', 'doctor_fixes.h'],
+  input : files('../../../sql/postgres/queries/fixes.sql'),
+  command : [tool_embed_sql, 'queries', 'fix', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
+
+doctor_rooms = [dep_base, dep_json, dep_redaction, dep_config, dep_sources, dep_view]
+lib_doctor = static_library('trilha_doctor',
+  files(
+    'archive.c', 'attachments.c',
+    'database.c',
+    'doctor.c',
+    'finding.c',
+    'kafka.c',
+    'keys.c',
+    'log.c',
+    'losses.c',
+    'outbox.c',
+    'partitions.c',
+    'schema.c',
+    'subjects.c',
+  ), doctor_fixes,
+  include_directories : [include_public, include_modules], dependencies : doctor_rooms)
+dep_doctor = declare_dependency(link_with : lib_doctor, include_directories : [include_public, include_modules],
+  dependencies : doctor_rooms)

@@ -1,0 +1,20 @@
+view_rooms = [dep_base, dep_json, dep_config, dep_sources]
+lib_view = static_library('trilha_view',
+  files(
+    'archive.c',
+    'breaker.c',
+    'kafka.c',
+    'log.c', 'types.c',
+    'object.c',
+    'operator.c',
+    'outbox.c',
+    'partition.c',
+    'resend.c',
+    'restore.c',
+    'search.c',
+    'source.c',
+    'subject.c',
+  ),
+  include_directories : [include_public, include_modules], dependencies : view_rooms)
+dep_view = declare_dependency(link_with : lib_view, include_directories : [include_public, include_modules],
+  dependencies : view_rooms)
