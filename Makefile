@@ -48,8 +48,10 @@ demo: ## install what is missing, build, and run a guided demonstration
 check: ## what CI checks beside the tests: format, module boundaries and style, linters, both compilers, exports, headers
 	@.ci/run --checks
 
-format: ## format all C sources in place
+format: ## format C, TypeScript and the console's JavaScript in place
 	@git ls-files '*.c' '*.h' '*.cc' | xargs clang-format-14 -i
+	@tools/install-tools typescript
+	@git ls-files '*.ts' 'console/src/*.js' ':!console/src/vendor' | xargs tools/node/node_modules/.bin/prettier --write --log-level=warn
 
 lint: ## run the linters and type checkers on files newer than release 0.1.0 (after make test)
 	@tools/lint

@@ -4,7 +4,20 @@
 /** @import { Resource } from './core/api.js' */
 import { logActions } from './actions/log.js';
 import { outboxActions } from './actions/outbox.js';
-import { ApiError, ONCE, V1, get, isLoading, post, refreshAll, refreshDue, tracking, transientError, use, useLoaded } from './core/api.js';
+import {
+  ApiError,
+  ONCE,
+  V1,
+  get,
+  isLoading,
+  post,
+  refreshAll,
+  refreshDue,
+  tracking,
+  transientError,
+  use,
+  useLoaded,
+} from './core/api.js';
 import { closeDialog, defineActions, dialogView, openDialog, restoreDraft, saveDraft } from './core/dialog.js';
 import { href, redraw, screenName, state, stored, toast } from './core/state.js';
 import { button, card, code, e, empty, facts, failure, h, heading, loaded } from './core/view.js';
@@ -25,17 +38,32 @@ import { render } from './vendor/preact.js';
 
 /** @returns {Screen[]} */
 function screens() {
-  const log = t('Event log', 'Log de eventos'), system = t('System', 'Sistema');
+  const log = t('Event log', 'Log de eventos'),
+    system = t('System', 'Sistema');
   return [
     { name: '', draw: overview, label: t('Overview', 'Visão geral'), key: 'o' },
     { name: 'lanes', draw: laneList, label: t('Lanes', 'Filas'), key: 'l', group: 'Outbox', source: true },
-    { name: 'messages', draw: messageSearch, label: t('Messages', 'Mensagens'), key: 'm', group: 'Outbox', source: true },
+    {
+      name: 'messages',
+      draw: messageSearch,
+      label: t('Messages', 'Mensagens'),
+      key: 'm',
+      group: 'Outbox',
+      source: true,
+    },
     { name: 'workers', draw: workers, label: 'Workers', key: 'w', group: 'Outbox', source: true, allTenants: true },
     { name: 'tenants', draw: tenants, label: 'Tenants', key: 'n', group: 'Outbox', source: true },
     { name: 'inbox', draw: inbox, label: 'Inbox', key: 'i', group: 'Outbox', source: true },
     { name: 'events', draw: eventList, label: t('Events', 'Eventos'), key: 'e', group: log, allTenants: true },
     { name: 'dead-letters', draw: deadLetters, label: 'Dead letters', key: 'd', group: log, allTenants: true },
-    { name: 'consumers', draw: consumers, label: t('Consumers', 'Consumidores'), key: 'c', group: log, allTenants: true },
+    {
+      name: 'consumers',
+      draw: consumers,
+      label: t('Consumers', 'Consumidores'),
+      key: 'c',
+      group: log,
+      allTenants: true,
+    },
     { name: 'types', draw: types, label: t('Types', 'Tipos'), key: 't', group: log },
     { name: 'audit', draw: audit, label: t('Audit trail', 'Auditoria'), key: 'a', group: system, allTenants: true },
     { name: 'lane', draw: lane, under: 'lanes', source: true },
@@ -48,17 +76,35 @@ function screens() {
 }
 
 /** @param {Screen} screen */
-const allowed = (screen) => (!screen.allTenants || state.me.all_tenants) && (!screen.source || state.me.sources.length > 0);
+const allowed = (screen) =>
+  (!screen.allTenants || state.me.all_tenants) && (!screen.source || state.me.sources.length > 0);
 const menu = () => screens().filter((screen) => screen.label && allowed(screen));
 const loginFailure = new URLSearchParams(location.search).get('login_failed');
 
 function loginFailureText() {
   switch (loginFailure) {
-    case 'link': return t('This link was already used, or is wrong.', 'Este link já foi usado ou está errado.');
-    case 'provider': return t('The identity provider refused the login or did not answer.', 'O provedor de identidade recusou o login ou não respondeu.');
-    case 'state': return t('The login took too long, or began in another browser.', 'O login demorou demais ou começou em outro navegador.');
-    case 'role': return t('Your account has no role for this console. Ask its administrator.', 'Sua conta não tem um papel neste console. Fale com o administrador.');
-    default: return t('The provider’s token was not accepted. The server’s log says why.', 'O token do provedor não foi aceito. O log do servidor explica o motivo.');
+    case 'link':
+      return t('This link was already used, or is wrong.', 'Este link já foi usado ou está errado.');
+    case 'provider':
+      return t(
+        'The identity provider refused the login or did not answer.',
+        'O provedor de identidade recusou o login ou não respondeu.',
+      );
+    case 'state':
+      return t(
+        'The login took too long, or began in another browser.',
+        'O login demorou demais ou começou em outro navegador.',
+      );
+    case 'role':
+      return t(
+        'Your account has no role for this console. Ask its administrator.',
+        'Sua conta não tem um papel neste console. Fale com o administrador.',
+      );
+    default:
+      return t(
+        'The provider’s token was not accepted. The server’s log says why.',
+        'O token do provedor não foi aceito. O log do servidor explica o motivo.',
+      );
   }
 }
 
@@ -75,12 +121,30 @@ function loginPrompt() {
     stored('sessionStorage', 'route', location.hash);
     saveDraft();
   };
-  if (method.data === 'link') return e('p', t('Press Enter in the terminal of ', 'Tecle Enter no terminal do '), code('trilha console'), t(' and open the new link.', ' e abra o novo link.'));
-  return (method.data || method.error) && h('a.button.primary', { href: '/console/login', onClick }, t('Log in', 'Entrar'));
+  if (method.data === 'link')
+    return e(
+      'p',
+      t('Press Enter in the terminal of ', 'Tecle Enter no terminal do '),
+      code('trilha console'),
+      t(' and open the new link.', ' e abra o novo link.'),
+    );
+  return (
+    (method.data || method.error) && h('a.button.primary', { href: '/console/login', onClick }, t('Log in', 'Entrar'))
+  );
 }
 
-const loginEnded = () => state.loggedOut && h('div.banner.warn', { role: 'alert' },
-  e('span', e('strong', t('Your login has ended.', 'Sua sessão terminou.')), t(' This page and what you typed are kept.', ' Esta página e o que você digitou ficam guardados.')), loginPrompt());
+const loginEnded = () =>
+  state.loggedOut &&
+  h(
+    'div.banner.warn',
+    { role: 'alert' },
+    e(
+      'span',
+      e('strong', t('Your login has ended.', 'Sua sessão terminou.')),
+      t(' This page and what you typed are kept.', ' Esta página e o que você digitou ficam guardados.'),
+    ),
+    loginPrompt(),
+  );
 
 async function logOut() {
   try {
@@ -99,12 +163,28 @@ function preference(name, label, options) {
     stored('localStorage', name, (state[name] = currentTarget.value));
     redraw();
   };
-  return h('select', { 'aria-label': label, value: state[name], onChange }, options.map(([value, text]) => h('option', { value }, text)));
+  return h(
+    'select',
+    { 'aria-label': label, value: state[name], onChange },
+    options.map(([value, text]) => h('option', { value }, text)),
+  );
 }
 
-const preferences = () => e('div.preferences', preference('language', t('Language', 'Idioma'), [['en', 'English'], ['pt-BR', 'Português']]),
-  preference('theme', t('Theme', 'Tema'), [['auto', t('Auto', 'Auto')], ['light', t('Light', 'Claro')], ['dark', t('Dark', 'Escuro')]]));
-const brand = () => h('a.brand', { href: href('') }, h('img', { src: 'icon.svg', alt: '', width: 24, height: 24 }), 'Trilha');
+const preferences = () =>
+  e(
+    'div.preferences',
+    preference('language', t('Language', 'Idioma'), [
+      ['en', 'English'],
+      ['pt-BR', 'Português'],
+    ]),
+    preference('theme', t('Theme', 'Tema'), [
+      ['auto', t('Auto', 'Auto')],
+      ['light', t('Light', 'Claro')],
+      ['dark', t('Dark', 'Escuro')],
+    ]),
+  );
+const brand = () =>
+  h('a.brand', { href: href('') }, h('img', { src: 'icon.svg', alt: '', width: 24, height: 24 }), 'Trilha');
 
 /** @param {Screen} [current] */
 function sidebar(current) {
@@ -113,11 +193,43 @@ function sidebar(current) {
     state.menuOpen = !state.menuOpen;
     redraw();
   };
-  return e(state.menuOpen ? 'aside.open' : 'aside', brand(), h('button.menu', { type: 'button', 'aria-expanded': state.menuOpen, onClick: toggle }, 'Menu'),
-    e('nav', menu().map((screen, i, list) => [screen.group !== list[i - 1]?.group && e('div.group', screen.group),
-      h('a', { href: href(screen.name), 'aria-current': screen.name === (current?.under ?? current?.name) ? 'page' : undefined }, screen.label)])),
-    e('div.account', e('div', e('strong', subject), e('div.note', role === 'operator' ? t('Operator', 'Operador') : t('Viewer', 'Somente leitura'), !all && ` · ${names.join(', ')}`)),
-      preferences(), e('div.preferences', button(t('Shortcuts', 'Atalhos'), () => openDialog('shortcuts'), 'quiet'), button(t('Log out', 'Sair'), logOut, 'quiet'))));
+  return e(
+    state.menuOpen ? 'aside.open' : 'aside',
+    brand(),
+    h('button.menu', { type: 'button', 'aria-expanded': state.menuOpen, onClick: toggle }, 'Menu'),
+    e(
+      'nav',
+      menu().map((screen, i, list) => [
+        screen.group !== list[i - 1]?.group && e('div.group', screen.group),
+        h(
+          'a',
+          {
+            href: href(screen.name),
+            'aria-current': screen.name === (current?.under ?? current?.name) ? 'page' : undefined,
+          },
+          screen.label,
+        ),
+      ]),
+    ),
+    e(
+      'div.account',
+      e(
+        'div',
+        e('strong', subject),
+        e(
+          'div.note',
+          role === 'operator' ? t('Operator', 'Operador') : t('Viewer', 'Somente leitura'),
+          !all && ` · ${names.join(', ')}`,
+        ),
+      ),
+      preferences(),
+      e(
+        'div.preferences',
+        button(t('Shortcuts', 'Atalhos'), () => openDialog('shortcuts'), 'quiet'),
+        button(t('Log out', 'Sair'), logOut, 'quiet'),
+      ),
+    ),
+  );
 }
 
 function toggleLive() {
@@ -133,31 +245,93 @@ function topBar() {
     event.currentTarget.reset();
   };
   const label = t('Find an event, message or correlation id', 'Buscar id de evento, mensagem ou correlação');
-  return e('div.top', h('form', { onSubmit }, h('input', { id: 'find', name: 'id', type: 'search', required: true, autocomplete: 'off', placeholder: label, 'aria-label': label })),
-    h(`button.live.${!state.live ? 'idle' : transientError() || state.loggedOut ? 'warn' : 'good'}`, { type: 'button', onClick: toggleLive, title: t('Turn live updates on or off', 'Ligar ou desligar a atualização automática') },
-      state.live ? t('Live', 'Ao vivo') : t('Frozen', 'Congelado')),
-    button(t('Refresh', 'Atualizar'), refreshAll));
+  return e(
+    'div.top',
+    h(
+      'form',
+      { onSubmit },
+      h('input', {
+        id: 'find',
+        name: 'id',
+        type: 'search',
+        required: true,
+        autocomplete: 'off',
+        placeholder: label,
+        'aria-label': label,
+      }),
+    ),
+    h(
+      `button.live.${!state.live ? 'idle' : transientError() || state.loggedOut ? 'warn' : 'good'}`,
+      {
+        type: 'button',
+        onClick: toggleLive,
+        title: t('Turn live updates on or off', 'Ligar ou desligar a atualização automática'),
+      },
+      state.live ? t('Live', 'Ao vivo') : t('Frozen', 'Congelado'),
+    ),
+    button(t('Refresh', 'Atualizar'), refreshAll),
+  );
 }
 
 /** @param {Screen} [screen] */
 function content(screen) {
   if (screen && allowed(screen)) return screen.draw();
-  return [heading(t('Not available', 'Indisponível')), card(null, !screen ? empty(t('The console has no such page.', 'O console não tem esta página.'))
-    : screen.allTenants && !state.me.all_tenants ? failure(new ApiError(403)) : empty(t('trilha.yaml declares no source.', 'O trilha.yaml não declara nenhuma fonte.')))];
+  return [
+    heading(t('Not available', 'Indisponível')),
+    card(
+      null,
+      !screen
+        ? empty(t('The console has no such page.', 'O console não tem esta página.'))
+        : screen.allTenants && !state.me.all_tenants
+          ? failure(new ApiError(403))
+          : empty(t('trilha.yaml declares no source.', 'O trilha.yaml não declara nenhuma fonte.')),
+    ),
+  ];
 }
 
 function page() {
   /** @type {Resource<Me>} */
-  const me = use(`${V1}/me`, {}, ONCE), first = !state.me.subject;
-  if (!me.data) return e('main.login', brand(), state.loggedOut ? [loginFailure && h('p.failure', { role: 'alert' }, loginFailureText()), loginPrompt(), preferences()] : loaded(me, () => null));
+  const me = use(`${V1}/me`, {}, ONCE),
+    first = !state.me.subject;
+  if (!me.data)
+    return e(
+      'main.login',
+      brand(),
+      state.loggedOut
+        ? [loginFailure && h('p.failure', { role: 'alert' }, loginFailureText()), loginPrompt(), preferences()]
+        : loaded(me, () => null),
+    );
   state.me = me.data;
   if (first) resume();
-  const screen = screens().find(({ name }) => name === screenName()), body = content(screen), error = transientError();
-  return e('div.frame', button(t('Skip to content', 'Pular para o conteúdo'), focusHeading, 'skip'), sidebar(screen),
-    e('div.column', topBar(), loginEnded() || (error && h('div.banner.bad', { role: 'alert' }, e('span', e('strong', error.summary),
-      t(' Dimmed figures are out of date. The console keeps trying.', ' Os dados esmaecidos estão desatualizados. O console continua tentando.')))),
-    h('main', { key: screenName(), 'aria-busy': isLoading(), 'data-route': location.hash }, body)),
-    dialogView(loginEnded()), h('div.toasts', { role: 'status' }, state.toast && e('div.toast', state.toast)));
+  const screen = screens().find(({ name }) => name === screenName()),
+    body = content(screen),
+    error = transientError();
+  return e(
+    'div.frame',
+    button(t('Skip to content', 'Pular para o conteúdo'), focusHeading, 'skip'),
+    sidebar(screen),
+    e(
+      'div.column',
+      topBar(),
+      loginEnded() ||
+        (error &&
+          h(
+            'div.banner.bad',
+            { role: 'alert' },
+            e(
+              'span',
+              e('strong', error.summary),
+              t(
+                ' Dimmed figures are out of date. The console keeps trying.',
+                ' Os dados esmaecidos estão desatualizados. O console continua tentando.',
+              ),
+            ),
+          )),
+      h('main', { key: screenName(), 'aria-busy': isLoading(), 'data-route': location.hash }, body),
+    ),
+    dialogView(loginEnded()),
+    h('div.toasts', { role: 'status' }, state.toast && e('div.toast', state.toast)),
+  );
 }
 
 /** Returns to where the user was before the login. */
@@ -172,7 +346,8 @@ const focusHeading = () => document.querySelector('h1')?.focus({ preventScroll: 
 /** @param {number} step */
 function focusRow(step) {
   const rows = [...document.querySelectorAll('main tbody tr, main li')].filter((row) => row.querySelector('a, button'));
-  const target = rows[Math.max(0, rows.findIndex((row) => row.contains(document.activeElement)) + step)]?.querySelector('a, button');
+  const target =
+    rows[Math.max(0, rows.findIndex((row) => row.contains(document.activeElement)) + step)]?.querySelector('a, button');
   if (target instanceof HTMLElement) target.focus();
 }
 
@@ -180,7 +355,14 @@ let previousKey = '';
 
 /** @param {KeyboardEvent} event */
 function onKey(event) {
-  if (!state.shortcuts || event.ctrlKey || event.metaKey || event.altKey || (event.target instanceof Element && event.target.closest('input, textarea, select, dialog'))) return;
+  if (
+    !state.shortcuts ||
+    event.ctrlKey ||
+    event.metaKey ||
+    event.altKey ||
+    (event.target instanceof Element && event.target.closest('input, textarea, select, dialog'))
+  )
+    return;
   const screen = previousKey === 'g' && menu().find(({ key }) => key === event.key);
   previousKey = event.key;
   if (screen) location.hash = href(screen.name);
@@ -198,21 +380,38 @@ function shortcuts() {
     state.shortcuts = !state.shortcuts;
     stored('localStorage', 'shortcuts', state.shortcuts ? null : 'off');
   };
-  const keys = [['/', t('Find an id', 'Buscar um id')], ['j k', t('Next and previous row', 'Próxima linha e anterior')], ['r', t('Refresh', 'Atualizar')],
-    ['p', t('Live updates on or off', 'Ligar ou desligar a atualização')], ...menu().map(({ key, label }) => [`g ${key}`, label ?? ''])];
-  return { title: t('Keyboard shortcuts', 'Atalhos de teclado'), text: [facts(...keys.map(([key, text]) => /** @type {[string, Children]} */ ([text, e('kbd', key)]))),
-    e('label.check', h('input', { type: 'checkbox', checked: state.shortcuts, onChange }), t('Use these shortcuts', 'Usar estes atalhos'))] };
+  const keys = [
+    ['/', t('Find an id', 'Buscar um id')],
+    ['j k', t('Next and previous row', 'Próxima linha e anterior')],
+    ['r', t('Refresh', 'Atualizar')],
+    ['p', t('Live updates on or off', 'Ligar ou desligar a atualização')],
+    ...menu().map(({ key, label }) => [`g ${key}`, label ?? '']),
+  ];
+  return {
+    title: t('Keyboard shortcuts', 'Atalhos de teclado'),
+    text: [
+      facts(...keys.map(([key, text]) => /** @type {[string, Children]} */ ([text, e('kbd', key)]))),
+      e(
+        'label.check',
+        h('input', { type: 'checkbox', checked: state.shortcuts, onChange }),
+        t('Use these shortcuts', 'Usar estes atalhos'),
+      ),
+    ],
+  };
 }
 
 /** A login in another tab sets the cookie for this one too. */
 function checkLogin() {
   if (!state.loggedOut) return;
-  get(`${V1}/me`).then((/** @type {Me} */ me) => {
-    if (me.subject !== state.me.subject) return location.reload();
-    state.loggedOut = false;
-    for (const key of ['draft', 'route']) stored('sessionStorage', key, null);
-    refreshAll();
-  }, () => {});
+  get(`${V1}/me`).then(
+    (/** @type {Me} */ me) => {
+      if (me.subject !== state.me.subject) return location.reload();
+      state.loggedOut = false;
+      for (const key of ['draft', 'route']) stored('sessionStorage', key, null);
+      refreshAll();
+    },
+    () => {},
+  );
 }
 
 state.draw = () => {

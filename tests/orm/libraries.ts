@@ -20,13 +20,20 @@ export interface Library {
 
 const INSERT = 'INSERT INTO effect VALUES ($1, $2::text::integer)';
 
-function library<D extends object>(db: D, calls: {
-  insert(tx: TransactionOf<D>, note: string, n: string): PromiseLike<unknown>;
-  own(work: Work): Promise<unknown>;
-  nested(tx: TransactionOf<D>, work: Work): Promise<unknown>;
-  close(): Promise<unknown>;
-}): Library {
-  return { ...calls, db, insert: async (tx, note, n = '1') => calls.insert(tx as TransactionOf<D>, note, n) } as Library;
+function library<D extends object>(
+  db: D,
+  calls: {
+    insert(tx: TransactionOf<D>, note: string, n: string): PromiseLike<unknown>;
+    own(work: Work): Promise<unknown>;
+    nested(tx: TransactionOf<D>, work: Work): Promise<unknown>;
+    close(): Promise<unknown>;
+  },
+): Library {
+  return {
+    ...calls,
+    db,
+    insert: async (tx, note, n = '1') => calls.insert(tx as TransactionOf<D>, note, n),
+  } as Library;
 }
 
 async function between(client: Pick<Pool, 'query'>, [begin, commit, rollback]: string[], work: Work): Promise<void> {
@@ -57,7 +64,10 @@ export const LIBRARIES: Record<string, (url: string) => Promise<Library>> = {
     });
   },
   async prisma(url) {
-    const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }), transactionOptions: { maxWait: 60_000, timeout: 60_000 } });
+    const prisma = new PrismaClient({
+      adapter: new PrismaPg({ connectionString: url }),
+      transactionOptions: { maxWait: 60_000, timeout: 60_000 },
+    });
     return library(prisma, {
       insert: (tx, note, n) => tx.$executeRawUnsafe(INSERT, note, n),
       own: (work) => prisma.$transaction(work),

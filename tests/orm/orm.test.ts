@@ -28,20 +28,32 @@ async function freshDatabase(): Promise<string> {
 }
 
 async function until(holds: () => unknown): Promise<void> {
-  for (const deadline = performance.now() + 60_000; !(await holds()); await sleep(10)) assert.ok(performance.now() < deadline, `still false: ${holds}`);
+  for (const deadline = performance.now() + 60_000; !(await holds()); await sleep(10))
+    assert.ok(performance.now() < deadline, `still false: ${holds}`);
 }
 
-const message = (key: string, more: Partial<OutboxMessage> = {}): OutboxMessage =>
-  ({ message_type: 'kept', aggregate_type: 'order', aggregate_key: key, payload: { secret: SECRET }, ...more });
-const count = async (from: string, key: string): Promise<number> => (await pool.query(`SELECT FROM ${from} = $1`, [key])).rows.length;
+const message = (key: string, more: Partial<OutboxMessage> = {}): OutboxMessage => ({
+  message_type: 'kept',
+  aggregate_type: 'order',
+  aggregate_key: key,
+  payload: { secret: SECRET },
+  ...more,
+});
+const count = async (from: string, key: string): Promise<number> =>
+  (await pool.query(`SELECT FROM ${from} = $1`, [key])).rows.length;
 /** The business rows and the messages that were committed under a key. */
-const stored = async (key: string): Promise<number[]> => [await count('effect WHERE note', key), await count('shop.outbox_message WHERE aggregate_key', key)];
+const stored = async (key: string): Promise<number[]> => [
+  await count('effect WHERE note', key),
+  await count('shop.outbox_message WHERE aggregate_key', key),
+];
 
-const safeError = (code: string) => (error: unknown): boolean => {
-  assert.equal((error as TrilhaError).code, code, String(error));
-  assert.ok(!inspect(error, { depth: null, showHidden: true }).includes(SECRET));
-  return true;
-};
+const safeError =
+  (code: string) =>
+  (error: unknown): boolean => {
+    assert.equal((error as TrilhaError).code, code, String(error));
+    assert.ok(!inspect(error, { depth: null, showHidden: true }).includes(SECRET));
+    return true;
+  };
 
 before(async () => {
   url = await freshDatabase();
@@ -49,7 +61,10 @@ before(async () => {
   const schema = { type: 'object', properties: { key: { type: 'string', 'x-redacao': 'manter' } } };
   const types = Object.keys(LIBRARIES).map((tipo) => ({ tipo, versao: '1.0.0', schema }));
   bus = await openBus({ store: url, migrate: true, types, logger: ignore });
-  await bus.installOutbox({ schema: 'shop', routes: { kept: 'nobody', ...Object.fromEntries(types.map(({ tipo }) => [`to.${tipo}`, tipo])) } });
+  await bus.installOutbox({
+    schema: 'shop',
+    routes: { kept: 'nobody', ...Object.fromEntries(types.map(({ tipo }) => [`to.${tipo}`, tipo])) },
+  });
   await pool.query('CREATE TABLE effect (note text, n integer)');
 });
 
@@ -60,163 +75,248 @@ after(async () => {
   await admin.end();
 });
 
-for (const [name, open] of Object.entries(LIBRARIES)) describe(name, () => {
-  let lib: Library;
-  before(async () => void (lib = await open(url)));
-  after(() => lib.close());
-  const watched = (work: (tx: object) => Promise<unknown>) => transaction(lib.db, work);
+for (const [name, open] of Object.entries(LIBRARIES))
+  describe(name, () => {
+    let lib: Library;
+    before(async () => void (lib = await open(url)));
+    after(() => lib.close());
+    const watched = (work: (tx: object) => Promise<unknown>) => transaction(lib.db, work);
 
-  test('a message commits and rolls back with its row, in both kinds of transaction', async () => {
-    for (const run of [watched, (work: (tx: object) => Promise<unknown>) => lib.own(work)]) {
+    test('a message commits and rolls back with its row, in both kinds of transaction', async () => {
+      for (const run of [watched, (work: (tx: object) => Promise<unknown>) => lib.own(work)]) {
+        const key = randomUUID();
+        const work = async (tx: object) => {
+          await lib.insert(tx, key);
+          const both = await Promise.all([outbox.enqueue(tx, message(key)), outbox.enqueue(tx, message(key))]);
+          assert.deepEqual(
+            both.map((each) => each.aggregate_sequence),
+            [1n, 2n],
+          );
+        };
+        await assert.rejects(
+          run((tx) => work(tx).then(() => assert.fail('undone'))),
+          /undone/,
+        );
+        assert.deepEqual(await stored(key), [0, 0]);
+        await run(work);
+        assert.deepEqual(await stored(key), [1, 2]);
+      }
+    });
+
+    test('an enqueue that is not awaited never leaves a row without its message', async () => {
+      const [key, own, failing] = [randomUUID(), randomUUID(), randomUUID()];
+      const work =
+        (each: OutboxMessage, handle = false) =>
+        async (tx: object) => {
+          await lib.insert(tx, each.aggregate_key);
+          const enqueued = outbox.enqueue(tx, each);
+          if (handle) enqueued.catch(ignore);
+        };
+      await watched(work(message(key)));
+      assert.deepEqual(await stored(key), [1, 1]);
+      await assert.rejects(
+        watched(work(message(failing, { message_type: 'unrouted' }))),
+        safeError('TRANSACTION_ABORTED'),
+      );
+      assert.deepEqual(await stored(failing), [0, 0]);
+      await lib.own(work(message(own)));
+      assert.deepEqual(await stored(own), [1, 1]);
+      if (name !== 'prisma') return;
+      await assert.rejects(
+        lib.own(work(message(failing, { message_type: 'unrouted' }), true)),
+        safeError('TRANSACTION_ABORTED'),
+      );
+      await assert.rejects(
+        lib.own((tx) => work(message(failing))(tx).then(() => assert.fail('undone'))),
+        /undone/,
+      );
+      assert.deepEqual(await stored(failing), [0, 0]);
+      await lib.own(async (tx) => {
+        await assert.rejects(
+          lib.nested(tx, work(message(failing, { message_type: 'unrouted' }), true)),
+          safeError('TRANSACTION_ABORTED'),
+        );
+        await work(message(failing))(tx);
+      });
+      assert.deepEqual(await stored(failing), [1, 1]);
+    });
+
+    test('the outer client and a finished transaction are refused', async () => {
       const key = randomUUID();
-      const work = async (tx: object) => {
-        await lib.insert(tx, key);
-        const both = await Promise.all([outbox.enqueue(tx, message(key)), outbox.enqueue(tx, message(key))]);
-        assert.deepEqual(both.map((each) => each.aggregate_sequence), [1n, 2n]);
-      };
-      await assert.rejects(run((tx) => work(tx).then(() => assert.fail('undone'))), /undone/);
+      let finished!: object;
+      await watched(async (tx) => {
+        finished = tx;
+        await assert.rejects(outbox.enqueue(lib.db, message(key)), safeError('NOT_IN_TRANSACTION'));
+      });
+      await assert.rejects(outbox.enqueue(finished, message(key)), safeError('NOT_IN_TRANSACTION'));
       assert.deepEqual(await stored(key), [0, 0]);
-      await run(work);
-      assert.deepEqual(await stored(key), [1, 2]);
-    }
-  });
-
-  test('an enqueue that is not awaited never leaves a row without its message', async () => {
-    const [key, own, failing] = [randomUUID(), randomUUID(), randomUUID()];
-    const work = (each: OutboxMessage, handle = false) => async (tx: object) => {
-      await lib.insert(tx, each.aggregate_key);
-      const enqueued = outbox.enqueue(tx, each);
-      if (handle) enqueued.catch(ignore);
-    };
-    await watched(work(message(key)));
-    assert.deepEqual(await stored(key), [1, 1]);
-    await assert.rejects(watched(work(message(failing, { message_type: 'unrouted' }))), safeError('TRANSACTION_ABORTED'));
-    assert.deepEqual(await stored(failing), [0, 0]);
-    await lib.own(work(message(own)));
-    assert.deepEqual(await stored(own), [1, 1]);
-    if (name !== 'prisma') return;
-    await assert.rejects(lib.own(work(message(failing, { message_type: 'unrouted' }), true)), safeError('TRANSACTION_ABORTED'));
-    await assert.rejects(lib.own((tx) => work(message(failing))(tx).then(() => assert.fail('undone'))), /undone/);
-    assert.deepEqual(await stored(failing), [0, 0]);
-    await lib.own(async (tx) => {
-      await assert.rejects(lib.nested(tx, work(message(failing, { message_type: 'unrouted' }), true)), safeError('TRANSACTION_ABORTED'));
-      await work(message(failing))(tx);
     });
-    assert.deepEqual(await stored(failing), [1, 1]);
-  });
 
-  test('the outer client and a finished transaction are refused', async () => {
-    const key = randomUUID();
-    let finished!: object;
-    await watched(async (tx) => {
-      finished = tx;
-      await assert.rejects(outbox.enqueue(lib.db, message(key)), safeError('NOT_IN_TRANSACTION'));
+    test('a caught failure has a code and no payload, and fails the transaction', async () => {
+      const message_id = randomUUID();
+      await watched((tx) => outbox.enqueue(tx, message('first', { message_id })));
+      const failures: [string, Partial<OutboxMessage>][] = [
+        ['NO_ROUTE', { message_type: 'unrouted' }],
+        ['MESSAGE_ID_TAKEN', { message_id }],
+        ['MESSAGE_REFUSED', { version: SECRET }],
+        ['ARGUMENT_INVALID', { correlation_id: SECRET }],
+        ['PAYLOAD_NOT_JSON', { payload: { SECRET, n: NaN } }],
+      ];
+      for (const [code, wrong] of failures) {
+        const key = randomUUID();
+        const work = async (tx: object) => {
+          await lib.insert(tx, key);
+          await assert.rejects(outbox.enqueue(tx, message(key, wrong)), safeError(code));
+        };
+        await assert.rejects(watched(work), safeError('TRANSACTION_ABORTED'));
+        if (name === 'prisma') await assert.rejects(lib.own(work), safeError('TRANSACTION_ABORTED'));
+        assert.deepEqual(await stored(key), [0, 0]);
+      }
     });
-    await assert.rejects(outbox.enqueue(finished, message(key)), safeError('NOT_IN_TRANSACTION'));
-    assert.deepEqual(await stored(key), [0, 0]);
-  });
 
-  test('a caught failure has a code and no payload, and fails the transaction', async () => {
-    const message_id = randomUUID();
-    await watched((tx) => outbox.enqueue(tx, message('first', { message_id })));
-    const failures: [string, Partial<OutboxMessage>][] = [
-      ['NO_ROUTE', { message_type: 'unrouted' }], ['MESSAGE_ID_TAKEN', { message_id }], ['MESSAGE_REFUSED', { version: SECRET }],
-      ['ARGUMENT_INVALID', { correlation_id: SECRET }], ['PAYLOAD_NOT_JSON', { payload: { SECRET, n: NaN } }],
-    ];
-    for (const [code, wrong] of failures) {
+    test('callbacks run in order after the commit, except those of an undone savepoint', async () => {
       const key = randomUUID();
-      const work = async (tx: object) => {
-        await lib.insert(tx, key);
-        await assert.rejects(outbox.enqueue(tx, message(key, wrong)), safeError(code));
-      };
-      await assert.rejects(watched(work), safeError('TRANSACTION_ABORTED'));
-      if (name === 'prisma') await assert.rejects(lib.own(work), safeError('TRANSACTION_ABORTED'));
-      assert.deepEqual(await stored(key), [0, 0]);
-    }
-  });
-
-  test('callbacks run in order after the commit, except those of an undone savepoint', async () => {
-    const key = randomUUID();
-    const seen: unknown[] = [];
-    await transaction(lib.db, async (tx) => {
-      await lib.insert(tx, key);
-      await afterCommit(tx, async () => seen.push(await stored(key)));
-      await assert.rejects(lib.nested(tx, async (inner) => {
-        await afterCommit(inner, () => seen.push('undone'));
-        await outbox.enqueue(inner, message(key));
-        await outbox.enqueue(inner, message(key, { message_type: 'unrouted' }));
-      }), safeError('NO_ROUTE'));
-      await lib.nested(tx, (inner) => afterCommit(inner, () => Promise.reject('thrown')));
-      void afterCommit(tx, () => seen.push('last'));
-    }, { isolationLevel: 'repeatable read', onAfterCommitError: (error) => seen.push(error) });
-    await assert.rejects(watched((tx) => afterCommit(tx, () => seen.push('rolled back')).then(() => assert.fail('undone'))), /undone/);
-    await assert.rejects(lib.own((tx) => afterCommit(tx, ignore)), safeError('ARGUMENT_INVALID'));
-    assert.deepEqual(seen, [[1, 0], 'thrown', 'last']);
-  });
-
-  test('the inbox runs an effect once, also for concurrent duplicates', async () => {
-    const key = randomUUID();
-    const inbox = new Inbox(lib.db, { schema: 'shop', consumer: name });
-    const received = { message_id: key, body: '{}' };
-    const effect = (tx: object) => lib.insert(tx, key).then(() => ({ booked: 7 }));
-    await assert.rejects(inbox.process(received, (tx) => lib.insert(tx, key, 'x')), (error) => sqlStateOf(error) === '22P02');
-    const results = await Promise.all([inbox.process(received, effect), inbox.process(received, effect)]);
-    assert.deepEqual(results.sort((a, b) => a.outcome.localeCompare(b.outcome)),
-      [{ outcome: 'duplicate', result: { booked: 7 } }, { outcome: 'new', result: { booked: 7 } }]);
-    assert.deepEqual(await inbox.process({ ...received, body: '{ }' }, effect), { outcome: 'conflict' });
-    const early = { ...received, aggregate_type: 'order', aggregate_key: key, aggregate_sequence: 2n, previous_sequence: 1n };
-    assert.deepEqual(await new Inbox(lib.db, { schema: 'shop', consumer: key, ordered: true }).process(early, effect), { outcome: 'held' });
-    assert.deepEqual(await stored(key), [1, 0]);
-  });
-
-  test('a relay delivers in order through the inbox, and a redelivery repeats no effect', async () => {
-    const key = randomUUID();
-    const seen: OutboxEnvelope[] = [];
-    const handle = new Inbox(lib.db, { schema: 'shop', consumer: 'relay', ordered: true }).handler((tx) => lib.insert(tx, key));
-    const relay = outbox.startRelay(bus, { initialBackoffMs: 1, handlers: { async [name](envelope, delivery) {
-      await handle(envelope, delivery);
-      if (seen.push(envelope) === 1) throw new Error('the acknowledgement was lost');
-    } } });
-    const payload = { text: "it's $1 \\ ç 😀" };
-    await watched(async (tx) => {
-      for (let i = 0; i < 3; i++) await outbox.enqueue(tx, message(key, { message_type: `to.${name}`, payload, occurred_at: new Date(1e12) }));
+      const seen: unknown[] = [];
+      await transaction(
+        lib.db,
+        async (tx) => {
+          await lib.insert(tx, key);
+          await afterCommit(tx, async () => seen.push(await stored(key)));
+          await assert.rejects(
+            lib.nested(tx, async (inner) => {
+              await afterCommit(inner, () => seen.push('undone'));
+              await outbox.enqueue(inner, message(key));
+              await outbox.enqueue(inner, message(key, { message_type: 'unrouted' }));
+            }),
+            safeError('NO_ROUTE'),
+          );
+          await lib.nested(tx, (inner) => afterCommit(inner, () => Promise.reject('thrown')));
+          void afterCommit(tx, () => seen.push('last'));
+        },
+        { isolationLevel: 'repeatable read', onAfterCommitError: (error) => seen.push(error) },
+      );
+      await assert.rejects(
+        watched((tx) => afterCommit(tx, () => seen.push('rolled back')).then(() => assert.fail('undone'))),
+        /undone/,
+      );
+      await assert.rejects(
+        lib.own((tx) => afterCommit(tx, ignore)),
+        safeError('ARGUMENT_INVALID'),
+      );
+      assert.deepEqual(seen, [[1, 0], 'thrown', 'last']);
     });
-    await until(() => seen.length === 4);
-    await relay.stop();
-    assert.deepEqual(seen.map((each) => each.aggregate_sequence), [1n, 1n, 2n, 3n]);
-    assert.deepEqual([seen[0].payload, Date.parse(seen[0].occurred_at)], [payload, 1e12]);
-    assert.deepEqual(await stored(key), [3, 3]);
-    await assert.rejects(async () => handle({ ...seen[0], payload_sha256: '0'.repeat(64) }, undefined as never), { code: 'INBOX_CONFLICT', permanent: true });
-  });
 
-  test("a consumer's effect commits with its cursor, and its dead letter quotes no data", async () => {
-    const [good, bad] = [randomUUID(), randomUUID()];
-    let cursorAtCommit: bigint | undefined;
-    const consumer = await bus.consume({ colonia: name, tipos: [name], guarantee: 'atomic', handler: atomicHandler(lib.db, async (tx, { payload }) => {
-      const key = payload.key as string;
-      await outbox.enqueue(tx, message(key));
-      await lib.insert(tx, key, key === bad ? SECRET : '1');
-      await afterCommit(tx, async () => void (cursorAtCommit = (await bus.listConsumers(name))[0].last_sequence));
-    }) });
-    const event = await bus.publicar({ tipo: name, origem: 'test', payload: { key: good } });
-    await bus.publicar({ tipo: name, origem: 'test', payload: { key: bad } });
-    await until(async () => (await bus.obterPendentesDLQ(name)).length === 1);
-    await consumer.stop();
-    assert.equal(cursorAtCommit, event.sequence_number);
-    assert.deepEqual([await stored(good), await stored(bad)], [[1, 1], [0, 0]]);
-    assert.equal(await count('shop.outbox_message WHERE causation_id', event.event_id), 1);
-    const letters = inspect(await bus.obterPendentesDLQ(name));
-    assert.ok(letters.includes('22P02') && !letters.includes(SECRET), letters);
+    test('the inbox runs an effect once, also for concurrent duplicates', async () => {
+      const key = randomUUID();
+      const inbox = new Inbox(lib.db, { schema: 'shop', consumer: name });
+      const received = { message_id: key, body: '{}' };
+      const effect = (tx: object) => lib.insert(tx, key).then(() => ({ booked: 7 }));
+      await assert.rejects(
+        inbox.process(received, (tx) => lib.insert(tx, key, 'x')),
+        (error) => sqlStateOf(error) === '22P02',
+      );
+      const results = await Promise.all([inbox.process(received, effect), inbox.process(received, effect)]);
+      assert.deepEqual(
+        results.sort((a, b) => a.outcome.localeCompare(b.outcome)),
+        [
+          { outcome: 'duplicate', result: { booked: 7 } },
+          { outcome: 'new', result: { booked: 7 } },
+        ],
+      );
+      assert.deepEqual(await inbox.process({ ...received, body: '{ }' }, effect), { outcome: 'conflict' });
+      const early = {
+        ...received,
+        aggregate_type: 'order',
+        aggregate_key: key,
+        aggregate_sequence: 2n,
+        previous_sequence: 1n,
+      };
+      assert.deepEqual(
+        await new Inbox(lib.db, { schema: 'shop', consumer: key, ordered: true }).process(early, effect),
+        { outcome: 'held' },
+      );
+      assert.deepEqual(await stored(key), [1, 0]);
+    });
+
+    test('a relay delivers in order through the inbox, and a redelivery repeats no effect', async () => {
+      const key = randomUUID();
+      const seen: OutboxEnvelope[] = [];
+      const handle = new Inbox(lib.db, { schema: 'shop', consumer: 'relay', ordered: true }).handler((tx) =>
+        lib.insert(tx, key),
+      );
+      const relay = outbox.startRelay(bus, {
+        initialBackoffMs: 1,
+        handlers: {
+          async [name](envelope, delivery) {
+            await handle(envelope, delivery);
+            if (seen.push(envelope) === 1) throw new Error('the acknowledgement was lost');
+          },
+        },
+      });
+      const payload = { text: "it's $1 \\ ç 😀" };
+      await watched(async (tx) => {
+        for (let i = 0; i < 3; i++)
+          await outbox.enqueue(tx, message(key, { message_type: `to.${name}`, payload, occurred_at: new Date(1e12) }));
+      });
+      await until(() => seen.length === 4);
+      await relay.stop();
+      assert.deepEqual(
+        seen.map((each) => each.aggregate_sequence),
+        [1n, 1n, 2n, 3n],
+      );
+      assert.deepEqual([seen[0].payload, Date.parse(seen[0].occurred_at)], [payload, 1e12]);
+      assert.deepEqual(await stored(key), [3, 3]);
+      await assert.rejects(async () => handle({ ...seen[0], payload_sha256: '0'.repeat(64) }, undefined as never), {
+        code: 'INBOX_CONFLICT',
+        permanent: true,
+      });
+    });
+
+    test("a consumer's effect commits with its cursor, and its dead letter quotes no data", async () => {
+      const [good, bad] = [randomUUID(), randomUUID()];
+      let cursorAtCommit: bigint | undefined;
+      const consumer = await bus.consume({
+        colonia: name,
+        tipos: [name],
+        guarantee: 'atomic',
+        handler: atomicHandler(lib.db, async (tx, { payload }) => {
+          const key = payload.key as string;
+          await outbox.enqueue(tx, message(key));
+          await lib.insert(tx, key, key === bad ? SECRET : '1');
+          await afterCommit(tx, async () => void (cursorAtCommit = (await bus.listConsumers(name))[0].last_sequence));
+        }),
+      });
+      const event = await bus.publicar({ tipo: name, origem: 'test', payload: { key: good } });
+      await bus.publicar({ tipo: name, origem: 'test', payload: { key: bad } });
+      await until(async () => (await bus.obterPendentesDLQ(name)).length === 1);
+      await consumer.stop();
+      assert.equal(cursorAtCommit, event.sequence_number);
+      assert.deepEqual(
+        [await stored(good), await stored(bad)],
+        [
+          [1, 1],
+          [0, 0],
+        ],
+      );
+      assert.equal(await count('shop.outbox_message WHERE causation_id', event.event_id), 1);
+      const letters = inspect(await bus.obterPendentesDLQ(name));
+      assert.ok(letters.includes('22P02') && !letters.includes(SECRET), letters);
+    });
   });
-});
 
 test('a pg Client outside a transaction is refused, and a missing outbox is named', async (t) => {
   const client = new Client(url);
   await client.connect();
   t.after(() => client.end());
   await assert.rejects(outbox.enqueue(client, message('alone')), safeError('NOT_IN_TRANSACTION'));
-  await assert.rejects(transaction(client, (tx) => new Outbox({ schema: 'absent', origin: 'x' }).enqueue(tx, message('alone'))), /installOutbox/);
-  await assert.rejects(transaction(client, () => transaction(client, ignore)), /already in a transaction/);
+  await assert.rejects(
+    transaction(client, (tx) => new Outbox({ schema: 'absent', origin: 'x' }).enqueue(tx, message('alone'))),
+    /installOutbox/,
+  );
+  await assert.rejects(
+    transaction(client, () => transaction(client, ignore)),
+    /already in a transaction/,
+  );
   assert.deepEqual(await stored('alone'), [0, 0]);
 });
 
@@ -225,13 +325,18 @@ test('the example prints what its README says, and its colonies run as separate 
   const { stdout } = await promisify(execFile)(process.execPath, ['dist/src/main.js'], { env });
   assert.equal(stdout, /```text\n([^]*?)```/.exec(readFileSync('README.md', 'utf8'))?.[1]);
 
-  const services = [['capture'], ['normalisation', 'prioritisation']]
-    .map((names) => spawn(process.execPath, ['dist/src/main.js', ...names], { env, stdio: ['pipe', 'ignore', 'inherit'] }));
+  const services = [['capture'], ['normalisation', 'prioritisation']].map((names) =>
+    spawn(process.execPath, ['dist/src/main.js', ...names], { env, stdio: ['pipe', 'ignore', 'inherit'] }),
+  );
   const ended = services.map((service) => once(service, 'exit'));
   const results = quietPool(env.DATABASE_URL);
   t.after(() => Promise.all([results.end(), ...services.map((service) => service.kill('SIGKILL'))]));
   services[0].stdin.end('Fio solto!\n');
-  await until(async () => (await results.query("SELECT FROM prioritisation.demanda WHERE titulo = 'fio solto' AND nivel = 1")).rows.length === 1);
+  await until(
+    async () =>
+      (await results.query("SELECT FROM prioritisation.demanda WHERE titulo = 'fio solto' AND nivel = 1")).rows
+        .length === 1,
+  );
   for (const service of services) service.kill();
   await Promise.all(ended);
 });

@@ -2,9 +2,20 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ConsumerOptions, RunningConsumer, handlerName } from './consumer.js';
 import type { ManipuladorEvento } from './delivery.js';
 import {
-  type ConsultarEventosDto, type ConsumerState, type DLQEntrada, type DLQEstatisticas, type DeadLetterFilter,
-  type EventoConsultado, type EventoReentrega, type PayloadOf, type PublicarEventoDto, type Reprocessed,
-  type ResultadoPaginado, type StoredEvent, reviveEvent, reviveRows,
+  type ConsultarEventosDto,
+  type ConsumerState,
+  type DLQEntrada,
+  type DLQEstatisticas,
+  type DeadLetterFilter,
+  type EventoConsultado,
+  type EventoReentrega,
+  type PayloadOf,
+  type PublicarEventoDto,
+  type Reprocessed,
+  type ResultadoPaginado,
+  type StoredEvent,
+  reviveEvent,
+  reviveRows,
 } from './dto.js';
 import { TrilhaError, invalidArgument } from './errors.js';
 import { KafkaSubscriptions } from './kafka.js';
@@ -40,11 +51,23 @@ const IDLE_POLL_MAX_MS = 20;
 const KAFKA_JOIN_WAIT_MS = 10_000;
 
 const EVENT_FILTERS: OptionNames<ConsultarEventosDto> = {
-  tipo: true, origem: true, correlacao_id: true, timestamp_inicio: true, timestamp_fim: true, sequence_inicio: true,
-  sequence_fim: true, limite: true, deslocamento: true,
+  tipo: true,
+  origem: true,
+  correlacao_id: true,
+  timestamp_inicio: true,
+  timestamp_fim: true,
+  sequence_inicio: true,
+  sequence_fim: true,
+  limite: true,
+  deslocamento: true,
 };
 const DEAD_LETTER_FILTERS: OptionNames<DeadLetterFilter> = {
-  colonia: true, tipo: true, status: true, event_id: true, afterId: true, limite: true,
+  colonia: true,
+  tipo: true,
+  status: true,
+  event_id: true,
+  afterId: true,
+  limite: true,
 };
 
 function requireText(name: string, value: unknown): void {
@@ -64,9 +87,13 @@ export class EventBus {
   constructor(session: Session) {
     if (!(session instanceof Session)) throw invalidArgument('a bus comes from openBus() or EventBusModule.forRoot()');
     this.#session = session;
-    if (session.forwardsToKafka) this.#startInBackground(() => new RunningWorker(session, 'forward', 'the Kafka forwarder', {}, () => {
-      throw invalidArgument('the forwarder has no handler');
-    }));
+    if (session.forwardsToKafka)
+      this.#startInBackground(
+        () =>
+          new RunningWorker(session, 'forward', 'the Kafka forwarder', {}, () => {
+            throw invalidArgument('the forwarder has no handler');
+          }),
+      );
   }
 
   /** Nobody awaits these starts, so a failure is logged and reported by health(). */
@@ -75,7 +102,12 @@ export class EventBus {
       return this.#track(start());
     } catch (error) {
       const { code, message } = (this.#kafkaFailure = error as TrilhaError);
-      this.#session.log({ level: 'error', name: 'worker.failed', message: `Kafka cannot be used: ${message}`, fields: { code } });
+      this.#session.log({
+        level: 'error',
+        name: 'worker.failed',
+        message: `Kafka cannot be used: ${message}`,
+        fields: { code },
+      });
       return undefined;
     }
   }
@@ -84,12 +116,16 @@ export class EventBus {
   async startKafka(): Promise<void> {
     this.bootstrapping = false;
     if (this.#session.closing) return;
-    const consumers = this.#kafka.take().map((options) => this.#startInBackground(() => new RunningConsumer(this.#session, options)));
+    const consumers = this.#kafka
+      .take()
+      .map((options) => this.#startInBackground(() => new RunningConsumer(this.#session, options)));
     if (this.#kafkaFailure !== undefined) throw this.#kafkaFailure;
     if (consumers.length === 0) return;
     const timer = new AbortController();
-    await Promise.race([Promise.all(consumers.map((consumer) => consumer?.started())), sleep(KAFKA_JOIN_WAIT_MS, undefined, timer)])
-      .finally(() => timer.abort());
+    await Promise.race([
+      Promise.all(consumers.map((consumer) => consumer?.started())),
+      sleep(KAFKA_JOIN_WAIT_MS, undefined, timer),
+    ]).finally(() => timer.abort());
   }
 
   /**
@@ -97,7 +133,9 @@ export class EventBus {
    *
    * Concurrent calls share a commit and get their sequence numbers in call order.
    */
-  publicar<T extends string, V extends string = '1.0.0'>(dto: PublicarEventoDto<T, V>): Promise<EventoConsultado<PayloadOf<T>>> {
+  publicar<T extends string, V extends string = '1.0.0'>(
+    dto: PublicarEventoDto<T, V>,
+  ): Promise<EventoConsultado<PayloadOf<T>>> {
     return this.#session.publish(dto as PublicarEventoDto) as Promise<EventoConsultado<PayloadOf<T>>>;
   }
 
@@ -116,13 +154,23 @@ export class EventBus {
       if (!this.bootstrapping) queueMicrotask(() => void this.startKafka().catch(() => undefined));
       return;
     }
-    this.#session.register('subscribe', { tipo, colonia, name: handlerName(manipulador) }, {
-      read(parsed) {
-        const event = parsed as EventoConsultado;
-        return { handler: manipulador, value: event, colonia, eventId: event.event_id, correlationId: event.correlacao_id,
-          tracestate: event.tracestate };
+    this.#session.register(
+      'subscribe',
+      { tipo, colonia, name: handlerName(manipulador) },
+      {
+        read(parsed) {
+          const event = parsed as EventoConsultado;
+          return {
+            handler: manipulador,
+            value: event,
+            colonia,
+            eventId: event.event_id,
+            correlationId: event.correlacao_id,
+            tracestate: event.tracestate,
+          };
+        },
       },
-    });
+    );
     this.#session.subscribedTypes.add(tipo);
   }
 
@@ -133,7 +181,7 @@ export class EventBus {
       // To C, 0 means that the filter is absent.
       if (/^0+$/.test(String(filtros[name]))) throw invalidArgument(`${name} must be at least 1`);
     }
-    const page = await this.#session.job('queryEvents', filtros) as ResultadoPaginado<EventoConsultado>;
+    const page = (await this.#session.job('queryEvents', filtros)) as ResultadoPaginado<EventoConsultado>;
     page.linhas.forEach(reviveEvent);
     return page;
   }
@@ -150,37 +198,52 @@ export class EventBus {
 
   /** Returns the events after a sequence number, redacted and in order. It stops at 100,000, with a warning.
    * With `colonia`, the sealed fields that this colony has a grant for are opened, and the replay is audited. */
-  async replayDeSequence<T extends string = string>(deSequence: number | bigint, tipos?: readonly T[], options?: { colonia?: string }): Promise<StoredEvent<T>[]> {
-    if (deSequence === undefined || deSequence === null) throw invalidArgument('deSequence is required; 0 replays from the start');
+  async replayDeSequence<T extends string = string>(
+    deSequence: number | bigint,
+    tipos?: readonly T[],
+    options?: { colonia?: string },
+  ): Promise<StoredEvent<T>[]> {
+    if (deSequence === undefined || deSequence === null)
+      throw invalidArgument('deSequence is required; 0 replays from the start');
     const events: EventoConsultado[] = [];
     const add = (part: unknown): void => {
       for (const event of part as unknown[]) events.push(reviveEvent(event));
     };
-    add(await this.#session.job('replay', { deSequence, tipos, colonia: options?.colonia, limit: REPLAY_EVENTS_MAX }, add));
+    add(
+      await this.#session.job(
+        'replay',
+        { deSequence, tipos, colonia: options?.colonia, limit: REPLAY_EVENTS_MAX },
+        add,
+      ),
+    );
     if (events.length === REPLAY_EVENTS_MAX) {
-      this.#session.log({ level: 'warn', name: 'replay.ceiling', message: 'Teto de iterações do replay atingido',
-        fields: { events: String(events.length), cursor: String(events[events.length - 1].sequence_number) } });
+      this.#session.log({
+        level: 'warn',
+        name: 'replay.ceiling',
+        message: 'Teto de iterações do replay atingido',
+        fields: { events: String(events.length), cursor: String(events[events.length - 1].sequence_number) },
+      });
     }
     return events as StoredEvent<T>[];
   }
 
   /** Returns the `titular_id` by which a tombstone names this data subject. */
   async subjectId(subject: string, tenantId?: string): Promise<string> {
-    return await this.#session.job('subjectId', { subject, tenantId }) as string;
+    return (await this.#session.job('subjectId', { subject, tenantId })) as string;
   }
 
   /** Returns 0n for an empty log. */
   async obterMaiorSequence(): Promise<bigint> {
-    return BigInt(await this.#session.job('lastSequence') as string);
+    return BigInt((await this.#session.job('lastSequence')) as string);
   }
 
   async obterUltimoEventId(): Promise<string | null> {
-    return await this.#session.job('lastEventId') as string | null;
+    return (await this.#session.job('lastEventId')) as string | null;
   }
 
   /** Counts the dead letters that are 'pendente' or 'retrying'. */
   async obterEstatisticasDLQ(): Promise<DLQEstatisticas> {
-    return await this.#session.job('deadLetterStats') as DLQEstatisticas;
+    return (await this.#session.job('deadLetterStats')) as DLQEstatisticas;
   }
 
   async obterPendentesDLQ(colonia: string): Promise<DLQEntrada[]> {
@@ -190,9 +253,12 @@ export class EventBus {
 
   /** Delivers a stored event again to a colony's subscribers on this bus, and waits for them. A failure is a dead letter. */
   async reentregarParaColonia(tipo: string, colonia: string, evento: EventoReentrega): Promise<void> {
-    if (typeof evento?.payload !== 'object' || evento.payload === null) throw invalidArgument('evento must be an event with its payload');
+    if (typeof evento?.payload !== 'object' || evento.payload === null)
+      throw invalidArgument('evento must be an event with its payload');
     const payload = serializePayload(evento.payload, () => `${tipo}@${evento.versao_schema}`);
-    const members = Object.entries(evento).filter(([, value]) => typeof value !== 'object' || 'toJSON' in Object(value));
+    const members = Object.entries(evento).filter(
+      ([, value]) => typeof value !== 'object' || 'toJSON' in Object(value),
+    );
     await this.#session.job('redeliver', { ...Object.fromEntries(members), tipo, colonia, payload });
   }
 
@@ -203,9 +269,16 @@ export class EventBus {
    */
   async reprocessarPendentesDLQ(colonia: string, by: { user?: string; address?: string } = {}): Promise<Reprocessed> {
     requireText('colonia', colonia);
-    const { reprocessados, falhas, motivo } =
-      await this.#session.job('reprocess', { colonia, user: by.user, address: by.address }) as Reprocessed;
-    return { reprocessados, ...(falhas ? { falhas } : {}), ...(motivo && motivo !== 'nothing pending' ? { motivo } : {}) };
+    const { reprocessados, falhas, motivo } = (await this.#session.job('reprocess', {
+      colonia,
+      user: by.user,
+      address: by.address,
+    })) as Reprocessed;
+    return {
+      reprocessados,
+      ...(falhas ? { falhas } : {}),
+      ...(motivo && motivo !== 'nothing pending' ? { motivo } : {}),
+    };
   }
 
   /**
@@ -276,9 +349,13 @@ export class EventBus {
 
   /** A worker that failed stays, for health(), until one of the same name replaces it. */
   #track<T extends RunningWorker>(worker: T): T {
-    for (const other of this.#workers) if (other.failure !== undefined && other.name === worker.name) this.#workers.delete(other);
+    for (const other of this.#workers)
+      if (other.failure !== undefined && other.name === worker.name) this.#workers.delete(other);
     this.#workers.add(worker);
-    worker.done.then(() => this.#workers.delete(worker), () => undefined);
+    worker.done.then(
+      () => this.#workers.delete(worker),
+      () => undefined,
+    );
     return worker;
   }
 
@@ -288,13 +365,21 @@ export class EventBus {
     try {
       if (this.#session.closing) return { status: 'down', message: 'the bus is closed' };
       const statistics = await Promise.race([this.obterEstatisticasDLQ(), sleep(timeoutMs, undefined, timer)]);
-      if (statistics === undefined) return { status: 'down', message: `the store did not answer within ${timeoutMs} ms` };
+      if (statistics === undefined)
+        return { status: 'down', message: `the store did not answer within ${timeoutMs} ms` };
       const { publishes, deliveries, lostFirst, lostLast } = this.#session.counts();
-      const counts: Omit<Health, 'status'> = { pendingPublishes: publishes, pendingDeliveries: deliveries, pendingDeadLetters: statistics.total_pendentes };
-      if (lostFirst !== undefined && lostLast !== undefined) counts.lostEvents = { firstSequence: String(lostFirst), lastSequence: String(lostLast) };
+      const counts: Omit<Health, 'status'> = {
+        pendingPublishes: publishes,
+        pendingDeliveries: deliveries,
+        pendingDeadLetters: statistics.total_pendentes,
+      };
+      if (lostFirst !== undefined && lostLast !== undefined)
+        counts.lostEvents = { firstSequence: String(lostFirst), lastSequence: String(lostLast) };
       const failed = [...this.#workers].find((worker) => worker.failure !== undefined);
-      if (this.#kafkaFailure !== undefined) return { status: 'down', message: `Kafka cannot be used: ${this.#kafkaFailure.code}`, ...counts };
-      if (failed === undefined && counts.lostEvents !== undefined) counts.message = `acknowledged events ${lostFirst} to ${lostLast} were lost`;
+      if (this.#kafkaFailure !== undefined)
+        return { status: 'down', message: `Kafka cannot be used: ${this.#kafkaFailure.code}`, ...counts };
+      if (failed === undefined && counts.lostEvents !== undefined)
+        counts.message = `acknowledged events ${lostFirst} to ${lostLast} were lost`;
       if (failed === undefined) return { status: 'up', ...counts };
       return { status: 'down', message: `${failed.name} has stopped: ${failed.failure?.code}`, ...counts };
     } catch (error) {
@@ -314,15 +399,24 @@ export class EventBus {
     for (let pause = 0; !(await this.#isIdle()); pause = Math.min(pause + 1, IDLE_POLL_MAX_MS)) {
       if (performance.now() >= deadline) {
         const { publishes, deliveries } = this.#session.counts();
-        const what = publishes + deliveries > 0 ? `${publishes} publishes and ${deliveries} deliveries are unfinished` : 'a durable consumer is behind';
-        throw new TrilhaError({ code: 'DELIVERIES_UNFINISHED', kind: 'timeout', message: `after ${timeoutMs} ms ${what}` });
+        const what =
+          publishes + deliveries > 0
+            ? `${publishes} publishes and ${deliveries} deliveries are unfinished`
+            : 'a durable consumer is behind';
+        throw new TrilhaError({
+          code: 'DELIVERIES_UNFINISHED',
+          kind: 'timeout',
+          message: `after ${timeoutMs} ms ${what}`,
+        });
       }
       await sleep(pause);
     }
   }
 
   async #isIdle(): Promise<boolean> {
-    const consumers = [...this.#workers].filter((worker) => worker instanceof RunningConsumer && !worker.ended) as RunningConsumer[];
+    const consumers = [...this.#workers].filter(
+      (worker) => worker instanceof RunningConsumer && !worker.ended,
+    ) as RunningConsumer[];
     if (!this.#session.quiet) return false;
     if (consumers.length === 0) return true;
     // One consumer can publish to another that was already checked.

@@ -80,14 +80,26 @@ export class RunningConsumer extends RunningWorker {
     if (!Array.isArray(options.tipos)) throw invalidArgument('tipos must be an array of event types');
     const batches = batchHandler !== undefined;
     const progress = { delivered: 0n };
-    super(session, 'consume', `the consumer of ${options.colonia}`, { ...rest, batches, name: handlerName(handler) }, (parsed) => {
-      const events = (parsed as unknown[]).map(reviveEvent);
-      const last = events[events.length - 1];
-      if (last.sequence_number > progress.delivered) progress.delivered = last.sequence_number;
-      const only = events.length === 1 ? last : undefined;
-      return { handler, value: batches ? events : last, colonia: rest.colonia, eventId: only?.event_id ?? null,
-        correlationId: only?.correlacao_id ?? null, tracestate: only?.tracestate };
-    });
+    super(
+      session,
+      'consume',
+      `the consumer of ${options.colonia}`,
+      { ...rest, batches, name: handlerName(handler) },
+      (parsed) => {
+        const events = (parsed as unknown[]).map(reviveEvent);
+        const last = events[events.length - 1];
+        if (last.sequence_number > progress.delivered) progress.delivered = last.sequence_number;
+        const only = events.length === 1 ? last : undefined;
+        return {
+          handler,
+          value: batches ? events : last,
+          colonia: rest.colonia,
+          eventId: only?.event_id ?? null,
+          correlationId: only?.correlacao_id ?? null,
+          tracestate: only?.tracestate,
+        };
+      },
+    );
     this.#session = session;
     this.#options = { ...rest, tipos: [...options.tipos] };
     this.#progress = progress;
@@ -99,7 +111,9 @@ export class RunningConsumer extends RunningWorker {
     const { colonia, tipos } = this.#options;
     const all = reviveRows<ConsumerState>(await this.#session.job('listConsumers', { colonia }));
     if (this.#fromKafka) {
-      const partitions = all.filter((row) => row.tipo.startsWith('kafka:') && row.grupo === (this.#options.grupo ?? ''));
+      const partitions = all.filter(
+        (row) => row.tipo.startsWith('kafka:') && row.grupo === (this.#options.grupo ?? ''),
+      );
       return partitions.some((row) => row.holder !== null || row.state === 'paused') ? partitions : undefined;
     }
     const own = all.filter((row) => row.state !== 'subscription' && tipos.includes(row.tipo));
@@ -134,7 +148,11 @@ export class RunningConsumer extends RunningWorker {
     for (const { tipo, last_sequence } of cursors ?? []) {
       const { delivered } = this.#progress;
       const sequence_inicio = (delivered > last_sequence ? delivered : last_sequence) + 1n;
-      const due = await this.#session.job('queryEvents', { tipo, sequence_inicio, limite: 1 }) as ResultadoPaginado<unknown>;
+      const due = (await this.#session.job('queryEvents', {
+        tipo,
+        sequence_inicio,
+        limite: 1,
+      })) as ResultadoPaginado<unknown>;
       if (due.total > 0) return false;
     }
     return cursors !== undefined;

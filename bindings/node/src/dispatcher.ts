@@ -105,7 +105,10 @@ function describe(thrown: unknown): Arguments {
   const { message, stack, code, permanent } = thrown as Record<string, unknown>;
   const failure = ['message', typeof message === 'string' && message !== '' ? message : String(thrown)];
   const stacks = typeof stack === 'string' ? [stack] : [];
-  for (let cause = (thrown as Error).cause; stacks.length <= CAUSES_MAX && typeof (cause as Error)?.stack === 'string';) {
+  for (
+    let cause = (thrown as Error).cause;
+    stacks.length <= CAUSES_MAX && typeof (cause as Error)?.stack === 'string';
+  ) {
     stacks.push(`Caused by: ${(cause as Error).stack}`);
     cause = (cause as Error).cause;
   }
@@ -135,7 +138,11 @@ function callTraced(task: Task): unknown {
 
 /** Each delivery has an asynchronous resource of its own. Otherwise a handler's `enterWith()` would reach later deliveries. */
 function invoke(task: Task): unknown {
-  return new AsyncResource('TrilhaDelivery', { requireManualDestroy: true }).runInAsyncScope(callTraced, undefined, task);
+  return new AsyncResource('TrilhaDelivery', { requireManualDestroy: true }).runInAsyncScope(
+    callTraced,
+    undefined,
+    task,
+  );
 }
 
 export class Dispatcher {
@@ -168,7 +175,10 @@ export class Dispatcher {
 
   /** The ids of the deliveries whose events were caused by at least `depth` handlers in a row. */
   unfinished(depth: number): number[] {
-    return this.#tasks.values().filter(({ delivery }) => delivery.depth >= depth).map(({ id }) => id);
+    return this.#tasks
+      .values()
+      .filter(({ delivery }) => delivery.depth >= depth)
+      .map(({ id }) => id);
   }
 
   abandon(id: number, reason: TrilhaError): void {
@@ -206,7 +216,10 @@ export class Dispatcher {
       const { publisher } = task;
       const result = publisher === undefined ? invoke(task) : publisher.runInAsyncScope(invoke, undefined, task);
       if (typeof (result as PromiseLike<unknown> | undefined)?.then === 'function') {
-        Promise.resolve(result).then(() => this.#settled(task), (thrown) => this.#settled(task, failureOf(thrown)));
+        Promise.resolve(result).then(
+          () => this.#settled(task),
+          (thrown) => this.#settled(task, failureOf(thrown)),
+        );
         return;
       }
     } catch (thrown) {

@@ -21,10 +21,15 @@ type Members<P> = { [K in keyof P]: P[K] };
 
 /** The payload that a subscriber of a type receives live. */
 export type PayloadOf<T extends string> = T extends keyof EventTypes ? Members<EventTypes[T]> : Payload;
-export type StoredPayloadOf<T extends string> = T extends keyof StoredEventTypes ? Members<StoredEventTypes[T]> : Payload;
+export type StoredPayloadOf<T extends string> = T extends keyof StoredEventTypes
+  ? Members<StoredEventTypes[T]>
+  : Payload;
 /** The payload that a version of a type is published with. */
-export type PublishedPayloadOf<T extends string, V extends string> =
-  `${T}@${V}` extends keyof EventTypes ? EventTypes[`${T}@${V}`] : T extends keyof EventTypes ? EventTypes[T] : Payload;
+export type PublishedPayloadOf<T extends string, V extends string> = `${T}@${V}` extends keyof EventTypes
+  ? EventTypes[`${T}@${V}`]
+  : T extends keyof EventTypes
+    ? EventTypes[T]
+    : Payload;
 
 /** Optional members that Trilha stores beside an event. */
 export interface EventMetadata {

@@ -1,7 +1,20 @@
 /** The class of an error; `code` names the exact cause. */
 export type ErrorKind =
-  | 'invalid' | 'not found' | 'conflict' | 'usage' | 'limit' | 'unavailable' | 'outcome unknown' | 'denied' | 'corrupt'
-  | 'no memory' | 'input/output' | 'timeout' | 'cancelled' | 'unsupported' | 'internal';
+  | 'invalid'
+  | 'not found'
+  | 'conflict'
+  | 'usage'
+  | 'limit'
+  | 'unavailable'
+  | 'outcome unknown'
+  | 'denied'
+  | 'corrupt'
+  | 'no memory'
+  | 'input/output'
+  | 'timeout'
+  | 'cancelled'
+  | 'unsupported'
+  | 'internal';
 
 /** One reason why a payload does not match its schema. It never contains a value of the payload. */
 export interface PayloadError {

@@ -2,13 +2,38 @@ export { type Audited, EventBus, type Health, openBus } from './bus.js';
 export type { ConsumerOptions } from './consumer.js';
 export { type Delivery, type ManipuladorEvento, type Query, currentDelivery, outsideDelivery } from './delivery.js';
 export type {
-  ConsultarEventosDto, ConsumerState, DLQEntrada, DLQEstatisticas, DLQStatus, DeadLetterFilter, EventMetadata, EventTypes,
-  EventoConsultado, EventoReentrega, Payload, PayloadOf, PublicarEventoDto, PublishedPayloadOf, ReprocessarDlqDto, Reprocessed,
-  ResultadoPaginado, StoredEvent, StoredEventTypes, StoredPayloadOf, TypeVersion,
+  ConsultarEventosDto,
+  ConsumerState,
+  DLQEntrada,
+  DLQEstatisticas,
+  DLQStatus,
+  DeadLetterFilter,
+  EventMetadata,
+  EventTypes,
+  EventoConsultado,
+  EventoReentrega,
+  Payload,
+  PayloadOf,
+  PublicarEventoDto,
+  PublishedPayloadOf,
+  ReprocessarDlqDto,
+  Reprocessed,
+  ResultadoPaginado,
+  StoredEvent,
+  StoredEventTypes,
+  StoredPayloadOf,
+  TypeVersion,
 } from './dto.js';
 export { type ErrorDetails, type ErrorKind, type PayloadError, TrilhaError } from './errors.js';
 export type { KafkaSettings } from './kafka.js';
 export type { ArchiveOptions, BusOptions, Diagnostic, LogLevel, TypeSource } from './options.js';
-export type { InstallOutboxOptions, OutboxEnvelope, OutboxHandler, OutboxLocation, Relay, RelayOptions } from './relay.js';
+export type {
+  InstallOutboxOptions,
+  OutboxEnvelope,
+  OutboxHandler,
+  OutboxLocation,
+  Relay,
+  RelayOptions,
+} from './relay.js';
 export type { SearchOptions, SearchPage, SearchValue } from './search.js';
 export type { Worker } from './worker.js';

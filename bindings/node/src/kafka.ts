@@ -38,8 +38,13 @@ export class KafkaSubscriptions {
   add(colonia: string, tipo: string, handler: Handler): void {
     const types = this.#colonies.get(colonia) ?? new Map<string, Handler[]>();
     if (this.#started.has(colonia) && !types.has(tipo)) {
-      throw new TrilhaError({ code: 'KAFKA_SUBSCRIPTION_LATE', kind: 'usage', message: `${colonia} already reads from Kafka, without ${tipo}; `
-        + 'make all its subscriptions in onModuleInit(), or, outside NestJS, with no await between them' });
+      throw new TrilhaError({
+        code: 'KAFKA_SUBSCRIPTION_LATE',
+        kind: 'usage',
+        message:
+          `${colonia} already reads from Kafka, without ${tipo}; ` +
+          'make all its subscriptions in onModuleInit(), or, outside NestJS, with no await between them',
+      });
     }
     this.#colonies.set(colonia, types.set(tipo, [...(types.get(tipo) ?? []), handler]));
   }
@@ -61,7 +66,12 @@ export class KafkaSubscriptions {
         }
         if (failures.length > 0) throw failures[0];
       };
-      const names = new Set([...types.values()].flat().map((each) => each.name).filter(Boolean));
+      const names = new Set(
+        [...types.values()]
+          .flat()
+          .map((each) => each.name)
+          .filter(Boolean),
+      );
       Object.defineProperty(handler, 'name', { value: [...names].join(', ') });
       return { colonia, grupo: 'inscrever', tipos: [...types.keys()], handler };
     });

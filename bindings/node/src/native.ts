@@ -8,14 +8,42 @@ export type Handle = { readonly session: unique symbol };
 export type Arguments = string[];
 type Failure = string;
 
-export const enum MessageKind { Result, Failure, Part }
-export const enum ItemKind { Published = 1, Delivery, Abandoned, Diagnostic, Ended, Closed }
+export const enum MessageKind {
+  Result,
+  Failure,
+  Part,
+}
+export const enum ItemKind {
+  Published = 1,
+  Delivery,
+  Abandoned,
+  Diagnostic,
+  Ended,
+  Closed,
+}
 
 /** An item with a `slot` and no `json` has the same event as the last item of this batch with that slot. */
-export type ItemSink = (kind: ItemKind, token: number, json: string | undefined, error: Failure | undefined, delivery: number,
-  queue: number, attempt: number, depth: number, traceparent: string | undefined, publishToken: number | undefined) => void;
+export type ItemSink = (
+  kind: ItemKind,
+  token: number,
+  json: string | undefined,
+  error: Failure | undefined,
+  delivery: number,
+  queue: number,
+  attempt: number,
+  depth: number,
+  traceparent: string | undefined,
+  publishToken: number | undefined,
+) => void;
 
-export interface Counts { publishes: number; deliveries: number; items: number; refused: number; lostFirst?: number; lostLast?: number }
+export interface Counts {
+  publishes: number;
+  deliveries: number;
+  items: number;
+  refused: number;
+  lostFirst?: number;
+  lostLast?: number;
+}
 
 export interface Addon {
   create(onReadable: (items: boolean) => void): Handle | Failure;
@@ -24,8 +52,17 @@ export interface Addon {
   start(handle: Handle, token: number, job: Arguments): Failure | undefined;
   takeMessages(handle: Handle, sink: (kind: MessageKind, token: number, json: string) => void): void;
   takeItems(handle: Handle, sink: ItemSink): void;
-  publish(handle: Handle, token: number, more: Arguments | undefined, tipo?: string, origem?: string, payload?: string,
-    eventId?: string, version?: string, correlationId?: string): Failure | undefined;
+  publish(
+    handle: Handle,
+    token: number,
+    more: Arguments | undefined,
+    tipo?: string,
+    origem?: string,
+    payload?: string,
+    eventId?: string,
+    version?: string,
+    correlationId?: string,
+  ): Failure | undefined;
   subscribe(handle: Handle, token: number, options: Arguments): number | Failure;
   consume(handle: Handle, token: number, options: Arguments): number | Failure;
   startRelay(handle: Handle, token: number, options: Arguments): number | Failure;

@@ -7,8 +7,10 @@ interface Observable {
 
 function isObservable(value: unknown): value is Observable {
   const members = value as Record<string | symbol, unknown> | null | undefined;
-  return typeof members?.subscribe === 'function'
-    && typeof members[(Symbol as { observable?: symbol }).observable ?? '@@observable'] === 'function';
+  return (
+    typeof members?.subscribe === 'function' &&
+    typeof members[(Symbol as { observable?: symbol }).observable ?? '@@observable'] === 'function'
+  );
 }
 
 /** @internal A handler's result, with an Observable replaced by a promise of its completion, also inside a promise. */

@@ -43,8 +43,17 @@ export interface ArchiveOptions {
 
 /** @internal */
 export const ARCHIVE_OPTIONS: OptionNames<ArchiveOptions> = {
-  location: true, endpoint: true, region: true, accessKeyId: true, secretAccessKey: true, sessionToken: true, caFile: true,
-  credentialsFile: true, credentialProcess: true, proxy: true, proxyCaFile: true,
+  location: true,
+  endpoint: true,
+  region: true,
+  accessKeyId: true,
+  secretAccessKey: true,
+  sessionToken: true,
+  caFile: true,
+  credentialsFile: true,
+  credentialProcess: true,
+  proxy: true,
+  proxyCaFile: true,
 };
 
 export interface BusOptions {
@@ -135,8 +144,10 @@ export function openArguments(options: BusOptions): object {
   checkMilliseconds('shutdownTimeoutMs', options.shutdownTimeoutMs ?? 0);
   checkMilliseconds('handlerTimeoutMs', options.handlerTimeoutMs ?? 0);
   // C cannot see the process.env of a worker thread or of a test runner's sandbox.
-  const fromVariable = options.keys === undefined && String(options.keyring).startsWith('env:')
-    ? process.env[String(options.keyring).slice('env:'.length)] : undefined;
+  const fromVariable =
+    options.keys === undefined && String(options.keyring).startsWith('env:')
+      ? process.env[String(options.keyring).slice('env:'.length)]
+      : undefined;
   return {
     ...Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(OTEL|TRILHA)_/.test(name))),
     ...options,
@@ -152,7 +163,8 @@ export function openArguments(options: BusOptions): object {
 
 /** @internal One line: the message, then the name and the fields. */
 export function formatDiagnostic({ name, message, fields }: Diagnostic): string {
-  const pairs = Object.entries(fields).map(([key, value]) =>
-    ` ${key}=${value !== null && /^[\w.:@/-]+$/.test(value) ? value : JSON.stringify(value)}`);
+  const pairs = Object.entries(fields).map(
+    ([key, value]) => ` ${key}=${value !== null && /^[\w.:@/-]+$/.test(value) ? value : JSON.stringify(value)}`,
+  );
   return `${message} [${name}${pairs.join('')}]`;
 }

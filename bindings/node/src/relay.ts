@@ -115,8 +115,9 @@ const LEASE_BEYOND_TIMEOUT_MS = 20_000;
 /** @internal */
 export async function installOutbox(session: Session, options: InstallOutboxOptions): Promise<void> {
   refuseUnknownOptions('installOutbox', options, INSTALL_OPTIONS);
-  const routes = Object.entries(options.routes ?? {})
-    .flatMap(([pattern, destinations]) => [destinations].flat().flatMap((destination) => [pattern, destination]));
+  const routes = Object.entries(options.routes ?? {}).flatMap(([pattern, destinations]) =>
+    [destinations].flat().flatMap((destination) => [pattern, destination]),
+  );
   await session.job('installOutbox', { ...options, url: options.url ?? session.store, routes });
 }
 
@@ -131,14 +132,25 @@ export class RunningRelay extends RunningWorker implements Relay {
       if (typeof handler !== 'function') throw invalidArgument(`the handler of '${destination}' must be a function`);
     }
     const timeoutMs = options.timeoutMs || TIMEOUT_MS;
-    const flat = { ...options, url: options.url ?? session.store, handlers: undefined, destinations: [...handlers.keys()],
-      timeoutMs, leaseMs: options.leaseMs ?? timeoutMs + LEASE_BEYOND_TIMEOUT_MS };
+    const flat = {
+      ...options,
+      url: options.url ?? session.store,
+      handlers: undefined,
+      destinations: [...handlers.keys()],
+      timeoutMs,
+      leaseMs: options.leaseMs ?? timeoutMs + LEASE_BEYOND_TIMEOUT_MS,
+    };
     super(session, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, flat, (parsed) => {
       const envelope = parsed as OutboxEnvelope;
       envelope.aggregate_sequence = BigInt(envelope.aggregate_sequence);
       envelope.previous_sequence = BigInt(envelope.previous_sequence);
-      return { handler: handlers.get(envelope.destination) as OutboxHandler, value: envelope, colonia: envelope.destination,
-        eventId: envelope.message_id, correlationId: envelope.correlation_id };
+      return {
+        handler: handlers.get(envelope.destination) as OutboxHandler,
+        value: envelope,
+        colonia: envelope.destination,
+        eventId: envelope.message_id,
+        correlationId: envelope.correlation_id,
+      };
     });
     this.#session = session;
   }

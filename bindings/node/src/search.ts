@@ -39,16 +39,34 @@ export interface SearchPage {
 }
 
 const OPTIONS: OptionNames<SearchOptions> = {
-  where: true, tipo: true, origem: true, correlacao_id: true, tenant_id: true, aggregate_type: true, aggregate_key: true,
-  timestamp_inicio: true, timestamp_fim: true, sequence_inicio: true, sequence_fim: true, apos: true, limite: true,
-  newestFirst: true, timeoutMs: true, allowHashed: true, user: true, reason: true,
+  where: true,
+  tipo: true,
+  origem: true,
+  correlacao_id: true,
+  tenant_id: true,
+  aggregate_type: true,
+  aggregate_key: true,
+  timestamp_inicio: true,
+  timestamp_fim: true,
+  sequence_inicio: true,
+  sequence_fim: true,
+  apos: true,
+  limite: true,
+  newestFirst: true,
+  timeoutMs: true,
+  allowHashed: true,
+  user: true,
+  reason: true,
 };
 
 function condition([field, value]: [string, unknown]): string {
   const name = field.replace(/\\.|[\\=]/gs, (found) => (found.length === 1 ? `\\${found}` : found));
   if (typeof value === 'string') return `${name}=${JSON.stringify(value)}`;
-  if (value === null || typeof value === 'boolean' || typeof value === 'bigint' || Number.isFinite(value)) return `${name}=${String(value)}`;
-  throw invalidArgument(`where.${field} must be a string, a finite number, a boolean or null; write a nested field as 'a.b'`);
+  if (value === null || typeof value === 'boolean' || typeof value === 'bigint' || Number.isFinite(value))
+    return `${name}=${String(value)}`;
+  throw invalidArgument(
+    `where.${field} must be a string, a finite number, a boolean or null; write a nested field as 'a.b'`,
+  );
 }
 
 /** @internal */
@@ -57,7 +75,10 @@ export async function searchEvents(session: Session, options: SearchOptions): Pr
   if (typeof options.where !== 'object' || options.where === null || Array.isArray(options.where)) {
     throw invalidArgument('where must be an object of fields and values');
   }
-  const page = await session.job('searchEvents', { ...options, where: Object.entries(options.where).map(condition) }) as SearchPage;
+  const page = (await session.job('searchEvents', {
+    ...options,
+    where: Object.entries(options.where).map(condition),
+  })) as SearchPage;
   page.linhas.forEach(reviveEvent);
   if (page.proximo !== null) page.proximo = BigInt(page.proximo);
   if (page.notice !== null) session.log({ level: 'warn', name: 'search.timeout', message: page.notice, fields: {} });

@@ -8,8 +8,25 @@ import { type EventoConsultado, type Payload, type PublicarEventoDto, reviveEven
 import { TrilhaError, closedError, invalidArgument, parseError } from './errors.js';
 import { Jobs } from './jobs.js';
 import { type KafkaSettings, kafkaSettings } from './kafka.js';
-import { type Addon, type Arguments, type Counts, type Handle, ItemKind, type ItemSink, check, loadAddon, toArguments } from './native.js';
-import { type BusOptions, type Diagnostic, LOG_LEVELS, checkMilliseconds, formatDiagnostic, openArguments } from './options.js';
+import {
+  type Addon,
+  type Arguments,
+  type Counts,
+  type Handle,
+  ItemKind,
+  type ItemSink,
+  check,
+  loadAddon,
+  toArguments,
+} from './native.js';
+import {
+  type BusOptions,
+  type Diagnostic,
+  LOG_LEVELS,
+  checkMilliseconds,
+  formatDiagnostic,
+  openArguments,
+} from './options.js';
 import { copyJson, snapshotPayload } from './payload.js';
 import { PendingTable } from './pending.js';
 import { activeTrace } from './tracing.js';
@@ -95,10 +112,12 @@ export class Session implements Acknowledger {
     this.#kafka = kafkaSettings(options.kafka);
     this.#logger = options.logger ?? logToConsole;
     this.#logLevel = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
-    this.#handle = check(this.#addon.create((items) => {
-      if (!items) return this.#addon.takeMessages(this.#handle, this.#jobs.receive);
-      this.#addon.takeItems(this.#handle, this.#receive);
-    }));
+    this.#handle = check(
+      this.#addon.create((items) => {
+        if (!items) return this.#addon.takeMessages(this.#handle, this.#jobs.receive);
+        this.#addon.takeItems(this.#handle, this.#receive);
+      }),
+    );
     this.#jobs = new Jobs(this.#addon, this.#handle);
   }
 
@@ -139,7 +158,10 @@ export class Session implements Acknowledger {
   }
 
   isFedFromKafka(colonia: string, tipo: string): boolean {
-    return this.#kafka !== undefined && check(this.#addon.kafkaFeeds(this.#opened(), 0, toArguments({ colonia, tipo }))) === 1;
+    return (
+      this.#kafka !== undefined &&
+      check(this.#addon.kafkaFeeds(this.#opened(), 0, toArguments({ colonia, tipo }))) === 1
+    );
   }
 
   get closing(): boolean {
@@ -203,15 +225,27 @@ export class Session implements Acknowledger {
 
   publish(dto: PublicarEventoDto): Promise<EventoConsultado> {
     return new Promise((resolve) => {
-      if (typeof dto !== 'object' || dto === null) throw invalidArgument('publicar takes an object with tipo, origem and payload');
+      if (typeof dto !== 'object' || dto === null)
+        throw invalidArgument('publicar takes an object with tipo, origem and payload');
       const tipo = optionalText('tipo', dto.tipo);
       const version = optionalText('versao_schema', dto.versao_schema);
       const { json, value: payload } = snapshotPayload(dto.payload, () => `${tipo}@${version ?? '1.0.0'}`);
       // Made here and not in C, so that a refusal can name it.
       const eventId = optionalText('event_id', dto.event_id) ?? randomUUID();
       const id = ++this.#lastToken;
-      check(this.#addon.publish(this.#opened(), id, this.#rareMembers(dto), tipo, optionalText('origem', dto.origem),
-        json, eventId, version, optionalText('correlacao_id', dto.correlacao_id)));
+      check(
+        this.#addon.publish(
+          this.#opened(),
+          id,
+          this.#rareMembers(dto),
+          tipo,
+          optionalText('origem', dto.origem),
+          json,
+          eventId,
+          version,
+          optionalText('correlacao_id', dto.correlacao_id),
+        ),
+      );
       const depth = ((deliveries.getStore() as RunningDelivery | undefined)?.depth ?? -1) + 1;
       const context = this.subscribedTypes.has(dto.tipo) ? new AsyncResource('TrilhaPublish') : undefined;
       this.#publishing.add({ id, resolve, eventId, depth, context, payload, event: undefined });
@@ -221,18 +255,51 @@ export class Session implements Acknowledger {
   #rareMembers(dto: PublicarEventoDto): Arguments | undefined {
     const parent = deliveries.getStore() as RunningDelivery | undefined;
     const trace = dto.traceparent === undefined ? activeTrace() : undefined;
-    const { timestamp, tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate } = dto;
-    const any = parent ?? trace ?? timestamp ?? tenant_id ?? company_id ?? aggregate_type ?? aggregate_key ?? aggregate_sequence
-      ?? causation_id ?? traceparent ?? tracestate;
+    const {
+      timestamp,
+      tenant_id,
+      company_id,
+      aggregate_type,
+      aggregate_key,
+      aggregate_sequence,
+      causation_id,
+      traceparent,
+      tracestate,
+    } = dto;
+    const any =
+      parent ??
+      trace ??
+      timestamp ??
+      tenant_id ??
+      company_id ??
+      aggregate_type ??
+      aggregate_key ??
+      aggregate_sequence ??
+      causation_id ??
+      traceparent ??
+      tracestate;
     if (any === undefined) return undefined;
     return toArguments({
-      timestamp, tenant_id, company_id, aggregate_type, aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate,
-      ...trace, ...parent?.asParent(this),
+      timestamp,
+      tenant_id,
+      company_id,
+      aggregate_type,
+      aggregate_key,
+      aggregate_sequence,
+      causation_id,
+      traceparent,
+      tracestate,
+      ...trace,
+      ...parent?.asParent(this),
     });
   }
 
   /** Returns the receiver's token, and the function that stops it. */
-  register(call: 'subscribe' | 'consume' | 'forward' | 'startRelay', options: object, receiver: Receiver): { token: number; stop(): void } {
+  register(
+    call: 'subscribe' | 'consume' | 'forward' | 'startRelay',
+    options: object,
+    receiver: Receiver,
+  ): { token: number; stop(): void } {
     const token = ++this.#lastToken;
     const id = check(this.#addon[call](this.#opened(), token, toArguments(options)));
     this.#receivers.set(token, receiver);
@@ -260,7 +327,18 @@ export class Session implements Acknowledger {
     return check(this.#addon.receipt(this.#opened(), delivery));
   }
 
-  readonly #receive: ItemSink = (kind, token, json, error, delivery, queue, attempt, depth, traceparent, publishToken) => {
+  readonly #receive: ItemSink = (
+    kind,
+    token,
+    json,
+    error,
+    delivery,
+    queue,
+    attempt,
+    depth,
+    traceparent,
+    publishToken,
+  ) => {
     switch (kind) {
       case ItemKind.Published:
         return this.#published(token, json, error, publishToken !== undefined);
@@ -292,7 +370,13 @@ export class Session implements Acknowledger {
   }
 
   /** A delivery that cannot be read fails in its turn: an acknowledgement also covers the earlier ones of its queue. */
-  #subjectOf(token: number, json: string | undefined, error: string | undefined, live: boolean, publishing?: Publishing): Subject {
+  #subjectOf(
+    token: number,
+    json: string | undefined,
+    error: string | undefined,
+    live: boolean,
+    publishing?: Publishing,
+  ): Subject {
     try {
       if (error !== undefined) throw parseError(error);
       let value: unknown;
@@ -300,7 +384,13 @@ export class Session implements Acknowledger {
       else value = live ? reviveEvent(JSON.parse(json as string)) : JSON.parse(json as string);
       return (this.#receivers.get(token) as Receiver).read(value);
     } catch (thrown) {
-      return { handler: () => Promise.reject(thrown), value: undefined, colonia: '', eventId: null, correlationId: null };
+      return {
+        handler: () => Promise.reject(thrown),
+        value: undefined,
+        colonia: '',
+        eventId: null,
+        correlationId: null,
+      };
     }
   }
 

@@ -18,7 +18,10 @@ export function activeTrace(): { traceparent: string; tracestate?: string } | un
   const span = api?.trace.getSpanContext(api.context.active());
   if (span === undefined || !api?.isSpanContextValid(span)) return undefined;
   const flags = (span.traceFlags & 0xff).toString(16).padStart(2, '0');
-  return { traceparent: `00-${span.traceId}-${span.spanId}-${flags}`, tracestate: span.traceState?.serialize() || undefined };
+  return {
+    traceparent: `00-${span.traceId}-${span.spanId}-${flags}`,
+    tracestate: span.traceState?.serialize() || undefined,
+  };
 }
 
 /** Calls `work` with the given span as the parent of the spans that it starts. */

@@ -28,7 +28,11 @@ async function filesOf(path: string): Promise<string[]> {
     throw new TrilhaError({ code: 'FILE_READ', kind: 'input/output', message }, { cause });
   }
   if (files.length > 0) return files;
-  throw new TrilhaError({ code: 'TYPE_FILES', kind: 'not found', message: `no .json, .yaml or .yml file below ${path}` });
+  throw new TrilhaError({
+    code: 'TYPE_FILES',
+    kind: 'not found',
+    message: `no .json, .yaml or .yml file below ${path}`,
+  });
 }
 
 /** An object of Zod or a similar library, in place of the JSON Schema that it can generate. */
@@ -42,7 +46,10 @@ export async function typeArguments(source: TypeSource): Promise<{ files: string
   for (const item of Array.isArray(source) ? source : [source]) {
     if (typeof item === 'string') files.push(...(await filesOf(resolve(item))));
     else if (item instanceof URL) files.push(...(await filesOf(fileURLToPath(item))));
-    else if (isValidator(item?.schema)) throw invalidArgument(`the schema of ${item.tipo} is a validator object: pass its JSON Schema, such as z.toJSONSchema(schema)`);
+    else if (isValidator(item?.schema))
+      throw invalidArgument(
+        `the schema of ${item.tipo} is a validator object: pass its JSON Schema, such as z.toJSONSchema(schema)`,
+      );
     else versions.push(item);
   }
   return { files, json: JSON.stringify(versions) };

@@ -18,7 +18,13 @@ export class RunningWorker implements Worker {
   failure: TrilhaError | undefined;
   readonly #stop: () => void;
 
-  constructor(session: Session, call: 'consume' | 'forward' | 'startRelay', name: string, options: object, read: Receiver['read']) {
+  constructor(
+    session: Session,
+    call: 'consume' | 'forward' | 'startRelay',
+    name: string,
+    options: object,
+    read: Receiver['read'],
+  ) {
     let ended!: Receiver['ended'];
     this.name = name;
     this.done = new Promise((resolve, reject) => {
@@ -26,7 +32,12 @@ export class RunningWorker implements Worker {
         this.ended = true;
         this.failure = error;
         if (error === undefined) return resolve();
-        session.log({ level: 'error', name: 'worker.failed', message: `${name} has stopped: ${error.message}`, fields: { code: error.code } });
+        session.log({
+          level: 'error',
+          name: 'worker.failed',
+          message: `${name} has stopped: ${error.message}`,
+          fields: { code: error.code },
+        });
         reject(error);
       };
     });

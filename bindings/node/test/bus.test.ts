@@ -11,12 +11,28 @@ import Database from 'libsql';
 import { NEVER, defer } from 'rxjs';
 import { type Delivery, type OutboxEnvelope, currentDelivery, openBus, outsideDelivery } from 'trilha';
 import { enqueue } from './enqueue.js';
-import { KEYS, PATIENCE_MS, counterType, freshBus, gate, onPostgres, publish, range, scratch, settled, sql, until, withClient } from './fixture.js';
+import {
+  KEYS,
+  PATIENCE_MS,
+  counterType,
+  freshBus,
+  gate,
+  onPostgres,
+  publish,
+  range,
+  scratch,
+  settled,
+  sql,
+  until,
+  withClient,
+} from './fixture.js';
 
 test('a colony gets one event at a time, in call order, and the publisher does not wait for it', async (t) => {
   const { bus } = await freshBus(t);
-  const held = gate(), seen: unknown[] = [];
-  let running = 0, others = 0;
+  const held = gate(),
+    seen: unknown[] = [];
+  let running = 0,
+    others = 0;
   for (const tipo of ['a', 'b']) {
     bus.inscrever(tipo, 'slow', async (event) => {
       assert.equal(running++, 0);
@@ -32,12 +48,18 @@ test('a colony gets one event at a time, in call order, and the publisher does n
   }
   const events = await Promise.all(range(400).map((n) => publish(bus, n % 3 === 0 ? 'a' : 'b', n)));
   assert.deepEqual([seen.length, others], [0, 400]);
-  assert.deepEqual(events.map((event) => [Number(event.sequence_number) - 1, event.payload.n]), range(400).map((n) => [n, n]));
+  assert.deepEqual(
+    events.map((event) => [Number(event.sequence_number) - 1, event.payload.n]),
+    range(400).map((n) => [n, n]),
+  );
   await assert.rejects(bus.waitForDeliveries(0), { code: 'DELIVERIES_UNFINISHED' });
   held.open();
   await settled(bus);
   assert.deepEqual(seen, range(400));
-  assert.deepEqual((await bus.replayDeSequence(0)).map((event) => event.payload.n), range(400));
+  assert.deepEqual(
+    (await bus.replayDeSequence(0)).map((event) => event.payload.n),
+    range(400),
+  );
 });
 
 test('a handler awaits a publish to its own colony, which inherits correlation and cause until the nesting limit', async (t) => {
@@ -51,7 +73,11 @@ test('a handler awaits a publish to its own colony, which inherits correlation a
   await settled(bus);
   const chain = await bus.replayDeSequence(0, ['a']);
   assert.ok(chain.length > 4);
-  chain.slice(1).forEach((event, i) => assert.deepEqual([event.correlacao_id, event.causation_id], [first.event_id, chain[i].event_id]));
+  chain
+    .slice(1)
+    .forEach((event, i) =>
+      assert.deepEqual([event.correlacao_id, event.causation_id], [first.event_id, chain[i].event_id]),
+    );
   const [letter] = await bus.obterPendentesDLQ('D-2');
   assert.equal(letter.event_id, chain.at(-1)?.event_id);
   const [detached] = await bus.replayDeSequence(0, ['b']);
@@ -60,24 +86,36 @@ test('a handler awaits a publish to its own colony, which inherits correlation a
 
 test('each handler runs in its own delivery and in the context of its publisher', async (t) => {
   const { bus } = await freshBus(t);
-  const request = new AsyncLocalStorage<number>(), seen: unknown[] = [];
+  const request = new AsyncLocalStorage<number>(),
+    seen: unknown[] = [];
   bus.inscrever('a', 'D-2', async (event, delivery) => {
     await nextTurn();
     assert.equal(currentDelivery(), delivery);
-    assert.deepEqual([delivery.colonia, delivery.event_id, delivery.correlacao_id, delivery.attempt], ['D-2', event.event_id, event.correlacao_id, 1]);
+    assert.deepEqual(
+      [delivery.colonia, delivery.event_id, delivery.correlacao_id, delivery.attempt],
+      ['D-2', event.event_id, event.correlacao_id, 1],
+    );
     seen.push([event.payload.n, request.getStore()]);
   });
-  await Promise.all(range(50).map((n) => request.run(n, async () => {
-    await publish(bus, 'a', n);
-    assert.deepEqual([request.getStore(), currentDelivery()], [n, undefined]);
-  })));
+  await Promise.all(
+    range(50).map((n) =>
+      request.run(n, async () => {
+        await publish(bus, 'a', n);
+        assert.deepEqual([request.getStore(), currentDelivery()], [n, undefined]);
+      }),
+    ),
+  );
   await settled(bus);
-  assert.deepEqual(seen, range(50).map((n) => [n, n]));
+  assert.deepEqual(
+    seen,
+    range(50).map((n) => [n, n]),
+  );
 });
 
 test('a handler past its time limit is aborted and becomes a dead letter, and its colony goes on', async (t) => {
   const { bus } = await freshBus(t, { handlerTimeoutMs: 20 });
-  let late: Promise<unknown> | undefined, second = false;
+  let late: Promise<unknown> | undefined,
+    second = false;
   bus.inscrever('a', 'D-2', async (event, { signal }) => {
     if (event.payload.n === 1) return void (second = true);
     await new Promise((resolve) => signal.addEventListener('abort', resolve));
@@ -104,7 +142,10 @@ test('anything that a handler throws becomes a dead letter, and a permanent one 
   await Promise.all(thrown.map((_, n) => publish(bus, 'a', n)));
   await settled(bus);
   const letters = await bus.obterPendentesDLQ('D-2');
-  assert.deepEqual(letters.map((letter) => letter.mensagem_erro), ['text', 'undefined', 'the handler threw a value that has no text', 'Symbol(s)', 'Error']);
+  assert.deepEqual(
+    letters.map((letter) => letter.mensagem_erro),
+    ['text', 'undefined', 'the handler threw a value that has no text', 'Symbol(s)', 'Error'],
+  );
   await bus.reprocessarPendentesDLQ('D-2');
   assert.equal((await bus.listDeadLetters({ status: 'failed_permanent' })).length, 5);
   broken = false;
@@ -115,8 +156,10 @@ test('anything that a handler throws becomes a dead letter, and a permanent one 
 test('full queues refuse a publish at once with a retriable error', async (t) => {
   const { bus } = await freshBus(t, { maxPendingPublishes: 10, maxPendingDeliveries: 5 });
   const results = await Promise.allSettled(range(12).map((n) => publish(bus, 'b', n)));
-  assert.deepEqual(results.map((result) => result.status === 'rejected' && [result.reason.code, result.reason.retriable]),
-    [...Array(10).fill(false), ...Array(2).fill(['PUBLISH_QUEUE_FULL', true])]);
+  assert.deepEqual(
+    results.map((result) => result.status === 'rejected' && [result.reason.code, result.reason.retriable]),
+    [...Array(10).fill(false), ...Array(2).fill(['PUBLISH_QUEUE_FULL', true])],
+  );
   const held = gate();
   bus.inscrever('a', 'D-2', () => held.opened);
   for (const n of range(5)) await publish(bus, 'a', n);
@@ -130,19 +173,34 @@ test('values that JSON would change, and wrong arguments, are refused with the r
   const { bus } = await freshBus(t);
   const circular: Record<string, unknown> = {};
   circular.self = circular;
-  const cases: [unknown, RegExp][] = [[NaN, /NaN/], [1n, /bigint/], [new Date(NaN), /invalid Date/], [new Set([1]), /Set/],
-    [[undefined], /undefined/], [Promise.resolve(), /await/], [circular, /circular/]];
+  const cases: [unknown, RegExp][] = [
+    [NaN, /NaN/],
+    [1n, /bigint/],
+    [new Date(NaN), /invalid Date/],
+    [new Set([1]), /Set/],
+    [[undefined], /undefined/],
+    [Promise.resolve(), /await/],
+    [circular, /circular/],
+  ];
   for (const [secret, message] of cases) {
-    await assert.rejects(bus.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 1, secret } }), { code: 'PAYLOAD_NOT_JSON', message });
+    await assert.rejects(bus.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 1, secret } }), {
+      code: 'PAYLOAD_NOT_JSON',
+      message,
+    });
   }
   const dto = { tipo: 'a', origem: 'D-1', payload: { n: 1 } };
-  await assert.rejects(bus.publicar({ ...dto, payload: { n: 1, secret: 'x'.repeat(1 << 20) } }), { code: 'PAYLOAD_TOO_LARGE' });
+  await assert.rejects(bus.publicar({ ...dto, payload: { n: 1, secret: 'x'.repeat(1 << 20) } }), {
+    code: 'PAYLOAD_TOO_LARGE',
+  });
   await assert.rejects(bus.publicar({ ...dto, tipo: 'a\0b' }), { kind: 'invalid' });
   await assert.rejects(bus.publicar({ ...dto, event_id: 5 as never }), { message: 'event_id must be a string' });
   await assert.rejects(bus.publicar({ ...dto, event_id: 'five' }), { kind: 'invalid', eventId: 'five' });
-  await assert.rejects(async function placeOrder() {
-    await publish(bus, 'unknown', 1);
-  }, { stack: /at async placeOrder/ });
+  await assert.rejects(
+    async function placeOrder() {
+      await publish(bus, 'unknown', 1);
+    },
+    { stack: /at async placeOrder/ },
+  );
   await assert.rejects(bus.publicar({ ...dto, origem: undefined as never }), /origem/);
   await assert.rejects(bus.publicar(undefined as never), { code: 'ARGUMENT_INVALID' });
   for (const filter of [{ limite: 0 }, { limite: -1 }, { deslocamento: 1.5 }, { sequence_fim: 0n }, { type: 'a' }]) {
@@ -153,10 +211,22 @@ test('values that JSON would change, and wrong arguments, are refused with the r
   assert.throws(() => bus.inscrever('a', '', () => undefined), { code: 'FIELD_LENGTH' });
   assert.equal(await bus.obterMaiorSequence(), 0n);
 
-  const members = { tenant_id: 't', company_id: 'c', aggregate_type: 'order', aggregate_key: '7', aggregate_sequence: 2n ** 60n, causation_id: randomUUID() };
+  const members = {
+    tenant_id: 't',
+    company_id: 'c',
+    aggregate_type: 'order',
+    aggregate_key: '7',
+    aggregate_sequence: 2n ** 60n,
+    causation_id: randomUUID(),
+  };
   const payload = { n: 1, secret: [null, {}, new Date(0)], absent: undefined };
   const event = await bus.publicar({ ...dto, ...members, payload, timestamp: new Date(1000) });
-  assert.deepEqual(event, { ...event, ...members, timestamp: '1970-01-01T00:00:01Z', payload: { n: 1, secret: [null, {}, '1970-01-01T00:00:00.000Z'] } });
+  assert.deepEqual(event, {
+    ...event,
+    ...members,
+    timestamp: '1970-01-01T00:00:01Z',
+    payload: { n: 1, secret: [null, {}, '1970-01-01T00:00:00.000Z'] },
+  });
 });
 
 test('publisher and handlers each get the payload as JSON had it at the call', async (t) => {
@@ -168,9 +238,19 @@ test('publisher and handlers each get the payload as JSON had it at the call', a
       (payload.secret as unknown[]).push(colonia);
     });
   }
-  class Point { x = 1; }
-  for (const value of [-0, { absent: undefined, deep: [{ text: 'ação' }] }, new Point(), Object(5), { toJSON: () => 'text' }, JSON.parse('{"__proto__":{"a":1}}')]) {
-    const payload = { n: 1, secret: [value] }, expected = JSON.parse(JSON.stringify(payload));
+  class Point {
+    x = 1;
+  }
+  for (const value of [
+    -0,
+    { absent: undefined, deep: [{ text: 'ação' }] },
+    new Point(),
+    Object(5),
+    { toJSON: () => 'text' },
+    JSON.parse('{"__proto__":{"a":1}}'),
+  ]) {
+    const payload = { n: 1, secret: [value] },
+      expected = JSON.parse(JSON.stringify(payload));
     const publishing = bus.publicar({ tipo: 'a', origem: 'D-1', payload });
     payload.secret.push('later');
     const event = await publishing;
@@ -183,7 +263,8 @@ test('publisher and handlers each get the payload as JSON had it at the call', a
 if (!onPostgres) {
   test('thousands of publishes and deliveries can be pending at once', async (t) => {
     const { bus } = await freshBus(t);
-    const held = gate(), seen: unknown[] = [];
+    const held = gate(),
+      seen: unknown[] = [];
     bus.inscrever('a', 'D-2', async (event) => {
       await held.opened;
       seen.push(event.payload.n);
@@ -198,7 +279,10 @@ if (!onPostgres) {
 test('opening reads type files and keys, and names what is wrong', async (t) => {
   const folder = join(scratch, 'types');
   mkdirSync(join(folder, 'nested'), { recursive: true });
-  writeFileSync(join(folder, 'nested/y.yaml'), 'tipo: y\nversao: 1.0.0\nschema: {type: object, properties: {t: {type: string, x-redacao: hash}}}\n');
+  writeFileSync(
+    join(folder, 'nested/y.yaml'),
+    'tipo: y\nversao: 1.0.0\nschema: {type: object, properties: {t: {type: string, x-redacao: hash}}}\n',
+  );
   process.env.KEYS_OF_THIS_TEST = KEYS;
   const { bus, store } = await freshBus(t, { types: folder, keys: undefined, keyring: 'env:KEYS_OF_THIS_TEST' });
   await bus.publicar({ tipo: 'y', origem: 'D-1', payload: { t: 'text' } });
@@ -216,10 +300,15 @@ test('a durable consumer catches up, follows other publishers, repairs dead lett
   await other.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 0, secret: 'x' } });
   const seen: unknown[] = [];
   let broken = true;
-  const options = { colonia: 'D-4', tipos: ['a', 'b'], from: 'start' as const, handler: async ({ payload }: { payload: object }) => {
-    if (broken && 'n' in payload && payload.n === 2) throw new Error('not yet');
-    seen.push(payload);
-  } };
+  const options = {
+    colonia: 'D-4',
+    tipos: ['a', 'b'],
+    from: 'start' as const,
+    handler: async ({ payload }: { payload: object }) => {
+      if (broken && 'n' in payload && payload.n === 2) throw new Error('not yet');
+      seen.push(payload);
+    },
+  };
   const consumer = await bus.consume(options);
   await publish(other, 'b', 1);
   await publish(other, 'a', 2);
@@ -230,8 +319,13 @@ test('a durable consumer catches up, follows other publishers, repairs dead lett
   assert.deepEqual(await other.reprocessarPendentesDLQ('D-4'), { reprocessados: 1 });
   await consumer.stop();
   await publish(other, 'b', 3);
-  await (await other.consume({ ...options, once: true })).done;
-  assert.deepEqual(seen, range(4).map((n) => ({ n })));
+  await (
+    await other.consume({ ...options, once: true })
+  ).done;
+  assert.deepEqual(
+    seen,
+    range(4).map((n) => ({ n })),
+  );
 
   await bus.setCursor('D-4', 'b', 3, { reason: 'again' });
   assert.equal((await bus.listConsumers('D-4')).find(({ tipo }) => tipo === 'b')?.last_sequence, 3n);
@@ -239,7 +333,8 @@ test('a durable consumer catches up, follows other publishers, repairs dead lett
 
 test('what a handler enters in an AsyncLocalStorage reaches no other delivery', async (t) => {
   const { bus } = await freshBus(t);
-  const tenant = new AsyncLocalStorage<string>(), found: unknown[] = [];
+  const tenant = new AsyncLocalStorage<string>(),
+    found: unknown[] = [];
   const handler = (): void => {
     found.push(tenant.getStore());
     tenant.enterWith('acme');
@@ -250,17 +345,21 @@ test('what a handler enters in an AsyncLocalStorage reaches no other delivery', 
   }
   for (const n of range(3)) await Promise.all([publish(bus, 'a', n), publish(bus, 'b', n)]);
   await settled(bus);
-  assert.deepEqual(found, range(12).map(() => undefined));
+  assert.deepEqual(
+    found,
+    range(12).map(() => undefined),
+  );
 });
 
 test('an Observable that a handler returns is subscribed and awaited', async (t) => {
   const { bus } = await freshBus(t);
   const done: unknown[] = [];
-  const work = ({ payload }: { payload: Record<string, unknown> }) => defer(async () => {
-    await nextTurn();
-    if (payload.n === 1) throw new Error('refused');
-    done.push(currentDelivery()?.colonia);
-  });
+  const work = ({ payload }: { payload: Record<string, unknown> }) =>
+    defer(async () => {
+      await nextTurn();
+      if (payload.n === 1) throw new Error('refused');
+      done.push(currentDelivery()?.colonia);
+    });
   await bus.consume({ colonia: 'plain', tipos: ['a'], handler: work });
   bus.inscrever('a', 'promised', (event) => Promise.resolve(work(event)));
   bus.inscrever('b', 'endless', () => NEVER);
@@ -276,7 +375,12 @@ test('a new consumer misses nothing that is published after consume() resolves, 
   const { bus } = await freshBus(t);
   await publish(bus, 'a', -1);
   const batches: unknown[][] = [];
-  await bus.consume({ colonia: 'D-4', tipos: ['a'], batchSize: 20, batchHandler: (events) => batches.push(events.map((event) => event.payload.n)) });
+  await bus.consume({
+    colonia: 'D-4',
+    tipos: ['a'],
+    batchSize: 20,
+    batchHandler: (events) => batches.push(events.map((event) => event.payload.n)),
+  });
   await Promise.all(range(100).map((n) => publish(bus, 'a', n)));
   await settled(bus);
   assert.deepEqual(batches.flat(), range(100));
@@ -288,15 +392,26 @@ test('a new consumer misses nothing that is published after consume() resolves, 
 if (onPostgres) {
   test('a colony with a grant gets sealed fields, and one that requires them without a grant gets a dead letter', async (t) => {
     const sealed = { 'x-redacao': { selar: { titular: '/who' } } };
-    const types = [{ tipo: 'demand', versao: '1.0.0', schema: { type: 'object', properties: { who: sealed, text: sealed } } }];
+    const types = [
+      { tipo: 'demand', versao: '1.0.0', schema: { type: 'object', properties: { who: sealed, text: sealed } } },
+    ];
     const { bus, store } = await freshBus(t, { types });
-    await sql(store, "INSERT INTO core.sealed_grant (colonia, tipo, granted_by, reason) VALUES ('D-4', 'demand', 'test', 'test')");
+    await sql(
+      store,
+      "INSERT INTO core.sealed_grant (colonia, tipo, granted_by, reason) VALUES ('D-4', 'demand', 'test', 'test')",
+    );
     const payload = { who: 'ana', text: 'no light' };
     await bus.publicar({ tipo: 'demand', origem: 'D-1', payload });
     const seen: unknown[] = [];
     for (const colonia of ['D-4', 'D-5']) {
-      const consumer = await bus.consume({ colonia, tipos: ['demand'], from: 'start', once: true, requireFullPayload: true,
-        handler: (event) => seen.push([colonia, event.payload_estado, event.payload]) });
+      const consumer = await bus.consume({
+        colonia,
+        tipos: ['demand'],
+        from: 'start',
+        once: true,
+        requireFullPayload: true,
+        handler: (event) => seen.push([colonia, event.payload_estado, event.payload]),
+      });
       await consumer.done;
     }
     assert.deepEqual(seen, [['D-4', 'completo', payload]]);
@@ -311,42 +426,67 @@ if (onPostgres) {
     const { bus, store } = await freshBus(t);
     await sql(store, 'CREATE TABLE effect (n int)');
     let broken = true;
-    await bus.consume({ colonia: 'D-4', tipos: ['a'], guarantee: 'atomic', handler: ({ payload }, { confirm }) => withClient(store, async (client) => {
-      if (broken && payload.n === 2) return;
-      await client.query('BEGIN');
-      await client.query('INSERT INTO effect VALUES ($1)', [payload.n]);
-      await confirm((text, values) => client.query(text, values));
-      if (broken && payload.n === 1) throw new Error('before the commit');
-      await client.query('COMMIT');
-    }) });
+    await bus.consume({
+      colonia: 'D-4',
+      tipos: ['a'],
+      guarantee: 'atomic',
+      handler: ({ payload }, { confirm }) =>
+        withClient(store, async (client) => {
+          if (broken && payload.n === 2) return;
+          await client.query('BEGIN');
+          await client.query('INSERT INTO effect VALUES ($1)', [payload.n]);
+          await confirm((text, values) => client.query(text, values));
+          if (broken && payload.n === 1) throw new Error('before the commit');
+          await client.query('COMMIT');
+        }),
+    });
     for (const n of range(3)) await publish(bus, 'a', n);
     await until(async () => (await bus.obterPendentesDLQ('D-4')).length === 2);
-    assert.deepEqual([await sql(store, 'SELECT n FROM effect'), (await bus.listConsumers())[0].last_sequence], [[{ n: 0 }], 1n]);
+    assert.deepEqual(
+      [await sql(store, 'SELECT n FROM effect'), (await bus.listConsumers())[0].last_sequence],
+      [[{ n: 0 }], 1n],
+    );
     broken = false;
     assert.deepEqual(await bus.reprocessarPendentesDLQ('D-4'), { reprocessados: 2 });
-    assert.deepEqual(await sql(store, 'SELECT n FROM effect ORDER BY n'), range(3).map((n) => ({ n })));
+    assert.deepEqual(
+      await sql(store, 'SELECT n FROM effect ORDER BY n'),
+      range(3).map((n) => ({ n })),
+    );
   });
 
   test('a confirmed transaction that rolls back unnoticed is a dead letter, and blocks nothing', async (t) => {
     const { bus, store } = await freshBus(t);
     await sql(store, 'CREATE TABLE effect (n int PRIMARY KEY)');
-    await bus.consume({ colonia: 'D-4', tipos: ['a'], guarantee: 'atomic', handler: ({ payload }, { confirm }) => withClient(store, async (client) => {
-      await client.query('BEGIN');
-      await client.query('INSERT INTO effect VALUES ($1)', [payload.n]);
-      await confirm((text, values) => client.query(text, values));
-      if (payload.n === 1) await client.query('INSERT INTO effect VALUES (0)').catch(() => undefined);
-      await client.query('COMMIT');
-    }) });
+    await bus.consume({
+      colonia: 'D-4',
+      tipos: ['a'],
+      guarantee: 'atomic',
+      handler: ({ payload }, { confirm }) =>
+        withClient(store, async (client) => {
+          await client.query('BEGIN');
+          await client.query('INSERT INTO effect VALUES ($1)', [payload.n]);
+          await confirm((text, values) => client.query(text, values));
+          if (payload.n === 1) await client.query('INSERT INTO effect VALUES (0)').catch(() => undefined);
+          await client.query('COMMIT');
+        }),
+    });
     for (const n of range(3)) await publish(bus, 'a', n);
     await until(async () => (await bus.listConsumers())[0].last_sequence === 3n);
     assert.deepEqual(await sql(store, 'SELECT n FROM effect ORDER BY n'), [{ n: 0 }, { n: 2 }]);
-    assert.deepEqual((await bus.obterPendentesDLQ('D-4')).map((letter) => /was not committed/.test(letter.mensagem_erro)), [true]);
+    assert.deepEqual(
+      (await bus.obterPendentesDLQ('D-4')).map((letter) => /was not committed/.test(letter.mensagem_erro)),
+      [true],
+    );
   });
 } else {
   test('confirm() says that it needs PostgreSQL', async (t) => {
     const { bus } = await freshBus(t);
     let refusal: unknown;
-    await bus.consume({ colonia: 'D-4', tipos: ['a'], handler: (_, { confirm }) => confirm(async () => undefined).catch((error) => (refusal = error.code)) });
+    await bus.consume({
+      colonia: 'D-4',
+      tipos: ['a'],
+      handler: (_, { confirm }) => confirm(async () => undefined).catch((error) => (refusal = error.code)),
+    });
     await publish(bus, 'a', 0);
     await settled(bus);
     assert.equal(refusal, 'RECEIPT_UNSUPPORTED');
@@ -359,7 +499,9 @@ if (onPostgres) {
       await Promise.all(range(20).map((n) => publish(bus, 'a', n)));
       // A last connection checkpoints and removes the WAL when it closes, unless it sees the bus's locks.
       const second = new Database(path);
-      second.exec('PRAGMA busy_timeout = 60000; CREATE TABLE IF NOT EXISTS own (n); INSERT INTO own SELECT count(*) FROM core_event_log');
+      second.exec(
+        'PRAGMA busy_timeout = 60000; CREATE TABLE IF NOT EXISTS own (n); INSERT INTO own SELECT count(*) FROM core_event_log',
+      );
       second.close();
       await readFile(`${path}-wal`);
       await readFile(path); // closing any descriptor of a file drops the process's POSIX locks on it
@@ -389,7 +531,16 @@ test('the relay delivers each aggregate in order to a handler and to the bus, an
   await until(() => seen.good.length === 4 && seen.bus.length === 3 && seen.bad.length > 0);
   await relay.stop();
   relay.wake();
-  assert.deepEqual(seen, { good: [[1n, 1], [2n, 1], [2n, 2], [3n, 1]], bad: [[1n, 1]], bus: range(3) });
+  assert.deepEqual(seen, {
+    good: [
+      [1n, 1],
+      [2n, 1],
+      [2n, 2],
+      [3n, 1],
+    ],
+    bad: [[1n, 1]],
+    bus: range(3),
+  });
 
   await assert.rejects(bus.startRelay({ schema: 'absent', handlers: { mail } }).done, { code: 'OUTBOX_NOT_INSTALLED' });
   assert.match((await bus.health(PATIENCE_MS)).message as string, /relay of absent has stopped: OUTBOX_NOT_INSTALLED/);
@@ -422,7 +573,8 @@ test('a handler does not start for a delivery that the deadline of close() has a
 
 test('at the deadline of close() unfinished deliveries become dead letters, and a consumer keeps its place', async (t) => {
   const { bus, store, logged } = await freshBus(t);
-  const held = gate(), signals: AbortSignal[] = [];
+  const held = gate(),
+    signals: AbortSignal[] = [];
   const hang = (_: unknown, { signal }: Delivery) => (signals.push(signal), held.opened);
   bus.inscrever('a', 'D-2', hang);
   await bus.consume({ colonia: 'D-4', tipos: ['a'], handler: hang });
@@ -431,7 +583,10 @@ test('at the deadline of close() unfinished deliveries become dead letters, and 
   await bus.close(0);
   held.open();
   await nextTurn();
-  assert.deepEqual(signals.map((signal) => signal.aborted), [true, true]);
+  assert.deepEqual(
+    signals.map((signal) => signal.aborted),
+    [true, true],
+  );
   const { bus: next } = await freshBus(t, { store });
   // On an overloaded machine the dead letters can miss their one second, which is reported.
   if (!logged.some(({ name }) => name === 'async.deliveries_dropped')) {
@@ -443,6 +598,12 @@ test('at the deadline of close() unfinished deliveries become dead letters, and 
 test('a misspelt type and a validator object in place of a schema are named', async (t) => {
   const { bus, logged } = await freshBus(t);
   await bus.consume({ colonia: 'c', tipos: ['a', 'misspelt', 'trilha.titular_apagado'], handler: () => undefined });
-  assert.deepEqual(logged.filter(({ name }) => name === 'consumer.type_unknown').map(({ fields }) => fields.tipo), ['misspelt']);
-  await assert.rejects(bus.registerTypes([{ tipo: 'z', versao: '1.0.0', schema: { safeParse: () => true } }]), /toJSONSchema/);
+  assert.deepEqual(
+    logged.filter(({ name }) => name === 'consumer.type_unknown').map(({ fields }) => fields.tipo),
+    ['misspelt'],
+  );
+  await assert.rejects(
+    bus.registerTypes([{ tipo: 'z', versao: '1.0.0', schema: { safeParse: () => true } }]),
+    /toJSONSchema/,
+  );
 });

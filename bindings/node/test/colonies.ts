@@ -3,7 +3,12 @@ import { randomUUID } from 'node:crypto';
 import { Injectable, Module, type OnModuleInit } from '@nestjs/common';
 import { EventBusService, type EventoConsultado } from 'trilha/nestjs';
 
-export interface DemandaInput { texto: string; lat: number; lng: number; cidadaoId: string }
+export interface DemandaInput {
+  texto: string;
+  lat: number;
+  lng: number;
+  cidadaoId: string;
+}
 
 @Injectable()
 export class CapturaService {
@@ -11,8 +16,21 @@ export class CapturaService {
 
   async receberDemanda(input: DemandaInput): Promise<{ demanda_id: string }> {
     const id = randomUUID();
-    const payload = { demanda_id: id, texto_bruto: input.texto, localizacao_bruta: { lat: input.lat, lng: input.lng }, cidadao_id: input.cidadaoId, canal: 'app' };
-    await this.eventBus.publicar({ tipo: 'demanda.recebida', origem: 'D-1a', versao_schema: '1.1.0', event_id: id, correlacao_id: id, payload });
+    const payload = {
+      demanda_id: id,
+      texto_bruto: input.texto,
+      localizacao_bruta: { lat: input.lat, lng: input.lng },
+      cidadao_id: input.cidadaoId,
+      canal: 'app',
+    };
+    await this.eventBus.publicar({
+      tipo: 'demanda.recebida',
+      origem: 'D-1a',
+      versao_schema: '1.1.0',
+      event_id: id,
+      correlacao_id: id,
+      payload,
+    });
     return { demanda_id: id };
   }
 }
@@ -39,11 +57,17 @@ export class ConsumerOffsetRepository {
 export class PriorizacaoService implements OnModuleInit {
   readonly seen: EventoConsultado[] = [];
 
-  constructor(private readonly eventBus: EventBusService, private readonly offsetRepo: ConsumerOffsetRepository) {}
+  constructor(
+    private readonly eventBus: EventBusService,
+    private readonly offsetRepo: ConsumerOffsetRepository,
+  ) {}
 
   async onModuleInit(): Promise<void> {
     const cursor: bigint = await this.offsetRepo.getLastSequence('demanda.categorizada');
-    for (const event of await this.eventBus.replayDeSequence(cursor, ['demanda.categorizada', 'parametros.atualizados'])) {
+    for (const event of await this.eventBus.replayDeSequence(cursor, [
+      'demanda.categorizada',
+      'parametros.atualizados',
+    ])) {
       await this.processarEvento(event);
     }
     this.eventBus.inscrever('demanda.categorizada', 'D-4', this.processarEvento.bind(this));

@@ -4,7 +4,13 @@ import { randomUUID } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { Module, type Type } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { type BusOptions, EventBusModule, EventBusService, type EventoConsultado, type TrilhaError } from 'trilha/nestjs';
+import {
+  type BusOptions,
+  EventBusModule,
+  EventBusService,
+  type EventoConsultado,
+  type TrilhaError,
+} from 'trilha/nestjs';
 import { CapturaModule, CapturaService, PriorizacaoModule, PriorizacaoService, offsets } from './colonies.js';
 import { EXAMPLE_TYPES, TYPES, freshOptions, publish, range, settled } from './fixture.js';
 
@@ -29,8 +35,16 @@ test('T1 T2 T12 T13 T17: a publish is stored with its defaults, delivered and fo
   await settled(bus);
   assert.match(event.event_id, /^[0-9a-f]{8}-[0-9a-f]{4}-4/);
   assert.deepEqual(event, {
-    sequence_number: 1n, event_id: event.event_id, tipo: 'a', versao_schema: '1.0.0', timestamp: event.timestamp, origem: 'D-1',
-    correlacao_id: event.event_id, payload: { n: 1, secret: "d'água 🐜" }, criado_em: event.criado_em, payload_estado: 'completo',
+    sequence_number: 1n,
+    event_id: event.event_id,
+    tipo: 'a',
+    versao_schema: '1.0.0',
+    timestamp: event.timestamp,
+    origem: 'D-1',
+    correlacao_id: event.event_id,
+    payload: { n: 1, secret: "d'água 🐜" },
+    criado_em: event.criado_em,
+    payload_estado: 'completo',
   });
   assert.ok(Math.abs(Date.parse(event.timestamp) - Date.parse(event.criado_em)) < 600_000);
   assert.deepEqual(seen, [event]);
@@ -45,8 +59,16 @@ test('T3 T4 T5 T14 T15 T16: queries and replays', async (t) => {
   const events = await Promise.all(range(510).map((n) => publish(bus, n % 100 === 0 ? 'b' : 'a', n)));
   await t.test('T3: a query filters by type and pages', async () => {
     const page = await bus.consultarEventos({ tipo: 'b', limite: 2, deslocamento: 1 });
-    assert.deepEqual({ ...page, linhas: numbers(page.linhas) }, { linhas: [100, 200], total: 6, limite: 2, deslocamento: 1 });
-    assert.deepEqual(numbers((await bus.consultarEventos({ sequence_inicio: 3n, sequence_fim: 4, timestamp_inicio: new Date(0) })).linhas), [2, 3]);
+    assert.deepEqual(
+      { ...page, linhas: numbers(page.linhas) },
+      { linhas: [100, 200], total: 6, limite: 2, deslocamento: 1 },
+    );
+    assert.deepEqual(
+      numbers(
+        (await bus.consultarEventos({ sequence_inicio: 3n, sequence_fim: 4, timestamp_inicio: new Date(0) })).linhas,
+      ),
+      [2, 3],
+    );
   });
   await t.test('T4: a replay returns what follows a sequence number, in order', async () => {
     assert.deepEqual(numbers(await bus.replayDeSequence(5)), range(510).slice(5));
@@ -69,14 +91,22 @@ test('T3 T4 T5 T14 T15 T16: queries and replays', async (t) => {
 
 test('T6 T7 T8: a refused publish has the exact message and stores nothing', async (t) => {
   const { bus } = await start(t);
-  await assert.rejects(publish(bus, 'unknown', 1), { name: 'TrilhaError', message: 'Tipo de evento não registrado no Registry' });
+  await assert.rejects(publish(bus, 'unknown', 1), {
+    name: 'TrilhaError',
+    message: 'Tipo de evento não registrado no Registry',
+  });
   for (const payload of [null, undefined, 'text', [1], 7]) {
-    await assert.rejects(bus.publicar({ tipo: 'a', origem: 'D-1', payload: payload as never }),
-      { code: 'PAYLOAD_NOT_OBJECT', message: 'Payload deve ser um objeto não nulo' });
+    await assert.rejects(bus.publicar({ tipo: 'a', origem: 'D-1', payload: payload as never }), {
+      code: 'PAYLOAD_NOT_OBJECT',
+      message: 'Payload deve ser um objeto não nulo',
+    });
   }
   await assert.rejects(bus.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 'one' } }), (error: TrilhaError) => {
     assert.equal(error.message, 'Payload inválido para a@1.0.0');
-    assert.deepEqual(error.payloadErrors?.map(({ instancePath, keyword }) => [instancePath, keyword]), [['/n', 'type']]);
+    assert.deepEqual(
+      error.payloadErrors?.map(({ instancePath, keyword }) => [instancePath, keyword]),
+      [['/n', 'type']],
+    );
     return true;
   });
   assert.equal((await bus.consultarEventos()).total, 0);
@@ -92,12 +122,17 @@ test('T9 T19: a repeated event_id returns the stored event and delivers nothing'
   await settled(bus);
   assert.deepEqual([concurrent.sequence_number, later.sequence_number], [first.sequence_number, first.sequence_number]);
   assert.deepEqual([calls, later.payload, (await bus.consultarEventos()).total], [1, { n: 1 }, 1]);
-  assert.ok(logged.some(({ level, message }) => level === 'warn' && message === 'Evento duplicado detectado, idempotência aplicada'));
+  assert.ok(
+    logged.some(
+      ({ level, message }) => level === 'warn' && message === 'Evento duplicado detectado, idempotência aplicada',
+    ),
+  );
 });
 
 test('T10 T11 T18: a failure is a dead letter with the JavaScript stack, and reprocessing resolves it', async (t) => {
   const { bus, logged } = await start(t);
-  let broken = true, others = 0;
+  let broken = true,
+    others = 0;
   bus.inscrever('a', 'D-5', async function ranquear(event) {
     await null;
     if (broken) throw new Error(`no ranking for ${event.payload.secret}`, { cause: new RangeError('table is empty') });
@@ -107,10 +142,15 @@ test('T10 T11 T18: a failure is a dead letter with the JavaScript stack, and rep
   await settled(bus);
   const [letter, ...rest] = await bus.obterPendentesDLQ('D-5');
   assert.deepEqual([others, rest], [1, []]);
-  assert.deepEqual([letter.event_id, letter.sequence_number, letter.colonia, letter.handler_nome, letter.status, letter.tentativas],
-    [event.event_id, 1n, 'D-5', 'ranquear', 'pendente', 1]);
+  assert.deepEqual(
+    [letter.event_id, letter.sequence_number, letter.colonia, letter.handler_nome, letter.status, letter.tentativas],
+    [event.event_id, 1n, 'D-5', 'ranquear', 'pendente', 1],
+  );
   assert.match(letter.mensagem_erro, /^no ranking for /);
-  assert.match(letter.pilha_erro as string, /at ranquear .*contract\.test\.js[^]*Caused by: RangeError: table is empty/);
+  assert.match(
+    letter.pilha_erro as string,
+    /at ranquear .*contract\.test\.js[^]*Caused by: RangeError: table is empty/,
+  );
   assert.doesNotMatch(letter.mensagem_erro + letter.pilha_erro + JSON.stringify(logged), /Maria/);
   assert.ok(logged.some(({ level, message }) => level === 'error' && message === 'Falha em manipulador de evento'));
   assert.deepEqual(await bus.obterEstatisticasDLQ(), { pendentes_por_colonia: { 'D-5': 1 }, total_pendentes: 1 });
@@ -118,14 +158,18 @@ test('T10 T11 T18: a failure is a dead letter with the JavaScript stack, and rep
   assert.deepEqual(await bus.reprocessarPendentesDLQ('D-5'), { reprocessados: 0, falhas: 1 });
   broken = false;
   assert.deepEqual(await bus.reprocessarPendentesDLQ('D-5'), { reprocessados: 1 });
-  assert.deepEqual((await bus.listDeadLetters()).map(({ status }) => status), ['resolved']);
+  assert.deepEqual(
+    (await bus.listDeadLetters()).map(({ status }) => status),
+    ['resolved'],
+  );
   assert.equal(others, 1);
 });
 
 test('T20: replaying the type that failed recovers its event and leaves the other offset alone', async (t) => {
   const { bus } = await start(t);
   const cursors = { a: 0n, b: 0n };
-  let broken = true, callsOfB = 0;
+  let broken = true,
+    callsOfB = 0;
   bus.inscrever('a', 'D-4', (event) => {
     if (broken) throw new Error('not yet');
     cursors.a = event.sequence_number;
@@ -145,11 +189,24 @@ test('T20: replaying the type that failed recovers its event and leaves the othe
 
 test('a colony publishes a redacted event, and another replays what it missed before it subscribes', async (t) => {
   const types = [EXAMPLE_TYPES, ...TYPES];
-  const categorize = (bus: EventBusService, demanda_id: string) => bus.publicar({ tipo: 'demanda.categorizada', origem: 'D-3', payload: {
-    demanda_id, categoria_id: '1.1', nivel_precedencia: 1, score_horizontal: 95, confianca_categorizacao: 0.88, metodo: 'automatico' } });
+  const categorize = (bus: EventBusService, demanda_id: string) =>
+    bus.publicar({
+      tipo: 'demanda.categorizada',
+      origem: 'D-3',
+      payload: {
+        demanda_id,
+        categoria_id: '1.1',
+        nivel_precedencia: 1,
+        score_horizontal: 95,
+        confianca_categorizacao: 0.88,
+        metodo: 'automatico',
+      },
+    });
   const first = await start(t, { types }, [CapturaModule, PriorizacaoModule]);
-  const { demanda_id } = await first.app.get(CapturaService).receberDemanda({ texto: 'Falta água', lat: -23.5505, lng: -46.6333, cidadaoId: 'u1' });
-  const { texto_bruto, ...kept } = (await first.bus.obterEventoPorId(demanda_id) as EventoConsultado).payload;
+  const { demanda_id } = await first.app
+    .get(CapturaService)
+    .receberDemanda({ texto: 'Falta água', lat: -23.5505, lng: -46.6333, cidadaoId: 'u1' });
+  const { texto_bruto, ...kept } = ((await first.bus.obterEventoPorId(demanda_id)) as EventoConsultado).payload;
   assert.match(texto_bruto as string, /^h1:k1:/);
   assert.deepEqual(kept, { demanda_id, localizacao_bruta: { lat: -23.55, lng: -46.63 }, canal: 'app' });
   await categorize(first.bus, demanda_id);
@@ -163,6 +220,12 @@ test('a colony publishes a redacted event, and another replays what it missed be
   const again = await start(t, { types, store: first.store }, [PriorizacaoModule]);
   await categorize(again.bus, demanda_id);
   await settled(again.bus);
-  assert.deepEqual(again.app.get(PriorizacaoService).seen.map((event) => [event.sequence_number, event.payload_estado]),
-    [[3n, 'redigido'], [4n, 'redigido'], [5n, 'completo']]);
+  assert.deepEqual(
+    again.app.get(PriorizacaoService).seen.map((event) => [event.sequence_number, event.payload_estado]),
+    [
+      [3n, 'redigido'],
+      [4n, 'redigido'],
+      [5n, 'completo'],
+    ],
+  );
 });

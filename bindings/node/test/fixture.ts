@@ -69,21 +69,31 @@ after(async () => {
   });
 });
 
-export async function freshOptions(overrides: BusOptions = {}): Promise<{ options: BusOptions; store: string; logged: Diagnostic[] }> {
+export async function freshOptions(
+  overrides: BusOptions = {},
+): Promise<{ options: BusOptions; store: string; logged: Diagnostic[] }> {
   const logged: Diagnostic[] = [];
   const store = overrides.store ?? (await freshStore());
   const logger = (diagnostic: Diagnostic) => logged.push(diagnostic);
-  return { options: { migrate: !onPostgres, keys: KEYS, types: TYPES, unsafeNoFsync: true, logger, ...overrides, store }, store, logged };
+  return {
+    options: { migrate: !onPostgres, keys: KEYS, types: TYPES, unsafeNoFsync: true, logger, ...overrides, store },
+    store,
+    logged,
+  };
 }
 
-export async function freshBus(t: TestContext, overrides?: BusOptions): Promise<{ bus: EventBus; store: string; logged: Diagnostic[] }> {
+export async function freshBus(
+  t: TestContext,
+  overrides?: BusOptions,
+): Promise<{ bus: EventBus; store: string; logged: Diagnostic[] }> {
   const { options, store, logged } = await freshOptions(overrides);
   const bus = await openBus(options);
   t.after(() => bus.close(0));
   return { bus, store, logged };
 }
 
-export const publish = (bus: EventBus, tipo: string, n: number) => bus.publicar({ tipo, origem: 'D-1', payload: { n } });
+export const publish = (bus: EventBus, tipo: string, n: number) =>
+  bus.publicar({ tipo, origem: 'D-1', payload: { n } });
 export const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 export const settled = (bus: EventBus): Promise<void> => bus.waitForDeliveries(PATIENCE_MS);
 

@@ -9,9 +9,12 @@ import { freshBus, freshOptions, publish, settled, sql, until, withClient } from
 
 const shared = JSON.parse(process.env.TRILHA_TEST_KAFKA_SETTINGS as string) as KafkaSettings;
 const forwarding = { kafka: { ...shared, forward: { types: ['a', 'b'] } } };
-const consuming = (colony: string): KafkaSettings => ({ ...shared, consume: { colonies: [colony], group_prefix: shared.topics[0].name } });
+const consuming = (colony: string): KafkaSettings => ({
+  ...shared,
+  consume: { colonies: [colony], group_prefix: shared.topics[0].name },
+});
 
-test('a NestJS colony gets another service\'s events by a variable alone, in order per key, and keeps its dead letters', async (t) => {
+test("a NestJS colony gets another service's events by a variable alone, in order per key, and keeps its dead letters", async (t) => {
   const seen: string[] = [];
   let fixed = false;
   @Injectable()
@@ -37,42 +40,60 @@ test('a NestJS colony gets another service\'s events by a variable alone, in ord
   t.after(() => app.close());
   const bus = app.get(EventBusService);
   const correlacao_id = 'a1b2c3d4-e5f6-7890-abcd-ef1234567890';
-  for (const [n, tipo] of ['a', 'b', 'a'].entries()) await publisher.publicar({ tipo, origem: 'D-1', correlacao_id, payload: { n, secret: 's' } });
+  for (const [n, tipo] of ['a', 'b', 'a'].entries())
+    await publisher.publicar({ tipo, origem: 'D-1', correlacao_id, payload: { n, secret: 's' } });
   await until(() => seen.length === 2);
   await settled(bus);
   assert.deepEqual(seen, ['a{"n":0}', 'a{"n":2}']);
-  assert.deepEqual((await bus.obterPendentesDLQ('D-4')).map((letter) => letter.mensagem_erro), ['not yet']);
+  assert.deepEqual(
+    (await bus.obterPendentesDLQ('D-4')).map((letter) => letter.mensagem_erro),
+    ['not yet'],
+  );
   fixed = true;
   assert.deepEqual(await bus.reprocessarPendentesDLQ('D-4'), { reprocessados: 1 });
   assert.equal(seen[2], 'b#2');
-  assert.throws(() => bus.inscrever('parametros.atualizados', 'D-4', () => undefined), { code: 'KAFKA_SUBSCRIPTION_LATE' });
+  assert.throws(() => bus.inscrever('parametros.atualizados', 'D-4', () => undefined), {
+    code: 'KAFKA_SUBSCRIPTION_LATE',
+  });
 });
 
-test('an atomic consumer commits its effect with the partition\'s position, and a late confirmation is refused', async (t) => {
+test("an atomic consumer commits its effect with the partition's position, and a late confirmation is refused", async (t) => {
   const { bus: publisher } = await freshBus(t, forwarding);
   const { bus, store } = await freshBus(t, { kafka: consuming('D-5') });
   await sql(store, 'CREATE TABLE effect (n int)');
   const kept: [string, unknown[]][] = [];
-  await bus.consume({ colonia: 'D-5', tipos: ['a'], guarantee: 'atomic', async handler({ payload }, { confirm }) {
-    if (payload.n === 2) {
-      await confirm((text, values) => Promise.resolve(kept.push([text, values])));
-      throw new Error('before the commit');
-    }
-    await withClient(store, async (client) => {
-      await client.query(`BEGIN; INSERT INTO effect VALUES (${Number(payload.n)})`);
-      await confirm((text, values) => client.query(text, values));
-      await client.query('COMMIT');
-    });
-  } });
+  await bus.consume({
+    colonia: 'D-5',
+    tipos: ['a'],
+    guarantee: 'atomic',
+    async handler({ payload }, { confirm }) {
+      if (payload.n === 2) {
+        await confirm((text, values) => Promise.resolve(kept.push([text, values])));
+        throw new Error('before the commit');
+      }
+      await withClient(store, async (client) => {
+        await client.query(`BEGIN; INSERT INTO effect VALUES (${Number(payload.n)})`);
+        await confirm((text, values) => client.query(text, values));
+        await client.query('COMMIT');
+      });
+    },
+  });
   for (const n of [1, 2]) await publish(publisher, 'a', n);
-  await until(async () => (await bus.obterPendentesDLQ('D-5')).length === 1 && (await sql(store, 'SELECT n FROM effect')).length === 1);
-  await assert.rejects(withClient(store, (client) => client.query(...kept[0])), /LEASE_LOST/);
+  await until(
+    async () =>
+      (await bus.obterPendentesDLQ('D-5')).length === 1 && (await sql(store, 'SELECT n FROM effect')).length === 1,
+  );
+  await assert.rejects(
+    withClient(store, (client) => client.query(...kept[0])),
+    /LEASE_LOST/,
+  );
 });
 
 test('outside NestJS subscriptions start by themselves, and other colonies stay on the log', async (t) => {
   const { bus } = await freshBus(t, { kafka: { ...consuming('D-6'), forward: { types: ['b'] } } });
   const states = new Map<string, unknown>();
-  for (const colony of ['D-6', 'local']) bus.inscrever('b', colony, (event) => void states.set(colony, event.payload_estado));
+  for (const colony of ['D-6', 'local'])
+    bus.inscrever('b', colony, (event) => void states.set(colony, event.payload_estado));
   await Promise.resolve();
   await settled(bus);
   await publish(bus, 'b', 1);

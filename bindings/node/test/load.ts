@@ -21,11 +21,16 @@ class Load implements OnApplicationBootstrap {
       await nextTurn();
       note('live', event);
     });
-    await this.eventBus.consume({ colonia: 'durable', tipos: ['a'], from: 'start', handler: async (event) => {
-      await nextTurn();
-      note('consumed', event);
-      if (++consumed === 20) process.send?.('busy');
-    } });
+    await this.eventBus.consume({
+      colonia: 'durable',
+      tipos: ['a'],
+      from: 'start',
+      handler: async (event) => {
+        await nextTurn();
+        note('consumed', event);
+        if (++consumed === 20) process.send?.('busy');
+      },
+    });
     for (let i = 0; i < PUBLISHERS; i++) void this.#publish();
   }
 
@@ -36,7 +41,8 @@ class Load implements OnApplicationBootstrap {
 
   async #publish(): Promise<void> {
     try {
-      while (!this.#stopping) note('acknowledged', await this.eventBus.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 0 } }));
+      while (!this.#stopping)
+        note('acknowledged', await this.eventBus.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 0 } }));
     } catch (error) {
       if ((error as TrilhaError).code !== 'ASYNC_CLOSED') throw error;
     }

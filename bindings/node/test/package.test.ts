@@ -14,13 +14,21 @@ function install(name: string, ...what: string[]): string {
   const folder = join(scratch, name);
   mkdirSync(folder);
   writeFileSync(join(folder, 'package.json'), '{}');
-  execFileSync('npm', ['install', '--no-audit', '--no-fund', '--no-update-notifier', '--loglevel=error', ...what], { cwd: folder, env, stdio: ['ignore', 'ignore', 'inherit'] });
+  execFileSync('npm', ['install', '--no-audit', '--no-fund', '--no-update-notifier', '--loglevel=error', ...what], {
+    cwd: folder,
+    env,
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
   return folder;
 }
 
 function run(folder: string, file: string, source: string, variables = {}): string {
   writeFileSync(join(folder, file), source);
-  const { status, stdout, stderr } = spawnSync(process.execPath, [file], { cwd: folder, env: { ...env, ...variables }, encoding: 'utf8' });
+  const { status, stdout, stderr } = spawnSync(process.execPath, [file], {
+    cwd: folder,
+    env: { ...env, ...variables },
+    encoding: 'utf8',
+  });
   assert.equal(status, 0, stderr);
   return stdout;
 }
@@ -48,15 +56,28 @@ test('ESM and CommonJS load the same classes, also of the NestJS module', () => 
 
 test('a missing system library is reported with its Debian package', () => {
   // The copy asks for a version of the library that no system has.
-  const bytes = readFileSync(addon).toString('latin1').replace(/libutf8proc\.so\.\d/, 'libutf8proc.so.0');
+  const bytes = readFileSync(addon)
+    .toString('latin1')
+    .replace(/libutf8proc\.so\.\d/, 'libutf8proc.so.0');
   writeFileSync(join(app, 'other.node'), bytes, 'latin1');
-  const said = run(app, 'missing.cjs', "require('trilha').openBus().catch((error) => console.log(error.code, error.message))", { TRILHA_NODE_ADDON: 'other.node' });
+  const said = run(
+    app,
+    'missing.cjs',
+    "require('trilha').openBus().catch((error) => console.log(error.code, error.message))",
+    { TRILHA_NODE_ADDON: 'other.node' },
+  );
   assert.equal(said, "LIBRARY_MISSING Trilha needs libutf8proc.so.0: install it (Debian's package libutf8proc2)\n");
 });
 
 if (process.env.TRILHA_TEST_GIT === '1') {
   test('the last commit installs from a git URL', () => {
-    const [root, commit] = execFileSync('git', ['rev-parse', '--show-toplevel', 'HEAD'], { cwd: PACKAGE, encoding: 'utf8' }).split('\n');
-    assert.equal(run(install('from-git', `git+file://${root}#${commit}::path:bindings/node`), 'first.mjs', fence('js')), fence('text'));
+    const [root, commit] = execFileSync('git', ['rev-parse', '--show-toplevel', 'HEAD'], {
+      cwd: PACKAGE,
+      encoding: 'utf8',
+    }).split('\n');
+    assert.equal(
+      run(install('from-git', `git+file://${root}#${commit}::path:bindings/node`), 'first.mjs', fence('js')),
+      fence('text'),
+    );
   });
 }

@@ -4,14 +4,25 @@ import type { SearchOptions } from 'trilha';
 import { freshBus } from './fixture.js';
 
 const KEEP = { 'x-redacao': 'manter' };
-const properties = { v: KEEP, 'a=b': KEEP, cliente: { type: 'object', properties: { cidade: KEEP, cpf: { 'x-redacao': 'hash' } } } };
+const properties = {
+  v: KEEP,
+  'a=b': KEEP,
+  cliente: { type: 'object', properties: { cidade: KEEP, cpf: { 'x-redacao': 'hash' } } },
+};
 
 test('searchEvents matches typed values, nested and hashed fields, and pages', async (t) => {
-  const { bus, logged } = await freshBus(t, { types: [{ tipo: 'a', versao: '1.0.0', schema: { type: 'object', properties } }] });
-  for (const payload of [{ v: 42 }, { v: '42', 'a=b': true }, { v: null, cliente: { cidade: 'Recife', cpf: '52998224725' } }]) {
+  const { bus, logged } = await freshBus(t, {
+    types: [{ tipo: 'a', versao: '1.0.0', schema: { type: 'object', properties } }],
+  });
+  for (const payload of [
+    { v: 42 },
+    { v: '42', 'a=b': true },
+    { v: null, cliente: { cidade: 'Recife', cpf: '52998224725' } },
+  ]) {
     await bus.publicar({ tipo: 'a', origem: 'D-1', payload });
   }
-  const find = async (options: SearchOptions) => (await bus.searchEvents(options)).linhas.map((event) => event.sequence_number);
+  const find = async (options: SearchOptions) =>
+    (await bus.searchEvents(options)).linhas.map((event) => event.sequence_number);
   assert.deepEqual(await find({ where: { v: 42 } }), [1n, 2n]);
   assert.deepEqual(await find({ where: { v: '42' } }), [2n]);
   assert.deepEqual(await find({ where: { v: 42n, 'a=b': true } }), [2n]);

@@ -15,12 +15,15 @@ async function interrupt(t: TestContext, signal: NodeJS.Signals) {
   const journal = join(scratch, signal);
   const child = fork(join(__dirname, 'load.js'), [JSON.stringify(options), journal], { execArgv: [] });
   t.after(() => child.kill('SIGKILL'));
-  const exit = once(child, 'exit'), messages = new Set();
+  const exit = once(child, 'exit'),
+    messages = new Set();
   child.on('message', (message) => messages.add(message));
   await until(() => messages.size === 2 || child.exitCode !== null);
   child.kill(signal);
   assert.deepEqual(await exit, [null, signal]);
-  const lines = readFileSync(journal, 'utf8').split('\n').map((line) => line.split(' '));
+  const lines = readFileSync(journal, 'utf8')
+    .split('\n')
+    .map((line) => line.split(' '));
   const noted = (what: string) => lines.filter(([kind]) => kind === what).map(([, sequence]) => Number(sequence));
   return { store, acknowledged: noted('acknowledged'), live: noted('live'), consumed: noted('consumed') };
 }
@@ -29,9 +32,16 @@ async function resume(t: TestContext, store: string) {
   const { bus } = await freshBus(t, { store });
   const resumed: number[] = [];
   const holder = (await bus.listConsumers('durable'))[0].holder;
-  await (await bus.consume({ colonia: 'durable', tipos: ['a'], once: true, batchHandler: (events) => {
-    resumed.push(...events.map((event) => Number(event.sequence_number)));
-  } })).done;
+  await (
+    await bus.consume({
+      colonia: 'durable',
+      tipos: ['a'],
+      once: true,
+      batchHandler: (events) => {
+        resumed.push(...events.map((event) => Number(event.sequence_number)));
+      },
+    })
+  ).done;
   const stored = (await bus.replayDeSequence(0)).map((event) => Number(event.sequence_number));
   return { holder, resumed, stored, letters: await bus.listDeadLetters() };
 }
@@ -39,7 +49,15 @@ async function resume(t: TestContext, store: string) {
 async function expireLeases(store: string): Promise<void> {
   if (onPostgres) {
     // The server finishes the statements of a killed client before its connections end.
-    await until(async () => (await sql(store, "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'")).length === 1);
+    await until(
+      async () =>
+        (
+          await sql(
+            store,
+            "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'",
+          )
+        ).length === 1,
+    );
     await sql(store, 'UPDATE core.consumer_lease SET expires_at = clock_timestamp()');
     return;
   }

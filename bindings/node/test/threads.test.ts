@@ -26,11 +26,22 @@ test('the addon works again after the only thread that had loaded it has ended',
 
 test('worker threads share a store, and each receives its own events', async (t) => {
   const { bus, store } = await freshBus(t);
-  const handled = await Promise.all(['w1', 'w2'].map(async (colonia) => {
-    const worker = new Worker(BUSY, { workerData: await busy(store, colonia, 'close') });
-    return (await Promise.all([once(worker, 'message'), once(worker, 'exit')])).flat();
-  }));
-  assert.deepEqual([handled, await bus.obterMaiorSequence()], [[[20, 0], [20, 0]], 40n]);
+  const handled = await Promise.all(
+    ['w1', 'w2'].map(async (colonia) => {
+      const worker = new Worker(BUSY, { workerData: await busy(store, colonia, 'close') });
+      return (await Promise.all([once(worker, 'message'), once(worker, 'exit')])).flat();
+    }),
+  );
+  assert.deepEqual(
+    [handled, await bus.obterMaiorSequence()],
+    [
+      [
+        [20, 0],
+        [20, 0],
+      ],
+      40n,
+    ],
+  );
 });
 
 test('a terminated worker leaves no descriptor or lease behind', async (t) => {
@@ -43,7 +54,10 @@ test('a terminated worker leaves no descriptor or lease behind', async (t) => {
     await worker.terminate();
   }
   await until(() => wakeUps() === before);
-  assert.deepEqual((await bus.listConsumers('w-consumer')).map(({ holder }) => holder), [null]);
+  assert.deepEqual(
+    (await bus.listConsumers('w-consumer')).map(({ holder }) => holder),
+    [null],
+  );
   assert.ok((await publish(bus, 'a', 0)).sequence_number > 21n);
 });
 
@@ -51,7 +65,10 @@ test('process.exit() under load ends the process cleanly and keeps what was ackn
   const { bus, store } = await freshBus(t);
   // A process that exits with its bus open frees nothing.
   const env = { ...process.env, ASAN_OPTIONS: `${process.env.ASAN_OPTIONS ?? ''}:detect_leaks=0` };
-  const child = spawn(process.execPath, [BUSY, JSON.stringify(await busy(store, 'p', 'exit'))], { env, stdio: 'inherit' });
+  const child = spawn(process.execPath, [BUSY, JSON.stringify(await busy(store, 'p', 'exit'))], {
+    env,
+    stdio: 'inherit',
+  });
   assert.deepEqual(await once(child, 'exit'), [0, null]);
   assert.ok((await bus.obterMaiorSequence()) >= 21n);
 });
@@ -60,7 +77,10 @@ test('a process that never closes its bus finishes its work and ends by itself',
   const { bus, store } = await freshBus(t);
   const child = spawn(process.execPath, [BUSY, JSON.stringify(await busy(store, 'p', 'forget'))], { stdio: 'inherit' });
   assert.deepEqual(await once(child, 'exit'), [0, null]);
-  assert.deepEqual((await bus.obterPendentesDLQ('p')).map((letter) => letter.sequence_number), [21n]);
+  assert.deepEqual(
+    (await bus.obterPendentesDLQ('p')).map((letter) => letter.sequence_number),
+    [21n],
+  );
 });
 
 function isEventDescriptor(fd: string): boolean {

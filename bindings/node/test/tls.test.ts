@@ -9,8 +9,29 @@ import { freshBus, freshStore, publish, scratch, sql, until } from './fixture.js
 
 function certify(folder: string, name: string): string {
   const [key, certificate] = ['key', 'crt'].map((extension) => join(folder, `${name}.${extension}`));
-  execFileSync('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '2', '-subj', `/CN=${name}`,
-    '-addext', 'subjectAltName=IP:127.0.0.1', '-keyout', key, '-out', certificate], { stdio: 'ignore' });
+  execFileSync(
+    'openssl',
+    [
+      'req',
+      '-x509',
+      '-newkey',
+      'ec',
+      '-pkeyopt',
+      'ec_paramgen_curve:P-256',
+      '-nodes',
+      '-days',
+      '2',
+      '-subj',
+      `/CN=${name}`,
+      '-addext',
+      'subjectAltName=IP:127.0.0.1',
+      '-keyout',
+      key,
+      '-out',
+      certificate,
+    ],
+    { stdio: 'ignore' },
+  );
   const { uid, gid } = statSync(folder);
   for (const file of [key, certificate]) chownSync(file, uid, gid);
   chmodSync(key, 0o600);
@@ -24,7 +45,8 @@ test('verify-full accepts the right certificate and refuses another', async (t) 
   await sql(plain, 'SELECT pg_reload_conf()');
   await until(async () => (await sql(plain, 'SHOW ssl'))[0].ssl === 'on');
   const trusting = (sslrootcert: string) =>
-    Object.assign(new URL(plain), { search: String(new URLSearchParams({ sslmode: 'verify-full', sslrootcert })) }).href;
+    Object.assign(new URL(plain), { search: String(new URLSearchParams({ sslmode: 'verify-full', sslrootcert })) })
+      .href;
 
   const { bus } = await freshBus(t, { store: trusting(trusted) });
   await publish(bus, 'a', 1);

@@ -11,17 +11,30 @@ const consumer = (v, verb) => `${V1}/consumers/${encodeURIComponent(v.colonia)}/
 
 /** @param {DeadLettersRetried} result */
 function retried({ succeeded, failed, reason }) {
-  if (reason === 'no live listener') throw new Error(t('No process of this colony is running. Start it, then retry.', 'Nenhum processo desta colônia está em execução. Inicie-o e tente de novo.'));
+  if (reason === 'no live listener')
+    throw new Error(
+      t(
+        'No process of this colony is running. Start it, then retry.',
+        'Nenhum processo desta colônia está em execução. Inicie-o e tente de novo.',
+      ),
+    );
   if (reason === 'nothing pending') return t('Nothing was left to retry.', 'Não havia mais nada a reprocessar.');
-  return t(`Resolved: ${number(succeeded)}. Failed again: ${number(failed)}.`, `Resolvidas: ${number(succeeded)}. Falharam de novo: ${number(failed)}.`) +
-    (reason ? t(' The colony has not finished yet.', ' A colônia ainda não terminou.') : '');
+  return (
+    t(
+      `Resolved: ${number(succeeded)}. Failed again: ${number(failed)}.`,
+      `Resolvidas: ${number(succeeded)}. Falharam de novo: ${number(failed)}.`,
+    ) + (reason ? t(' The colony has not finished yet.', ' A colônia ainda não terminou.') : '')
+  );
 }
 
 /** @type {Record<string, (v: Values) => Action>} */
 export const logActions = {
   retryDeadLetter: (v) => ({
     title: t('Retry this dead letter', 'Reprocessar esta dead letter'),
-    text: t(`The handler of ${v.colonia} gets this one event again.`, `O handler de ${v.colonia} recebe este evento de novo.`),
+    text: t(
+      `The handler of ${v.colonia} gets this one event again.`,
+      `O handler de ${v.colonia} recebe este evento de novo.`,
+    ),
     confirm: t('Retry', 'Reprocessar'),
     run: async () => retried(await post(`${V1}/dead-letters/${v.id}/retry`, { reason: v.reason })),
   }),
@@ -31,16 +44,37 @@ export const logActions = {
     confirm: t('Retry', 'Reprocessar'),
     async preview() {
       /** @type {DeadLettersRetried} */
-      const { selected, more } = await post(`${V1}/dead-letters/retry`, { colonia: v.colonia, error: v.error, ...DRY_RUN });
-      return { possible: selected > 0, body: [t('This retries ', 'Isto reprocessa '), e('strong', deadLetters(selected)), '.',
-        more && t(' There are more: repeat it for the rest.', ' Há mais: repita para as demais.')] };
+      const { selected, more } = await post(`${V1}/dead-letters/retry`, {
+        colonia: v.colonia,
+        error: v.error,
+        ...DRY_RUN,
+      });
+      return {
+        possible: selected > 0,
+        body: [
+          t('This retries ', 'Isto reprocessa '),
+          e('strong', deadLetters(selected)),
+          '.',
+          more && t(' There are more: repeat it for the rest.', ' Há mais: repita para as demais.'),
+        ],
+      };
     },
-    run: async () => retried(await post(`${V1}/dead-letters/retry`, { colonia: v.colonia, error: v.error, reason: v.reason, dry_run: false })),
+    run: async () =>
+      retried(
+        await post(`${V1}/dead-letters/retry`, {
+          colonia: v.colonia,
+          error: v.error,
+          reason: v.reason,
+          dry_run: false,
+        }),
+      ),
   }),
   pauseConsumer: (v) => ({
     title: t(`Pause ${v.colonia}`, `Pausar ${v.colonia}`),
-    text: t('All durable consumers of this colony finish their current event and wait. No event is lost.',
-      'Todos os consumidores duráveis desta colônia terminam o evento atual e aguardam. Nenhum evento se perde.'),
+    text: t(
+      'All durable consumers of this colony finish their current event and wait. No event is lost.',
+      'Todos os consumidores duráveis desta colônia terminam o evento atual e aguardam. Nenhum evento se perde.',
+    ),
     confirm: t('Pause', 'Pausar'),
     run: () => post(consumer(v, 'pause'), { reason: v.reason }).then(() => t('Colony paused.', 'Colônia pausada.')),
   }),
@@ -53,8 +87,16 @@ export const logActions = {
   moveCursor: (v) => ({
     title: t('Move the cursor', 'Mover o cursor'),
     text: facts([t('Colony', 'Colônia'), v.colonia], [t('Type', 'Tipo'), v.tipo]),
-    fields: [{ name: 'after', label: t('Continue after sequence', 'Continuar após a sequência'),
-      hint: t('A number, start or end. Pause the colony first if the exact position matters.', 'Um número, start ou end. Pause a colônia antes se a posição exata importar.') }],
+    fields: [
+      {
+        name: 'after',
+        label: t('Continue after sequence', 'Continuar após a sequência'),
+        hint: t(
+          'A number, start or end. Pause the colony first if the exact position matters.',
+          'Um número, start ou end. Pause a colônia antes se a posição exata importar.',
+        ),
+      },
+    ],
     confirm: t('Move', 'Mover'),
     danger: true,
     previewsFields: true,
@@ -62,9 +104,18 @@ export const logActions = {
       /** @type {CursorMoved} */
       const moved = await post(consumer(v, 'cursor'), { tipo: v.tipo, after: v.after.trim(), ...DRY_RUN });
       v.position = moved.last_sequence; // "end" means the end that the user saw
-      return { possible: true, body: facts(['Cursor', `${moved.previous_sequence} → ${moved.last_sequence}`],
-        [t('Skips', 'Pula'), events(moved.skipped)], [t('Delivers again', 'Entrega de novo'), events(moved.repeated)]) };
+      return {
+        possible: true,
+        body: facts(
+          ['Cursor', `${moved.previous_sequence} → ${moved.last_sequence}`],
+          [t('Skips', 'Pula'), events(moved.skipped)],
+          [t('Delivers again', 'Entrega de novo'), events(moved.repeated)],
+        ),
+      };
     },
-    run: () => post(consumer(v, 'cursor'), { tipo: v.tipo, after: v.position, reason: v.reason, dry_run: false }).then(() => t('Cursor moved.', 'Cursor movido.')),
+    run: () =>
+      post(consumer(v, 'cursor'), { tipo: v.tipo, after: v.position, reason: v.reason, dry_run: false }).then(() =>
+        t('Cursor moved.', 'Cursor movido.'),
+      ),
   }),
 };

@@ -14,13 +14,30 @@ const DIFF_CONTEXT_LINES = 2;
 /** @param {Values} v @param {string} verb */
 const message = (v, verb) => outbox(v.source, 'messages', v.id, verb);
 /** @param {Values} v */
-const target = (v) => facts([t('Message', 'Mensagem'), code(v.id)], [t('Destination', 'Destino'), v.destination], [t('Error', 'Erro'), code(v.code)], ['Tenant', v.tenant]);
+const target = (v) =>
+  facts(
+    [t('Message', 'Mensagem'), code(v.id)],
+    [t('Destination', 'Destino'), v.destination],
+    [t('Error', 'Erro'), code(v.code)],
+    ['Tenant', v.tenant],
+  );
 
 /** @returns {Field[]} */
 const discardFields = () => [
-  { name: 'reconciliation', optional: true, label: t('What the destination has', 'O que consta no destino'),
-    hint: t('Required if it may have been sent and no receipt says so.', 'Obrigatório se pode ter havido envio e nenhum recibo esclarece.') },
-  { name: 'override', kind: 'checkbox', label: t('Discard without checking the destination', 'Descartar sem conferir o destino') },
+  {
+    name: 'reconciliation',
+    optional: true,
+    label: t('What the destination has', 'O que consta no destino'),
+    hint: t(
+      'Required if it may have been sent and no receipt says so.',
+      'Obrigatório se pode ter havido envio e nenhum recibo esclarece.',
+    ),
+  },
+  {
+    name: 'override',
+    kind: 'checkbox',
+    label: t('Discard without checking the destination', 'Descartar sem conferir o destino'),
+  },
 ];
 /** @param {Values} v */
 const discardMembers = (v) => ({ reconciliation: v.reconciliation, override: v.override ? true : null });
@@ -34,20 +51,36 @@ function bulk(v, verb) {
       v.before = new Date(now()).toISOString();
       /** @type {OutboxMany} */
       const { linhas } = await post(outbox(v.source, verb), { ...selection(), limit: BULK_ROWS, ...DRY_RUN });
-      const all = linhas.length < BULK_ROWS, total = all ? linhas.length : Math.max(BULK_ROWS, Number(v.lanes));
+      const all = linhas.length < BULK_ROWS,
+        total = all ? linhas.length : Math.max(BULK_ROWS, Number(v.lanes));
       const behind = messages(linhas.reduce((sum, lane) => sum + lane.behind, 0));
       v.left = String(total);
       v.done = '0';
-      return { possible: total > 0, body: [t('This changes the head of ', 'Isto altera a primeira mensagem de '), e('strong', lanes(total)), '. ',
-        t(`Waiting behind: ${all ? '' : 'at least '}${behind}.`, `À espera: ${all ? '' : 'pelo menos '}${behind}.`)] };
+      return {
+        possible: total > 0,
+        body: [
+          t('This changes the head of ', 'Isto altera a primeira mensagem de '),
+          e('strong', lanes(total)),
+          '. ',
+          t(`Waiting behind: ${all ? '' : 'at least '}${behind}.`, `À espera: ${all ? '' : 'pelo menos '}${behind}.`),
+        ],
+      };
     },
     async run() {
-      const tally = () => (verb === 'retry' ? t('Retried', 'Reenviadas') : t('Discarded', 'Descartadas')) + `: ${number(Number(v.done))}.`;
+      const tally = () =>
+        (verb === 'retry' ? t('Retried', 'Reenviadas') : t('Discarded', 'Descartadas')) +
+        `: ${number(Number(v.done))}.`;
       try {
         while (Number(v.left) > 0) {
           const limit = Math.min(BULK_ROWS, Number(v.left));
           /** @type {OutboxMany} */
-          const result = await post(outbox(v.source, verb), { ...selection(), ...(verb === 'discard' && discardMembers(v)), limit, reason: v.reason, dry_run: false });
+          const result = await post(outbox(v.source, verb), {
+            ...selection(),
+            ...(verb === 'discard' && discardMembers(v)),
+            limit,
+            reason: v.reason,
+            dry_run: false,
+          });
           v.done = String(Number(v.done) + result.count);
           v.left = String(result.linhas.length < limit ? 0 : Number(v.left) - limit);
         }
@@ -67,39 +100,74 @@ function bulk(v, verb) {
 /** @param {string} before @param {string} after */
 function diff(before, after) {
   const lines = diffLines(indent(before), indent(after));
-  const near = lines.map((_, i) => lines.slice(Math.max(0, i - DIFF_CONTEXT_LINES), i + DIFF_CONTEXT_LINES + 1).some(([mark]) => mark !== ' '));
-  return h('pre.diff', { tabIndex: 0 }, lines.map(([mark, line], i) =>
-    near[i] ? e(mark === '+' ? 'ins' : mark === '-' ? 'del' : 'div', `${mark} ${line}`) : near[i - 1] && e('div.muted', '  ⋯')));
+  const near = lines.map((_, i) =>
+    lines.slice(Math.max(0, i - DIFF_CONTEXT_LINES), i + DIFF_CONTEXT_LINES + 1).some(([mark]) => mark !== ' '),
+  );
+  return h(
+    'pre.diff',
+    { tabIndex: 0 },
+    lines.map(([mark, line], i) =>
+      near[i]
+        ? e(mark === '+' ? 'ins' : mark === '-' ? 'del' : 'div', `${mark} ${line}`)
+        : near[i - 1] && e('div.muted', '  ⋯'),
+    ),
+  );
 }
 
 /** Reveals the payload, which is audited, and opens the dialog `next`. @param {Values} v @param {string} next */
 async function reveal(v, next) {
   /** @type {{ revision: number, payload: string }} */
-  const { revision, payload } = await post(message(v, 'reveal'), { reason: v.reason, revision: v.revision ? Number(v.revision) : null });
+  const { revision, payload } = await post(message(v, 'reveal'), {
+    reason: v.reason,
+    revision: v.revision ? Number(v.revision) : null,
+  });
   return { next, values: { ...v, revision: String(revision), original: payload, payload: indent(payload) } };
 }
 
 /** @param {Values} v @returns {Action} */
 function editPayload(v) {
-  const body = () => ({ payload: v.original.trim().includes('\n') ? v.payload : compact(v.payload), revision: Number(v.revision), reason: v.reason });
+  const body = () => ({
+    payload: v.original.trim().includes('\n') ? v.payload : compact(v.payload),
+    revision: Number(v.revision),
+    reason: v.reason,
+  });
   return {
     title: t('Correct the payload', 'Corrigir o payload'),
-    text: t('The message keeps its id and position, and the old revision is kept.', 'A mensagem mantém o id e a posição, e a revisão anterior fica guardada.'),
+    text: t(
+      'The message keeps its id and position, and the old revision is kept.',
+      'A mensagem mantém o id e a posição, e a revisão anterior fica guardada.',
+    ),
     fields: [{ name: 'payload', kind: 'code', label: 'Payload' }],
     confirm: t('Save and send', 'Salvar e enviar'),
     previewsFields: true,
     async preview() {
       JSON.parse(v.payload); // only to report a syntax error with its position
-      if (compact(v.payload) === compact(v.original)) return { possible: false, body: t('Nothing is changed yet.', 'Nada foi alterado ainda.') };
+      if (compact(v.payload) === compact(v.original))
+        return { possible: false, body: t('Nothing is changed yet.', 'Nada foi alterado ainda.') };
       /** @type {OutboxCorrected} */
       const { accepted } = await post(message(v, 'correct'), { ...body(), dry_run: true });
-      return { possible: true, body: [diff(v.original, v.payload), accepted &&
-        e('p.failure', t(`${accepted} already accepted the old payload and will be marked as in conflict.`, `${accepted} já aceitou o payload anterior e ficará em conflito.`))] };
+      return {
+        possible: true,
+        body: [
+          diff(v.original, v.payload),
+          accepted &&
+            e(
+              'p.failure',
+              t(
+                `${accepted} already accepted the old payload and will be marked as in conflict.`,
+                `${accepted} já aceitou o payload anterior e ficará em conflito.`,
+              ),
+            ),
+        ],
+      };
     },
     async run() {
       /** @type {OutboxCorrected} */
       const { revision, revived } = await post(message(v, 'correct'), { ...body(), dry_run: false });
-      return t(`Saved as revision ${revision}. Unblocked: ${lanes(revived)}.`, `Salva como revisão ${revision}. Liberadas: ${lanes(revived)}.`);
+      return t(
+        `Saved as revision ${revision}. Unblocked: ${lanes(revived)}.`,
+        `Salva como revisão ${revision}. Liberadas: ${lanes(revived)}.`,
+      );
     },
   };
 }
@@ -108,19 +176,42 @@ function editPayload(v) {
 export const outboxActions = {
   retry: (v) => ({
     title: t('Retry this message', 'Reenviar esta mensagem'),
-    text: [target(v), t('It is sent again under the same id. The messages behind it follow in order.', 'Ela é reenviada com o mesmo id. As seguintes vão em seguida, na ordem.')],
+    text: [
+      target(v),
+      t(
+        'It is sent again under the same id. The messages behind it follow in order.',
+        'Ela é reenviada com o mesmo id. As seguintes vão em seguida, na ordem.',
+      ),
+    ],
     confirm: t('Retry', 'Reenviar'),
-    run: () => post(message(v, 'retry'), { destination: v.destination, reason: v.reason }).then(() => t('Queued for delivery.', 'Mensagem na fila de envio.')),
+    run: () =>
+      post(message(v, 'retry'), { destination: v.destination, reason: v.reason }).then(() =>
+        t('Queued for delivery.', 'Mensagem na fila de envio.'),
+      ),
   }),
   discard: (v) => ({
     title: t('Discard this message', 'Descartar esta mensagem'),
-    text: [target(v), t('This destination will never get it, and the lane moves on. This cannot be undone.', 'Este destino nunca a receberá, e a fila segue. Não é possível desfazer.')],
+    text: [
+      target(v),
+      t(
+        'This destination will never get it, and the lane moves on. This cannot be undone.',
+        'Este destino nunca a receberá, e a fila segue. Não é possível desfazer.',
+      ),
+    ],
     fields: discardFields(),
     confirm: t('Discard', 'Descartar'),
     danger: true,
-    run: () => post(message(v, 'discard'), { destination: v.destination, reason: v.reason, ...discardMembers(v) }).then(() => t('Message discarded.', 'Mensagem descartada.')),
+    run: () =>
+      post(message(v, 'discard'), { destination: v.destination, reason: v.reason, ...discardMembers(v) }).then(() =>
+        t('Message discarded.', 'Mensagem descartada.'),
+      ),
   }),
-  retryGroup: (v) => ({ title: t('Retry these lanes', 'Reenviar estas filas'), text: target(v), confirm: t('Retry', 'Reenviar'), ...bulk(v, 'retry') }),
+  retryGroup: (v) => ({
+    title: t('Retry these lanes', 'Reenviar estas filas'),
+    text: target(v),
+    confirm: t('Retry', 'Reenviar'),
+    ...bulk(v, 'retry'),
+  }),
   discardGroup: (v) => ({
     title: t('Discard the heads of these lanes', 'Descartar a primeira mensagem destas filas'),
     text: [target(v), t('This cannot be undone.', 'Não é possível desfazer.')],
@@ -132,53 +223,102 @@ export const outboxActions = {
   reconcile: (v) => ({
     title: t('Record what the destination says', 'Registrar o que o destino informa'),
     text: target(v),
-    fields: [{ name: 'fact', label: t('At the destination the message is', 'No destino, a mensagem está'), options: stateOptions('Received', 'Applied', 'Refused', 'Unknown', 'Conflict') },
-      { name: 'operation', optional: true, label: t('Its operation id (optional)', 'Id da operação no destino (opcional)') }],
+    fields: [
+      {
+        name: 'fact',
+        label: t('At the destination the message is', 'No destino, a mensagem está'),
+        options: stateOptions('Received', 'Applied', 'Refused', 'Unknown', 'Conflict'),
+      },
+      {
+        name: 'operation',
+        optional: true,
+        label: t('Its operation id (optional)', 'Id da operação no destino (opcional)'),
+      },
+    ],
     confirm: t('Record', 'Registrar'),
     async run() {
       /** @type {{ recorded: boolean }} */
-      const { recorded } = await post(message(v, 'receipts'), { destination: v.destination, fact: v.fact, operation_id: v.operation, note: v.reason });
-      return recorded ? t('Receipt recorded.', 'Recibo registrado.') : t('This was already recorded.', 'Isso já estava registrado.');
+      const { recorded } = await post(message(v, 'receipts'), {
+        destination: v.destination,
+        fact: v.fact,
+        operation_id: v.operation,
+        note: v.reason,
+      });
+      return recorded
+        ? t('Receipt recorded.', 'Recibo registrado.')
+        : t('This was already recorded.', 'Isso já estava registrado.');
     },
   }),
   reveal: (v) => ({
     title: t('Reveal the payload', 'Revelar o payload'),
-    text: t('It may hold personal data, so the access is audited.', 'Ele pode conter dados pessoais, por isso o acesso é auditado.'),
+    text: t(
+      'It may hold personal data, so the access is audited.',
+      'Ele pode conter dados pessoais, por isso o acesso é auditado.',
+    ),
     confirm: t('Reveal', 'Revelar'),
     run: () => reveal(v, 'revealed'),
   }),
-  revealed: (v) => ({ title: t(`Payload, revision ${v.revision}`, `Payload, revisão ${v.revision}`), text: [jsonBlock(v.original), copyButton(v.original)] }),
+  revealed: (v) => ({
+    title: t(`Payload, revision ${v.revision}`, `Payload, revisão ${v.revision}`),
+    text: [jsonBlock(v.original), copyButton(v.original)],
+  }),
   correct: (v) => ({
     title: t('Correct the payload', 'Corrigir o payload'),
-    text: t('Editing reveals the payload, and that access is audited. You see the changes before they are saved.',
-      'Editar revela o payload, e esse acesso é auditado. Você confere as alterações antes de salvar.'),
+    text: t(
+      'Editing reveals the payload, and that access is audited. You see the changes before they are saved.',
+      'Editar revela o payload, e esse acesso é auditado. Você confere as alterações antes de salvar.',
+    ),
     confirm: t('Open the editor', 'Abrir o editor'),
     run: () => reveal(v, 'editPayload'),
   }),
   editPayload,
   pauseDestination: (v) => ({
     title: t(`Pause ${v.destination}`, `Pausar ${v.destination}`),
-    text: t('Workers finish their current sends. New messages wait, in order, and use no attempts.', 'Os workers terminam os envios em curso. As novas mensagens aguardam, na ordem, sem gastar tentativas.'),
+    text: t(
+      'Workers finish their current sends. New messages wait, in order, and use no attempts.',
+      'Os workers terminam os envios em curso. As novas mensagens aguardam, na ordem, sem gastar tentativas.',
+    ),
     confirm: t('Pause', 'Pausar'),
-    run: () => post(outbox(v.source, 'destinations', v.destination, 'pause'), { reason: v.reason }).then(() => t('Destination paused.', 'Destino pausado.')),
+    run: () =>
+      post(outbox(v.source, 'destinations', v.destination, 'pause'), { reason: v.reason }).then(() =>
+        t('Destination paused.', 'Destino pausado.'),
+      ),
   }),
   resumeDestination: (v) => ({
     title: t(`Resume ${v.destination}`, `Retomar ${v.destination}`),
     text: t('The waiting messages are sent, in order.', 'As mensagens à espera são enviadas, na ordem.'),
     confirm: t('Resume', 'Retomar'),
-    run: () => post(outbox(v.source, 'destinations', v.destination, 'resume'), { reason: v.reason }).then(() => t('Destination resumed.', 'Destino retomado.')),
+    run: () =>
+      post(outbox(v.source, 'destinations', v.destination, 'resume'), { reason: v.reason }).then(() =>
+        t('Destination resumed.', 'Destino retomado.'),
+      ),
   }),
   probe: (v) => ({
     title: t(`Probe ${v.destination} now`, `Testar ${v.destination} agora`),
-    text: t('A worker sends one message. If it is accepted, the circuit breaker closes.', 'Um worker envia uma mensagem. Se ela for aceita, o circuito fecha.'),
+    text: t(
+      'A worker sends one message. If it is accepted, the circuit breaker closes.',
+      'Um worker envia uma mensagem. Se ela for aceita, o circuito fecha.',
+    ),
     confirm: t('Probe', 'Testar'),
-    run: () => post(outbox(v.source, 'probe'), { destination: v.destination, reason: v.reason }).then(() => t('Probe requested.', 'Teste solicitado.')),
+    run: () =>
+      post(outbox(v.source, 'probe'), { destination: v.destination, reason: v.reason }).then(() =>
+        t('Probe requested.', 'Teste solicitado.'),
+      ),
   }),
   drain: (v) => ({
     title: t('Drain this worker', 'Encerrar este worker'),
-    text: [facts(['Worker', code(v.worker)]), t('It finishes its sends and exits. The console cannot start it again.', 'Ele termina os envios e sai. O console não consegue iniciá-lo de novo.')],
+    text: [
+      facts(['Worker', code(v.worker)]),
+      t(
+        'It finishes its sends and exits. The console cannot start it again.',
+        'Ele termina os envios e sai. O console não consegue iniciá-lo de novo.',
+      ),
+    ],
     confirm: t('Drain', 'Encerrar'),
     danger: true,
-    run: () => post(outbox(v.source, 'workers', v.worker, 'drain'), { reason: v.reason }).then(() => t('The worker is draining.', 'O worker está encerrando.')),
+    run: () =>
+      post(outbox(v.source, 'workers', v.worker, 'drain'), { reason: v.reason }).then(() =>
+        t('The worker is draining.', 'O worker está encerrando.'),
+      ),
   }),
 };

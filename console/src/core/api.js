@@ -12,7 +12,10 @@ export const V1 = '/api/v1';
 export const PAGE_ROWS = 50;
 /** For lists whose every request writes an audit row. */
 export const ONCE = Infinity;
-const RETRY_MS = 3000, TIMEOUT_MS = 90_000, ARCHIVE_TIMEOUT_MS = 3_600_000, SEARCH_WINDOWS = 3;
+const RETRY_MS = 3000,
+  TIMEOUT_MS = 90_000,
+  ARCHIVE_TIMEOUT_MS = 3_600_000,
+  SEARCH_WINDOWS = 3;
 
 export class ApiError extends Error {
   /** @param {number} status 0: no answer @param {string} [code] @param {string} [detail] @param {number} [done] rows that a bulk action changed before it failed */
@@ -29,13 +32,22 @@ export class ApiError extends Error {
 
   get summary() {
     switch (this.status) {
-      case 0: return t('Trilha does not answer.', 'O Trilha não responde.');
-      case 401: return t('Your login has ended.', 'Sua sessão terminou.');
-      case 403: return t('Your role or tenant does not allow this.', 'Seu papel ou tenant não permite isso.');
-      case 404: return t('Not found.', 'Não encontrado.');
-      case 429: return t('Too many requests. Wait a moment.', 'Muitas requisições. Aguarde um instante.');
-      case 503: return t('The database is unavailable.', 'O banco de dados está indisponível.');
-      default: return this.status >= 500 ? t('The request failed.', 'A requisição falhou.') : t('Trilha refused this.', 'O Trilha recusou o pedido.');
+      case 0:
+        return t('Trilha does not answer.', 'O Trilha não responde.');
+      case 401:
+        return t('Your login has ended.', 'Sua sessão terminou.');
+      case 403:
+        return t('Your role or tenant does not allow this.', 'Seu papel ou tenant não permite isso.');
+      case 404:
+        return t('Not found.', 'Não encontrado.');
+      case 429:
+        return t('Too many requests. Wait a moment.', 'Muitas requisições. Aguarde um instante.');
+      case 503:
+        return t('The database is unavailable.', 'O banco de dados está indisponível.');
+      default:
+        return this.status >= 500
+          ? t('The request failed.', 'A requisição falhou.')
+          : t('Trilha refused this.', 'O Trilha recusou o pedido.');
     }
   }
 }
@@ -48,7 +60,12 @@ async function request(url, options) {
   let response, text;
   const timeoutMs = /^[^?]*\/events\b/.test(url) ? ARCHIVE_TIMEOUT_MS : TIMEOUT_MS; // events may come from a slow bucket
   try {
-    response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout(timeoutMs), ...options, headers: { 'Accept-Language': state.language, ...options?.headers } });
+    response = await fetch(url, {
+      cache: 'no-store',
+      signal: AbortSignal.timeout(timeoutMs),
+      ...options,
+      headers: { 'Accept-Language': state.language, ...options?.headers },
+    });
     text = await response.text();
   } catch {
     throw new ApiError(0);
@@ -67,9 +84,12 @@ export const get = (path, parameters = {}) => request(path + queryString(paramet
 /** @template T @param {string} path @returns {Promise<T>} */
 export const getCloudEvents = (path) => request(path, { headers: { Accept: 'application/cloudevents+json' } });
 /** Empty members are left out. @template T @param {string} path @param {Record<string, unknown>} body @returns {Promise<T>} */
-export const post = (path, body) => request(path, {
-  method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body, (_, value) => (value === '' || value === null ? undefined : value)),
-});
+export const post = (path, body) =>
+  request(path, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body: JSON.stringify(body, (_, value) => (value === '' || value === null ? undefined : value)),
+  });
 
 /** A page of a search. The server scans a bounded window per request, so this follows the cursor a few times.
  * @template Row @param {string} path @param {Parameters} parameters @returns {Promise<Page<Row>>} */
@@ -85,7 +105,8 @@ export async function search(path, parameters) {
 }
 
 /** @type {Map<string, Entry>} */
-let entries = new Map(), previous = entries;
+let entries = new Map(),
+  previous = entries;
 
 /** @param {Entry} entry */
 async function refresh(entry) {
@@ -112,7 +133,13 @@ async function refresh(entry) {
 export function useLoaded(key, load, everyMs, version) {
   const known = entries.get(key) ?? previous.get(key);
   /** @type {Entry} */
-  const entry = known ?? { load: () => load(/** @type {T} */ (entry.data)), everyMs, dueAt: 0, busy: false, outdated: false };
+  const entry = known ?? {
+    load: () => load(/** @type {T} */ (entry.data)),
+    everyMs,
+    dueAt: 0,
+    busy: false,
+    outdated: false,
+  };
   entries.set(key, entry);
   if (!known || (entry.version !== undefined && version !== undefined && entry.version !== version)) refresh(entry);
   entry.version = version ?? entry.version;
@@ -123,7 +150,8 @@ export function useLoaded(key, load, everyMs, version) {
 export const use = (path, parameters = {}, everyMs = 5000, version = undefined) =>
   useLoaded(path + queryString(parameters), () => get(path, parameters), everyMs, version);
 /** @template Row @param {string} path @param {Parameters} parameters @param {number} [everyMs] @returns {Resource<Page<Row>>} */
-export const useSearch = (path, parameters, everyMs = ONCE) => useLoaded(path + queryString(parameters), () => search(path, parameters), everyMs);
+export const useSearch = (path, parameters, everyMs = ONCE) =>
+  useLoaded(path + queryString(parameters), () => search(path, parameters), everyMs);
 
 /** Runs `draw`, and forgets the resources that it did not use. @template T @param {() => T} draw */
 export function tracking(draw) {
@@ -137,5 +165,6 @@ export const transientError = () => [...entries.values()].find((entry) => entry.
 export const refreshAll = () => entries.forEach(refresh);
 
 export function refreshDue() {
-  for (const entry of entries.values()) if (!entry.busy && entry.dueAt <= Date.now() && (state.live || entry.error)) refresh(entry);
+  for (const entry of entries.values())
+    if (!entry.busy && entry.dueAt <= Date.now() && (state.live || entry.error)) refresh(entry);
 }

@@ -39,7 +39,8 @@ async function attempt(dialog, work) {
   try {
     await work();
   } catch (error) {
-    dialog.error = error instanceof ApiError ? error : new ApiError(400, '', error instanceof Error ? error.message : String(error));
+    dialog.error =
+      error instanceof ApiError ? error : new ApiError(400, '', error instanceof Error ? error.message : String(error));
   }
   dialog.busy = false;
   redraw();
@@ -48,9 +49,11 @@ async function attempt(dialog, work) {
 /** @param {string} name @param {Values} [values] */
 export function openDialog(name, values = {}) {
   /** @type {Open} */
-  const dialog = { name, values: { ...values } }, action = actions.get(name)?.(dialog.values);
+  const dialog = { name, values: { ...values } },
+    action = actions.get(name)?.(dialog.values);
   open = action && dialog;
-  if (action?.preview && !action.previewsFields) attempt(dialog, async () => void (dialog.preview = await action.preview?.()));
+  if (action?.preview && !action.previewsFields)
+    attempt(dialog, async () => void (dialog.preview = await action.preview?.()));
   redraw();
 }
 
@@ -63,7 +66,8 @@ export function closeDialog() {
 
 /** Keeps the open dialog for this user's next login. */
 export function saveDraft() {
-  if (open) stored('sessionStorage', 'draft', JSON.stringify({ user: state.me.subject, name: open.name, values: open.values }));
+  if (open)
+    stored('sessionStorage', 'draft', JSON.stringify({ user: state.me.subject, name: open.name, values: open.values }));
 }
 
 export function restoreDraft() {
@@ -73,13 +77,14 @@ export function restoreDraft() {
 }
 
 /** A viewer gets no button. @param {string} label @param {string} name @param {Values} values @param {string} [kind] */
-export const actionButton = (label, name, values, kind) => state.me.role === 'operator' && button(label, () => openDialog(name, values), kind);
+export const actionButton = (label, name, values, kind) =>
+  state.me.role === 'operator' && button(label, () => openDialog(name, values), kind);
 
 /** @param {Open} dialog @param {Action} action */
 async function submit(dialog, action) {
   if (action.preview && !dialog.preview) return void (dialog.preview = await action.preview());
   try {
-    const result = await action.run?.() ?? '';
+    const result = (await action.run?.()) ?? '';
     if (typeof result !== 'string') return open === dialog ? openDialog(result.next, result.values) : undefined;
     if (open === dialog) closeDialog();
     toast(result);
@@ -99,13 +104,36 @@ function control(dialog, action, { name, label, kind, options, optional, hint })
     if (action.previewsFields && name !== 'reason') dialog.preview = undefined;
     redraw();
   };
-  const common = { name, onInput, value: dialog.values[name] ?? '', required: !optional, readOnly: dialog.busy && action.previewsFields };
-  if (kind === 'checkbox') return h('label.check', { key: name }, h('input', { name, onInput, type: 'checkbox', value: 'yes', checked: Boolean(dialog.values[name]) }), label);
-  return h('label', { key: name }, label,
-    options ? h('select', common, h('option', { value: '' }), options.map(([value, text]) => h('option', { value }, text)))
-      : kind === 'code' ? h('textarea', { ...common, rows: 10, spellcheck: false, autocapitalize: 'off' })
+  const common = {
+    name,
+    onInput,
+    value: dialog.values[name] ?? '',
+    required: !optional,
+    readOnly: dialog.busy && action.previewsFields,
+  };
+  if (kind === 'checkbox')
+    return h(
+      'label.check',
+      { key: name },
+      h('input', { name, onInput, type: 'checkbox', value: 'yes', checked: Boolean(dialog.values[name]) }),
+      label,
+    );
+  return h(
+    'label',
+    { key: name },
+    label,
+    options
+      ? h(
+          'select',
+          common,
+          h('option', { value: '' }),
+          options.map(([value, text]) => h('option', { value }, text)),
+        )
+      : kind === 'code'
+        ? h('textarea', { ...common, rows: 10, spellcheck: false, autocapitalize: 'off' })
         : h('input', { ...common, autocomplete: 'off', pattern: '.*\\S.*' }),
-    hint && e('small', hint));
+    hint && e('small', hint),
+  );
 }
 
 /** @param {HTMLDialogElement | null} element */
@@ -115,23 +143,49 @@ function show(element) {
 
 /** @param {Children} loginNotice shown inside the dialog, because the page behind it is inert */
 export function dialogView(loginNotice) {
-  const dialog = open, action = dialog && actions.get(dialog.name)?.(dialog.values);
+  const dialog = open,
+    action = dialog && actions.get(dialog.name)?.(dialog.values);
   if (!dialog || !action) return null;
-  const reason = { name: 'reason', label: t('Reason', 'Motivo'), hint: t('Recorded with your name in the audit trail.', 'Fica registrado com seu nome na auditoria.') };
+  const reason = {
+    name: 'reason',
+    label: t('Reason', 'Motivo'),
+    hint: t('Recorded with your name in the audit trail.', 'Fica registrado com seu nome na auditoria.'),
+  };
   /** @param {Event} event */
   const onSubmit = (event) => {
     event.preventDefault();
     if (!dialog.busy && dialog.preview?.possible !== false) attempt(dialog, () => submit(dialog, action));
   };
-  return h('dialog', { key: dialog.name, ref: show, onClose: () => open === dialog && closeDialog(), 'aria-labelledby': 'dialog-title' },
-    h('form', { onSubmit, 'aria-busy': Boolean(dialog.busy) },
-      h('h2', { id: 'dialog-title' }, action.title), e('div.text', action.text),
+  return h(
+    'dialog',
+    { key: dialog.name, ref: show, onClose: () => open === dialog && closeDialog(), 'aria-labelledby': 'dialog-title' },
+    h(
+      'form',
+      { onSubmit, 'aria-busy': Boolean(dialog.busy) },
+      h('h2', { id: 'dialog-title' }, action.title),
+      e('div.text', action.text),
       (action.fields ?? []).map((field) => control(dialog, action, field)),
       dialog.preview && h('div.preview', { role: 'status' }, dialog.preview.body),
       action.confirm && control(dialog, action, reason),
       loginNotice || (dialog.error && failure(dialog.error)),
-      dialog.error?.status === 0 && e('p.muted', t('The action may have been carried out. Check before you repeat it.', 'A ação pode ter sido executada. Confira antes de repetir.')),
-      e('div.tools', button(action.confirm ? t('Cancel', 'Cancelar') : t('Close', 'Fechar'), closeDialog),
-        action.confirm && h(action.danger ? 'button.primary.danger' : 'button.primary', { 'aria-disabled': Boolean(dialog.busy) || dialog.preview?.possible === false },
-          action.preview && !dialog.preview ? t('Preview', 'Pré-visualizar') : action.confirm))));
+      dialog.error?.status === 0 &&
+        e(
+          'p.muted',
+          t(
+            'The action may have been carried out. Check before you repeat it.',
+            'A ação pode ter sido executada. Confira antes de repetir.',
+          ),
+        ),
+      e(
+        'div.tools',
+        button(action.confirm ? t('Cancel', 'Cancelar') : t('Close', 'Fechar'), closeDialog),
+        action.confirm &&
+          h(
+            action.danger ? 'button.primary.danger' : 'button.primary',
+            { 'aria-disabled': Boolean(dialog.busy) || dialog.preview?.possible === false },
+            action.preview && !dialog.preview ? t('Preview', 'Pré-visualizar') : action.confirm,
+          ),
+      ),
+    ),
+  );
 }

@@ -28,7 +28,8 @@ export const state = {
   draw: () => {},
 };
 
-let drawing = false, toastTimer = 0;
+let drawing = false,
+  toastTimer = 0;
 
 export function redraw() {
   if (drawing) return;
@@ -50,7 +51,9 @@ export function toast(text) {
 /** @param {Parameters} parameters those without a value are left out */
 export function queryString(parameters) {
   const pairs = Object.entries(parameters).filter(([, value]) => value != null && value !== '');
-  return pairs.map(([name, value], i) => `${i ? '&' : '?'}${encodeURIComponent(name)}=${encodeURIComponent(String(value))}`).join('');
+  return pairs
+    .map(([name, value], i) => `${i ? '&' : '?'}${encodeURIComponent(name)}=${encodeURIComponent(String(value))}`)
+    .join('');
 }
 
 export const screenName = () => location.hash.replace(/^#\/?/, '').split('?')[0];

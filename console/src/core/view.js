@@ -15,7 +15,11 @@ const HIGHLIGHTED_CHARS_MAX = 100_000;
 /** @param {string} spec "tag.class.class" @param {Record<string, unknown>} properties @param {Children[]} children @returns {VNode} */
 export function h(spec, properties, ...children) {
   const [tag, ...classes] = spec.split('.');
-  return /** @type {VNode} */ (/** @type {unknown} */ (preactNode(tag, { class: classes.join(' ').trim() || undefined, ...properties }, ...children)));
+  return /** @type {VNode} */ (
+    /** @type {unknown} */ (
+      preactNode(tag, { class: classes.join(' ').trim() || undefined, ...properties }, ...children)
+    )
+  );
 }
 
 /** @param {string} spec @param {Children[]} children */
@@ -33,7 +37,8 @@ export const badge = (name) => e(`span.badge.${STATES.get(name)?.[2] ?? ''}`, st
 /** @param {string | null | undefined} time */
 export const when = (time) => (time ? h('time', { dateTime: time, title: time }, relative(time)) : '–');
 /** @param {string | null | undefined} time */
-export const exactly = (time) => time && [time.replace('T', ' ').replace('Z', ' UTC'), ' ', e('span.muted', `(${relative(time)})`)];
+export const exactly = (time) =>
+  time && [time.replace('T', ' ').replace('Z', ' UTC'), ' ', e('span.muted', `(${relative(time)})`)];
 /** Generated ids differ at their end. @param {string} id */
 export const shortId = (id) => h('code.id', { title: id }, `…${id.slice(-8)}`);
 /** @param {string} text */
@@ -41,42 +46,70 @@ export const empty = (text) => e('p.empty', text);
 
 /** @param {string} text */
 export function copyButton(text) {
-  const copy = () => navigator.clipboard.writeText(text).then(() => toast(t('Copied.', 'Copiado.')), () => toast(t('The browser refused to copy.', 'O navegador não permitiu copiar.')));
+  const copy = () =>
+    navigator.clipboard.writeText(text).then(
+      () => toast(t('Copied.', 'Copiado.')),
+      () => toast(t('The browser refused to copy.', 'O navegador não permitiu copiar.')),
+    );
   return button(t('Copy', 'Copiar'), copy, 'quiet');
 }
 
 /** @param {string} title @param {Children} [subtitle] @param {Children[]} tools */
 export function heading(title, subtitle, ...tools) {
   document.title = `${title} · Trilha`;
-  return e('header.heading', e('div', h('h1', { tabIndex: -1 }, title), subtitle && e('p.muted', subtitle)), e('div.tools', ...tools));
+  return e(
+    'header.heading',
+    e('div', h('h1', { tabIndex: -1 }, title), subtitle && e('p.muted', subtitle)),
+    e('div.tools', ...tools),
+  );
 }
 
 /** @param {Children} title @param {Children} body @param {Children[]} tools */
-export const card = (title, body, ...tools) => e('section.card', title && e('header', e('h2', title), e('div.tools', ...tools)), body);
+export const card = (title, body, ...tools) =>
+  e('section.card', title && e('header', e('h2', title), e('div.tools', ...tools)), body);
 
 /** Links that set the route's `view`. @param {string[][]} options the first is the default */
-export const tabs = (...options) => e('div.segments', options.map(([view, label]) => h('a', { href: here({ view }), 'aria-current': view === (query().view ?? '') }, label)));
+export const tabs = (...options) =>
+  e(
+    'div.segments',
+    options.map(([view, label]) =>
+      h('a', { href: here({ view }), 'aria-current': view === (query().view ?? '') }, label),
+    ),
+  );
 
 /** Pairs without a value are left out. @param {[string, Children][]} pairs */
-export const facts = (...pairs) => e('dl.facts', pairs.map(([name, value]) => (value || value === 0) && e('div', e('dt', name), e('dd', value))));
+export const facts = (...pairs) =>
+  e(
+    'dl.facts',
+    pairs.map(([name, value]) => (value || value === 0) && e('div', e('dt', name), e('dd', value))),
+  );
 
 /** @param {ApiError} error */
-export const failure = (error) => h('p.failure', { role: 'alert' }, e('strong', error.summary), ' ', error.message, ' ', code(error.code));
+export const failure = (error) =>
+  h('p.failure', { role: 'alert' }, e('strong', error.summary), ' ', error.message, ' ', code(error.code));
 
 /** Draws a resource once it is there. After a transient failure the last data stays, dimmed.
  * @template T @param {Resource<T>} resource @param {(data: T) => Children} draw */
 export function loaded({ data, error }, draw) {
-  if (data !== undefined && (!error || error.transient || error.status === 401)) return e(error ? 'div.stack.stale' : 'div.stack', draw(data));
+  if (data !== undefined && (!error || error.transient || error.status === 401))
+    return e(error ? 'div.stack.stale' : 'div.stack', draw(data));
   return error ? failure(error) : h('div.skeleton', { role: 'img', 'aria-label': t('Loading', 'Carregando') });
 }
 
 /** @param {string} text valid JSON */
 export function jsonBlock(text) {
-  const shown = indent(text), parts = [];
+  const shown = indent(text),
+    parts = [];
   let at = 0;
-  for (const token of shown.length > HIGHLIGHTED_CHARS_MAX ? [] : tokens(shown).filter((token) => !'{}[],:'.includes(token))) {
-    const start = shown.indexOf(token, at), end = start + token.length;
-    parts.push(shown.slice(at, start), e(shown[end] === ':' ? 'span.key' : token[0] === '"' ? 'span.string' : 'span.literal', token));
+  for (const token of shown.length > HIGHLIGHTED_CHARS_MAX
+    ? []
+    : tokens(shown).filter((token) => !'{}[],:'.includes(token))) {
+    const start = shown.indexOf(token, at),
+      end = start + token.length;
+    parts.push(
+      shown.slice(at, start),
+      e(shown[end] === ':' ? 'span.key' : token[0] === '"' ? 'span.string' : 'span.literal', token),
+    );
     at = end;
   }
   return h('pre', { tabIndex: 0 }, parts, shown.slice(at));
@@ -94,7 +127,9 @@ function download(rows, columns) {
   const kept = columns.filter((column) => column.title && column.value);
   const lines = [kept.map((column) => column.title), ...rows.map((row) => kept.map((column) => column.value?.(row)))];
   const anchor = document.createElement('a');
-  anchor.href = URL.createObjectURL(new Blob(['\ufeff', ...lines.map((line) => line.map(csvCell).join(',') + '\r\n')], { type: 'text/csv' }));
+  anchor.href = URL.createObjectURL(
+    new Blob(['\ufeff', ...lines.map((line) => line.map(csvCell).join(',') + '\r\n')], { type: 'text/csv' }),
+  );
   anchor.download = `trilha-${screenName() || 'overview'}.csv`;
   anchor.click();
   setTimeout(URL.revokeObjectURL, 60_000, anchor.href);
@@ -103,31 +138,73 @@ function download(rows, columns) {
 /** @template Row @param {Row[]} rows @param {Column<Row>[]} columns @param {string} nothing @param {(row: Row) => string} [key] keeps the focus on a row that moves */
 export function table(rows, columns, nothing, key) {
   if (rows.length === 0) return empty(nothing);
-  const shown = columns.filter((column) => column.kind !== 'export' && (column.kind !== 'actions' || state.me.role === 'operator'));
+  const shown = columns.filter(
+    (column) => column.kind !== 'export' && (column.kind !== 'actions' || state.me.role === 'operator'),
+  );
   /** @param {Row} row @param {Column<Row>} column */
-  const cell = (row, { show, value, kind }) => (show ? show(row) : kind === 'number' ? number(value?.(row)) : (value?.(row) ?? '–'));
-  return e('div.scroll', e('table',
-    e('thead', e('tr', shown.map((column) => h(`th.${column.kind ?? ''}`, { scope: 'col' }, column.title)))),
-    e('tbody', rows.map((row) => h('tr', { key: key?.(row) },
-      shown.map((column) => h(`td.${column.kind ?? ''}`, { 'data-title': column.title }, e('div', cell(row, column)))))))));
+  const cell = (row, { show, value, kind }) =>
+    show ? show(row) : kind === 'number' ? number(value?.(row)) : (value?.(row) ?? '–');
+  return e(
+    'div.scroll',
+    e(
+      'table',
+      e(
+        'thead',
+        e(
+          'tr',
+          shown.map((column) => h(`th.${column.kind ?? ''}`, { scope: 'col' }, column.title)),
+        ),
+      ),
+      e(
+        'tbody',
+        rows.map((row) =>
+          h(
+            'tr',
+            { key: key?.(row) },
+            shown.map((column) =>
+              h(`td.${column.kind ?? ''}`, { 'data-title': column.title }, e('div', cell(row, column))),
+            ),
+          ),
+        ),
+      ),
+    ),
+  );
 }
 
 /** A table with an export and links to other pages. @template Row
  * @param {Resource<Page<Row>>} resource @param {Column<Row>[]} columns @param {string} nothing @param {(row: Row) => string} [key] */
 export function list(resource, columns, nothing, key) {
   return loaded(resource, ({ linhas, proximo }) => [
-    table(linhas, columns, proximo ? t('Nothing in the rows searched so far.', 'Nada nas linhas pesquisadas até aqui.') : nothing, key),
-    (linhas.length > 0 || proximo || (query().apos && proximo === null)) && e('footer',
-      linhas.length > 0 && button(t('Export CSV', 'Exportar CSV'), () => download(linhas, columns), 'quiet'),
-      query().apos && proximo !== undefined && h('a.button', { href: here({}) }, t('First page', 'Primeira página')),
-      proximo && h('a.button', { href: here({ apos: proximo }) }, linhas.length ? t('Next page', 'Próxima página') : t('Search further', 'Continuar a busca'))),
+    table(
+      linhas,
+      columns,
+      proximo ? t('Nothing in the rows searched so far.', 'Nada nas linhas pesquisadas até aqui.') : nothing,
+      key,
+    ),
+    (linhas.length > 0 || proximo || (query().apos && proximo === null)) &&
+      e(
+        'footer',
+        linhas.length > 0 && button(t('Export CSV', 'Exportar CSV'), () => download(linhas, columns), 'quiet'),
+        query().apos && proximo !== undefined && h('a.button', { href: here({}) }, t('First page', 'Primeira página')),
+        proximo &&
+          h(
+            'a.button',
+            { href: here({ apos: proximo }) },
+            linhas.length ? t('Next page', 'Próxima página') : t('Search further', 'Continuar a busca'),
+          ),
+      ),
   ]);
 }
 
 /** @template Row @param {string} title @param {(row: Row) => string | null | undefined} value @returns {Column<Row>} */
 export const timeColumn = (title, value) => ({ title, value, show: (row) => when(value(row)), kind: 'tight' });
 /** @template Row @param {(row: Row) => string} value @returns {Column<Row>} */
-export const stateColumn = (value) => ({ title: t('State', 'Estado'), value, show: (row) => badge(value(row)), kind: 'tight' });
+export const stateColumn = (value) => ({
+  title: t('State', 'Estado'),
+  value,
+  show: (row) => badge(value(row)),
+  kind: 'tight',
+});
 
 /** @typedef {{ name: string, label: string, hint?: string, options?: string[][] }} Filter */
 
@@ -137,17 +214,43 @@ export function filters(...fields) {
   /** @param {SubmitEvent & { currentTarget: HTMLFormElement }} event */
   const onSubmit = (event) => {
     event.preventDefault();
-    location.hash = here(Object.fromEntries([...new FormData(event.currentTarget)].map(([name, value]) => [name, String(value)])));
+    location.hash = here(
+      Object.fromEntries([...new FormData(event.currentTarget)].map(([name, value]) => [name, String(value)])),
+    );
   };
   /** @param {Filter} field */
-  const control = ({ name, hint, options }) => options
-    ? h('select', { name, onChange: (/** @type {{ currentTarget: HTMLSelectElement }} */ event) => event.currentTarget.form?.requestSubmit() },
-      options.map(([value, label]) => h('option', { value, defaultSelected: value === (values[name] ?? '') }, label)))
-    : h('input', { name, defaultValue: values[name] ?? '', placeholder: hint, autocomplete: 'off', autocapitalize: 'off', spellcheck: false });
-  return h('form.filters', { key: location.hash, role: 'search', onSubmit },
+  const control = ({ name, hint, options }) =>
+    options
+      ? h(
+          'select',
+          {
+            name,
+            onChange: (/** @type {{ currentTarget: HTMLSelectElement }} */ event) =>
+              event.currentTarget.form?.requestSubmit(),
+          },
+          options.map(([value, label]) =>
+            h('option', { value, defaultSelected: value === (values[name] ?? '') }, label),
+          ),
+        )
+      : h('input', {
+          name,
+          defaultValue: values[name] ?? '',
+          placeholder: hint,
+          autocomplete: 'off',
+          autocapitalize: 'off',
+          spellcheck: false,
+        });
+  return h(
+    'form.filters',
+    { key: location.hash, role: 'search', onSubmit },
     fields.map((field) => e('label', field.label, control(field))),
-    e('div.tools', e('button', t('Filter', 'Filtrar')),
-      fields.some(({ name }) => values[name]) && link(href(screenName(), { source: values.source }), t('Clear', 'Limpar'))));
+    e(
+      'div.tools',
+      e('button', t('Filter', 'Filtrar')),
+      fields.some(({ name }) => values[name]) &&
+        link(href(screenName(), { source: values.source }), t('Clear', 'Limpar')),
+    ),
+  );
 }
 
 /** @param {string[]} names */

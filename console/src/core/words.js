@@ -4,10 +4,16 @@ import { state } from './state.js';
 /** @param {string} english @param {string} portuguese */
 export const t = (english, portuguese) => (state.language === 'pt-BR' ? portuguese : english);
 
-const NUMBERS = [new Intl.NumberFormat('en', { maximumFractionDigits: 1 }), new Intl.NumberFormat('pt-BR', { maximumFractionDigits: 1 })];
+const NUMBERS = [
+  new Intl.NumberFormat('en', { maximumFractionDigits: 1 }),
+  new Intl.NumberFormat('pt-BR', { maximumFractionDigits: 1 }),
+];
 
 /** @param {number | string | null | undefined} value a string holds an integer */
-export const number = (value) => (value == null ? '–' : NUMBERS[Number(state.language === 'pt-BR')].format(typeof value === 'string' ? BigInt(value) : value));
+export const number = (value) =>
+  value == null
+    ? '–'
+    : NUMBERS[Number(state.language === 'pt-BR')].format(typeof value === 'string' ? BigInt(value) : value);
 
 /** @param {number} n @param {string} english "singular|plural" @param {string} portuguese */
 export const count = (n, english, portuguese) => `${number(n)} ${t(english, portuguese).split('|')[n === 1 ? 0 : 1]}`;
@@ -37,60 +43,63 @@ export const age = (time) => (time ? duration((now() - Date.parse(time)) / 1000)
 
 /** @param {string} time */
 export function relative(time) {
-  const seconds = (now() - Date.parse(time)) / 1000, text = duration(Math.abs(seconds));
+  const seconds = (now() - Date.parse(time)) / 1000,
+    text = duration(Math.abs(seconds));
   return seconds < -1 ? t(`in ${text}`, `em ${text}`) : t(`${text} ago`, `há ${text}`);
 }
 
 /** English, Portuguese and the tone of each state that the API reports. @type {Map<string, string[]>} */
-export const STATES = new Map(Object.entries({
-  Pending: ['Pending', 'Pendente', ''],
-  Dispatching: ['Sending', 'Enviando', 'info'],
-  Failed: ['Retrying', 'Em nova tentativa', 'warn'],
-  DeadLettered: ['Dead', 'Morta', 'bad'],
-  Dispatched: ['Delivered', 'Entregue', 'good'],
-  Discarded: ['Discarded', 'Descartada', ''],
-  dead: ['Dead', 'Morta', 'bad'],
-  failing: ['Retrying', 'Em nova tentativa', 'warn'],
-  held: ['Held', 'Retida', 'warn'],
-  pendente: ['Pending', 'Pendente', 'bad'],
-  retrying: ['Retrying', 'Em nova tentativa', 'warn'],
-  resolved: ['Resolved', 'Resolvida', 'good'],
-  failed_permanent: ['Failed for good', 'Falha definitiva', 'bad'],
-  unresolved: ['Unresolved', 'Não resolvida', 'bad'],
-  live: ['Live', 'Em dia', 'good'],
-  'catching-up': ['Catching up', 'Recuperando o atraso', 'info'],
-  behind: ['Behind', 'Atrasado', 'warn'],
-  stopped: ['Stopped', 'Parado', 'warn'],
-  'cursor-lost': ['Cursor lost', 'Cursor perdido', 'bad'],
-  'cursor-ahead': ['Cursor ahead', 'Cursor adiantado', 'bad'],
-  'cursor-diverged': ['Cursor diverged', 'Cursor divergente', 'bad'],
-  subscription: ['Subscription', 'Assinatura', ''],
-  consumer: ['Durable consumer', 'Consumidor durável', ''],
-  restoring: ['Held for a restore', 'Retido para restauração', 'warn'],
-  pausing: ['Pausing', 'Pausando', 'warn'],
-  paused: ['Paused', 'Pausado', 'warn'],
-  running: ['Running', 'Em execução', 'good'],
-  draining: ['Draining', 'Encerrando', 'warn'],
-  silent: ['Silent', 'Sem sinal', 'bad'],
-  open: ['Breaker open', 'Circuito aberto', 'bad'],
-  ativo: ['Active', 'Ativo', 'good'],
-  deprecated: ['Deprecated', 'Obsoleto', 'warn'],
-  completo: ['Complete', 'Completo', ''],
-  redigido: ['Redacted', 'Com dados ocultados', 'info'],
-  Received: ['Received', 'Recebida', 'info'],
-  Applied: ['Applied', 'Aplicada', 'good'],
-  Refused: ['Refused', 'Recusada', 'bad'],
-  Unknown: ['Unknown there', 'Desconhecida no destino', 'warn'],
-  Conflict: ['Conflict', 'Em conflito', 'bad'],
-  problem: ['Problem', 'Problema', 'bad'],
-  warning: ['Warning', 'Aviso', 'warn'],
-  kept: ['Kept', 'Mantido', 'good'],
-  hashed: ['Hashed', 'Hash', 'info'],
-  rounded: ['Rounded', 'Arredondado', 'info'],
-  dropped: ['Dropped', 'Descartado', ''],
-  fields: ['By field', 'Por campo', ''],
-  unknown: ['Unknown', 'Desconhecido', 'warn'],
-}));
+export const STATES = new Map(
+  Object.entries({
+    Pending: ['Pending', 'Pendente', ''],
+    Dispatching: ['Sending', 'Enviando', 'info'],
+    Failed: ['Retrying', 'Em nova tentativa', 'warn'],
+    DeadLettered: ['Dead', 'Morta', 'bad'],
+    Dispatched: ['Delivered', 'Entregue', 'good'],
+    Discarded: ['Discarded', 'Descartada', ''],
+    dead: ['Dead', 'Morta', 'bad'],
+    failing: ['Retrying', 'Em nova tentativa', 'warn'],
+    held: ['Held', 'Retida', 'warn'],
+    pendente: ['Pending', 'Pendente', 'bad'],
+    retrying: ['Retrying', 'Em nova tentativa', 'warn'],
+    resolved: ['Resolved', 'Resolvida', 'good'],
+    failed_permanent: ['Failed for good', 'Falha definitiva', 'bad'],
+    unresolved: ['Unresolved', 'Não resolvida', 'bad'],
+    live: ['Live', 'Em dia', 'good'],
+    'catching-up': ['Catching up', 'Recuperando o atraso', 'info'],
+    behind: ['Behind', 'Atrasado', 'warn'],
+    stopped: ['Stopped', 'Parado', 'warn'],
+    'cursor-lost': ['Cursor lost', 'Cursor perdido', 'bad'],
+    'cursor-ahead': ['Cursor ahead', 'Cursor adiantado', 'bad'],
+    'cursor-diverged': ['Cursor diverged', 'Cursor divergente', 'bad'],
+    subscription: ['Subscription', 'Assinatura', ''],
+    consumer: ['Durable consumer', 'Consumidor durável', ''],
+    restoring: ['Held for a restore', 'Retido para restauração', 'warn'],
+    pausing: ['Pausing', 'Pausando', 'warn'],
+    paused: ['Paused', 'Pausado', 'warn'],
+    running: ['Running', 'Em execução', 'good'],
+    draining: ['Draining', 'Encerrando', 'warn'],
+    silent: ['Silent', 'Sem sinal', 'bad'],
+    open: ['Breaker open', 'Circuito aberto', 'bad'],
+    ativo: ['Active', 'Ativo', 'good'],
+    deprecated: ['Deprecated', 'Obsoleto', 'warn'],
+    completo: ['Complete', 'Completo', ''],
+    redigido: ['Redacted', 'Com dados ocultados', 'info'],
+    Received: ['Received', 'Recebida', 'info'],
+    Applied: ['Applied', 'Aplicada', 'good'],
+    Refused: ['Refused', 'Recusada', 'bad'],
+    Unknown: ['Unknown there', 'Desconhecida no destino', 'warn'],
+    Conflict: ['Conflict', 'Em conflito', 'bad'],
+    problem: ['Problem', 'Problema', 'bad'],
+    warning: ['Warning', 'Aviso', 'warn'],
+    kept: ['Kept', 'Mantido', 'good'],
+    hashed: ['Hashed', 'Hash', 'info'],
+    rounded: ['Rounded', 'Arredondado', 'info'],
+    dropped: ['Dropped', 'Descartado', ''],
+    fields: ['By field', 'Por campo', ''],
+    unknown: ['Unknown', 'Desconhecido', 'warn'],
+  }),
+);
 
 /** @param {string} name */
 export function stateName(name) {
@@ -101,12 +110,28 @@ export function stateName(name) {
 /** Why lanes are held, and what ends it. @param {string | null | undefined} code */
 export function heldBecause(code) {
   switch (code) {
-    case 'BREAKER_OPEN': return t('The destination keeps failing. The lanes drain by themselves once it answers.', 'O destino continua falhando. As filas andam sozinhas quando ele voltar.');
-    case 'ENDPOINT_GONE': return t('The webhook answered 410. Correct its URL and restart the workers.', 'O webhook respondeu 410. Corrija a URL e reinicie os workers.');
-    case 'ROUTE_REMOVED': return t('The destination has no route and no worker. Start a worker, or discard the messages.', 'O destino não tem rota nem worker. Inicie um worker ou descarte as mensagens.');
-    case 'PATH_HELD': return t('Another dispatcher delivers this type.', 'Outro despachante entrega este tipo.');
-    case 'DISPATCH_HELD': return t('A restore is in progress.', 'Há uma restauração em andamento.');
-    case 'DESTINATION_PAUSED': return t('An operator paused the destination.', 'Um operador pausou o destino.');
-    default: return t('The transport accepts nothing at present.', 'O transporte não aceita nada no momento.');
+    case 'BREAKER_OPEN':
+      return t(
+        'The destination keeps failing. The lanes drain by themselves once it answers.',
+        'O destino continua falhando. As filas andam sozinhas quando ele voltar.',
+      );
+    case 'ENDPOINT_GONE':
+      return t(
+        'The webhook answered 410. Correct its URL and restart the workers.',
+        'O webhook respondeu 410. Corrija a URL e reinicie os workers.',
+      );
+    case 'ROUTE_REMOVED':
+      return t(
+        'The destination has no route and no worker. Start a worker, or discard the messages.',
+        'O destino não tem rota nem worker. Inicie um worker ou descarte as mensagens.',
+      );
+    case 'PATH_HELD':
+      return t('Another dispatcher delivers this type.', 'Outro despachante entrega este tipo.');
+    case 'DISPATCH_HELD':
+      return t('A restore is in progress.', 'Há uma restauração em andamento.');
+    case 'DESTINATION_PAUSED':
+      return t('An operator paused the destination.', 'Um operador pausou o destino.');
+    default:
+      return t('The transport accepts nothing at present.', 'O transporte não aceita nada no momento.');
   }
 }

@@ -4,55 +4,155 @@
 import { V1, use, useSearch } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { href, pick, query } from '../core/state.js';
-import { badge, card, code, copyButton, e, exactly, facts, filters, h, heading, link, list, loaded, stateColumn, stateOptions, table, timeColumn } from '../core/view.js';
+import {
+  badge,
+  card,
+  code,
+  copyButton,
+  e,
+  exactly,
+  facts,
+  filters,
+  h,
+  heading,
+  link,
+  list,
+  loaded,
+  stateColumn,
+  stateOptions,
+  table,
+  timeColumn,
+} from '../core/view.js';
 import { t } from '../core/words.js';
 
 /** @param {DeadLetter} row @param {string} [kind] */
-const retryButton = (row, kind) => row.status !== 'resolved' && actionButton(t('Retry', 'Reprocessar'), 'retryDeadLetter', { id: row.id, colonia: row.colonia }, kind);
+const retryButton = (row, kind) =>
+  row.status !== 'resolved' &&
+  actionButton(t('Retry', 'Reprocessar'), 'retryDeadLetter', { id: row.id, colonia: row.colonia }, kind);
 
 /** @param {Resource<Page<DeadLetter>>} page */
-export const deadLetterList = (page) => list(page, [
-  { title: 'Id', kind: 'tight', value: (row) => row.id, show: (row) => link(href('dead-letter', { id: row.id }), `#${row.id}`) },
-  stateColumn((row) => row.status),
-  { title: t('Colony', 'Colônia'), value: (row) => row.colonia },
-  { title: t('Event', 'Evento'), value: (row) => row.event_id, show: (row) => link(href('event', { id: row.event_id }), row.tipo) },
-  { title: t('Error', 'Erro'), kind: 'wide', value: (row) => row.mensagem_erro, show: (row) => e('div.clamp', row.mensagem_erro) },
-  { title: t('Attempts', 'Tentativas'), kind: 'number', value: (row) => row.tentativas },
-  timeColumn(t('Last attempt', 'Última tentativa'), (row) => row.ultima_tentativa),
-  { title: '', kind: 'actions', show: (row) => retryButton(row) },
-], t('No dead letters. Those of an outbox are under Lanes.', 'Nenhuma dead letter. As de um outbox ficam em Filas.'), (row) => row.id);
+export const deadLetterList = (page) =>
+  list(
+    page,
+    [
+      {
+        title: 'Id',
+        kind: 'tight',
+        value: (row) => row.id,
+        show: (row) => link(href('dead-letter', { id: row.id }), `#${row.id}`),
+      },
+      stateColumn((row) => row.status),
+      { title: t('Colony', 'Colônia'), value: (row) => row.colonia },
+      {
+        title: t('Event', 'Evento'),
+        value: (row) => row.event_id,
+        show: (row) => link(href('event', { id: row.event_id }), row.tipo),
+      },
+      {
+        title: t('Error', 'Erro'),
+        kind: 'wide',
+        value: (row) => row.mensagem_erro,
+        show: (row) => e('div.clamp', row.mensagem_erro),
+      },
+      { title: t('Attempts', 'Tentativas'), kind: 'number', value: (row) => row.tentativas },
+      timeColumn(t('Last attempt', 'Última tentativa'), (row) => row.ultima_tentativa),
+      { title: '', kind: 'actions', show: (row) => retryButton(row) },
+    ],
+    t('No dead letters. Those of an outbox are under Lanes.', 'Nenhuma dead letter. As de um outbox ficam em Filas.'),
+    (row) => row.id,
+  );
 
 /** @param {string} colonia @param {DeadLetterGroup[]} groups */
-const colonyCard = (colonia, groups) => card([t('Colony ', 'Colônia '), colonia], table(groups, [
-  { title: t('Error', 'Erro'), kind: 'wide', show: (group) => link(href('dead-letters', { colonia, error: group.error }), e('div.clamp', group.error || '–')) },
-  { title: t('Count', 'Quantidade'), kind: 'number', value: (group) => group.count },
-  timeColumn(t('First', 'Primeira'), (group) => group.first_at), timeColumn(t('Last', 'Última'), (group) => group.last_at),
-  { title: '', kind: 'actions', show: (group) => group.error && actionButton(t('Retry group', 'Reprocessar grupo'), 'retryDeadLetters', { colonia, error: group.error }) },
-], '', (group) => group.error), actionButton(t('Retry colony', 'Reprocessar colônia'), 'retryDeadLetters', { colonia }));
+const colonyCard = (colonia, groups) =>
+  card(
+    [t('Colony ', 'Colônia '), colonia],
+    table(
+      groups,
+      [
+        {
+          title: t('Error', 'Erro'),
+          kind: 'wide',
+          show: (group) =>
+            link(href('dead-letters', { colonia, error: group.error }), e('div.clamp', group.error || '–')),
+        },
+        { title: t('Count', 'Quantidade'), kind: 'number', value: (group) => group.count },
+        timeColumn(t('First', 'Primeira'), (group) => group.first_at),
+        timeColumn(t('Last', 'Última'), (group) => group.last_at),
+        {
+          title: '',
+          kind: 'actions',
+          show: (group) =>
+            group.error &&
+            actionButton(t('Retry group', 'Reprocessar grupo'), 'retryDeadLetters', { colonia, error: group.error }),
+        },
+      ],
+      '',
+      (group) => group.error,
+    ),
+    actionButton(t('Retry colony', 'Reprocessar colônia'), 'retryDeadLetters', { colonia }),
+  );
 
 export function deadLetters() {
   const { error, status = 'unresolved' } = query();
   /** @type {Resource<Page<DeadLetterGroup>>} */
   const groups = use(`${V1}/dead-letters/groups`, pick('colonia'));
   return [
-    heading('Dead letters', t('Events that a handler failed on. Later events were not held up.', 'Eventos em que um handler falhou. Os eventos seguintes não ficaram retidos.')),
-    filters({ name: 'colonia', label: t('Colony', 'Colônia') }, { name: 'error', label: t('Exact error', 'Erro exato') },
-      { name: 'status', label: t('State', 'Estado'), options: stateOptions('unresolved', 'pendente', 'retrying', 'failed_permanent', 'resolved') }),
+    heading(
+      'Dead letters',
+      t(
+        'Events that a handler failed on. Later events were not held up.',
+        'Eventos em que um handler falhou. Os eventos seguintes não ficaram retidos.',
+      ),
+    ),
+    filters(
+      { name: 'colonia', label: t('Colony', 'Colônia') },
+      { name: 'error', label: t('Exact error', 'Erro exato') },
+      {
+        name: 'status',
+        label: t('State', 'Estado'),
+        options: stateOptions('unresolved', 'pendente', 'retrying', 'failed_permanent', 'resolved'),
+      },
+    ),
     loaded(groups, ({ linhas }) => {
       const shown = linhas.filter((group) => !error || group.error === error);
-      return [...new Set(shown.map((group) => group.colonia))].map((colonia) => colonyCard(colonia, shown.filter((group) => group.colonia === colonia)));
+      return [...new Set(shown.map((group) => group.colonia))].map((colonia) =>
+        colonyCard(
+          colonia,
+          shown.filter((group) => group.colonia === colonia),
+        ),
+      );
     }),
-    card(t('Newest first', 'Mais recentes primeiro'), deadLetterList(useSearch(`${V1}/dead-letters/search`, { ...pick('colonia', 'error', 'apos'), status }, 5000)))];
+    card(
+      t('Newest first', 'Mais recentes primeiro'),
+      deadLetterList(useSearch(`${V1}/dead-letters/search`, { ...pick('colonia', 'error', 'apos'), status }, 5000)),
+    ),
+  ];
 }
 
 export function deadLetter() {
   const { id = '' } = query();
   /** @type {Resource<DeadLetter>} */
   const resource = use(`${V1}/dead-letters/${encodeURIComponent(id)}`);
-  return [heading(`Dead letter #${id}`, null, resource.data && retryButton(resource.data, 'primary')), loaded(resource, (row) => [
-    card(null, facts([t('State', 'Estado'), badge(row.status)], [t('Colony', 'Colônia'), link(href('dead-letters', { colonia: row.colonia }), row.colonia)], ['Handler', code(row.handler_nome)],
-      [t('Event', 'Evento'), link(href('event', { id: row.event_id }), `${row.tipo} #${row.sequence_number}`)], [t('Attempts', 'Tentativas'), row.tentativas],
-      [t('First failure', 'Primeira falha'), exactly(row.criado_em)], [t('Last attempt', 'Última tentativa'), exactly(row.ultima_tentativa)], [t('Resolved', 'Resolvida'), exactly(row.resolvido_em)])),
-    card(t('Error', 'Erro'), h('pre', { tabIndex: 0 }, row.mensagem_erro)),
-    row.pilha_erro && row.pilha_erro.trim() !== row.mensagem_erro.trim() && card('Stack trace', h('pre', { tabIndex: 0 }, row.pilha_erro), copyButton(row.pilha_erro))])];
+  return [
+    heading(`Dead letter #${id}`, null, resource.data && retryButton(resource.data, 'primary')),
+    loaded(resource, (row) => [
+      card(
+        null,
+        facts(
+          [t('State', 'Estado'), badge(row.status)],
+          [t('Colony', 'Colônia'), link(href('dead-letters', { colonia: row.colonia }), row.colonia)],
+          ['Handler', code(row.handler_nome)],
+          [t('Event', 'Evento'), link(href('event', { id: row.event_id }), `${row.tipo} #${row.sequence_number}`)],
+          [t('Attempts', 'Tentativas'), row.tentativas],
+          [t('First failure', 'Primeira falha'), exactly(row.criado_em)],
+          [t('Last attempt', 'Última tentativa'), exactly(row.ultima_tentativa)],
+          [t('Resolved', 'Resolvida'), exactly(row.resolvido_em)],
+        ),
+      ),
+      card(t('Error', 'Erro'), h('pre', { tabIndex: 0 }, row.mensagem_erro)),
+      row.pilha_erro &&
+        row.pilha_erro.trim() !== row.mensagem_erro.trim() &&
+        card('Stack trace', h('pre', { tabIndex: 0 }, row.pilha_erro), copyButton(row.pilha_erro)),
+    ]),
+  ];
 }

@@ -4,80 +4,227 @@
 import { ONCE, PAGE_ROWS, outbox, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { currentSource, currentTenant, href, pick, query } from '../core/state.js';
-import { badge, card, code, e, empty, facts, filters, heading, link, list, loaded, note, shortId, stateColumn, stateOptions, table, tabs, when } from '../core/view.js';
+import {
+  badge,
+  card,
+  code,
+  e,
+  empty,
+  facts,
+  filters,
+  heading,
+  link,
+  list,
+  loaded,
+  note,
+  shortId,
+  stateColumn,
+  stateOptions,
+  table,
+  tabs,
+  when,
+} from '../core/view.js';
 import { age, heldBecause, messages, t } from '../core/words.js';
 import { laneHref, messageList, repairButtons, scope, tenantFilter } from './messages.js';
 
 /** @param {string} source @param {BlockedGroup} group @param {string} [tenant] */
 export const groupHref = (source, group, tenant) =>
-  href('lanes', { source, tenant, destination: group.destination, code: group.code, status: { dead: 'DeadLettered', failing: 'Failed', held: null }[group.state] });
+  href('lanes', {
+    source,
+    tenant,
+    destination: group.destination,
+    code: group.code,
+    status: { dead: 'DeadLettered', failing: 'Failed', held: null }[group.state],
+  });
 
 /** @param {OutboxLane} lane */
 const laneState = (lane) => (lane.held && lane.status !== 'DeadLettered' ? 'held' : lane.status);
 
 /** @param {string} source @param {BlockedGroup} group */
 function groupButtons(source, group) {
-  const values = { source, destination: group.destination, code: group.code ?? '', tenant: currentTenant() ?? '', lanes: String(group.lanes) };
+  const values = {
+    source,
+    destination: group.destination,
+    code: group.code ?? '',
+    tenant: currentTenant() ?? '',
+    lanes: String(group.lanes),
+  };
   return [
     group.state === 'dead' && group.code && actionButton(t('Retry all', 'Reenviar todas'), 'retryGroup', values),
-    ((group.state === 'dead' && group.code) || group.code === 'ROUTE_REMOVED') && actionButton(t('Discard all', 'Descartar todas'), 'discardGroup', values, 'danger'),
-    group.state === 'held' && link(href('workers', { source }), t('Open the destination', 'Ver o destino'))];
+    ((group.state === 'dead' && group.code) || group.code === 'ROUTE_REMOVED') &&
+      actionButton(t('Discard all', 'Descartar todas'), 'discardGroup', values, 'danger'),
+    group.state === 'held' && link(href('workers', { source }), t('Open the destination', 'Ver o destino')),
+  ];
 }
 
 export function laneList() {
-  const source = currentSource(), tenant = currentTenant(), wanted = query(), paged = wanted.view === 'all';
+  const source = currentSource(),
+    tenant = currentTenant(),
+    wanted = query(),
+    paged = wanted.view === 'all';
   /** @type {Resource<Page<BlockedGroup>>} */
   const groups = use(outbox(source, 'blocked'), { tenant }, 3000);
   // Listing all tenants' lanes writes an audit row, so it is repeated only when the dead lanes change.
   /** @type {Resource<Page<OutboxLane>>} */
-  const page = use(outbox(source, 'lanes'), { tenant, ...pick('destination', 'status', 'code'), apos: paged ? wanted.apos ?? 0 : null, limite: PAGE_ROWS }, tenant ? 3000 : ONCE,
-    groups.data?.linhas.map((group) => `${group.destination} ${group.code} ${group.state === 'dead' && group.lanes}`).join());
+  const page = use(
+    outbox(source, 'lanes'),
+    { tenant, ...pick('destination', 'status', 'code'), apos: paged ? (wanted.apos ?? 0) : null, limite: PAGE_ROWS },
+    tenant ? 3000 : ONCE,
+    groups.data?.linhas
+      .map((group) => `${group.destination} ${group.code} ${group.state === 'dead' && group.lanes}`)
+      .join(),
+  );
   return [
-    heading(t('Lanes', 'Filas'), t('A lane delivers one aggregate’s messages in order. A dead head blocks all behind it.',
-      'Cada fila entrega as mensagens de um agregado, na ordem. Se a primeira morre, as demais esperam.'), scope()),
-    card(t('Blocked, by cause', 'Bloqueios por causa'), loaded(groups, ({ linhas }) => table(
-      linhas.filter((group) => (wanted.destination ?? group.destination) === group.destination && (wanted.code ?? group.code) === group.code), [
-        stateColumn((group) => group.state),
-        { title: t('Destination', 'Destino'), value: (group) => group.destination },
-        { title: t('Cause', 'Causa'), kind: 'wide', show: (group) => [link(groupHref(source, group, tenant), code(group.code ?? '–')), note(e('div.clamp', group.state === 'held' ? heldBecause(group.code) : group.error_text))] },
-        { title: t('Lanes', 'Filas'), kind: 'number', value: (group) => group.lanes },
-        { title: t('For', 'Há'), kind: 'tight', value: (group) => age(group.since) },
-        { title: '', kind: 'actions', show: (group) => groupButtons(source, group) },
-      ], t('No lane is blocked.', 'Nenhuma fila bloqueada.'), (group) => `${group.destination} ${group.state} ${group.code}`))),
-    filters(...tenantFilter(), { name: 'destination', label: t('Destination', 'Destino') }, { name: 'code', label: t('Error code', 'Código do erro') },
-      { name: 'status', label: t('State', 'Estado'), options: [['', t('Any', 'Todos')], ...stateOptions('DeadLettered', 'Failed', 'Dispatching', 'Pending')] }),
-    card(t('Lanes with work', 'Filas com mensagens'), list(page, [
-      { title: t('Aggregate', 'Agregado'), value: (lane) => `${lane.aggregate_type}/${lane.aggregate_key}`, show: (lane) => link(laneHref(source, lane), `${lane.aggregate_type} / ${lane.aggregate_key}`) },
-      { title: 'Tenant', value: (lane) => lane.tenant_id },
-      { title: t('Destination', 'Destino'), value: (lane) => lane.destination },
-      stateColumn(laneState),
-      { title: t('Head', 'Primeira mensagem'), value: (lane) => lane.message_id, show: (lane) => lane.message_id && link(href('message', { source, id: lane.message_id }), lane.message_type) },
-      { title: t('Error', 'Erro'), kind: 'wide', value: (lane) => lane.held ?? lane.error_text, show: (lane) => e('div.clamp', code(lane.held) || lane.error_text || '–') },
-      { title: t('Behind', 'À espera'), kind: 'number', value: (lane) => lane.behind },
-      { title: t('Head’s age', 'Idade'), kind: 'tight', value: (lane) => lane.head_at, show: (lane) => age(lane.head_at) },
-    ], t('No lane has work.', 'Nenhuma fila tem mensagens.'), (lane) => lane.place),
-    tabs(['', t(`The ${PAGE_ROWS} most urgent`, `As ${PAGE_ROWS} mais urgentes`)], ['all', t('All', 'Todas')]))];
+    heading(
+      t('Lanes', 'Filas'),
+      t(
+        'A lane delivers one aggregate’s messages in order. A dead head blocks all behind it.',
+        'Cada fila entrega as mensagens de um agregado, na ordem. Se a primeira morre, as demais esperam.',
+      ),
+      scope(),
+    ),
+    card(
+      t('Blocked, by cause', 'Bloqueios por causa'),
+      loaded(groups, ({ linhas }) =>
+        table(
+          linhas.filter(
+            (group) =>
+              (wanted.destination ?? group.destination) === group.destination &&
+              (wanted.code ?? group.code) === group.code,
+          ),
+          [
+            stateColumn((group) => group.state),
+            { title: t('Destination', 'Destino'), value: (group) => group.destination },
+            {
+              title: t('Cause', 'Causa'),
+              kind: 'wide',
+              show: (group) => [
+                link(groupHref(source, group, tenant), code(group.code ?? '–')),
+                note(e('div.clamp', group.state === 'held' ? heldBecause(group.code) : group.error_text)),
+              ],
+            },
+            { title: t('Lanes', 'Filas'), kind: 'number', value: (group) => group.lanes },
+            { title: t('For', 'Há'), kind: 'tight', value: (group) => age(group.since) },
+            { title: '', kind: 'actions', show: (group) => groupButtons(source, group) },
+          ],
+          t('No lane is blocked.', 'Nenhuma fila bloqueada.'),
+          (group) => `${group.destination} ${group.state} ${group.code}`,
+        ),
+      ),
+    ),
+    filters(
+      ...tenantFilter(),
+      { name: 'destination', label: t('Destination', 'Destino') },
+      { name: 'code', label: t('Error code', 'Código do erro') },
+      {
+        name: 'status',
+        label: t('State', 'Estado'),
+        options: [['', t('Any', 'Todos')], ...stateOptions('DeadLettered', 'Failed', 'Dispatching', 'Pending')],
+      },
+    ),
+    card(
+      t('Lanes with work', 'Filas com mensagens'),
+      list(
+        page,
+        [
+          {
+            title: t('Aggregate', 'Agregado'),
+            value: (lane) => `${lane.aggregate_type}/${lane.aggregate_key}`,
+            show: (lane) => link(laneHref(source, lane), `${lane.aggregate_type} / ${lane.aggregate_key}`),
+          },
+          { title: 'Tenant', value: (lane) => lane.tenant_id },
+          { title: t('Destination', 'Destino'), value: (lane) => lane.destination },
+          stateColumn(laneState),
+          {
+            title: t('Head', 'Primeira mensagem'),
+            value: (lane) => lane.message_id,
+            show: (lane) =>
+              lane.message_id && link(href('message', { source, id: lane.message_id }), lane.message_type),
+          },
+          {
+            title: t('Error', 'Erro'),
+            kind: 'wide',
+            value: (lane) => lane.held ?? lane.error_text,
+            show: (lane) => e('div.clamp', code(lane.held) || lane.error_text || '–'),
+          },
+          { title: t('Behind', 'À espera'), kind: 'number', value: (lane) => lane.behind },
+          {
+            title: t('Head’s age', 'Idade'),
+            kind: 'tight',
+            value: (lane) => lane.head_at,
+            show: (lane) => age(lane.head_at),
+          },
+        ],
+        t('No lane has work.', 'Nenhuma fila tem mensagens.'),
+        (lane) => lane.place,
+      ),
+      tabs(['', t(`The ${PAGE_ROWS} most urgent`, `As ${PAGE_ROWS} mais urgentes`)], ['all', t('All', 'Todas')]),
+    ),
+  ];
 }
 
 /** @param {string} source @param {OutboxLane} lane */
 function laneCard(source, lane) {
   const { destination, message_id: id, tenant_id: tenant, aggregate_type, aggregate_key } = lane;
   /** @type {Resource<Page<OutboxMessageSummary>> | false} */
-  const behind = lane.behind > 0 && use(outbox(source, 'messages'), { tenant, aggregate_type, aggregate_key, destination, apos: query().apos ?? lane.head_sequence, limite: PAGE_ROWS });
-  return card([`${t('Destination', 'Destino')} ${destination} `, badge(laneState(lane))], [
-    (lane.error_code || lane.held) && e(`p.callout.${lane.status === 'DeadLettered' ? 'bad' : 'warn'}`, code(lane.held ?? lane.error_code), ' ', lane.held ? heldBecause(lane.held) : lane.error_text),
-    facts([t('Head', 'Primeira mensagem'), id && link(href('message', { source, id }), `${lane.message_type} #${lane.head_sequence} `, shortId(id))],
-      [t('Waiting for', 'Esperando há'), age(lane.head_at)], [t('Attempts', 'Tentativas'), lane.attempts], [t('Last failure', 'Última falha'), lane.failed_at && when(lane.failed_at)],
-      [t('Next attempt', 'Próxima tentativa'), lane.status === 'Failed' && when(lane.due_at)], ['Worker', code(lane.owner)], [t('Behind the head', 'À espera'), messages(lane.behind)]),
-    behind && messageList(source, behind),
-  ], id && repairButtons(source, id, lane, true));
+  const behind =
+    lane.behind > 0 &&
+    use(outbox(source, 'messages'), {
+      tenant,
+      aggregate_type,
+      aggregate_key,
+      destination,
+      apos: query().apos ?? lane.head_sequence,
+      limite: PAGE_ROWS,
+    });
+  return card(
+    [`${t('Destination', 'Destino')} ${destination} `, badge(laneState(lane))],
+    [
+      (lane.error_code || lane.held) &&
+        e(
+          `p.callout.${lane.status === 'DeadLettered' ? 'bad' : 'warn'}`,
+          code(lane.held ?? lane.error_code),
+          ' ',
+          lane.held ? heldBecause(lane.held) : lane.error_text,
+        ),
+      facts(
+        [
+          t('Head', 'Primeira mensagem'),
+          id && link(href('message', { source, id }), `${lane.message_type} #${lane.head_sequence} `, shortId(id)),
+        ],
+        [t('Waiting for', 'Esperando há'), age(lane.head_at)],
+        [t('Attempts', 'Tentativas'), lane.attempts],
+        [t('Last failure', 'Última falha'), lane.failed_at && when(lane.failed_at)],
+        [t('Next attempt', 'Próxima tentativa'), lane.status === 'Failed' && when(lane.due_at)],
+        ['Worker', code(lane.owner)],
+        [t('Behind the head', 'À espera'), messages(lane.behind)],
+      ),
+      behind && messageList(source, behind),
+    ],
+    id && repairButtons(source, id, lane, true),
+  );
 }
 
 export function lane() {
-  const source = currentSource(), key = { tenant: currentTenant(), ...pick('aggregate_type', 'aggregate_key') }, { aggregate_type: type, aggregate_key: name } = query();
+  const source = currentSource(),
+    key = { tenant: currentTenant(), ...pick('aggregate_type', 'aggregate_key') },
+    { aggregate_type: type, aggregate_key: name } = query();
   /** @type {Resource<Page<OutboxLane>>} */
   const lanes = use(outbox(source, 'lane'), key, 2000);
-  return [heading(`${type} / ${name}`, `${t('Source', 'Fonte')} ${source} · tenant ${key.tenant}`, link(href('messages', { source, ...key }), t('All its messages', 'Todas as mensagens'))),
-    loaded(lanes, ({ linhas }) => linhas.length > 0 ? linhas.map((one) => laneCard(source, one))
-      : e('section.card.verdict.good', e('h2', t('Nothing is waiting', 'Nada à espera')), empty(t('This aggregate has no undelivered message.', 'Este agregado não tem mensagens por entregar.'))))];
+  return [
+    heading(
+      `${type} / ${name}`,
+      `${t('Source', 'Fonte')} ${source} · tenant ${key.tenant}`,
+      link(href('messages', { source, ...key }), t('All its messages', 'Todas as mensagens')),
+    ),
+    loaded(lanes, ({ linhas }) =>
+      linhas.length > 0
+        ? linhas.map((one) => laneCard(source, one))
+        : e(
+            'section.card.verdict.good',
+            e('h2', t('Nothing is waiting', 'Nada à espera')),
+            empty(t('This aggregate has no undelivered message.', 'Este agregado não tem mensagens por entregar.')),
+          ),
+    ),
+  ];
 }

@@ -24,16 +24,32 @@ function setConditions(changed) {
 export function usePayloadSearch(filter) {
   if (conditions.length === 0) return undefined;
   const body = { ...filter, limite: PAGE_ROWS, where: conditions };
-  return useLoaded(`payloads ${JSON.stringify(conditions)}${queryString(filter)}`, () => post(`${V1}/events/search`, body), ONCE);
+  return useLoaded(
+    `payloads ${JSON.stringify(conditions)}${queryString(filter)}`,
+    () => post(`${V1}/events/search`, body),
+    ONCE,
+  );
 }
 
 /** @param {Found} found */
-const notes = ({ index, hashed, timed_out }) => [
-  hashed && t('A hashed field was searched by its tokens. The audit trail records that, without the value.',
-    'Um campo com hash foi buscado por seus tokens. A auditoria registra isso, sem o valor.'),
-  timed_out && t('The search reached its time limit. Continue it, or narrow it by time.', 'A busca atingiu o limite de tempo. Continue-a ou restrinja o período.'),
-  ['missing', 'unfinished'].includes(index) && t('This search used no index. “trilha log index” builds one.', 'Esta busca não usou índice. “trilha log index” cria um.'),
-].map((text) => note(text || ''));
+const notes = ({ index, hashed, timed_out }) =>
+  [
+    hashed &&
+      t(
+        'A hashed field was searched by its tokens. The audit trail records that, without the value.',
+        'Um campo com hash foi buscado por seus tokens. A auditoria registra isso, sem o valor.',
+      ),
+    timed_out &&
+      t(
+        'The search reached its time limit. Continue it, or narrow it by time.',
+        'A busca atingiu o limite de tempo. Continue-a ou restrinja o período.',
+      ),
+    ['missing', 'unfinished'].includes(index) &&
+      t(
+        'This search used no index. “trilha log index” builds one.',
+        'Esta busca não usou índice. “trilha log index” cria um.',
+      ),
+  ].map((text) => note(text || ''));
 
 /** @param {Resource<Found> | undefined} found */
 export function payloadForm(found) {
@@ -45,11 +61,41 @@ export function payloadForm(found) {
     input.value = '';
   };
   // The input has no name, so the browser neither submits nor remembers it.
-  return [h('form.filters', { onSubmit },
-    e('label', 'Payload', h('input', { placeholder: t('field=value', 'campo=valor'), title: t('field=value, as in cliente.id=42', 'campo=valor, como em cliente.id=42'),
-      required: true, pattern: '.+=.*', autocomplete: 'off', autocapitalize: 'off', spellcheck: false })),
-    e('div.tools', e('button', t('Add condition', 'Adicionar condição')), conditions.map((text) => h('button.quiet', {
-      type: 'button', key: text, 'aria-label': t(`Remove ${text}`, `Remover ${text}`), onClick: () => setConditions(conditions.filter((other) => other !== text)),
-    }, e('code', text), ' ×')))),
-  found?.data && notes(found.data)];
+  return [
+    h(
+      'form.filters',
+      { onSubmit },
+      e(
+        'label',
+        'Payload',
+        h('input', {
+          placeholder: t('field=value', 'campo=valor'),
+          title: t('field=value, as in cliente.id=42', 'campo=valor, como em cliente.id=42'),
+          required: true,
+          pattern: '.+=.*',
+          autocomplete: 'off',
+          autocapitalize: 'off',
+          spellcheck: false,
+        }),
+      ),
+      e(
+        'div.tools',
+        e('button', t('Add condition', 'Adicionar condição')),
+        conditions.map((text) =>
+          h(
+            'button.quiet',
+            {
+              type: 'button',
+              key: text,
+              'aria-label': t(`Remove ${text}`, `Remover ${text}`),
+              onClick: () => setConditions(conditions.filter((other) => other !== text)),
+            },
+            e('code', text),
+            ' ×',
+          ),
+        ),
+      ),
+    ),
+    found?.data && notes(found.data),
+  ];
 }

@@ -12,24 +12,62 @@ import { scope } from './messages.js';
 const isPartition = (tipo) => tipo.startsWith('kafka:');
 
 /** @param {Consumer} row */
-const consumerButtons = ({ colonia, tipo, state }) => state !== 'subscription' && [
-  state === 'paused' || state === 'pausing' ? actionButton(t('Resume', 'Retomar'), 'resumeConsumer', { colonia }, 'primary') : actionButton(t('Pause', 'Pausar'), 'pauseConsumer', { colonia }),
-  !isPartition(tipo) && actionButton(t('Move cursor', 'Mover cursor'), 'moveCursor', { colonia, tipo })];
+const consumerButtons = ({ colonia, tipo, state }) =>
+  state !== 'subscription' && [
+    state === 'paused' || state === 'pausing'
+      ? actionButton(t('Resume', 'Retomar'), 'resumeConsumer', { colonia }, 'primary')
+      : actionButton(t('Pause', 'Pausar'), 'pauseConsumer', { colonia }),
+    !isPartition(tipo) && actionButton(t('Move cursor', 'Mover cursor'), 'moveCursor', { colonia, tipo }),
+  ];
 
 export function consumers() {
   /** @type {Resource<Page<Consumer>>} */
   const page = use(`${V1}/consumers`, {}, 3000);
-  return [heading(t('Consumers', 'Consumidores'), t('How far each colony has read the log.', 'Até onde cada colônia leu o log.')), card(null, list(page, [
-    { title: t('Colony', 'Colônia'), value: (row) => row.colonia, show: (row) => [e('strong', row.colonia), row.grupo !== row.tipo && note(row.grupo)] },
-    { title: t('Type', 'Tipo'), value: (row) => row.tipo, show: (row) => (isPartition(row.tipo) ? code(row.tipo) : link(href('types', { tipo: row.tipo }), row.tipo)) },
-    { title: t('State', 'Estado'), value: (row) => row.state, show: (row) => [badge(row.state === 'held' ? 'restoring' : row.state), note(row.paused_by && `${row.paused_by}: ${row.pause_reason}`),
-      note(row.running_sequence && `#${row.running_sequence}: ${duration(row.running_seconds)}`)] },
-    { title: 'Cursor', kind: 'number', value: (row) => row.last_sequence, show: (row) => row.last_sequence },
-    { title: t('Lag', 'Atraso'), kind: 'number', value: (row) => row.lag_events, show: (row) => [number(row.lag_events), Boolean(row.lag_events) && note(duration(row.lag_seconds))] },
-    { title: t('Holder', 'Processo'), value: (row) => row.holder, show: (row) => code(row.holder) ?? '–' },
-    timeColumn(t('Updated', 'Atualizado'), (row) => row.updated_at),
-    { title: '', kind: 'actions', show: consumerButtons },
-  ], t('No consumer has started yet.', 'Nenhum consumidor foi iniciado ainda.'), (row) => `${row.colonia} ${row.tipo}`))];
+  return [
+    heading(
+      t('Consumers', 'Consumidores'),
+      t('How far each colony has read the log.', 'Até onde cada colônia leu o log.'),
+    ),
+    card(
+      null,
+      list(
+        page,
+        [
+          {
+            title: t('Colony', 'Colônia'),
+            value: (row) => row.colonia,
+            show: (row) => [e('strong', row.colonia), row.grupo !== row.tipo && note(row.grupo)],
+          },
+          {
+            title: t('Type', 'Tipo'),
+            value: (row) => row.tipo,
+            show: (row) => (isPartition(row.tipo) ? code(row.tipo) : link(href('types', { tipo: row.tipo }), row.tipo)),
+          },
+          {
+            title: t('State', 'Estado'),
+            value: (row) => row.state,
+            show: (row) => [
+              badge(row.state === 'held' ? 'restoring' : row.state),
+              note(row.paused_by && `${row.paused_by}: ${row.pause_reason}`),
+              note(row.running_sequence && `#${row.running_sequence}: ${duration(row.running_seconds)}`),
+            ],
+          },
+          { title: 'Cursor', kind: 'number', value: (row) => row.last_sequence, show: (row) => row.last_sequence },
+          {
+            title: t('Lag', 'Atraso'),
+            kind: 'number',
+            value: (row) => row.lag_events,
+            show: (row) => [number(row.lag_events), Boolean(row.lag_events) && note(duration(row.lag_seconds))],
+          },
+          { title: t('Holder', 'Processo'), value: (row) => row.holder, show: (row) => code(row.holder) ?? '–' },
+          timeColumn(t('Updated', 'Atualizado'), (row) => row.updated_at),
+          { title: '', kind: 'actions', show: consumerButtons },
+        ],
+        t('No consumer has started yet.', 'Nenhum consumidor foi iniciado ainda.'),
+        (row) => `${row.colonia} ${row.tipo}`,
+      ),
+    ),
+  ];
 }
 
 /** @param {string} source */
@@ -42,32 +80,86 @@ function destinations(source) {
   const routes = use(outbox(source, 'routes'), {}, ONCE);
   /** @param {string} name */
   const openBreaker = (name) => breakers.data?.linhas.find((one) => one.destination === name && one.state === 'open');
-  return loaded(page, ({ linhas }) => table(linhas, [
-    { title: t('Destination', 'Destino'), show: ({ destination }) => link(href('lanes', { source, destination }), destination) },
-    { title: t('State', 'Estado'), show: (row) => {
-      const breaker = openBreaker(row.destination);
-      return [row.paused && [badge('paused'), note(`${row.paused_by}: ${row.pause_reason}`)], breaker && [badge('open'), note([code(breaker.error_code), ' ', breaker.error_text])],
-        !row.paused && !breaker && breakers.data && badge('ativo')];
-    } },
-    { title: t('Routes', 'Rotas'), show: (row) => routes.data?.linhas.filter((route) => route.destination === row.destination).map((route) => e('div', code(route.type_pattern))) },
-    { title: '', kind: 'actions', show: ({ destination, paused }) => [
-      openBreaker(destination) && actionButton(t('Probe now', 'Testar agora'), 'probe', { source, destination }),
-      paused ? actionButton(t('Resume', 'Retomar'), 'resumeDestination', { source, destination }, 'primary') : actionButton(t('Pause', 'Pausar'), 'pauseDestination', { source, destination })] },
-  ], t('No destination yet.', 'Nenhum destino ainda.'), (row) => row.destination));
+  return loaded(page, ({ linhas }) =>
+    table(
+      linhas,
+      [
+        {
+          title: t('Destination', 'Destino'),
+          show: ({ destination }) => link(href('lanes', { source, destination }), destination),
+        },
+        {
+          title: t('State', 'Estado'),
+          show: (row) => {
+            const breaker = openBreaker(row.destination);
+            return [
+              row.paused && [badge('paused'), note(`${row.paused_by}: ${row.pause_reason}`)],
+              breaker && [badge('open'), note([code(breaker.error_code), ' ', breaker.error_text])],
+              !row.paused && !breaker && breakers.data && badge('ativo'),
+            ];
+          },
+        },
+        {
+          title: t('Routes', 'Rotas'),
+          show: (row) =>
+            routes.data?.linhas
+              .filter((route) => route.destination === row.destination)
+              .map((route) => e('div', code(route.type_pattern))),
+        },
+        {
+          title: '',
+          kind: 'actions',
+          show: ({ destination, paused }) => [
+            openBreaker(destination) && actionButton(t('Probe now', 'Testar agora'), 'probe', { source, destination }),
+            paused
+              ? actionButton(t('Resume', 'Retomar'), 'resumeDestination', { source, destination }, 'primary')
+              : actionButton(t('Pause', 'Pausar'), 'pauseDestination', { source, destination }),
+          ],
+        },
+      ],
+      t('No destination yet.', 'Nenhum destino ainda.'),
+      (row) => row.destination,
+    ),
+  );
 }
 
 export function workers() {
   const source = currentSource();
   /** @type {Resource<Page<OutboxWorker>>} */
   const page = use(outbox(source, 'workers'));
-  return [heading('Workers', t('Where messages go, and who sends them.', 'Para onde vão as mensagens e quem as envia.'), scope()),
+  return [
+    heading(
+      'Workers',
+      t('Where messages go, and who sends them.', 'Para onde vão as mensagens e quem as envia.'),
+      scope(),
+    ),
     card(t('Destinations', 'Destinos'), destinations(source)),
-    card('Workers', list(page, [
-      { title: 'Worker', value: (row) => row.worker, show: (row) => code(row.worker) },
-      { title: t('State', 'Estado'), value: (row) => row.status, show: (row) => [badge(row.status), note(row.drain_user && `${row.drain_user}: ${row.drain_reason}`)] },
-      { title: t('Destinations', 'Destinos'), value: (row) => row.destinations },
-      { title: 'Threads', kind: 'number', value: (row) => row.threads }, { title: 'Leases', kind: 'number', value: (row) => row.leases },
-      timeColumn('Heartbeat', (row) => row.seen_at), timeColumn(t('Started', 'Início'), (row) => row.started_at),
-      { title: '', kind: 'actions', show: ({ worker, status }) => status === 'running' && actionButton(t('Drain', 'Encerrar'), 'drain', { source, worker }, 'danger') },
-    ], t('No worker is running, so nothing is delivered.', 'Nenhum worker em execução; nada está sendo entregue.'), (row) => row.worker))];
+    card(
+      'Workers',
+      list(
+        page,
+        [
+          { title: 'Worker', value: (row) => row.worker, show: (row) => code(row.worker) },
+          {
+            title: t('State', 'Estado'),
+            value: (row) => row.status,
+            show: (row) => [badge(row.status), note(row.drain_user && `${row.drain_user}: ${row.drain_reason}`)],
+          },
+          { title: t('Destinations', 'Destinos'), value: (row) => row.destinations },
+          { title: 'Threads', kind: 'number', value: (row) => row.threads },
+          { title: 'Leases', kind: 'number', value: (row) => row.leases },
+          timeColumn('Heartbeat', (row) => row.seen_at),
+          timeColumn(t('Started', 'Início'), (row) => row.started_at),
+          {
+            title: '',
+            kind: 'actions',
+            show: ({ worker, status }) =>
+              status === 'running' && actionButton(t('Drain', 'Encerrar'), 'drain', { source, worker }, 'danger'),
+          },
+        ],
+        t('No worker is running, so nothing is delivered.', 'Nenhum worker em execução; nada está sendo entregue.'),
+        (row) => row.worker,
+      ),
+    ),
+  ];
 }

@@ -12,20 +12,29 @@ import { PrismaModule, createTables } from './prisma.module.js';
 import { tour } from './tour.js';
 
 const COLONIES = new Map<string, Type>([
-  ['capture', CaptureModule], ['normalisation', NormalisationModule], ['prioritisation', PrioritisationModule], ['orders', OrdersModule],
+  ['capture', CaptureModule],
+  ['normalisation', NormalisationModule],
+  ['prioritisation', PrioritisationModule],
+  ['orders', OrdersModule],
 ]);
 
 async function main(names: string[]): Promise<void> {
   const store = process.env.DATABASE_URL;
   if (!store) throw new Error('set DATABASE_URL to a PostgreSQL database');
-  if (!names.every((name) => COLONIES.has(name))) throw new Error(`the colonies are: ${[...COLONIES.keys()].join(', ')}`);
-  const colonies = [...COLONIES].filter(([name]) => names.length === 0 || names.includes(name)).map(([, colony]) => colony);
+  if (!names.every((name) => COLONIES.has(name)))
+    throw new Error(`the colonies are: ${[...COLONIES.keys()].join(', ')}`);
+  const colonies = [...COLONIES]
+    .filter(([name]) => names.length === 0 || names.includes(name))
+    .map(([, colony]) => colony);
 
   @Module({ imports: [PrismaModule, EventBusModule.forRoot({ store, migrate: true, types: 'types' }), ...colonies] })
   class AppModule {}
 
   await createTables();
-  const app = await NestFactory.createApplicationContext(AppModule, { logger: names.length === 0 ? ['fatal'] : ['warn'], abortOnError: false });
+  const app = await NestFactory.createApplicationContext(AppModule, {
+    logger: names.length === 0 ? ['fatal'] : ['warn'],
+    abortOnError: false,
+  });
   if (names.length === 0) return tour(app).finally(() => app.close());
   app.enableShutdownHooks();
   console.log(`ready: ${names.join(', ')}`);

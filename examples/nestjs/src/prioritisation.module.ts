@@ -7,11 +7,17 @@ const URGENT = /vazamento|desabamento|fio solto/;
 
 @Injectable()
 export class PrioritisationService implements OnModuleInit {
-  constructor(private readonly prisma: PrismaService, private readonly bus: EventBusService) {}
+  constructor(
+    private readonly prisma: PrismaService,
+    private readonly bus: EventBusService,
+  ) {}
 
   async onModuleInit(): Promise<void> {
     await this.bus.consume({
-      colonia: 'D-4', tipos: ['demanda.normalizada'], from: 'start', guarantee: 'atomic',
+      colonia: 'D-4',
+      tipos: ['demanda.normalizada'],
+      from: 'start',
+      guarantee: 'atomic',
       handler: atomicHandler(this.prisma, async (tx, { payload: { demanda_id, titulo } }) => {
         await tx.demandaPriorizada.create({ data: { id: demanda_id, titulo, nivel: URGENT.test(titulo) ? 1 : 3 } });
       }),

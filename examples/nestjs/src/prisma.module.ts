@@ -6,7 +6,10 @@ import { PrismaClient } from '../generated/client.js';
 @Injectable()
 export class PrismaService extends PrismaClient implements OnApplicationShutdown {
   constructor() {
-    super({ adapter: new PrismaPg({ connectionString: process.env.DATABASE_URL }), transactionOptions: { maxWait: 10_000, timeout: 20_000 } });
+    super({
+      adapter: new PrismaPg({ connectionString: process.env.DATABASE_URL }),
+      transactionOptions: { maxWait: 10_000, timeout: 20_000 },
+    });
   }
 
   // Not in onModuleDestroy(): handlers that are still running then need the database.
@@ -19,10 +22,12 @@ export class PrismaService extends PrismaClient implements OnApplicationShutdown
 export async function createTables(): Promise<void> {
   const prisma = new PrismaService();
   const statements = (await readFile('prisma/tables.sql', 'utf8')).split(';').filter((text) => text.trim() !== '');
-  await prisma.$transaction(async (tx) => {
-    await tx.$executeRaw`SELECT pg_advisory_xact_lock(hashtext('tables.sql'))`; // services may start together
-    for (const statement of statements) await tx.$executeRawUnsafe(statement);
-  }).finally(() => prisma.$disconnect());
+  await prisma
+    .$transaction(async (tx) => {
+      await tx.$executeRaw`SELECT pg_advisory_xact_lock(hashtext('tables.sql'))`; // services may start together
+      for (const statement of statements) await tx.$executeRawUnsafe(statement);
+    })
+    .finally(() => prisma.$disconnect());
 }
 
 @Global()

@@ -1,6 +1,19 @@
 import {
-  BadRequestException, Body, Controller, Get, HttpCode, Module, NotFoundException, Param, Post, Query, Req, Res,
-  ServiceUnavailableException, SetMetadata, UseGuards,
+  BadRequestException,
+  Body,
+  Controller,
+  Get,
+  HttpCode,
+  Module,
+  NotFoundException,
+  Param,
+  Post,
+  Query,
+  Req,
+  Res,
+  ServiceUnavailableException,
+  SetMetadata,
+  UseGuards,
 } from '@nestjs/common';
 import type { ConsultarEventosDto, EventoConsultado, ReprocessarDlqDto, Reprocessed } from '../dto.js';
 import { TrilhaError } from '../errors.js';
@@ -14,7 +27,11 @@ const COLONY_CHARACTERS_MAX = 100;
 
 /** JSON has no bigint, and a number would lose digits. */
 function toJson(event: EventoConsultado): object {
-  return { ...event, sequence_number: String(event.sequence_number), aggregate_sequence: event.aggregate_sequence?.toString() };
+  return {
+    ...event,
+    sequence_number: String(event.sequence_number),
+    aggregate_sequence: event.aggregate_sequence?.toString(),
+  };
 }
 
 async function withHttpErrors<T>(call: Promise<T>): Promise<T> {
@@ -23,7 +40,8 @@ async function withHttpErrors<T>(call: Promise<T>): Promise<T> {
   } catch (error) {
     if (!(error instanceof TrilhaError)) throw error;
     if (error.kind === 'invalid' || error.kind === 'usage') throw new BadRequestException(error.message);
-    if (error.retriable || error.kind === 'cancelled') throw new ServiceUnavailableException(error.code, { cause: error });
+    if (error.retriable || error.kind === 'cancelled')
+      throw new ServiceUnavailableException(error.code, { cause: error });
     throw error;
   }
 }
@@ -58,11 +76,16 @@ export class EventBusController {
 
   @Post('dlq/reprocessar')
   @HttpCode(200)
-  async reprocessar(@Body() body: ReprocessarDlqDto | undefined, @Req() request: OperatorRequest,
-    @Res({ passthrough: true }) response: HttpResponse): Promise<Reprocessed> {
+  async reprocessar(
+    @Body() body: ReprocessarDlqDto | undefined,
+    @Req() request: OperatorRequest,
+    @Res({ passthrough: true }) response: HttpResponse,
+  ): Promise<Reprocessed> {
     const colonia = body?.colonia;
     if (typeof colonia !== 'string' || colonia === '' || [...colonia].length > COLONY_CHARACTERS_MAX) {
-      throw new BadRequestException(`the body must be {"colonia": "NAME"}, with 1 to ${COLONY_CHARACTERS_MAX} characters`);
+      throw new BadRequestException(
+        `the body must be {"colonia": "NAME"}, with 1 to ${COLONY_CHARACTERS_MAX} characters`,
+      );
     }
     this.#reprocessing.take(request.operator?.address ?? '', response);
     return await withHttpErrors(this.eventBus.reprocessarPendentesDLQ(colonia, request.operator));

@@ -7,7 +7,10 @@ import { EventBusService } from './event-bus.service.js';
 export class EventBusHealthIndicator {
   constructor(private readonly eventBus: EventBusService) {}
 
-  async isHealthy<Key extends string = 'eventBus'>(key = 'eventBus' as Key, timeoutMs?: number): Promise<Record<Key, Health>> {
+  async isHealthy<Key extends string = 'eventBus'>(
+    key = 'eventBus' as Key,
+    timeoutMs?: number,
+  ): Promise<Record<Key, Health>> {
     return { [key]: await this.eventBus.health(timeoutMs) } as Record<Key, Health>;
   }
 }

@@ -3,7 +3,9 @@ import type { BusOptions } from '../options.js';
 import { EventBusHealthIndicator } from './event-bus.health.js';
 import { EventBusService } from './event-bus.service.js';
 
-const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<BusOptions>({ moduleName: 'EventBus' })
+const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<BusOptions>({
+  moduleName: 'EventBus',
+})
   .setClassMethodName('forRoot')
   .setFactoryMethodName('createEventBusOptions')
   .build();
@@ -15,7 +17,11 @@ export const EVENT_BUS_OPTIONS = MODULE_OPTIONS_TOKEN;
 @Global()
 @Module({
   providers: [
-    { provide: EventBusService, inject: [MODULE_OPTIONS_TOKEN], useFactory: (options: BusOptions) => EventBusService.open(options) },
+    {
+      provide: EventBusService,
+      inject: [MODULE_OPTIONS_TOKEN],
+      useFactory: (options: BusOptions) => EventBusService.open(options),
+    },
     EventBusHealthIndicator,
   ],
   exports: [EventBusService, EventBusHealthIndicator],

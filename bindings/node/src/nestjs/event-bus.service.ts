@@ -1,4 +1,10 @@
-import { type BeforeApplicationShutdown, Logger, type OnApplicationBootstrap, type OnApplicationShutdown, type OnModuleDestroy } from '@nestjs/common';
+import {
+  type BeforeApplicationShutdown,
+  Logger,
+  type OnApplicationBootstrap,
+  type OnApplicationShutdown,
+  type OnModuleDestroy,
+} from '@nestjs/common';
 import { EventBus } from '../bus.js';
 import { type BusOptions, type Diagnostic, formatDiagnostic } from '../options.js';
 import { Session } from '../session.js';
@@ -6,14 +12,17 @@ import { Session } from '../session.js';
 const METHODS = { debug: 'debug', info: 'log', warn: 'warn', error: 'error' } as const;
 
 /** The application's bus. EventBusModule opens it, and closes it with the application. */
-export class EventBusService extends EventBus
-  implements OnApplicationBootstrap, OnModuleDestroy, BeforeApplicationShutdown, OnApplicationShutdown {
+export class EventBusService
+  extends EventBus
+  implements OnApplicationBootstrap, OnModuleDestroy, BeforeApplicationShutdown, OnApplicationShutdown
+{
   #budgetMs = 0;
 
   /** @internal */
   static async open(options: BusOptions): Promise<EventBusService> {
     const nest = new Logger('EventBus');
-    const logger = options.logger ?? ((diagnostic: Diagnostic) => nest[METHODS[diagnostic.level]](formatDiagnostic(diagnostic)));
+    const logger =
+      options.logger ?? ((diagnostic: Diagnostic) => nest[METHODS[diagnostic.level]](formatDiagnostic(diagnostic)));
     const session = await Session.open({ ...options, logger });
     const service = new EventBusService(session);
     service.#budgetMs = session.shutdownTimeoutMs;

@@ -1,7 +1,13 @@
 import { createPublicKey, createSecretKey } from 'node:crypto';
 import { BlockList, isIP } from 'node:net';
 import {
-  type CanActivate, type ExecutionContext, ForbiddenException, Inject, Injectable, type OnModuleInit, UnauthorizedException,
+  type CanActivate,
+  type ExecutionContext,
+  ForbiddenException,
+  Inject,
+  Injectable,
+  type OnModuleInit,
+  UnauthorizedException,
 } from '@nestjs/common';
 import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
@@ -20,7 +26,13 @@ type Claims = Record<string, unknown>;
 
 const OPTIONS: OptionNames<OperatorOptions> = { allow: true, jwt: true, requestsPerMinute: true };
 const JWT_OPTIONS: OptionNames<OperatorJwtOptions> = {
-  secret: true, publicKey: true, jwksUrl: true, issuer: true, audience: true, roleClaim: true, role: true,
+  secret: true,
+  publicKey: true,
+  jwksUrl: true,
+  issuer: true,
+  audience: true,
+  roleClaim: true,
+  role: true,
 };
 const REQUESTS_PER_MINUTE = 600;
 const SECRET_BYTES_MIN = 32;
@@ -34,34 +46,57 @@ function allowlistOf(entries: readonly string[]): BlockList {
   for (const entry of entries) {
     const [, address = '', prefix] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(entry) ?? [];
     const bits = isIP(address) === 6 ? 128 : 32;
-    if (isIP(address) === 0 || Number(prefix) > bits) throw invalidArgument(`allow: '${entry}' is neither an address nor a network in CIDR form`);
+    if (isIP(address) === 0 || Number(prefix) > bits)
+      throw invalidArgument(`allow: '${entry}' is neither an address nor a network in CIDR form`);
     list.addSubnet(address, Number(prefix ?? bits), familyOf(address));
   }
   return list;
 }
 
-async function verifierOf({ secret, publicKey, jwksUrl, issuer, audience = 'trilha' }: OperatorJwtOptions): Promise<(token: string) => Promise<Claims>> {
+async function verifierOf({
+  secret,
+  publicKey,
+  jwksUrl,
+  issuer,
+  audience = 'trilha',
+}: OperatorJwtOptions): Promise<(token: string) => Promise<Claims>> {
   if ([secret, publicKey, jwksUrl].filter((key) => key !== undefined).length !== 1) {
     throw invalidArgument('jwt needs exactly one of secret, publicKey and jwksUrl');
   }
-  if (secret !== undefined && Buffer.byteLength(secret) < SECRET_BYTES_MIN) throw invalidArgument(`jwt.secret must have at least ${SECRET_BYTES_MIN} bytes`);
-  if (jwksUrl !== undefined && !(jwksUrl.startsWith('https://') && issuer)) throw invalidArgument('jwt.jwksUrl must be an https URL, and needs jwt.issuer');
+  if (secret !== undefined && Buffer.byteLength(secret) < SECRET_BYTES_MIN)
+    throw invalidArgument(`jwt.secret must have at least ${SECRET_BYTES_MIN} bytes`);
+  if (jwksUrl !== undefined && !(jwksUrl.startsWith('https://') && issuer))
+    throw invalidArgument('jwt.jwksUrl must be an https URL, and needs jwt.issuer');
   if (!audience) throw invalidArgument('jwt.audience must not be empty');
   const jose = await import('jose').catch((cause: unknown) => {
     const message = "the operator routes verify tokens with the package jose: run 'npm install jose'";
     throw new TrilhaError({ code: 'LIBRARY_MISSING', kind: 'unsupported', message }, { cause });
   });
-  const rules = { issuer, audience, algorithms: secret === undefined ? ASYMMETRIC : ['HS256'], requiredClaims: ['exp'], clockTolerance: CLOCK_SKEW_S };
+  const rules = {
+    issuer,
+    audience,
+    algorithms: secret === undefined ? ASYMMETRIC : ['HS256'],
+    requiredClaims: ['exp'],
+    clockTolerance: CLOCK_SKEW_S,
+  };
   if (jwksUrl !== undefined) {
     const keys = jose.createRemoteJWKSet(new URL(jwksUrl));
     return async (token) => (await jose.jwtVerify(token, keys, rules)).payload;
   }
-  const key = typeof publicKey === 'string' ? createPublicKey(publicKey) : publicKey ?? createSecretKey(secret as string, 'utf8');
+  const key =
+    typeof publicKey === 'string'
+      ? createPublicKey(publicKey)
+      : (publicKey ?? createSecretKey(secret as string, 'utf8'));
   return async (token) => (await jose.jwtVerify(token, key, rules)).payload;
 }
 
 function rolesOf(claims: Claims, claim: string): unknown[] {
-  const path = claim.startsWith('/') ? claim.slice(1).split('/').map((name) => name.replaceAll('~1', '/').replaceAll('~0', '~')) : [claim];
+  const path = claim.startsWith('/')
+    ? claim
+        .slice(1)
+        .split('/')
+        .map((name) => name.replaceAll('~1', '/').replaceAll('~0', '~'))
+    : [claim];
   const value = path.reduce<unknown>((parent, name) => (parent as Claims | undefined)?.[name], claims);
   return typeof value === 'string' && ['scope', 'scp'].includes(claim) ? value.split(' ') : [value].flat();
 }
@@ -78,7 +113,8 @@ export class PapelOperadorGuard implements CanActivate, OnModuleInit {
     refuseUnknownOptions('EventBusOperatorModule', options, OPTIONS);
     refuseUnknownOptions('jwt', options.jwt, JWT_OPTIONS);
     const { allow = [], requestsPerMinute = REQUESTS_PER_MINUTE } = options;
-    if (!Number.isInteger(requestsPerMinute) || requestsPerMinute < 1) throw invalidArgument('requestsPerMinute must be an integer from 1');
+    if (!Number.isInteger(requestsPerMinute) || requestsPerMinute < 1)
+      throw invalidArgument('requestsPerMinute must be an integer from 1');
     this.#jwt = options.jwt;
     this.#allowed = allowlistOf(allow);
     this.#requests = new RateLimit(requestsPerMinute);
@@ -102,7 +138,8 @@ export class PapelOperadorGuard implements CanActivate, OnModuleInit {
       response.header('WWW-Authenticate', 'Bearer');
       throw new UnauthorizedException();
     }
-    if (!rolesOf(claims, this.#jwt.roleClaim ?? 'role').includes(this.#jwt.role ?? 'admin')) throw new ForbiddenException();
+    if (!rolesOf(claims, this.#jwt.roleClaim ?? 'role').includes(this.#jwt.role ?? 'admin'))
+      throw new ForbiddenException();
     request.operator = { user: typeof claims.sub === 'string' ? claims.sub : undefined, address };
     return true;
   }

@@ -34,7 +34,10 @@ const TRANSIENT = /^(08|53|57|55P03)/;
 
 function layers(error: unknown): Wrapped[] {
   const found: Wrapped[] = [];
-  for (let layer = error as Wrapped | undefined; typeof layer === 'object' && layer !== null && found.length < WRAPPERS_MAX;) {
+  for (
+    let layer = error as Wrapped | undefined;
+    typeof layer === 'object' && layer !== null && found.length < WRAPPERS_MAX;
+  ) {
     found.push(layer);
     layer = layer.driverError ?? layer.meta?.driverAdapterError ?? layer.meta ?? layer.cause;
   }
@@ -57,8 +60,13 @@ export function sqlStateOf(error: unknown): string | undefined {
 
 /** @internal Whether a driver or ORM threw it. */
 export function isDatabaseError(error: unknown): boolean {
-  return layers(error).some((layer) => layer.severity !== undefined && layer.code !== undefined || layer.driverError !== undefined
-    || layer.query !== undefined && layer.params !== undefined || /^(PrismaClient|DriverAdapter|EntityNotFound)/.test(String(layer.name)));
+  return layers(error).some(
+    (layer) =>
+      (layer.severity !== undefined && layer.code !== undefined) ||
+      layer.driverError !== undefined ||
+      (layer.query !== undefined && layer.params !== undefined) ||
+      /^(PrismaClient|DriverAdapter|EntityNotFound)/.test(String(layer.name)),
+  );
 }
 
 /** @internal `what` names the operation that failed. */
@@ -68,19 +76,38 @@ export function databaseError(what: string, error: unknown): TrilhaError {
     const all = layers(error);
     const reason = all.map(({ code }) => code).find((code) => typeof code === 'string') ?? all[0]?.name;
     if (reason === 'P2028') {
-      return new TrilhaError({ code: 'NOT_IN_TRANSACTION', kind: 'usage',
-        message: `${what} failed: Prisma's transaction has ended, timed out or could not start (P2028)` });
+      return new TrilhaError({
+        code: 'NOT_IN_TRANSACTION',
+        kind: 'usage',
+        message: `${what} failed: Prisma's transaction has ended, timed out or could not start (P2028)`,
+      });
     }
-    const retriable = /^(ECONN|EPIPE|ETIMEDOUT|P10|P2024)/.test(String(reason)) || all.some(({ message }) => /^Connection terminated/.test(String(message)));
-    return new TrilhaError({ code: 'DATABASE_ERROR', kind: retriable ? 'unavailable' : 'internal', retriable,
-      message: `${what} failed: ${retriable ? 'the database is unreachable' : "the driver's message is withheld because it can quote data"} (${String(reason)})` });
+    const retriable =
+      /^(ECONN|EPIPE|ETIMEDOUT|P10|P2024)/.test(String(reason)) ||
+      all.some(({ message }) => /^Connection terminated/.test(String(message)));
+    return new TrilhaError({
+      code: 'DATABASE_ERROR',
+      kind: retriable ? 'unavailable' : 'internal',
+      retriable,
+      message: `${what} failed: ${retriable ? 'the database is unreachable' : "the driver's message is withheld because it can quote data"} (${String(reason)})`,
+    });
   }
   const { sqlstate } = server;
-  let message = WITHOUT_VALUES.test(sqlstate) ? server.message : "the server's message is withheld because it can quote data";
+  let message = WITHOUT_VALUES.test(sqlstate)
+    ? server.message
+    : "the server's message is withheld because it can quote data";
   let [code, kind] = KNOWN[sqlstate] ?? ['DATABASE_ERROR', TRANSIENT.test(sqlstate) ? 'unavailable' : 'invalid'];
   if (sqlstate === '23505' && message.includes('outbox_message')) [code, kind] = ['MESSAGE_ID_TAKEN', 'conflict'];
   if (sqlstate === '55000' && message.startsWith('LEASE_LOST')) [code, kind] = ['LEASE_LOST', 'conflict'];
-  if (sqlstate === '25P02') message = 'an earlier statement of this transaction failed and its error was caught, so nothing can be committed';
-  if (sqlstate === '3F000' || sqlstate === '42883') message += '; if the outbox is missing, create it with bus.installOutbox()';
-  return new TrilhaError({ code, kind, sqlstate, retriable: kind === 'unavailable', message: `${what} failed: ${message} (SQLSTATE ${sqlstate})` });
+  if (sqlstate === '25P02')
+    message = 'an earlier statement of this transaction failed and its error was caught, so nothing can be committed';
+  if (sqlstate === '3F000' || sqlstate === '42883')
+    message += '; if the outbox is missing, create it with bus.installOutbox()';
+  return new TrilhaError({
+    code,
+    kind,
+    sqlstate,
+    retriable: kind === 'unavailable',
+    message: `${what} failed: ${message} (SQLSTATE ${sqlstate})`,
+  });
 }

@@ -3,12 +3,15 @@ import { createRequire } from 'node:module';
 import { TrilhaError, invalidArgument } from '../errors.js';
 
 /** The transaction object of a pg Pool or Client, a PrismaClient, a TypeORM DataSource or a Drizzle database. */
-export type TransactionOf<D> =
-  D extends { $connect: unknown } ? Omit<D, '$connect' | '$disconnect' | '$on' | '$use' | '$extends'>
-  : D extends { createQueryRunner: unknown; manager: infer Manager } ? Manager
-  : D extends { transaction(work: (tx: infer Tx) => never): unknown } ? Tx
-  : D extends { query: unknown } ? Pick<D, 'query'>
-  : object;
+export type TransactionOf<D> = D extends { $connect: unknown }
+  ? Omit<D, '$connect' | '$disconnect' | '$on' | '$use' | '$extends'>
+  : D extends { createQueryRunner: unknown; manager: infer Manager }
+    ? Manager
+    : D extends { transaction(work: (tx: infer Tx) => never): unknown }
+      ? Tx
+      : D extends { query: unknown }
+        ? Pick<D, 'query'>
+        : object;
 
 export interface TransactionOptions {
   isolationLevel?: 'read committed' | 'repeatable read' | 'serializable';
@@ -95,11 +98,14 @@ let drizzleSql: DrizzleSql | undefined;
 
 function drizzleStatement(text: string, values: Values): unknown {
   const sql = (drizzleSql ??= (createRequire(__filename)('drizzle-orm') as { sql: DrizzleSql }).sql);
-  return sql.join(text.split(/\$(\d+)/).map((part, i) => (i % 2 === 0 ? sql.raw(part) : sql.param(values[Number(part) - 1]))));
+  return sql.join(
+    text.split(/\$(\d+)/).map((part, i) => (i % 2 === 0 ? sql.raw(part) : sql.param(values[Number(part) - 1]))),
+  );
 }
 
 /** The queries of Prisma and Drizzle are lazy: they start when then() is called. */
-const start = <T>(lazy: PromiseLike<T>): Promise<T> => new Promise((resolve, reject) => void lazy.then(resolve, reject));
+const start = <T>(lazy: PromiseLike<T>): Promise<T> =>
+  new Promise((resolve, reject) => void lazy.then(resolve, reject));
 
 /** @internal Refuses an outer client or a pool, whose statements would commit on their own. */
 export function connectionOf(transaction: object): Connection {
@@ -107,24 +113,43 @@ export function connectionOf(transaction: object): Connection {
   switch (libraryOf(tx)) {
     case 'prisma': {
       if (tx.$connect !== undefined) throw notInTransaction('the outer PrismaClient');
-      const { scopeState, txId: id } = (transaction as Record<symbol, { scopeState?: object; txId?: string } | undefined>)[PRISMA_SCOPE] ?? {};
+      const { scopeState, txId: id } =
+        (transaction as Record<symbol, { scopeState?: object; txId?: string } | undefined>)[PRISMA_SCOPE] ?? {};
       const known = id !== undefined && typeof tx._engine?.transaction === 'function';
-      return { key: scopeState ?? tx, knownOpen: true, prisma: known ? { engine: tx._engine, id } : undefined,
-        query: (sql, values) => start(tx.$queryRawUnsafe(sql, ...values)) };
+      return {
+        key: scopeState ?? tx,
+        knownOpen: true,
+        prisma: known ? { engine: tx._engine, id } : undefined,
+        query: (sql, values) => start(tx.$queryRawUnsafe(sql, ...values)),
+      };
     }
     case 'typeorm': {
       const runner = tx.queryRunner ?? tx;
       if (runner.isTransactionActive !== true) throw notInTransaction('this DataSource, EntityManager or QueryRunner');
-      return { key: runner, knownOpen: true, client: runner.databaseConnection, query: (sql, values) => tx.query(sql, values) as Promise<Row[]> };
+      return {
+        key: runner,
+        knownOpen: true,
+        client: runner.databaseConnection,
+        query: (sql, values) => tx.query(sql, values) as Promise<Row[]>,
+      };
     }
     case 'drizzle':
       if (tx.rollback === undefined) throw notInTransaction('the outer Drizzle database');
-      return { key: tx.session, knownOpen: false, client: tx.session.client,
-        query: (sql, values) => start(tx.execute(drizzleStatement(sql, values))).then((result) => ('rows' in result ? result.rows : result)) };
+      return {
+        key: tx.session,
+        knownOpen: false,
+        client: tx.session.client,
+        query: (sql, values) =>
+          start(tx.execute(drizzleStatement(sql, values))).then((result) => ('rows' in result ? result.rows : result)),
+      };
     case 'pg':
       if (tx.totalCount !== undefined) throw notInTransaction('a Pool');
-      return { key: tx, knownOpen: tx.getTransactionStatus?.() === 'T', client: transaction,
-        query: async (sql, values) => (await tx.query(sql, values) as { rows: Row[] }).rows };
+      return {
+        key: tx,
+        knownOpen: tx.getTransactionStatus?.() === 'T',
+        client: transaction,
+        query: async (sql, values) => ((await tx.query(sql, values)) as { rows: Row[] }).rows,
+      };
   }
 }
 
@@ -133,7 +158,9 @@ const busyClients = new WeakSet<object>();
 async function pgTransaction(db: Required<Shapes>, work: Work, level: string | undefined): Promise<unknown> {
   const pooled = db.totalCount !== undefined;
   if (!pooled && (busyClients.has(db) || ['T', 'E'].includes(db.getTransactionStatus?.() ?? ''))) {
-    throw invalidArgument('this pg Client is already in a transaction: use a Pool for concurrent transactions, and SAVEPOINT to nest');
+    throw invalidArgument(
+      'this pg Client is already in a transaction: use a Pool for concurrent transactions, and SAVEPOINT to nest',
+    );
   }
   const client = (pooled ? await db.connect() : db) as Required<Shapes>;
   let broken = false;
@@ -156,23 +183,45 @@ async function pgTransaction(db: Required<Shapes>, work: Work, level: string | u
   }
 }
 
-const PRISMA_LEVELS = { 'read committed': 'ReadCommitted', 'repeatable read': 'RepeatableRead', serializable: 'Serializable' };
+const PRISMA_LEVELS = {
+  'read committed': 'ReadCommitted',
+  'repeatable read': 'RepeatableRead',
+  serializable: 'Serializable',
+};
 
 /** @internal Runs `work` in a new top-level transaction of the library that `database` belongs to. */
-export function begin(database: object, work: Work, { isolationLevel, timeoutMs, maxWaitMs }: TransactionOptions): Promise<unknown> {
+export function begin(
+  database: object,
+  work: Work,
+  { isolationLevel, timeoutMs, maxWaitMs }: TransactionOptions,
+): Promise<unknown> {
   const db = database as Required<Shapes>;
   const library = libraryOf(db);
   if (isolationLevel !== undefined && !Object.hasOwn(PRISMA_LEVELS, isolationLevel)) {
     throw invalidArgument(`isolationLevel must be one of: ${Object.keys(PRISMA_LEVELS).join(', ')}`);
   }
-  if (library !== 'prisma' && (timeoutMs ?? maxWaitMs) !== undefined) throw invalidArgument('timeoutMs and maxWaitMs apply to Prisma only');
-  const nested = { prisma: db.$connect === undefined, typeorm: (db.queryRunner ?? db).isTransactionActive, drizzle: db.rollback, pg: false };
-  if (nested[library]) throw invalidArgument("transaction() takes the outer client; to nest, use the ORM's own nested transaction or SAVEPOINT");
+  if (library !== 'prisma' && (timeoutMs ?? maxWaitMs) !== undefined)
+    throw invalidArgument('timeoutMs and maxWaitMs apply to Prisma only');
+  const nested = {
+    prisma: db.$connect === undefined,
+    typeorm: (db.queryRunner ?? db).isTransactionActive,
+    drizzle: db.rollback,
+    pg: false,
+  };
+  if (nested[library])
+    throw invalidArgument(
+      "transaction() takes the outer client; to nest, use the ORM's own nested transaction or SAVEPOINT",
+    );
   switch (library) {
     case 'prisma':
-      return db.$transaction(work, { isolationLevel: isolationLevel && PRISMA_LEVELS[isolationLevel], timeout: timeoutMs, maxWait: maxWaitMs });
+      return db.$transaction(work, {
+        isolationLevel: isolationLevel && PRISMA_LEVELS[isolationLevel],
+        timeout: timeoutMs,
+        maxWait: maxWaitMs,
+      });
     case 'typeorm':
-      if (db.transaction === undefined) throw invalidArgument('transaction() takes a DataSource or an EntityManager, not a QueryRunner');
+      if (db.transaction === undefined)
+        throw invalidArgument('transaction() takes a DataSource or an EntityManager, not a QueryRunner');
       return isolationLevel === undefined ? db.transaction(work) : db.transaction(isolationLevel.toUpperCase(), work);
     case 'drizzle':
       return db.transaction(work, isolationLevel && { isolationLevel });

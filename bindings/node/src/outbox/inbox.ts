@@ -33,10 +33,17 @@ export interface InboxMessage {
 }
 
 /** A duplicate has the effect's first result, parsed from JSON. After 'conflict' and 'held' the effect has not run. */
-export type InboxResult<R> = { outcome: 'new'; result: R } | { outcome: 'duplicate'; result: unknown } | { outcome: 'conflict' | 'held' };
+export type InboxResult<R> =
+  { outcome: 'new'; result: R } | { outcome: 'duplicate'; result: unknown } | { outcome: 'conflict' | 'held' };
 
 const OPTIONS: OptionNames<InboxOptions> = {
-  schema: true, consumer: true, ordered: true, isolationLevel: true, timeoutMs: true, maxWaitMs: true, onAfterCommitError: true,
+  schema: true,
+  consumer: true,
+  ordered: true,
+  isolationLevel: true,
+  timeoutMs: true,
+  maxWaitMs: true,
+  onAfterCommitError: true,
 };
 const KEY = '$1::text, $2::text, $3::text::uuid, $4::text';
 
@@ -67,7 +74,9 @@ export class Inbox<D extends object> {
     this.#consumer = consumer;
     this.#ordered = ordered;
     this.#transaction = rest;
-    const accept = ordered ? `inbox_accept_ordered(${KEY}, $5::text, $6::text, $7::text::bigint, $8::text::bigint)` : `inbox_accept(${KEY})`;
+    const accept = ordered
+      ? `inbox_accept_ordered(${KEY}, $5::text, $6::text, $7::text::bigint, $8::text::bigint)`
+      : `inbox_accept(${KEY})`;
     this.#accept = `SELECT a.outcome, a.result FROM ${quoteSchema(schema)}.${accept} a`;
     // Prisma cannot read a column of type void.
     this.#finish = `SELECT 'done' AS done FROM ${quoteSchema(schema)}.inbox_finish(${KEY})`;
@@ -86,7 +95,10 @@ export class Inbox<D extends object> {
     if (outcome !== 'new') return { outcome: outcome as 'conflict' | 'held' };
     const result = await effect();
     if (result !== undefined) {
-      await statement('the inbox', tx, this.#finish, [...values.slice(0, 3), serializePayload(result, () => "the effect's result")]);
+      await statement('the inbox', tx, this.#finish, [
+        ...values.slice(0, 3),
+        serializePayload(result, () => "the effect's result"),
+      ]);
     }
     return { outcome, result };
   }
@@ -94,24 +106,44 @@ export class Inbox<D extends object> {
   /** Returns a relay's handler that runs the effect once. A conflict is a dead letter at once; a held message is retried. */
   handler(effect: (tx: TransactionOf<D>, envelope: OutboxEnvelope, delivery: Delivery) => unknown): OutboxHandler {
     return async (envelope, delivery) => {
-      const { outcome } = await withoutData(this.process(envelope, async (tx) => void (await effect(tx, envelope, delivery))));
+      const { outcome } = await withoutData(
+        this.process(envelope, async (tx) => void (await effect(tx, envelope, delivery))),
+      );
       if (outcome === 'held') {
-        throw new TrilhaError({ code: 'INBOX_HELD', kind: 'conflict', retriable: true, message: "the aggregate's previous message has not been accepted" });
+        throw new TrilhaError({
+          code: 'INBOX_HELD',
+          kind: 'conflict',
+          retriable: true,
+          message: "the aggregate's previous message has not been accepted",
+        });
       }
       if (outcome === 'conflict') {
         const message = 'the inbox has accepted this message id, or its sequence number, with different content';
-        throw Object.assign(new TrilhaError({ code: 'INBOX_CONFLICT', kind: 'conflict', message }), { permanent: true });
+        throw Object.assign(new TrilhaError({ code: 'INBOX_CONFLICT', kind: 'conflict', message }), {
+          permanent: true,
+        });
       }
     };
   }
 
   #values(message: InboxMessage): Values {
-    const digest = message?.payload_sha256 ?? (message?.body === undefined ? undefined : createHash('sha256').update(message.body).digest('hex'));
+    const digest =
+      message?.payload_sha256 ??
+      (message?.body === undefined ? undefined : createHash('sha256').update(message.body).digest('hex'));
     if (digest === undefined) throw invalidArgument('a message for the inbox needs payload_sha256 or body');
-    const key = [textValue('tenant_id', message.tenant_id ?? 'default'), this.#consumer, textValue('message_id', message.message_id),
-      textValue('payload_sha256', digest)];
+    const key = [
+      textValue('tenant_id', message.tenant_id ?? 'default'),
+      this.#consumer,
+      textValue('message_id', message.message_id),
+      textValue('payload_sha256', digest),
+    ];
     if (!this.#ordered) return key;
-    return [...key, textValue('aggregate_type', message.aggregate_type), textValue('aggregate_key', message.aggregate_key),
-      message.aggregate_sequence?.toString() ?? null, message.previous_sequence?.toString() ?? null];
+    return [
+      ...key,
+      textValue('aggregate_type', message.aggregate_type),
+      textValue('aggregate_key', message.aggregate_key),
+      message.aggregate_sequence?.toString() ?? null,
+      message.previous_sequence?.toString() ?? null,
+    ];
   }
 }

@@ -1,5 +1,10 @@
 import {
-  ConfigurableModuleBuilder, Inject, Injectable, Module, type OnApplicationBootstrap, SetMetadata,
+  ConfigurableModuleBuilder,
+  Inject,
+  Injectable,
+  Module,
+  type OnApplicationBootstrap,
+  SetMetadata,
 } from '@nestjs/common';
 import { DiscoveryModule, DiscoveryService, MetadataScanner, Reflector } from '@nestjs/core';
 import { invalidArgument } from '../errors.js';
@@ -21,7 +26,14 @@ export interface OutboxModuleOptions extends OutboxOptions {
   relay?: false | Omit<RelayOptions, 'schema' | 'url'>;
 }
 
-const OPTIONS: OptionNames<OutboxModuleOptions> = { schema: true, origin: true, tenant_id: true, url: true, install: true, relay: true };
+const OPTIONS: OptionNames<OutboxModuleOptions> = {
+  schema: true,
+  origin: true,
+  tenant_id: true,
+  url: true,
+  install: true,
+  relay: true,
+};
 const DESTINATION = 'trilha:outbox-destination';
 
 interface Target {
@@ -34,10 +46,14 @@ function targetsOf(method: unknown): Target[] {
 }
 
 /** Makes a provider's method the handler of a destination; repeat it for more. With several outboxes, `schema` says whose. */
-export const OnOutboxMessage = (destination: string, schema?: string): MethodDecorator => (target, name, descriptor) =>
-  SetMetadata(DESTINATION, [...targetsOf(descriptor.value), { destination, schema }])(target, name, descriptor);
+export const OnOutboxMessage =
+  (destination: string, schema?: string): MethodDecorator =>
+  (target, name, descriptor) =>
+    SetMetadata(DESTINATION, [...targetsOf(descriptor.value), { destination, schema }])(target, name, descriptor);
 
-const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<OutboxModuleOptions>({ moduleName: 'Outbox' })
+const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<OutboxModuleOptions>({
+  moduleName: 'Outbox',
+})
   .setFactoryMethodName('createOutboxOptions')
   .setExtras({ isGlobal: false }, (definition, { isGlobal }) => ({ ...definition, global: isGlobal }))
   .build();
@@ -65,16 +81,21 @@ class RelayStarter implements OnApplicationBootstrap {
     if (relay === false) return;
     const handlers = new Map(Object.entries(relay?.handlers ?? {}));
     for (const [destination, handler] of this.#decoratedHandlers()) {
-      if (handlers.has(destination)) throw invalidArgument(`the destination '${destination}' has two handlers: route the type to two destinations`);
-      handlers.set(destination, (envelope, delivery) => withoutData((async () => completionOf(handler(envelope, delivery), delivery))()));
+      if (handlers.has(destination))
+        throw invalidArgument(`the destination '${destination}' has two handlers: route the type to two destinations`);
+      handlers.set(destination, (envelope, delivery) =>
+        withoutData((async () => completionOf(handler(envelope, delivery), delivery))()),
+      );
     }
     if (handlers.size === 0 && relay?.busDestination === undefined) {
-      throw invalidArgument('the relay has no destination: add an @OnOutboxMessage() method or relay.busDestination, or set relay: false');
+      throw invalidArgument(
+        'the relay has no destination: add an @OnOutboxMessage() method or relay.busDestination, or set relay: false',
+      );
     }
     this.outbox.startRelay(this.bus, { ...relay, url, handlers: Object.fromEntries(handlers) });
   }
 
-  * #decoratedHandlers(): Generator<[string, OutboxHandler]> {
+  *#decoratedHandlers(): Generator<[string, OutboxHandler]> {
     const scanner = new MetadataScanner();
     const seen = new Set<unknown>();
     for (const wrapper of [...this.discovery.getProviders(), ...this.discovery.getControllers()]) {
@@ -98,7 +119,10 @@ class RelayStarter implements OnApplicationBootstrap {
 /** Provides Outbox and runs its relay. Import it with register() or registerAsync(), once for each outbox. It needs EventBusModule. */
 @Module({
   imports: [DiscoveryModule],
-  providers: [{ provide: Outbox, inject: [MODULE_OPTIONS_TOKEN, EventBusService], useFactory: createOutbox }, RelayStarter],
+  providers: [
+    { provide: Outbox, inject: [MODULE_OPTIONS_TOKEN, EventBusService], useFactory: createOutbox },
+    RelayStarter,
+  ],
   exports: [Outbox],
 })
 export class OutboxModule extends ConfigurableModuleClass {}

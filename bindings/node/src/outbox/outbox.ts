@@ -50,8 +50,19 @@ export interface Enqueued {
 const OPTIONS: OptionNames<OutboxOptions> = { schema: true, origin: true, tenant_id: true };
 /** In the order of outbox_enqueue's parameters. */
 const MEMBERS: OptionNames<OutboxMessage> = {
-  tenant_id: true, aggregate_type: true, aggregate_key: true, message_type: true, version: true, payload: true, origin: true,
-  correlation_id: true, message_id: true, company_id: true, causation_id: true, traceparent: true, occurred_at: true,
+  tenant_id: true,
+  aggregate_type: true,
+  aggregate_key: true,
+  message_type: true,
+  version: true,
+  payload: true,
+  origin: true,
+  correlation_id: true,
+  message_id: true,
+  company_id: true,
+  causation_id: true,
+  traceparent: true,
+  occurred_at: true,
 };
 const NAMES = Object.keys(MEMBERS) as (keyof OutboxMessage)[];
 const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
@@ -72,7 +83,8 @@ export function textValue(name: string, value: unknown): string | null {
     throw invalidArgument(`${name} must be a string of well-formed Unicode without NUL`);
   }
   if (UUIDS.includes(name) && !UUID.test(value)) throw invalidArgument(`${name} must be a UUID`);
-  if (name === 'occurred_at' && !INSTANT.test(value)) throw invalidArgument('occurred_at must be a valid Date, or ISO 8601 with Z or an offset');
+  if (name === 'occurred_at' && !INSTANT.test(value))
+    throw invalidArgument('occurred_at must be a valid Date, or ISO 8601 with Z or an offset');
   return value;
 }
 
@@ -86,7 +98,9 @@ export class Outbox {
   constructor(options: OutboxOptions) {
     refuseUnknownOptions('Outbox', options, OPTIONS);
     this.#options = { ...options };
-    const casts = NAMES.map((name, i) => `$${i + 1}::text${UUIDS.includes(name) ? '::uuid' : name === 'occurred_at' ? '::timestamptz' : ''}`);
+    const casts = NAMES.map(
+      (name, i) => `$${i + 1}::text${UUIDS.includes(name) ? '::uuid' : name === 'occurred_at' ? '::timestamptz' : ''}`,
+    );
     this.#sql = `SELECT e.message_id::text, e.aggregate_sequence::text FROM ${quoteSchema(options.schema)}.outbox_enqueue(${casts.join(', ')}) e`;
   }
 
@@ -105,8 +119,10 @@ export class Outbox {
     } catch (error) {
       refusal = error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw');
     }
-    const enqueued = statement('enqueue', tx, this.#sql, values, refusal)
-      .then((row) => ({ message_id: row.message_id as string, aggregate_sequence: BigInt(row.aggregate_sequence as string) }));
+    const enqueued = statement('enqueue', tx, this.#sql, values, refusal).then((row) => ({
+      message_id: row.message_id as string,
+      aggregate_sequence: BigInt(row.aggregate_sequence as string),
+    }));
     if (watched) enqueued.catch(() => undefined); // transaction() reports it
     return enqueued;
   }
@@ -132,7 +148,7 @@ export class Outbox {
       correlation_id: message.correlation_id ?? parent?.correlacao_id ?? randomUUID(),
       causation_id: message.causation_id ?? parent?.event_id,
       traceparent: message.traceparent ?? activeTrace()?.traceparent ?? parent?.traceparent,
-      occurred_at: message.occurred_at instanceof Date ? message.occurred_at.toJSON() ?? '' : message.occurred_at,
+      occurred_at: message.occurred_at instanceof Date ? (message.occurred_at.toJSON() ?? '') : message.occurred_at,
       payload: serializePayload(message.payload, () => `${message.message_type}@${version}`),
     };
     return NAMES.map((name) => (name === 'payload' ? complete.payload : textValue(name, complete[name])));

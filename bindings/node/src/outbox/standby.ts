@@ -27,7 +27,8 @@ async function writeWalRecord(connection: Connection): Promise<void> {
 export class StandbyWait {
   #connection: Connection | undefined;
   #cancelled = false;
-  readonly #onNotice = ({ routine }: { routine?: string }): void => void (this.#cancelled ||= routine === 'SyncRepWaitForLSN');
+  readonly #onNotice = ({ routine }: { routine?: string }): void =>
+    void (this.#cancelled ||= routine === 'SyncRepWaitForLSN');
 
   /** Call it just before the commit, and stop() after it. */
   async start(connection: Connection): Promise<void> {
@@ -48,8 +49,9 @@ export class StandbyWait {
   /** PostgreSQL reports success for a commit whose wait was cancelled, and only warns. */
   check(): void {
     if (!this.#cancelled) return;
-    const message = 'the primary committed, but its wait for the synchronous standby was cancelled, so a failover may lose the transaction: '
-      + 'check the standby, and retry it if it is idempotent';
+    const message =
+      'the primary committed, but its wait for the synchronous standby was cancelled, so a failover may lose the transaction: ' +
+      'check the standby, and retry it if it is idempotent';
     throw new TrilhaError({ code: 'COMMIT_UNKNOWN', kind: 'outcome unknown', message });
   }
 }

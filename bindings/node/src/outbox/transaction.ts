@@ -3,7 +3,14 @@ import type { Delivery } from '../delivery.js';
 import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import {
-  type Connection, type PrismaEngine, type Row, type TransactionOf, type TransactionOptions, type Values, begin, connectionOf,
+  type Connection,
+  type PrismaEngine,
+  type Row,
+  type TransactionOf,
+  type TransactionOptions,
+  type Values,
+  begin,
+  connectionOf,
   notInTransaction,
 } from './database.js';
 import { databaseError, isDatabaseError } from './database-errors.js';
@@ -24,7 +31,12 @@ interface Watch {
   wakes: Set<() => void>;
 }
 
-const OPTIONS: OptionNames<WatchedTransactionOptions> = { isolationLevel: true, timeoutMs: true, maxWaitMs: true, onAfterCommitError: true };
+const OPTIONS: OptionNames<WatchedTransactionOptions> = {
+  isolationLevel: true,
+  timeoutMs: true,
+  maxWaitMs: true,
+  onAfterCommitError: true,
+};
 
 // Both settings are local to the transaction, and ROLLBACK TO restores them, whoever made the savepoint.
 const MARK_OPEN = "SELECT pg_catalog.set_config('trilha.in_transaction', 'on', true) AS mark";
@@ -39,20 +51,29 @@ const ignore = (): void => undefined;
 /** Queues `step` behind Trilha's other statements. transaction() reports a failure that nobody awaits. */
 function enlist<T>(watch: Watch, step: () => Promise<T>): Promise<T> {
   const result = watch.pending === undefined ? step() : watch.pending.then(step);
-  const pending = result.then(ignore, (error) => {
-    if (error?.code !== 'TRANSACTION_ABORTED') watch.failure = error;
-  }).then(() => {
-    if (watch.pending === pending) watch.pending = undefined;
-  });
+  const pending = result
+    .then(ignore, (error) => {
+      if (error?.code !== 'TRANSACTION_ABORTED') watch.failure = error;
+    })
+    .then(() => {
+      if (watch.pending === pending) watch.pending = undefined;
+    });
   watch.pending = pending;
   return result;
 }
 
-async function queryRow(what: string, connection: Connection, open: boolean, sql: string, values: Values): Promise<Row> {
+async function queryRow(
+  what: string,
+  connection: Connection,
+  open: boolean,
+  sql: string,
+  values: Values,
+): Promise<Row> {
   let rows: Row[];
   try {
     // Both statements are queued at once, so that the caller's COMMIT cannot come between them.
-    rows = open ? await connection.query(sql, values)
+    rows = open
+      ? await connection.query(sql, values)
       : (await Promise.all([connection.query(MARK_OPEN, []), connection.query(sql + IF_OPEN, values)]))[1];
   } catch (error) {
     throw databaseError(what, error);
@@ -72,7 +93,12 @@ const prismaWatches = new WeakMap<PrismaEngine, PrismaWatches>();
 function guardCommits(engine: PrismaEngine): PrismaWatches {
   const watched: PrismaWatches = new Map();
   const original = engine.transaction.bind(engine);
-  async function settle(action: 'commit' | 'rollback', id: string | undefined, watch: Watch, connection: Connection): Promise<void> {
+  async function settle(
+    action: 'commit' | 'rollback',
+    id: string | undefined,
+    watch: Watch,
+    connection: Connection,
+  ): Promise<void> {
     while (watch.pending !== undefined) await watch.pending;
     watched.delete(id);
     if (action === 'commit' && watch.failure !== undefined) await checkBeforeCommit(connection, watch);
@@ -86,14 +112,20 @@ function guardCommits(engine: PrismaEngine): PrismaWatches {
   return watched;
 }
 
-function enlistInPrisma<T>(connection: Connection, engine: PrismaEngine, id: string, step: () => Promise<T>): Promise<T> {
+function enlistInPrisma<T>(
+  connection: Connection,
+  engine: PrismaEngine,
+  id: string,
+  step: () => Promise<T>,
+): Promise<T> {
   const watched = prismaWatches.get(engine) ?? guardCommits(engine);
   const watch = watched.get(id)?.watch ?? newWatch();
   watched.set(id, { watch, connection });
   const result = enlist(watch, step);
   void watch.pending?.then(() => {
     // Nothing will commit or roll back a transaction that has ended.
-    const needed = watch.pending !== undefined || (watch.failure !== undefined && watch.failure.code !== 'NOT_IN_TRANSACTION');
+    const needed =
+      watch.pending !== undefined || (watch.failure !== undefined && watch.failure.code !== 'NOT_IN_TRANSACTION');
     if (!needed && watched.get(id)?.watch === watch) watched.delete(id);
   });
   return result;
@@ -107,10 +139,14 @@ function enlistInPrisma<T>(connection: Connection, engine: PrismaEngine, id: str
 export function statement(what: string, tx: object, sql: string, values: Values, refusal?: TrilhaError): Promise<Row> {
   const connection = connectionOf(tx);
   const watch = watches.get(connection.key);
-  const step = (): Promise<Row> => queryRow(what, connection, connection.knownOpen || watch !== undefined, sql, values)
-    .catch((error) => Promise.reject(error.code === 'NOT_IN_TRANSACTION' ? error : refusal ?? error));
+  const step = (): Promise<Row> =>
+    queryRow(what, connection, connection.knownOpen || watch !== undefined, sql, values).catch((error) =>
+      Promise.reject(error.code === 'NOT_IN_TRANSACTION' ? error : (refusal ?? error)),
+    );
   if (watch !== undefined) return enlist(watch, step);
-  return connection.prisma === undefined ? step() : enlistInPrisma(connection, connection.prisma.engine, connection.prisma.id, step);
+  return connection.prisma === undefined
+    ? step()
+    : enlistInPrisma(connection, connection.prisma.engine, connection.prisma.id, step);
 }
 
 /** @internal Returns false if transaction() did not begin `tx`. Otherwise `wake` runs after the commit. */
@@ -127,7 +163,10 @@ export async function afterCommit(tx: object, callback: () => unknown): Promise<
   if (typeof callback !== 'function') throw invalidArgument('afterCommit takes a function');
   const connection = connectionOf(tx);
   const watch = watches.get(connection.key);
-  if (watch === undefined) throw invalidArgument("afterCommit needs the tx of a running transaction(db, work): an ORM's own transaction does not report its commit");
+  if (watch === undefined)
+    throw invalidArgument(
+      "afterCommit needs the tx of a running transaction(db, work): an ORM's own transaction does not report its commit",
+    );
   const entry = { run: callback, previous: 0 };
   const number = watch.callbacks.push(entry);
   await enlist(watch, async () => {
@@ -136,24 +175,35 @@ export async function afterCommit(tx: object, callback: () => unknown): Promise<
 }
 
 /** Returns the callbacks that were not rolled back. It fails in an aborted transaction, whose COMMIT would not. */
-async function checkBeforeCommit(connection: Connection, watch: Watch, standby?: StandbyWait): Promise<(() => unknown)[]> {
+async function checkBeforeCommit(
+  connection: Connection,
+  watch: Watch,
+  standby?: StandbyWait,
+): Promise<(() => unknown)[]> {
   let row: Row;
   try {
     row = await queryRow('the commit', connection, true, `${LAST_CALLBACK}, ${STANDBYS}`, []);
   } catch (error) {
     const { code, kind, message, sqlstate } = error as TrilhaError;
     if (code !== 'TRANSACTION_ABORTED' || watch.failure === undefined) throw error;
-    throw new TrilhaError({ code, kind, sqlstate, retriable: watch.failure.retriable, message: `${message}; ${watch.failure.message}` },
-      { cause: watch.failure });
+    throw new TrilhaError(
+      { code, kind, sqlstate, retriable: watch.failure.retriable, message: `${message}; ${watch.failure.message}` },
+      { cause: watch.failure },
+    );
   }
   if (row.standbys) await standby?.start(connection);
   const survivors = [];
-  for (let entry = watch.callbacks[Number(row.mark) - 1]; entry !== undefined; entry = watch.callbacks[entry.previous - 1]) survivors.push(entry.run);
+  for (
+    let entry = watch.callbacks[Number(row.mark) - 1];
+    entry !== undefined;
+    entry = watch.callbacks[entry.previous - 1]
+  )
+    survivors.push(entry.run);
   return survivors.reverse();
 }
 
 function warn(error: unknown): void {
-  const { message } = isDatabaseError(error) ? databaseError('a statement', error) : Object(error) as Error;
+  const { message } = isDatabaseError(error) ? databaseError('a statement', error) : (Object(error) as Error);
   process.emitWarning(`an afterCommit callback failed: ${message ?? String(error)}`, { code: 'TRILHA_AFTER_COMMIT' });
 }
 
@@ -164,26 +214,33 @@ function warn(error: unknown): void {
  * a savepoint, and with COMMIT_UNKNOWN if the wait for a synchronous standby was cancelled.
  * What `work` throws is passed on unchanged.
  */
-export async function transaction<D extends object, R>(db: D, work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
-  options: WatchedTransactionOptions = {}): Promise<R> {
+export async function transaction<D extends object, R>(
+  db: D,
+  work: (tx: TransactionOf<D>) => R | PromiseLike<R>,
+  options: WatchedTransactionOptions = {},
+): Promise<R> {
   refuseUnknownOptions('transaction', options, OPTIONS);
   const watch = newWatch();
   const standby = new StandbyWait();
   let callbacks: (() => unknown)[] = [];
-  const committed = await begin(db, async (tx) => {
-    const connection = connectionOf(tx);
-    let result: R;
-    watches.set(connection.key, watch);
-    try {
-      result = await work(tx as TransactionOf<D>);
-    } finally {
-      // Also before a rollback: a statement that ran after it would commit on its own.
-      while (watch.pending !== undefined) await watch.pending;
-      watches.delete(connection.key);
-    }
-    callbacks = await checkBeforeCommit(connection, watch, standby);
-    return result;
-  }, options).finally(() => standby.stop());
+  const committed = await begin(
+    db,
+    async (tx) => {
+      const connection = connectionOf(tx);
+      let result: R;
+      watches.set(connection.key, watch);
+      try {
+        result = await work(tx as TransactionOf<D>);
+      } finally {
+        // Also before a rollback: a statement that ran after it would commit on its own.
+        while (watch.pending !== undefined) await watch.pending;
+        watches.delete(connection.key);
+      }
+      callbacks = await checkBeforeCommit(connection, watch, standby);
+      return result;
+    },
+    options,
+  ).finally(() => standby.stop());
   standby.check();
   for (const wake of watch.wakes) wake();
   for (const callback of callbacks) {
@@ -212,11 +269,21 @@ export async function withoutData<R>(running: Promise<R>): Promise<R> {
  *
  * `db` must be connected to the bus's PostgreSQL database. Start the consumer with `guarantee: 'atomic'`.
  */
-export function atomicHandler<D extends object, E>(db: D, effect: (tx: TransactionOf<D>, evento: E, delivery: Delivery) => unknown,
-  options?: WatchedTransactionOptions): (evento: E, delivery: Delivery) => Promise<void> {
-  const handler = (evento: E, delivery: Delivery): Promise<void> => withoutData(transaction(db, async (tx) => {
-    await effect(tx, evento, delivery);
-    await delivery.confirm((sql, values) => statement('moving the cursor', tx as object, sql, values));
-  }, options));
+export function atomicHandler<D extends object, E>(
+  db: D,
+  effect: (tx: TransactionOf<D>, evento: E, delivery: Delivery) => unknown,
+  options?: WatchedTransactionOptions,
+): (evento: E, delivery: Delivery) => Promise<void> {
+  const handler = (evento: E, delivery: Delivery): Promise<void> =>
+    withoutData(
+      transaction(
+        db,
+        async (tx) => {
+          await effect(tx, evento, delivery);
+          await delivery.confirm((sql, values) => statement('moving the cursor', tx as object, sql, values));
+        },
+        options,
+      ),
+    );
   return Object.defineProperty(handler, 'name', { value: effect.name });
 }
