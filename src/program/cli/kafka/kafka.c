@@ -5,6 +5,7 @@
 #include "cli/core/stop.h"
 #include "cli/kafka/settings.h"
 #include "cli/serve/serve_internal.h"
+#include "cli/service/supervisor.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
@@ -54,25 +55,18 @@ static int run_topics(trilha_cli *cli, const trilha_cli_args *args) {
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
 }
 
-static void stop_forwarder(void *user) {
-  trilha_consumer_stop(user);
-}
-
 static int run_forward(trilha_cli *cli, const trilha_cli_args *args) {
-  trilha *handle = NULL;
-  trilha_consumer *forwarder = NULL;
-  trilha_cli_stop stop = {.signals = -1, .wake = -1};
+  trilha_foreground foreground = {.once = trilha_cli_has(args, "once")};
+  trilha_plan plan = {.cli = cli, .foreground = &foreground, .kind = &trilha_part_kind_kafka};
   trilha_error error = {0};
   trilha_cli_stop_hold();
-  const int code = trilha_cli_open_with_kafka(cli, true, &handle);
+  const int code = trilha_cli_open_with_kafka(cli, true, &foreground.log);
   if (code != TRILHA_EXIT_OK) return code;
-  trilha_status status = trilha_kafka_forwarder_new(handle, trilha_cli_has(args, "once"), &forwarder, &error);
-  if (status == TRILHA_OK) status = trilha_cli_stop_watch(&stop, stop_forwarder, forwarder, &error);
   trilha_cli_come_to_rest();
-  if (status == TRILHA_OK) status = trilha_consumer_run(forwarder, &error);
-  trilha_cli_stop_done(&stop);
-  trilha_consumer_free(forwarder);
-  trilha_close(handle);
+  trilha_status status = trilha_plan_add(&plan, &(trilha_part_spec){.name = "forward"}, &error);
+  if (status == TRILHA_OK) status = trilha_supervisor_run(&plan, &error);
+  trilha_plan_done(&plan);
+  trilha_close(foreground.log);
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
 }
 

@@ -26,7 +26,7 @@ static trilha_status open_transport(const trilha_part *part, const trilha_config
   return check_settings(part, error);
 }
 
-static trilha_status connect_transport(const trilha_part *part, trilha_transport *transport, void **state,
+static trilha_status connect_transport(trilha_part *part, trilha_transport *transport, void **state,
                                        trilha_error *error) {
   TRILHA_BUFFER_SCOPED settings = {0};
   trilha_kafka_producer *producer = NULL;
@@ -47,7 +47,6 @@ const trilha_transport_kind trilha_transport_kind_kafka = {"kafka", open_transpo
 /* --- the parts -------------------------------------------------------------------------------------------------- */
 
 typedef struct running {
-  trilha *handle;
   _Atomic(trilha_consumer *) forwarder;
 } running;
 
@@ -70,16 +69,17 @@ static trilha_status plan_parts(trilha_plan *plan, const trilha_config *config, 
 
 static trilha_status open_part(trilha_part *part, trilha_error *error) {
   part->state = calloc(1, sizeof(running));
-  return part->state == NULL ? trilha_error_no_memory(error) : check_settings(part, error);
+  if (part->state == NULL) return trilha_error_no_memory(error);
+  return part->foreground != NULL ? TRILHA_OK : check_settings(part, error);
 }
 
 static trilha_status run_part(trilha_part *part, trilha_error *error) {
   running *r = part->state;
   trilha_consumer *forwarder = NULL;
-  trilha_status status = trilha_part_open_log(part, &r->handle, error);
+  trilha_status status = trilha_part_open_log(part, error);
   if (status != TRILHA_OK) return status;
-  if (part->spec.interval_ms > 0) return trilha_kafka_refresh_lag(r->handle, error);
-  status = trilha_kafka_forwarder_new(r->handle, false, &forwarder, error);
+  if (part->spec.interval_ms > 0) return trilha_kafka_refresh_lag(part->log, error);
+  status = trilha_kafka_forwarder_new(part->log, part->foreground != NULL && part->foreground->once, &forwarder, error);
   atomic_store(&r->forwarder, forwarder);
   return status != TRILHA_OK || trilha_part_stopping(part) ? status : trilha_consumer_run(forwarder, error);
 }
@@ -92,7 +92,6 @@ static void stop_part(trilha_part *part) {
 static void close_part(trilha_part *part) {
   running *r = part->state;
   trilha_consumer_free(atomic_load(&r->forwarder));
-  trilha_close(r->handle);
   free(r);
 }
 

@@ -14,16 +14,25 @@ static bool mentions_kafka(const trilha_cli *cli) {
          strstr(trilha_buffer_text(&yaml).data, "kafka") != NULL;
 }
 
+int trilha_cli_kafka_config(trilha_cli *cli, bool required, trilha_config **ret_config) {
+  TRILHA_BUFFER_SCOPED settings = {0};
+  trilha_error error = {0};
+  const int code = mentions_kafka(cli) ? trilha_cli_load_section(cli, "kafka", ret_config) : TRILHA_EXIT_OK;
+  if (code != TRILHA_EXIT_OK) return code;
+  if (trilha_config_kafka(*ret_config, &settings, &error) == TRILHA_OK && required && settings.size == 0)
+    trilha_error_set(&error, TRILHA_USAGE, "KAFKA_NOT_CONFIGURED",
+                     "there are no Kafka settings: add a kafka section to trilha.yaml, or set TRILHA_KAFKA");
+  return error.status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
+}
+
 int trilha_cli_kafka_settings(trilha_cli *cli, bool required, trilha_buffer *out) {
   trilha_config *config = NULL;
   trilha_error error = {0};
-  const int code = mentions_kafka(cli) ? trilha_cli_load_section(cli, "kafka", &config) : TRILHA_EXIT_OK;
-  if (code != TRILHA_EXIT_OK) return code;
-  if (trilha_config_kafka(config, out, &error) == TRILHA_OK && required && out->size == 0)
-    trilha_error_set(&error, TRILHA_USAGE, "KAFKA_NOT_CONFIGURED",
-                     "there are no Kafka settings: add a kafka section to trilha.yaml, or set TRILHA_KAFKA");
+  int code = trilha_cli_kafka_config(cli, required, &config);
+  if (code == TRILHA_EXIT_OK && trilha_config_kafka(config, out, &error) != TRILHA_OK)
+    code = trilha_cli_fail(cli, &error);
   trilha_config_free(config);
-  return error.status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
+  return code;
 }
 
 int trilha_cli_open_with_kafka(trilha_cli *cli, bool required, trilha **ret_handle) {

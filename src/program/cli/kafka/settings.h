@@ -6,6 +6,9 @@
 #include "config/config.h"
 #include "trilha/kafka.h"
 
+/* Loads the file's section kafka, if it has one; `*ret_config` starts as NULL and is the caller's, also on failure.
+ * Returns an exit status. */
+int trilha_cli_kafka_config(trilha_cli *cli, bool required, trilha_config **ret_config);
 /* Loads the section `kafka` of the command's configuration file; `out` stays empty when there are no settings.
  * Returns an exit status. With `required`, having none is a usage error. */
 int trilha_cli_kafka_settings(trilha_cli *cli, bool required, trilha_buffer *out);

@@ -23,9 +23,6 @@ trilha_status trilha_cli_outbox_ask(trilha_cli *cli, const trilha_cli_args *args
 trilha_status trilha_cli_outbox_ask_fact(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
                                          trilha_text id, const char **ret_fact, trilha_error *error);
 
-/* worker_webhook.c: what --webhook and its options say; an exit status. */
-int trilha_cli_webhook_open(trilha_cli *cli, const trilha_cli_args *args, trilha_webhook **ret_webhook);
-
 /* Prints a hint for each breaker that a receiver's 4xx answers keep open. Prints nothing if it cannot read them. */
 void trilha_cli_hint_refusals(trilha_cli *cli, trilha_outbox *outbox);
 

@@ -65,7 +65,6 @@
 #define SAY_WORKER_TRANSPORT                                                           \
   "choose a transport: one of --kafka, --bus, --stdout, --webhook URL and --exec CMD", \
       "escolha um transporte: --kafka, --bus, --stdout, --webhook URL ou --exec CMD"
-#define SAY_SECRETS_NONE "the file of --secret-file holds no secret", "o arquivo de --secret-file não contém segredo"
 #define SAY_WORKER_DONE \
   "sent %lld, failed attempts %lld, dead letters %lld", "enviadas %lld, tentativas com falha %lld, dead letters %lld"
 #define SAY_WORKER_WHY "'trilha outbox lanes' says why", "'trilha outbox lanes' diz por quê"

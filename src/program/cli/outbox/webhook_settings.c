@@ -1,10 +1,13 @@
-/* cli/outbox/webhook_settings: from flags and the environment to trilha_webhook_settings. */
+/* cli/outbox/webhook_settings: from flags and the environment to a `webhook` object. Secrets come only from a file or
+ * the environment, because other users can read a command line. */
 #include "cli/outbox/webhook_settings.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "cli/core/messages.h"
 #include "cli/core/pem_files.h"
+#include "trilha/webhook.h"
 
 #define SAY_STATUS_LIST                                                                          \
   "--permanent-status must be statuses from 300 to 599, such as 400,404-406, or none; not '%s'", \
@@ -14,9 +17,40 @@
       "outros usuários podem ler a linha de comando: ponha a URL do proxy com credenciais em TRILHA_WEBHOOK_PROXY, " \
       "não em --proxy"
 
+enum { STATUS_COUNT = TRILHA_CLI_STATUS_LAST - TRILHA_CLI_STATUS_FIRST + 1, MEMBERS_MAX = 16 };
+
+/* Each list has one item more than the library takes, so that it sees too many, and ends with NULL. */
+struct trilha_cli_webhook_settings {
+  trilha_config_node node, members[MEMBERS_MAX];
+  const char *headers[TRILHA_WEBHOOK_EXTRA_HEADERS_MAX + 2], *networks[TRILHA_WEBHOOK_NETWORKS_MAX + 2];
+  const char *statuses[STATUS_COUNT + 1];
+  char status_digits[STATUS_COUNT][4];
+  trilha_buffer header_lines;
+};
+
+static const struct {
+  const char *setting, *option, *variable;
+} scalars[] = {{"url", "webhook", NULL},
+               {"secret_file", "secret-file", NULL},
+               {"authorization", NULL, "TRILHA_WEBHOOK_AUTHORIZATION"},
+               {"structured", "structured", NULL},
+               {"ca_file", "ca-file", NULL},
+               {"proxy", "proxy", "TRILHA_WEBHOOK_PROXY"},
+               {"proxy_ca_file", "proxy-ca-file", NULL},
+               {"proxy_resolves", "proxy-resolves", NULL},
+               {"client_certificate", "client-cert", NULL},
+               {"client_key", "client-key", NULL},
+               {"id_per_revision", "id-per-revision", NULL}};
+
 static const char *variable(const char *name) {
-  const char *value = getenv(name);
-  return value == NULL || value[0] == '\0' ? NULL : value;
+  const char *value = name == NULL ? NULL : getenv(name);
+  return value == NULL || value[strspn(value, " \t\r\n")] == '\0' ? NULL : value;
+}
+
+static trilha_config_node *add_member(trilha_cli_webhook_settings *out, const char *name) {
+  trilha_config_node *member = &out->members[out->node.count++];
+  member->name = name;
+  return member;
 }
 
 /* Three digits, with the spaces around them; 0 when they are no status of a failure. */
@@ -30,7 +64,8 @@ static unsigned take_status(const char **at) {
 
 static bool read_statuses(const char *at, trilha_cli_webhook_settings *out) {
   bool listed[TRILHA_CLI_STATUS_LAST + 1] = {false};
-  out->settings.permanent_statuses = out->statuses;
+  trilha_config_node *list = add_member(out, "permanent_statuses");
+  list->words = out->statuses;
   if (strcmp(at, "none") == 0) return true;
   do {
     unsigned first = take_status(&at), last = first;
@@ -41,58 +76,68 @@ static bool read_statuses(const char *at, trilha_cli_webhook_settings *out) {
     if (first == 0 || last < first || (*at != ',' && *at != '\0')) return false;
     for (unsigned status = first; status <= last; status++) listed[status] = true;
   } while (*at++ == ',');
-  for (unsigned status = TRILHA_CLI_STATUS_FIRST; status <= TRILHA_CLI_STATUS_LAST; status++)
-    if (listed[status]) out->statuses[out->settings.permanent_status_count++] = status;
+  for (unsigned status = TRILHA_CLI_STATUS_FIRST; status <= TRILHA_CLI_STATUS_LAST; status++) {
+    if (!listed[status]) continue;
+    snprintf(out->status_digits[list->count], sizeof out->status_digits[0], "%u", status);
+    out->statuses[list->count] = out->status_digits[list->count];
+    list->count++;
+  }
   return true;
 }
 
-static void add_header(trilha_cli_webhook_settings *out, const char *line) {
-  if (out->settings.header_count <= TRILHA_WEBHOOK_EXTRA_HEADERS_MAX) out->headers[out->settings.header_count++] = line;
+static trilha_config_node *add_list(trilha_cli_webhook_settings *out, const char *name, const char **words, size_t max,
+                                    const trilha_cli_args *args, const char *option) {
+  trilha_config_node *list = add_member(out, name);
+  list->words = words;
+  for (size_t i = 0; i < args->given_count && list->count <= max; i++)
+    if (strcmp(args->given[i].option->name, option) == 0) words[list->count++] = args->given[i].value;
+  return list;
 }
 
 static bool read_headers(const trilha_cli_args *args, trilha_cli_webhook_settings *out) {
-  size_t count = 0;
-  trilha_text *given = trilha_cli_values(args, "header", &count);
-  bool read = given != NULL || !trilha_cli_has(args, "header");
-  for (size_t i = 0; given != NULL && i < count; i++) add_header(out, given[i].data);
-  free(given);
+  enum { MAX = TRILHA_WEBHOOK_EXTRA_HEADERS_MAX };
+  trilha_config_node *list = add_list(out, "headers", out->headers, MAX, args, "header");
   const char *lines = variable("TRILHA_WEBHOOK_HEADERS");
-  if (lines == NULL) return read;
-  out->header_lines = strdup(lines);
-  if (out->header_lines == NULL) return false;
-  out->header_bytes = strlen(lines);
+  if (lines == NULL) return true;
+  trilha_buffer_add_string(&out->header_lines, lines);
+  if (trilha_buffer_check(&out->header_lines, NULL) != TRILHA_OK) return false;
   char *rest = NULL;
-  for (char *line = strtok_r(out->header_lines, "\r\n", &rest); line != NULL; line = strtok_r(NULL, "\r\n", &rest))
-    add_header(out, line);
-  return read;
+  for (char *line = strtok_r(out->header_lines.data, "\r\n", &rest); line != NULL && list->count <= MAX;
+       line = strtok_r(NULL, "\r\n", &rest))
+    out->headers[list->count++] = line;
+  return true;
 }
 
-int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_webhook_settings *out) {
+int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args,
+                                     trilha_cli_webhook_settings **ret_settings) {
   const char *proxy = trilha_cli_value(args, "proxy"), *statuses = trilha_cli_value(args, "permanent-status");
   if (proxy != NULL && strchr(proxy, '@') != NULL) return trilha_cli_usage(cli, SAY_PROXY_PASSWORD);
   static const char *const pem_options[] = {"ca-file", "proxy-ca-file", "client-cert", "client-key"};
   for (size_t i = 0; i < sizeof pem_options / sizeof pem_options[0]; i++)
     if (!trilha_cli_check_pem_file(cli, trilha_cli_value(args, pem_options[i]))) return TRILHA_EXIT_REFUSED;
-  out->settings = (trilha_webhook_settings){.size = sizeof out->settings,
-                                            .proxy = proxy != NULL ? proxy : variable("TRILHA_WEBHOOK_PROXY"),
-                                            .proxy_ca_file = trilha_cli_value(args, "proxy-ca-file"),
-                                            .proxy_resolves = trilha_cli_has(args, "proxy-resolves"),
-                                            .client_certificate_file = trilha_cli_value(args, "client-cert"),
-                                            .client_key_file = trilha_cli_value(args, "client-key"),
-                                            .headers = out->headers,
-                                            .id_per_revision = trilha_cli_has(args, "id-per-revision")};
+  trilha_cli_webhook_settings *out = *ret_settings = calloc(1, sizeof *out);
+  if (out == NULL) return trilha_cli_usage(cli, SAY_NO_MEMORY);
+  out->node = (trilha_config_node){.name = "webhook", .children = out->members};
+  for (size_t i = 0; i < sizeof scalars / sizeof scalars[0]; i++) {
+    const char *text = variable(scalars[i].variable);
+    for (size_t k = 0; scalars[i].option != NULL && k < args->given_count; k++)
+      if (strcmp(args->given[k].option->name, scalars[i].option) == 0)
+        text = args->given[k].option->kind == TRILHA_CLI_FLAG ? "true" : args->given[k].value;
+    add_member(out, scalars[i].setting)->text = text;
+  }
+  if (!trilha_cli_has(args, "secret-file")) add_member(out, "secrets")->text = variable("TRILHA_WEBHOOK_SECRETS");
+  add_list(out, "allow_networks", out->networks, TRILHA_WEBHOOK_NETWORKS_MAX, args, "allow-network");
   if (statuses != NULL && !read_statuses(statuses, out)) return trilha_cli_usage(cli, SAY_STATUS_LIST, statuses);
   return read_headers(args, out) ? TRILHA_EXIT_OK : trilha_cli_usage(cli, SAY_NO_MEMORY);
 }
 
-void trilha_cli_webhook_default_proxy(trilha_webhook_settings *settings, const trilha_config *config, const char *url) {
-  if (settings->proxy != NULL) return;
-  const trilha_proxy proxy = trilha_config_proxy(config, url);
-  settings->proxy = proxy.url;
-  if (settings->proxy_ca_file == NULL) settings->proxy_ca_file = proxy.ca_file;
+const trilha_config_node *trilha_cli_webhook_settings_node(const trilha_cli_webhook_settings *settings) {
+  return &settings->node;
 }
 
-void trilha_cli_webhook_settings_done(trilha_cli_webhook_settings *settings) {
-  if (settings->header_lines != NULL) explicit_bzero(settings->header_lines, settings->header_bytes);
-  free(settings->header_lines);
+void trilha_cli_webhook_settings_free(trilha_cli_webhook_settings *settings) {
+  if (settings == NULL) return;
+  if (settings->header_lines.data != NULL) explicit_bzero(settings->header_lines.data, settings->header_lines.size);
+  trilha_buffer_done(&settings->header_lines);
+  free(settings);
 }

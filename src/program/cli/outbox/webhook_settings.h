@@ -1,27 +1,19 @@
-/* cli/webhook_settings: the network and protocol options of `worker run --webhook`. Room: cli. */
+/* cli/webhook_settings: the options of `worker run --webhook`, as a destination's entry in the file would have them. */
 #ifndef TRILHA_CLI_OUTBOX_WEBHOOK_SETTINGS_H
 #define TRILHA_CLI_OUTBOX_WEBHOOK_SETTINGS_H
 
 #include "cli/core/cli_internal.h"
-#include "config/config.h"
-#include "trilha/webhook.h"
+#include "config/node.h"
 
 enum { TRILHA_CLI_STATUS_FIRST = 300, TRILHA_CLI_STATUS_LAST = 599 };
 
-/* `settings` points into the other members and into the command line. */
-typedef struct trilha_cli_webhook_settings {
-  trilha_webhook_settings settings;
-  const char *headers[TRILHA_WEBHOOK_EXTRA_HEADERS_MAX + 1]; /* one more, so that the library sees too many */
-  unsigned statuses[TRILHA_CLI_STATUS_LAST - TRILHA_CLI_STATUS_FIRST + 1];
-  char *header_lines;
-  size_t header_bytes;
-} trilha_cli_webhook_settings;
+typedef struct trilha_cli_webhook_settings trilha_cli_webhook_settings;
 
-/* Returns an exit status. `out` must be zeroed; call _done() afterwards, also on failure. */
-int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_webhook_settings *out);
-/* Gives a webhook to `url` that has no proxy of its own the configuration's, which must outlive `settings`. */
-void trilha_cli_webhook_default_proxy(trilha_webhook_settings *settings, const trilha_config *config, const char *url);
-void trilha_cli_webhook_settings_done(trilha_cli_webhook_settings *settings);
+/* Reads the flags and the environment. Returns an exit status. Free `*ret_settings` also on failure. */
+int trilha_cli_webhook_settings_read(trilha_cli *cli, const trilha_cli_args *args,
+                                     trilha_cli_webhook_settings **ret_settings);
+const trilha_config_node *trilha_cli_webhook_settings_node(const trilha_cli_webhook_settings *settings);
+void trilha_cli_webhook_settings_free(trilha_cli_webhook_settings *settings);
 
 /* clang-format off */
 #define TRILHA_CLI_WEBHOOK_OPTIONS \

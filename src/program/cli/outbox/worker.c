@@ -1,9 +1,6 @@
-/* cli/outbox/worker: `trilha worker run`: a relay whose transport is the event log, standard output, a webhook or a
- * program.
- */
+/* cli/outbox/worker: `trilha worker run`: turns its flags into the service's transport and worker parts. */
 #include <errno.h>
 #include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/error.h"
@@ -13,32 +10,31 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
-#include "cli/outbox/relays.h"
+#include "cli/outbox/sources.h"
 #include "cli/outbox/webhook_settings.h"
 #include "cli/serve/serve_internal.h"
-#include "sources/source_check.h"
-#include "transport/exec/exec.h"
+#include "cli/service/supervisor.h"
+#include "cli/service/transport.h"
+#include "trilha/relay.h"
 
 enum { SECONDS_MAX = 86400, COUNT_MAX = 1000000 };
 
 typedef struct worker {
   trilha_cli *cli;
-  trilha_exec_transport exec;
-  pthread_mutex_t lines; /* standard output: one message at a time, whichever source it is of */
-  trilha_cli_relays relays;
+  trilha_foreground foreground;
+  trilha_cli_sources registered;
+  trilha_config_source sources[TRILHA_CONFIG_SOURCES_MAX]; /* with the flags' numbers */
+  size_t source_count;
+  trilha_config *config; /* the section that the transport reads; may be NULL */
+  trilha_cli_webhook_settings *webhook;
+  const char **command;
+  const trilha_transport_kind *kind;
+  trilha_transport transport;
+  void *transport_state;
+  pthread_mutex_t lines; /* guards standard output */
 } worker;
 
-/* --- transports: each returns as trilha_send says
- * ------------------------------------------------------------------------ */
-
-static bool put_line(worker *w, trilha_text json) {
-  pthread_mutex_lock(&w->lines);
-  trilha_cli_put(&w->cli->out, json);
-  trilha_cli_puts(&w->cli->out, "\n");
-  bool written = trilha_cli_flush(&w->cli->out);
-  pthread_mutex_unlock(&w->lines);
-  return written;
-}
+/* --- the transport ---------------------------------------------------------------------------------------------- */
 
 static trilha_status send_to_stdout(void *user, const trilha_envelope *envelope, trilha_error *error) {
   worker *w = user;
@@ -46,209 +42,175 @@ static trilha_status send_to_stdout(void *user, const trilha_envelope *envelope,
   size_t size = 0;
   trilha_status status = trilha_envelope_to_json(envelope, &json, &size, error);
   if (status != TRILHA_OK) return status;
-  bool written = put_line(w, (trilha_text){json, size});
+  pthread_mutex_lock(&w->lines);
+  trilha_cli_put(&w->cli->out, (trilha_text){json, size});
+  trilha_cli_puts(&w->cli->out, "\n");
+  const bool written = trilha_cli_flush(&w->cli->out);
+  pthread_mutex_unlock(&w->lines);
   trilha_free(json);
   if (written) return TRILHA_OK;
-  trilha_cli_relays_stop(&w->relays); /* nobody reads any more: the message stays for the next worker */
+  trilha_supervisor_stop(w->foreground.supervisor); /* the message stays for the next worker */
   return trilha_error_set_errno(error, TRILHA_UNAVAILABLE, "OUTPUT_FAILED", w->cli->out.os_errno,
                                 "standard output cannot be written");
 }
 
-/* --- options
- * ---------------------------------------------------------------------------------------------------------------- */
-
-static int take_number(trilha_cli *cli, const trilha_cli_args *args, const char *name, int max, unsigned scale,
-                       unsigned *value) {
-  if (!trilha_cli_has(args, name)) return TRILHA_EXIT_OK;
-  int64_t given = trilha_cli_number(args, name, 0);
-  if (given > max) return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, name, max);
-  *value = (unsigned)given * scale;
-  return TRILHA_EXIT_OK;
-}
-
-/* What the command line says goes before what the source says. */
-static int take_windows(trilha_cli *cli, const trilha_cli_args *args, trilha_relay_options *o) {
-  const struct {
-    const char *name;
-    int max;
-    unsigned scale;
-    unsigned *value;
-  } numbers[] = {
-      {"timeout", SECONDS_MAX, 1000, &o->timeout_ms},     {"lease", SECONDS_MAX, 1000, &o->lease_ms},
-      {"backoff", SECONDS_MAX, 1000, &o->backoff_max_ms}, {"attempts", COUNT_MAX, 1, &o->attempts_max},
-      {"quota", COUNT_MAX, 1, &o->tenant_quota},          {"weight", TRILHA_RELAY_WORKERS_MAX, 1, &o->workers},
-      {"batch", TRILHA_RELAY_LANES_MAX, 1, &o->lanes}};
-  int status = TRILHA_EXIT_OK;
-  for (size_t i = 0; status == TRILHA_EXIT_OK && i < sizeof numbers / sizeof numbers[0]; i++)
-    status = take_number(cli, args, numbers[i].name, numbers[i].max, numbers[i].scale, numbers[i].value);
-  return status;
-}
-
-/* --- running
- * ------------------------------------------------------------------------------------------------------------------ */
-
-static int add_relay(worker *w, const trilha_cli_args *args, const trilha_transport *transport,
-                     const trilha_config_source *source) {
-  trilha_relay_options o = {.outbox = trilha_cli_outbox_options(w->cli, args),
-                            .transports = transport,
-                            .transport_count = 1,
-                            .once = trilha_cli_has(args, "once"),
-                            .credential = trilha_cli_value(args, "service")};
+static int open_kind(worker *w, const trilha_config_node *settings) {
+  trilha_part part = {.config = w->config,
+                      .diagnostics = trilha_cli_options(w->cli).diagnostics,
+                      .cli = w->cli,
+                      .foreground = &w->foreground};
   trilha_error error = {0};
-  trilha_status status = TRILHA_OK;
-  if (source != NULL) {
-    o.outbox.url = source->store.data;
-    o.outbox.schema = source->schema.data;
-    trilha_source_relay(source, &o);
-    status = trilha_source_check_retention(source, &error);
-    if (status != TRILHA_OK) trilha_error_while(&error, "reading the source %s", source->name.data);
-  }
-  if (status != TRILHA_OK) return trilha_cli_fail(w->cli, &error);
-  int taken = take_windows(w->cli, args, &o);
-  if (taken != TRILHA_EXIT_OK) return taken;
-  status = trilha_cli_relays_add(&w->relays, &o, source == NULL ? NULL : source->name.data, &error);
+  w->kind = trilha_transport_kind_find(settings->name);
+  trilha_status status = w->kind->open(&part, settings, &w->transport, &w->transport_state, &error);
+  if (status == TRILHA_OK && w->kind->connect != NULL)
+    status = w->kind->connect(&part, &w->transport, &w->transport_state, &error);
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(w->cli, &error);
 }
 
-/* The command line's outbox, or each of the sources that has the destination. */
-static int add_relays(worker *w, const trilha_cli_args *args, const trilha_transport *transport,
-                      const trilha_cli_sources *sources) {
-  int status = sources->count == 0 ? add_relay(w, args, transport, NULL) : TRILHA_EXIT_OK;
-  for (size_t i = 0; status == TRILHA_EXIT_OK && i < sources->count; i++)
-    if (trilha_cli_source_serves(sources->list[i], transport->destination))
-      status = add_relay(w, args, transport, sources->list[i]);
-  if (status == TRILHA_EXIT_OK && w->relays.count == 0)
-    return trilha_cli_usage(w->cli, SAY_NO_SOURCE_SERVES, transport->destination.data);
-  return status;
-}
-
-static int run_relays(worker *w) {
-  trilha_cli_stop stop = {.signals = -1, .wake = -1};
-  trilha_relay_counts counts = {0};
-  trilha_error error = {0};
-  trilha_status status = trilha_cli_stop_watch(&stop, trilha_cli_relays_stop, &w->relays, &error);
-  if (status == TRILHA_OK) status = trilha_cli_relays_run(&w->relays, &error);
-  trilha_cli_stop_done(&stop);
-  trilha_cli_relays_count(&w->relays, &counts);
-  if (status != TRILHA_OK) return trilha_cli_fail(w->cli, &error);
-  trilha_cli_say(w->cli, SAY_WORKER_DONE, (long long)counts.sent, (long long)counts.failed, (long long)counts.dead);
-  bool held = false;
-  for (size_t i = 0; i < w->relays.count; i++) held |= w->relays.each[i].breaker_open;
-  if (held)
-    trilha_cli_say(w->cli, SAY_WORKER_HELD);
-  else if (counts.failed > 0 || counts.dead > 0)
-    trilha_cli_hint(w->cli, SAY_WORKER_WHY);
-  else if (counts.sent == 0 && !trilha_cli_relays_held_by_restore(&w->relays))
-    trilha_cli_hint(w->cli, SAY_WORKER_IDLE);
-  if (w->cli->out.os_errno != EPIPE) return TRILHA_EXIT_OK; /* other failures of the output are told for every verb */
-  /* The reader of a listing may have seen enough; this one is a destination, and a message did not reach it. */
-  trilha_cli_say(w->cli, SAY_OUTPUT_FAILED, strerror(EPIPE));
-  return TRILHA_EXIT_FAILED;
-}
-
-/* The program's words with the NULL that ends them; the caller frees the array. */
-static char **words_of(const trilha_cli_args *args) {
-  char **argv = calloc(args->command_count + 1, sizeof *argv);
-  for (size_t i = 0; argv != NULL && i < args->command_count; i++) argv[i] = args->command[i];
-  return argv;
-}
-
-/* Of registered sources the log is the configuration's own store. */
-static int open_log(trilha_cli *cli, const trilha_cli_args *args, trilha **ret_handle) {
-  const char *producer = cli->store_url, *log = trilha_cli_value(args, "log");
-  if (log != NULL) cli->store_url = log;
-  int status = trilha_cli_open(cli, ret_handle);
-  cli->store_url = producer;
-  return status;
-}
-
-/* What the transport needs: each may be there or not. */
-typedef struct way {
-  trilha *handle;
-  trilha_webhook *webhook;
-  trilha_kafka_producer *kafka;
-  trilha_transport transport;
-} way;
-
-static int open_stdout(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
-  out->transport.send = send_to_stdout;
-  out->transport.user = w;
-  out->transport.at_once = 1;
-  out->transport.guarantee = TRILHA_GUARANTEE_BEST_EFFORT;
-  out->transport.because = "the reader of standard output does not acknowledge lines";
+static int open_stdout(worker *w, const trilha_cli_args *args) {
+  w->transport.send = send_to_stdout;
+  w->transport.user = w;
+  w->transport.at_once = 1;
+  w->transport.guarantee = TRILHA_GUARANTEE_BEST_EFFORT;
+  w->transport.because = "the reader of standard output does not acknowledge lines";
   return TRILHA_EXIT_OK;
 }
 
-static int open_exec(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
-  w->exec = (trilha_exec_transport){words_of(args), w->cli->err.fd, trilha_cli_escape};
-  out->transport.send = trilha_exec_transport_send;
-  out->transport.user = &w->exec;
-  out->transport.guarantee = TRILHA_GUARANTEE_DURABLE;
-  return w->exec.argv == NULL ? trilha_cli_usage(w->cli, SAY_NO_MEMORY) : TRILHA_EXIT_OK;
+static int open_exec(worker *w, const trilha_cli_args *args) {
+  w->command = (const char **)calloc(args->command_count + 1, sizeof *w->command);
+  if (w->command == NULL) return trilha_cli_usage(w->cli, SAY_NO_MEMORY);
+  for (size_t i = 0; i < args->command_count; i++) w->command[i] = args->command[i];
+  const trilha_config_node command = {.name = "command", .words = w->command, .count = args->command_count};
+  return open_kind(w, &(trilha_config_node){.name = "exec", .children = &command, .count = 1});
 }
 
-static int open_bus(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
-  int status = open_log(w->cli, args, &out->handle);
-  out->transport.send = trilha_send_to_bus;
-  out->transport.user = out->handle;
-  out->transport.guarantee = TRILHA_GUARANTEE_DURABLE;
-  return status;
+/* With registered sources, the log is the configuration's own store. */
+static int open_bus(worker *w, const trilha_cli_args *args) {
+  const char *producer = w->cli->store_url, *log = trilha_cli_value(args, "log");
+  if (log != NULL) w->cli->store_url = log;
+  const int status = trilha_cli_open(w->cli, &w->foreground.log);
+  w->cli->store_url = producer;
+  return status == TRILHA_EXIT_OK ? open_kind(w, &(trilha_config_node){.name = "log"}) : status;
 }
 
-static int open_webhook(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
-  int status = trilha_cli_webhook_open(w->cli, args, &out->webhook);
-  if (status == TRILHA_EXIT_OK) out->transport = trilha_webhook_transport(out->webhook, out->transport.destination);
-  return status;
+static int open_webhook(worker *w, const trilha_cli_args *args) {
+  int status = trilha_cli_webhook_settings_read(w->cli, args, &w->webhook);
+  if (status == TRILHA_EXIT_OK) status = trilha_cli_load_optional(w->cli, "proxy", &w->config);
+  w->cli->of_outbox = true;
+  return status == TRILHA_EXIT_OK ? open_kind(w, trilha_cli_webhook_settings_node(w->webhook)) : status;
 }
 
-static int open_kafka(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out) {
-  const trilha_diagnostics diagnostics = trilha_cli_options(w->cli).diagnostics;
-  TRILHA_BUFFER_SCOPED settings = {0};
-  trilha_error error = {0};
-  const int status = trilha_cli_kafka_settings(w->cli, true, &settings);
-  if (status != TRILHA_EXIT_OK) return status;
-  if (trilha_kafka_producer_new(trilha_buffer_text(&settings), &diagnostics, &out->kafka, &error) != TRILHA_OK)
-    return trilha_cli_fail(w->cli, &error);
-  out->transport = trilha_kafka_transport(out->kafka, out->transport.destination);
-  return TRILHA_EXIT_OK;
+static int open_kafka(worker *w, const trilha_cli_args *args) {
+  const int status = trilha_cli_kafka_config(w->cli, true, &w->config);
+  return status == TRILHA_EXIT_OK ? open_kind(w, &(trilha_config_node){.name = "kafka"}) : status;
 }
 
 /* Each transport with the option that selects it. */
 static const struct {
   const char *option;
-  int (*open)(worker *w, const trilha_cli_args *args, const trilha_cli_sources *sources, way *out);
+  int (*open)(worker *w, const trilha_cli_args *args);
 } transports[] = {
     {"bus", open_bus}, {"stdout", open_stdout}, {"exec", open_exec}, {"webhook", open_webhook}, {"kafka", open_kafka}};
 
 static int pick_transport(trilha_cli *cli, const trilha_cli_args *args, size_t *ret_index) {
-  int ways = 0;
+  int given = 0;
   for (size_t i = 0; i < sizeof transports / sizeof transports[0]; i++) {
     if (!trilha_cli_has(args, transports[i].option)) continue;
-    ways++;
+    given++;
     *ret_index = i;
   }
   if (trilha_cli_text(args, "destination").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "destination");
-  return ways == 1 ? TRILHA_EXIT_OK : trilha_cli_usage(cli, SAY_WORKER_TRANSPORT);
+  return given == 1 ? TRILHA_EXIT_OK : trilha_cli_usage(cli, SAY_WORKER_TRANSPORT);
+}
+
+/* --- the sources ------------------------------------------------------------------------------------------------ */
+
+/* Flags take precedence over the source's settings. */
+static int add_source(worker *w, const trilha_cli_args *args, const trilha_config_source *given) {
+  trilha_config_source *s = &w->sources[w->source_count++];
+  *s = *given;
+  const struct {
+    const char *name;
+    int max, scale;
+    int64_t *value;
+  } numbers[] = {{"timeout", SECONDS_MAX, 1000, &s->timeout_ms},
+                 {"lease", SECONDS_MAX, 1000, &s->lease_ms},
+                 {"backoff", SECONDS_MAX, 1000, &s->backoff_ms},
+                 {"attempts", COUNT_MAX, 1, &s->attempts},
+                 {"quota", COUNT_MAX, 1, &s->quota},
+                 {"weight", TRILHA_RELAY_WORKERS_MAX, 1, &s->weight},
+                 {"batch", TRILHA_RELAY_LANES_MAX, 1, &s->batch}};
+  for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+    const int64_t number = trilha_cli_number(args, numbers[i].name, 0);
+    if (number > numbers[i].max) return trilha_cli_usage(w->cli, SAY_NUMBER_TOO_LARGE, numbers[i].name, numbers[i].max);
+    if (trilha_cli_has(args, numbers[i].name)) *numbers[i].value = number * numbers[i].scale;
+  }
+  return TRILHA_EXIT_OK;
+}
+
+/* The command line's outbox, or each registered source that has the destination. */
+static int add_sources(worker *w, const trilha_cli_args *args) {
+  const trilha_outbox_options own = trilha_cli_outbox_options(w->cli, args);
+  const trilha_config_source unnamed = {.store = trilha_text_of(own.url), .schema = trilha_text_of(own.schema)};
+  int status = w->registered.count == 0 ? add_source(w, args, &unnamed) : TRILHA_EXIT_OK;
+  for (size_t i = 0; status == TRILHA_EXIT_OK && i < w->registered.count; i++)
+    if (trilha_cli_source_serves(w->registered.list[i], w->transport.destination))
+      status = add_source(w, args, w->registered.list[i]);
+  if (status == TRILHA_EXIT_OK && w->source_count == 0)
+    return trilha_cli_usage(w->cli, SAY_NO_SOURCE_SERVES, w->transport.destination.data);
+  return status;
+}
+
+/* --- running ---------------------------------------------------------------------------------------------------- */
+
+static int print_summary(trilha_cli *cli, const trilha_foreground *result) {
+  trilha_cli_say(cli, SAY_WORKER_DONE, (long long)result->sent, (long long)result->failed, (long long)result->dead);
+  if (result->held_by_breaker)
+    trilha_cli_say(cli, SAY_WORKER_HELD);
+  else if (result->failed > 0 || result->dead > 0)
+    trilha_cli_hint(cli, SAY_WORKER_WHY);
+  else if (result->sent == 0 && !result->held_by_restore)
+    trilha_cli_hint(cli, SAY_WORKER_IDLE);
+  if (cli->out.os_errno != EPIPE) return TRILHA_EXIT_OK; /* every subcommand reports other failures of its output */
+  /* The reader of a listing may have seen enough; this one is a destination, and a message did not reach it. */
+  trilha_cli_say(cli, SAY_OUTPUT_FAILED, strerror(EPIPE));
+  return TRILHA_EXIT_FAILED;
+}
+
+static int run_parts(worker *w, const trilha_cli_args *args) {
+  const trilha_config_destination destination = {.credential = trilha_cli_value(args, "service")};
+  trilha_plan plan = {.cli = w->cli,
+                      .sink = trilha_cli_options(w->cli).diagnostics,
+                      .foreground = &w->foreground,
+                      .kind = &trilha_part_kind_worker};
+  trilha_error error = {0};
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < w->source_count; i++)
+    status = trilha_plan_add(&plan, &(trilha_part_spec){.source = &w->sources[i], .item = &destination}, &error);
+  if (status == TRILHA_OK) status = trilha_supervisor_run(&plan, &error);
+  trilha_plan_done(&plan);
+  return status == TRILHA_OK ? print_summary(w->cli, &w->foreground) : trilha_cli_fail(w->cli, &error);
 }
 
 static int trilha_cli_run_worker(trilha_cli *cli, const trilha_cli_args *args) {
-  worker w = {.cli = cli, .lines = PTHREAD_MUTEX_INITIALIZER};
-  trilha_cli_sources sources = {.count = 0};
-  way out = {.transport.destination = trilha_cli_text(args, "destination")};
+  worker w = {.cli = cli,
+              .foreground = {.once = trilha_cli_has(args, "once"), .transport = &w.transport},
+              .transport.destination = trilha_cli_text(args, "destination"),
+              .lines = PTHREAD_MUTEX_INITIALIZER};
   size_t picked = 0;
   int status = pick_transport(cli, args, &picked);
-  if (status == TRILHA_EXIT_OK) status = trilha_cli_sources_take(cli, args, &sources);
+  if (status == TRILHA_EXIT_OK) status = trilha_cli_sources_take(cli, args, &w.registered);
   trilha_cli_stop_hold();
-  if (status == TRILHA_EXIT_OK) status = transports[picked].open(&w, args, &sources, &out);
-  if (status == TRILHA_EXIT_OK) status = add_relays(&w, args, &out.transport, &sources);
+  if (status == TRILHA_EXIT_OK) status = transports[picked].open(&w, args);
+  if (status == TRILHA_EXIT_OK) status = add_sources(&w, args);
   trilha_cli_come_to_rest();
-  if (status == TRILHA_EXIT_OK) status = run_relays(&w);
-  trilha_cli_relays_done(&w.relays);
-  trilha_webhook_free(out.webhook);
-  trilha_kafka_producer_free(out.kafka);
-  trilha_close(out.handle);
-  trilha_cli_sources_done(&sources);
-  free(w.exec.argv);
+  if (status == TRILHA_EXIT_OK) status = run_parts(&w, args);
+  if (w.transport_state != NULL) w.kind->close(w.transport_state);
+  trilha_close(w.foreground.log);
+  trilha_cli_webhook_settings_free(w.webhook);
+  trilha_config_free(w.config);
+  trilha_cli_sources_done(&w.registered);
+  free((void *)w.command);
   return status;
 }
 

@@ -13,7 +13,6 @@ typedef struct consumer {
   trilha_cli cli; /* its own, because the handler may print a warning */
   trilha_cli_exec exec;
   trilha_text *types;
-  trilha *handle;
   _Atomic(trilha_consumer *) running;
 } consumer;
 
@@ -59,11 +58,11 @@ static trilha_status open_consumer(trilha_part *part, trilha_error *error) {
 static void warn_of_unknown_types(const trilha_part *part, const consumer *c, size_t count) {
   for (size_t i = 0; i < count; i++) {
     trilha_registered_types *found = NULL;
-    if (trilha_registry_list(c->handle, c->types[i], &found, NULL) != TRILHA_OK) return;
+    if (trilha_registry_list(part->log, c->types[i], &found, NULL) != TRILHA_OK) return;
     trilha_fields fields = {0};
     trilha_fields_text(&fields, "tipo", c->types[i]);
     if (found->count == 0 && !trilha_text_is(c->types[i], TRILHA_TOMBSTONE_TYPE) &&
-        !trilha_kafka_feeds(c->handle, trilha_text_of(part->spec.name), c->types[i]))
+        !trilha_kafka_feeds(part->log, trilha_text_of(part->spec.name), c->types[i]))
       trilha_emit(&part->diagnostics, TRILHA_WARNING, "serve.type_unknown",
                   "a consumed type is not registered: check its spelling, or run `trilha registry apply`", &fields);
     trilha_registered_types_free(found);
@@ -84,8 +83,8 @@ static trilha_status run_consumer(trilha_part *part, trilha_error *error) {
                                            .lease_ms = (unsigned)declared->lease_ms,
                                            .batch_max = (unsigned)declared->batch};
   trilha_consumer *running = NULL;
-  trilha_status status = trilha_part_open_log(part, &c->handle, error);
-  if (status == TRILHA_OK) status = trilha_consumer_new(c->handle, &options, &running, error);
+  trilha_status status = trilha_part_open_log(part, error);
+  if (status == TRILHA_OK) status = trilha_consumer_new(part->log, &options, &running, error);
   if (status != TRILHA_OK) return status;
   atomic_store(&c->running, running);
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_consumer() may have found nothing to stop */
@@ -103,7 +102,6 @@ static void stop_consumer(trilha_part *part) {
 static void close_consumer(trilha_part *part) {
   consumer *c = part->state;
   trilha_consumer_free(atomic_load(&c->running));
-  trilha_close(c->handle);
   trilha_cli_exec_done(&c->exec);
   trilha_cli_done(&c->cli, TRILHA_EXIT_OK);
   free(c->types);

@@ -1,12 +1,16 @@
-/* cli/part: one piece of `trilha serve` that runs, fails and restarts by itself. Room: cli.
+/* cli/part: one piece of `trilha serve` that runs, fails and restarts by itself. `worker run`, `consume` and
+ * `kafka forward` run the same parts in the foreground.
  *
  * To add a kind of part, define a trilha_part_kind in a file of its own and list it in kinds.c. */
 #ifndef TRILHA_CLI_SERVICE_PART_H
 #define TRILHA_CLI_SERVICE_PART_H
 
+#include <stdatomic.h>
+
 #include "cli/core/cli_internal.h"
 #include "config/declared.h"
 #include "trilha/outbox.h"
+#include "trilha/transport.h"
 
 enum { TRILHA_PART_NAME_SIZE = 256 };
 
@@ -41,6 +45,16 @@ typedef struct trilha_part_spec {
   int64_t interval_ms;                /* pause between two runs; 0: not periodic */
 } trilha_part_spec;
 
+/* What a subcommand lends to the parts that it runs in the foreground, and what they report to it. */
+typedef struct trilha_foreground {
+  bool once;                            /* a part ends when nothing is due */
+  trilha *log;                          /* for trilha_part_open_log(); may be NULL */
+  const trilha_transport *transport;    /* shared by the workers */
+  struct trilha_supervisor *supervisor; /* set while the parts run */
+  _Atomic int64_t sent, failed, dead;
+  atomic_bool held_by_restore, held_by_breaker;
+} trilha_foreground;
+
 struct trilha_part {
   char name[TRILHA_PART_NAME_SIZE];
   trilha_part_spec spec;
@@ -48,6 +62,8 @@ struct trilha_part {
   trilha_diagnostics diagnostics; /* adds the field "part" */
   const char *user;               /* the login, for audit rows */
   const trilha_cli *cli;          /* read-only */
+  trilha_foreground *foreground;  /* NULL in the service */
+  trilha *log;                    /* set by trilha_part_open_log() */
   void *state;                    /* the kind's own */
 };
 
@@ -56,8 +72,9 @@ trilha_status trilha_plan_add(trilha_plan *plan, const trilha_part_spec *spec, t
 
 /* Whether the part was asked to stop. Thread-safe. */
 bool trilha_part_stopping(const trilha_part *part);
-/* Opens the event log with the configured keyring and telemetry. Call it in `run`, and close the handle yourself. */
-trilha_status trilha_part_open_log(const trilha_part *part, trilha **ret_handle, trilha_error *error) TRILHA_MUST_USE;
+/* Sets part->log to the event log, with the configured keyring and telemetry. Call it in `run`. The handle stays open
+ * until `close` has returned. */
+trilha_status trilha_part_open_log(trilha_part *part, trilha_error *error) TRILHA_MUST_USE;
 /* The options that open the part's source. */
 trilha_outbox_options trilha_part_outbox(const trilha_part *part);
 

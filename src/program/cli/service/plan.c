@@ -34,15 +34,19 @@ bool trilha_part_stopping(const trilha_part *part) {
   return atomic_load(&((const trilha_planned_part *)part)->stopping);
 }
 
-trilha_status trilha_part_open_log(const trilha_part *part, trilha **ret_handle, trilha_error *error) {
+trilha_status trilha_part_open_log(trilha_part *part, trilha_error *error) {
+  if (part->foreground != NULL) {
+    part->log = part->foreground->log;
+    return TRILHA_OK;
+  }
   const trilha_options options = {.store_url = trilha_config_text(part->config, TRILHA_SETTING_STORE).data,
                                   .keyring = trilha_config_text(part->config, TRILHA_SETTING_KEYRING).data,
                                   .user = part->user,
                                   .diagnostics = part->diagnostics};
-  trilha_status status = trilha_cli_open_with_telemetry(&options, part->config, ret_handle, error);
-  if (status == TRILHA_OK) status = trilha_cli_use_sealing(*ret_handle, part->config, error);
-  if (status == TRILHA_OK) status = trilha_cli_use_kafka(*ret_handle, part->config, error);
-  return status == TRILHA_OK ? trilha_archive_apply_settings(*ret_handle, part->config, NULL, error) : status;
+  trilha_status status = trilha_cli_open_with_telemetry(&options, part->config, &part->log, error);
+  if (status == TRILHA_OK) status = trilha_cli_use_sealing(part->log, part->config, error);
+  if (status == TRILHA_OK) status = trilha_cli_use_kafka(part->log, part->config, error);
+  return status == TRILHA_OK ? trilha_archive_apply_settings(part->log, part->config, NULL, error) : status;
 }
 
 trilha_outbox_options trilha_part_outbox(const trilha_part *part) {
@@ -51,12 +55,15 @@ trilha_outbox_options trilha_part_outbox(const trilha_part *part) {
 }
 
 trilha_status trilha_planned_open(trilha_planned_part *planned, trilha_error *error) {
-  return planned->kind->open == NULL ? TRILHA_OK : planned->kind->open(&planned->part, error);
+  return planned->kind->open == NULL || planned->part.state != NULL ? TRILHA_OK
+                                                                    : planned->kind->open(&planned->part, error);
 }
 
 void trilha_planned_close(trilha_planned_part *planned) {
   if (planned->kind->close != NULL && planned->part.state != NULL) planned->kind->close(&planned->part);
+  if (planned->part.foreground == NULL) trilha_close(planned->part.log);
   planned->part.state = NULL;
+  planned->part.log = NULL;
 }
 
 /* --- digests ---------------------------------------------------------------------------------------------------- */
@@ -116,7 +123,12 @@ trilha_status trilha_plan_add(trilha_plan *plan, const trilha_part_spec *spec, t
                         .config = plan->config,
                         .diagnostics = {emit_with_name, planned},
                         .user = plan->cli->user,
-                        .cli = plan->cli};
+                        .cli = plan->cli,
+                        .foreground = plan->foreground};
+  if (plan->foreground != NULL) { /* it is never reloaded, and its log lines need no name */
+    part->diagnostics = plan->sink;
+    return TRILHA_OK;
+  }
   int size = snprintf(part->name, sizeof part->name, "%s/%s%s%s", plan->kind->name, spec->name,
                       spec->detail == NULL ? "" : "/", spec->detail == NULL ? "" : spec->detail);
   if (size < 0 || (size_t)size >= sizeof part->name)
@@ -199,7 +211,10 @@ trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) {
 }
 
 void trilha_plan_done(trilha_plan *plan) {
-  for (size_t i = 0; i < plan->count; i++) free(plan->parts[i]);
+  for (size_t i = 0; i < plan->count; i++) {
+    if (plan->parts[i] != NULL) trilha_planned_close(plan->parts[i]);
+    free(plan->parts[i]);
+  }
   free((void *)plan->parts);
   plan->parts = NULL;
   plan->count = 0;

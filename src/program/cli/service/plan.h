@@ -19,8 +19,9 @@ struct trilha_plan {
   const trilha_cli *cli;
   const trilha_config *config;
   trilha_diagnostics sink;
-  const trilha_part_kind *kind; /* the one that is planning */
-  trilha_planned_part **parts;  /* set an entry to NULL to take it over; free it with free() */
+  trilha_foreground *foreground; /* NULL in the service */
+  const trilha_part_kind *kind;  /* the one that is planning */
+  trilha_planned_part **parts;   /* set an entry to NULL to take it over; free it with free() */
   size_t count;
   bool declares_parts; /* including those that are switched off */
   bool runs_api;
@@ -28,13 +29,14 @@ struct trilha_plan {
 
 /* kinds.c. Ended by NULL. */
 extern const trilha_part_kind *const trilha_part_kinds[];
-extern const trilha_part_kind trilha_part_kind_setup;
+extern const trilha_part_kind trilha_part_kind_setup, trilha_part_kind_worker, trilha_part_kind_consumer,
+    trilha_part_kind_kafka;
 
 /* Set `cli`, `config` and `sink` first. Call trilha_plan_done() afterwards, also on failure. */
 trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) TRILHA_MUST_USE;
 void trilha_plan_done(trilha_plan *plan);
 
-/* Calls the kind's `open`. Call trilha_planned_close() afterwards, also on failure. */
+/* Calls the kind's `open`, unless the part is open. Call trilha_planned_close() afterwards, also on failure. */
 trilha_status trilha_planned_open(trilha_planned_part *planned, trilha_error *error) TRILHA_MUST_USE;
 void trilha_planned_close(trilha_planned_part *planned);
 

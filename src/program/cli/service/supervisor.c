@@ -1,4 +1,8 @@
-/* cli/service/supervisor: the threads and states of the parts. */
+/* cli/service/supervisor: the threads and states of the parts.
+ *
+ * Each part has a runner and a thread, which opens, runs and closes it. One mutex guards the runners' states, and one
+ * condition announces every change. Only the owner's thread adds and removes runners, with the mutex held. A kind's
+ * `stop` is called with the mutex held and only while `is_open`, so it never meets `close`. */
 #include "cli/service/supervisor.h"
 
 #include <pthread.h>
@@ -7,6 +11,7 @@
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "base/wait.h"
+#include "cli/core/stop.h"
 #include "json/json.h"
 
 typedef enum part_state { STARTING, RUNNING, WAITING, FAILED, ENDED } part_state;
@@ -30,8 +35,9 @@ typedef struct runner {
 struct trilha_supervisor {
   pthread_mutex_t mutex;
   pthread_cond_t changed;
-  runner *runners;     /* including those that are stopping; only the owner's thread changes the list */
-  uint64_t retry_wave; /* grows when failed parts should try again at once */
+  runner *runners;      /* including those that are stopping; only the owner's thread changes the list */
+  uint64_t retry_wave;  /* grows when failed parts should try again at once */
+  trilha_error failure; /* the first of a part in the foreground */
 };
 
 static bool is_stopping(const runner *r) {
@@ -125,8 +131,17 @@ static uint64_t current_wave(trilha_supervisor *s) {
   return wave;
 }
 
-static void *run_part(void *user) {
-  runner *r = user;
+static void run_in_foreground(runner *r) {
+  trilha_supervisor *s = r->supervisor;
+  trilha_error error = {0};
+  if (run_once(r, false, &error) == TRILHA_OK) return;
+  pthread_mutex_lock(&s->mutex);
+  if (s->failure.status == TRILHA_OK) s->failure = error;
+  pthread_mutex_unlock(&s->mutex);
+  trilha_supervisor_stop(s);
+}
+
+static void run_with_restarts(runner *r) {
   trilha_supervisor *s = r->supervisor;
   const trilha_part *part = &r->planned->part;
   await_start(r);
@@ -144,6 +159,12 @@ static void *run_part(void *user) {
     announce = failed;
   }
   trilha_emit(&part->diagnostics, TRILHA_INFO, "serve.part_ended", "a part ended", NULL);
+}
+
+static void *run_part(void *user) {
+  runner *r = user;
+  trilha_supervisor *s = r->supervisor;
+  (r->planned->part.foreground != NULL ? run_in_foreground : run_with_restarts)(r);
   pthread_mutex_lock(&s->mutex);
   if (is_setup(r)) s->retry_wave++; /* parts that failed without the outbox or its routes can start now */
   r->finished = true;
@@ -165,6 +186,7 @@ trilha_status trilha_supervisor_new(trilha_supervisor **ret_supervisor, trilha_e
 
 static void runner_free(runner *r) {
   if (r->has_thread) pthread_join(r->thread, NULL);
+  trilha_planned_close(r->planned);
   free(r->planned);
   trilha_config_free(r->config);
   free(r);
@@ -219,18 +241,19 @@ static void log_not_started(const trilha_part *part) {
               "there is no memory or thread for a part; reload to try again", NULL);
 }
 
-/* False: out of memory, and the part is still the caller's. */
-static bool start(trilha_supervisor *s, trilha_planned_part *take_planned, trilha_config *config) {
+/* NULL: out of memory, and the part is still the caller's. */
+static const runner *start(trilha_supervisor *s, trilha_planned_part *take_planned, trilha_config *config) {
   runner *r = calloc(1, sizeof *r), **link = &s->runners;
-  if (r == NULL) return false;
-  *r = (runner){.supervisor = s, .planned = take_planned, .config = trilha_config_retain(config)};
+  if (r == NULL) return NULL;
+  *r = (runner){
+      .supervisor = s, .planned = take_planned, .config = config == NULL ? NULL : trilha_config_retain(config)};
   while (*link != NULL) link = &(*link)->next;
   *link = r;
   r->has_thread = pthread_create(&r->thread, NULL, run_part, r) == 0;
   r->finished = !r->has_thread;
   set_state(r, r->has_thread ? STARTING : FAILED);
   if (!r->has_thread) log_not_started(&take_planned->part);
-  return true;
+  return r;
 }
 
 void trilha_supervisor_apply(trilha_supervisor *s, trilha_plan *plan, trilha_config *config) {
@@ -238,7 +261,7 @@ void trilha_supervisor_apply(trilha_supervisor *s, trilha_plan *plan, trilha_con
   retire_outdated(s, plan);
   for (size_t i = 0; i < plan->count; i++) {
     if (has_same(s, plan->parts[i])) continue;
-    if (start(s, plan->parts[i], config))
+    if (start(s, plan->parts[i], config) != NULL)
       plan->parts[i] = NULL;
     else
       log_not_started(&plan->parts[i]->part);
@@ -263,13 +286,17 @@ void trilha_supervisor_stop(trilha_supervisor *s) {
   pthread_mutex_unlock(&s->mutex);
 }
 
-void trilha_supervisor_free(trilha_supervisor *s) {
-  if (s == NULL) return;
-  trilha_supervisor_stop(s);
+static void await_end(trilha_supervisor *s) {
   pthread_mutex_lock(&s->mutex);
   for (const runner *r = s->runners; r != NULL; r = r->next)
     while (!r->finished) pthread_cond_wait(&s->changed, &s->mutex);
   pthread_mutex_unlock(&s->mutex);
+}
+
+void trilha_supervisor_free(trilha_supervisor *s) {
+  if (s == NULL) return;
+  trilha_supervisor_stop(s);
+  await_end(s);
   for (runner *r = s->runners, *next = NULL; r != NULL; r = next) {
     next = r->next;
     runner_free(r);
@@ -277,6 +304,39 @@ void trilha_supervisor_free(trilha_supervisor *s) {
   pthread_cond_destroy(&s->changed);
   pthread_mutex_destroy(&s->mutex);
   free(s);
+}
+
+static void stop_on_signal(void *user) {
+  trilha_supervisor_stop(user);
+}
+
+static trilha_status start_all(trilha_supervisor *s, trilha_plan *plan, trilha_error *error) {
+  bool started = true;
+  pthread_mutex_lock(&s->mutex);
+  for (size_t i = 0; started && i < plan->count; i++) {
+    const runner *r = start(s, plan->parts[i], NULL);
+    if (r != NULL) plan->parts[i] = NULL;
+    started = r != NULL && r->has_thread;
+  }
+  pthread_mutex_unlock(&s->mutex);
+  if (started) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_UNAVAILABLE, "THREAD_FAILED", "there is no memory or thread for a part");
+}
+
+trilha_status trilha_supervisor_run(trilha_plan *plan, trilha_error *error) {
+  trilha_supervisor *s = NULL;
+  trilha_cli_stop stop = {.signals = -1, .wake = -1};
+  trilha_status status = trilha_supervisor_new(&s, error);
+  if (s == NULL) return status;
+  plan->foreground->supervisor = s;
+  for (size_t i = 0; status == TRILHA_OK && i < plan->count; i++) status = trilha_planned_open(plan->parts[i], error);
+  if (status == TRILHA_OK) status = start_all(s, plan, error);
+  if (status == TRILHA_OK) status = trilha_cli_stop_watch(&stop, stop_on_signal, s, error);
+  if (status == TRILHA_OK) await_end(s);
+  if (status == TRILHA_OK && s->failure.status != TRILHA_OK) status = trilha_error_copy(error, &s->failure);
+  trilha_cli_stop_done(&stop);
+  trilha_supervisor_free(s);
+  return status;
 }
 
 /* --- state for operators ---------------------------------------------------------------------------------------- */

@@ -1,6 +1,6 @@
 /* cli/supervisor: runs each part on a thread, restarts it after a failure, and applies a changed plan. Room: cli.
  *
- * One thread owns the supervisor. Only the two functions that write its state may be called from others. */
+ * One thread owns the supervisor. Other threads may only stop it and write its state. */
 #ifndef TRILHA_CLI_SERVICE_SUPERVISOR_H
 #define TRILHA_CLI_SERVICE_SUPERVISOR_H
 
@@ -27,6 +27,10 @@ void trilha_supervisor_await_setup(trilha_supervisor *supervisor);
 void trilha_supervisor_stop(trilha_supervisor *supervisor);
 /* Stops every part and waits for it. NULL is allowed. */
 void trilha_supervisor_free(trilha_supervisor *supervisor);
+
+/* Runs a plan in the foreground, without restarts, until all parts have ended. The first failure stops the others and
+ * is returned; so does SIGINT or SIGTERM, which is no failure. Call trilha_cli_stop_hold() before any thread starts. */
+trilha_status trilha_supervisor_run(trilha_plan *plan, trilha_error *error) TRILHA_MUST_USE;
 
 void trilha_supervisor_write_metrics(trilha_supervisor *supervisor, trilha_buffer *out);
 /* The member "parts" of /statusz, with a comma before it. */

@@ -14,7 +14,7 @@ typedef struct trilha_transport_kind {
   trilha_status (*open)(const trilha_part *part, const trilha_config_node *settings, trilha_transport *transport,
                         void **ret_state, trilha_error *error);
   /* Optional. Connects on the part's thread before the first send, and may complete `transport`. */
-  trilha_status (*connect)(const trilha_part *part, trilha_transport *transport, void **state, trilha_error *error);
+  trilha_status (*connect)(trilha_part *part, trilha_transport *transport, void **state, trilha_error *error);
   /* Called whenever the state is not NULL, after the relay has ended. */
   void (*close)(void *take_state);
 } trilha_transport_kind;

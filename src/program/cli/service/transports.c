@@ -8,13 +8,14 @@
 #include "cli/outbox/webhook_settings.h"
 #include "cli/service/transport.h"
 #include "transport/exec/exec.h"
+#include "trilha/webhook.h"
 
 enum { STATUSES_MAX = TRILHA_CLI_STATUS_LAST - TRILHA_CLI_STATUS_FIRST + 1 };
 
 /* --- webhook ---------------------------------------------------------------------------------------------------- */
 
-static trilha_status read_secrets(const trilha_config_node *node, trilha_buffer *text, const char **words,
-                                  size_t *ret_count, trilha_error *error) {
+static trilha_status read_secrets(const trilha_part *part, const trilha_config_node *node, trilha_buffer *text,
+                                  const char **words, size_t *ret_count, trilha_error *error) {
   const char *path = trilha_node_text(node, "secret_file"), *given = trilha_node_text(node, "secrets");
   if (path == NULL && given == NULL) return TRILHA_OK;
   if (path != NULL && given != NULL)
@@ -26,19 +27,21 @@ static trilha_status read_secrets(const trilha_config_node *node, trilha_buffer 
   if (status != TRILHA_OK) return status;
   *ret_count = trilha_signer_words(text->data, words);
   if (*ret_count > 0) return TRILHA_OK;
-  return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "%s holds no secret: add one, or remove the setting",
-                          path == NULL ? "secrets" : path);
+  return trilha_error_set(error, part->foreground != NULL ? TRILHA_USAGE : TRILHA_INVALID, "CONFIG_INVALID",
+                          "%s holds no secret: add one, or remove %s", path == NULL ? "secrets" : path,
+                          part->foreground != NULL ? "--secret-file" : "the setting");
 }
 
 static trilha_webhook_settings settings_of(const trilha_config_node *node, unsigned statuses[STATUSES_MAX]) {
-  trilha_webhook_settings settings = {.size = sizeof settings,
-                                      .proxy = trilha_node_text(node, "proxy"),
-                                      .proxy_ca_file = trilha_node_text(node, "proxy_ca_file"),
-                                      .proxy_resolves = trilha_node_flag(node, "proxy_resolves"),
-                                      .id_per_revision = trilha_node_flag(node, "id_per_revision"),
-                                      .client_certificate_file = trilha_node_text(node, "client_certificate"),
-                                      .client_key_file = trilha_node_text(node, "client_key"),
-                                      .permanent_statuses = statuses};
+  trilha_webhook_settings settings = {
+      .size = sizeof settings,
+      .proxy = trilha_node_text(node, "proxy"),
+      .proxy_ca_file = trilha_node_text(node, "proxy_ca_file"),
+      .proxy_resolves = trilha_node_flag(node, "proxy_resolves"),
+      .id_per_revision = trilha_node_flag(node, "id_per_revision"),
+      .client_certificate_file = trilha_node_text(node, "client_certificate"),
+      .client_key_file = trilha_node_text(node, "client_key"),
+      .permanent_statuses = trilha_node_member(node, "permanent_statuses") == NULL ? NULL : statuses};
   settings.headers = trilha_node_words(node, "headers", &settings.header_count);
   const char *const *words = trilha_node_words(node, "permanent_statuses", NULL);
   for (; *words != NULL && settings.permanent_status_count < STATUSES_MAX; words++)
@@ -73,7 +76,11 @@ static trilha_status open_webhook(const trilha_part *part, const trilha_config_n
   const char *secrets[TRILHA_WEBHOOK_SECRETS_MAX + 1];
   unsigned statuses[STATUSES_MAX];
   trilha_webhook_settings settings = settings_of(node, statuses);
-  trilha_cli_webhook_default_proxy(&settings, part->config, trilha_node_text(node, "url"));
+  if (settings.proxy == NULL) {
+    const trilha_proxy proxy = trilha_config_proxy(part->config, trilha_node_text(node, "url"));
+    settings.proxy = proxy.url;
+    if (settings.proxy_ca_file == NULL) settings.proxy_ca_file = proxy.ca_file;
+  }
   trilha_webhook_options options = {.url = trilha_node_text(node, "url"),
                                     .secrets = secrets,
                                     .authorization = trilha_node_text(node, "authorization"),
@@ -84,7 +91,7 @@ static trilha_status open_webhook(const trilha_part *part, const trilha_config_n
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_webhook *webhook = NULL;
   warn_of_ignored_variables(part, node);
-  trilha_status status = read_secrets(node, &text, secrets, &options.secret_count, error);
+  trilha_status status = read_secrets(part, node, &text, secrets, &options.secret_count, error);
   if (status == TRILHA_OK) status = trilha_webhook_new_with_settings(&options, &settings, &webhook, error);
   if (text.data != NULL) explicit_bzero(text.data, text.size);
   if (status == TRILHA_OK) *transport = trilha_webhook_transport(webhook, transport->destination);
@@ -110,7 +117,9 @@ static trilha_status open_exec(const trilha_part *part, const trilha_config_node
   *exec = (trilha_exec_transport){trilha_cli_exec_argv(command), part->cli->err.fd, trilha_cli_escape};
   transport->send = trilha_exec_transport_send;
   transport->guarantee = TRILHA_GUARANTEE_DURABLE;
-  return exec->argv == NULL ? trilha_error_no_memory(error) : trilha_cli_exec_find(command[0], error);
+  if (exec->argv == NULL) return trilha_error_no_memory(error);
+  /* Nothing restarts a subcommand, so there a missing program fails only the attempt. */
+  return part->foreground != NULL ? TRILHA_OK : trilha_cli_exec_find(command[0], error);
 }
 
 static void close_exec(void *take_state) {
@@ -130,16 +139,10 @@ static trilha_status open_log(const trilha_part *part, const trilha_config_node 
   return TRILHA_OK;
 }
 
-static trilha_status connect_log(const trilha_part *part, trilha_transport *transport, void **state,
-                                 trilha_error *error) {
-  trilha *handle = NULL;
-  trilha_status status = trilha_part_open_log(part, &handle, error);
-  *state = transport->user = handle;
+static trilha_status connect_log(trilha_part *part, trilha_transport *transport, void **state, trilha_error *error) {
+  const trilha_status status = trilha_part_open_log(part, error);
+  transport->user = part->log;
   return status;
 }
 
-static void close_log(void *take_state) {
-  trilha_close(take_state);
-}
-
-const trilha_transport_kind trilha_transport_kind_log = {"log", open_log, connect_log, close_log};
+const trilha_transport_kind trilha_transport_kind_log = {.name = "log", .open = open_log, .connect = connect_log};

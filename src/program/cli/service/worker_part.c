@@ -7,6 +7,7 @@
 #include "cli/restore/notice.h"
 #include "cli/service/transport.h"
 #include "sources/source_check.h"
+#include "trilha/breaker.h"
 
 typedef struct worker {
   const trilha_transport_kind *kind;
@@ -32,39 +33,82 @@ static trilha_status plan_workers(trilha_plan *plan, const trilha_config *config
   return status;
 }
 
+/* The outbox of `worker run --store` has no name. */
+static trilha_status in_source(const trilha_part *part, const char *doing, trilha_status status, trilha_error *error) {
+  const char *name = part->spec.source->name.data;
+  if (status != TRILHA_OK && part->foreground != NULL && name != NULL)
+    trilha_error_while(error, "%s the source %s", doing, name);
+  return status;
+}
+
 static trilha_status open_worker(trilha_part *part, trilha_error *error) {
   const trilha_config_destination *destination = part->spec.item;
   worker *w = part->state = calloc(1, sizeof *w);
   if (w == NULL) return trilha_error_no_memory(error);
+  trilha_status status = trilha_source_check_delivery(part->spec.source, error);
+  if (status == TRILHA_OK) status = trilha_source_check_retention(part->spec.source, error);
+  if (status != TRILHA_OK) return in_source(part, "reading", status, error);
+  if (part->foreground != NULL) {
+    w->transport = *part->foreground->transport;
+    return TRILHA_OK;
+  }
   w->transport.destination = trilha_text_of(destination->name);
   w->kind = trilha_transport_kind_find(destination->transport->name);
   if (w->kind == NULL)
     return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "this build has no transport %s",
                             destination->transport->name);
-  trilha_status status = trilha_source_check_delivery(part->spec.source, error);
-  if (status == TRILHA_OK) status = trilha_source_check_retention(part->spec.source, error);
-  if (status != TRILHA_OK) return status;
   return w->kind->open(part, destination->transport, &w->transport, &w->transport_state, error);
+}
+
+/* A subcommand does neither: it has connected the transport, and may be started before the first route is added. */
+static trilha_status check_and_connect(trilha_part *part, const trilha_outbox_options *outbox, trilha_error *error) {
+  worker *w = part->state;
+  const trilha_status status = trilha_cli_check_destination(outbox, w->transport.destination, error);
+  if (status != TRILHA_OK || w->kind->connect == NULL) return status;
+  return w->kind->connect(part, &w->transport, &w->transport_state, error);
+}
+
+static trilha_status note_breaker(void *user, const trilha_outbox_breaker *breaker) {
+  trilha_foreground *foreground = user;
+  if (breaker->open && trilha_text_equal(breaker->destination, foreground->transport->destination))
+    foreground->held_by_breaker = true;
+  return TRILHA_OK;
+}
+
+static void report(trilha_foreground *foreground, trilha_relay *relay, const trilha_outbox_options *where) {
+  trilha_outbox *outbox = NULL;
+  trilha_relay_counts counts = {0};
+  trilha_relay_counted(relay, &counts);
+  foreground->sent += counts.sent;
+  foreground->failed += counts.failed;
+  foreground->dead += counts.dead;
+  const bool all_sent = counts.sent > 0 && counts.failed + counts.dead == 0; /* saves a connection */
+  if (foreground->once && !all_sent && trilha_outbox_open(where, &outbox, NULL) == TRILHA_OK)
+    (void)!trilha_outbox_breakers(outbox, note_breaker, foreground, NULL);
+  trilha_outbox_close(outbox);
 }
 
 static trilha_status run_worker(trilha_part *part, trilha_error *error) {
   const trilha_config_destination *destination = part->spec.item;
+  trilha_foreground *foreground = part->foreground;
   worker *w = part->state;
   trilha_relay *relay = NULL;
   trilha_relay_options options = {.outbox = trilha_part_outbox(part),
                                   .transports = &w->transport,
                                   .transport_count = 1,
+                                  .once = foreground != NULL && foreground->once,
                                   .credential = destination->credential};
   trilha_source_relay(part->spec.source, &options);
-  trilha_status status = trilha_cli_check_destination(&options.outbox, w->transport.destination, error);
-  if (status == TRILHA_OK && w->kind->connect != NULL)
-    status = w->kind->connect(part, &w->transport, &w->transport_state, error);
+  trilha_status status = foreground != NULL ? TRILHA_OK : check_and_connect(part, &options.outbox, error);
   if (status == TRILHA_OK) status = trilha_relay_new(&options, &relay, error);
-  if (status != TRILHA_OK) return status;
+  if (status != TRILHA_OK) return in_source(part, "creating the relay of", status, error);
   atomic_store(&w->relay, relay);
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_worker() may have found no relay */
-  trilha_cli_log_restore(&options.outbox, part->spec.source->name.data);
-  return trilha_relay_run(relay, error);
+  const bool in_restore = trilha_cli_log_restore(&options.outbox, part->spec.source->name.data);
+  if (foreground != NULL && in_restore) foreground->held_by_restore = true;
+  status = trilha_relay_run(relay, error);
+  if (foreground != NULL && status == TRILHA_OK) report(foreground, relay, &options.outbox);
+  return in_source(part, "delivering", status, error);
 }
 
 static void stop_worker(trilha_part *part) {
