@@ -67,7 +67,8 @@ subdir('console')
 subdir('src')
 # Here and not in its module, so that it is found as build/trilha.
 exe_trilha = executable('trilha', files('src/program/cli/main.c'), dependencies : [dep_cli, dep_trilha_static],
-  install : true)
+  # Relocating an instrumented program's tables takes a quarter of each start, and the tests start it thousands of times.
+  link_args : get_option('b_sanitize').startswith('address') ? ['-no-pie'] : [], install : true)
 subdir('man')
 subdir('tests')
 subdir('examples')

@@ -132,6 +132,14 @@ def test_schema_below_a_ref_dir_has_its_address():
     assert line["errors"][0]["absoluteKeywordLocation"] == "https://a.example/other.json#/type"
 
 
+def test_a_file_without_a_dialect_is_draft_07_for_a_draft_07_schema():
+    schema = {"$schema": "http://json-schema.org/draft-07/schema#", "$ref": "https://a.example/other.json#/definitions/id"}
+    other = {"definitions": {"id": {"$ref": "#foo"}, "a": {"$id": "#foo", "type": "integer"}}}
+    with folder_with(schema=schema, d__other=other, good=1, bad="x") as folder:
+        outcome = validate(folder, "good.json", "bad.json", "--ref-dir", "https://a.example/=d")
+    assert outcome.status == 3 and outcome.out.startswith("good.json: valid\nbad.json: invalid\n"), outcome
+
+
 def test_yaml_serves_as_schema_as_reference_and_as_document():
     with Folder() as folder:
         folder.write("s.yaml", "# a comment\ntype: object\nproperties:\n  n: {$ref: 'https://a.example/n.yml'}\n")

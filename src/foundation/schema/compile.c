@@ -481,7 +481,7 @@ trilha_status trilha_schema_compile(const trilha_json_document *document, const 
   schema_compiler c = {0};
   start(&c, schema, options, err);
   trilha_text base = options->base_uri.data == NULL ? TRILHA_TEXT("") : options->base_uri;
-  (void)trilha_schema_source_add(&c, document, base);
+  (void)trilha_schema_source_add(&c, document, base, 0);
   if (c.status == TRILHA_OK) compile_program(&c, c.sources[0].values, false, &schema->fast);
   if (c.status == TRILHA_OK) compile_program(&c, c.sources[0].values, true, &schema->plain);
   if (c.status == TRILHA_OK && c.has_nullable && c.has_branches) compile_without_nullable(&c);

@@ -101,8 +101,10 @@ void trilha_schema_refuse(schema_compiler *c, trilha_status status, const char *
 
 /* --- resources.c, resolve.c ----------------------------------------------------------------------------------- */
 
-/* Copies the document, finds its resources and anchors; the index of its root resource. `uri` may be empty. */
-uint32_t trilha_schema_source_add(schema_compiler *c, const trilha_json_document *document, trilha_text uri);
+/* Copies the document, finds its resources and anchors; the index of its root resource. `uri` may be empty.
+ * `dialect` applies if the document has no $schema; 0 is the options' default. */
+uint32_t trilha_schema_source_add(schema_compiler *c, const trilha_json_document *document, trilha_text uri,
+                                  unsigned dialect);
 /* Makes the value a subschema of the resource, with everything below it. */
 void trilha_schema_source_index(schema_compiler *c, schema_source *source, const trilha_json_value *value,
                                 uint32_t resource);

@@ -12,13 +12,13 @@ static uint32_t load_metaschema(schema_compiler *c, trilha_text uri, trilha_text
     c->status = status;
     return UINT32_MAX;
   }
-  uint32_t resource = trilha_schema_source_add(c, document, uri);
+  uint32_t resource = trilha_schema_source_add(c, document, uri, 0);
   trilha_json_document_free(document);
   return resource;
 }
 
 /* The resource of an absolute URI without fragment, or UINT32_MAX. `uri` may be in c->uri. */
-static uint32_t find_resource(schema_compiler *c, trilha_text uri) {
+static uint32_t find_resource(schema_compiler *c, trilha_text uri, uint32_t referrer) {
   uint32_t known = trilha_schema_map_get(&c->uri_map, uri);
   if (known != UINT32_MAX) return known;
   char *copy = trilha_arena_copy(&c->passing, uri);
@@ -31,7 +31,10 @@ static uint32_t find_resource(schema_compiler *c, trilha_text uri) {
   if (c->options->resolve == NULL || trilha_schema_uri_split(kept).scheme.data == NULL) return UINT32_MAX;
   const trilha_json_document *document = c->options->resolve(c->options->resolve_user, kept);
   if (document == NULL) return UINT32_MAX;
-  (void)trilha_schema_source_add(c, document, kept);
+  /* The default dialect reads all of 2020-12 too, so only draft-07 needs to be passed on. */
+  const unsigned dialect = c->resources[referrer].vocabularies;
+  (void)trilha_schema_source_add(c, document, kept,
+                                 c->options->inherit_dialect && (dialect & DIALECT_DRAFT7) != 0 ? dialect : 0);
   return c->status != TRILHA_OK ? UINT32_MAX : trilha_schema_map_get(&c->uri_map, kept);
 }
 
@@ -138,7 +141,7 @@ schema_target trilha_schema_resolve_reference(schema_compiler *c, const trilha_j
   if (fragment.data == NULL || fragment.data != text.data + 1) { /* not only a fragment */
     trilha_buffer_clear(&c->uri);
     trilha_schema_uri_resolve(&c->uri, c->resources[resource].uri, text);
-    resource = find_resource(c, trilha_buffer_text(&c->uri));
+    resource = find_resource(c, trilha_buffer_text(&c->uri), resource);
   }
   schema_target target = resource == UINT32_MAX || c->status != TRILHA_OK ? none : find_fragment(c, resource, fragment);
   if (target.value == NULL) {

@@ -230,7 +230,8 @@ static const trilha_json_value *copy_values(schema_compiler *c, const trilha_jso
   return values;
 }
 
-uint32_t trilha_schema_source_add(schema_compiler *c, const trilha_json_document *document, trilha_text uri) {
+uint32_t trilha_schema_source_add(schema_compiler *c, const trilha_json_document *document, trilha_text uri,
+                                  unsigned dialect) {
   if (document->text_size > TRILHA_SCHEMA_BYTES_MAX) {
     trilha_schema_refuse(c, TRILHA_LIMIT, "SCHEMA_TOO_LARGE", NULL, "a schema may have at most %zu bytes",
                          TRILHA_SCHEMA_BYTES_MAX);
@@ -244,10 +245,10 @@ uint32_t trilha_schema_source_add(schema_compiler *c, const trilha_json_document
   }
   size_t at = c->source_count++;
   c->sources[at] = (schema_source){values, document->count, resource_of};
-  unsigned unnamed = c->options->default_draft7 ? DIALECT_DRAFT7 : DIALECT_UNNAMED;
+  if (dialect == 0) dialect = VOCABULARY_ALL | (c->options->default_draft7 ? DIALECT_DRAFT7 : DIALECT_UNNAMED);
   trilha_text id = trilha_json_member_string(values, "$id"), name = resolved(c, uri, id);
   if (c->status != TRILHA_OK) return 0;
-  uint32_t root = add_resource(c, values, name, VOCABULARY_ALL | unnamed);
+  uint32_t root = add_resource(c, values, name, dialect);
   if (c->status != TRILHA_OK) return 0;
   trilha_text found_under = resolved(c, uri, TRILHA_TEXT(""));
   if (trilha_schema_map_get(&c->uri_map, found_under) == UINT32_MAX &&

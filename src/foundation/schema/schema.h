@@ -19,6 +19,7 @@ typedef struct trilha_schema_options {
   bool assert_format;    /* false: `format` is an annotation, the 2020-12 default */
   bool check_metaschema; /* refuse a schema that its metaschema refuses (always on at registration) */
   bool default_draft7;   /* a document without $schema is of draft-07 */
+  bool inherit_dialect;  /* a resolved document without $schema has the dialect of the schema that refers to it */
   trilha_text base_uri;  /* absolute URI the schema was found under, or absent */
   trilha_schema_resolve resolve;
   void *resolve_user;

@@ -280,6 +280,7 @@ static trilha_status read_schema(validation *v, const trilha_cli_args *args, tri
   if (status != TRILHA_OK) return status;
   trilha_schema_options options = {.assert_format = trilha_cli_has(args, "assert-format"),
                                    .check_metaschema = true,
+                                   .inherit_dialect = true,
                                    .base_uri = trilha_cli_schema_files_uri_of(&v->files, path),
                                    .resolve = trilha_cli_schema_files_resolve,
                                    .resolve_user = &v->files};
