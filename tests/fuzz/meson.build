@@ -21,6 +21,7 @@ fuzz_targets = {
   'publish' : 'cli',
   'rows' : 'json',
   'parquet' : 'parquet',
+  'cloudevent' : 'consumer',
 }
 # What a target needs beside its room.
 fuzz_sources = {

@@ -85,7 +85,7 @@ def test_an_invalid_record_is_set_aside_with_a_reason_and_blocks_nothing():
             topic.kcat("-P", "-Z", "-K:", stdin="k:segredo\nk:\n")
             topic.write('{"segredo')
             topic.write("[1]")
-            topic.write({}, id="segredo")
+            topic.write({}, dataschema="urn:trilha:a:segredo")
             topic.write({"cliente": "segredo"}, payloadstate=None)
             topic.write('{"pedido": "\\u0000"}')
             topic.write("another colony's", type="pedido.pago")
@@ -94,7 +94,7 @@ def test_an_invalid_record_is_set_aside_with_a_reason_and_blocks_nothing():
             log = s.ok(*ONCE).err
             aside = sorted(s.rows("kafka", "set-aside"), key=lambda row: row["offset"])
             assert [row["code"] for row in aside] == ["KAFKA_RECORD_INVALID", "KAFKA_RECORD_INVALID", "JSON_SYNTAX", "PAYLOAD_NOT_OBJECT",
-                                                      "UUID_INVALID", "PAYLOAD_INVALID", "JSON_NUL"], aside
+                                                      "VERSION_INVALID", "PAYLOAD_INVALID", "JSON_NUL"], aside
             assert s.orders() == ["A"] and all(row["reason"] for row in aside) and "segredo" not in json.dumps(aside) + log
 
 

@@ -17,6 +17,7 @@ GROUPS = {
     "receiving": ["receiving"],
     "feeds": ["feeds", "sealing"],
     "operating": ["operating"],
+    "tokens": ["tokens", "foreign"],
 }
 
 

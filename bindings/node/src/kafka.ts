@@ -10,7 +10,11 @@ type Start = 'start' | 'end' | number;
 export interface KafkaSettings {
   brokers: readonly string[];
   tls?: { ca_file?: string; certificate_file?: string; key_file?: string };
-  sasl?: { mechanism?: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'; username: string; password: string };
+  /** With OAUTHBEARER, the token comes from a file or from a program's output, and is renewed before it expires. */
+  sasl?:
+    | { mechanism?: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'; username: string; password: string }
+    | { mechanism?: 'OAUTHBEARER'; token_file: string; extensions?: readonly string[] }
+    | { mechanism?: 'OAUTHBEARER'; token_command: readonly string[]; extensions?: readonly string[] };
   /** Further librdkafka properties, each as 'name=value'. */
   properties?: readonly string[];
   /** A type belongs to the first topic that lists it, by name or by a prefix that ends in '*'. */

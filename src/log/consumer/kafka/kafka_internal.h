@@ -10,7 +10,7 @@
 #include "consumer/kafka.h"
 #include "store/kafka.h"
 #include "transport/kafka/client.h"
-#include "transport/kafka/record.h"
+#include "transport/kafka/cloudevent.h"
 
 enum { TRILHA_KAFKA_RUN_RECORDS = TRILHA_CONSUMER_BATCH_MAX, TRILHA_KAFKA_GROUP_SIZE = 1024 };
 enum { TRILHA_KAFKA_HELD_RECORDS = 2 * TRILHA_KAFKA_RUN_RECORDS }; /* a run and the next one */
@@ -43,6 +43,7 @@ typedef struct trilha_kafka_item {
   int64_t offset, next_offset, record_us;
   const char *code, *reason; /* of an invalid one */
   trilha_event_row row;
+  unsigned char identity[16]; /* equal for repeats only; differs from the event id of some foreign events */
 } trilha_kafka_item;
 
 /* The first held records of one partition. */

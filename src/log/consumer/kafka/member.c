@@ -116,6 +116,7 @@ static trilha_status open_client(trilha_kafka_feed *f, trilha_error *err) {
   rd_kafka_conf_set_rebalance_cb(conf, trilha_kafka_on_rebalance);
   f->client.settings = f->settings;
   f->client.owner = f;
+  f->client.diagnostics = &f->consumer->diagnostics;
   status = trilha_kafka_client_open(&f->client, RD_KAFKA_CONSUMER, conf, err);
   if (status == TRILHA_OK) rd_kafka_poll_set_consumer(f->client.rk);
   return status;

@@ -6,19 +6,10 @@
 #include "base/hash.h"
 #include "bus/import.h"
 #include "consumer/kafka/kafka_internal.h"
+#include "consumer/kafka/mapping.h"
 
 /* A run that is read ahead rests on the registry and the handled ids of that moment, so it is kept only briefly. */
 enum { AHEAD_LEAST = 100, AHEAD_KEPT_MS = 500 };
-
-/* 0 for anything but a positive number: another producer may use these attributes in its own way. */
-static int64_t number_in(trilha_text text) {
-  int64_t number = 0;
-  for (size_t i = 0; i < text.size; i++) {
-    if (text.size > 18 || text.data[i] < '0' || text.data[i] > '9') return 0;
-    number = number * 10 + (text.data[i] - '0');
-  }
-  return number;
-}
 
 static bool is_wanted(const trilha_consumer *c, trilha_text type) {
   for (size_t i = 0; i < c->options.type_count; i++)
@@ -32,34 +23,20 @@ static bool is_printable(trilha_text text) {
   return true;
 }
 
-static trilha_status to_row(const trilha_kafka_feed *f, trilha_arena *arena, const trilha_kafka_record *record,
+static trilha_status to_row(const trilha_kafka_feed *f, trilha_arena *arena, const trilha_kafka_cloudevent *event,
                             trilha_kafka_item *item, trilha_error *err) {
-  const trilha_text *field = record->fields;
+  const trilha_text *field = event->record.fields;
   const bool redacted = trilha_text_is(field[TRILHA_CE_PAYLOAD_STATE], "redigido");
-  const bool traced = trilha_trace_parse(field[TRILHA_CE_TRACEPARENT], NULL); /* W3C: ignore an invalid one */
-  const trilha_publication publication = {
-      .tipo = field[TRILHA_CE_TYPE],
-      .origem = field[TRILHA_CE_SOURCE],
-      .payload = record->payload,
-      .event_id = field[TRILHA_CE_ID],
-      .versao_schema = field[TRILHA_CE_VERSION],
-      .timestamp = field[TRILHA_CE_TIME],
-      .correlacao_id = field[TRILHA_CE_CORRELATION],
-      .tenant_id = field[TRILHA_CE_TENANT],
-      .company_id = field[TRILHA_CE_COMPANY],
-      .aggregate_type = field[TRILHA_CE_AGGREGATE_TYPE],
-      .aggregate_key = field[TRILHA_CE_SUBJECT],
-      .aggregate_sequence = number_in(field[TRILHA_CE_SEQUENCE]),
-      .causation_id = field[TRILHA_CE_CAUSATION],
-      .traceparent = traced ? field[TRILHA_CE_TRACEPARENT] : (trilha_text){0},
-      .tracestate = traced && field[TRILHA_CE_TRACESTATE].size > 0 ? field[TRILHA_CE_TRACESTATE] : (trilha_text){0}};
-  if (!is_printable(field[TRILHA_CE_SEALED]))
+  trilha_publication publication;
+  trilha_status status = trilha_kafka_map(event, item->record_us, arena, &publication, item->identity, err);
+  if (status != TRILHA_OK) return status;
+  if (redacted && !is_printable(field[TRILHA_CE_SEALED]))
     return trilha_error_set(err, TRILHA_INVALID, "KAFKA_RECORD_INVALID", "the trilha-sealed header is not ASCII text");
   trilha_event_row *row = &item->row;
-  const trilha_status status = trilha_bus_import(f->consumer->bus, &publication, redacted, arena, row, err);
+  status = trilha_bus_import(f->consumer->bus, &publication, redacted, arena, row, err);
   if (status != TRILHA_OK) return status;
   if (redacted) row->sealed = field[TRILHA_CE_SEALED];
-  row->sequence_number = number_in(field[TRILHA_CE_LOG_SEQUENCE]);
+  row->sequence_number = trilha_kafka_number(field[TRILHA_CE_LOG_SEQUENCE]);
   if (row->sequence_number == 0) row->sequence_number = item->offset + 1;
   if (field[TRILHA_CE_RECORDED].data == NULL || !trilha_timestamp_parse(field[TRILHA_CE_RECORDED], &row->criado_em_us))
     row->criado_em_us = trilha_timestamp_clamp(item->record_us / 10000 * 10000);
@@ -68,7 +45,7 @@ static trilha_status to_row(const trilha_kafka_feed *f, trilha_arena *arena, con
 
 static bool is_before_start(const trilha_consumer *c, const trilha_kafka_record *record) {
   if (c->options.from != TRILHA_FROM_SEQUENCE) return false;
-  const int64_t sequence = number_in(record->fields[TRILHA_CE_LOG_SEQUENCE]);
+  const int64_t sequence = trilha_kafka_number(record->fields[TRILHA_CE_LOG_SEQUENCE]);
   return sequence != 0 && sequence < c->options.from_sequence;
 }
 
@@ -85,11 +62,12 @@ static trilha_status read_item(const trilha_kafka_feed *f, trilha_kafka_held *he
   if (!is_record) return TRILHA_OK;
   if (held->headers == NULL) held->headers = trilha_kafka_detach_headers(held->message);
   if (held->headers == NULL) return trilha_error_no_memory(err);
-  trilha_kafka_record record;
-  trilha_status status = trilha_kafka_read(message, held->headers, &run->arena, &record, scratch);
-  const trilha_text type = record.fields[TRILHA_CE_TYPE];
-  if ((type.size == 0 || is_wanted(f->consumer, type)) && !is_before_start(f->consumer, &record)) {
-    if (status == TRILHA_OK) status = to_row(f, &run->arena, &record, item, scratch);
+  trilha_kafka_cloudevent event;
+  const trilha_text value = {message->payload, message->len};
+  trilha_status status = trilha_kafka_read(value, held->headers->fields, &run->arena, &event, scratch);
+  const trilha_text type = event.record.fields[TRILHA_CE_TYPE];
+  if ((type.size == 0 || is_wanted(f->consumer, type)) && !is_before_start(f->consumer, &event.record)) {
+    if (status == TRILHA_OK) status = to_row(f, &run->arena, &event, item, scratch);
     item->kind = status == TRILHA_OK ? TRILHA_KAFKA_EVENT : TRILHA_KAFKA_INVALID;
   }
   if (status == TRILHA_OK) return TRILHA_OK;

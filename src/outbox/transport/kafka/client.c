@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/error.h"
+#include "transport/kafka/token.h"
 
 enum { SCRAM_FIXED_IN = 0x02060100, FIRST_WAIT_MS = 100 };
 
@@ -12,15 +13,26 @@ static void set(rd_kafka_conf_t *conf, const char *name, const char *value, tril
   if (value == NULL) return;
   const rd_kafka_conf_res_t result = rd_kafka_conf_set(conf, name, value, why, sizeof why);
   if (result != RD_KAFKA_CONF_OK) /* its own text may quote the value */
-    trilha_error_set(err, TRILHA_USAGE, "KAFKA_SETTINGS_INVALID", "librdkafka %s %s the property %s",
+    trilha_error_set(err, TRILHA_USAGE, "KAFKA_SETTINGS_INVALID", "librdkafka %s %s the property %s%s",
                      rd_kafka_version_str(), result == RD_KAFKA_CONF_UNKNOWN ? "does not have" : "refuses the value of",
-                     name);
+                     name,
+                     strncmp(name, "sasl.oauthbearer.", 17) == 0 ? "; use kafka.sasl.token_command or token_file" : "");
 }
 
 /* The library must not print. Errors also reach on_error(). */
 static void on_log(const rd_kafka_t *rk, int level, const char *facility, const char *line) {}
 
+/* The renewer has its own schedule: this callback would wait for a poll, and so for the handler. */
+static void on_token_due(rd_kafka_t *rk, const char *configuration, void *opaque) {}
+
 static void note_refused_login(trilha_kafka_client *client, const char *reason) {
+  const size_t prefix = sizeof TRILHA_KAFKA_TOKEN_FAILURE - 1;
+  if (strncmp(reason, TRILHA_KAFKA_TOKEN_FAILURE, prefix) == 0) {
+    trilha_error_set(&client->failure, TRILHA_UNAVAILABLE, "KAFKA_TOKEN_UNAVAILABLE", "the token has expired: %s",
+                     reason + prefix);
+    return;
+  }
+  if (client->settings->token_cache != NULL) trilha_kafka_token_cache_clear(client->settings->token_cache);
   const char *mechanism = client->settings->mechanism;
   const bool old = mechanism != NULL && strncmp(mechanism, "SCRAM", 5) == 0 && rd_kafka_version() < SCRAM_FIXED_IN;
   trilha_error_set(&client->failure, TRILHA_UNAVAILABLE, "KAFKA_DENIED", "Kafka refused the login: %s; %s", reason,
@@ -60,6 +72,7 @@ trilha_status trilha_kafka_configure(const trilha_kafka_settings *s, const char 
   set(conf, "socket.nagle.disable", "true", &own);
   set(conf, "socket.keepalive.enable", "true", &own);
   set(conf, "allow.auto.create.topics", "false", &own);
+  set(conf, "topic.metadata.refresh.interval.ms", "3000", &own); /* a consumer notices an added partition */
   set(conf, "security.protocol", protocols[s->mechanism != NULL][s->tls], &own);
   set(conf, "ssl.endpoint.identification.algorithm", s->tls ? "https" : NULL, &own);
   set(conf, "ssl.ca.location", s->ca_file, &own);
@@ -76,6 +89,7 @@ trilha_status trilha_kafka_configure(const trilha_kafka_settings *s, const char 
     (void)snprintf(name, sizeof name, "%.*s", (int)size, property);
     set(conf, name, property + size + 1, &own);
   }
+  if (s->token_cache != NULL) rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_token_due);
   rd_kafka_conf_set_log_cb(conf, on_log);
   rd_kafka_conf_set_error_cb(conf, on_error);
   if (own.status == TRILHA_OK)
@@ -92,9 +106,15 @@ trilha_status trilha_kafka_client_open(trilha_kafka_client *client, rd_kafka_typ
   trilha_error_clear(&client->cause);
   rd_kafka_conf_set_opaque(take_conf, client);
   client->rk = rd_kafka_new(type, take_conf, why, sizeof why);
-  if (client->rk != NULL) return TRILHA_OK;
-  rd_kafka_conf_destroy(take_conf);
-  return trilha_error_set(err, TRILHA_USAGE, "KAFKA_SETTINGS_INVALID", "the Kafka client cannot start: %s", why);
+  if (client->rk == NULL) {
+    rd_kafka_conf_destroy(take_conf);
+    return trilha_error_set(err, TRILHA_USAGE, "KAFKA_SETTINGS_INVALID", "the Kafka client cannot start: %s", why);
+  }
+  if (client->settings->token_cache == NULL) return TRILHA_OK;
+  const trilha_status status =
+      trilha_kafka_renewer_start(client->settings, client->rk, client->diagnostics, &client->renewer, err);
+  if (status != TRILHA_OK) trilha_kafka_client_close(client);
+  return status;
 }
 
 trilha_status trilha_kafka_admin_open(trilha_kafka_client *client, trilha_error *err) {
@@ -120,6 +140,8 @@ trilha_status trilha_kafka_admin_open(trilha_kafka_client *client, trilha_error 
 }
 
 void trilha_kafka_client_close(trilha_kafka_client *client) {
+  trilha_kafka_renewer_stop(client->renewer);
+  client->renewer = NULL;
   if (client->rk != NULL) rd_kafka_destroy(client->rk);
   client->rk = NULL;
 }

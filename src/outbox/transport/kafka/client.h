@@ -12,8 +12,10 @@ enum { TRILHA_KAFKA_REQUEST_MS = 10000 };
 
 typedef struct trilha_kafka_client {
   const trilha_kafka_settings *settings;
-  void *owner; /* for callbacks, whose opaque pointer is this struct */
+  void *owner;                           /* for callbacks, whose opaque pointer is this struct */
+  const trilha_diagnostics *diagnostics; /* may be NULL; also called by the thread that renews a token */
   rd_kafka_t *rk;
+  struct trilha_kafka_renewer *renewer;
   trilha_error failure; /* set when all brokers are down, a login is refused or an error is fatal */
   trilha_error cause;   /* the newest error of a single broker */
 } trilha_kafka_client;
@@ -22,7 +24,7 @@ typedef struct trilha_kafka_client {
  * UNSUPPORTED (LIBRARY_MISSING), USAGE (KAFKA_SETTINGS_INVALID). */
 trilha_status trilha_kafka_configure(const trilha_kafka_settings *settings, const char *const *defaults,
                                      rd_kafka_conf_t **ret_conf, trilha_error *err) TRILHA_MUST_USE;
-/* client->settings must be set. Does not wait for a broker. */
+/* client->settings must be set. Does not wait for a broker. UNAVAILABLE (KAFKA_TOKEN_UNAVAILABLE). */
 trilha_status trilha_kafka_client_open(trilha_kafka_client *client, rd_kafka_type_t type, rd_kafka_conf_t *take_conf,
                                        trilha_error *err) TRILHA_MUST_USE;
 /* Opens a client that only asks questions, and waits until a broker answers. Close it after an error too. */

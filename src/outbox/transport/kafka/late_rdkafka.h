@@ -9,6 +9,8 @@
 /* clang-format off */
 #define TRILHA_RDKAFKA(F) \
   F(rd_kafka_AdminOptions_destroy) F(rd_kafka_AdminOptions_new) F(rd_kafka_AdminOptions_set_operation_timeout) \
+  F(rd_kafka_conf_set_oauthbearer_token_refresh_cb) F(rd_kafka_oauthbearer_set_token) \
+  F(rd_kafka_oauthbearer_set_token_failure) \
   F(rd_kafka_AdminOptions_set_request_timeout) F(rd_kafka_ConfigEntry_name) F(rd_kafka_ConfigEntry_value) \
   F(rd_kafka_ConfigResource_configs) F(rd_kafka_ConfigResource_destroy) F(rd_kafka_ConfigResource_name) \
   F(rd_kafka_ConfigResource_new) F(rd_kafka_CreateTopics) F(rd_kafka_CreateTopics_result_topics) \
@@ -36,6 +38,11 @@ typedef struct trilha_rdkafka {
 /* Call it before any function of the library. Thread-safe. UNSUPPORTED (LIBRARY_MISSING). */
 trilha_status trilha_rdkafka_load(trilha_error *err) TRILHA_MUST_USE;
 const trilha_rdkafka *trilha_rdkafka_functions(void);
+
+#define rd_kafka_conf_set_oauthbearer_token_refresh_cb \
+  (trilha_rdkafka_functions()->rd_kafka_conf_set_oauthbearer_token_refresh_cb)
+#define rd_kafka_oauthbearer_set_token         (trilha_rdkafka_functions()->rd_kafka_oauthbearer_set_token)
+#define rd_kafka_oauthbearer_set_token_failure (trilha_rdkafka_functions()->rd_kafka_oauthbearer_set_token_failure)
 
 #define rd_kafka_AdminOptions_destroy (trilha_rdkafka_functions()->rd_kafka_AdminOptions_destroy)
 #define rd_kafka_AdminOptions_new     (trilha_rdkafka_functions()->rd_kafka_AdminOptions_new)

@@ -32,6 +32,11 @@ typedef enum trilha_kafka_field {
   TRILHA_CE_FIELDS
 } trilha_kafka_field;
 
+/* By field. */
+const trilha_text *trilha_kafka_header_names(void);
+/* Begins the dataschema of every record that Trilha writes. */
+#define TRILHA_KAFKA_SCHEMA_PREFIX "urn:trilha:"
+
 /* Texts are borrowed, and absent where the event has none. */
 typedef struct trilha_kafka_record {
   trilha_text fields[TRILHA_CE_FIELDS];
@@ -46,21 +51,5 @@ void trilha_kafka_write_key(trilha_buffer *out, const trilha_kafka_record *recor
 /* Binary mode. *ret_size is at least the headers' size on the wire. Check `scratch` afterwards. */
 rd_kafka_headers_t *trilha_kafka_write_headers(const trilha_kafka_record *record, trilha_buffer *scratch,
                                                size_t *ret_size);
-
-/* The known headers of a message, in one block that free() releases. */
-typedef struct trilha_kafka_headers {
-  trilha_text fields[TRILHA_CE_FIELDS];
-  char bytes[];
-} trilha_kafka_headers;
-
-/* Call it once for a message; NULL: no memory. librdkafka allocates each header by itself, which is cheap only if they
- * are freed before the next message's are read. */
-trilha_kafka_headers *trilha_kafka_detach_headers(rd_kafka_message_t *message);
-
-/* Reads binary or structured mode; texts live in the message, its headers or the arena. INVALID (KAFKA_RECORD_INVALID):
- * it is not a CloudEvent with JSON data. The type is set even then, if the record has one. No error quotes the record.
- */
-trilha_status trilha_kafka_read(const rd_kafka_message_t *message, const trilha_kafka_headers *headers,
-                                trilha_arena *arena, trilha_kafka_record *record, trilha_error *err) TRILHA_MUST_USE;
 
 #endif

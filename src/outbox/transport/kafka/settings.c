@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 #include "json/json.h"
+#include "transport/kafka/token.h"
 
 enum { DEDUPLICATE_DEFAULT_S = 7 * 86400, DEDUPLICATE_MOST_S = 3650 * 86400, FORWARDED_MOST = 64 };
 
@@ -112,10 +113,44 @@ static void parse_brokers(parser *p, node root) {
   if (p->s->brokers == NULL || joined.failed != TRILHA_OK) trilha_error_no_memory(&p->error);
 }
 
+static void parse_extensions(parser *p, node sasl) {
+  static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+  trilha_kafka_settings *s = p->s;
+  const trilha_kafka_words list = words(p, sasl, "extensions");
+  s->extensions = trilha_arena_array(&s->arena, 2 * list.count, sizeof *s->extensions);
+  for (size_t i = 0; s->extensions != NULL && i < list.count; i++) {
+    const trilha_text name = {list.items[i].data, strspn(list.items[i].data, letters)};
+    if (name.size == 0 || name.data[name.size] != '=' || trilha_text_is(name, "auth")) {
+      refuse(p, "sasl.extensions", "must list texts of the form name=value; a name has only letters, and is not auth");
+      return;
+    }
+    if ((s->extensions[s->extension_count++] = trilha_arena_copy(&s->arena, name)) == NULL)
+      trilha_error_no_memory(&p->error);
+    s->extensions[s->extension_count++] = name.data + name.size + 1;
+  }
+  if (s->extensions == NULL) trilha_error_no_memory(&p->error);
+}
+
+static void parse_token(parser *p, node sasl) {
+  trilha_kafka_settings *s = p->s;
+  const trilha_kafka_words command = words(p, sasl, "token_command");
+  s->token_file = text(p, sasl, "token_file");
+  if ((s->token_file == NULL) == (command.count == 0) || s->username != NULL || s->password != NULL)
+    refuse(p, "sasl", "needs either token_file or token_command for OAUTHBEARER, and no username or password");
+  s->token_command = trilha_arena_array(&s->arena, command.count + 1, sizeof *s->token_command);
+  s->token_cache = trilha_kafka_token_cache_new();
+  if (s->token_command == NULL || s->token_cache == NULL) trilha_error_no_memory(&p->error);
+  for (size_t i = 0; s->token_command != NULL && i < command.count; i++)
+    if ((s->token_command[i] = trilha_arena_copy(&s->arena, command.items[i])) == NULL)
+      trilha_error_no_memory(&p->error);
+  parse_extensions(p, sasl);
+}
+
 static void parse_security(parser *p, node root) {
   trilha_kafka_settings *s = p->s;
   node tls = object(p, trilha_json_member(root, "tls"), "tls", "ca_file certificate_file key_file");
-  node sasl = object(p, trilha_json_member(root, "sasl"), "sasl", "mechanism username password");
+  node sasl = object(p, trilha_json_member(root, "sasl"), "sasl",
+                     "mechanism username password token_file token_command extensions");
   s->tls = tls != NULL;
   s->ca_file = text(p, tls, "ca_file");
   s->certificate_file = text(p, tls, "certificate_file");
@@ -126,9 +161,17 @@ static void parse_security(parser *p, node root) {
   s->mechanism = text(p, sasl, "mechanism");
   s->username = text(p, sasl, "username");
   s->password = text(p, sasl, "password");
-  if (s->mechanism == NULL) s->mechanism = "PLAIN";
+  const bool has_token =
+      trilha_json_member(sasl, "token_file") != NULL || trilha_json_member(sasl, "token_command") != NULL;
+  if (s->mechanism == NULL) s->mechanism = has_token ? "OAUTHBEARER" : "PLAIN";
+  if (strcmp(s->mechanism, "OAUTHBEARER") == 0) {
+    parse_token(p, sasl);
+    return;
+  }
   if (!is_listed("PLAIN SCRAM-SHA-256 SCRAM-SHA-512", trilha_text_of(s->mechanism)))
-    refuse(p, "sasl.mechanism", "must be PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512");
+    refuse(p, "sasl.mechanism", "must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER");
+  if (has_token || trilha_json_member(sasl, "extensions") != NULL)
+    refuse(p, "sasl.mechanism", "must be OAUTHBEARER with token_file, token_command or extensions");
   if (s->username == NULL || s->password == NULL) refuse(p, "sasl", "needs username and password");
 }
 
@@ -232,6 +275,7 @@ trilha_status trilha_kafka_settings_parse(trilha_text json, trilha_kafka_setting
 
 void trilha_kafka_settings_free(trilha_kafka_settings *take_settings) {
   if (take_settings == NULL) return;
+  trilha_kafka_token_cache_free(take_settings->token_cache);
   trilha_arena_done(&take_settings->arena);
   free(take_settings);
 }

@@ -30,8 +30,13 @@ typedef struct trilha_kafka_settings {
   const char *brokers; /* separated by commas */
   bool tls;
   const char *ca_file, *certificate_file, *key_file;
-  const char *mechanism, *username, *password; /* NULL: no SASL */
-  trilha_kafka_words properties;               /* librdkafka's, each "name=value" */
+  const char *mechanism, *username, *password;  /* NULL: no SASL */
+  const char *token_file;                       /* OAUTHBEARER has this or the next */
+  char **token_command;                         /* ended by NULL */
+  const char **extensions;                      /* OAUTHBEARER's: names and values in turn */
+  size_t extension_count;                       /* of both */
+  struct trilha_kafka_token_cache *token_cache; /* NULL without OAUTHBEARER; the only part that changes */
+  trilha_kafka_words properties;                /* librdkafka's, each "name=value" */
   trilha_kafka_topic_settings *topics;
   size_t topic_count;
 
