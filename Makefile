@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory canaries volume requests handover restore-drill node-package example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help deps build test test-all demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory canaries volume requests handover restore-drill node-package example-nestjs demo-kafka install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -32,12 +32,21 @@ build: ## build the program (build/trilha) and the library
 	@rm -f $(BUILD).log
 	@ninja -C $(BUILD) $$(test -t 1 || echo --quiet)
 
-test: ## install what is missing, build with fault points, run all tests (T=NAME: one)
-	@tools/install-deps build test
-	@tools/install-tools test || echo "going on: the tests that need schemathesis or Node's pg are skipped"
+RUN_TESTS = tools/run-tests $(TEST_BUILD) --postgres --times=4 --setup=-Dfault_points=true --setup=-Ddebug=false --setup=-Doptimization=2 \
+  $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS) $(if $(SHARE),--share=gcc)
+
+test: ## install what is missing; test the library, the program and the npm package on both stores (T=NAME: any one test)
+	@tools/install-deps build core
+	@tools/install-tools core || echo "going on: the tests that need those are skipped"
+	@$(RUN_TESTS) $(or $(T),--part=core \
+	  "--note=make test-all adds the remaining tests: the long fault suites, Kafka, the console, the bucket and PostgreSQL 18")
+
+test-all: ## install what is missing, and run all tests (PART=rest: those that make test leaves out)
+	@tools/install-deps build test check
+	@tools/install-tools test || echo "going on: the tests that need those are skipped"
 	@tools/install-minio >/dev/null || echo "going on: the archive's test on a bucket is skipped"
-	@tools/run-tests $(TEST_BUILD) --postgres --times=4 --setup=-Dfault_points=true $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) \
-	  $(RUN_FLAGS) $(if $(SHARE),--share=gcc,$(T))
+	@tools/install-postgres 18 >/dev/null || echo "going on: the tests on PostgreSQL 18 are skipped"
+	@$(RUN_TESTS) $(T) $(if $(PART),--part=$(PART))
 
 demo: ## install what is missing, build, and run a guided demonstration
 	@tools/install-deps build

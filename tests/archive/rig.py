@@ -16,7 +16,7 @@ from scene import Database, parsed, postgres, program, wait_until  # noqa: E402,
 import test_postgres  # noqa: E402
 
 tap = program.tap
-KIND = os.environ.get("TRILHA_TEST_STORE", "sqlite")
+KIND = "partitioned" if os.environ.get("TRILHA_TEST_PARTITIONED") else os.environ.get("TRILHA_TEST_STORE", "sqlite")
 MARKER = "_trilha-archive"
 MONTHS = ("2024-01", "2024-02", "2024-03", "2024-04")
 TYPES = ("pedido.criado", "pedido.pago", "pedido.raro")

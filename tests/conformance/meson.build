@@ -12,6 +12,8 @@ foreach name : ['publish', 'read', 'delivery', 'live']
       depends : comma_locale,
       env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store, 'LOCPATH=' + comma_locale.full_path()])
   endforeach
+  test('conformance-' + name + '-partitioned', program, protocol : 'tap', suite : ['partition', 'gcc'], timeout : 300, depends : comma_locale,
+    env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=postgresql', 'TRILHA_TEST_PARTITIONED=1', 'LOCPATH=' + comma_locale.full_path()])
 endforeach
 # Both stores in one program: the same requests, the same answers.
 test('conformance-differential', executable('test_conformance_differential', 'test_differential.c', dependencies : dep_store_fixture),

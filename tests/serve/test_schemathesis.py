@@ -1,5 +1,5 @@
 # serve: a tool of other people's, which knows only docs/openapi.yaml, finds no answer that the document does not tell.
-"""schemathesis 4 is no Debian package: `make test` installs it into build-tools/test, and TRILHA_SCHEMATHESIS
+"""schemathesis 4 is no Debian package: `make test-all` installs it into build-tools/test, and TRILHA_SCHEMATHESIS
 names another. Without it the test says so; test_openapi.py asks generated requests of our own."""
 import os
 import re

@@ -58,6 +58,21 @@ def test_run_in_which_nothing_ran_has_failed():
         assert lines[-1] == "0 passed, 1 failed" and status == 1, (programs, lines)
 
 
+def test_a_resumed_run_repeats_only_the_programs_that_failed():
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        (folder / "meson.build").write_text("""project('x')
+foreach name : ['good', 'late', 'later']
+  test(name, find_program('sh'), args : ['-c', 'echo $0 >>ran; test -e ../$0', name], workdir : meson.current_build_dir())
+endforeach
+""", encoding="utf-8")
+        for fixed, expected, status in (("good", "good late later", 1), ("late", "late later", 1), ("later", "later", 0)):
+            (folder / fixed).touch()
+            done = subprocess.run([sys.executable, ROOT / "tools/run-tests", "b", "--failed"], cwd=folder, capture_output=True, check=False)
+            assert (sorted((folder / "b/ran").read_text(encoding="utf-8").split()), done.returncode) == (expected.split(), status), done
+            (folder / "b/ran").unlink()
+
+
 def test_project_that_does_not_build_has_failed():
     lines, status = run({"good": "echo 1..1; echo ok 1 - a"}, "--setup=-Dno_such_option=true")
     assert lines[-1] == "0 passed, 1 failed" and status == 1, lines
