@@ -6,6 +6,7 @@
 #ifndef TRILHA_SUBJECT_H
 #define TRILHA_SUBJECT_H
 
+#include "trilha/delivery.h"
 #include "trilha/trilha.h"
 
 #ifdef __cplusplus
@@ -21,6 +22,11 @@ extern "C" {
 #define TRILHA_ERASURE_BOUND_MS 1000
 /** Bytes of a subject id: 32 hexadecimal digits and a terminator. */
 #define TRILHA_SUBJECT_ID_SIZE 33
+/** The mensagem_erro of a dead letter whose message and stack are sealed; see trilha_dead_letter_reveal(). */
+#define TRILHA_ERROR_TEXT_SEALED "the error text is sealed: run `trilha dlq show ID --reveal` [ERROR_TEXT_SEALED]"
+/** The mensagem_erro of a dead letter whose message and stack were removed or never stored. */
+#define TRILHA_ERROR_TEXT_REMOVED \
+  "the error text is not kept, because a key of the event is erased or unavailable [ERROR_TEXT_REMOVED]"
 
 /* --- configuration --------------------------------------------------------------------------------------- */
 
@@ -31,7 +37,7 @@ typedef struct trilha_sealing_options {
   const char *key_database;
   /** Path of the erasure ledger. NULL: $TRILHA_ERASURE_LEDGER, or else PATH.erasures beside a keyring "file:PATH". */
   const char *erasure_ledger;
-  /** Subject keys kept in memory, 64 bytes each. 0: 65,536. */
+  /** Subject keys kept in memory, 96 bytes each. 0: 65,536. */
   size_t key_cache_max;
 } trilha_sealing_options;
 
@@ -83,6 +89,14 @@ TRILHA_API trilha_status trilha_replay_stream_as(trilha *handle, trilha_text col
                                                  const trilha_stream_options *options, trilha_event_handler handler,
                                                  void *user, int64_t *ret_cursor, trilha_error *error) TRILHA_MUST_USE;
 
+/** Returns one dead letter with its sealed message and stack opened. Needs the keyring. Audited.
+ *
+ * A text that is not sealed is returned as it is. Free the result with trilha_dead_letters_free(). Errors: INVALID
+ * (REASON_MISSING), NOT_FOUND (DEAD_LETTER_NOT_FOUND, SUBJECT_ERASED, SEALED_EXPIRED). */
+TRILHA_API trilha_status trilha_dead_letter_reveal(trilha *handle, int64_t id, trilha_text user, trilha_text reason,
+                                                   trilha_dead_letters **ret_letters,
+                                                   trilha_error *error) TRILHA_MUST_USE;
+
 /* --- data subjects --------------------------------------------------------------------------------------- */
 
 /** Writes the id by which tombstones and the audit trail name a subject. It survives erasure and key rotation.
@@ -99,7 +113,14 @@ typedef struct trilha_subject_request {
   trilha_text reason;             /**< for the audit trail; required to erase and to export */
   bool dry_run;                   /**< erase: only look the subject up */
   bool with_values;               /**< report: open the subject's sealed values, which makes it an export */
+  trilha_text kind;               /**< the `categoria` of the subject's rules; absent: rules without one */
 } trilha_subject_request;
+
+/** Works like trilha_subject_id(), for the request's subject, tenant_id and kind.
+ *
+ * Errors: NOT_FOUND (SUBJECT_KIND_UNKNOWN) when no registered rule has that kind. */
+TRILHA_API trilha_status trilha_subject_id_of(trilha *handle, const trilha_subject_request *request,
+                                              char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *error) TRILHA_MUST_USE;
 
 typedef struct trilha_erasure {
   size_t size;
@@ -145,10 +166,35 @@ typedef trilha_status (*trilha_rotation_progress)(void *user, int64_t done, int6
 
 /** Wraps every subject key with the keyring's newest root key, in short transactions, while others work.
  *
- * Give every process the new keyring first. Call it again to resume. Audited. `progress` and `ret_count` may be NULL.
- * Errors: NOT_FOUND (ROOT_KEY_MISSING) after all other keys were wrapped. */
+ * That key wraps nothing before this call. Give every process the new keyring first. Call it again to resume. Audited.
+ * `progress` and `ret_count` may be NULL. Errors: NOT_FOUND (ROOT_KEY_MISSING) after all other keys were wrapped. */
 TRILHA_API trilha_status trilha_subject_keys_rotate(trilha *handle, trilha_rotation_progress progress, void *user,
                                                     int64_t *ret_count, trilha_error *error) TRILHA_MUST_USE;
+
+typedef struct trilha_rotation_options {
+  size_t size;
+  /** Also switches a key store of release 0.2.0 to the current formats, which that release cannot open. */
+  bool upgrade;
+  /** Replaces each key that the keyring cannot unwrap with a new one. What it sealed is lost for good. Stop all other
+   * processes first. Implies `upgrade`. */
+  bool abandon_lost;
+  bool dry_run;                      /**< only count */
+  trilha_text user;                  /**< absent: the handle's */
+  trilha_text reason;                /**< required with abandon_lost */
+  trilha_rotation_progress progress; /**< may be NULL */
+  void *progress_user;
+} trilha_rotation_options;
+
+typedef struct trilha_rotation {
+  size_t size;
+  int64_t wrapped, abandoned; /**< keys; the key of subject ids counts too */
+  bool ids_changed;           /**< the key of subject ids was abandoned, so every subject has a new id */
+} trilha_rotation;
+
+/** Works like trilha_subject_keys_rotate(), with options. `ret_rotation` may be NULL. */
+TRILHA_API trilha_status trilha_subject_keys_rotate_with(trilha *handle, const trilha_rotation_options *options,
+                                                         trilha_rotation *ret_rotation,
+                                                         trilha_error *error) TRILHA_MUST_USE;
 
 typedef struct trilha_subject_keys_state {
   size_t size;
@@ -159,6 +205,8 @@ typedef struct trilha_subject_keys_state {
   const char *ledger;     /**< its path, borrowed from the handle; NULL: none is configured */
   int64_t ledger_entries; /**< fewer than `erased`: this is not the ledger of all erasures */
   int64_t ledger_pending; /**< entries that trilha_erasures_reapply() would complete */
+  bool old_format;        /**< the key store writes the formats of release 0.2.0; see trilha_rotation_options */
+  bool keys_logged;       /**< the key store's server may write wrapped keys to its log */
 } trilha_subject_keys_state;
 
 /** Reports the state of the keys and the ledger. Reads both whole. Errors: USAGE (KEY_DATABASE_MISMATCH). */

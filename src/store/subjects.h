@@ -1,7 +1,7 @@
 /* store/subjects: the tables of subject keys and of grants to open sealed fields. Room: store (ports). Module header.
  *
- * The rules are in src/log/seal. An adapter runs the statements of the same name in its queries/subjects.sql; parameters
- * and columns are texts, and absent texts are NULL. */
+ * The rules are in src/log/seal. An adapter runs the statements of the same name in its queries/subjects.sql;
+ * parameters and columns are texts, and absent texts are NULL. */
 #ifndef TRILHA_STORE_SUBJECTS_H
 #define TRILHA_STORE_SUBJECTS_H
 
@@ -12,21 +12,24 @@ enum { TRILHA_SUBJECT_TEXTS_MAX = 6 }; /* parameters or columns of one statement
 /* A key row is subject_id, key_id, kid, wrapped, created_at, erased_at. A batch is a JSON array of
  * [subject_id, key_id, kid, wrapped]. */
 typedef enum trilha_subject_query {
-  TRILHA_KEYS_OF_SUBJECT, /* subject_id -> key rows */
-  TRILHA_KEYS_LIVE,       /* JSON array of [subject_id] -> the live key row of each subject that has one */
-  TRILHA_KEYS_STATE,      /* subject_id, key_id -> erasure epoch, that key's key_id or NULL */
-  TRILHA_KEYS_STALE,      /* kid, after subject_id, limit -> live key rows wrapped by another root key, in order */
-  TRILHA_KEYS_COUNT,      /* -> kid (NULL: erased), count; without the index key */
-  TRILHA_KEY_STORE_BOUND, /* -> id of the key store that this log uses, if any */
-  TRILHA_GRANTS_LIST,     /* -> colonia, tipo, granted_by, reason, granted_at */
-  TRILHA_LOG_APPENDABLE,  /* -> a row if this role may append events */
+  TRILHA_KEYS_OF_SUBJECT,    /* subject_id -> key rows */
+  TRILHA_KEYS_LIVE,          /* JSON array of [subject_id] -> the live key row of each subject that has one */
+  TRILHA_KEYS_STATE,         /* subject_id, key_id -> erasure epoch, that key's key_id or NULL */
+  TRILHA_KEYS_STALE,         /* kid, after subject_id, limit -> live key rows wrapped by another root key, in order */
+  TRILHA_KEYS_COUNT,         /* -> kid (NULL: erased), count; without the index key */
+  TRILHA_KEY_STORE_BOUND,    /* -> id of the key store that this log uses, if any */
+  TRILHA_GRANTS_LIST,        /* -> colonia, tipo, granted_by, reason, granted_at */
+  TRILHA_LOG_APPENDABLE,     /* -> a row if this role may append events */
+  TRILHA_KEYS_BEGIN_CURRENT, /* -> a row if the first key may have the current format */
+  TRILHA_KEYS_LOGGED,        /* -> a row if the server may log the parameters of statements */
   /* The rest write, each in one durable transaction. */
   TRILHA_KEYS_ENSURE, /* batch -> the live key row of each of its subjects; a given key is stored if there was none */
   TRILHA_KEYS_REWRAP, /* batch: replaces kid and wrapped, except in erased rows */
   TRILHA_KEY_ERASE,   /* subject_id, key_id, erased_at, new epoch */
-  TRILHA_KEY_STORE_BIND, /* id -> as TRILHA_KEY_STORE_BOUND; the first id stays */
-  TRILHA_GRANT_PUT,      /* colonia, tipo, user, reason */
-  TRILHA_GRANT_DELETE,   /* colonia, tipo */
+  TRILHA_KEY_STORE_BIND,     /* id -> as TRILHA_KEY_STORE_BOUND; the first id stays */
+  TRILHA_GRANT_PUT,          /* colonia, tipo, user, reason */
+  TRILHA_GRANT_DELETE,       /* colonia, tipo */
+  TRILHA_KEYS_EXPIRE_CACHES, /* new epoch */
   TRILHA_SUBJECT_QUERIES
 } trilha_subject_query;
 

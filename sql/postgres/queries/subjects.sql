@@ -26,6 +26,30 @@ SELECT k.kid, pg_catalog.count(*)::text FROM core.subject_key k WHERE k.subject_
 -- No locks. Reads only the catalog, and needs no index.
 SELECT 'yes'::text WHERE pg_catalog.has_column_privilege('core.event_log', 'event_id', 'INSERT');
 
+-- name: keys_begin_current
+-- No locks. Index: subject_key_state_pkey.
+SELECT s.value FROM core.subject_key_state s WHERE s.name = 'first_format';
+
+-- name: keys_logged
+-- No locks. Reads only this session's settings, and needs no index. An extension that is not loaded has no settings.
+SELECT 'yes'::text WHERE pg_catalog.current_setting('log_parameter_max_length_on_error') <> '0'
+    OR pg_catalog.current_setting('pgaudit.log_parameter', true) = 'on'
+    OR pg_catalog.current_setting('log_parameter_max_length') <> '0' AND (
+        pg_catalog.current_setting('log_statement') IN ('mod', 'all')
+        OR pg_catalog.current_setting('log_min_duration_statement') <> '-1'
+        OR pg_catalog.current_setting('log_min_duration_sample') <> '-1'
+        OR pg_catalog.current_setting('log_transaction_sample_rate') <> '0')
+    OR pg_catalog.current_setting('auto_explain.log_min_duration', true) <> '-1';
+
+-- name: keys_hide_parameters
+-- No locks, no index. Keeps wrapped keys out of the server's log for this transaction, as far as the role may.
+SELECT pg_catalog.set_config(s.name, '0', true) FROM (VALUES ('log_parameter_max_length_on_error'), ('log_parameter_max_length')) s (name)
+WHERE s.name = 'log_parameter_max_length_on_error' OR pg_catalog.current_setting('is_superuser') = 'on';
+
+-- name: keys_expire_caches
+-- Locks the epoch's row. Index: subject_key_state_pkey.
+INSERT INTO core.subject_key_state (name, value) VALUES ('epoch', $1::text) ON CONFLICT (name) DO UPDATE SET value = excluded.value;
+
 -- name: keys_insert
 -- Waits for a transaction that inserts a key of the same subject; the order prevents deadlocks. Index: subject_key_live_idx.
 INSERT INTO core.subject_key (subject_id, key_id, kid, wrapped)

@@ -25,6 +25,18 @@ PRAGMA secure_delete = ON;
 -- SQLite has no roles. Reads no table, and needs no index.
 SELECT 'yes';
 
+-- name: keys_begin_current
+-- Index: the table itself.
+SELECT value FROM core_subject_key_state WHERE name = 'first_format';
+
+-- name: keys_logged
+-- SQLite has no statement log. Reads no table, and needs no index.
+SELECT 'yes' WHERE false;
+
+-- name: keys_expire_caches
+-- Needs the write transaction. Index: the table itself.
+INSERT INTO core_subject_key_state (name, value) VALUES ('epoch', ?1) ON CONFLICT (name) DO UPDATE SET value = excluded.value;
+
 -- name: keys_insert
 -- Needs the write transaction. Unique index: core_subject_key_live_idx.
 INSERT INTO core_subject_key (subject_id, key_id, kid, wrapped, created_at)

@@ -2,6 +2,7 @@
 #include "base/error.h"
 #include "base/sized.h"
 #include "lib/handle.h"
+#include "redaction/subjects.h"
 
 enum { REASON_CHARS_MAX = 1000 };
 
@@ -99,9 +100,8 @@ trilha_status trilha_replay_stream_as(trilha *handle, trilha_text colonia, const
 
 trilha_status trilha_subject_id(trilha *handle, trilha_text tenant_id, trilha_text subject,
                                 char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *error) {
-  trilha_status status = check(handle, out != NULL, "the output pointer", error);
-  if (status == TRILHA_OK) status = check_subject(tenant_id, subject, error);
-  return status == TRILHA_OK ? trilha_sealer_subject_id(handle->sealer, tenant_id, subject, out, error) : status;
+  const trilha_subject_request request = {.size = sizeof request, .subject = subject, .tenant_id = tenant_id};
+  return trilha_subject_id_of(handle, &request, out, error);
 }
 
 static trilha_status read_request(const trilha *handle, const trilha_subject_request *request,
@@ -110,8 +110,20 @@ static trilha_status read_request(const trilha *handle, const trilha_subject_req
   trilha_status status = check(handle, request != NULL, "the request", error);
   if (status == TRILHA_OK) status = trilha_sized_read(own, sizeof *own, request, "trilha_subject_request", error);
   if (status == TRILHA_OK) status = check_subject(own->tenant_id, own->subject, error);
+  if (status == TRILHA_OK && own->kind.data != NULL && !trilha_subject_kind_valid(own->kind))
+    status = trilha_error_set(error, TRILHA_INVALID, "SUBJECT_KIND_INVALID",
+                              "a subject's kind has 1 to %d characters of a-z, 0-9, '-', '_' and '.'",
+                              TRILHA_SUBJECT_KIND_MAX);
   if (status == TRILHA_OK) own->user = user_or_default(handle, own->user);
   return status;
+}
+
+trilha_status trilha_subject_id_of(trilha *handle, const trilha_subject_request *request,
+                                   char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *error) {
+  trilha_subject_request own;
+  trilha_status status = read_request(handle, request, &own, error);
+  if (status == TRILHA_OK) status = check(handle, out != NULL, "the output pointer", error);
+  return status == TRILHA_OK ? trilha_sealer_subject_id(handle->sealer, &own, out, error) : status;
 }
 
 trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request *request, trilha_erasure *ret_erasure,
@@ -149,11 +161,28 @@ trilha_status trilha_subject_report(trilha *handle, const trilha_subject_request
 
 trilha_status trilha_subject_keys_rotate(trilha *handle, trilha_rotation_progress progress, void *user,
                                          int64_t *ret_count, trilha_error *error) {
-  int64_t unused = 0;
-  trilha_status status = trilha_handle_check(handle, error);
+  const trilha_rotation_options options = {.size = sizeof options, .progress = progress, .progress_user = user};
+  trilha_rotation rotation = {.size = sizeof rotation};
+  const trilha_status status = trilha_subject_keys_rotate_with(handle, &options, &rotation, error);
+  if (ret_count != NULL) *ret_count = rotation.wrapped;
+  return status;
+}
+
+trilha_status trilha_subject_keys_rotate_with(trilha *handle, const trilha_rotation_options *options,
+                                              trilha_rotation *ret_rotation, trilha_error *error) {
+  trilha_rotation_options own;
+  trilha_rotation rotation = {.size = sizeof rotation};
+  trilha_status status = check(handle, options != NULL, "the options", error);
+  if (status == TRILHA_OK) status = trilha_sized_read(&own, sizeof own, options, "trilha_rotation_options", error);
+  if (status == TRILHA_OK && (own.abandon_lost || own.reason.size != 0)) status = check_reason(own.reason, error);
+  if (status == TRILHA_OK && ret_rotation != NULL)
+    status = trilha_sized_write(ret_rotation, &rotation, sizeof rotation, "trilha_rotation", error);
   if (status != TRILHA_OK) return status;
-  return trilha_sealer_rotate(handle->sealer, user_or_default(handle, (trilha_text){0}), progress, user,
-                              ret_count == NULL ? &unused : ret_count, error);
+  own.user = user_or_default(handle, own.user);
+  status = trilha_sealer_rotate(handle->sealer, &own, &rotation, error);
+  if (ret_rotation != NULL)
+    (void)!trilha_sized_write(ret_rotation, &rotation, sizeof rotation, "trilha_rotation", NULL);
+  return status;
 }
 
 trilha_status trilha_subject_keys_check(trilha *handle, trilha_subject_keys_state *ret_state, trilha_error *error) {

@@ -122,7 +122,7 @@ static trilha_status seal(void *user, const trilha_sealed_value *value, trilha_e
   return status == TRILHA_OK ? trilha_sealing_add(u->p->sealing, value, err) : status;
 }
 
-static trilha_status salt(void *user, const trilha_json_value *subject,
+static trilha_status salt(void *user, const trilha_subject_ref *subject,
                           unsigned char ret_salt[TRILHA_SUBJECT_SALT_SIZE], trilha_error *err) {
   const unruled *u = user;
   trilha_status status = trilha_begin_sealing(u->bus, u->bench, u->p, err);

@@ -138,7 +138,8 @@ static trilha_status check_rule(walk *w, const pending *at, const trilha_json_va
     return refuse(w, value, "REDACTION_RULE_UNKNOWN",
                   "x-redacao must be \"manter\", \"hash\", \"remover\", {\"arredondar\": 0 to 15}, "
                   "{\"manter\": \"tudo\"} or {\"selar\": {\"titular\": \"/pointer\"}}, which may have "
-                  "\"hash\": true or \"arredondar\" beside it; the pointer starts with a slash",
+                  "\"hash\": true or \"arredondar\" beside it; the pointer starts with a slash; selar also takes "
+                  "\"categoria\" (a-z, 0-9, -_.) and \"forma\" (digitos, minusculas, alfanumerica)",
                   err);
   if (at->dead != NULL)
     return refuse(w, value, "REDACTION_RULE_PLACE",
@@ -286,11 +287,32 @@ static trilha_status check_options(const walk *w, trilha_error *err) {
                           "schema at \"/x-trilha\": hash_por_titular needs at least one field with the rule selar");
 }
 
+/* Otherwise one person would be two subjects, and an erasure would reach only one. Two kinds may share a pointer,
+ * because branches can describe different people. */
+static trilha_status check_subjects_agree(const walk *w, trilha_error *err) {
+  const trilha_json_value *root = w->document->values;
+  for (const trilha_json_value *a = NULL; (a = trilha_rule_next_seal(root, a)) != NULL;) {
+    const trilha_subject_ref x = trilha_rule_subject_ref(a, NULL);
+    if (x.kind.size == 0 && x.form == TRILHA_FORM_EXACT) continue;
+    for (const trilha_json_value *b = NULL; (b = trilha_rule_next_seal(root, b)) != NULL;) {
+      const trilha_subject_ref y = trilha_rule_subject_ref(b, NULL);
+      const bool same_kind = trilha_text_compare(x.kind, y.kind) == 0;
+      if (!trilha_text_equal(trilha_rule_subject(a), trilha_rule_subject(b)) ||
+          (same_kind ? x.form == y.form : x.kind.size != 0 && y.kind.size != 0))
+        continue;
+      return refuse(w, b, "REDACTION_SUBJECT_CONFLICT",
+                    "another rule for this titular has a different categoria or forma: repeat both in each rule", err);
+    }
+  }
+  return TRILHA_OK;
+}
+
 static trilha_status check(walk *w, trilha_error *err) {
   trilha_status status = push(w, w->document->values, NULL, err);
   while (status == TRILHA_OK && w->size != 0) status = check_subschema(w, w->stack[--w->size], err);
   free(w->stack);
   if (status == TRILHA_OK && w->is_new) status = check_options(w, err);
+  if (status == TRILHA_OK && w->is_new && w->seals) status = check_subjects_agree(w, err);
   if (status != TRILHA_OK) return status;
   if (!w->any_rule)
     return trilha_error_set(

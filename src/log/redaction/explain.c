@@ -173,6 +173,20 @@ static void explain_containers(visit *v, const ruling *r, const trilha_case *c, 
   v->scopes = inner;
 }
 
+/* A null that could be sealed stays when the payload names no subject. */
+static void explain_null(const visit *v, const ruling *r, const scope *outer, unsigned null) {
+  bool container = false;
+  const trilha_json_value *seal = trilha_position_seal(v->position, &container);
+  ruling sealed = *r;
+  if (r->rule == TRILHA_RULE_NONE && outer->subject.data == NULL && seal != NULL)
+    sealed.subject = trilha_rule_subject(seal);
+  if (r->rule == TRILHA_RULE_SEAL || sealed.subject.data != r->subject.data) drop(v, &sealed, null, "sealed", false);
+  if (r->rule != TRILHA_RULE_NONE || trilha_position_stores(&v->e->positions, v->position, true))
+    add_outcome(v->e, v->field, (trilha_outcome){NULL, "kept", "null", null, 0, outer->subject, false});
+  else
+    drop(v, r, null, "no_rule", false);
+}
+
 /* `declared`: the schema describes the value, and does not just tolerate it. */
 static void explain_case(visit *v, const trilha_case *c, const scope *outer, bool listed, bool declared) {
   ruling r = rule_case(v, c, outer, listed);
@@ -185,11 +199,7 @@ static void explain_case(visit *v, const trilha_case *c, const scope *outer, boo
   unsigned meant = !declared && !r.ruled_here                          ? 0
                    : c->types == TRILHA_TYPES_ANY && described(c) != 0 ? described(c)
                                                                        : c->types;
-  unsigned null = c->types & TRILHA_TYPES_NULL;
-  if (r.rule != TRILHA_RULE_NONE || trilha_position_stores(&v->e->positions, v->position, true))
-    add_outcome(v->e, v->field, (trilha_outcome){NULL, "kept", "null", null, 0, outer->subject, false});
-  else
-    drop(v, &r, null, "no_rule", false);
+  explain_null(v, &r, outer, c->types & TRILHA_TYPES_NULL);
   explain_scalars(v, &r, c->types & TRILHA_TYPES_SCALAR, (meant & TRILHA_TYPES_SCALAR) != 0);
   explain_containers(v, &r, c, meant);
 }

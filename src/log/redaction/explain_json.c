@@ -155,9 +155,9 @@ static trilha_status note_sealed(void *user, const trilha_sealed_value *sealed, 
   return trilha_buffer_check(user, err);
 }
 
-static trilha_status example_salt(void *user, const trilha_json_value *subject,
+static trilha_status example_salt(void *user, const trilha_subject_ref *subject,
                                   unsigned char ret_salt[TRILHA_SUBJECT_SALT_SIZE], trilha_error *err) {
-  trilha_sha256(trilha_json_text(subject), ret_salt);
+  trilha_sha256(trilha_json_text(subject->value), ret_salt);
   return TRILHA_OK;
 }
 

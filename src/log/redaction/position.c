@@ -130,3 +130,16 @@ bool trilha_position_stores(trilha_positions *p, trilha_position *at, bool itsel
   at->stores[itself] = queue_stores(p);
   return at->stores[itself];
 }
+
+const trilha_json_value *trilha_position_seal(const trilha_position *at, bool *ret_container) {
+  const trilha_json_value *seal = NULL;
+  *ret_container = false;
+  for (size_t i = 0; at != NULL && i < at->count; i++) {
+    const trilha_outline *o = at->outlines[i];
+    if (o->kw[KW_ANNOTATION] != NULL && trilha_rule_of(o->kw[KW_ANNOTATION]) == TRILHA_RULE_SEAL)
+      seal = o->kw[KW_ANNOTATION];
+    *ret_container |= (o->types != TRILHA_TYPES_ANY && (o->types & TRILHA_TYPES_CONTAINER) != 0) ||
+                      o->kw[KW_PROPERTIES] != NULL || o->kw[KW_ITEMS] != NULL;
+  }
+  return seal;
+}

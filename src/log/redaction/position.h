@@ -22,5 +22,8 @@ trilha_position *trilha_position_root(trilha_positions *p);
 trilha_position *trilha_position_step(trilha_positions *p, trilha_position *from, trilha_text name, size_t index);
 /* Whether a rule other than "remover" stands inside the value or, with `itself`, on it. */
 bool trilha_position_stores(trilha_positions *p, trilha_position *at, bool itself);
+/* A rule "selar" that stands alone on the value in some branch, or NULL. *ret_container: some branch describes an
+ * object or array. */
+const trilha_json_value *trilha_position_seal(const trilha_position *at, bool *ret_container);
 
 #endif

@@ -17,14 +17,14 @@
 enum { MARK_RULE = 31, MARK_UNLISTED = 64 };
 
 typedef struct frame {
-  size_t at, end;                   /* its value and the first one behind it */
-  size_t key;                       /* the key it stands under, or SIZE_MAX in an array and for the root */
-  size_t out_start;                 /* size of the output before it */
-  bool any;                         /* something inside was stored or sealed */
-  bool written;                     /* it has a member or item in the output, if only a placeholder */
-  bool keeps;                       /* leaves without a rule stay: it is inside a container that is kept whole */
-  uint32_t index;                   /* members or items before the current one */
-  const trilha_json_value *subject; /* of the sealed value that it is or lies in, or NULL */
+  size_t at, end;             /* its value and the first one behind it */
+  size_t key;                 /* the key it stands under, or SIZE_MAX in an array and for the root */
+  size_t out_start;           /* size of the output before it */
+  bool any;                   /* something inside was stored or sealed */
+  bool written;               /* it has a member or item in the output, if only a placeholder */
+  bool keeps;                 /* leaves without a rule stay: it is inside a container that is kept whole */
+  uint32_t index;             /* members or items before the current one */
+  trilha_subject_ref subject; /* of the sealed value that it is or lies in; without one, its value is NULL */
   trilha_position *position;
   bool positioned; /* `position` was looked up */
 } frame;
@@ -36,7 +36,9 @@ typedef struct redaction {
   uint8_t *marks;
   frame *frames;
   size_t depth;
-  const trilha_json_value **seals; /* by value: its rule with "selar"; NULL until there is one */
+  const trilha_json_value **seals;    /* by value: its rule with "selar"; NULL until there is one */
+  const trilha_json_value *salt_rule; /* names the kind and form of salt_subject, once it was looked up */
+  bool salt_rule_known;
   const trilha_redaction_request *request;
   trilha_positions positions;
   bool root_keeps; /* the root says "manter" */
@@ -208,19 +210,66 @@ static trilha_text exact_pointer(redaction *r, size_t key) {
   return r->depth == 0 ? TRILHA_TEXT("") : trilha_buffer_text(&r->pointer);
 }
 
-/* Hands the value to the caller if its rule seals it. *ret_subject: whose data it is, or NULL when it is not sealed. */
-static trilha_status seal(redaction *r, size_t at, size_t key, const trilha_json_value **ret_subject,
-                          trilha_error *err) {
-  *ret_subject = r->depth == 0 ? NULL : r->frames[r->depth - 1].subject;
-  if (r->seals == NULL || r->seals[at] == NULL || *ret_subject != NULL || rule_at(r, at) == TRILHA_RULE_REMOVE)
-    return TRILHA_OK;
+/* The subject of the sealed value that holds the current one, if there is any. */
+static trilha_subject_ref outer_subject(const redaction *r) {
+  return r->depth == 0 ? (trilha_subject_ref){0} : r->frames[r->depth - 1].subject;
+}
+
+static trilha_status hand_over(redaction *r, size_t key, trilha_sealed_value *sealed, trilha_error *err) {
   if (r->request->seal == NULL) return no_key_store(err);
-  trilha_status status = find_subject(r, subject_pointer(r, at), at, ret_subject, err);
-  if (status != TRILHA_OK) return status;
-  trilha_sealed_value sealed = {exact_pointer(r, key), &r->values[at], *ret_subject};
-  status = trilha_buffer_check(&r->pointer, err);
+  sealed->pointer = exact_pointer(r, key);
+  const trilha_status status = trilha_buffer_check(&r->pointer, err);
   if (r->depth != 0) r->frames[r->depth - 1].any = true;
-  return status == TRILHA_OK ? r->request->seal(r->request->user, &sealed, err) : status;
+  return status == TRILHA_OK ? r->request->seal(r->request->user, sealed, err) : status;
+}
+
+/* Hands the value to the caller if its rule seals it. *ret_subject: whose data it is; no value when it is not sealed.
+ */
+static trilha_status seal(redaction *r, size_t at, size_t key, trilha_subject_ref *ret_subject, trilha_error *err) {
+  const trilha_json_value *subject = NULL;
+  *ret_subject = outer_subject(r);
+  if (r->seals == NULL || r->seals[at] == NULL || ret_subject->value != NULL || rule_at(r, at) == TRILHA_RULE_REMOVE)
+    return TRILHA_OK;
+  const trilha_status status = find_subject(r, subject_pointer(r, at), at, &subject, err);
+  if (status != TRILHA_OK) return status;
+  *ret_subject = trilha_rule_subject_ref(r->seals[at], subject);
+  trilha_sealed_value sealed = {
+      .value = &r->values[at], .subject = *ret_subject, .container = r->values[at].type >= TRILHA_JSON_ARRAY};
+  return hand_over(r, key, &sealed, err);
+}
+
+/* A null is sealed like a value, also where only a sibling branch has the rule, as in anyOf [string, null]. If the
+ * payload names no subject, it is nobody's data and stays. */
+static trilha_status seal_null(redaction *r, size_t at, size_t key, trilha_subject_ref *ret_subject,
+                               trilha_error *err) {
+  const uint8_t own = rule_at(r, at);
+  const trilha_json_value *subject = NULL;
+  trilha_sealed_value sealed = {.value = &r->values[at]};
+  *ret_subject = outer_subject(r);
+  if (ret_subject->value != NULL || (own != TRILHA_RULE_NONE && own != TRILHA_RULE_SEAL)) return TRILHA_OK;
+  const trilha_json_value *rule = trilha_position_seal(position_at(r, r->depth, key), &sealed.container);
+  if (own == TRILHA_RULE_SEAL) rule = r->seals[at];
+  if (rule == NULL || find_subject(r, trilha_rule_subject(rule), at, &subject, NULL) != TRILHA_OK) return TRILHA_OK;
+  sealed.subject = *ret_subject = trilha_rule_subject_ref(rule, subject);
+  return hand_over(r, key, &sealed, err);
+}
+
+/* Prefers a rule that applies to this payload, because branches may name different kinds. */
+static const trilha_json_value *find_salt_rule(const redaction *r) {
+  const trilha_text pointer = r->request->salt_subject;
+  const trilha_json_value *root = trilha_outline_root(r->request->schema), *rule = NULL;
+  for (size_t at = 0; r->seals != NULL && at < r->request->document->count; at++)
+    if (r->seals[at] != NULL && trilha_text_equal(subject_pointer(r, at), pointer)) return r->seals[at];
+  do rule = trilha_rule_next_seal(root, rule);
+  while (rule != NULL && !trilha_text_equal(trilha_rule_subject(rule), pointer));
+  return rule;
+}
+
+static trilha_status find_salt_subject(redaction *r, size_t at, trilha_subject_ref *ret_subject, trilha_error *err) {
+  if (!r->salt_rule_known) r->salt_rule = find_salt_rule(r);
+  r->salt_rule_known = true;
+  *ret_subject = trilha_rule_subject_ref(r->salt_rule, NULL);
+  return find_subject(r, r->request->salt_subject, at, &ret_subject->value, err);
 }
 
 /* --- writing ----------------------------------------------------------------------------------------------- */
@@ -244,8 +293,7 @@ static void end_item(redaction *r, size_t key, bool stored) {
   f->index++;
 }
 
-static trilha_status write_hashed(redaction *r, size_t at, size_t key, const trilha_json_value *subject,
-                                  trilha_error *err) {
+static trilha_status write_hashed(redaction *r, size_t at, size_t key, trilha_subject_ref subject, trilha_error *err) {
   const trilha_redaction_request *request = r->request;
   const trilha_json_value *leaf = &r->values[at];
   if (leaf->type == TRILHA_JSON_STRING && trilha_token_is(trilha_json_text(leaf))) { /* never hashed twice */
@@ -260,8 +308,8 @@ static trilha_status write_hashed(redaction *r, size_t at, size_t key, const tri
   trilha_status status = TRILHA_OK;
   if (request->salt_subject.data != NULL) {
     if (request->salt == NULL) return no_key_store(err);
-    if (subject == NULL) status = find_subject(r, request->salt_subject, at, &subject, err);
-    if (status == TRILHA_OK) status = request->salt(request->user, subject, bytes, err);
+    if (subject.value == NULL) status = find_salt_subject(r, at, &subject, err);
+    if (status == TRILHA_OK) status = request->salt(request->user, &subject, bytes, err);
     salt = (trilha_text){(const char *)bytes, sizeof bytes};
   }
   trilha_buffer_add_char(r->out, '"');
@@ -284,18 +332,20 @@ static trilha_status write_rounded(redaction *r, const trilha_json_value *leaf, 
   return status;
 }
 
-static void count_removed(redaction *r, size_t at, size_t key) {
+static void count_removed(redaction *r, size_t at, size_t key, bool sealed) {
   r->counts.removed++;
-  if ((r->marks[at] & MARK_RULE) != TRILHA_RULE_NONE || r->frames[r->depth - 1].subject != NULL) return;
+  if ((r->marks[at] & MARK_RULE) != TRILHA_RULE_NONE || sealed) return;
   r->counts.removed_without_rule++;
   if (r->request->unruled != NULL) r->request->unruled(r->request->user, pointer_of(r, key, true));
 }
 
 /* What is stored of a leaf: KEEP, HASH, a rounding or REMOVE. */
-static uint8_t leaf_rule(redaction *r, size_t at, size_t key) {
+static uint8_t leaf_rule(redaction *r, size_t at, size_t key, bool sealed) {
   const trilha_json_value *leaf = &r->values[at];
   uint8_t rule = rule_at(r, at);
   if (leaf->type == TRILHA_JSON_NULL) {
+    if (sealed && (rule == TRILHA_RULE_SEAL || (rule == TRILHA_RULE_NONE && outer_subject(r).value == NULL)))
+      return TRILHA_RULE_REMOVE;
     if (rule == TRILHA_RULE_NONE && !trilha_position_stores(&r->positions, position_at(r, r->depth, key), true))
       return TRILHA_RULE_REMOVE;
     return rule == TRILHA_RULE_REMOVE ? TRILHA_RULE_REMOVE : TRILHA_RULE_KEEP;
@@ -307,17 +357,19 @@ static uint8_t leaf_rule(redaction *r, size_t at, size_t key) {
 }
 
 static trilha_status redact_leaf(redaction *r, size_t at, size_t key, trilha_error *err) {
-  const trilha_json_value *leaf = &r->values[at], *subject = NULL;
-  if (r->seals != NULL && leaf->type != TRILHA_JSON_NULL) {
-    trilha_status sealed = seal(r, at, key, &subject, err);
-    if (sealed != TRILHA_OK) return sealed;
-  }
-  uint8_t rule = leaf_rule(r, at, key);
+  const trilha_json_value *leaf = &r->values[at];
+  trilha_subject_ref subject = {0};
   trilha_status status = TRILHA_OK;
-  if (rule != TRILHA_RULE_KEEP && subject == NULL && r->frames[r->depth - 1].subject == NULL) r->counts.lost++;
+  if (leaf->type == TRILHA_JSON_NULL)
+    status = seal_null(r, at, key, &subject, err);
+  else if (r->seals != NULL)
+    status = seal(r, at, key, &subject, err);
+  if (status != TRILHA_OK) return status;
+  uint8_t rule = leaf_rule(r, at, key, subject.value != NULL);
+  if (rule != TRILHA_RULE_KEEP && subject.value == NULL) r->counts.lost++;
   if (rule != TRILHA_RULE_REMOVE) begin_item(r, key);
   if (rule == TRILHA_RULE_REMOVE) {
-    count_removed(r, at, key);
+    count_removed(r, at, key, subject.value != NULL);
   } else if (rule == TRILHA_RULE_KEEP) {
     r->counts.kept++;
     trilha_json_write(r->out, leaf);
@@ -354,7 +406,7 @@ static void close_container(redaction *r) {
     r->out->size = f->out_start;
     r->out->data[f->out_start] = '\0';
   }
-  if (!stored && f->subject == NULL) r->counts.lost++;
+  if (!stored && f->subject.value == NULL) r->counts.lost++;
   if (r->depth != 0) end_item(r, f->key, stored);
 }
 
@@ -367,7 +419,7 @@ static void remove_container(redaction *r, size_t at) {
     keys += v->type == TRILHA_JSON_OBJECT ? v->size : 0;
   }
   r->counts.removed += (uint32_t)(scalars - keys);
-  if (r->depth == 0 || r->frames[r->depth - 1].subject == NULL) r->counts.lost++;
+  if (outer_subject(r).value == NULL) r->counts.lost++;
 }
 
 static bool container_goes(const redaction *r, size_t at) {

@@ -3,7 +3,7 @@
 #define TRILHA_REDACTION_INTERNAL_H
 
 #include "base/hash.h"
-#include "redaction/redaction.h"
+#include "redaction/sealing.h"
 
 /* --- keys ------------------------------------------------------------------------------------------------ */
 
@@ -103,6 +103,10 @@ enum {
 uint8_t trilha_rule_of(const trilha_json_value *value);
 /* The "titular" pointer of a valid rule with "selar"; otherwise absent. */
 trilha_text trilha_rule_subject(const trilha_json_value *value);
+/* The kind and form of a valid rule with "selar", for the subject `value`. A NULL rule has neither. */
+trilha_subject_ref trilha_rule_subject_ref(const trilha_json_value *rule, const trilha_json_value *value);
+/* The next rule with "selar" in the text of a schema, after `after` or, if that is NULL, from the start. */
+const trilha_json_value *trilha_rule_next_seal(const trilha_json_value *schema, const trilha_json_value *after);
 /* Whether the value is a JSON Pointer to something below the root. */
 bool trilha_rule_is_pointer(const trilha_json_value *value);
 /* The rule that results when two subschemas annotate one value: REMOVE unless they agree. */

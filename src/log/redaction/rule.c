@@ -1,6 +1,7 @@
 /* redaction: what the value of x-redacao says, and which names are coordinates. */
 #include "json/number.h"
 #include "redaction/redaction_internal.h"
+#include "redaction/subjects.h"
 
 bool trilha_rule_is_pointer(const trilha_json_value *value) {
   if (value == NULL || value->type != TRILHA_JSON_STRING || value->size == 0 || value->u.text[0] != '/') return false;
@@ -10,9 +11,49 @@ bool trilha_rule_is_pointer(const trilha_json_value *value) {
   return true;
 }
 
+static const char *const FORM_NAMES[TRILHA_FORMS] = {[TRILHA_FORM_DIGITS] = "digitos",
+                                                     [TRILHA_FORM_LOWER_CASE] = "minusculas",
+                                                     [TRILHA_FORM_ALPHANUMERIC] = "alfanumerica"};
+
+const char *trilha_subject_form_name(trilha_subject_form form) {
+  return FORM_NAMES[form];
+}
+
+static trilha_subject_form form_of(const trilha_json_value *seal) {
+  const trilha_json_value *name = trilha_json_member(seal, "forma");
+  for (int form = TRILHA_FORM_EXACT + 1; form < TRILHA_FORMS; form++)
+    if (trilha_json_is(name, FORM_NAMES[form])) return (trilha_subject_form)form;
+  return TRILHA_FORM_EXACT;
+}
+
+bool trilha_subject_kind_valid(trilha_text kind) {
+  for (size_t i = 0; i < kind.size; i++) {
+    const char c = kind.data[i];
+    if (!((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.')) return false;
+  }
+  return kind.size != 0 && kind.size <= TRILHA_SUBJECT_KIND_MAX;
+}
+
 trilha_text trilha_rule_subject(const trilha_json_value *value) {
   const trilha_json_value *seal = trilha_json_member(value, "selar"), *subject = trilha_json_member(seal, "titular");
-  return trilha_rule_is_pointer(subject) && seal->size == 1 ? trilha_json_text(subject) : (trilha_text){NULL, 0};
+  if (!trilha_rule_is_pointer(subject)) return (trilha_text){NULL, 0};
+  uint32_t known = 1;
+  if (seal->size > 1) known += trilha_subject_kind_valid(trilha_json_member_string(seal, "categoria"));
+  if (seal->size > known) known += form_of(seal) != TRILHA_FORM_EXACT;
+  return seal->size == known ? trilha_json_text(subject) : (trilha_text){NULL, 0};
+}
+
+trilha_subject_ref trilha_rule_subject_ref(const trilha_json_value *rule, const trilha_json_value *value) {
+  const trilha_json_value *seal = trilha_json_member(rule, "selar");
+  if (seal == NULL || seal->size == 1) return (trilha_subject_ref){.value = value};
+  return (trilha_subject_ref){value, trilha_json_member_string(seal, "categoria"), form_of(seal)};
+}
+
+const trilha_json_value *trilha_rule_next_seal(const trilha_json_value *schema, const trilha_json_value *after) {
+  for (const trilha_json_value *at = after == NULL ? schema : after, *end = trilha_json_next(schema); at + 1 < end;
+       at++)
+    if (trilha_json_is(at, TRILHA_REDACTION_KEYWORD) && trilha_rule_subject(at + 1).data != NULL) return at + 1;
+  return NULL;
 }
 
 static uint8_t rounding(const trilha_json_value *places) {

@@ -23,11 +23,28 @@ trilha_status trilha_type_options_read(const trilha_json_value *root, trilha_typ
  * of the keyword (REDACTION_KEYWORD_MISSPELT). */
 trilha_status trilha_redaction_check_new(const trilha_json_document *schema, trilha_error *err) TRILHA_MUST_USE;
 
+/* The "forma" of a rule: which spellings of a value are one subject. */
+typedef enum trilha_subject_form {
+  TRILHA_FORM_EXACT = 0, /* except for the case of a UUID */
+  TRILHA_FORM_DIGITS,
+  TRILHA_FORM_LOWER_CASE,
+  TRILHA_FORM_ALPHANUMERIC,
+  TRILHA_FORMS
+} trilha_subject_form;
+
+/* A data subject as a payload and its rule name it. */
+typedef struct trilha_subject_ref {
+  const trilha_json_value *value; /* a non-empty string or a number */
+  trilha_text kind;               /* the rule's "categoria"; may be absent */
+  trilha_subject_form form;
+} trilha_subject_ref;
+
 /* One value to seal. Everything is borrowed for the duration of the callback. */
 typedef struct trilha_sealed_value {
-  trilha_text pointer;              /* JSON Pointer with real indexes; "" for the whole payload */
-  const trilha_json_value *value;   /* a leaf, object or array; never null */
-  const trilha_json_value *subject; /* a non-empty string or a number */
+  trilha_text pointer;            /* JSON Pointer with real indexes; "" for the whole payload */
+  const trilha_json_value *value; /* a leaf, object or array */
+  trilha_subject_ref subject;
+  bool container; /* it is an object or array, or a null where the schema describes one */
 } trilha_sealed_value;
 
 enum { TRILHA_SUBJECT_SALT_SIZE = 32 };
@@ -46,7 +63,7 @@ typedef struct trilha_redaction_request {
   /* Called in document order, for outermost sealed values only. A status other than OK ends the pass. */
   trilha_status (*seal)(void *user, const trilha_sealed_value *sealed, trilha_error *err);
   /* Called for each hashed leaf when salt_subject is set. */
-  trilha_status (*salt)(void *user, const trilha_json_value *subject, unsigned char ret_salt[TRILHA_SUBJECT_SALT_SIZE],
+  trilha_status (*salt)(void *user, const trilha_subject_ref *subject, unsigned char ret_salt[TRILHA_SUBJECT_SALT_SIZE],
                         trilha_error *err);
 } trilha_redaction_request;
 

@@ -1,19 +1,19 @@
 /* seal/envelope: the format of the column `sealed`. Stored events depend on it: add a version, never edit.
  *
- * The text is "s1." and base64url of the bytes below. Numbers are big-endian.
+ * The text is "s1." or "s2.", and base64url of the bytes below. Numbers are big-endian.
  *
  *   envelope: flags (1; bit 0: lossless), section count (2), sections
  *   section:  subject id (16), key id (8), expiry in Unix seconds (8), size of the pointers (4), size of the
  *             ciphertext (4), pointers, nonce (12), ciphertext, tag (16)
  *
  * A section is one AES-256-GCM message. Its associated data is the event's id, type and tenant, the envelope's first
- * three bytes, the section's index, and the section up to its nonce. */
+ * three bytes, the section's index, and the section up to its nonce. Zeros may follow its last value as padding.
+ *
+ * Version 1 encrypts with the subject's key itself, and version 2 with the key derived for this use. */
 #include "seal/seal_internal.h"
 
-#define PREFIX "s1."
-
 enum {
-  PREFIX_SIZE = sizeof PREFIX - 1,
+  PREFIX_SIZE = 3,
   LOSSLESS = 1,
   ENVELOPE_HEAD = 3,
   EXPIRY_AT = sizeof(trilha_key_name),
@@ -40,7 +40,7 @@ static uint64_t get_number(const unsigned char *at, size_t size) {
 
 /* Encrypts or decrypts the cursor's current section, which lies in the scratch. */
 static trilha_status transform(const trilha_envelope_cursor *cursor, const trilha_binding *binding,
-                               const trilha_section *section, const unsigned char *secret, bool encrypt,
+                               const trilha_section *section, const trilha_subject_key *key, bool encrypt,
                                trilha_error *err) {
   trilha_seal_scratch *scratch = cursor->scratch;
   trilha_buffer *associated = &scratch->associated;
@@ -56,7 +56,7 @@ static trilha_status transform(const trilha_envelope_cursor *cursor, const trilh
   trilha_buffer_append(associated, position, sizeof position);
   trilha_buffer_add_text(associated, section->header);
   if (associated->failed != TRILHA_OK) return trilha_buffer_check(associated, err);
-  const trilha_aead_message message = {.key = secret,
+  const trilha_aead_message message = {.key = cursor->derived ? key->cipher : key->secret,
                                        .nonce = section->data - TRILHA_AEAD_NONCE_SIZE,
                                        .associated = trilha_buffer_text(associated),
                                        .data = section->data,
@@ -69,6 +69,12 @@ static trilha_status transform(const trilha_envelope_cursor *cursor, const trilh
 
 /* --- writing ----------------------------------------------------------------------------------------------- */
 
+size_t trilha_sealed_padded(size_t size) {
+  size_t step = TRILHA_SEALED_PAD;
+  while (step * 16 < size) step *= 2;
+  return (size + step - 1) / step * step;
+}
+
 trilha_envelope_cursor trilha_sealed_write_begin(trilha_seal_scratch *scratch, bool lossless, size_t count) {
   unsigned char head[ENVELOPE_HEAD] = {lossless ? LOSSLESS : 0};
   put_number(head + 1, count, 2);
@@ -78,26 +84,27 @@ trilha_envelope_cursor trilha_sealed_write_begin(trilha_seal_scratch *scratch, b
 }
 
 trilha_status trilha_sealed_write(trilha_envelope_cursor *cursor, const trilha_binding *binding,
-                                  const trilha_section *section, const unsigned char *secret, trilha_error *err) {
+                                  const trilha_section *section, const trilha_subject_key *key, trilha_error *err) {
   trilha_buffer *bytes = &cursor->scratch->bytes;
-  const size_t header_size = SECTION_HEAD + section->pointers.size, size = header_size + section->size + OVERHEAD;
+  const size_t header_size = SECTION_HEAD + section->pointers.size, data_size = section->size + section->padding;
+  const size_t size = header_size + data_size + OVERHEAD;
   if (bytes->failed != TRILHA_OK || !trilha_buffer_reserve(bytes, size)) return trilha_buffer_check(bytes, err);
   unsigned char *at = (unsigned char *)bytes->data + bytes->size;
-  const trilha_section placed = {.header = {(const char *)at, header_size},
-                                 .data = at + header_size + TRILHA_AEAD_NONCE_SIZE,
-                                 .size = section->size};
+  const trilha_section placed = {
+      .header = {(const char *)at, header_size}, .data = at + header_size + TRILHA_AEAD_NONCE_SIZE, .size = data_size};
   memcpy(at, &section->key, sizeof section->key);
   put_number(at + EXPIRY_AT, (uint64_t)section->expires_at_s, 8);
   put_number(at + POINTERS_SIZE_AT, section->pointers.size, 4);
-  put_number(at + DATA_SIZE_AT, section->size, 4);
+  put_number(at + DATA_SIZE_AT, data_size, 4);
   if (section->size != 0) {
     memcpy(at + SECTION_HEAD, section->pointers.data, section->pointers.size);
     memcpy(placed.data, section->data, section->size);
   }
+  memset(placed.data + section->size, 0, section->padding);
   bytes->size += size;
   cursor->done++;
   trilha_status status = trilha_seal_random(at + header_size, TRILHA_AEAD_NONCE_SIZE, err);
-  return status == TRILHA_OK ? transform(cursor, binding, &placed, secret, true, err) : status;
+  return status == TRILHA_OK ? transform(cursor, binding, &placed, key, true, err) : status;
 }
 
 trilha_status trilha_sealed_write_end(const trilha_envelope_cursor *cursor, trilha_arena *arena,
@@ -106,7 +113,7 @@ trilha_status trilha_sealed_write_end(const trilha_envelope_cursor *cursor, tril
   if (bytes->failed != TRILHA_OK) return trilha_buffer_check(bytes, err);
   char *text = trilha_arena_alloc(arena, PREFIX_SIZE + (bytes->size * 4 + 2) / 3 + 1);
   if (text == NULL) return trilha_error_no_memory(err);
-  memcpy(text, PREFIX, sizeof PREFIX);
+  memcpy(text, cursor->derived ? "s2." : "s1.", PREFIX_SIZE + 1);
   const size_t size = trilha_base64url((const unsigned char *)bytes->data, bytes->size, text + PREFIX_SIZE);
   *ret_sealed = (trilha_text){text, PREFIX_SIZE + size};
   return TRILHA_OK;
@@ -142,7 +149,9 @@ trilha_status trilha_sealed_read_begin(trilha_seal_scratch *scratch, trilha_text
                                        trilha_envelope_cursor *ret_cursor, trilha_error *err) {
   trilha_buffer *bytes = &scratch->bytes;
   *ret_cursor = (trilha_envelope_cursor){.scratch = scratch, .offset = ENVELOPE_HEAD};
-  if (sealed.size < PREFIX_SIZE || memcmp(sealed.data, PREFIX, PREFIX_SIZE) != 0) return trilha_sealed_invalid(err);
+  if (sealed.size < PREFIX_SIZE) return trilha_sealed_invalid(err);
+  ret_cursor->derived = memcmp(sealed.data, "s2.", PREFIX_SIZE) == 0;
+  if (!ret_cursor->derived && memcmp(sealed.data, "s1.", PREFIX_SIZE) != 0) return trilha_sealed_invalid(err);
   trilha_buffer_clear(bytes);
   if (!trilha_buffer_reserve(bytes, sealed.size)) return trilha_buffer_check(bytes, err);
   unsigned char *at = (unsigned char *)bytes->data;
@@ -177,6 +186,6 @@ trilha_status trilha_sealed_read(trilha_envelope_cursor *cursor, trilha_section 
 }
 
 trilha_status trilha_sealed_decrypt(const trilha_envelope_cursor *cursor, const trilha_binding *binding,
-                                    const trilha_section *section, const unsigned char *secret, trilha_error *err) {
-  return transform(cursor, binding, section, secret, false, err);
+                                    const trilha_section *section, const trilha_subject_key *key, trilha_error *err) {
+  return transform(cursor, binding, section, key, false, err);
 }

@@ -1,11 +1,6 @@
-/* seal/key_store: rows of the key store, and wrapping subject keys with root keys.
- *
- * A wrapped key is base64url of nonce, ciphertext and tag. Its name is the associated data, so it cannot be moved to
- * another subject's row. */
+/* seal/key_store: rows of the key store. */
 #include "base/uuid.h"
 #include "seal/seal_internal.h"
-
-enum { WRAPPED_SIZE = TRILHA_AEAD_NONCE_SIZE + TRILHA_AEAD_KEY_SIZE + TRILHA_AEAD_TAG_SIZE };
 
 trilha_status trilha_seal_random(void *out, size_t size, trilha_error *err) {
   if (trilha_random_bytes(out, size)) return TRILHA_OK;
@@ -79,42 +74,25 @@ const trilha_key_row *trilha_key_rows_find(const trilha_buffer *rows, const tril
   return NULL;
 }
 
-/* --- wrapping ---------------------------------------------------------------------------------------------- */
+/* --- batches ----------------------------------------------------------------------------------------------- */
 
-static trilha_aead_message wrapping(const unsigned char *root, const trilha_key_name *name, unsigned char *wrapped) {
-  return (trilha_aead_message){.key = root,
-                               .nonce = wrapped,
-                               .associated = {(const char *)name, sizeof *name},
-                               .data = wrapped + TRILHA_AEAD_NONCE_SIZE,
-                               .size = TRILHA_AEAD_KEY_SIZE};
-}
-
-trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_keyring *keyring, trilha_aead *aead,
+trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_wrapping *wrapping, trilha_aead *aead,
                                    const trilha_subject_key *key, trilha_error *err) {
-  unsigned char wrapped[WRAPPED_SIZE];
-  char encoded[WRAPPED_SIZE * 4 / 3 + 2];
-  const trilha_text kid = trilha_keyring_newest_kid(keyring);
-  const trilha_aead_message message = wrapping(trilha_keyring_wrapping_key(keyring, kid), &key->name, wrapped);
-  trilha_status status = trilha_seal_random(wrapped, TRILHA_AEAD_NONCE_SIZE, err);
+  trilha_key_row row;
+  trilha_status status = trilha_key_wrap(wrapping, aead, key, &row, err);
   if (status != TRILHA_OK) return status;
-  memcpy(message.data, key->secret, sizeof key->secret);
-  if (trilha_aead_encrypt(aead, &message) != TRILHA_OK) {
-    explicit_bzero(wrapped, sizeof wrapped);
-    return trilha_error_no_memory(err);
-  }
-  trilha_base64url(wrapped, sizeof wrapped, encoded);
   const trilha_key_name_text name = trilha_key_name_format(&key->name);
-  trilha_buffer_add_format(batch, "%c[\"%s\",\"%s\",\"%.*s\",\"%s\"]", batch->size == 0 ? '[' : ',', name.subject,
-                           name.id, (int)kid.size, kid.data, encoded);
+  trilha_buffer_add_format(batch, "%c[\"%s\",\"%s\",\"%s\",\"%s\"]", batch->size == 0 ? '[' : ',', name.subject,
+                           name.id, row.kid, row.wrapped);
   return trilha_buffer_check(batch, err);
 }
 
-trilha_status trilha_key_batch_add_new(trilha_buffer *batch, const trilha_keyring *keyring, trilha_aead *aead,
+trilha_status trilha_key_batch_add_new(trilha_buffer *batch, const trilha_wrapping *wrapping, trilha_aead *aead,
                                        const trilha_key_name *subject, trilha_error *err) {
   trilha_subject_key key = {0};
   trilha_status status = trilha_seal_random(&key, sizeof key, err);
   memcpy(key.name.subject, subject->subject, sizeof subject->subject);
-  if (status == TRILHA_OK) status = trilha_key_batch_add(batch, keyring, aead, &key, err);
+  if (status == TRILHA_OK) status = trilha_key_batch_add(batch, wrapping, aead, &key, err);
   explicit_bzero(&key, sizeof key);
   return status;
 }
@@ -125,26 +103,6 @@ trilha_status trilha_key_batch_run(trilha_store *store, trilha_subject_query que
   const trilha_subject_call call = {.query = query, .parameters = {trilha_buffer_text(batch)}, .parameter_count = 1};
   trilha_status status = trilha_buffer_check(batch, err);
   return status == TRILHA_OK ? trilha_key_rows_query(store, call, rows, err) : status;
-}
-
-trilha_status trilha_key_unwrap(const trilha_keyring *keyring, trilha_aead *aead, const trilha_key_row *row,
-                                trilha_subject_key *ret_key, trilha_error *err) {
-  unsigned char wrapped[WRAPPED_SIZE + 1];
-  size_t size = 0;
-  *ret_key = (trilha_subject_key){.name = row->name, .state = TRILHA_KEY_ERASED};
-  if (row->erased_at[0] != '\0') return TRILHA_OK;
-  const unsigned char *root = trilha_keyring_wrapping_key(keyring, trilha_text_of(row->kid));
-  ret_key->state = root == NULL ? TRILHA_KEY_NO_ROOT : TRILHA_KEY_DAMAGED;
-  if (root == NULL || !trilha_seal_decode((const unsigned char *)row->wrapped, strlen(row->wrapped), wrapped, &size) ||
-      size != WRAPPED_SIZE)
-    return TRILHA_OK;
-  const trilha_aead_message message = wrapping(root, &row->name, wrapped);
-  trilha_status status = trilha_aead_decrypt(aead, &message);
-  if (status != TRILHA_OK) return status == TRILHA_CORRUPT ? TRILHA_OK : trilha_error_no_memory(err);
-  memcpy(ret_key->secret, message.data, sizeof ret_key->secret);
-  explicit_bzero(wrapped, sizeof wrapped);
-  ret_key->state = TRILHA_KEY_LIVE;
-  return TRILHA_OK;
 }
 
 trilha_status trilha_key_refuse(const trilha_subject_key *key, trilha_error *err) {

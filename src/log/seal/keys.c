@@ -127,14 +127,6 @@ static trilha_status admit(trilha_sealer *sealer, trilha_aead *aead, const trilh
 
 /* --- subject ids ------------------------------------------------------------------------------------------- */
 
-trilha_status trilha_subject_spell(trilha_text tenant_id, const trilha_json_value *subject, trilha_buffer *out,
-                                   trilha_error *err) {
-  trilha_buffer_clear(out);
-  trilha_buffer_add_text(out, tenant_id);
-  trilha_buffer_add_char(out, '\0');
-  return trilha_subject_write(subject, out, err);
-}
-
 /* Leaves sealer->index NULL when nothing was ever sealed and `create` is false. */
 static trilha_status load_index(trilha_sealer *sealer, bool create, trilha_error *err) {
   TRILHA_AEAD_SCOPED aead = {0};
@@ -148,7 +140,8 @@ static trilha_status load_index(trilha_sealer *sealer, bool create, trilha_error
   if (key.state != TRILHA_KEY_LIVE)
     return trilha_error_set(err, TRILHA_NOT_FOUND, "ROOT_KEY_MISSING",
                             "the subject keys are wrapped by the root key '%s', and this keyring has %s of that name: "
-                            "restart with the keyring that the other processes use",
+                            "restart with the keyring that the other processes use; if it is lost, run `trilha subject "
+                            "rotate --abandon-lost`",
                             row.kid, key.state == TRILHA_KEY_NO_ROOT ? "no key" : "a different key");
   trilha_hmac_key *index = trilha_hmac_key_new((trilha_text){(const char *)key.secret, sizeof key.secret});
   explicit_bzero(&key, sizeof key);
@@ -255,11 +248,13 @@ static trilha_status fetch_or_create(trilha_sealer *sealer, trilha_aead *aead, t
                                      uint64_t generation, trilha_error *err) {
   TRILHA_BUFFER_SCOPED batch = {0}, rows = {0};
   trilha_store *store = NULL;
+  trilha_wrapping wrapping;
   trilha_status status = trilha_sealer_key_store(sealer, &store, err);
+  if (status == TRILHA_OK) status = trilha_sealer_wrapping(sealer, &wrapping, err);
   qsort((void *)keys, count, sizeof(void *), compare_wanted);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (i == 0 || compare_subjects(&keys[i - 1]->name, &keys[i]->name) != 0)
-      status = trilha_key_batch_add_new(&batch, sealer->parts.keyring, aead, &keys[i]->name, err);
+      status = trilha_key_batch_add_new(&batch, &wrapping, aead, &keys[i]->name, err);
   if (status == TRILHA_OK && TRILHA_FAULT("seal.key.before_store"))
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
   if (status == TRILHA_OK) status = trilha_key_batch_run(store, TRILHA_KEYS_ENSURE, &batch, &rows, err);

@@ -31,16 +31,19 @@ trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_c
   if (status != TRILHA_OK || key.state == TRILHA_KEY_ERASED || key.state == TRILHA_KEY_IN_LEDGER) return status;
   if (key.state != TRILHA_KEY_LIVE) return trilha_key_refuse(&key, err);
   /* Decrypted first, so that an altered expiry is refused and not believed. */
-  status = trilha_sealed_decrypt(cursor, &binding, section, key.secret, err);
+  status = trilha_sealed_decrypt(cursor, &binding, section, &key, NULL);
+  const bool lost = status == TRILHA_CORRUPT && key.format == TRILHA_KEY_REPLACED;
   explicit_bzero(&key, sizeof key);
-  if (status != TRILHA_OK) return status;
+  if (lost) *ret_state = TRILHA_SECTION_LOST;
+  if (lost) return TRILHA_OK;
+  if (status != TRILHA_OK) return status == TRILHA_CORRUPT ? trilha_sealed_invalid(err) : trilha_error_no_memory(err);
   const bool expired = section->expires_at_s != 0 && trilha_clock_wall_us() / 1000000 >= section->expires_at_s;
   *ret_state = expired ? TRILHA_SECTION_EXPIRED : TRILHA_SECTION_OPEN;
   return expired ? TRILHA_OK : add_values(&cursor->scratch->values, section, err);
 }
 
 /* Why a payload is not the full one. */
-typedef enum shortfall { NONE, NOT_SEALED, NO_GRANT, EXPIRED, ERASED } shortfall;
+typedef enum shortfall { NONE, NOT_SEALED, NO_GRANT, EXPIRED, LOST, ERASED } shortfall;
 
 static trilha_status refuse_partial(shortfall why, trilha_error *err) {
   if (why == NO_GRANT)
@@ -50,6 +53,9 @@ static trilha_status refuse_partial(shortfall why, trilha_error *err) {
   if (why == ERASED)
     return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_ERASED",
                             "the handler requires the full payload, and a data subject of this event was erased");
+  if (why == LOST)
+    return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_KEY_ABANDONED",
+                            "the handler requires the full payload, and a key of this event was lost with its keyring");
   if (why == EXPIRED)
     return trilha_error_set(err, TRILHA_NOT_FOUND, "SEALED_EXPIRED",
                             "the handler requires the full payload, and the sealed values have expired");
@@ -91,6 +97,7 @@ static trilha_status open_event(trilha_sealer *sealer, const trilha_opening *o, 
     if (status == TRILHA_OK) status = trilha_section_open(sealer, &cursor, event, &section, page, &state, err);
     if (state == TRILHA_SECTION_ERASED) *ret_why = ERASED;
     if (state == TRILHA_SECTION_EXPIRED && *ret_why != ERASED) *ret_why = EXPIRED;
+    if (state == TRILHA_SECTION_LOST && *ret_why != ERASED) *ret_why = LOST;
   }
   if (*ret_why == NONE) event->payload_estado = TRILHA_PAYLOAD_COMPLETO;
   if (*ret_why == ERASED) event->payload_estado = TRILHA_PAYLOAD_APAGADO;

@@ -28,16 +28,24 @@ static trilha_status count_row(void *user, const trilha_text *columns, trilha_er
   return TRILHA_OK;
 }
 
+static trilha_status note_logged(void *user, const trilha_text *columns, trilha_error *err) {
+  ((trilha_subject_keys_state *)user)->keys_logged = true;
+  return TRILHA_OK;
+}
+
 static trilha_status count_keys(trilha_sealer *sealer, trilha_key_row *ret_index, trilha_subject_keys_state *state,
                                 trilha_error *err) {
   census c = {sealer->parts.keyring, state};
   const trilha_subject_call call = {.query = TRILHA_KEYS_COUNT, .visit = count_row, .user = &c};
+  const trilha_subject_call logged = {.query = TRILHA_KEYS_LOGGED, .visit = note_logged, .user = state};
   trilha_store *store = NULL;
   trilha_status status = trilha_sealer_index_row(sealer, false, ret_index, err);
   if (status != TRILHA_OK || ret_index->wrapped[0] == '\0') return status;
   state->in_use = true;
+  state->old_format = trilha_key_format_of(ret_index) == TRILHA_KEY_FORMAT_1;
   count_by_root(&c, trilha_text_of(ret_index->kid), 1);
   status = trilha_sealer_key_store(sealer, &store, err);
+  if (status == TRILHA_OK) status = store->op->subjects(store, &logged, err);
   return status == TRILHA_OK ? store->op->subjects(store, &call, err) : status;
 }
 
@@ -52,77 +60,144 @@ trilha_status trilha_sealer_check(trilha_sealer *sealer, trilha_subject_keys_sta
 /* --- rotation ---------------------------------------------------------------------------------------------- */
 
 typedef struct rotation {
-  const trilha_keyring *keyring;
+  trilha_sealer *sealer;
+  const trilha_rotation_options *options;
+  trilha_rotation *result;
   trilha_store *store;
+  trilha_wrapping wrapping;
+  bool every_key; /* a row under the newest root key may need work too */
+  int64_t total;
   trilha_aead aead;
-  trilha_key_name_text after; /* the last subject that was looked at; empty at first */
-  bool finished;
-  int64_t done;
   trilha_subject_key stuck; /* one that could not be unwrapped, if its state is set */
 } rotation;
 
-static trilha_status rotate_batch(rotation *r, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED rows = {0}, batch = {0};
-  const trilha_subject_call stale = {.query = TRILHA_KEYS_STALE,
-                                     .parameters = {trilha_keyring_newest_kid(r->keyring),
-                                                    trilha_text_of(r->after.subject), TRILHA_TEXT(ROTATE_BATCH)},
-                                     .parameter_count = 3};
-  int64_t wrapped = 0;
-  trilha_status status = trilha_key_rows_query(r->store, stale, &rows, err);
-  r->finished = rows.size == 0;
-  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_ITEM_COUNT(trilha_key_row, &rows); i++) {
-    trilha_subject_key key;
-    status = trilha_key_unwrap(r->keyring, &r->aead, &TRILHA_ITEMS(const trilha_key_row, &rows)[i], &key, err);
-    r->after = trilha_key_name_format(&key.name);
-    if (status == TRILHA_OK && key.state == TRILHA_KEY_LIVE) {
-      status = trilha_key_batch_add(&batch, r->keyring, &r->aead, &key, err);
-      wrapped++;
-    } else {
-      r->stuck = key;
-    }
-    explicit_bzero(&key, sizeof key);
+/* An abandoned key keeps its name and gets a new secret, so that its subject can be sealed for and erased again. */
+static trilha_status rotate_row(rotation *r, const trilha_key_row *row, trilha_buffer *batch, trilha_rotation *counts,
+                                trilha_error *err) {
+  static const trilha_key_name nobody = {0};
+  trilha_subject_key key;
+  trilha_wrapping wrapping = r->wrapping;
+  trilha_status status = trilha_key_unwrap(r->sealer->parts.keyring, &r->aead, row, &key, err);
+  if (status != TRILHA_OK) return status;
+  if (key.format > wrapping.format) wrapping.format = key.format;
+  if (key.state == TRILHA_KEY_LIVE) {
+    const bool stale = strcmp(row->kid, wrapping.kid) != 0 || key.format != wrapping.format;
+    if (stale) status = trilha_key_batch_add(batch, &wrapping, &r->aead, &key, err);
+    counts->wrapped += stale;
+  } else if (r->options->abandon_lost) {
+    wrapping.format = TRILHA_KEY_REPLACED;
+    status = trilha_seal_random(key.secret, sizeof key.secret, err);
+    if (status == TRILHA_OK) status = trilha_key_batch_add(batch, &wrapping, &r->aead, &key, err);
+    counts->abandoned++;
+    counts->ids_changed |= memcmp(row->name.subject, nobody.subject, sizeof nobody.subject) == 0;
+  } else {
+    r->stuck = key;
   }
-  if (status != TRILHA_OK || wrapped == 0) return status;
-  if (TRILHA_FAULT("seal.rotate.before_store"))
-    return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
-  status = trilha_key_batch_run(r->store, TRILHA_KEYS_REWRAP, &batch, &rows, err);
-  if (status == TRILHA_OK) r->done += wrapped;
+  explicit_bzero(&key, sizeof key);
   return status;
 }
 
-static trilha_status audit_rotation(trilha_sealer *sealer, trilha_text user, int64_t total, trilha_error *err) {
-  char keys[24];
-  (void)snprintf(keys, sizeof keys, "%lld", (long long)total);
-  const trilha_audit_pair pair = {"keys", trilha_text_of(keys)};
-  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("root-key"),
-                                    .entity_id = trilha_keyring_newest_kid(sealer->parts.keyring),
-                                    .change_type = TRILHA_TEXT("Updated"),
-                                    .action = TRILHA_TEXT("trilha.rotation.started"),
-                                    .user = user,
-                                    .pairs = &pair,
-                                    .pair_count = 1};
-  return trilha_sealer_audit(sealer, &entry, err);
+/* One transaction. */
+static trilha_status rotate_rows(rotation *r, const trilha_key_row *rows, size_t count, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED batch = {0}, none = {0};
+  trilha_rotation counts = *r->result;
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = rotate_row(r, &rows[i], &batch, &counts, err);
+  if (status != TRILHA_OK || batch.size == 0) return status;
+  if (TRILHA_FAULT("seal.rotate.before_store"))
+    return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
+  if (!r->options->dry_run) status = trilha_key_batch_run(r->store, TRILHA_KEYS_REWRAP, &batch, &none, err);
+  if (status == TRILHA_OK) *r->result = counts;
+  return status;
 }
 
-trilha_status trilha_sealer_rotate(trilha_sealer *sealer, trilha_text audit_user, trilha_rotation_progress progress,
-                                   void *user, int64_t *ret_count, trilha_error *err) {
+static trilha_status rotate_subjects(rotation *r, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED rows = {0};
+  trilha_key_name_text after = trilha_key_name_format(&(trilha_key_name){0});
+  for (;;) {
+    const trilha_subject_call stale = {.query = TRILHA_KEYS_STALE,
+                                       .parameters = {trilha_text_of(r->every_key ? "" : r->wrapping.kid),
+                                                      trilha_text_of(after.subject), TRILHA_TEXT(ROTATE_BATCH)},
+                                       .parameter_count = 3};
+    trilha_status status = trilha_key_rows_query(r->store, stale, &rows, err);
+    const size_t count = TRILHA_ITEM_COUNT(trilha_key_row, &rows);
+    if (status != TRILHA_OK || count == 0) return status;
+    after = trilha_key_name_format(&TRILHA_ITEMS(const trilha_key_row, &rows)[count - 1].name);
+    status = rotate_rows(r, TRILHA_ITEMS(const trilha_key_row, &rows), count, err);
+    const int64_t done = r->result->wrapped + r->result->abandoned;
+    if (status == TRILHA_OK && r->options->progress != NULL)
+      status = r->options->progress(r->options->progress_user, done, done > r->total ? done : r->total);
+    if (status != TRILHA_OK) return status;
+  }
+}
+
+static trilha_status audit_rotation(const rotation *r, trilha_error *err) {
+  char keys[24];
+  (void)snprintf(keys, sizeof keys, "%lld", (long long)r->total);
+  const trilha_audit_pair pairs[] = {
+      {"keys", trilha_text_of(keys)},
+      {"reason", r->options->reason},
+      {"format", r->every_key ? TRILHA_TEXT("2") : (trilha_text){0}},
+  };
+  const trilha_audit_entry entry = {
+      .entity = TRILHA_TEXT("root-key"),
+      .entity_id = trilha_text_of(r->wrapping.kid),
+      .change_type = TRILHA_TEXT("Updated"),
+      .action = trilha_text_of(r->options->abandon_lost ? "trilha.keys.abandoned" : "trilha.rotation.started"),
+      .user = r->options->user,
+      .pairs = pairs,
+      .pair_count = sizeof pairs / sizeof pairs[0]};
+  return trilha_sealer_audit(r->sealer, &entry, err);
+}
+
+/* Makes running processes read their keys again, with the new format or secret. */
+static trilha_status expire_caches(const rotation *r, trilha_error *err) {
+  unsigned char random[16];
+  char epoch[2 * sizeof random + 1];
+  const trilha_status status = trilha_seal_random(random, sizeof random, err);
+  if (status != TRILHA_OK) return status;
+  trilha_hex(random, sizeof random, epoch);
+  const trilha_subject_call call = {
+      .query = TRILHA_KEYS_EXPIRE_CACHES, .parameters = {trilha_text_of(epoch)}, .parameter_count = 1};
+  return r->store->op->subjects(r->store, &call, err);
+}
+
+/* The key of subject ids comes first, because new keys are wrapped like it. Running processes follow within the bound,
+ * so the scan that begins after it misses no key. */
+static trilha_status rotate(rotation *r, const trilha_key_row *index, trilha_error *err) {
+  const bool writes = !r->options->dry_run;
+  trilha_status status = rotate_rows(r, index, 1, err);
+  if (status == TRILHA_OK && r->stuck.state != TRILHA_KEY_MISSING)
+    return trilha_key_refuse(&(trilha_subject_key){.state = TRILHA_KEY_NO_ROOT}, err);
+  if (status == TRILHA_OK && writes) trilha_clock_sleep_ms(TRILHA_ERASURE_BOUND_MS);
+  if (status == TRILHA_OK) status = rotate_subjects(r, err);
+  if (status == TRILHA_OK && writes && r->every_key) status = expire_caches(r, err);
+  return status == TRILHA_OK && r->stuck.state != TRILHA_KEY_MISSING ? trilha_key_refuse(&r->stuck, err) : status;
+}
+
+trilha_status trilha_sealer_rotate(trilha_sealer *sealer, const trilha_rotation_options *options,
+                                   trilha_rotation *ret_rotation, trilha_error *err) {
+  const trilha_keyring *keyring = sealer->parts.keyring;
   trilha_subject_keys_state state = {0};
   trilha_key_row index;
-  rotation r = {.keyring = sealer->parts.keyring};
-  *ret_count = 0;
+  rotation r = {.sealer = sealer,
+                .options = options,
+                .result = ret_rotation,
+                .every_key = options->upgrade || options->abandon_lost};
   trilha_status status = trilha_sealer_need_keyring(sealer, err);
+  if (status == TRILHA_OK && options->upgrade && !options->dry_run)
+    status = trilha_sealer_index_row(sealer, true, &index, err);
   if (status == TRILHA_OK) status = count_keys(sealer, &index, &state, err);
   if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &r.store, err);
   if (status != TRILHA_OK) return status;
   /* The old root key is deleted after this answer, so a standby must have what an earlier call did. */
-  if (state.old_root + state.missing_root == 0) return trilha_store_confirm(r.store, TRILHA_NO_DEADLINE, err);
-  if (state.old_root != 0) status = audit_rotation(sealer, audit_user, state.old_root, err);
-  while (status == TRILHA_OK && !r.finished) {
-    status = rotate_batch(&r, err);
-    if (status == TRILHA_OK && !r.finished && progress != NULL)
-      status = progress(user, r.done, r.done > state.old_root ? r.done : state.old_root);
-  }
+  if (!state.in_use || (!r.every_key && state.old_root + state.missing_root == 0))
+    return trilha_store_confirm(r.store, TRILHA_NO_DEADLINE, err);
+  r.wrapping = trilha_wrapping_of(keyring, trilha_keyring_newest_kid(keyring),
+                                  state.old_format && !r.every_key ? TRILHA_KEY_FORMAT_1 : TRILHA_KEY_FORMAT_2);
+  r.total = r.every_key ? state.live + 1 : state.old_root;
+  if (r.total != 0 && !options->dry_run) status = audit_rotation(&r, err);
+  if (status == TRILHA_OK) status = rotate(&r, &index, err);
   trilha_aead_done(&r.aead);
-  *ret_count = r.done;
-  return status == TRILHA_OK && r.stuck.state != TRILHA_KEY_MISSING ? trilha_key_refuse(&r.stuck, err) : status;
+  return status == TRILHA_OK ? trilha_store_confirm(r.store, TRILHA_NO_DEADLINE, err) : status;
 }

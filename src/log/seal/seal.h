@@ -57,7 +57,7 @@ trilha_status trilha_sealing_new(const trilha_sealing_setup *setup, trilha_seali
 /* The two callbacks of a trilha_redaction_request. */
 trilha_status trilha_sealing_add(trilha_sealing *sealing, const trilha_sealed_value *value,
                                  trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_sealing_salt(trilha_sealing *sealing, const trilha_json_value *subject,
+trilha_status trilha_sealing_salt(trilha_sealing *sealing, const trilha_subject_ref *subject,
                                   unsigned char ret_salt[TRILHA_SUBJECT_SALT_SIZE], trilha_error *err) TRILHA_MUST_USE;
 /* Adds a sealing to the list at *batch, which starts as NULL. */
 void trilha_sealing_join(trilha_sealing **batch, trilha_sealing *sealing);
@@ -104,7 +104,7 @@ trilha_status trilha_sealer_grants(trilha_sealer *sealer, trilha_sealed_grant_vi
 trilha_status trilha_sealer_replay(trilha_sealer *sealer, trilha_text colonia, trilha_text audit_user,
                                    const trilha_stream_options *options, trilha_event_handler handler, void *user,
                                    int64_t *ret_cursor, trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_sealer_subject_id(trilha_sealer *sealer, trilha_text tenant_id, trilha_text subject,
+trilha_status trilha_sealer_subject_id(trilha_sealer *sealer, const trilha_subject_request *request,
                                        char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_request *request,
                                   trilha_erasure *ret_erasure, trilha_error *err) TRILHA_MUST_USE;
@@ -112,8 +112,8 @@ trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int
                                     trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_report(trilha_sealer *sealer, const trilha_subject_request *request,
                                    trilha_subject_event_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_sealer_rotate(trilha_sealer *sealer, trilha_text audit_user, trilha_rotation_progress progress,
-                                   void *user, int64_t *ret_count, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_rotate(trilha_sealer *sealer, const trilha_rotation_options *options,
+                                   trilha_rotation *ret_rotation, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_check(trilha_sealer *sealer, trilha_subject_keys_state *ret_state,
                                   trilha_error *err) TRILHA_MUST_USE;
 

@@ -40,15 +40,31 @@ typedef enum trilha_key_state {
   TRILHA_KEY_DAMAGED,   /* it does not unwrap */
 } trilha_key_state;
 
+/* How a key is wrapped and used. */
+typedef enum trilha_key_format {
+  TRILHA_KEY_FORMAT_1 = 0, /* no mark; it encrypts directly, as release 0.2.0 needs */
+  TRILHA_KEY_FORMAT_2,     /* "w2."; each use has a derived key */
+  TRILHA_KEY_REPLACED,     /* "r2."; format 2, and it took over the name of a key that was lost */
+} trilha_key_format;
+
 typedef struct trilha_subject_key {
   trilha_key_name name;
   trilha_key_state state;
   unsigned char secret[TRILHA_AEAD_KEY_SIZE]; /* of a live key */
+  unsigned char cipher[TRILHA_AEAD_KEY_SIZE]; /* derived from it for envelopes of version 2 */
+  trilha_key_format format;
 } trilha_subject_key;
+
+/* The root key and the format for the keys that are written. */
+typedef struct trilha_wrapping {
+  char kid[17];
+  const unsigned char *root; /* borrowed from the keyring */
+  trilha_key_format format;
+} trilha_wrapping;
 
 typedef struct trilha_key_row {
   trilha_key_name name;
-  char kid[17], wrapped[81]; /* both empty once it is erased */
+  char kid[17], wrapped[84]; /* both empty once it is erased */
   char created_at[TRILHA_TIMESTAMP_SIZE], erased_at[TRILHA_TIMESTAMP_SIZE];
 } trilha_key_row;
 
@@ -69,18 +85,40 @@ trilha_status trilha_key_rows_query(trilha_store *store, trilha_subject_call cal
 trilha_status trilha_key_rows_of(trilha_store *store, const trilha_key_name *subject, trilha_buffer *rows,
                                  trilha_error *err) TRILHA_MUST_USE;
 const trilha_key_row *trilha_key_rows_find(const trilha_buffer *rows, const trilha_key_name *name);
-/* Wraps a key with the newest root key and adds it to an unfinished JSON array, which starts as an empty buffer. */
-trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_keyring *keyring, trilha_aead *aead,
+/* Wraps a key and adds it to an unfinished JSON array, which starts as an empty buffer. */
+trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_wrapping *wrapping, trilha_aead *aead,
                                    const trilha_subject_key *key, trilha_error *err) TRILHA_MUST_USE;
 /* The same for a new random key of a subject. */
-trilha_status trilha_key_batch_add_new(trilha_buffer *batch, const trilha_keyring *keyring, trilha_aead *aead,
+trilha_status trilha_key_batch_add_new(trilha_buffer *batch, const trilha_wrapping *wrapping, trilha_aead *aead,
                                        const trilha_key_name *subject, trilha_error *err) TRILHA_MUST_USE;
 /* Finishes the array and runs TRILHA_KEYS_LIVE, TRILHA_KEYS_ENSURE or TRILHA_KEYS_REWRAP on it. */
 trilha_status trilha_key_batch_run(trilha_store *store, trilha_subject_query query, trilha_buffer *batch,
                                    trilha_buffer *rows, trilha_error *err) TRILHA_MUST_USE;
-/* Fails only without memory; ret_key->state has the result. */
+
+/* wrapping.c. Fails only without memory; ret_key->state has the result. */
 trilha_status trilha_key_unwrap(const trilha_keyring *keyring, trilha_aead *aead, const trilha_key_row *row,
                                 trilha_subject_key *ret_key, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_key_wrap(const trilha_wrapping *wrapping, trilha_aead *aead, const trilha_subject_key *key,
+                              trilha_key_row *ret_row, trilha_error *err) TRILHA_MUST_USE;
+trilha_key_format trilha_key_format_of(const trilha_key_row *row);
+trilha_wrapping trilha_wrapping_of(const trilha_keyring *keyring, trilha_text kid, trilha_key_format format);
+/* For the first key of a key store. */
+trilha_status trilha_wrapping_first(const trilha_keyring *keyring, trilha_store *store, trilha_wrapping *ret_wrapping,
+                                    trilha_error *err) TRILHA_MUST_USE;
+/* For a new subject key: that of the key of subject ids, at most TRILHA_SEAL_REFRESH_MS old. */
+trilha_status trilha_sealer_wrapping(trilha_sealer *sealer, trilha_wrapping *ret_wrapping,
+                                     trilha_error *err) TRILHA_MUST_USE;
+
+/* The uses of a subject's key. Stored data depends on the values. */
+typedef enum trilha_key_use {
+  TRILHA_USE_DIGEST = 'd',
+  TRILHA_USE_ENVELOPE = 'e',
+  TRILHA_USE_SALT = 's',
+  TRILHA_USE_ERROR_TEXT = 't',
+} trilha_key_use;
+/* Derives the secret of one use. `input` has TRILHA_SHA256_SIZE bytes, or is NULL; it may be `out`. */
+void trilha_key_derive(const trilha_subject_key *key, trilha_key_use use, const unsigned char *input,
+                       unsigned char out[TRILHA_SHA256_SIZE]);
 /* The error for a key that is neither live nor erased. */
 trilha_status trilha_key_refuse(const trilha_subject_key *key, trilha_error *err);
 trilha_status trilha_seal_random(void *out, size_t size, trilha_error *err) TRILHA_MUST_USE;
@@ -136,6 +174,11 @@ struct trilha_sealer {
   uint64_t ledger_version;
   trilha_buffer erased; /* trilha_key_name of the ledger's entries, sorted */
 
+  trilha_wrapping wrapping;
+  int64_t wrapping_checked_ns;
+  trilha_buffer kinds; /* trilha_subject_kind of the registry at kinds_revision */
+  int64_t kinds_revision, kinds_checked_ns;
+
   int64_t grants_checked_ns;
   trilha_buffer grants, requirements; /* colonia, U+0000, tipo, U+0000 for each */
 };
@@ -151,12 +194,9 @@ trilha_status trilha_sealer_need_keyring(const trilha_sealer *sealer, trilha_err
 trilha_status trilha_sealer_audit(trilha_sealer *sealer, const trilha_audit_entry *entry,
                                   trilha_error *err) TRILHA_MUST_USE;
 
-/* keys.c. `spelled` is tenant, U+0000 and subject. Without `create`: NOT_FOUND when nothing was ever sealed. */
+/* keys.c. `spelled` is from trilha_subject_spell(). Without `create`: NOT_FOUND when nothing was ever sealed. */
 trilha_status trilha_keys_subject(trilha_sealer *sealer, trilha_text spelled, bool create, trilha_key_name *ret_subject,
                                   trilha_error *err) TRILHA_MUST_USE;
-/* Replaces the content of `out` with that spelling. */
-trilha_status trilha_subject_spell(trilha_text tenant_id, const trilha_json_value *subject, trilha_buffer *out,
-                                   trilha_error *err) TRILHA_MUST_USE;
 /* Caches those of the named keys that are live, with one query. Reorders the array. */
 trilha_status trilha_keys_load(trilha_sealer *sealer, trilha_aead *aead, trilha_key_name *names, size_t count,
                                trilha_error *err) TRILHA_MUST_USE;
@@ -169,7 +209,36 @@ trilha_status trilha_keys_get(trilha_sealer *sealer, trilha_aead *aead, trilha_s
 trilha_status trilha_keys_ensure(trilha_sealer *sealer, trilha_aead *aead, trilha_subject_key **keys, size_t count,
                                  trilha_error *err) TRILHA_MUST_USE;
 
-/* subject.c: finds a request's subject and its key rows. NOT_FOUND (SUBJECT_NOT_FOUND) when it has none. */
+/* --- naming.c: from a subject's value to its ids ------------------------------------------------------------ */
+
+/* Replaces the content of `out` with tenant, U+0000 and the canonical value; with a kind, U+0000 and the kind follow.
+ */
+trilha_status trilha_subject_spell(trilha_text tenant_id, const trilha_subject_ref *subject, trilha_buffer *out,
+                                   trilha_error *err) TRILHA_MUST_USE;
+/* The same without the canonical form, as release 0.2.0 spelt every subject. */
+trilha_status trilha_subject_spell_as_given(trilha_text tenant_id, const trilha_subject_ref *subject,
+                                            trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
+
+enum { TRILHA_SUBJECT_NAMES_MAX = TRILHA_FORMS + 2 };
+
+/* The ids that one person's data may be stored under. The first is the one that a publish uses. */
+typedef struct trilha_subject_names {
+  trilha_key_name names[TRILHA_SUBJECT_NAMES_MAX];
+  size_t count;
+} trilha_subject_names;
+
+/* Without `create`: NOT_FOUND when nothing was ever sealed. */
+trilha_status trilha_subject_names_of(trilha_sealer *sealer, const trilha_subject_request *request, bool create,
+                                      trilha_subject_names *ret_names, trilha_error *err) TRILHA_MUST_USE;
+bool trilha_subject_names_have(const trilha_subject_names *names, const trilha_key_name *subject);
+/* Replaces the content of `rows` with the key rows of all the names. */
+trilha_status trilha_subject_names_rows(trilha_sealer *sealer, const trilha_subject_names *names, trilha_buffer *rows,
+                                        trilha_error *err) TRILHA_MUST_USE;
+/* Replaces the content of `kinds` with the trilha_subject_kind items of the registered rules. */
+trilha_status trilha_sealer_kinds(trilha_sealer *sealer, trilha_buffer *kinds, trilha_error *err) TRILHA_MUST_USE;
+
+/* subject.c: finds a request's subject and the key rows of all its names. NOT_FOUND (SUBJECT_NOT_FOUND) when it has
+ * none. */
 trilha_status trilha_subject_find(trilha_sealer *sealer, const trilha_subject_request *request,
                                   trilha_key_name *ret_subject, trilha_buffer *rows, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_subject_audit(trilha_sealer *sealer, const trilha_subject_request *request,
@@ -189,6 +258,12 @@ bool trilha_sealer_requires_full(trilha_sealer *sealer, trilha_text colonia, tri
 
 enum { TRILHA_SEALED_EMPTY_SIZE = 7 }; /* characters of an envelope without sections */
 
+enum {
+  TRILHA_SEALED_PAD = 64,            /* all values of fewer bytes of JSON take the same size */
+  TRILHA_SEALED_PAD_CONTAINER = 512, /* the same for a small object or array */
+  TRILHA_SEALED_PAD_MAX = 16384,     /* of padding for one value or section, before its size is rounded up */
+};
+
 /* The values of one subject. In `pointers` and in the plaintext, U+0000 ends each pointer and each JSON value. */
 typedef struct trilha_section {
   trilha_key_name key;
@@ -197,6 +272,7 @@ typedef struct trilha_section {
   trilha_text header;  /* when read: the bytes before the ciphertext */
   unsigned char *data; /* the plaintext to write, or the ciphertext that was read */
   size_t size;
+  size_t padding; /* zeros to write after the plaintext */
 } trilha_section;
 
 /* The event that an envelope belongs to. */
@@ -207,12 +283,15 @@ typedef struct trilha_binding {
 typedef struct trilha_envelope_cursor {
   trilha_seal_scratch *scratch; /* its `bytes` hold the envelope */
   bool lossless;
+  bool derived;               /* version 2; a writer sets it before the first section */
   size_t count, done, offset; /* sections in all, and so far */
 } trilha_envelope_cursor;
 
+/* Rounds a size up to a multiple of TRILHA_SEALED_PAD; a large one by at most an eighth. */
+size_t trilha_sealed_padded(size_t size);
 trilha_envelope_cursor trilha_sealed_write_begin(trilha_seal_scratch *scratch, bool lossless, size_t count);
 trilha_status trilha_sealed_write(trilha_envelope_cursor *cursor, const trilha_binding *binding,
-                                  const trilha_section *section, const unsigned char *secret,
+                                  const trilha_section *section, const trilha_subject_key *key,
                                   trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealed_write_end(const trilha_envelope_cursor *cursor, trilha_arena *arena,
                                       trilha_text *ret_sealed, trilha_error *err) TRILHA_MUST_USE;
@@ -223,7 +302,7 @@ trilha_status trilha_sealed_read(trilha_envelope_cursor *cursor, trilha_section 
                                  trilha_error *err) TRILHA_MUST_USE;
 /* Decrypts the section that was read last, in place. */
 trilha_status trilha_sealed_decrypt(const trilha_envelope_cursor *cursor, const trilha_binding *binding,
-                                    const trilha_section *section, const unsigned char *secret,
+                                    const trilha_section *section, const trilha_subject_key *key,
                                     trilha_error *err) TRILHA_MUST_USE;
 /* Decodes base64url without padding. */
 bool trilha_seal_decode(const unsigned char *in, size_t size, unsigned char *out, size_t *ret_size);
@@ -241,7 +320,8 @@ trilha_status trilha_sealed_merge(trilha_seal_scratch *scratch, trilha_text payl
 typedef enum trilha_section_state {
   TRILHA_SECTION_OPEN,
   TRILHA_SECTION_EXPIRED,
-  TRILHA_SECTION_ERASED
+  TRILHA_SECTION_ERASED,
+  TRILHA_SECTION_LOST, /* its key was abandoned */
 } trilha_section_state;
 
 /* Opens the section that was read last and adds its values to scratch->values. */

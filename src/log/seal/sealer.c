@@ -67,6 +67,7 @@ void trilha_sealer_free(trilha_sealer *sealer) {
   trilha_key_cache_clear(&sealer->cache);
   trilha_hmac_key_free(sealer->index);
   trilha_buffer_done(&sealer->erased);
+  trilha_buffer_done(&sealer->kinds);
   trilha_buffer_done(&sealer->grants);
   trilha_buffer_done(&sealer->requirements);
   pthread_mutex_destroy(&sealer->mutex);
@@ -137,7 +138,9 @@ trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha
   if (status == TRILHA_OK) status = trilha_key_rows_of(store, &nobody, &rows, err);
   create = create && bound.size == 0;
   if (status == TRILHA_OK && create && rows.size == 0) {
-    status = trilha_key_batch_add_new(&batch, sealer->parts.keyring, &aead, &nobody, err);
+    trilha_wrapping wrapping;
+    status = trilha_wrapping_first(sealer->parts.keyring, store, &wrapping, err);
+    if (status == TRILHA_OK) status = trilha_key_batch_add_new(&batch, &wrapping, &aead, &nobody, err);
     if (status == TRILHA_OK) status = trilha_key_batch_run(store, TRILHA_KEYS_ENSURE, &batch, &rows, err);
   }
   if (status != TRILHA_OK) return status;

@@ -6,15 +6,19 @@
 
 typedef struct group {
   struct group *next;
-  trilha_text spelled; /* of its subject */
+  trilha_text spelled;  /* of its subject */
+  trilha_text as_given; /* if that differs */
   trilha_subject_key key;
   trilha_buffer pointers, values;
+  size_t padding;
 } group;
 
 struct trilha_sealing {
   trilha_sealing_setup setup;
   trilha_sealing *next; /* in a batch */
   group *groups;
+  trilha_subject_ref last_subject; /* most values have the subject of the previous one */
+  group *last_group;
   size_t count;
 };
 
@@ -37,17 +41,25 @@ trilha_status trilha_sealing_new(const trilha_sealing_setup *setup, trilha_seali
   return TRILHA_OK;
 }
 
+/* Release 0.2.0 stored an event with an upper-case UUID under another id, and its publisher may repeat that event. */
+static bool keep_as_given(const trilha_sealing_setup *setup, const trilha_subject_ref *subject, group *g,
+                          trilha_error *err) {
+  trilha_buffer *text = &setup->scratch->text;
+  if (g->spelled.size != setup->tenant_id.size + TRILHA_UUID_TEXT_SIZE) return true;
+  if (trilha_subject_spell_as_given(setup->tenant_id, subject, text, err) != TRILHA_OK) return false;
+  if (trilha_text_equal(trilha_buffer_text(text), g->spelled)) return true;
+  g->as_given = (trilha_text){trilha_arena_copy(setup->arena, trilha_buffer_text(text)), text->size};
+  if (g->as_given.data == NULL) trilha_error_no_memory(err);
+  return g->as_given.data != NULL;
+}
+
 /* Returns NULL after setting `err`, which must not be NULL. */
-static group *group_of(trilha_sealing *sealing, const trilha_json_value *subject, trilha_error *err) {
+static group *find_or_add_group(trilha_sealing *sealing, const trilha_subject_ref *subject, trilha_error *err) {
   const trilha_sealing_setup *setup = &sealing->setup;
   if (trilha_subject_spell(setup->tenant_id, subject, &setup->scratch->text, err) != TRILHA_OK) return NULL;
   const trilha_text spelled = trilha_buffer_text(&setup->scratch->text);
   for (group *g = sealing->groups; g != NULL; g = g->next)
     if (trilha_text_equal(g->spelled, spelled)) return g;
-  if (spelled.size == setup->tenant_id.size + 1) {
-    trilha_error_set(err, TRILHA_INVALID, "REDACTION_SUBJECT_MISSING", "the data subject of a sealed field is blank");
-    return NULL;
-  }
   if (sealing->count == TRILHA_SEALED_SUBJECTS_MAX) {
     trilha_error_set(err, TRILHA_INVALID, "SEALED_SUBJECTS_TOO_MANY",
                      "the payload has sealed fields of more than %d data subjects: split it into several events",
@@ -62,10 +74,20 @@ static group *group_of(trilha_sealing *sealing, const trilha_json_value *subject
   }
   if (!setup->dry_run && trilha_keys_subject(setup->sealer, spelled, true, &g->key.name, err) != TRILHA_OK) return NULL;
   g->spelled = (trilha_text){copy, spelled.size};
+  if (!keep_as_given(setup, subject, g, err)) return NULL;
   g->next = sealing->groups;
   sealing->groups = g;
   sealing->count++;
   return g;
+}
+
+static group *group_of(trilha_sealing *sealing, const trilha_subject_ref *subject, trilha_error *err) {
+  const trilha_subject_ref *last = &sealing->last_subject;
+  if (sealing->last_group == NULL || last->value != subject->value || last->form != subject->form ||
+      trilha_text_compare(last->kind, subject->kind) != 0)
+    sealing->last_group = find_or_add_group(sealing, subject, err);
+  sealing->last_subject = *subject;
+  return sealing->last_group;
 }
 
 /* Whatever became of a key, the event was not stored. */
@@ -80,29 +102,41 @@ static trilha_status group_failed(const trilha_error *cause, trilha_error *err) 
   return nothing_stored(trilha_error_copy(err, cause), err);
 }
 
+/* The bytes that make a value of `size` bytes, with its terminator, as long as others like it. Each leaf is padded on
+ * its own, so that no total crosses a step because of one short value. */
+static size_t padding_of(const trilha_sealed_value *value, size_t size, trilha_buffer *scratch) {
+  if (!value->container) return trilha_sealed_padded(size) - size;
+  size_t padding = 0;
+  for (const trilha_json_value *at = value->value, *end = trilha_json_next(at); at < end; at++) {
+    if (at->type < TRILHA_JSON_ARRAY || padding > TRILHA_SEALED_PAD_MAX) continue;
+    const trilha_json_value *item = at + 1;
+    for (uint32_t i = 0; i < at->size; i++, item = trilha_json_next(item)) {
+      if (at->type == TRILHA_JSON_OBJECT) item++;
+      if (item->type >= TRILHA_JSON_ARRAY) continue;
+      trilha_buffer_clear(scratch);
+      trilha_json_write(scratch, item);
+      padding += trilha_sealed_padded(scratch->size + 1) - scratch->size - 1;
+    }
+  }
+  return padding + (TRILHA_SEALED_PAD_CONTAINER - (size + padding) % TRILHA_SEALED_PAD_CONTAINER);
+}
+
 trilha_status trilha_sealing_add(trilha_sealing *sealing, const trilha_sealed_value *value, trilha_error *err) {
   trilha_error own = {0};
-  group *g = group_of(sealing, value->subject, &own);
+  group *g = group_of(sealing, &value->subject, &own);
   if (g == NULL) return group_failed(&own, err);
+  const size_t from = g->values.size;
+  trilha_buffer *scratch = &sealing->setup.scratch->text;
   trilha_buffer_add_text(&g->pointers, value->pointer);
   trilha_buffer_add_char(&g->pointers, '\0');
   trilha_json_write(&g->values, value->value);
   trilha_buffer_add_char(&g->values, '\0');
+  g->padding += padding_of(value, g->values.size - from, scratch);
+  if (scratch->failed != TRILHA_OK) return trilha_buffer_check(scratch, err);
   return trilha_buffer_check(g->pointers.failed != TRILHA_OK ? &g->pointers : &g->values, err);
 }
 
-/* A secret for one purpose. Every input has a fixed size and the output is used whole, so a plain hash is a PRF here.
- */
-static void derive(char purpose, const unsigned char *secret, const unsigned char *input,
-                   unsigned char out[TRILHA_SHA256_SIZE]) {
-  unsigned char message[1 + TRILHA_AEAD_KEY_SIZE + TRILHA_SHA256_SIZE] = {(unsigned char)purpose};
-  memcpy(message + 1, secret, TRILHA_AEAD_KEY_SIZE);
-  if (input != NULL) memcpy(message + 1 + TRILHA_AEAD_KEY_SIZE, input, TRILHA_SHA256_SIZE);
-  trilha_sha256((trilha_text){(const char *)message, sizeof message}, out);
-  explicit_bzero(message, sizeof message);
-}
-
-trilha_status trilha_sealing_salt(trilha_sealing *sealing, const trilha_json_value *subject,
+trilha_status trilha_sealing_salt(trilha_sealing *sealing, const trilha_subject_ref *subject,
                                   unsigned char ret_salt[TRILHA_SUBJECT_SALT_SIZE], trilha_error *err) {
   const trilha_sealing_setup *setup = &sealing->setup;
   trilha_error own = {0};
@@ -114,7 +148,7 @@ trilha_status trilha_sealing_salt(trilha_sealing *sealing, const trilha_json_val
     if (status != TRILHA_OK) return nothing_stored(status, err);
     if (key->state != TRILHA_KEY_LIVE) return trilha_key_refuse(key, err);
   }
-  derive('s', key->secret, NULL, ret_salt);
+  trilha_key_derive(key, TRILHA_USE_SALT, NULL, ret_salt);
   return TRILHA_OK;
 }
 
@@ -149,7 +183,7 @@ trilha_status trilha_sealing_blind(const trilha_sealing *sealing, trilha_text *d
   trilha_sha256(*digest, mac);
   /* XOR, because the order of the subjects follows the payload's spelling, which is no content. */
   for (const group *g = sealing->groups; g != NULL; g = g->next) {
-    derive('d', g->key.secret, mac, share);
+    trilha_key_derive(&g->key, TRILHA_USE_DIGEST, mac, share);
     for (size_t i = 0; i < sizeof mixed; i++) mixed[i] ^= share[i];
   }
   const size_t kid_size = (size_t)(colon - digest->data) + 1;
@@ -168,17 +202,31 @@ trilha_status trilha_sealing_finish(trilha_sealing *sealing, bool lossless, tril
   const int64_t expires_at_s = setup->ttl_s == 0 ? 0 : trilha_clock_wall_us() / 1000000 + 1 + setup->ttl_s;
   trilha_envelope_cursor cursor = trilha_sealed_write_begin(setup->scratch, lossless, sealing->count);
   trilha_status status = TRILHA_OK;
+  for (const group *g = sealing->groups; g != NULL; g = g->next) cursor.derived |= g->key.format != TRILHA_KEY_FORMAT_1;
   for (const group *g = sealing->groups; status == TRILHA_OK && g != NULL; g = g->next) {
+    const size_t size = g->values.size;
     const trilha_section section = {.key = g->key.name,
                                     .expires_at_s = expires_at_s,
                                     .pointers = trilha_buffer_text(&g->pointers),
                                     .data = (unsigned char *)g->values.data,
-                                    .size = g->values.size};
-    status = g->key.state == TRILHA_KEY_LIVE ? trilha_sealed_write(&cursor, &binding, &section, g->key.secret, err)
+                                    .size = size,
+                                    .padding = g->padding <= TRILHA_SEALED_PAD_MAX
+                                                   ? g->padding
+                                                   : trilha_sealed_padded(size + TRILHA_SEALED_PAD_MAX) - size};
+    status = g->key.state == TRILHA_KEY_LIVE ? trilha_sealed_write(&cursor, &binding, &section, &g->key, err)
                                              : trilha_key_refuse(&g->key, err);
   }
   if (status == TRILHA_OK) status = trilha_sealed_write_end(&cursor, setup->arena, &row->sealed, err);
   return status == TRILHA_OK ? trilha_sealing_blind(sealing, &row->digest, err) : status;
+}
+
+static bool has_other_key(const trilha_sealing *sealing, const group *g, const trilha_key_name *stored) {
+  trilha_key_name earlier;
+  if (memcmp(g->key.name.subject, stored->subject, sizeof stored->subject) == 0)
+    return !trilha_key_name_equal(&g->key.name, stored) || g->key.format == TRILHA_KEY_REPLACED;
+  return g->as_given.data != NULL &&
+         (trilha_keys_subject(sealing->setup.sealer, g->as_given, false, &earlier, NULL) != TRILHA_OK ||
+          memcmp(earlier.subject, stored->subject, sizeof stored->subject) == 0);
 }
 
 bool trilha_sealing_key_changed(const trilha_sealing *sealing, trilha_text stored_sealed) {
@@ -189,9 +237,7 @@ bool trilha_sealing_key_changed(const trilha_sealing *sealing, trilha_text store
   while (cursor.done < cursor.count) {
     if (trilha_sealed_read(&cursor, &section, NULL) != TRILHA_OK) return true;
     for (const group *g = sealing->groups; g != NULL; g = g->next)
-      if (memcmp(g->key.name.subject, section.key.subject, sizeof section.key.subject) == 0 &&
-          !trilha_key_name_equal(&g->key.name, &section.key))
-        return true;
+      if (has_other_key(sealing, g, &section.key)) return true;
   }
   return false;
 }

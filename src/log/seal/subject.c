@@ -1,33 +1,16 @@
 /* seal/subject: finds a data subject, and reports the events that are about it. */
 #include "seal/seal_internal.h"
 
-static trilha_status subject_of(trilha_sealer *sealer, trilha_text tenant_id, trilha_text subject, bool create,
-                                trilha_key_name *ret_subject, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED spelled = {0};
-  const trilha_json_value value = {.type = TRILHA_JSON_STRING, .size = (uint32_t)subject.size, .u.text = subject.data};
-  trilha_status status = trilha_subject_spell(tenant_id, &value, &spelled, err);
-  return status == TRILHA_OK ? trilha_keys_subject(sealer, trilha_buffer_text(&spelled), create, ret_subject, err)
-                             : status;
-}
-
-trilha_status trilha_sealer_subject_id(trilha_sealer *sealer, trilha_text tenant_id, trilha_text subject,
-                                       char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *err) {
-  trilha_key_name name;
-  trilha_status status = subject_of(sealer, tenant_id, subject, true, &name, err);
-  if (status == TRILHA_OK) trilha_hex(name.subject, sizeof name.subject, out);
-  return status;
-}
-
 trilha_status trilha_subject_find(trilha_sealer *sealer, const trilha_subject_request *request,
                                   trilha_key_name *ret_subject, trilha_buffer *rows, trilha_error *err) {
-  trilha_store *store = NULL;
-  trilha_status status = subject_of(sealer, request->tenant_id, request->subject, false, ret_subject, err);
-  if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &store, err);
-  if (status == TRILHA_OK) status = trilha_key_rows_of(store, ret_subject, rows, err);
+  trilha_subject_names names;
+  trilha_status status = trilha_subject_names_of(sealer, request, false, &names, err);
+  if (status == TRILHA_OK) status = trilha_subject_names_rows(sealer, &names, rows, err);
+  if (status == TRILHA_OK) *ret_subject = rows->size == 0 ? names.names[0] : TRILHA_ITEMS(trilha_key_row, rows)->name;
   if (status != TRILHA_OK || rows->size != 0) return status;
   return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_NOT_FOUND",
                           "nothing was sealed for this subject %s: spell it as in the payloads, and give the tenant of "
-                          "its events",
+                          "its events and the kind (categoria) of its rules",
                           request->tenant_id.data == NULL ? "without a tenant" : "in this tenant");
 }
 
@@ -63,8 +46,10 @@ typedef struct report {
 /* Opens only this subject's section, so that an export holds nobody else's sealed values. */
 static trilha_status report_section(report *r, const trilha_envelope_cursor *cursor, const trilha_event *stored,
                                     const trilha_section *section, trilha_error *err) {
-  static const char *const names[] = {
-      [TRILHA_SECTION_OPEN] = "sealed", [TRILHA_SECTION_EXPIRED] = "expired", [TRILHA_SECTION_ERASED] = "erased"};
+  static const char *const names[] = {[TRILHA_SECTION_OPEN] = "sealed",
+                                      [TRILHA_SECTION_EXPIRED] = "expired",
+                                      [TRILHA_SECTION_ERASED] = "erased",
+                                      [TRILHA_SECTION_LOST] = "unreadable"};
   trilha_event event = *stored;
   trilha_section_state state = TRILHA_SECTION_OPEN;
   trilha_error own = {0};

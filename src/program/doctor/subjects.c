@@ -19,6 +19,22 @@ static void check_ledger(trilha_doctor *d, const trilha_subject_keys_state *s) {
   }
 }
 
+static void check_key_copies(trilha_doctor *d, const trilha_subject_keys_state *s) {
+  if (s->keys_logged)
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING,
+        "the key store's server logs statement parameters, so its log keeps subject keys after their "
+        "erasure: set log_parameter_max_length and log_parameter_max_length_on_error to 0",
+        "o servidor das chaves registra parâmetros de comandos, e seu log guarda chaves de titulares "
+        "após o apagamento: defina log_parameter_max_length e log_parameter_max_length_on_error como 0");
+  if (!s->old_format) return;
+  trilha_doctor_fix(d, "subject rotate --upgrade");
+  trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                       "subject keys have the format of release 0.2.0; upgrade it once no process of that release runs",
+                       "as chaves de titulares têm o formato da versão 0.2.0; atualize-o quando nenhum processo dessa "
+                       "versão estiver rodando");
+}
+
 void trilha_doctor_subject_keys(trilha_doctor *d) {
   trilha_subject_keys_state s = {.size = sizeof s};
   trilha_options options = {.store_url = d->options->store_url, .keyring = d->options->keyring};
@@ -47,6 +63,7 @@ void trilha_doctor_subject_keys(trilha_doctor *d) {
       trilha_doctor_report(d, TRILHA_FINDING_WARNING, "subject keys under an older root key: %lld",
                            "chaves de titulares sob uma chave raiz antiga: %lld", (long long)s.old_root);
     }
+    check_key_copies(d, &s);
     check_ledger(d, &s);
   }
   trilha_close(log);

@@ -15,6 +15,9 @@ static const char *const statements[TRILHA_SUBJECT_QUERIES][2] = {
     [TRILHA_KEY_STORE_BOUND] = {trilha_sql_postgres_key_store_bound},
     [TRILHA_GRANTS_LIST] = {trilha_sql_postgres_sealed_grants_list},
     [TRILHA_LOG_APPENDABLE] = {trilha_sql_postgres_log_appendable},
+    [TRILHA_KEYS_BEGIN_CURRENT] = {trilha_sql_postgres_keys_begin_current},
+    [TRILHA_KEYS_LOGGED] = {trilha_sql_postgres_keys_logged},
+    [TRILHA_KEYS_EXPIRE_CACHES] = {trilha_sql_postgres_keys_expire_caches},
     [TRILHA_KEYS_ENSURE] = {trilha_sql_postgres_keys_insert, trilha_sql_postgres_keys_live},
     [TRILHA_KEYS_REWRAP] = {trilha_sql_postgres_keys_rewrap},
     [TRILHA_KEY_ERASE] = {trilha_sql_postgres_key_erase},
@@ -78,6 +81,8 @@ trilha_status trilha_postgres_subjects(trilha_store *store, const trilha_subject
   trilha_pg_step steps[TRILHA_PG_STEPS_MAX];
   size_t count = BEGIN_STEPS;
   trilha_pg_begin_writing(s, deadline, &w, steps);
+  if (call->query == TRILHA_KEYS_ENSURE || call->query == TRILHA_KEYS_REWRAP)
+    steps[count++] = (trilha_pg_step){.sql = trilha_sql_postgres_keys_hide_parameters};
   steps[count++] = first;
   if (sql[1] != NULL)
     steps[count++] = (trilha_pg_step){.sql = sql[1], .parameters = call->query == TRILHA_KEYS_ENSURE ? &p : NULL};

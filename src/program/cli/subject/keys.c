@@ -12,6 +12,11 @@
 #define SAY_NO_LEDGER      "no erasure ledger is configured\n", "nenhum livro de apagamentos está configurado\n"
 #define SAY_REWRAPPED      "keys wrapped with the newest root key: %lld; none is left under an older one\n", \
                            "chaves protegidas com a chave raiz mais nova: %lld; nenhuma resta sob uma antiga\n"
+#define SAY_WOULD_ABANDON  "keys that this keyring cannot unwrap: %lld; what they sealed would be lost for good. Nothing changed: repeat with --yes\n", \
+                           "chaves que este arquivo de chaves não abre: %lld; o que elas selaram seria perdido para sempre. Nada mudou: repita com --yes\n"
+#define SAY_ABANDONED      "keys abandoned: %lld\n", "chaves abandonadas: %lld\n"
+#define SAY_IDS_CHANGE     "the key of subject ids is among them: every subject gets a new id, and reports do not find earlier events\n", \
+                           "a chave dos ids de titulares está entre elas: cada titular ganha um novo id, e os relatórios não encontram eventos anteriores\n"
 #define SAY_REWRAP_SO_FAR  "%lld of %lld keys", "%lld de %lld chaves"
 #define SAY_REAPPLIED      "erasures applied again: %lld", "apagamentos reaplicados: %lld"
 #define SAY_GRANT_RESTORED "restored grant: colony %.*s may open the sealed fields of %.*s", \
@@ -56,14 +61,27 @@ static trilha_status show_progress(void *user, int64_t done, int64_t total) {
 
 static trilha_status rotate(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
   progress p = {cli, trilha_deadline_in_ms(0)};
-  int64_t count = 0;
-  trilha_status status = trilha_subject_keys_rotate(handle, show_progress, &p, &count, error);
-  if (status == TRILHA_OK) trilha_cli_tell(cli, SAY_REWRAPPED, (long long)count);
-  return status;
+  const bool abandon = trilha_cli_has(args, "abandon-lost");
+  const trilha_rotation_options options = {.size = sizeof options,
+                                           .upgrade = trilha_cli_has(args, "upgrade"),
+                                           .abandon_lost = abandon,
+                                           .dry_run = abandon && !trilha_cli_has(args, "yes"),
+                                           .reason = trilha_cli_text(args, "reason"),
+                                           .progress = show_progress,
+                                           .progress_user = &p};
+  trilha_rotation rotation = {.size = sizeof rotation};
+  trilha_status status = trilha_subject_keys_rotate_with(handle, &options, &rotation, error);
+  if (status != TRILHA_OK) return status;
+  if (options.dry_run) trilha_cli_tell(cli, SAY_WOULD_ABANDON, (long long)rotation.abandoned);
+  if (!options.dry_run && abandon) trilha_cli_tell(cli, SAY_ABANDONED, (long long)rotation.abandoned);
+  if (rotation.ids_changed) trilha_cli_tell(cli, SAY_IDS_CHANGE);
+  if (!options.dry_run) trilha_cli_tell(cli, SAY_REWRAPPED, (long long)rotation.wrapped);
+  return TRILHA_OK;
 }
 
 static int run_rotate(trilha_cli *cli, const trilha_cli_args *args) {
-  return trilha_cli_subject_run(cli, args, NULL, rotate);
+  static const char *const reason_required[] = {"reason", NULL};
+  return trilha_cli_subject_run(cli, args, trilha_cli_has(args, "abandon-lost") ? reason_required : NULL, rotate);
 }
 
 static trilha_status reapply(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
@@ -133,16 +151,26 @@ const trilha_cli_verb trilha_cli_verb_subject_keys =
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .run = run_keys};
 
+static const trilha_cli_option rotate_options[] = {
+    {"upgrade", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"switch to the current formats, once no process of release 0.2.0 uses these keys",
+                                                     "passar aos formatos atuais, quando nenhum processo da versão 0.2.0 usar estas chaves"}},
+    {"abandon-lost", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"give up the keys that the keyring cannot unwrap; stop all other processes first",
+                                                          "desistir das chaves que o arquivo de chaves não abre; pare antes os outros processos"}},
+    SUBJECT_REASON(" (required with --abandon-lost)", " (obrigatório com --abandon-lost)"),
+    {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"abandon; without it --abandon-lost only counts", "abandonar; sem esta opção --abandon-lost apenas conta"}},
+    TRILHA_CLI_OPTIONS_END};
+
 const trilha_cli_verb trilha_cli_verb_subject_rotate =
   {.noun = "subject",
    .name = "rotate",
    .summary = {"wrap all subject keys with the newest root key", "proteger todas as chaves de titulares com a chave raiz mais nova"},
-   .explains = {"First add a root key with 'trilha keyring add' and restart every process with it. This works in short transactions while they run, "
+   .explains = {"First add a root key with 'trilha keyring add' and restart every process with it; it wraps nothing until this command. This works in short transactions while they run, "
                 "and rewrites no event. If it is interrupted, run it again. Audited.",
-                "Antes, acrescente uma chave raiz com 'trilha keyring add' e reinicie todos os processos com ela. Trabalha em transações curtas enquanto "
+                "Antes, acrescente uma chave raiz com 'trilha keyring add' e reinicie todos os processos com ela; ela só protege chaves após este comando. Trabalha em transações curtas enquanto "
                 "eles rodam e não reescreve nenhum evento. Se for interrompido, execute de novo. Auditado."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
+   .options = rotate_options,
    .run = run_rotate};
 
 const trilha_cli_verb trilha_cli_verb_subject_reapply =

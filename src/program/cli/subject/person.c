@@ -18,13 +18,17 @@ static trilha_subject_request request_of(const trilha_cli_args *args) {
   return (trilha_subject_request){.size = sizeof(trilha_subject_request),
                                   .subject = trilha_text_of(args->operands[0]),
                                   .tenant_id = trilha_cli_text(args, "tenant"),
+                                  .kind = trilha_cli_text(args, "kind"),
                                   .reason = trilha_cli_text(args, "reason")};
 }
 
 static trilha_status print_id(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
   char id[TRILHA_SUBJECT_ID_SIZE];
-  trilha_status status =
-      trilha_subject_id(handle, trilha_cli_text(args, "tenant"), trilha_text_of(args->operands[0]), id, error);
+  const trilha_subject_request request = {.size = sizeof request,
+                                          .subject = trilha_text_of(args->operands[0]),
+                                          .tenant_id = trilha_cli_text(args, "tenant"),
+                                          .kind = trilha_cli_text(args, "kind")};
+  trilha_status status = trilha_subject_id_of(handle, &request, id, error);
   if (status == TRILHA_OK) trilha_cli_putf(&cli->out, "%s\n", id);
   return status;
 }
@@ -110,9 +114,10 @@ static int run_export(trilha_cli *cli, const trilha_cli_args *args) {
 
 /* clang-format off */
 #define TENANT {"tenant", 0, TRILHA_CLI_TEXT, false, 0, "ID", {"the tenant_id of the subject's events; default: none", "o tenant_id dos eventos do titular; padrão: nenhum"}}
+#define KIND {"kind", 0, TRILHA_CLI_TEXT, false, 0, "KIND", {"the categoria of the subject's rules; default: none", "a categoria das regras do titular; padrão: nenhuma"}}
 #define ONE_SUBJECT .operands = "SUBJECT", .operand_kind = TRILHA_CLI_TEXT, .operands_min = 1, .operands_max = 1
 
-static const trilha_cli_option id_options[] = {TENANT, TRILHA_CLI_OPTIONS_END};
+static const trilha_cli_option id_options[] = {TENANT, KIND, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_subject_id =
   {.noun = "subject",
@@ -126,7 +131,7 @@ const trilha_cli_verb trilha_cli_verb_subject_id =
    .options = id_options,
    .run = run_id};
 
-static const trilha_cli_option report_options[] = {TENANT, SUBJECT_REASON("", ""), TRILHA_CLI_OPTIONS_END};
+static const trilha_cli_option report_options[] = {TENANT, KIND, SUBJECT_REASON("", ""), TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_subject_report =
   {.noun = "subject",
@@ -143,7 +148,7 @@ const trilha_cli_verb trilha_cli_verb_subject_report =
    .examples = {{"trilha subject report cidadao-17", {"what is held, or what an erasure left", "o que está guardado, ou o que restou de um apagamento"}}},
    .run = run_report};
 
-static const trilha_cli_option export_options[] = {TENANT, SUBJECT_REASON_REQUIRED, TRILHA_CLI_OPTIONS_END};
+static const trilha_cli_option export_options[] = {TENANT, KIND, SUBJECT_REASON_REQUIRED, TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_subject_export =
   {.noun = "subject",
@@ -159,6 +164,7 @@ const trilha_cli_verb trilha_cli_verb_subject_export =
 
 static const trilha_cli_option erase_options[] = {
     TENANT,
+    KIND,
     SUBJECT_REASON_REQUIRED,
     {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"erase; without it nothing changes", "apagar; sem esta opção nada muda"}},
     TRILHA_CLI_OPTIONS_END};
