@@ -306,15 +306,15 @@ def test_rotation_resumes_and_frees_the_old_root_key():
         log.publish(*payloads)
         subject = log.run("subject", "id", "p1").out
         log.run("keyring", "add", "keys", "--kid", "two")
-        log.run("subject", "rotate", status=-9, TRILHA_FAULT="seal.rotate.before_store=kill:2")
-        assert log.keys()["old_root"] == 201 and log.opened() == [("completo", p) for p in payloads]
+        log.run("subject", "rotate", status=-9, TRILHA_FAULT="seal.rotate.before_store=kill:3")
+        assert log.keys()["old_root"] == 200 and log.opened() == [("completo", p) for p in payloads]
         keys = log.folder.path / "keys"
         both = keys.read_text()
         newest = "".join(line for line in both.splitlines(True) if not line.startswith("one:"))
         keys.write_text(newest)
         assert "ROOT_KEY_MISSING" in log.run("events", "replay", "--colony", "open", status=1).err
         keys.write_text(both)
-        assert ": 201;" in log.run("subject", "rotate").out
+        assert ": 200;" in log.run("subject", "rotate").out
         assert log.db.number("SELECT count(*) FROM {core}audit_log WHERE action = 'trilha.rotation.started'") == 2
         keys.write_text(newest)
         assert log.opened() == [("completo", p) for p in payloads] and log.run("subject", "id", "p1").out == subject
