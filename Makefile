@@ -34,12 +34,12 @@ build: ## build the program (build/trilha) and the library
 
 RUN_TESTS = tools/run-tests $(TEST_BUILD) --postgres --times=4 --setup=-Dfault_points=true --setup=-Ddebug=false --setup=-Doptimization=2 \
   $(foreach flag,$(MESON_FLAGS),--setup=$(flag)) $(RUN_FLAGS) $(if $(SHARE),--share=gcc)
+TEST_ALL_ADDS = make test-all adds the remaining tests: the long fault suites, Kafka, the console, the bucket and PostgreSQL 18
 
 test: ## install what is missing; test the library, the program and the npm package on both stores (T=NAME: any one test)
 	@tools/install-deps build core
 	@tools/install-tools core || echo "going on: the tests that need those are skipped"
-	@$(RUN_TESTS) $(or $(T),--part=core \
-	  "--note=make test-all adds the remaining tests: the long fault suites, Kafka, the console, the bucket and PostgreSQL 18")
+	@$(RUN_TESTS) $(or $(T),--part=core "--note=$(TEST_ALL_ADDS)")
 
 test-all: ## install what is missing, and run all tests (PART=rest: those that make test leaves out)
 	@tools/install-deps build test check
