@@ -15,7 +15,7 @@ if import('fs').is_dir(node_headers)
       'native/session.c',
       'native/values.c',
     ),
-    c_args : ['-isystem', node_headers], dependencies : [dep_cli, dep_view, dep_trilha_static],
+    c_args : ['-isystem', node_headers], dependencies : [dep_typefile, dep_view, dep_trilha_static],
     # SQLite keeps a pointer to the library's VFS, so the addon must stay mapped when a worker thread unloads it.
     link_args : ['-Wl,-z,nodelete', '-Wl,--exclude-libs,ALL', '-Wl,--gc-sections'],
     build_by_default : get_option('tests'))

@@ -1,4 +1,2 @@
-test('config yaml', executable('test_config_yaml', 'test_yaml.c', dependencies : [dep_config, dep_cmocka]), protocol : 'tap',
-  env : ['CMOCKA_MESSAGE_OUTPUT=TAP'], suite : 'config')
 test('config settings', executable('test_config_settings', 'test_settings.c', dependencies : [dep_config, dep_cmocka]), protocol : 'tap',
   env : ['CMOCKA_MESSAGE_OUTPUT=TAP'], suite : 'config')

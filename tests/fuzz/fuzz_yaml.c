@@ -1,8 +1,8 @@
 /* fuzz: YAML that is accepted becomes JSON that our reader takes, without duplicate keys, and its places are in order.
  */
-#include "config/yaml.h"
 #include "fuzz/fuzz.h"
 #include "json/json.h"
+#include "yaml/yaml.h"
 
 void trilha_fuzz(const char *data, size_t size) {
   trilha_buffer out = {0};

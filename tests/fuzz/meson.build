@@ -11,7 +11,7 @@ fuzz_targets = {
   'verdict' : 'schema',
   'redaction' : 'redaction',
   'rules' : 'redaction',
-  'yaml' : 'config',
+  'yaml' : 'yaml',
   'config' : 'config',
   'query' : 'http',
   'token' : 'access',

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "addon.h"
-#include "cli/log/registry_files.h"
 #include "trilha/archive.h"
+#include "typefile/typefile.h"
 
 /* The environment comes with the arguments: a worker thread has its own, and getenv() races with process.env. */
 static const char *variable(void *user, const char *name) {
@@ -91,19 +91,18 @@ trilha_status node_job_close(node_job *job, trilha_error *error) {
   return TRILHA_OK;
 }
 
-/* Uses the program's reader, so that a type file means the same to both. Without a trilha_cli it takes no folders. */
-static trilha_status read_types(node_arguments *arguments, trilha_cli_type_files *files, trilha_error *error) {
+static trilha_status read_types(node_arguments *arguments, trilha_type_files *files, trilha_error *error) {
   size_t count;
   trilha_text *paths = node_list(arguments, "files", &count), json = node_text(arguments, "json");
   trilha_status status = trilha_error_copy(error, &arguments->error);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
-    status = trilha_cli_type_files_read(NULL, paths[i].data, files, error);
-  if (status == TRILHA_OK && json.data != NULL) status = trilha_cli_type_files_take(files, "types", json, error);
+    status = trilha_type_files_read(paths[i].data, files, error);
+  if (status == TRILHA_OK && json.data != NULL) status = trilha_type_files_take(files, "types", json, error);
   free(paths);
   return status;
 }
 
-static trilha_status apply_types(node_job *job, const trilha_cli_type_files *files, trilha_error *error) {
+static trilha_status apply_types(node_job *job, const trilha_type_files *files, trilha_error *error) {
   trilha_registry_result *results = calloc(files->count + 1, sizeof *results);
   if (results == NULL) return trilha_error_no_memory(error);
   trilha_status status = trilha_registry_apply(job->handle, files->versions, files->count, false,
@@ -120,9 +119,9 @@ static trilha_status apply_types(node_job *job, const trilha_cli_type_files *fil
 }
 
 trilha_status node_job_register_types(node_job *job, trilha_error *error) {
-  trilha_cli_type_files files = {0};
+  trilha_type_files files = {0};
   trilha_status status = read_types(&job->arguments, &files, error);
   if (status == TRILHA_OK && files.count > 0) status = apply_types(job, &files, error);
-  trilha_cli_type_files_done(&files);
+  trilha_type_files_done(&files);
   return status;
 }

@@ -1,7 +1,7 @@
 /* input/input: files as editors, shells and containers provide them. Room: input.
  *
  * Every file that a person writes passes through this module, so the parsers behind it see only UTF-8 and stay strict.
- * No function here does I/O, and each object has one owner. */
+ * Each object has one owner. */
 #ifndef TRILHA_INPUT_INPUT_H
 #define TRILHA_INPUT_INPUT_H
 
@@ -29,6 +29,15 @@ trilha_status trilha_input_decoder_feed(trilha_input_decoder *decoder, trilha_te
 /* Replaces a whole file's bytes by their UTF-8 form. Leaves no copy in freed memory, so `text` may hold a secret.
  * `name` is the file's name in errors. */
 trilha_status trilha_input_decode(trilha_buffer *text, const char *name, trilha_error *err) TRILHA_MUST_USE;
+
+/* Initialises `ret_text` and reads a file into it; "-" is standard input. Without a decoder the bytes stay as they are.
+ * A signal ends the read with CANCELLED if it has set `*interrupted`, which may be NULL. LIMIT (FILE_TOO_LARGE). */
+trilha_status trilha_input_read(const char *path, size_t max, trilha_input_decoder *decoder,
+                                const volatile bool *interrupted, trilha_buffer *ret_text,
+                                trilha_error *err) TRILHA_MUST_USE;
+
+/* The candidate nearest to a mistyped word, or NULL when none is near. `next` returns the i-th, and NULL at the end. */
+const char *trilha_input_nearest(const char *typed, const char *(*next)(const void *user, size_t i), const void *user);
 
 /* In a text that has no line feed, replaces each carriage return by one. PEM readers know only LF and CRLF. */
 void trilha_input_convert_cr_lines(trilha_buffer *text);

@@ -46,7 +46,6 @@ lib_cli = static_library('trilha_cli',
     'core/sqlite_warning.c',
     'core/stop.c',
     'core/store.c',
-    'core/suggest.c',
     'core/table.c',
     'core/telemetry.c',
     'core/times.c',
@@ -139,5 +138,5 @@ lib_cli = static_library('trilha_cli',
     'service/transports.c',
     'service/worker_part.c',
   ), demo_types, error_page, demo_queries,
-  include_directories : [include_public, include_modules], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_config, dep_access, dep_sources, dep_view, dep_doctor, dep_console, dep_serve, dep_transport_exec, dep_sqlite, dep_utf8proc])
+  include_directories : [include_public, include_modules], dependencies : [dep_base, dep_input, dep_json, dep_schema, dep_yaml, dep_typefile, dep_config, dep_access, dep_sources, dep_view, dep_doctor, dep_console, dep_serve, dep_transport_exec, dep_sqlite, dep_utf8proc])
 dep_cli = declare_dependency(link_with : lib_cli, include_directories : [include_public, include_modules], dependencies : [dep_base])

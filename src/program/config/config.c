@@ -7,9 +7,9 @@
 #include "base/error.h"
 #include "base/store_url.h"
 #include "config/config_internal.h"
-#include "config/yaml.h"
 #include "config_schema.h" /* generated: docs/trilha.schema.json */
 #include "schema/schema.h"
+#include "yaml/yaml.h"
 
 enum { SETTING_BYTES_MAX = 1 << 16 };
 

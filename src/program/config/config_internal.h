@@ -5,8 +5,8 @@
 #include "base/arena.h"
 #include "config/config.h"
 #include "config/declared.h"
-#include "config/yaml.h"
 #include "json/json.h"
+#include "yaml/yaml.h"
 
 typedef struct trilha_setting_row {
   const char *name;     /* path in the file, dots between */

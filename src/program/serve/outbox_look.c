@@ -1,8 +1,8 @@
 /* serve: what operators see of registered outboxes. Never a payload: that is another route, which says who and why. */
 #include "serve/serve_internal.h"
-#include "sources/quota_holders.h"
+#include "sources/source_view.h"
 #include "view/outbox.h"
-#include "view/source.h"
+#include "view/quota_holders.h"
 
 /* The rows of an answer, and where a next page goes on. */
 typedef struct rows {

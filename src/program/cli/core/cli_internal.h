@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "input/input.h"
 #include "trilha/trilha.h"
 
 typedef enum trilha_cli_exit {
@@ -186,10 +187,6 @@ trilha_text *trilha_cli_values(const trilha_cli_args *args, const char *name, si
 /* A whole number in decimal, nothing else around it. */
 bool trilha_cli_whole_number(const char *text, int64_t *ret_number);
 
-/* The candidate nearest to a mistyped word, or NULL when none is near (suggest.c). `next` gives the i-th candidate,
- * NULL at the end. */
-const char *trilha_cli_nearest(const char *typed, const char *(*next)(const void *user, size_t i), const void *user);
-
 /* --- the program's state (main.c) ------------------------------------------------------------------------ */
 
 /* The line that shows how far a long run is (progress.c): on a terminal only, from the first second on, on standard
@@ -325,10 +322,10 @@ void trilha_cli_put_indented(trilha_cli *cli, trilha_text json, int indent);
 /* A key, the demanda.* types and the seed events (dev.c). */
 int trilha_cli_fill_for_development(trilha_cli *cli);
 /* Registers the versions and tells what became of each (registry.c). */
-struct trilha_cli_type_files;
+struct trilha_type_files;
 /* "applied", "present", … in the chosen language (init.c). */
 trilha_cli_words trilha_cli_migration_words(const char *what);
-int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const struct trilha_cli_type_files *files);
+int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const struct trilha_type_files *files);
 
 /* --- help (help.c) --------------------------------------------------------------------------------------- */
 

@@ -68,7 +68,7 @@ static const trilha_cli_verb *verb_named(const char *name) {
 
 static int unknown_word(parse *p, const char *word) {
   if (p->noun != NULL) {
-    const char *near = trilha_cli_nearest(word, nth_second_word, p->noun);
+    const char *near = trilha_input_nearest(word, nth_second_word, p->noun);
     if (near != NULL) return trilha_cli_usage(p->cli, SAY_UNKNOWN_VERB_NEAR, p->noun, word, p->noun, near);
     return trilha_cli_usage(p->cli, SAY_UNKNOWN_VERB, p->noun, word);
   }
@@ -76,13 +76,13 @@ static int unknown_word(parse *p, const char *word) {
   if (elsewhere != NULL && elsewhere->noun != NULL) {
     return trilha_cli_usage(p->cli, SAY_UNKNOWN_WORD_NEAR_VERB, word, elsewhere->noun, elsewhere->name);
   }
-  const char *near = trilha_cli_nearest(word, nth_first_word, NULL);
+  const char *near = trilha_input_nearest(word, nth_first_word, NULL);
   if (near != NULL) return trilha_cli_usage(p->cli, SAY_UNKNOWN_WORD_NEAR, word, near);
   return trilha_cli_usage(p->cli, SAY_UNKNOWN_WORD, word);
 }
 
 static int unknown_option(parse *p, const char *typed, const char *bare) {
-  const char *near = trilha_cli_nearest(bare, nth_option, p->cli->verb);
+  const char *near = trilha_input_nearest(bare, nth_option, p->cli->verb);
   if (near != NULL) return trilha_cli_usage(p->cli, SAY_UNKNOWN_OPTION_NEAR, typed, near);
   return trilha_cli_usage(p->cli, SAY_UNKNOWN_OPTION, typed);
 }

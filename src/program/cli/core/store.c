@@ -1,6 +1,4 @@
 /* cli/core/store: opening the store that the command line names, and reading files. */
-#include <errno.h>
-#include <fcntl.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -97,46 +95,11 @@ trilha_text trilha_cli_user(char *room, size_t room_size) {
   return trilha_text_of(room);
 }
 
-/* Stops reading once `text` is over the limit. Without a decoder the bytes stay as they are. */
-static trilha_status read_all(int fd, const char *path, size_t max, trilha_input_decoder *decoder, trilha_buffer *text,
-                              trilha_error *error) {
-  char chunk[1 << 14];
-  trilha_status status = TRILHA_OK;
-  for (ssize_t n = 1; n != 0 && status == TRILHA_OK && text->size <= max;) {
-    n = read(fd, chunk, sizeof chunk);
-    if (n < 0 && errno == EINTR) {
-      if (*trilha_cli_interrupted()) status = trilha_error_set(error, TRILHA_CANCELLED, "CANCELLED", "interrupted");
-    } else if (n < 0) {
-      status = trilha_error_set_errno(error, TRILHA_IO, "FILE_READ", errno, "cannot read %s", path);
-    } else if (decoder != NULL) {
-      status = trilha_input_decoder_feed(decoder, (trilha_text){chunk, (size_t)n}, text, error);
-      if (status == TRILHA_INVALID) trilha_error_while(error, "reading %s", path);
-    } else {
-      trilha_buffer_append(text, chunk, (size_t)n);
-      status = trilha_buffer_check(text, error);
-    }
-  }
-  explicit_bzero(chunk, sizeof chunk); /* the file may be a keyring */
-  if (status != TRILHA_OK || text->size <= max) return status;
-  return trilha_error_set(error, TRILHA_LIMIT, "FILE_TOO_LARGE", "%s is larger than %zu bytes", path, max);
-}
-
-static trilha_status read_path(const char *path, size_t max, trilha_input_decoder *decoder, trilha_buffer *ret_text,
-                               trilha_error *error) {
-  trilha_buffer_init(ret_text, 0);
-  bool standard = strcmp(path, "-") == 0;
-  int fd = standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return trilha_error_set_errno(error, TRILHA_IO, "FILE_OPEN", errno, "cannot open %s", path);
-  trilha_status status = read_all(fd, standard ? "standard input" : path, max, decoder, ret_text, error);
-  if (!standard) close(fd);
-  return status;
-}
-
 trilha_status trilha_cli_read_bytes(const char *path, size_t max, trilha_buffer *ret_bytes, trilha_error *error) {
-  return read_path(path, max, NULL, ret_bytes, error);
+  return trilha_input_read(path, max, NULL, trilha_cli_interrupted(), ret_bytes, error);
 }
 
 trilha_status trilha_cli_read_file(const char *path, size_t max, trilha_buffer *ret_text, trilha_error *error) {
   trilha_input_decoder decoder = {0};
-  return read_path(path, max, &decoder, ret_text, error);
+  return trilha_input_read(path, max, &decoder, trilha_cli_interrupted(), ret_text, error);
 }

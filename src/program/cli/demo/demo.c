@@ -115,7 +115,7 @@ static trilha_status make_folder(const char *path, trilha_error *error) {
 }
 
 static trilha_status register_types(trilha_demo *d, trilha_error *error) {
-  trilha_cli_type_files files = {0};
+  trilha_type_files files = {0};
   trilha_demo_begin(d, "register", (trilha_cli_words){DEMO_TYPES_TITLE}, (trilha_cli_words){DEMO_TYPES},
                     "trilha registry apply types/");
   trilha_status status = make_folder("types", error);
@@ -125,7 +125,7 @@ static trilha_status register_types(trilha_demo *d, trilha_error *error) {
     snprintf(path, sizeof path, "types/%s", file->name);
     status = write_file(path, (trilha_text){file->data, file->size}, error);
     if (status == TRILHA_OK)
-      status = trilha_cli_type_files_take(&files, path, (trilha_text){file->data, file->size}, error);
+      status = trilha_type_files_take(&files, path, (trilha_text){file->data, file->size}, error);
   }
   if (status == TRILHA_OK) {
     status = trilha_registry_apply(d->handle, files.versions, files.count, false, TRILHA_TEXT("demo"), NULL, error);
@@ -134,7 +134,7 @@ static trilha_status register_types(trilha_demo *d, trilha_error *error) {
     trilha_cli_putf(&d->cli->out, "   %s@%s\n", files.versions[i].tipo.data, files.versions[i].versao.data);
   }
   trilha_demo_fact(d, "types", (int64_t)files.count);
-  trilha_cli_type_files_done(&files);
+  trilha_type_files_done(&files);
   trilha_demo_end(d);
   return status;
 }

@@ -24,15 +24,15 @@ static trilha_status find_key(trilha_cli *cli, trilha_error *error) {
 }
 
 static int register_types(trilha_cli *cli, trilha *handle) {
-  trilha_cli_type_files files = {0};
+  trilha_type_files files = {0};
   trilha_error error = {0};
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; i < TRILHA_DEMO_TYPE_FILE_COUNT && status == TRILHA_OK; i++) {
     const trilha_embedded_file *file = &trilha_demo_type_files[i];
-    status = trilha_cli_type_files_take(&files, file->name, (trilha_text){file->data, file->size}, &error);
+    status = trilha_type_files_take(&files, file->name, (trilha_text){file->data, file->size}, &error);
   }
   int code = status == TRILHA_OK ? trilha_cli_apply_types(cli, handle, &files) : trilha_cli_fail(cli, &error);
-  trilha_cli_type_files_done(&files);
+  trilha_type_files_done(&files);
   return code;
 }
 

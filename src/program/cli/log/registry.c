@@ -57,7 +57,7 @@ static void tell_people(trilha_cli *cli, const trilha_type_version *version, con
 }
 
 /* Applies and tells; `files` may come from anywhere. */
-int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const trilha_cli_type_files *files) {
+int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const trilha_type_files *files) {
   char user[64];
   trilha_error error = {0};
   trilha_registry_result *results = calloc(files->count + 1, sizeof *results);
@@ -88,17 +88,17 @@ int trilha_cli_apply_types(trilha_cli *cli, trilha *handle, const trilha_cli_typ
 static int trilha_cli_run_registry_apply(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_error error = {0};
-  trilha_cli_type_files files = {0};
+  trilha_type_files files = {0};
   int status = TRILHA_EXIT_OK;
   for (size_t i = 0; i < args->operand_count && status == TRILHA_EXIT_OK; i++) {
-    if (trilha_cli_type_files_read(cli, args->operands[i], &files, &error) != TRILHA_OK)
+    if (trilha_cli_read_types(cli, args->operands[i], &files, &error) != TRILHA_OK)
       status = trilha_cli_fail(cli, &error);
   }
   if (status == TRILHA_EXIT_OK) status = trilha_cli_open(cli, &handle);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_warn_of_types(cli, handle, &files, trilha_cli_has(args, "strict"));
   if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_types(cli, handle, &files);
   trilha_close(handle);
-  trilha_cli_type_files_done(&files);
+  trilha_type_files_done(&files);
   return status;
 }
 

@@ -199,8 +199,8 @@ static void put_explanation(trilha_cli *cli, const trilha_json_value *version) {
 }
 
 /* Calls the library and parses its answer; NULL sets the error. */
-static trilha_json_document *review(trilha *handle, const trilha_cli_type_files *files, bool compare,
-                                    trilha_text sample, trilha_error *error) {
+static trilha_json_document *review(trilha *handle, const trilha_type_files *files, bool compare, trilha_text sample,
+                                    trilha_error *error) {
   char *json = NULL;
   trilha_json_document *document = NULL;
   trilha_json_limits limits = TRILHA_JSON_LIMITS;
@@ -211,7 +211,7 @@ static trilha_json_document *review(trilha *handle, const trilha_cli_type_files 
   return status == TRILHA_OK ? document : NULL;
 }
 
-int trilha_cli_warn_of_types(trilha_cli *cli, trilha *handle, const trilha_cli_type_files *files, bool strict) {
+int trilha_cli_warn_of_types(trilha_cli *cli, trilha *handle, const trilha_type_files *files, bool strict) {
   trilha_error error = {0};
   trilha_json_document *document = review(handle, files, true, (trilha_text){NULL, 0}, &error);
   if (document == NULL) return trilha_cli_fail(cli, &error);
@@ -261,7 +261,7 @@ static bool put_review(trilha_cli *cli, const trilha_json_value *version) {
 }
 
 /* The registered versions that `TYPE [VERSION]` names. */
-static trilha_status take_registered(trilha *handle, const trilha_cli_args *args, trilha_cli_type_files *files,
+static trilha_status take_registered(trilha *handle, const trilha_cli_args *args, trilha_type_files *files,
                                      trilha_registered_types **ret_types, trilha_error *error) {
   trilha_status status = trilha_registry_list(handle, trilha_text_of(args->operands[0]), ret_types, error);
   if (status != TRILHA_OK) return status;
@@ -278,7 +278,7 @@ static trilha_status take_registered(trilha *handle, const trilha_cli_args *args
                           "\"%s\" is no file, and no such type or version is registered", args->operands[0]);
 }
 
-static bool refers_to_registered(const trilha_cli_type_files *files) {
+static bool refers_to_registered(const trilha_type_files *files) {
   for (size_t i = 0; i < files->count; i++) {
     trilha_text schema = files->versions[i].schema;
     if (schema.data == NULL || memmem(schema.data, schema.size, "urn:trilha:", strlen("urn:trilha:")) != NULL)
@@ -290,17 +290,16 @@ static bool refers_to_registered(const trilha_cli_type_files *files) {
 static int run_review(trilha_cli *cli, const trilha_cli_args *args, bool compare) {
   trilha *handle = NULL;
   trilha_error error = {0};
-  trilha_cli_type_files files = {0};
+  trilha_type_files files = {0};
   trilha_registered_types *types = NULL;
   TRILHA_BUFFER_SCOPED sample = {0};
   struct stat about;
   const char *sample_path = compare ? NULL : trilha_cli_value(args, "sample");
   bool from_files = strcmp(args->operands[0], "-") == 0 || stat(args->operands[0], &about) == 0;
-  trilha_status status = sample_path == NULL
-                             ? TRILHA_OK
-                             : trilha_cli_read_file(sample_path, TRILHA_CLI_TYPE_FILE_BYTES_MAX, &sample, &error);
+  trilha_status status =
+      sample_path == NULL ? TRILHA_OK : trilha_cli_read_file(sample_path, TRILHA_TYPE_FILE_BYTES_MAX, &sample, &error);
   for (size_t i = 0; from_files && i < args->operand_count && status == TRILHA_OK; i++)
-    status = trilha_cli_type_files_read(cli, args->operands[i], &files, &error);
+    status = trilha_cli_read_types(cli, args->operands[i], &files, &error);
   int code = status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
   if (code == TRILHA_EXIT_OK && (compare || !from_files || refers_to_registered(&files)))
     code = trilha_cli_open(cli, &handle);
@@ -318,7 +317,7 @@ static int run_review(trilha_cli *cli, const trilha_cli_args *args, bool compare
   }
   trilha_registered_types_free(types);
   trilha_close(handle);
-  trilha_cli_type_files_done(&files);
+  trilha_type_files_done(&files);
   return code;
 }
 

@@ -25,7 +25,7 @@ static trilha_status generate_registered(trilha_cli *cli, trilha *handle, char *
 }
 
 /* Type files are enough, unless they refer to a version that only the store has. */
-static bool needs_store(const trilha_cli_type_files *files, const trilha_error *error) {
+static bool needs_store(const trilha_type_files *files, const trilha_error *error) {
   if (strcmp(error->code, "SCHEMA_REF_UNRESOLVED") != 0) return strcmp(error->code, "EVENT_TYPE_NOT_FOUND") == 0;
   for (size_t i = 0; i < files->count; i++) {
     const trilha_text schema = files->versions[i].schema;
@@ -35,7 +35,7 @@ static bool needs_store(const trilha_cli_type_files *files, const trilha_error *
   return false;
 }
 
-static int generate_with_store(trilha_cli *cli, const trilha_cli_type_files *files, char **ret_text) {
+static int generate_with_store(trilha_cli *cli, const trilha_type_files *files, char **ret_text) {
   trilha *handle = NULL;
   trilha_error error = {0};
   const int code = trilha_cli_open(cli, &handle);
@@ -48,16 +48,16 @@ static int generate_with_store(trilha_cli *cli, const trilha_cli_type_files *fil
 }
 
 static int generate_from_files(trilha_cli *cli, const trilha_cli_args *args, char **ret_text) {
-  trilha_cli_type_files files = {0};
+  trilha_type_files files = {0};
   trilha_error error = {0};
   trilha_status status = TRILHA_OK;
   for (size_t i = 0; i < args->operand_count && status == TRILHA_OK; i++)
-    status = trilha_cli_type_files_read(cli, args->operands[i], &files, &error);
+    status = trilha_cli_read_types(cli, args->operands[i], &files, &error);
   if (status == TRILHA_OK) status = trilha_registry_typescript(NULL, files.versions, files.count, ret_text, &error);
   int code = TRILHA_EXIT_OK;
   if (status != TRILHA_OK)
     code = needs_store(&files, &error) ? generate_with_store(cli, &files, ret_text) : trilha_cli_fail(cli, &error);
-  trilha_cli_type_files_done(&files);
+  trilha_type_files_done(&files);
   return code;
 }
 

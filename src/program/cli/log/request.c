@@ -83,7 +83,7 @@ static trilha_status unknown(trilha_text source, size_t offset, trilha_text name
   if (name.size > 0 && name.size < sizeof typed && trilha_text_find(name, '\0') == NULL) {
     memcpy(typed, name.data, name.size);
     typed[name.size] = '\0';
-    near = trilha_cli_nearest(typed, nth_member, NULL);
+    near = trilha_input_nearest(typed, nth_member, NULL);
   }
   if (near != NULL) {
     return trilha_error_set(error, TRILHA_INVALID, "REQUEST_MEMBER_UNKNOWN",

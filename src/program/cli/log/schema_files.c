@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 
 #include "base/error.h"
-#include "config/yaml.h"
 #include "input/input.h"
+#include "yaml/yaml.h"
 
 trilha_status trilha_cli_read_json_file(const char *path, size_t max, trilha_buffer *ret_text, trilha_error *error) {
   TRILHA_BUFFER_SCOPED yaml;

@@ -9,8 +9,8 @@
 #include "cli/core/lines.h"
 #include "cli/core/messages.h"
 #include "cli/log/schema_files.h"
-#include "config/yaml.h"
 #include "schema/schema.h"
+#include "yaml/yaml.h"
 
 #define INSTANCE_BYTES_MAX TRILHA_JSON_BYTES_MAX
 

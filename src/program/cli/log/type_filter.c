@@ -25,7 +25,7 @@ static void suggest(trilha_cli *cli, trilha *handle, const char *typed) {
     trilha_buffer_add_format(&names, "%s%s", listed++ == 0 ? "" : ", ", name);
     previous = name;
   }
-  const char *suggestion = names.size > 0 ? names.data : trilha_cli_nearest(typed, nth_type, types);
+  const char *suggestion = names.size > 0 ? names.data : trilha_input_nearest(typed, nth_type, types);
   if (suggestion != NULL) trilha_cli_hint(cli, SAY_TYPE_FILTER_NEAR, suggestion);
   trilha_registered_types_free(types);
 }

@@ -41,7 +41,7 @@ trilha_status trilha_cli_check_destination(const trilha_outbox_options *where, t
   if (status != TRILHA_OK || known.found) return TRILHA_OK;
   char name[NAME_SIZE];
   snprintf(name, sizeof name, "%.*s", (int)destination.size, destination.data);
-  const char *near = trilha_cli_nearest(name, nth_name, &known);
+  const char *near = trilha_input_nearest(name, nth_name, &known);
   if (near != NULL)
     return trilha_error_set(error, TRILHA_NOT_FOUND, "DESTINATION_UNKNOWN", "no route goes to %s; did you mean %s?",
                             name, near);

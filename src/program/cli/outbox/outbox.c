@@ -14,9 +14,9 @@
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/restore/notice.h"
-#include "sources/quota_holders.h"
 #include "trilha/setup.h"
 #include "view/outbox.h"
+#include "view/quota_holders.h"
 
 enum { LANES_DEFAULT = 100 };
 

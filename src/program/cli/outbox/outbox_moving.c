@@ -4,7 +4,7 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
-#include "config/yaml.h"
+#include "yaml/yaml.h"
 
 enum { STEP_TIMEOUT_S_MAX = 3600 };
 

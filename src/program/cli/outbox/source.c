@@ -1,6 +1,5 @@
 /* cli/outbox/source: `trilha source list|check`: the outboxes that the configuration registers, and whether each is as
  * it must be. */
-#include "view/source.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/outbox/outbox_internal.h"
@@ -8,6 +7,7 @@
 #include "cli/outbox/sources.h"
 #include "cli/serve/serve_internal.h"
 #include "sources/source_check.h"
+#include "sources/source_view.h"
 
 /* Each source that the command line means. */
 typedef void (*of_source)(void *user, const trilha_config_source *source);

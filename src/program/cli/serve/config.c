@@ -13,7 +13,7 @@
 #include "cli/serve/serve_internal.h"
 #include "cli/serve/serve_messages.h"
 #include "cli/service/check.h"
-#include "config/yaml.h"
+#include "yaml/yaml.h"
 
 #define CONFIG_BYTES_MAX ((size_t)1 << 20)
 #define CONFIG_DEFAULT   "trilha.yaml"
@@ -157,7 +157,7 @@ static bool may_name_store(const char *path) {
     char key[KEY_MAX] = {0};
     for (size_t i = 0; i + 1 < KEY_MAX && isalpha((unsigned char)first[i]); i++)
       key[i] = (char)tolower((unsigned char)first[i]);
-    if (trilha_cli_nearest(key, only_store, NULL) != NULL) return true;
+    if (trilha_input_nearest(key, only_store, NULL) != NULL) return true;
   }
   return false;
 }

@@ -1,5 +1,5 @@
 /* config: plain scalars of the core schema, spelled as JSON. Digits are copied, never converted. */
-#include "config/yaml_internal.h"
+#include "yaml/yaml_internal.h"
 
 static bool is_one_of(trilha_text text, const char *a, const char *b, const char *c) {
   return trilha_text_is(text, a) || trilha_text_is(text, b) || trilha_text_is(text, c);

@@ -1,4 +1,4 @@
-view_rooms = [dep_base, dep_json, dep_config, dep_sources]
+view_rooms = [dep_base, dep_json]
 lib_view = static_library('trilha_view',
   files(
     'archive.c',
@@ -9,10 +9,10 @@ lib_view = static_library('trilha_view',
     'operator.c',
     'outbox.c',
     'partition.c',
+    'quota_holders.c',
     'resend.c',
     'restore.c',
     'search.c',
-    'source.c',
     'subject.c',
   ),
   include_directories : [include_public, include_modules], dependencies : view_rooms)

@@ -1,7 +1,7 @@
 /* config: from the events of libfyaml to JSON text. A flat loop over events with one frame a collection; an anchor
  * remembers which run of the output its node became, an alias copies that run, and the bound on the output is the bound
  * on what aliases can grow to. */
-#include "config/yaml.h"
+#include "yaml/yaml.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -9,9 +9,9 @@
 #include "base/error.h"
 #include "base/hash.h"
 #include "base/uuid.h"
-#include "config/late_fyaml.h"
-#include "config/yaml_internal.h"
 #include "json/json.h"
+#include "yaml/late_fyaml.h"
+#include "yaml/yaml_internal.h"
 
 #define TAG_PREFIX "tag:yaml.org,2002:"
 

@@ -4,9 +4,9 @@
 #ifndef TRILHA_VIEW_OUTBOX_H
 #define TRILHA_VIEW_OUTBOX_H
 
-#include "sources/quota_holders.h"
 #include "trilha/outbox.h"
 #include "view/object.h"
+#include "view/quota_holders.h"
 
 /* `holders` may cover all destinations; only those of this one are shown. */
 void trilha_view_standing(trilha_buffer *out, const trilha_outbox_standing *standing,

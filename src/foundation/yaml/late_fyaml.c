@@ -1,8 +1,8 @@
 /* config: libfyaml, there while a YAML text is read and until somebody gives it back. */
-#include "config/late_fyaml.h"
+#include "yaml/late_fyaml.h"
 
 #include "base/assert.h"
-#include "config/yaml.h"
+#include "yaml/yaml.h"
 
 static const char *const names[] = {TRILHA_FYAML(TRILHA_LATE_NAME)};
 

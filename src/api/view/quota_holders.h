@@ -1,7 +1,7 @@
-/* sources/quota_holders: the tenants that hold their quota of a destination (ruling R35), as the API and the program
- * tell them beside how the destination stands. Room: sources. Corridor header. */
-#ifndef TRILHA_SOURCES_QUOTA_HOLDERS_H
-#define TRILHA_SOURCES_QUOTA_HOLDERS_H
+/* view/quota_holders: the tenants that hold their quota of a destination (ruling R35), as the API and the program
+ * tell them beside how the destination stands. */
+#ifndef TRILHA_VIEW_QUOTA_HOLDERS_H
+#define TRILHA_VIEW_QUOTA_HOLDERS_H
 
 #include "base/arena.h"
 #include "trilha/outbox.h"

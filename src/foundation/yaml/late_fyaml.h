@@ -1,7 +1,7 @@
-/* config/late_fyaml: libfyaml, loaded when a YAML text is read (late/late.h). Room: config, inside. Included instead of
+/* yaml/late_fyaml: libfyaml, loaded when a YAML text is read (late/late.h). Included instead of
  * <libfyaml.h>. */
-#ifndef TRILHA_CONFIG_LATE_FYAML_H
-#define TRILHA_CONFIG_LATE_FYAML_H
+#ifndef TRILHA_YAML_LATE_FYAML_H
+#define TRILHA_YAML_LATE_FYAML_H
 
 #include <libfyaml.h>
 

@@ -1,7 +1,7 @@
-/* cli/core/suggest: the word a mistyped one was probably meant to be. */
+/* input/suggest: the word a mistyped one was probably meant to be. */
 #include <ctype.h>
 
-#include "cli/core/cli_internal.h"
+#include "input/input.h"
 
 enum { WORD_MAX = 40 }; /* longer words are nobody's typing slip */
 
@@ -37,7 +37,7 @@ static size_t distance(const char *a, size_t na, const char *b, size_t nb) {
   return last[nb];
 }
 
-const char *trilha_cli_nearest(const char *typed, const char *(*next)(const void *user, size_t i), const void *user) {
+const char *trilha_input_nearest(const char *typed, const char *(*next)(const void *user, size_t i), const void *user) {
   size_t size = strlen(typed);
   const char *best = NULL;
   size_t best_distance = size < 4 ? 1 : size < 8 ? 2 : 3;

@@ -1,5 +1,5 @@
-/* sources/quota_holders: read from an outbox. */
-#include "sources/quota_holders.h"
+/* view/quota_holders: read from an outbox. */
+#include "view/quota_holders.h"
 
 #include <string.h>
 

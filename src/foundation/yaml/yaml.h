@@ -1,13 +1,12 @@
-/* config/yaml: YAML 1.2 as JSON text for our own reader, so that one validator and one set of rules serve both. Room:
- * config. Corridor.
+/* yaml/yaml: YAML 1.2 as JSON text for our own reader, so that one validator and one set of rules serve both.
  *
  * Plain scalars follow the core schema of YAML 1.2 and keep their digits: `yes`, `on` and `1_000` are strings, 1.10
  * stays 1.10, 0x1F becomes 31. What JSON cannot say (.inf, .nan, other tags), what two readers read differently
  * (duplicate keys, keys that are no scalars, merge keys) and more than one document are refused with line, column and
  * pointer. Empty documents are skipped. Thread-safe; nothing recurses.
  */
-#ifndef TRILHA_CONFIG_YAML_H
-#define TRILHA_CONFIG_YAML_H
+#ifndef TRILHA_YAML_YAML_H
+#define TRILHA_YAML_YAML_H
 
 #include "base/text.h"
 

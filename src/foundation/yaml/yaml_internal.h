@@ -1,8 +1,8 @@
-/* config/yaml_internal: scalars. Room: config. Inside. */
-#ifndef TRILHA_CONFIG_YAML_INTERNAL_H
-#define TRILHA_CONFIG_YAML_INTERNAL_H
+/* yaml/yaml_internal: scalars. */
+#ifndef TRILHA_YAML_YAML_INTERNAL_H
+#define TRILHA_YAML_YAML_INTERNAL_H
 
-#include "config/yaml.h"
+#include "yaml/yaml.h"
 
 typedef enum trilha_yaml_kind {
   TRILHA_YAML_STRING = 0,

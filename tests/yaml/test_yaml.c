@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "config/yaml.h"
 #include "json/json.h"
+#include "yaml/yaml.h"
 
 #define COUNT(array) (sizeof(array) / sizeof(array)[0])
 

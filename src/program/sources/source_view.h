@@ -1,8 +1,8 @@
-/* view/source: JSON members of registered sources and their checks. Room: view.
+/* sources/source_view: JSON members of registered sources and their checks.
  *
  * Each function adds members to an open object (view/object.h). The CLI and the HTTP API both show them. */
-#ifndef TRILHA_VIEW_SOURCE_H
-#define TRILHA_VIEW_SOURCE_H
+#ifndef TRILHA_SOURCES_SOURCE_VIEW_H
+#define TRILHA_SOURCES_SOURCE_VIEW_H
 
 #include "config/config.h"
 #include "view/object.h"

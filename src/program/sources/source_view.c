@@ -1,5 +1,5 @@
-/* view/source: JSON members of registered sources and their checks. */
-#include "view/source.h"
+/* sources/source_view: JSON members of registered sources and their checks. */
+#include "sources/source_view.h"
 
 static void destinations(trilha_buffer *out, const char *name, const trilha_config_source *source) {
   trilha_view_name(out, name);
