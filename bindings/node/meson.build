@@ -7,6 +7,7 @@ if import('fs').is_dir(node_headers)
       'native/addon.c',
       'native/bus.c',
       'native/calls.c',
+      'native/exit.c',
       'native/items.c',
       'native/job.c',
       'native/open.c',

@@ -57,6 +57,7 @@ void node_write_diagnostic(trilha_buffer *out, const trilha_diagnostic *diagnost
 typedef struct node_watcher node_watcher;
 typedef struct node_message node_message;
 typedef struct node_relay node_relay;
+typedef struct node_exit_hook node_exit_hook;
 
 /* One bus. Only the members from `async` on are shared with the threads of jobs. */
 typedef struct node_session {
@@ -67,6 +68,7 @@ typedef struct node_session {
   unsigned open_watchers; /* libuv closes them on a later turn of the loop */
   bool released, collected;
   node_relay *relays;
+  node_exit_hook *exit_hook;
   trilha_buffer scratch;
 
   trilha_async *_Atomic async; /* NULL before the job "open" and from the job "close" on */
@@ -81,9 +83,18 @@ typedef struct node_session {
  * `open` is set and it has no store. */
 node_session *node_session_of(napi_env env, napi_callback_info info, napi_value *argv, size_t count, bool open);
 void node_session_unwatch_items(node_session *session);
+/* Cancels what is in progress, waits for the jobs, and closes the store. It uses neither Node-API nor libuv. */
+void node_session_stop_threads(node_session *session);
 napi_value node_create(napi_env env, napi_callback_info info);
 napi_value node_watch(napi_env env, napi_callback_info info);
 napi_value node_release(napi_env env, napi_callback_info info);
+
+/* --- exit.c ------------------------------------------------------------------------------------------------------ */
+
+/* Makes exit() stop the session's threads first. Returns NULL when out of memory. */
+node_exit_hook *node_exit_hook_add(node_session *session);
+/* Call it before the session is freed. NULL is allowed. */
+void node_exit_hook_cancel(node_exit_hook *hook);
 
 /* --- job.c ------------------------------------------------------------------------------------------------------- */
 
@@ -137,6 +148,7 @@ napi_value node_take_items(napi_env env, napi_callback_info info);
 napi_value node_relay_start(napi_env env, napi_callback_info info);
 napi_value node_relay_wake(napi_env env, napi_callback_info info);
 trilha_status node_job_install_outbox(node_job *job, trilha_error *error);
+trilha_status node_job_list_outbox(node_job *job, trilha_error *error);
 /* Frees the relay of a token that has ended, if it is a relay's. */
 void node_relay_ended(node_session *session, uint64_t token);
 /* Call it after trilha_async_close(). */

@@ -2,6 +2,7 @@
  *
  * They stay off libuv's pool: a reprocessing waits for JavaScript handlers, which may need that pool. JavaScript limits
  * how many run at once. */
+#include <openssl/crypto.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 
@@ -95,6 +96,7 @@ static void *run_job(void *data) {
   result->kind = status == TRILHA_OK ? MESSAGE_RESULT : MESSAGE_FAILURE;
   if (job->out.failed == TRILHA_OK) result->json = trilha_buffer_take(&job->out, &result->size);
   job_free(running);
+  OPENSSL_thread_stop(); /* nobody joins this thread, so its destructors could run during OpenSSL's exit handler */
   pthread_mutex_lock(&session->lock);
   append(session, result);
   session->jobs--;

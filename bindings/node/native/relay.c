@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "addon.h"
+#include "view/log.h"
 
 struct node_relay {
   node_relay *next;
@@ -135,5 +136,41 @@ trilha_status node_job_install_outbox(node_job *job, trilha_error *error) {
     status = trilha_outbox_route_add(outbox, routes[i], routes[i + 1], error);
   trilha_outbox_close(outbox);
   free(routes);
+  return status;
+}
+
+static trilha_status add_routed(void *out, trilha_text type_pattern, trilha_text destination) {
+  trilha_view_item(out, destination);
+  return TRILHA_OK;
+}
+
+static trilha_status add_served(void *out, const trilha_outbox_worker *worker) {
+  if (!trilha_text_is(worker->status, "silent")) trilha_view_item(out, worker->destinations);
+  return TRILHA_OK;
+}
+
+static trilha_status add_busy(void *out, const trilha_outbox_standing *standing) {
+  if (standing->ready + standing->waiting + standing->leased + standing->held > 0)
+    trilha_view_item(out, standing->destination);
+  return TRILHA_OK;
+}
+
+/* Lists destinations: the "routed" ones, the "busy" ones, or the "served" ones as one text for each live worker. */
+trilha_status node_job_list_outbox(node_job *job, trilha_error *error) {
+  const trilha_outbox_options options = outbox_options(job->async, &job->arguments);
+  const trilha_text which = node_text(&job->arguments, "which");
+  trilha_outbox *outbox = NULL;
+  trilha_status status = trilha_error_copy(error, &job->arguments.error);
+  if (status == TRILHA_OK) status = trilha_outbox_open(&options, &outbox, error);
+  if (status != TRILHA_OK) return status;
+  trilha_buffer_add_char(&job->out, '[');
+  if (trilha_text_is(which, "routed"))
+    status = trilha_outbox_routes(outbox, add_routed, &job->out, error);
+  else if (trilha_text_is(which, "served"))
+    status = trilha_outbox_workers(outbox, add_served, &job->out, error);
+  else
+    status = trilha_outbox_status(outbox, add_busy, &job->out, error);
+  trilha_buffer_add_char(&job->out, ']');
+  trilha_outbox_close(outbox);
   return status;
 }

@@ -74,19 +74,24 @@ void node_session_unwatch_items(node_session *session) {
   session->items_watcher = NULL;
 }
 
-/* After close() nothing is left to wait for. When a thread ends with its bus open, this cancels what is in progress and
- * waits for the jobs. */
-static void release(node_session *session) {
-  if (session->released) return;
-  session->released = true;
-  node_session_unwatch_items(session);
-  uv_close(session->messages_watcher, on_watcher_closed);
+void node_session_stop_threads(node_session *session) {
   if (session->async != NULL) trilha_async_shutdown(session->async, 0);
   pthread_mutex_lock(&session->lock);
   while (session->jobs > 0) pthread_cond_wait(&session->job_ended, &session->lock);
   pthread_mutex_unlock(&session->lock);
   trilha_async_close(session->async);
   session->async = NULL;
+}
+
+/* After close() nothing is left to wait for. When a thread ends with its bus open, this cancels what is in progress and
+ * waits for the jobs. */
+static void release(node_session *session) {
+  if (session->released) return;
+  session->released = true;
+  node_exit_hook_cancel(session->exit_hook);
+  node_session_unwatch_items(session);
+  uv_close(session->messages_watcher, on_watcher_closed);
+  node_session_stop_threads(session);
   node_relays_free(session);
   node_messages_discard(session);
   close(session->messages_fd);
@@ -117,7 +122,8 @@ napi_value node_create(napi_env env, napi_callback_info info) {
   trilha_buffer_init(&session->scratch, 0);
   pthread_mutex_init(&session->lock, NULL);
   pthread_cond_init(&session->job_ended, NULL);
-  if (napi_create_reference(env, callback, 1, &session->on_readable) == napi_ok &&
+  session->exit_hook = node_exit_hook_add(session);
+  if (napi_create_reference(env, callback, 1, &session->on_readable) == napi_ok && session->exit_hook != NULL &&
       napi_add_async_cleanup_hook(env, on_environment_end, session, &session->cleanup) == napi_ok &&
       napi_create_object(env, &handle) == napi_ok &&
       napi_wrap(env, handle, session, on_collected, NULL, NULL) == napi_ok)

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type ConsumerOptions, RunningConsumer, handlerName } from './consumer.js';
 import type { ManipuladorEvento } from './delivery.js';
 import {
@@ -21,10 +20,11 @@ import { TrilhaError, invalidArgument } from './errors.js';
 import { KafkaSubscriptions } from './kafka.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 import { ARCHIVE_OPTIONS, type ArchiveOptions, type BusOptions, type TypeSource } from './options.js';
-import { serializePayload } from './payload.js';
+import { snapshotPayload } from './payload.js';
 import { type InstallOutboxOptions, type Relay, type RelayOptions, RunningRelay, installOutbox } from './relay.js';
 import { type SearchOptions, type SearchPage, searchEvents } from './search.js';
 import { Session } from './session.js';
+import { now, sleep, within } from './timers.js';
 import { typeArguments } from './type-files.js';
 import { RunningWorker, type Worker } from './worker.js';
 
@@ -50,6 +50,7 @@ const REPLAY_EVENTS_MAX = 100_000;
 const IDLE_POLL_MAX_MS = 20;
 const KAFKA_JOIN_WAIT_MS = 10_000;
 
+const AUDITED: OptionNames<Audited> = { user: true, reason: true };
 const EVENT_FILTERS: OptionNames<ConsultarEventosDto> = {
   tipo: true,
   origem: true,
@@ -76,6 +77,29 @@ function requireText(name: string, value: unknown): void {
 
 /** An open event bus. It keeps the process alive while it has work, or a consumer or relay runs. Every failure is a TrilhaError. */
 export class EventBus {
+  /** The same as publicar(). */
+  declare publish: EventBus['publicar'];
+  /** The same as inscrever(). */
+  declare subscribe: EventBus['inscrever'];
+  /** The same as replayDeSequence(). */
+  declare replay: EventBus['replayDeSequence'];
+  /** The same as consultarEventos(). */
+  declare queryEvents: EventBus['consultarEventos'];
+  /** The same as obterEventoPorId(). */
+  declare getEvent: EventBus['obterEventoPorId'];
+  /** The same as obterMaiorSequence(). */
+  declare getLastSequence: EventBus['obterMaiorSequence'];
+  /** The same as obterUltimoEventId(). */
+  declare getLastEventId: EventBus['obterUltimoEventId'];
+  /** The same as obterEstatisticasDLQ(). */
+  declare getDeadLetterStats: EventBus['obterEstatisticasDLQ'];
+  /** The same as obterPendentesDLQ(). */
+  declare getPendingDeadLetters: EventBus['obterPendentesDLQ'];
+  /** The same as reentregarParaColonia(). */
+  declare redeliver: EventBus['reentregarParaColonia'];
+  /** The same as reprocessarPendentesDLQ(). */
+  declare reprocessDeadLetters: EventBus['reprocessarPendentesDLQ'];
+
   readonly #session: Session;
   readonly #workers = new Set<RunningWorker>();
   readonly #kafka = new KafkaSubscriptions();
@@ -94,6 +118,16 @@ export class EventBus {
             throw invalidArgument('the forwarder has no handler');
           }),
       );
+  }
+
+  /** @internal */
+  get session(): Session {
+    return this.#session;
+  }
+
+  /** @internal */
+  get relays(): RunningRelay[] {
+    return [...this.#workers].filter((worker) => worker instanceof RunningRelay);
   }
 
   /** Nobody awaits these starts, so a failure is logged and reported by health(). */
@@ -121,11 +155,7 @@ export class EventBus {
       .map((options) => this.#startInBackground(() => new RunningConsumer(this.#session, options)));
     if (this.#kafkaFailure !== undefined) throw this.#kafkaFailure;
     if (consumers.length === 0) return;
-    const timer = new AbortController();
-    await Promise.race([
-      Promise.all(consumers.map((consumer) => consumer?.started())),
-      sleep(KAFKA_JOIN_WAIT_MS, undefined, timer),
-    ]).finally(() => timer.abort());
+    await within(KAFKA_JOIN_WAIT_MS, Promise.all(consumers.map((consumer) => consumer?.started())));
   }
 
   /**
@@ -151,13 +181,14 @@ export class EventBus {
     if (typeof manipulador !== 'function') throw invalidArgument('the handler must be a function');
     if (this.#session.isFedFromKafka(colonia, tipo)) {
       this.#kafka.add(colonia, tipo, manipulador);
-      if (!this.bootstrapping) queueMicrotask(() => void this.startKafka().catch(() => undefined));
+      if (!this.bootstrapping) void Promise.resolve().then(() => this.startKafka()).catch(() => undefined);
       return;
     }
     this.#session.register(
       'subscribe',
       { tipo, colonia, name: handlerName(manipulador) },
       {
+        inheritsContext: true,
         read(parsed) {
           const event = parsed as EventoConsultado;
           return {
@@ -205,6 +236,7 @@ export class EventBus {
   ): Promise<StoredEvent<T>[]> {
     if (deSequence === undefined || deSequence === null)
       throw invalidArgument('deSequence is required; 0 replays from the start');
+    this.#session.warnOfUnknownMembers('replayDeSequence', options, { colonia: true });
     const events: EventoConsultado[] = [];
     const add = (part: unknown): void => {
       for (const event of part as unknown[]) events.push(reviveEvent(event));
@@ -246,6 +278,7 @@ export class EventBus {
     return (await this.#session.job('deadLetterStats')) as DLQEstatisticas;
   }
 
+  /** Returns all of a colony's pending dead letters. listDeadLetters() reads them in pages. */
   async obterPendentesDLQ(colonia: string): Promise<DLQEntrada[]> {
     requireText('colonia', colonia);
     return reviveRows(await this.#session.job('pendingDeadLetters', { colonia }));
@@ -255,7 +288,7 @@ export class EventBus {
   async reentregarParaColonia(tipo: string, colonia: string, evento: EventoReentrega): Promise<void> {
     if (typeof evento?.payload !== 'object' || evento.payload === null)
       throw invalidArgument('evento must be an event with its payload');
-    const payload = serializePayload(evento.payload, () => `${tipo}@${evento.versao_schema}`);
+    const payload = snapshotPayload(evento.payload, () => `${tipo}@${evento.versao_schema}`, Infinity).json;
     const members = Object.entries(evento).filter(
       ([, value]) => typeof value !== 'object' || 'toJSON' in Object(value),
     );
@@ -269,6 +302,7 @@ export class EventBus {
    */
   async reprocessarPendentesDLQ(colonia: string, by: { user?: string; address?: string } = {}): Promise<Reprocessed> {
     requireText('colonia', colonia);
+    this.#session.warnOfUnknownMembers('reprocessarPendentesDLQ', by, { user: true, address: true });
     const { reprocessados, falhas, motivo } = (await this.#session.job('reprocess', {
       colonia,
       user: by.user,
@@ -306,6 +340,7 @@ export class EventBus {
   /** Moves a durable consumer's cursor, so that it continues after the given sequence number. */
   async setCursor(colonia: string, tipo: string, after: number | bigint, by: Audited): Promise<void> {
     if (after === undefined || after === null) throw invalidArgument('after is required; 0 goes back to the start');
+    this.#session.warnOfUnknownMembers('setCursor', by, AUDITED);
     await this.#session.job('setCursor', { colonia, tipo, after, user: by?.user, reason: by?.reason });
   }
 
@@ -317,6 +352,7 @@ export class EventBus {
 
   /** Makes a 'failed_permanent' dead letter pending again, for the next reprocessarPendentesDLQ(). */
   async retryDeadLetter(id: number | bigint, by: Audited): Promise<void> {
+    this.#session.warnOfUnknownMembers('retryDeadLetter', by, AUDITED);
     await this.#session.job('retryDeadLetter', { id, user: by?.user, reason: by?.reason });
   }
 
@@ -361,10 +397,9 @@ export class EventBus {
 
   /** Reports 'down' when the store does not answer in time, a consumer or relay has failed, or the bus is closing. */
   async health(timeoutMs = 2000): Promise<Health> {
-    const timer = new AbortController();
     try {
       if (this.#session.closing) return { status: 'down', message: 'the bus is closed' };
-      const statistics = await Promise.race([this.obterEstatisticasDLQ(), sleep(timeoutMs, undefined, timer)]);
+      const statistics = await within(timeoutMs, this.obterEstatisticasDLQ());
       if (statistics === undefined)
         return { status: 'down', message: `the store did not answer within ${timeoutMs} ms` };
       const { publishes, deliveries, lostFirst, lostLast } = this.#session.counts();
@@ -385,8 +420,6 @@ export class EventBus {
     } catch (error) {
       // The code alone: health endpoints are often public, and the message can name hosts and paths.
       return { status: 'down', message: `the store cannot be read: ${(error as TrilhaError).code}` };
-    } finally {
-      timer.abort();
     }
   }
 
@@ -395,9 +428,9 @@ export class EventBus {
    * durable consumers have caught up. It does not wait for outbox messages that a relay has not claimed yet.
    */
   async waitForDeliveries(timeoutMs = 10_000): Promise<void> {
-    const deadline = performance.now() + timeoutMs;
+    const deadline = now() + timeoutMs;
     for (let pause = 0; !(await this.#isIdle()); pause = Math.min(pause + 1, IDLE_POLL_MAX_MS)) {
-      if (performance.now() >= deadline) {
+      if (now() >= deadline) {
         const { publishes, deliveries } = this.#session.counts();
         const what =
           publishes + deliveries > 0
@@ -427,9 +460,9 @@ export class EventBus {
 
   /** @internal Stops consumers and relays and waits for the work in progress, but still accepts publishes. */
   async quiesce(timeoutMs: number): Promise<void> {
-    const deadline = performance.now() + timeoutMs;
+    const deadline = now() + timeoutMs;
     const waitFor = async (condition: () => boolean): Promise<boolean> => {
-      while (!condition() && performance.now() < deadline) await sleep(1);
+      while (!condition() && now() < deadline) await sleep(1);
       return condition();
     };
     const workers = [...this.#workers];
@@ -447,6 +480,28 @@ export class EventBus {
   async close(timeoutMs?: number): Promise<void> {
     await this.#session.close(timeoutMs);
   }
+}
+
+const ALIASES = {
+  publish: 'publicar',
+  subscribe: 'inscrever',
+  replay: 'replayDeSequence',
+  queryEvents: 'consultarEventos',
+  getEvent: 'obterEventoPorId',
+  getLastSequence: 'obterMaiorSequence',
+  getLastEventId: 'obterUltimoEventId',
+  getDeadLetterStats: 'obterEstatisticasDLQ',
+  getPendingDeadLetters: 'obterPendentesDLQ',
+  redeliver: 'reentregarParaColonia',
+  reprocessDeadLetters: 'reprocessarPendentesDLQ',
+} as const satisfies { [Alias in keyof EventBus]?: keyof EventBus };
+
+// An alias looks its method up at each call, so that an override or a spy of that method sees both names.
+for (const [alias, name] of Object.entries(ALIASES)) {
+  function value(this: EventBus, ...values: unknown[]): unknown {
+    return Reflect.apply(this[name], this, values);
+  }
+  Object.defineProperty(EventBus.prototype, alias, { value, writable: true, configurable: true });
 }
 
 /** Opens the store, migrates it if asked to, and registers the given types. */

@@ -1,11 +1,11 @@
 // Durable consumers. To add an option: declare it here, list it in CONSUMER_OPTIONS, and read it in native/bus.c.
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Delivery } from './delivery.js';
 import type { Handler } from './dispatcher.js';
 import { type ConsumerState, type ResultadoPaginado, type StoredEvent, reviveEvent, reviveRows } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 import type { Session } from './session.js';
+import { sleep } from './timers.js';
 import { RunningWorker } from './worker.js';
 
 export interface ConsumerOptions<T extends string = string> {

@@ -11,6 +11,8 @@ export interface Delivery {
   /** Of an outbox message: its id. Null in a batch of several events. */
   readonly event_id: string | null;
   readonly correlacao_id: string | null;
+  /** Of the event or message, or of all events of a batch. What the handler publishes or enqueues inherits it. */
+  readonly tenant_id?: string;
   /** From 1. */
   readonly attempt: number;
   readonly traceparent: string | undefined;
@@ -27,6 +29,9 @@ export interface Delivery {
 /** A handler fails by throwing or rejecting; the event then becomes a dead letter of its colony. */
 export type ManipuladorEvento<P = Payload> = (evento: EventoConsultado<P>, delivery: Delivery) => unknown;
 
+/** Runs around each call of a handler. It must call `next`, which settles as the handler does. */
+export type AroundDelivery = (delivery: Delivery, next: () => Promise<void>) => unknown;
+
 /** @internal */
 export const deliveries = new AsyncLocalStorage<Delivery | undefined>();
 
@@ -35,7 +40,7 @@ export function currentDelivery(): Delivery | undefined {
   return deliveries.getStore();
 }
 
-/** Calls `work` outside the current delivery: what it publishes inherits no correlation, cause or nesting depth. */
+/** Calls `work` outside the current delivery: what it publishes inherits no tenant, correlation, cause or nesting depth. */
 export function outsideDelivery<T>(work: () => T): T {
   return deliveries.run(undefined, work);
 }

@@ -1,15 +1,18 @@
 // Runs handlers in the order that C prescribes, and reports their results.
 import { AsyncResource } from 'node:async_hooks';
-import { type Delivery, type Query, deliveries } from './delivery.js';
+import { completeAround, completionOf } from './completion.js';
+import { type AroundDelivery, type Delivery, type Query, deliveries } from './delivery.js';
 import type { TrilhaError } from './errors.js';
+import { failureOf } from './failure.js';
 import type { Arguments } from './native.js';
-import { completionOf } from './observable.js';
 import { PendingTable } from './pending.js';
 import { withTrace } from './tracing.js';
 
 export type Handler = (subject: never, delivery: Delivery) => unknown;
 
 export interface Acknowledger {
+  readonly aroundDelivery: AroundDelivery | undefined;
+  warnOnce(name: string, message: string): void;
   ack(delivery: number, failure?: Arguments): void;
   receipt(delivery: number): [sql: string, parameter: string];
 }
@@ -22,23 +25,33 @@ export interface Subject {
   eventId: string | null;
   correlationId: string | null;
   tracestate?: string;
+  /** The handler starts when this has resolved. */
+  notBefore?: Promise<void>;
 }
+
+type Tenanted = { tenant_id?: string } | undefined;
 
 export class RunningDelivery implements Delivery {
   readonly colonia: string;
   readonly event_id: string | null;
   readonly correlacao_id: string | null;
+  readonly tenant_id: string | undefined;
   readonly attempt: number;
   readonly traceparent: string | undefined;
   readonly #owner: Acknowledger;
   readonly #id: number;
   readonly #depth: number;
+  readonly #mixedTenants: boolean;
   #controller: AbortController | undefined;
 
   constructor(owner: Acknowledger, id: number, subject: Subject, attempt: number, depth: number, traceparent?: string) {
     this.colonia = subject.colonia;
     this.event_id = subject.eventId;
     this.correlacao_id = subject.correlationId;
+    const value = subject.value as Tenanted | Tenanted[];
+    const tenant = (Array.isArray(value) ? value[0] : value)?.tenant_id;
+    this.#mixedTenants = Array.isArray(value) && value.some((event) => event?.tenant_id !== tenant);
+    this.tenant_id = this.#mixedTenants ? undefined : tenant;
     this.attempt = attempt;
     this.traceparent = traceparent;
     this.#owner = owner;
@@ -63,6 +76,15 @@ export class RunningDelivery implements Delivery {
     return this.#depth;
   }
 
+  /** The tenant of a publish or enqueue that names none. An outbox writes 'default' for no tenant. */
+  inheritedTenant(): string | undefined {
+    if (this.#mixedTenants) {
+      const message = `a batch of ${this.colonia} has events of several tenants, so its handler's publishes and enqueues inherit none: give them a tenant_id`;
+      this.#owner.warnOnce('delivery.tenant_ambiguous', message);
+    }
+    return this.tenant_id === 'default' ? undefined : this.tenant_id;
+  }
+
   abort(reason: TrilhaError): void {
     (this.#controller ??= new AbortController()).abort(reason);
   }
@@ -85,6 +107,7 @@ interface Task {
   delivery: RunningDelivery;
   /** The asynchronous context of the publisher, in which a subscriber runs. */
   publisher: AsyncResource | undefined;
+  hook: AroundDelivery | undefined;
   queue: Queue | undefined;
   next: Task | undefined;
   abandoned: boolean;
@@ -98,36 +121,18 @@ interface Queue {
   closed: boolean;
 }
 
-const CAUSES_MAX = 4;
-
-function describe(thrown: unknown): Arguments {
-  if (typeof thrown !== 'object' || thrown === null) return ['message', String(thrown)];
-  const { message, stack, code, permanent } = thrown as Record<string, unknown>;
-  const failure = ['message', typeof message === 'string' && message !== '' ? message : String(thrown)];
-  const stacks = typeof stack === 'string' ? [stack] : [];
-  for (
-    let cause = (thrown as Error).cause;
-    stacks.length <= CAUSES_MAX && typeof (cause as Error)?.stack === 'string';
-  ) {
-    stacks.push(`Caused by: ${(cause as Error).stack}`);
-    cause = (cause as Error).cause;
-  }
-  if (stacks.length > 0) failure.push('stack', stacks.join('\n'));
-  if (typeof code === 'string' && /^[A-Z][A-Z0-9_]{0,46}$/.test(code)) failure.push('code', code);
-  if (permanent === true) failure.push('permanent', 'true');
-  return failure;
-}
-
-function failureOf(thrown: unknown): Arguments {
-  try {
-    return describe(thrown);
-  } catch {
-    return ['message', 'the handler threw a value that has no text'];
-  }
-}
-
-function call({ subject: { handler, value }, delivery }: Task): unknown {
+function callHandler({ subject: { handler, value }, delivery }: Task): unknown {
   return completionOf(handler(value as never, delivery), delivery);
+}
+
+function callWithHook(task: Task): unknown {
+  return task.hook === undefined ? callHandler(task) : completeAround(task.hook, task.delivery, () => callHandler(task));
+}
+
+function call(task: Task): unknown {
+  const { notBefore } = task.subject;
+  if (notBefore === undefined) return callWithHook(task);
+  return notBefore.then(() => (task.abandoned ? undefined : callWithHook(task)));
 }
 
 function callTraced(task: Task): unknown {
@@ -160,7 +165,8 @@ export class Dispatcher {
     if (queue === undefined && queueNumber !== 0) {
       this.#queues.set(queueNumber, (queue = { first: undefined, last: undefined, running: undefined, closed: false }));
     }
-    const task: Task = { id, subject, delivery, publisher, queue, next: undefined, abandoned: false };
+    const hook = this.#owner.aroundDelivery;
+    const task: Task = { id, subject, delivery, publisher, hook, queue, next: undefined, abandoned: false };
     this.#tasks.add(task);
     if (queue === undefined) return this.#start(task);
     if (queue.last === undefined) queue.first = task;
@@ -192,7 +198,7 @@ export class Dispatcher {
     task.queue.closed ||= reason.code === 'ASYNC_CLOSED';
     if (task.queue.running !== task) return;
     task.queue.running = undefined;
-    queueMicrotask(() => this.#advance(task.queue as Queue));
+    void Promise.resolve().then(() => this.#advance(task.queue as Queue));
   }
 
   #advance(queue: Queue): void {

@@ -16,6 +16,10 @@ export interface StoredEventTypes {}
 
 export type Payload = Record<string, unknown>;
 
+/** Unlike Payload, it accepts a value of an interface or class type. */
+// eslint-disable-next-line @typescript-eslint/no-explicit-any
+type AnyObject = Record<string, any>;
+
 /** The same members as an anonymous type, which is assignable to Payload where an interface is not. */
 type Members<P> = { [K in keyof P]: P[K] };
 
@@ -29,10 +33,11 @@ export type PublishedPayloadOf<T extends string, V extends string> = `${T}@${V}`
   ? EventTypes[`${T}@${V}`]
   : T extends keyof EventTypes
     ? EventTypes[T]
-    : Payload;
+    : AnyObject;
 
 /** Optional members that Trilha stores beside an event. */
 export interface EventMetadata {
+  /** Default in a handler: the tenant of its event or message. */
   tenant_id?: string;
   company_id?: string;
   aggregate_type?: string;
@@ -178,18 +183,32 @@ export interface TypeVersion {
 
 const BIGINTS = ['id', 'sequence_number', 'last_sequence'];
 
+function bigintsAsText(this: object): object {
+  // An application that gave bigints a toJSON() has chosen their form.
+  if ('toJSON' in BigInt.prototype) return { ...this };
+  const members = Object.entries(this) as [string, unknown][];
+  return Object.fromEntries(members.map(([name, value]) => [name, typeof value === 'bigint' ? String(value) : value]));
+}
+const TO_JSON = { value: bigintsAsText, writable: true, configurable: true };
+
+/** @internal Lets JSON.stringify() write the object's bigints, as strings. Comparisons and copies see no difference. */
+export function withToJson<T extends object>(object: T): T {
+  return Object.defineProperty(object, 'toJSON', TO_JSON);
+}
+
 /** @internal Converts the sequence numbers of a parsed event in place. JSON carries them as strings. */
 export function reviveEvent(parsed: unknown): EventoConsultado {
   const event = parsed as EventoConsultado;
   event.sequence_number = BigInt(event.sequence_number);
   if (event.aggregate_sequence !== undefined) event.aggregate_sequence = BigInt(event.aggregate_sequence);
-  return event;
+  return withToJson(event);
 }
 
 /** @internal The same for dead letters and cursors. */
 export function reviveRows<T>(parsed: unknown): T[] {
   for (const row of parsed as Record<string, string | bigint>[]) {
     for (const name of BIGINTS) if (name in row) row[name] = BigInt(row[name]);
+    withToJson(row);
   }
   return parsed as T[];
 }

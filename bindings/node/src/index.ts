@@ -1,6 +1,6 @@
 export { type Audited, EventBus, type Health, openBus } from './bus.js';
 export type { ConsumerOptions } from './consumer.js';
-export { type Delivery, type ManipuladorEvento, type Query, currentDelivery, outsideDelivery } from './delivery.js';
+export { type AroundDelivery, type Delivery, type ManipuladorEvento, type Query, currentDelivery, outsideDelivery } from './delivery.js';
 export type {
   ConsultarEventosDto,
   ConsumerState,

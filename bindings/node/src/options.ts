@@ -1,4 +1,5 @@
 // The options of openBus(). To add one: declare it here, list it in BUS_OPTIONS, and read it in native/open.c.
+import type { AroundDelivery } from './delivery.js';
 import type { TypeVersion } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type KafkaSettings, kafkaSettings } from './kafka.js';
@@ -57,7 +58,7 @@ export const ARCHIVE_OPTIONS: OptionNames<ArchiveOptions> = {
 };
 
 export interface BusOptions {
-  /** 'sqlite:PATH' or 'postgresql://…'. Default: 'sqlite:trilha.db'. */
+  /** 'sqlite:PATH' or 'postgresql://…'. Default: 'sqlite:trilha.db'. A member that is present but undefined is refused. */
   store?: string;
   /** Where the redaction keys are: 'file:PATH', 'env:NAME' or 'credential:NAME'. A `hash` rule needs keys. */
   keyring?: string;
@@ -97,9 +98,21 @@ export interface BusOptions {
   kafka?: KafkaSettings;
   /** Credentials for an archive in a bucket. `AWS_*` variables are not read. */
   archive?: ArchiveOptions;
+  /** Runs around each call of a subscriber's, consumer's or relay's handler, for example to enter a tenant's context. */
+  aroundDelivery?: AroundDelivery;
   /** Acknowledge a publish before it is on disk. For tests only. */
   unsafeNoFsync?: boolean;
 }
+
+/** @internal What testBusOptions() adds to a bus. */
+export interface TestSettings {
+  outboxUrl?: string;
+  retryDelayMs?: number;
+  now?: () => Date;
+}
+
+/** @internal The member of BusOptions that holds the TestSettings. A symbol, so that it is no option and survives a spread. */
+export const TEST_SETTINGS = Symbol('test settings');
 
 const BUS_OPTIONS: OptionNames<BusOptions> = {
   store: true,
@@ -122,6 +135,7 @@ const BUS_OPTIONS: OptionNames<BusOptions> = {
   logLevel: true,
   kafka: true,
   archive: true,
+  aroundDelivery: true,
   unsafeNoFsync: true,
 };
 
@@ -141,6 +155,13 @@ export function openArguments(options: BusOptions): object {
   const level = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
   if (level < 0) throw invalidArgument(`logLevel must be one of ${LOG_LEVELS.join(', ')}`);
   if (typeof (options.logger ?? Function) !== 'function') throw invalidArgument('logger must be a function');
+  if (typeof (options.aroundDelivery ?? Function) !== 'function')
+    throw invalidArgument('aroundDelivery must be a function');
+  if (Object.hasOwn(options, 'store') && !options.store) {
+    throw invalidArgument(
+      "store is undefined or empty: set the variable that it comes from, or leave the option out to use 'sqlite:trilha.db'",
+    );
+  }
   checkMilliseconds('shutdownTimeoutMs', options.shutdownTimeoutMs ?? 0);
   checkMilliseconds('handlerTimeoutMs', options.handlerTimeoutMs ?? 0);
   // C cannot see the process.env of a worker thread or of a test runner's sandbox.
@@ -157,6 +178,7 @@ export function openArguments(options: BusOptions): object {
     archive: undefined,
     TRILHA_KAFKA: kafkaSettings(options.kafka),
     logger: undefined,
+    aroundDelivery: undefined,
     level,
   };
 }

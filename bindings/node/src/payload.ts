@@ -1,81 +1,173 @@
+// Copies a payload as JSON would have it, and refuses what JSON would lose. C decides whether it matches its schema.
 import { types } from 'node:util';
 import { TrilhaError } from './errors.js';
 
-class NotJson extends Error {}
+/** As in C, which checks exactly. These only stop the copy of a payload that cannot pass. */
+const BYTES_MAX = 1_048_576;
+const DEPTH_MAX = 1000;
+const PATH_SHOWN = 12;
 
-function whatJsonLoses(value: unknown, inArray: boolean): string | undefined {
-  if (typeof value === 'bigint') return 'a bigint; convert it with String()';
-  if (typeof value === 'number' && !Number.isFinite(value)) return 'NaN or infinite';
-  if (types.isDate(value) && Number.isNaN(value.getTime())) return 'an invalid Date';
-  if (types.isMap(value) || types.isSet(value)) return 'a Map or a Set; convert it to an object or an array';
-  if (types.isPromise(value)) return 'a promise; await it';
-  if (inArray && ['undefined', 'function', 'symbol'].includes(typeof value)) return `of type ${typeof value}`;
-  return undefined;
-}
+type Members = Record<string, unknown>;
+const isRawJson = (JSON as { isRawJSON?: (value: unknown) => boolean }).isRawJSON;
 
-function refuseLoss(this: Record<string, unknown>, key: string, value: unknown): unknown {
-  const loss = whatJsonLoses(value === null ? this[key] : value, Array.isArray(this));
-  if (loss === undefined) return value;
-  // A key of a map can be personal data.
-  throw new NotJson(`${/^[A-Za-z_]\w{0,63}$/.test(key) ? `'${key}'` : 'a value'} is ${loss}`);
-}
-
-/**
- * Returns a payload's JSON, and refuses values that JSON.stringify() would change without notice. `what` names the
- * type and version for the error. Whether the payload is an object that matches its schema is decided in C.
- */
-export function serializePayload(payload: unknown, what: () => string): string {
-  try {
-    // Every silent loss leaves one of these two texts, so most payloads need no second, slower pass.
-    const json = JSON.stringify(payload) ?? 'null';
-    if (typeof payload !== 'object' || !(json.includes('null') || json.includes('{}'))) return json;
-  } catch {
-    // The second pass finds the reason.
-  }
-  try {
-    return JSON.stringify(payload, refuseLoss);
-  } catch (error) {
-    const reason = error instanceof NotJson ? error.message : 'it is circular, or one of its getters or toJSON() threw';
-    const message = `Payload inválido para ${what()}: ${reason}`;
-    throw new TrilhaError({ code: 'PAYLOAD_NOT_JSON', kind: 'invalid', message });
+class Refusal extends Error {
+  constructor(
+    message: string,
+    readonly code = 'PAYLOAD_NOT_JSON',
+  ) {
+    super(message);
   }
 }
 
-const PLAIN_DEPTH_MAX = 64;
-const NOT_PLAIN = Symbol('not plain');
+/** Whether an instance without enumerable members has state all the same. An empty DTO has none. */
+function hasHiddenState(instance: object): boolean {
+  for (let own = Object.getPrototypeOf(instance); own && Object.getPrototypeOf(own); own = Object.getPrototypeOf(own)) {
+    if (Object.values(Object.getOwnPropertyDescriptors(own)).some((member) => member.get !== undefined)) return true;
+    if (/[\s;{.]#[\w$]|__classPrivateField/.test(String(own.constructor))) return true;
+  }
+  return false;
+}
 
-/** Copies a value that a round trip through JSON would not change, except for undefined members and -0. */
-function copyPlain(value: unknown, depth: number): unknown {
-  if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;
-  if (typeof value === 'number') return Number.isFinite(value) ? value + 0 : NOT_PLAIN;
-  if (typeof value !== 'object' || depth > PLAIN_DEPTH_MAX || 'toJSON' in value) return NOT_PLAIN;
-  if (Array.isArray(value)) {
+/** For an object that is neither plain nor an array. */
+function refuseLoss(value: object): void {
+  if (types.isMap(value) || types.isSet(value))
+    throw new Refusal('is a Map or a Set; convert it to an object or an array');
+  if (types.isPromise(value)) throw new Refusal('is a promise; await it');
+  if (types.isNativeError(value) || value instanceof Error)
+    throw new Refusal('is an Error, whose message JSON drops; copy the members that you need');
+  if (ArrayBuffer.isView(value) && !types.isDataView(value)) return;
+  if (Object.keys(value).length > 0) return;
+  const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  if (tag !== 'Object') throw new Refusal(`is of type ${tag}, which JSON turns into {}; convert it to text`);
+  if (hasHiddenState(value))
+    throw new Refusal('has only private state or getters, which JSON turns into {}; give its class a toJSON()');
+}
+
+/** One copy. After a throw, `path` leads to the value at fault. */
+class Copier {
+  readonly path: (string | number)[] = [];
+  /** The copy has a JSON.rawJSON() in it, so it differs from its parsed text. */
+  raw = false;
+  readonly #ancestors: unknown[] = [];
+  /** Less a lower bound of the JSON's size so far. */
+  #bytesLeft: number;
+
+  constructor(bytesMax: number) {
+    this.#bytesLeft = bytesMax;
+  }
+
+  #require(bytes: number): void {
+    if (bytes <= this.#bytesLeft) return;
+    throw new Refusal(`exceeds the limit of ${BYTES_MAX} bytes; send large content as a URL`, 'PAYLOAD_TOO_LARGE');
+  }
+
+  #spend(bytes: number): void {
+    this.#require(bytes);
+    this.#bytesLeft -= bytes;
+  }
+
+  /** Returns undefined for a value that JSON leaves out. */
+  copy(given: unknown): unknown {
+    const value = typeof given === 'object' || typeof given === 'bigint' ? this.#converted(given) : given;
+    switch (typeof value) {
+      case 'string':
+        this.#spend(value.length + 2);
+        return value;
+      case 'number':
+        if (!Number.isFinite(value)) throw new Refusal('is NaN or infinite');
+        return value + 0;
+      case 'boolean':
+        return value;
+      case 'bigint':
+        throw new Refusal('is a bigint; convert it with String()');
+      case 'object':
+        return value === null ? null : this.#container(value, given);
+      default:
+        return undefined;
+    }
+  }
+
+  #converted(value: object | bigint | null): unknown {
+    const toJSON = (value as { toJSON?: (key: string) => unknown } | null)?.toJSON;
+    if (typeof toJSON !== 'function') return value;
+    if (types.isDate(value) && Number.isNaN(value.getTime())) throw new Refusal('is an invalid Date');
+    // A Buffer's toJSON() makes an array with a number for each byte.
+    if (Buffer.isBuffer(value)) this.#require(value.length);
+    return toJSON.call(value, String(this.path.at(-1) ?? ''));
+  }
+
+  #container(value: object, given: unknown): unknown {
+    const isArray = Array.isArray(value);
+    if (!isArray && Object.getPrototypeOf(value) !== Object.prototype) {
+      if (types.isBoxedPrimitive(value)) return this.copy(value.valueOf());
+      if (isRawJson?.(value)) {
+        this.raw = true;
+        return value;
+      }
+      if (types.isTypedArray(value)) this.#require(value.length * '"0":0'.length);
+      refuseLoss(value);
+    }
+    if (this.#ancestors.includes(given)) throw new Refusal('is circular: it refers to an object that contains it');
+    if (this.#ancestors.push(given) > DEPTH_MAX) throw new Refusal('is nested too deeply; flatten it', 'JSON_DEPTH');
+    const copy = isArray ? this.#items(value) : this.#members(value as Members);
+    this.#ancestors.pop();
+    return copy;
+  }
+
+  #items(array: unknown[]): unknown[] {
     const items: unknown[] = [];
-    for (let i = 0; i < value.length; i++) {
-      if ((items[i] = copyPlain(value[i], depth + 1)) === NOT_PLAIN) return NOT_PLAIN;
+    this.#spend(array.length);
+    for (let i = 0; i < array.length; i++) {
+      this.path.push(i);
+      if ((items[i] = this.copy(array[i])) === undefined) throw new Refusal(`is of type ${typeof array[i]}`);
+      this.path.pop();
     }
     return items;
   }
-  if (Object.getPrototypeOf(value) !== Object.prototype) return NOT_PLAIN;
-  const copy: Record<string, unknown> = {};
-  for (const name of Object.keys(value)) {
-    const member = (value as Record<string, unknown>)[name];
-    if (member === undefined) continue;
-    if (name === '__proto__' || (copy[name] = copyPlain(member, depth + 1)) === NOT_PLAIN) return NOT_PLAIN;
+
+  #members(object: Members): Members {
+    const copy: Members = {};
+    for (const name of Object.keys(object)) {
+      this.path.push(name);
+      const value = this.copy(object[name]);
+      if (value !== undefined) {
+        this.#spend(name.length + 3);
+        if (name !== '__proto__') copy[name] = value;
+        else Object.defineProperty(copy, name, { value, enumerable: true, writable: true, configurable: true });
+      }
+      this.path.pop();
+    }
+    return copy;
   }
-  return copy;
 }
 
-/** Returns a payload's JSON as serializePayload() does, and the value that parsing this JSON would give. */
-export function snapshotPayload(payload: unknown, what: () => string): { json: string; value: unknown } {
+/** A key of a map can be personal data, so only keys that look like field names are shown. */
+function describePath(path: (string | number)[]): string {
+  if (path.length === 0) return 'the payload';
+  const shown = path
+    .slice(0, PATH_SHOWN)
+    .map((key) => (typeof key === 'number' || /^[A-Za-z_]\w{0,63}$/.test(key) ? key : '*'));
+  return `'/${shown.join('/')}${path.length > PATH_SHOWN ? '/…' : ''}'`;
+}
+
+/** Returns a payload's JSON, and the value that parsing this JSON would give. `what` names the type for an error. */
+export function snapshotPayload(
+  payload: unknown,
+  what: () => string,
+  bytesMax = BYTES_MAX,
+): { json: string; value: unknown } {
+  const copier = new Copier(bytesMax);
   try {
-    const value = copyPlain(payload, 0);
-    if (value !== NOT_PLAIN) return { json: JSON.stringify(value), value };
-  } catch {
-    // serializePayload() finds the reason.
+    const value = copier.copy(payload) ?? null;
+    const json = JSON.stringify(value);
+    return { json, value: copier.raw ? JSON.parse(json) : value };
+  } catch (cause) {
+    const refused = cause instanceof Refusal;
+    const reason = refused ? cause.message : 'has a getter or toJSON() that threw; see the cause';
+    const message = `Payload inválido para ${what()}: ${describePath(copier.path)} ${reason}`;
+    const code = refused ? cause.code : 'PAYLOAD_NOT_JSON';
+    throw new TrilhaError({ code, kind: 'invalid', message }, refused ? undefined : { cause });
   }
-  const json = serializePayload(payload, what);
-  return { json, value: JSON.parse(json) };
 }
 
 /** Copies the objects and arrays of a parsed value and shares its strings, which is much faster than parsing again. */

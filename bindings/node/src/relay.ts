@@ -1,6 +1,6 @@
 // The outbox relay. To add an option: declare it here, list it in RELAY_OPTIONS, and read it in native/relay.c.
 import type { Delivery } from './delivery.js';
-import type { Payload } from './dto.js';
+import { type Payload, withToJson } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 import type { Session } from './session.js';
@@ -112,18 +112,29 @@ const RELAY_OPTIONS: OptionNames<RelayOptions> = {
 const TIMEOUT_MS = 30_000;
 const LEASE_BEYOND_TIMEOUT_MS = 20_000;
 
+/** @internal The database of an outbox. */
+export function outboxUrl(session: Session, location: OutboxLocation): string {
+  if (Object.hasOwn(location, 'url') && location.url === undefined) {
+    const message = "an outbox's url is undefined, so the bus's store is used: set the variable that it comes from, or leave the option out";
+    if (session.test.outboxUrl === undefined) session.warnOnce('outbox.url_undefined', message);
+  }
+  return location.url ?? session.test.outboxUrl ?? session.store;
+}
+
 /** @internal */
 export async function installOutbox(session: Session, options: InstallOutboxOptions): Promise<void> {
   refuseUnknownOptions('installOutbox', options, INSTALL_OPTIONS);
   const routes = Object.entries(options.routes ?? {}).flatMap(([pattern, destinations]) =>
     [destinations].flat().flatMap((destination) => [pattern, destination]),
   );
-  await session.job('installOutbox', { ...options, url: options.url ?? session.store, routes });
+  await session.job('installOutbox', { ...options, url: outboxUrl(session, options), routes });
 }
 
 /** @internal */
 export class RunningRelay extends RunningWorker implements Relay {
   readonly #session: Session;
+  readonly #location: OutboxLocation;
+  readonly #destinations: string[];
 
   constructor(session: Session, options: RelayOptions) {
     refuseUnknownOptions('startRelay', options, RELAY_OPTIONS);
@@ -132,16 +143,18 @@ export class RunningRelay extends RunningWorker implements Relay {
       if (typeof handler !== 'function') throw invalidArgument(`the handler of '${destination}' must be a function`);
     }
     const timeoutMs = options.timeoutMs || TIMEOUT_MS;
+    const { retryDelayMs } = session.test;
     const flat = {
       ...options,
-      url: options.url ?? session.store,
+      ...(retryDelayMs === undefined ? {} : { initialBackoffMs: retryDelayMs, maxBackoffMs: retryDelayMs }),
+      url: outboxUrl(session, options),
       handlers: undefined,
       destinations: [...handlers.keys()],
       timeoutMs,
       leaseMs: options.leaseMs ?? timeoutMs + LEASE_BEYOND_TIMEOUT_MS,
     };
     super(session, 'startRelay', `the relay of ${options.schema ?? 'the outbox'}`, flat, (parsed) => {
-      const envelope = parsed as OutboxEnvelope;
+      const envelope = withToJson(parsed as OutboxEnvelope);
       envelope.aggregate_sequence = BigInt(envelope.aggregate_sequence);
       envelope.previous_sequence = BigInt(envelope.previous_sequence);
       return {
@@ -153,6 +166,34 @@ export class RunningRelay extends RunningWorker implements Relay {
       };
     });
     this.#session = session;
+    this.#location = { url: flat.url, schema: options.schema };
+    this.#destinations = [...flat.destinations, ...(options.busDestination ? [options.busDestination] : [])];
+  }
+
+  async #list(which: 'routed' | 'served' | 'busy'): Promise<string[]> {
+    return (await this.#session.job('listOutbox', { ...this.#location, which })) as string[];
+  }
+
+  /** Its destinations that have unfinished messages, apart from those behind a dead letter. */
+  async busyDestinations(): Promise<string[]> {
+    return (await this.#list('busy')).filter((destination) => this.#destinations.includes(destination));
+  }
+
+  /** Only warnings: another service may add the route, or start its relay later. */
+  async warnOfUnmatchedRoutes(): Promise<void> {
+    // The relay itself reports an outbox that cannot be read.
+    const routed = await this.#list('routed').catch(() => undefined);
+    if (routed === undefined) return;
+    const warn = (name: string, destination: string, problem: string): void =>
+      this.#session.warnOnce(name, `${this.name}: the destination '${destination}' ${problem}`, { destination });
+    for (const destination of this.#destinations.filter((own) => !routed.includes(own)))
+      warn('relay.route_missing', destination, 'has a handler but no route: check its spelling, or add a route');
+    const others = routed.filter((destination) => !this.#destinations.includes(destination));
+    if (others.length === 0) return;
+    // A role with only the relay's duty may not list workers.
+    const served = (await this.#list('served').catch(() => [])).flatMap((names) => names.split(', '));
+    for (const destination of others.filter((other) => !served.includes(other)))
+      warn('relay.handler_missing', destination, 'has a route but no handler here: its messages wait for a relay that has one');
   }
 
   wake(): void {

@@ -1,4 +1,4 @@
-import { type ConsultarEventosDto, type EventoConsultado, reviveEvent } from './dto.js';
+import { type ConsultarEventosDto, type EventoConsultado, reviveEvent, withToJson } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
 import type { Session } from './session.js';
@@ -82,5 +82,5 @@ export async function searchEvents(session: Session, options: SearchOptions): Pr
   page.linhas.forEach(reviveEvent);
   if (page.proximo !== null) page.proximo = BigInt(page.proximo);
   if (page.notice !== null) session.log({ level: 'warn', name: 'search.timeout', message: page.notice, fields: {} });
-  return page;
+  return withToJson(page);
 }

@@ -1,10 +1,9 @@
 // One open store in the addon: routes what C reports to promises, handlers and the logger.
 import { AsyncResource } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
-import * as timers from 'node:timers';
-import { deliveries } from './delivery.js';
+import { type AroundDelivery, deliveries } from './delivery.js';
 import { type Acknowledger, Dispatcher, RunningDelivery, type Subject } from './dispatcher.js';
-import { type EventoConsultado, type Payload, type PublicarEventoDto, reviveEvent } from './dto.js';
+import { type EventoConsultado, type Payload, type PublicarEventoDto, reviveEvent, withToJson } from './dto.js';
 import { TrilhaError, closedError, invalidArgument, parseError } from './errors.js';
 import { Jobs } from './jobs.js';
 import { type KafkaSettings, kafkaSettings } from './kafka.js';
@@ -15,6 +14,7 @@ import {
   type Handle,
   ItemKind,
   type ItemSink,
+  type OptionNames,
   check,
   loadAddon,
   toArguments,
@@ -23,12 +23,16 @@ import {
   type BusOptions,
   type Diagnostic,
   LOG_LEVELS,
+  TEST_SETTINGS,
+  type TestSettings,
   checkMilliseconds,
   formatDiagnostic,
   openArguments,
 } from './options.js';
 import { copyJson, snapshotPayload } from './payload.js';
 import { PendingTable } from './pending.js';
+import { holdTemporaryStore } from './temporary-stores.js';
+import { clearInterval, setInterval } from './timers.js';
 import { activeTrace } from './tracing.js';
 import { typeArguments } from './type-files.js';
 
@@ -36,12 +40,20 @@ const HANDLER_TIMEOUT_MS = 30_000;
 const SHUTDOWN_TIMEOUT_MS = 10_000;
 const KEEP_ALIVE_POLL_MS = 200;
 
-// Taken now, before a test can replace them with fake timers.
-const { clearInterval, setInterval } = timers;
+const WARNINGS_MAX = 1000;
+
+/** Those of a stored event are included, so that one can be published again. */
+const EVENT_MEMBERS: OptionNames<PublicarEventoDto & EventoConsultado> = {
+  tipo: true, payload: true, origem: true, event_id: true, versao_schema: true, timestamp: true, correlacao_id: true,
+  tenant_id: true, company_id: true, aggregate_type: true, aggregate_key: true, aggregate_sequence: true, causation_id: true,
+  traceparent: true, tracestate: true, sequence_number: true, criado_em: true, payload_estado: true,
+};
 
 /** A subscription, consumer or relay. */
 export interface Receiver {
   read(parsed: unknown): Subject;
+  /** A subscriber runs in the asynchronous context of its publisher. */
+  inheritsContext?: boolean;
   /** A consumer or relay has ended. */
   ended?(error: TrilhaError | undefined): void;
 }
@@ -89,6 +101,10 @@ function logToConsole(diagnostic: Diagnostic): void {
 export class Session implements Acknowledger {
   readonly subscribedTypes = new Set<string>();
   readonly shutdownTimeoutMs: number;
+  readonly aroundDelivery: AroundDelivery | undefined;
+  readonly test: TestSettings;
+  readonly #warned = new Set<string>();
+  readonly #releaseStore: (() => void) | undefined;
   readonly #store: string;
   readonly #kafka: string | undefined;
   readonly #addon: Addon = loadAddon();
@@ -109,6 +125,8 @@ export class Session implements Acknowledger {
   private constructor(options: BusOptions) {
     this.shutdownTimeoutMs = options.shutdownTimeoutMs ?? SHUTDOWN_TIMEOUT_MS;
     this.#store = options.store ?? 'sqlite:trilha.db';
+    this.aroundDelivery = options.aroundDelivery ?? undefined;
+    this.test = (options as { [TEST_SETTINGS]?: TestSettings })[TEST_SETTINGS] ?? {};
     this.#kafka = kafkaSettings(options.kafka);
     this.#logger = options.logger ?? logToConsole;
     this.#logLevel = LOG_LEVELS.indexOf(options.logLevel ?? 'warn');
@@ -119,6 +137,7 @@ export class Session implements Acknowledger {
       }),
     );
     this.#jobs = new Jobs(this.#addon, this.#handle);
+    this.#releaseStore = holdTemporaryStore(this.#store);
   }
 
   static async open(options: BusOptions): Promise<Session> {
@@ -137,6 +156,8 @@ export class Session implements Acknowledger {
       throw error;
     }
     session.#open = true;
+    if (options.store === undefined && process.env.NODE_ENV === 'production')
+      session.warnOnce('bus.store_default', 'no store is given, so events go to trilha.db in the working directory');
     try {
       session.setHandlerTimeout(undefined, options.handlerTimeoutMs ?? HANDLER_TIMEOUT_MS);
       if (options.archive) await session.job('configureArchive', options.archive);
@@ -180,6 +201,7 @@ export class Session implements Acknowledger {
   #release(): void {
     clearInterval(this.#keepAliveTimer);
     this.#addon.release(this.#handle);
+    this.#releaseStore?.();
   }
 
   /** No publish, delivery or dead letter is in progress. */
@@ -223,10 +245,26 @@ export class Session implements Acknowledger {
     }
   }
 
+  /** Reports a caller's mistake that is not refused. */
+  warnOnce(name: string, message: string, fields: Diagnostic['fields'] = {}): void {
+    if (this.#warned.has(message) || this.#warned.size >= WARNINGS_MAX) return;
+    this.#warned.add(message);
+    this.log({ level: 'warn', name, message, fields });
+  }
+
+  warnOfUnknownMembers(call: string, given: object | undefined, known: object): void {
+    for (const name in given) {
+      if (Object.hasOwn(known, name) || !Object.hasOwn(given, name)) continue;
+      const message = `${call} ignores the member ${JSON.stringify(name)}; it knows ${Object.keys(known).join(', ')}`;
+      this.warnOnce('call.member_unknown', message);
+    }
+  }
+
   publish(dto: PublicarEventoDto): Promise<EventoConsultado> {
     return new Promise((resolve) => {
       if (typeof dto !== 'object' || dto === null)
         throw invalidArgument('publicar takes an object with tipo, origem and payload');
+      this.warnOfUnknownMembers('publicar', dto, EVENT_MEMBERS);
       const tipo = optionalText('tipo', dto.tipo);
       const version = optionalText('versao_schema', dto.versao_schema);
       const { json, value: payload } = snapshotPayload(dto.payload, () => `${tipo}@${version ?? '1.0.0'}`);
@@ -256,8 +294,8 @@ export class Session implements Acknowledger {
     const parent = deliveries.getStore() as RunningDelivery | undefined;
     const trace = dto.traceparent === undefined ? activeTrace() : undefined;
     const {
-      timestamp,
-      tenant_id,
+      timestamp = this.test.now?.(),
+      tenant_id = parent?.inheritedTenant(),
       company_id,
       aggregate_type,
       aggregate_key,
@@ -347,7 +385,8 @@ export class Session implements Acknowledger {
         const publishing = publishToken === undefined ? undefined : this.#publishing.get(publishToken);
         const subject = this.#subjectOf(token, json, error, queue !== 0, publishing);
         const running = new RunningDelivery(this, delivery, subject, attempt, depth, traceparent);
-        return this.#dispatcher.add(delivery, queue, subject, running, publishing?.context);
+        const publisher = this.#receivers.get(token)?.inheritsContext ? publishing?.context : undefined;
+        return this.#dispatcher.add(delivery, queue, subject, running, publisher);
       }
       case ItemKind.Abandoned:
         return this.#dispatcher.abandon(delivery, error === undefined ? closedError() : parseError(error));
@@ -380,7 +419,7 @@ export class Session implements Acknowledger {
     try {
       if (error !== undefined) throw parseError(error);
       let value: unknown;
-      if (publishing !== undefined) value = { ...eventOf(publishing, json), payload: copyJson(publishing.payload) };
+      if (publishing !== undefined) value = withToJson({ ...eventOf(publishing, json), payload: copyJson(publishing.payload) });
       else value = live ? reviveEvent(JSON.parse(json as string)) : JSON.parse(json as string);
       return (this.#receivers.get(token) as Receiver).read(value);
     } catch (thrown) {

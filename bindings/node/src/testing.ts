@@ -1,50 +1,70 @@
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { EventBus } from './bus.js';
-import type { BusOptions } from './options.js';
-import { Session } from './session.js';
+import { type EventBus, openBus } from './bus.js';
+import { TrilhaError, invalidArgument } from './errors.js';
+import { type BusOptions, TEST_SETTINGS, type TestSettings, checkMilliseconds } from './options.js';
+import { createTemporaryStore } from './temporary-stores.js';
+import { now, sleep } from './timers.js';
 
-const folders = new Set<string>();
-
-function remove(folder: string): void {
-  rmSync(folder, { recursive: true, force: true });
-  folders.delete(folder);
-  if (folders.size === 0) process.off('exit', removeAll);
+export interface TestBusOptions extends BusOptions {
+  /** The database of outboxes that name none: the one that your ORM uses in the test. Default: the bus's store. */
+  outboxUrl?: string;
+  /** Replaces every backoff of consumers, subscribers and relays; at least 1. Fake timers do not reach those. */
+  retryDelayMs?: number;
+  /** The clock for the `timestamp` of events and the `occurred_at` of OutboxModule's messages that have none. */
+  now?: () => Date;
 }
 
-function removeAll(): void {
-  folders.forEach(remove);
-}
-
-function withDefaults(options: BusOptions): { options: BusOptions; folder?: string } {
-  const keys = options.keyring === undefined ? `test:${randomBytes(32).toString('base64')}` : undefined;
-  const defaults = { keys, migrate: true, unsafeNoFsync: true, ...options };
-  if (options.store !== undefined) return { options: defaults };
-  const folder = mkdtempSync(join(tmpdir(), 'trilha-test-'));
-  if (folders.size === 0) process.on('exit', removeAll);
-  folders.add(folder);
-  return { options: { ...defaults, store: `sqlite:${join(folder, 'trilha.db')}` }, folder };
-}
+const OUTBOX_POLL_MS = 10;
 
 /**
  * Returns options for a fresh SQLite store with a random key, for `EventBusModule.forRoot()` or `openBus()`.
  *
- * Your own options take precedence. The store is removed when the process exits.
+ * Your own options take precedence. Closing the bus removes the store's files; opening it again brings them back.
  */
-export function testBusOptions(options: BusOptions = {}): BusOptions {
-  return withDefaults(options).options;
+export function testBusOptions(given: TestBusOptions = {}): BusOptions {
+  const { outboxUrl, retryDelayMs, now: clock, ...options } = given;
+  if (Object.hasOwn(given, 'outboxUrl') && !outboxUrl)
+    throw invalidArgument('outboxUrl is undefined or empty: set the variable that it comes from');
+  if (checkMilliseconds('retryDelayMs', retryDelayMs ?? 1) === 0) throw invalidArgument('retryDelayMs must be at least 1');
+  if (typeof (clock ?? Function) !== 'function') throw invalidArgument('now must be a function that returns a Date');
+  const settings: TestSettings = { outboxUrl, retryDelayMs, now: clock };
+  const keys = options.keyring === undefined ? `test:${randomBytes(32).toString('base64')}` : undefined;
+  const store = options.store ?? createTemporaryStore();
+  return Object.assign({ [TEST_SETTINGS]: settings, keys, migrate: true, unsafeNoFsync: true }, options, { store });
 }
 
-/** Opens a bus with testBusOptions(). Closing it removes its store. */
-export async function openTestBus(overrides: BusOptions = {}): Promise<EventBus> {
-  const { options, folder } = withDefaults(overrides);
-  class TestBus extends EventBus {
-    override async close(timeoutMs?: number): Promise<void> {
-      await super.close(timeoutMs);
-      if (folder !== undefined) remove(folder);
+/** Opens a bus with testBusOptions(). */
+export async function openTestBus(overrides: TestBusOptions = {}): Promise<EventBus> {
+  return await openBus(testBusOptions(overrides));
+}
+
+async function busyDestinations(bus: EventBus): Promise<string[]> {
+  const failure = bus.relays.find((relay) => relay.failure !== undefined)?.failure;
+  if (failure !== undefined) throw failure;
+  for (const relay of bus.relays) relay.wake();
+  return (await Promise.all(bus.relays.map((relay) => relay.busyDestinations()))).flat();
+}
+
+/**
+ * Resolves when the bus's relays have delivered every committed message or made it a dead letter, and the bus has no
+ * unfinished delivery. That includes the messages and events that handlers cause.
+ */
+export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<void> {
+  if (bus.relays.length === 0)
+    throw invalidArgument("this bus runs no relay: call the testing module's init(), or startRelay(), first");
+  for (const deadline = now() + timeoutMs; ; await sleep(OUTBOX_POLL_MS)) {
+    const last = await bus.obterMaiorSequence();
+    let busy = await busyDestinations(bus);
+    if (busy.length === 0) {
+      await bus.waitForDeliveries(Math.max(0, Math.ceil(deadline - now())));
+      busy = await busyDestinations(bus);
+      // A message that a handler enqueued may have been delivered since, and have published an event.
+      if (busy.length === 0 && bus.session.quiet && last === (await bus.obterMaiorSequence())) return;
+    }
+    if (now() >= deadline) {
+      const what = busy.length > 0 ? `messages for ${busy.join(', ')} are unfinished` : 'handlers still publish';
+      const message = `after ${timeoutMs} ms ${what}; if a handler fails, retryDelayMs shortens its backoff`;
+      throw new TrilhaError({ code: 'DELIVERIES_UNFINISHED', kind: 'timeout', message });
     }
   }
-  return new TestBus(await Session.open(options));
 }

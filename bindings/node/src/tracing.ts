@@ -3,6 +3,7 @@ import { createRequire } from 'node:module';
 import type * as OpenTelemetry from '@opentelemetry/api';
 
 function loadApi(): typeof OpenTelemetry | undefined {
+  if (typeof __filename !== 'string') return undefined; // an ESM bundle, which openBus() explains
   try {
     return createRequire(__filename)('@opentelemetry/api') as typeof OpenTelemetry;
   } catch (error) {

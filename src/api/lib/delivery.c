@@ -85,8 +85,8 @@ trilha_status trilha_dead_letters_query(trilha *handle, const trilha_dead_letter
 trilha_status trilha_dead_letters_pending(trilha *handle, trilha_text colonia, trilha_dead_letters **ret_letters,
                                           trilha_error *error) {
   if (colonia.data == NULL) return missing(error, "the colony");
-  trilha_dead_letters_filter filter = {.colonia = colonia, .status = TRILHA_TEXT("pendente"), .limite = INT64_MAX};
-  return trilha_dead_letters_query(handle, &filter, ret_letters, error);
+  trilha_status status = check(handle, ret_letters != NULL, "the output pointer", error);
+  return status == TRILHA_OK ? trilha_deadletter_pending(handle->deadletter, colonia, ret_letters, error) : status;
 }
 
 void trilha_dead_letters_free(trilha_dead_letters *letters) {

@@ -238,8 +238,8 @@ static trilha_status compile_filter(const trilha_dead_letters_filter *f, trilha_
   return TRILHA_OK;
 }
 
-trilha_status trilha_deadletter_query(trilha_deadletter *d, const trilha_dead_letters_filter *filter,
-                                      trilha_dead_letters **ret_letters, trilha_error *err) {
+static trilha_status list_pages(trilha_deadletter *d, const trilha_dead_letters_filter *filter, bool all_pages,
+                                trilha_dead_letters **ret_letters, trilha_error *err) {
   trilha_dead_letter_filter compiled;
   trilha_status status = compile_filter(filter, &compiled, err);
   if (status != TRILHA_OK) return status;
@@ -252,8 +252,12 @@ trilha_status trilha_deadletter_query(trilha_deadletter *d, const trilha_dead_le
     return trilha_error_no_memory(err);
   }
   letters->memory = g;
-  status = d->store->delivery->dead_letters_list(d->store, &compiled, filter->after_id, limit, deadline(),
-                                                 gather_letter, g, err);
+  int64_t after = filter->after_id;
+  do {
+    const size_t before = g->count;
+    status = d->store->delivery->dead_letters_list(d->store, &compiled, after, limit, deadline(), gather_letter, g, err);
+    after = (int64_t)(g->count - before) == limit ? g->letters[g->count - 1].id : 0;
+  } while (status == TRILHA_OK && all_pages && after != 0);
   if (status != TRILHA_OK) {
     trilha_error_while(err, "listing dead letters");
     trilha_deadletter_letters_free(letters);
@@ -261,9 +265,20 @@ trilha_status trilha_deadletter_query(trilha_deadletter *d, const trilha_dead_le
   }
   letters->items = g->letters;
   letters->count = g->count;
-  if ((int64_t)g->count == limit) letters->next_after = g->letters[g->count - 1].id;
+  letters->next_after = after;
   *ret_letters = letters;
   return TRILHA_OK;
+}
+
+trilha_status trilha_deadletter_query(trilha_deadletter *d, const trilha_dead_letters_filter *filter,
+                                      trilha_dead_letters **ret_letters, trilha_error *err) {
+  return list_pages(d, filter, false, ret_letters, err);
+}
+
+trilha_status trilha_deadletter_pending(trilha_deadletter *d, trilha_text colonia, trilha_dead_letters **ret_letters,
+                                        trilha_error *err) {
+  const trilha_dead_letters_filter filter = {.colonia = colonia, .status = TRILHA_TEXT("pendente"), .limite = LIST_MAX};
+  return list_pages(d, &filter, true, ret_letters, err);
 }
 
 void trilha_deadletter_letters_free(trilha_dead_letters *letters) {

@@ -67,6 +67,8 @@ void trilha_deadletter_say_owed_gauge(trilha_deadletter *deadletter);
 /* Public contracts of trilha/delivery.h. */
 trilha_status trilha_deadletter_query(trilha_deadletter *deadletter, const trilha_dead_letters_filter *filter,
                                       trilha_dead_letters **ret_letters, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_deadletter_pending(trilha_deadletter *deadletter, trilha_text colonia,
+                                        trilha_dead_letters **ret_letters, trilha_error *err) TRILHA_MUST_USE;
 void trilha_deadletter_letters_free(trilha_dead_letters *letters);
 trilha_status trilha_deadletter_stats(trilha_deadletter *deadletter, trilha_dead_letter_statistics **ret_statistics,
                                       trilha_error *err) TRILHA_MUST_USE;

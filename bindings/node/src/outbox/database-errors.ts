@@ -9,7 +9,10 @@ interface Wrapped {
   severity?: unknown;
   originalCode?: unknown;
   originalMessage?: unknown;
+  detail?: unknown;
+  hint?: unknown;
   cause?: Wrapped;
+  original?: Wrapped;
   driverError?: Wrapped;
   driverAdapterError?: Wrapped;
   meta?: Wrapped;
@@ -39,21 +42,29 @@ function layers(error: unknown): Wrapped[] {
     typeof layer === 'object' && layer !== null && found.length < WRAPPERS_MAX;
   ) {
     found.push(layer);
-    layer = layer.driverError ?? layer.meta?.driverAdapterError ?? layer.meta ?? layer.cause;
+    layer = layer.driverError ?? layer.original ?? layer.meta?.driverAdapterError ?? layer.meta ?? layer.cause;
   }
   return found;
+}
+
+/** Knex and MikroORM put the statement and its values before the server's message, and MikroORM its detail after it. */
+function primaryMessage({ originalMessage, message, detail, hint }: Wrapped): string {
+  const text = String(originalMessage ?? message)
+    .replace(`\n - detail: ${String(detail)}`, '')
+    .replace(`\n - hint: ${String(hint)}`, '');
+  return text.split(' - ').at(-1) as string;
 }
 
 function serverError(error: unknown): { sqlstate: string; message: string } | undefined {
   for (const layer of layers(error).reverse()) {
     // Node's own codes (EPIPE) and Prisma's (P2010) look like SQLSTATEs, but have no severity.
     const sqlstate = layer.originalCode ?? (layer.severity === undefined ? undefined : layer.code);
-    if (typeof sqlstate === 'string') return { sqlstate, message: String(layer.originalMessage ?? layer.message) };
+    if (typeof sqlstate === 'string') return { sqlstate, message: primaryMessage(layer) };
   }
   return undefined;
 }
 
-/** Returns PostgreSQL's SQLSTATE from an error of pg, Prisma, TypeORM, Drizzle or Trilha, or undefined if it has none. */
+/** Returns PostgreSQL's SQLSTATE from an error of a driver, an ORM or Trilha, or undefined if it has none. */
 export function sqlStateOf(error: unknown): string | undefined {
   return error instanceof TrilhaError ? error.sqlstate : serverError(error)?.sqlstate;
 }

@@ -13,6 +13,13 @@ export type TransactionOf<D> = D extends { $connect: unknown }
         ? Pick<D, 'query'>
         : object;
 
+/**
+ * Runs one statement in your open transaction, and returns the driver's result.
+ *
+ * `sql` has each of `$1`, `$2`… once and in order, so a driver that wants `?` takes `sql.replace(/\$\d+/g, '?')`.
+ */
+export type QueryFunction = (sql: string, values: (string | null)[]) => PromiseLike<unknown>;
+
 export interface TransactionOptions {
   isolationLevel?: 'read committed' | 'repeatable read' | 'serializable';
   /** Prisma only: its `timeout` and `maxWait`. */
@@ -52,6 +59,9 @@ export interface PrismaEngine {
 
 type Work = (tx: object) => Promise<unknown>;
 interface Shapes {
+  /** Of MikroORM's EntityManager and of Sequelize, which otherwise look like TypeORM's and like pg. */
+  fork?: unknown;
+  getQueryInterface?: unknown;
   $connect?: unknown;
   _engine?: PrismaEngine;
   $queryRawUnsafe?(sql: string, ...values: Values): PromiseLike<Row[]>;
@@ -81,12 +91,20 @@ export function notInTransaction(what: string): TrilhaError {
   return new TrilhaError({ code: 'NOT_IN_TRANSACTION', kind: 'usage', message });
 }
 
+function unknownLibrary(): TrilhaError {
+  return invalidArgument(
+    'expected a client or transaction of pg, Prisma, TypeORM or Drizzle; with another library, give enqueue() or accept() a function (sql, values) => result that runs in its transaction',
+  );
+}
+
 function libraryOf(value: Shapes): 'prisma' | 'typeorm' | 'drizzle' | 'pg' {
+  if (typeof value === 'function' || [value?.fork, value?.getQueryInterface].some((method) => typeof method === 'function'))
+    throw unknownLibrary();
   if (typeof value?.$queryRawUnsafe === 'function') return 'prisma';
   if ((value?.createQueryBuilder ?? value?.isTransactionActive) !== undefined) return 'typeorm';
   if (typeof value?.execute === 'function' && value.session !== undefined) return 'drizzle';
   if (typeof value?.query === 'function') return 'pg';
-  throw invalidArgument('expected a client or transaction of pg, Prisma, TypeORM or Drizzle');
+  throw unknownLibrary();
 }
 
 interface DrizzleSql {
@@ -107,8 +125,24 @@ function drizzleStatement(text: string, values: Values): unknown {
 const start = <T>(lazy: PromiseLike<T>): Promise<T> =>
   new Promise((resolve, reject) => void lazy.then(resolve, reject));
 
+/** Drivers return the rows, an object with `rows`, or a pair of the rows and metadata. */
+function rowsOf(result: unknown): Row[] {
+  const rows = Array.isArray(result) ? result : (result as { rows?: unknown } | undefined)?.rows;
+  if (!Array.isArray(rows)) throw invalidArgument("the query function must return the driver's result, with its rows");
+  return (Array.isArray(rows[0]) ? rows[0] : rows) as Row[];
+}
+
+/** The transactions of Knex and postgres.js are functions too. */
+function isQueryFunction(value: object): value is QueryFunction {
+  return typeof value === 'function' && !('raw' in value) && !('unsafe' in value);
+}
+
 /** @internal Refuses an outer client or a pool, whose statements would commit on their own. */
 export function connectionOf(transaction: object): Connection {
+  if (isQueryFunction(transaction)) {
+    const query = async (sql: string, values: Values): Promise<Row[]> => rowsOf(await transaction(sql, values));
+    return { key: transaction, knownOpen: false, query };
+  }
   const tx = transaction as Required<Shapes>;
   switch (libraryOf(tx)) {
     case 'prisma': {

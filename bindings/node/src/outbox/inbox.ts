@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import type { Delivery } from '../delivery.js';
 import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
-import { serializePayload } from '../payload.js';
+import { snapshotPayload } from '../payload.js';
 import type { OutboxEnvelope, OutboxHandler } from '../relay.js';
-import type { TransactionOf, Values } from './database.js';
-import { quoteSchema, textValue } from './outbox.js';
+import type { QueryFunction, TransactionOf, Values } from './database.js';
+import { UUID, quoteSchema, textValue } from './outbox.js';
 import { type WatchedTransactionOptions, statement, transaction, withoutData } from './transaction.js';
 
 export interface InboxOptions extends WatchedTransactionOptions {
@@ -19,6 +19,7 @@ export interface InboxOptions extends WatchedTransactionOptions {
 
 /** An OutboxEnvelope, or what identifies a message from another source. */
 export interface InboxMessage {
+  /** A UUID, or any other id of the sender. That is stored as its UUID version 5 in the URL namespace. */
   message_id: string;
   /** Default: 'default'. */
   tenant_id?: string;
@@ -46,6 +47,18 @@ const OPTIONS: OptionNames<InboxOptions> = {
   onAfterCommitError: true,
 };
 const KEY = '$1::text, $2::text, $3::text::uuid, $4::text';
+
+const URL_NAMESPACE = Buffer.from('6ba7b8119dad11d180b400c04fd430c8', 'hex');
+
+function uuidOf(messageId: unknown): string {
+  const id = textValue("the message's id", messageId);
+  if (!id) throw invalidArgument('a message for the inbox needs a message_id');
+  if (UUID.test(id)) return id;
+  const bytes = createHash('sha1').update(URL_NAMESPACE).update(id).digest();
+  bytes[6] = (bytes[6] & 0x0f) | 0x50; // the version
+  bytes[8] = (bytes[8] & 0x3f) | 0x80; // the variant
+  return bytes.toString('hex', 0, 16).replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+}
 
 /** Receivers in other languages may have stored any text. */
 function parseResult(stored: string | null): unknown {
@@ -88,7 +101,7 @@ export class Inbox<D extends object> {
   }
 
   /** The same in your open transaction. Roll back if it rejects; commit after 'conflict', so that operators see it. */
-  async accept<R>(tx: object, message: InboxMessage, effect: () => R | PromiseLike<R>): Promise<InboxResult<R>> {
+  async accept<R>(tx: QueryFunction | object, message: InboxMessage, effect: () => R | PromiseLike<R>): Promise<InboxResult<R>> {
     const values = this.#values(message);
     const { outcome, result: stored } = await statement('the inbox', tx, this.#accept, values);
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };
@@ -97,7 +110,7 @@ export class Inbox<D extends object> {
     if (result !== undefined) {
       await statement('the inbox', tx, this.#finish, [
         ...values.slice(0, 3),
-        serializePayload(result, () => "the effect's result"),
+        snapshotPayload(result, () => "the effect's result", Infinity).json,
       ]);
     }
     return { outcome, result };
@@ -134,7 +147,7 @@ export class Inbox<D extends object> {
     const key = [
       textValue('tenant_id', message.tenant_id ?? 'default'),
       this.#consumer,
-      textValue('message_id', message.message_id),
+      uuidOf(message.message_id),
       textValue('payload_sha256', digest),
     ];
     if (!this.#ordered) return key;

@@ -1,4 +1,4 @@
-export type { TransactionOf, TransactionOptions } from './database.js';
+export type { QueryFunction, TransactionOf, TransactionOptions } from './database.js';
 export { sqlStateOf } from './database-errors.js';
 export { Inbox, type InboxMessage, type InboxOptions, type InboxResult } from './inbox.js';
 export { type Enqueued, Outbox, type OutboxMessage, type OutboxOptions } from './outbox.js';

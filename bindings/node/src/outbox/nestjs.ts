@@ -10,7 +10,7 @@ import { DiscoveryModule, DiscoveryService, MetadataScanner, Reflector } from '@
 import { invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import { EventBusService } from '../nestjs/event-bus.service.js';
-import { completionOf } from '../observable.js';
+import { completionOf } from '../completion.js';
 import type { InstallOutboxOptions, OutboxHandler, RelayOptions } from '../relay.js';
 import { Outbox, type OutboxOptions } from './outbox.js';
 import { withoutData } from './transaction.js';

@@ -1,13 +1,14 @@
 import { randomUUID } from 'node:crypto';
 import type { EventBus } from '../bus.js';
 import { currentDelivery } from '../delivery.js';
-import type { PublishedPayloadOf } from '../dto.js';
+import type { RunningDelivery } from '../dispatcher.js';
+import { type PublishedPayloadOf, withToJson } from '../dto.js';
 import { TrilhaError, invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
-import { serializePayload } from '../payload.js';
+import { snapshotPayload } from '../payload.js';
 import type { Relay, RelayOptions } from '../relay.js';
 import { activeTrace } from '../tracing.js';
-import type { Values } from './database.js';
+import type { QueryFunction, Values } from './database.js';
 import { statement, wakeAfterCommit } from './transaction.js';
 
 export interface OutboxOptions {
@@ -15,7 +16,7 @@ export interface OutboxOptions {
   schema: string;
   /** The producer's name, for messages that have no `origin`. */
   origin?: string;
-  /** The tenant of messages that have no `tenant_id`. Default: 'default'. */
+  /** The tenant of messages that have no `tenant_id`. Default: in a handler that of its event or message, otherwise 'default'. */
   tenant_id?: string;
 }
 
@@ -66,7 +67,8 @@ const MEMBERS: OptionNames<OutboxMessage> = {
 };
 const NAMES = Object.keys(MEMBERS) as (keyof OutboxMessage)[];
 const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
-const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+/** @internal */
+export const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const INSTANT = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
 
 /** @internal */
@@ -88,8 +90,20 @@ export function textValue(name: string, value: unknown): string | null {
   return value;
 }
 
-/** Enqueues messages in transactions of pg, Prisma, TypeORM or Drizzle, on PostgreSQL. It has no connection of its own. */
+function payloadOf(message: OutboxMessage, version: string): string {
+  try {
+    return snapshotPayload(message.payload, () => `${message.message_type}@${version}`).json;
+  } catch (error) {
+    // The code with which the database refuses a payload that is only slightly too large.
+    if ((error as TrilhaError).code !== 'PAYLOAD_TOO_LARGE') throw error;
+    throw new TrilhaError({ code: 'MESSAGE_REFUSED', kind: 'invalid', message: (error as TrilhaError).message });
+  }
+}
+
+/** Enqueues messages in PostgreSQL transactions of any driver. It has no connection of its own. */
 export class Outbox {
+  /** @internal OutboxModule completes and checks each message here. */
+  prepare: ((message: OutboxMessage) => OutboxMessage) | undefined;
   readonly #options: OutboxOptions;
   readonly #sql: string;
   readonly #relays = new Set<Relay>();
@@ -101,11 +115,16 @@ export class Outbox {
     const casts = NAMES.map(
       (name, i) => `$${i + 1}::text${UUIDS.includes(name) ? '::uuid' : name === 'occurred_at' ? '::timestamptz' : ''}`,
     );
-    this.#sql = `SELECT e.message_id::text, e.aggregate_sequence::text FROM ${quoteSchema(options.schema)}.outbox_enqueue(${casts.join(', ')}) e`;
+    // Columns of one word, which no plugin converts to camel case.
+    this.#sql = `SELECT e.message_id::text AS id, e.aggregate_sequence::text AS sequence FROM ${quoteSchema(options.schema)}.outbox_enqueue(${casts.join(', ')}) e`;
   }
 
-  /** Adds a message to the open transaction `tx`. Every failure aborts that transaction, so no row commits without its message. */
-  enqueue<T extends string, V extends string = '1.0.0'>(tx: object, message: OutboxMessage<T, V>): Promise<Enqueued> {
+  /**
+   * Adds a message to an open transaction: that of pg, Prisma, TypeORM or Drizzle, or any other through a query function.
+   *
+   * Every failure aborts that transaction, so no row commits without its message.
+   */
+  enqueue<T extends string, V extends string = '1.0.0'>(tx: QueryFunction | object, message: OutboxMessage<T, V>): Promise<Enqueued> {
     let watched: boolean;
     try {
       watched = wakeAfterCommit(tx, this.#wake);
@@ -119,10 +138,7 @@ export class Outbox {
     } catch (error) {
       refusal = error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw');
     }
-    const enqueued = statement('enqueue', tx, this.#sql, values, refusal).then((row) => ({
-      message_id: row.message_id as string,
-      aggregate_sequence: BigInt(row.aggregate_sequence as string),
-    }));
+    const enqueued = statement('enqueue', tx, this.#sql, values, refusal).then((row) => withToJson({ message_id: row.id as string, aggregate_sequence: BigInt(row.sequence as string) }));
     if (watched) enqueued.catch(() => undefined); // transaction() reports it
     return enqueued;
   }
@@ -136,20 +152,21 @@ export class Outbox {
     return relay;
   }
 
-  #values(message: OutboxMessage): Values {
-    refuseUnknownOptions('a message', message, MEMBERS);
-    const parent = currentDelivery();
+  #values(given: OutboxMessage): Values {
+    refuseUnknownOptions('a message', given, MEMBERS);
+    const message = this.prepare?.(given) ?? given;
+    const parent = currentDelivery() as RunningDelivery | undefined;
     const version = message.version ?? '1.0.0';
     const complete = {
       ...message,
       version,
-      tenant_id: message.tenant_id ?? this.#options.tenant_id ?? 'default',
+      tenant_id: message.tenant_id ?? this.#options.tenant_id ?? parent?.inheritedTenant() ?? 'default',
       origin: message.origin ?? this.#options.origin,
       correlation_id: message.correlation_id ?? parent?.correlacao_id ?? randomUUID(),
       causation_id: message.causation_id ?? parent?.event_id,
       traceparent: message.traceparent ?? activeTrace()?.traceparent ?? parent?.traceparent,
       occurred_at: message.occurred_at instanceof Date ? (message.occurred_at.toJSON() ?? '') : message.occurred_at,
-      payload: serializePayload(message.payload, () => `${message.message_type}@${version}`),
+      payload: payloadOf(message, version),
     };
     return NAMES.map((name) => (name === 'payload' ? complete.payload : textValue(name, complete[name])));
   }

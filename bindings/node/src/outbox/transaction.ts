@@ -76,7 +76,7 @@ async function queryRow(
       ? await connection.query(sql, values)
       : (await Promise.all([connection.query(MARK_OPEN, []), connection.query(sql + IF_OPEN, values)]))[1];
   } catch (error) {
-    throw databaseError(what, error);
+    throw error instanceof TrilhaError ? error : databaseError(what, error);
   }
   if (rows.length === 0) throw notInTransaction('this connection');
   return rows[0];

@@ -1,0 +1,26 @@
+// The real timers, taken before a test can replace them with fake ones.
+import { performance } from 'node:perf_hooks';
+import * as timers from 'node:timers';
+
+const { clearTimeout, setTimeout } = timers;
+
+/** @internal */
+export const { clearInterval, setInterval } = timers;
+
+/** @internal Monotonic milliseconds. */
+export const now = performance.now.bind(performance);
+
+/** @internal */
+export function sleep(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}
+
+/** @internal Settles as `work` does, or with undefined after `ms`. */
+export async function within<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
+  let timer: NodeJS.Timeout | undefined;
+  try {
+    return await Promise.race([work, new Promise<undefined>((resolve) => (timer = setTimeout(resolve, ms, undefined)))]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
