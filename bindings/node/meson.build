@@ -36,6 +36,8 @@ if get_option('tests')
     ['threads', ['sqlite'], ['node']],
     ['contract', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['nestjs', ['sqlite'], ['node', 'processes']],
+    ['lifecycle', ['sqlite'], ['node', 'processes']],
+    ['mistakes', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['signals', ['sqlite', 'postgresql'], ['node', 'processes']],
     ['tls', ['postgresql'], ['node', 'processes']],
     ['package', ['sqlite'], ['node', 'processes']],

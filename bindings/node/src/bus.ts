@@ -1,5 +1,6 @@
 import { type ConsumerOptions, RunningConsumer, handlerName } from './consumer.js';
 import type { ManipuladorEvento } from './delivery.js';
+import type { Handler } from './dispatcher.js';
 import {
   type ConsultarEventosDto,
   type ConsumerState,
@@ -35,6 +36,14 @@ export interface Audited {
   reason: string;
 }
 
+export interface SubscribeOptions {
+  /**
+   * Runs the handler in the asynchronous context of the publish, and so in its ambient transaction if it has one.
+   * Default: true, and false for the decorator.
+   */
+  inheritContext?: boolean;
+}
+
 export interface Health {
   status: 'up' | 'down';
   /** Why it is down, or what was lost. */
@@ -49,7 +58,9 @@ export interface Health {
 const REPLAY_EVENTS_MAX = 100_000;
 const IDLE_POLL_MAX_MS = 20;
 const KAFKA_JOIN_WAIT_MS = 10_000;
+const CONSUMER_START_WAIT_MS = 10_000;
 
+const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = { inheritContext: true };
 const AUDITED: OptionNames<Audited> = { user: true, reason: true };
 const EVENT_FILTERS: OptionNames<ConsultarEventosDto> = {
   tipo: true,
@@ -175,20 +186,42 @@ export class EventBus {
    * A colony's handlers run one at a time, in sequence order. A crash loses what was not delivered; consume() does not.
    * A colony that the Kafka settings list gets all services' events instead: durably, redacted, and in order per key.
    */
-  inscrever<T extends string>(tipo: T, colonia: string, manipulador: ManipuladorEvento<PayloadOf<T>>): void {
+  inscrever<T extends string>(
+    tipo: T,
+    colonia: string,
+    manipulador: ManipuladorEvento<PayloadOf<T>>,
+    options?: SubscribeOptions,
+  ): void {
+    this.addSubscriber(tipo, colonia, manipulador, options ?? {});
+  }
+
+  /** @internal While `starting` returns a promise, deliveries wait for it. */
+  addSubscriber(
+    tipo: string,
+    colonia: string,
+    manipulador: Handler,
+    options: SubscribeOptions,
+    starting?: () => Promise<void> | undefined,
+  ): void {
+    refuseUnknownOptions('inscrever', options, SUBSCRIBE_OPTIONS);
     requireText('tipo', tipo);
     requireText('colonia', colonia);
     if (typeof manipulador !== 'function') throw invalidArgument('the handler must be a function');
     if (this.#session.isFedFromKafka(colonia, tipo)) {
-      this.#kafka.add(colonia, tipo, manipulador);
-      if (!this.bootstrapping) void Promise.resolve().then(() => this.startKafka()).catch(() => undefined);
+      const later: Handler = (event, delivery) =>
+        starting?.()?.then(() => manipulador(event, delivery)) ?? manipulador(event, delivery);
+      this.#kafka.add(colonia, tipo, Object.defineProperty(later, 'name', { value: manipulador.name }));
+      if (!this.bootstrapping)
+        void Promise.resolve()
+          .then(() => this.startKafka())
+          .catch(() => undefined);
       return;
     }
     this.#session.register(
       'subscribe',
       { tipo, colonia, name: handlerName(manipulador) },
       {
-        inheritsContext: true,
+        inheritsContext: options.inheritContext ?? true,
         read(parsed) {
           const event = parsed as EventoConsultado;
           return {
@@ -198,11 +231,40 @@ export class EventBus {
             eventId: event.event_id,
             correlationId: event.correlacao_id,
             tracestate: event.tracestate,
+            notBefore: starting?.(),
           };
         },
       },
     );
+    if (!this.#session.subscribedTypes.has(tipo) && !this.bootstrapping) void this.#warnOfUnknownType(tipo);
     this.#session.subscribedTypes.add(tipo);
+  }
+
+  /** Not an error, since the type may be registered later. */
+  async #warnOfUnknownType(tipo: string): Promise<void> {
+    if (await this.#session.job('isKnownType', { tipo }).catch(() => true)) return;
+    const message = `the type ${JSON.stringify(tipo)} is not registered, so its subscribers get nothing: check its spelling, or register it`;
+    this.#session.warnOnce('subscriber.type_unknown', message, { tipo });
+  }
+
+  /** @internal Ends an application's start. A consumer that is slow to start does not hold the application back. */
+  async startConsumers(all: ConsumerOptions[]): Promise<void> {
+    const consumers = all.map((options) => this.#track(new RunningConsumer(this.#session, options)));
+    const started = async (consumer: RunningConsumer): Promise<void> => {
+      if (
+        await within(
+          CONSUMER_START_WAIT_MS,
+          consumer.started().then(() => true),
+        )
+      )
+        return;
+      this.#session.warnOnce(
+        'consumer.start_slow',
+        `${consumer.name} still waits for its store or its Kafka group; the application starts without it`,
+      );
+    };
+    const types = [...this.#session.subscribedTypes];
+    await Promise.all([...consumers.map(started), ...types.map((tipo) => this.#warnOfUnknownType(tipo))]);
   }
 
   /** Returns one page of the log, in sequence order. */

@@ -21,7 +21,7 @@ export interface ConsumerOptions<T extends string = string> {
    * one cursor move, all of which a crash can repeat; default 1.
    */
   batchSize?: number;
-  /** Where a new cursor starts: 'now' (default), 'start', or after a sequence number. Existing cursors stay. */
+  /** Where a new cursor starts: 'now' (default), 'start', or at a sequence number. Existing cursors stay. */
   from?: 'now' | 'start' | number | bigint;
   /** An event that is not 'completo', even with its sealed fields, becomes a dead letter. Lasts until the bus is closed. */
   requireFullPayload?: boolean;

@@ -126,7 +126,9 @@ function callHandler({ subject: { handler, value }, delivery }: Task): unknown {
 }
 
 function callWithHook(task: Task): unknown {
-  return task.hook === undefined ? callHandler(task) : completeAround(task.hook, task.delivery, () => callHandler(task));
+  return task.hook === undefined
+    ? callHandler(task)
+    : completeAround(task.hook, task.delivery, () => callHandler(task));
 }
 
 function call(task: Task): unknown {

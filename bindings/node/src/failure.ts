@@ -43,7 +43,7 @@ function describe(thrown: unknown): Arguments {
   if (!isObject(thrown)) return failure;
   const { stack, code, permanent } = thrown;
   const stacks = typeof stack === 'string' ? [stack] : [];
-  for (let cause = thrown.cause; stacks.length <= CAUSES_MAX && typeof (cause as Error)?.stack === 'string'; ) {
+  for (let cause = thrown.cause; stacks.length <= CAUSES_MAX && typeof (cause as Error)?.stack === 'string';) {
     stacks.push(`Caused by: ${(cause as Error).stack}`);
     cause = (cause as Error).cause;
   }

@@ -1,6 +1,13 @@
-export { type Audited, EventBus, type Health, openBus } from './bus.js';
+export { type Audited, EventBus, type Health, type SubscribeOptions, openBus } from './bus.js';
 export type { ConsumerOptions } from './consumer.js';
-export { type AroundDelivery, type Delivery, type ManipuladorEvento, type Query, currentDelivery, outsideDelivery } from './delivery.js';
+export {
+  type AroundDelivery,
+  type Delivery,
+  type ManipuladorEvento,
+  type Query,
+  currentDelivery,
+  outsideDelivery,
+} from './delivery.js';
 export type {
   ConsultarEventosDto,
   ConsumerState,

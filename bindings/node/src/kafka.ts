@@ -1,8 +1,8 @@
 // Kafka between services: the settings, and subscriptions that are fed from a consumer group.
 import type { ConsumerOptions } from './consumer.js';
-import type { Delivery } from './delivery.js';
 import type { Handler } from './dispatcher.js';
 import { TrilhaError } from './errors.js';
+import { fanOut } from './fan-out.js';
 
 type Start = 'start' | 'end' | number;
 
@@ -58,26 +58,12 @@ export class KafkaSubscriptions {
     const waiting = [...this.#colonies].filter(([colonia]) => !this.#started.has(colonia));
     return waiting.map(([colonia, types]) => {
       this.#started.add(colonia);
-      // As on the log, a handler that fails does not keep the event from the others.
-      const handler = async (event: { tipo: string }, delivery: Delivery): Promise<void> => {
-        const failures: unknown[] = [];
-        for (const each of types.get(event.tipo) ?? []) {
-          try {
-            await each(event as never, delivery);
-          } catch (thrown) {
-            failures.push(thrown);
-          }
-        }
-        if (failures.length > 0) throw failures[0];
+      return {
+        colonia,
+        grupo: 'inscrever',
+        tipos: [...types.keys()],
+        handler: fanOut(types) as ConsumerOptions['handler'],
       };
-      const names = new Set(
-        [...types.values()]
-          .flat()
-          .map((each) => each.name)
-          .filter(Boolean),
-      );
-      Object.defineProperty(handler, 'name', { value: [...names].join(', ') });
-      return { colonia, grupo: 'inscrever', tipos: [...types.keys()], handler };
     });
   }
 }

@@ -132,12 +132,15 @@ function loadError(cause: unknown): TrilhaError {
 
 /** The folder of the prebuilt addons. A bundle has no way to find it. */
 function prebuilds(): string {
-  const unusable = (message: string): TrilhaError => new TrilhaError({ code: 'ADDON_UNUSABLE', kind: 'unsupported', message });
+  const unusable = (message: string): TrilhaError =>
+    new TrilhaError({ code: 'ADDON_UNUSABLE', kind: 'unsupported', message });
   if (process.platform !== 'linux')
-    throw unusable(`Trilha's addon runs only on Linux, and this is ${process.platform}: use a Linux container, or mock the bus`);
+    throw unusable(
+      `Trilha's addon runs only on Linux, and this is ${process.platform}: use a Linux container, or mock the bus`,
+    );
   if (typeof __filename !== 'string' || !__filename.endsWith('/dist/src/native.js')) {
     throw unusable(
-      "the package trilha was bundled, so its addon cannot be found: keep it external (esbuild: --external:trilha; webpack: externals: [/^trilha(\\/|$)/]) and install it beside the bundle",
+      'the package trilha was bundled, so its addon cannot be found: keep it external (esbuild: --external:trilha; webpack: externals: [/^trilha(\\/|$)/]) and install it beside the bundle',
     );
   }
   return join(__dirname, '../../prebuilds');

@@ -115,7 +115,8 @@ const LEASE_BEYOND_TIMEOUT_MS = 20_000;
 /** @internal The database of an outbox. */
 export function outboxUrl(session: Session, location: OutboxLocation): string {
   if (Object.hasOwn(location, 'url') && location.url === undefined) {
-    const message = "an outbox's url is undefined, so the bus's store is used: set the variable that it comes from, or leave the option out";
+    const message =
+      "an outbox's url is undefined, so the bus's store is used: set the variable that it comes from, or leave the option out";
     if (session.test.outboxUrl === undefined) session.warnOnce('outbox.url_undefined', message);
   }
   return location.url ?? session.test.outboxUrl ?? session.store;
@@ -193,7 +194,11 @@ export class RunningRelay extends RunningWorker implements Relay {
     // A role with only the relay's duty may not list workers.
     const served = (await this.#list('served').catch(() => [])).flatMap((names) => names.split(', '));
     for (const destination of others.filter((other) => !served.includes(other)))
-      warn('relay.handler_missing', destination, 'has a route but no handler here: its messages wait for a relay that has one');
+      warn(
+        'relay.handler_missing',
+        destination,
+        'has a route but no handler here: its messages wait for a relay that has one',
+      );
   }
 
   wake(): void {

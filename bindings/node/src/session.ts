@@ -44,9 +44,24 @@ const WARNINGS_MAX = 1000;
 
 /** Those of a stored event are included, so that one can be published again. */
 const EVENT_MEMBERS: OptionNames<PublicarEventoDto & EventoConsultado> = {
-  tipo: true, payload: true, origem: true, event_id: true, versao_schema: true, timestamp: true, correlacao_id: true,
-  tenant_id: true, company_id: true, aggregate_type: true, aggregate_key: true, aggregate_sequence: true, causation_id: true,
-  traceparent: true, tracestate: true, sequence_number: true, criado_em: true, payload_estado: true,
+  tipo: true,
+  payload: true,
+  origem: true,
+  event_id: true,
+  versao_schema: true,
+  timestamp: true,
+  correlacao_id: true,
+  tenant_id: true,
+  company_id: true,
+  aggregate_type: true,
+  aggregate_key: true,
+  aggregate_sequence: true,
+  causation_id: true,
+  traceparent: true,
+  tracestate: true,
+  sequence_number: true,
+  criado_em: true,
+  payload_estado: true,
 };
 
 /** A subscription, consumer or relay. */
@@ -419,7 +434,8 @@ export class Session implements Acknowledger {
     try {
       if (error !== undefined) throw parseError(error);
       let value: unknown;
-      if (publishing !== undefined) value = withToJson({ ...eventOf(publishing, json), payload: copyJson(publishing.payload) });
+      if (publishing !== undefined)
+        value = withToJson({ ...eventOf(publishing, json), payload: copyJson(publishing.payload) });
       else value = live ? reviveEvent(JSON.parse(json as string)) : JSON.parse(json as string);
       return (this.#receivers.get(token) as Receiver).read(value);
     } catch (thrown) {

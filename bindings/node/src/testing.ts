@@ -25,7 +25,8 @@ export function testBusOptions(given: TestBusOptions = {}): BusOptions {
   const { outboxUrl, retryDelayMs, now: clock, ...options } = given;
   if (Object.hasOwn(given, 'outboxUrl') && !outboxUrl)
     throw invalidArgument('outboxUrl is undefined or empty: set the variable that it comes from');
-  if (checkMilliseconds('retryDelayMs', retryDelayMs ?? 1) === 0) throw invalidArgument('retryDelayMs must be at least 1');
+  if (checkMilliseconds('retryDelayMs', retryDelayMs ?? 1) === 0)
+    throw invalidArgument('retryDelayMs must be at least 1');
   if (typeof (clock ?? Function) !== 'function') throw invalidArgument('now must be a function that returns a Date');
   const settings: TestSettings = { outboxUrl, retryDelayMs, now: clock };
   const keys = options.keyring === undefined ? `test:${randomBytes(32).toString('base64')}` : undefined;

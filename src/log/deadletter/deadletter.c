@@ -255,7 +255,8 @@ static trilha_status list_pages(trilha_deadletter *d, const trilha_dead_letters_
   int64_t after = filter->after_id;
   do {
     const size_t before = g->count;
-    status = d->store->delivery->dead_letters_list(d->store, &compiled, after, limit, deadline(), gather_letter, g, err);
+    status =
+        d->store->delivery->dead_letters_list(d->store, &compiled, after, limit, deadline(), gather_letter, g, err);
     after = (int64_t)(g->count - before) == limit ? g->letters[g->count - 1].id : 0;
   } while (status == TRILHA_OK && all_pages && after != 0);
   if (status != TRILHA_OK) {

@@ -1,7 +1,9 @@
 import { ConfigurableModuleBuilder, Global, Module } from '@nestjs/common';
+import { ModulesContainer } from '@nestjs/core';
 import type { BusOptions } from '../options.js';
 import { EventBusHealthIndicator } from './event-bus.health.js';
 import { EventBusService } from './event-bus.service.js';
+import { EventBusFirstModule, EventBusLastModule } from './lifecycle.js';
 
 const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<BusOptions>({
   moduleName: 'EventBus',
@@ -16,11 +18,12 @@ export const EVENT_BUS_OPTIONS = MODULE_OPTIONS_TOKEN;
 /** Import it once, with forRoot() or forRootAsync(); every module can then inject EventBusService. */
 @Global()
 @Module({
+  imports: [EventBusFirstModule, EventBusLastModule],
   providers: [
     {
       provide: EventBusService,
-      inject: [MODULE_OPTIONS_TOKEN],
-      useFactory: (options: BusOptions) => EventBusService.open(options),
+      inject: [MODULE_OPTIONS_TOKEN, ModulesContainer],
+      useFactory: (options: BusOptions, modules: ModulesContainer) => EventBusService.open(options, modules),
     },
     EventBusHealthIndicator,
   ],

@@ -5,21 +5,37 @@ import {
   type OnApplicationShutdown,
   type OnModuleDestroy,
 } from '@nestjs/common';
+import type { ModulesContainer } from '@nestjs/core';
 import { EventBus } from '../bus.js';
+import type { ConsumerOptions } from '../consumer.js';
+import { type TrilhaError, invalidArgument } from '../errors.js';
 import { type BusOptions, type Diagnostic, formatDiagnostic } from '../options.js';
 import { Session } from '../session.js';
+import { now } from '../timers.js';
+import type { Worker } from '../worker.js';
+import { DeclaredHandlers } from './declared-handlers.js';
 
 const METHODS = { debug: 'debug', info: 'log', warn: 'warn', error: 'error' } as const;
+
+/** The steps of a shutdown share one `shutdownTimeoutMs`. Each may use this part of what is left. */
+const SHARES = { destroy: 0.5, beforeShutdown: 0.25, shutdown: 0.9 };
 
 /** The application's bus. EventBusModule opens it, and closes it with the application. */
 export class EventBusService
   extends EventBus
   implements OnApplicationBootstrap, OnModuleDestroy, BeforeApplicationShutdown, OnApplicationShutdown
 {
+  /** @internal */
+  declared!: DeclaredHandlers;
   #budgetMs = 0;
+  readonly #drained = new Set<keyof typeof SHARES>();
+  /** While the application starts: the first sequence number that it can have published. */
+  #firstSequence: bigint | undefined;
 
   /** @internal */
-  static async open(options: BusOptions): Promise<EventBusService> {
+  static async open(options: BusOptions, modules: ModulesContainer): Promise<EventBusService> {
+    if (typeof options !== 'object' || options === null)
+      throw invalidArgument('EventBusModule needs an object of options, from forRoot() or from its factory');
     const nest = new Logger('EventBus');
     const logger =
       options.logger ?? ((diagnostic: Diagnostic) => nest[METHODS[diagnostic.level]](formatDiagnostic(diagnostic)));
@@ -27,7 +43,40 @@ export class EventBusService
     const service = new EventBusService(session);
     service.#budgetMs = session.shutdownTimeoutMs;
     service.bootstrapping = true;
+    try {
+      service.#firstSequence = await service.obterMaiorSequence().then(
+        (last) => last + 1n,
+        (error: TrilhaError) => {
+          if (error.kind !== 'denied') throw error;
+          return undefined; // a role that may only publish has no consumers
+        },
+      );
+      service.declared = new DeclaredHandlers(service, modules);
+    } catch (error) {
+      await service.close();
+      throw error;
+    }
     return service;
+  }
+
+  /** @internal False for a mock. */
+  static isOpened(value: unknown): value is EventBusService {
+    return typeof value === 'object' && value !== null && #budgetMs in value;
+  }
+
+  /** A new cursor that is created while the application starts begins before everything that it has published. */
+  override consume<T extends string>(options: ConsumerOptions<T>): Promise<Worker> {
+    return super.consume(this.#withDefaults(options));
+  }
+
+  #withDefaults<T extends string>(options: ConsumerOptions<T>): ConsumerOptions<T> {
+    const { colonia, tipos, from } = options ?? {};
+    // consume() refuses what is wrong here.
+    if (typeof colonia !== 'string' || typeof tipos?.[0] !== 'string' || this.session.closing) return options;
+    return {
+      ...options,
+      from: from ?? (this.session.isFedFromKafka(colonia, tipos[0]) ? undefined : this.#firstSequence),
+    };
   }
 
   /** Every onModuleInit() has run, so each colony's types are known. */
@@ -35,21 +84,35 @@ export class EventBusService
     return this.startKafka();
   }
 
-  /** All waiting for handlers during a shutdown shares one `shutdownTimeoutMs`, and each step leaves half of it to the next. */
-  async #drain(): Promise<void> {
-    const began = performance.now();
-    await this.quiesce(this.#budgetMs / 2);
-    this.#budgetMs = Math.max(0, Math.floor(this.#budgetMs - (performance.now() - began)));
+  /** @internal Every onApplicationBootstrap() has run. */
+  async start(): Promise<void> {
+    try {
+      const consumers = this.declared.start().map((options) => this.#withDefaults(options));
+      this.#firstSequence = undefined;
+      await this.startConsumers(consumers);
+    } catch (error) {
+      await this.drain('destroy'); // an application that did not start must hold no lease
+      throw error;
+    }
   }
 
-  /** The HTTP server still answers at this point, so publishing must keep working. */
+  /** @internal Publishing keeps working. */
+  async drain(step: keyof typeof SHARES): Promise<void> {
+    if (this.#drained.has(step) || this.session.closing) return;
+    this.#drained.add(step);
+    this.declared.stop();
+    const began = now();
+    await this.quiesce(this.#budgetMs * SHARES[step]);
+    this.#budgetMs = Math.max(0, Math.floor(this.#budgetMs - (now() - began)));
+  }
+
   onModuleDestroy(): Promise<void> {
-    return this.#drain();
+    return this.drain('destroy');
   }
 
   /** Delivers what other providers published in their onModuleDestroy(). */
   beforeApplicationShutdown(): Promise<void> {
-    return this.#drain();
+    return this.drain('beforeShutdown');
   }
 
   onApplicationShutdown(): Promise<void> {

@@ -98,7 +98,10 @@ function unknownLibrary(): TrilhaError {
 }
 
 function libraryOf(value: Shapes): 'prisma' | 'typeorm' | 'drizzle' | 'pg' {
-  if (typeof value === 'function' || [value?.fork, value?.getQueryInterface].some((method) => typeof method === 'function'))
+  if (
+    typeof value === 'function' ||
+    [value?.fork, value?.getQueryInterface].some((method) => typeof method === 'function')
+  )
     throw unknownLibrary();
   if (typeof value?.$queryRawUnsafe === 'function') return 'prisma';
   if ((value?.createQueryBuilder ?? value?.isTransactionActive) !== undefined) return 'typeorm';

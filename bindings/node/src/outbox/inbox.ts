@@ -101,7 +101,11 @@ export class Inbox<D extends object> {
   }
 
   /** The same in your open transaction. Roll back if it rejects; commit after 'conflict', so that operators see it. */
-  async accept<R>(tx: QueryFunction | object, message: InboxMessage, effect: () => R | PromiseLike<R>): Promise<InboxResult<R>> {
+  async accept<R>(
+    tx: QueryFunction | object,
+    message: InboxMessage,
+    effect: () => R | PromiseLike<R>,
+  ): Promise<InboxResult<R>> {
     const values = this.#values(message);
     const { outcome, result: stored } = await statement('the inbox', tx, this.#accept, values);
     if (outcome === 'duplicate') return { outcome, result: parseResult(stored) };

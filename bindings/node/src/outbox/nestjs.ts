@@ -1,17 +1,20 @@
-import {
-  ConfigurableModuleBuilder,
-  Inject,
-  Injectable,
-  Module,
-  type OnApplicationBootstrap,
-  SetMetadata,
-} from '@nestjs/common';
-import { DiscoveryModule, DiscoveryService, MetadataScanner, Reflector } from '@nestjs/core';
+import { ConfigurableModuleBuilder, Inject, Injectable, Module, type OnApplicationBootstrap } from '@nestjs/common';
+import { ModulesContainer } from '@nestjs/core';
+import { completionOf } from '../completion.js';
 import { invalidArgument } from '../errors.js';
 import { type OptionNames, refuseUnknownOptions } from '../native.js';
+import { declaring } from '../nestjs/decorators.js';
+import { handlersOfClasses, handlersOfValues, ofKind } from '../nestjs/discovery.js';
 import { EventBusService } from '../nestjs/event-bus.service.js';
-import { completionOf } from '../completion.js';
-import type { InstallOutboxOptions, OutboxHandler, RelayOptions } from '../relay.js';
+import {
+  type InstallOutboxOptions,
+  type OutboxHandler,
+  type OutboxLocation,
+  type RelayOptions,
+  RunningRelay,
+  outboxUrl,
+} from '../relay.js';
+import { within } from '../timers.js';
 import { Outbox, type OutboxOptions } from './outbox.js';
 import { withoutData } from './transaction.js';
 
@@ -26,6 +29,7 @@ export interface OutboxModuleOptions extends OutboxOptions {
   relay?: false | Omit<RelayOptions, 'schema' | 'url'>;
 }
 
+const ROUTE_CHECK_WAIT_MS = 2000;
 const OPTIONS: OptionNames<OutboxModuleOptions> = {
   schema: true,
   origin: true,
@@ -34,22 +38,12 @@ const OPTIONS: OptionNames<OutboxModuleOptions> = {
   install: true,
   relay: true,
 };
-const DESTINATION = 'trilha:outbox-destination';
-
-interface Target {
-  destination: string;
-  schema?: string;
-}
-
-function targetsOf(method: unknown): Target[] {
-  return new Reflector().get<Target[] | undefined>(DESTINATION, method as () => void) ?? [];
-}
 
 /** Makes a provider's method the handler of a destination; repeat it for more. With several outboxes, `schema` says whose. */
-export const OnOutboxMessage =
-  (destination: string, schema?: string): MethodDecorator =>
-  (target, name, descriptor) =>
-    SetMetadata(DESTINATION, [...targetsOf(descriptor.value), { destination, schema }])(target, name, descriptor);
+export const OnOutboxMessage = (destination: string, schema?: string): MethodDecorator => {
+  if (typeof destination !== 'string') throw invalidArgument("@OnOutboxMessage() takes a destination's name");
+  return declaring('OnOutboxMessage', { kind: 'outbox', destination, schema });
+};
 
 const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<OutboxModuleOptions>({
   moduleName: 'Outbox',
@@ -58,11 +52,32 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
   .setExtras({ isGlobal: false }, (definition, { isGlobal }) => ({ ...definition, global: isGlobal }))
   .build();
 
+/** Keeps the difference between a `url` that is absent and one that is undefined. */
+function locationOf(options: OutboxModuleOptions): Pick<OutboxLocation, 'url'> {
+  return Object.hasOwn(options, 'url') ? { url: options.url } : {};
+}
+
+function attach(outbox: Outbox, options: OutboxModuleOptions, { session, declared }: EventBusService): void {
+  declared.outboxSchemas.add(options.schema);
+  const unreachable = options.relay !== false && /^sqlite:/.test(outboxUrl(session, locationOf(options)));
+  outbox.prepare = (message) => {
+    if (unreachable) {
+      const problem = `enqueue() writes to PostgreSQL, but the relay of ${options.schema} reads the bus's SQLite store and never gets these messages`;
+      session.warnOnce(
+        'outbox.database_differs',
+        `${problem}: give OutboxModule a url, or testBusOptions() an outboxUrl`,
+      );
+    }
+    return { ...message, occurred_at: message.occurred_at ?? session.test.now?.() };
+  };
+}
+
 async function createOutbox(options: OutboxModuleOptions, bus: EventBusService): Promise<Outbox> {
   refuseUnknownOptions('OutboxModule', options, OPTIONS);
-  const { schema, origin, tenant_id, url, install } = options;
+  const { schema, origin, tenant_id, install } = options;
   const outbox = new Outbox({ schema, origin, tenant_id });
-  if (install) await bus.installOutbox({ ...install, url, schema });
+  if (EventBusService.isOpened(bus)) attach(outbox, options, bus);
+  if (install) await bus.installOutbox({ ...install, ...locationOf(options), schema });
   return outbox;
 }
 
@@ -73,11 +88,11 @@ class RelayStarter implements OnApplicationBootstrap {
     @Inject(MODULE_OPTIONS_TOKEN) private readonly options: OutboxModuleOptions,
     private readonly outbox: Outbox,
     private readonly bus: EventBusService,
-    private readonly discovery: DiscoveryService,
+    private readonly modules: ModulesContainer,
   ) {}
 
-  onApplicationBootstrap(): void {
-    const { relay, url } = this.options;
+  async onApplicationBootstrap(): Promise<void> {
+    const { relay } = this.options;
     if (relay === false) return;
     const handlers = new Map(Object.entries(relay?.handlers ?? {}));
     for (const [destination, handler] of this.#decoratedHandlers()) {
@@ -92,33 +107,25 @@ class RelayStarter implements OnApplicationBootstrap {
         'the relay has no destination: add an @OnOutboxMessage() method or relay.busDestination, or set relay: false',
       );
     }
-    this.outbox.startRelay(this.bus, { ...relay, url, handlers: Object.fromEntries(handlers) });
+    const running = this.outbox.startRelay(this.bus, {
+      ...relay,
+      ...locationOf(this.options),
+      handlers: Object.fromEntries(handlers),
+    });
+    // An outbox that is unreachable must not delay the start.
+    if (running instanceof RunningRelay) await within(ROUTE_CHECK_WAIT_MS, running.warnOfUnmatchedRoutes());
   }
 
-  *#decoratedHandlers(): Generator<[string, OutboxHandler]> {
-    const scanner = new MetadataScanner();
-    const seen = new Set<unknown>();
-    for (const wrapper of [...this.discovery.getProviders(), ...this.discovery.getControllers()]) {
-      const instance = wrapper.instance as Record<string, OutboxHandler> | null | undefined;
-      if (typeof instance !== 'object' || instance === null || seen.has(instance)) continue;
-      seen.add(instance);
-      const prototype = Object.getPrototypeOf(instance) as Record<string, OutboxHandler> | null;
-      for (const name of scanner.getAllMethodNames(prototype)) {
-        for (const { destination, schema } of prototype === null ? [] : targetsOf(prototype[name])) {
-          if ((schema ?? this.options.schema) !== this.options.schema) continue;
-          if (!wrapper.isDependencyTreeStatic() || wrapper.isTransient) {
-            throw invalidArgument(`the handler of '${destination}' must belong to a singleton provider`);
-          }
-          yield [destination, instance[name].bind(instance)];
-        }
-      }
-    }
+  #decoratedHandlers(): [string, OutboxHandler][] {
+    const { schema } = this.options;
+    return ofKind('outbox', [...handlersOfClasses(this.modules), ...handlersOfValues(this.modules)])
+      .filter(({ declaration }) => (declaration.schema ?? schema) === schema)
+      .map(({ declaration, handler }) => [declaration.destination, handler as OutboxHandler]);
   }
 }
 
 /** Provides Outbox and runs its relay. Import it with register() or registerAsync(), once for each outbox. It needs EventBusModule. */
 @Module({
-  imports: [DiscoveryModule],
   providers: [
     { provide: Outbox, inject: [MODULE_OPTIONS_TOKEN, EventBusService], useFactory: createOutbox },
     RelayStarter,

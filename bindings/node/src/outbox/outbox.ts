@@ -124,7 +124,10 @@ export class Outbox {
    *
    * Every failure aborts that transaction, so no row commits without its message.
    */
-  enqueue<T extends string, V extends string = '1.0.0'>(tx: QueryFunction | object, message: OutboxMessage<T, V>): Promise<Enqueued> {
+  enqueue<T extends string, V extends string = '1.0.0'>(
+    tx: QueryFunction | object,
+    message: OutboxMessage<T, V>,
+  ): Promise<Enqueued> {
     let watched: boolean;
     try {
       watched = wakeAfterCommit(tx, this.#wake);
@@ -138,7 +141,9 @@ export class Outbox {
     } catch (error) {
       refusal = error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw');
     }
-    const enqueued = statement('enqueue', tx, this.#sql, values, refusal).then((row) => withToJson({ message_id: row.id as string, aggregate_sequence: BigInt(row.sequence as string) }));
+    const enqueued = statement('enqueue', tx, this.#sql, values, refusal).then((row) =>
+      withToJson({ message_id: row.id as string, aggregate_sequence: BigInt(row.sequence as string) }),
+    );
     if (watched) enqueued.catch(() => undefined); // transaction() reports it
     return enqueued;
   }

@@ -1,0 +1,153 @@
+// Connects an application's decorated methods to its bus.
+import { isDeepStrictEqual } from 'node:util';
+import type { ModulesContainer } from '@nestjs/core';
+import { EventBus } from '../bus.js';
+import type { ConsumerOptions } from '../consumer.js';
+import type { Handler } from '../dispatcher.js';
+import { invalidArgument } from '../errors.js';
+import { fanOut } from '../fan-out.js';
+import {
+  type DeclaredHandler,
+  classOf,
+  handlersOfClasses,
+  handlersOfValues,
+  ofKind,
+  providersOf,
+} from './discovery.js';
+
+/** A colony's types have one lease and one order, so all methods of a colony and group share a consumer. */
+function sharedConsumer(members: DeclaredHandler<'consumer'>[]): ConsumerOptions {
+  const { colony } = members[0].declaration;
+  const options: Record<string, unknown> = {};
+  const handlers = new Map<string, Handler[]>();
+  for (const { declaration, handler } of members) {
+    for (const [name, value] of Object.entries(declaration.options).filter(([, given]) => given !== undefined)) {
+      if (name in options && !isDeepStrictEqual(options[name], value)) {
+        throw invalidArgument(
+          `${handler.name} and another method of the colony '${colony}' give '${name}' different values: they share one consumer, so agree on one, or give one method a group`,
+        );
+      }
+      options[name] = value;
+    }
+    for (const type of declaration.types) handlers.set(type, [...new Set([...(handlers.get(type) ?? []), handler])]);
+  }
+  const crowded = [...handlers.keys()].find((type) => handlers.get(type)?.length !== 1);
+  if (options.guarantee === 'atomic' && crowded !== undefined) {
+    throw invalidArgument(
+      `the atomic colony '${colony}' has several methods for '${crowded}', and only one can commit with its cursor: give each a colony`,
+    );
+  }
+  const { group, ...rest } = options;
+  const grupo = group as string | undefined;
+  return {
+    /*RETRY*/ ...rest,
+    colonia: colony,
+    grupo,
+    tipos: [...handlers.keys()],
+    handler: fanOut(handlers) as ConsumerOptions['handler'],
+  };
+}
+
+function consumersOf(all: DeclaredHandler<'consumer'>[]): ConsumerOptions[] {
+  const groups = new Map<string, DeclaredHandler<'consumer'>[]>();
+  const groupOfType = new Map<string, string>();
+  for (const member of all) {
+    const { colony, types, options } = member.declaration;
+    const key = JSON.stringify([colony, options.group ?? '']);
+    groups.set(key, [...(groups.get(key) ?? []), member]);
+    for (const type of types) {
+      const cursor = JSON.stringify([colony, type]);
+      if ((groupOfType.get(cursor) ?? key) !== key)
+        throw invalidArgument(
+          `two groups of the colony '${colony}' consume '${type}', which has one cursor: give each a colony`,
+        );
+      groupOfType.set(cursor, key);
+    }
+  }
+  return [...groups.values()].map(sharedConsumer);
+}
+
+/** @internal */
+export class DeclaredHandlers {
+  /** Of the application's OutboxModules. */
+  readonly outboxSchemas = new Set<string>();
+  readonly all: DeclaredHandler[] = [];
+  readonly #bus: EventBus;
+  readonly #modules: ModulesContainer;
+  /** Until the application has started. Subscribers' deliveries wait for it. */
+  #starting: Promise<void> | undefined;
+  #started!: () => void;
+  #failed!: (error: Error) => void;
+
+  /** Subscribes before any provider has the bus, so that no publish is missed. */
+  constructor(bus: EventBus, modules: ModulesContainer) {
+    this.#bus = bus;
+    this.#modules = modules;
+    this.#starting = new Promise((resolve, reject) => ([this.#started, this.#failed] = [resolve, reject]));
+    this.#starting.catch(() => undefined);
+    this.#add(handlersOfClasses(modules));
+  }
+
+  /** Call it when all providers exist. */
+  addValues(): void {
+    this.#add(handlersOfValues(this.#modules));
+  }
+
+  #add(found: DeclaredHandler[]): void {
+    this.all.push(...found);
+    const subscribed = new Map<Handler, Set<string>>();
+    for (const { declaration, handler } of ofKind('subscriber', found)) {
+      const { types, colony, options } = declaration;
+      const own = subscribed.get(handler) ?? new Set();
+      subscribed.set(handler, own);
+      const settings = { ...options, /*RETRY2*/ inheritContext: options.inheritContext ?? false };
+      for (const type of types) {
+        const key = JSON.stringify([colony, type]);
+        if (!own.has(key)) this.#bus.addSubscriber(type, colony, handler, settings, () => this.#starting);
+        own.add(key);
+      }
+    }
+  }
+
+  /** Lets the subscribers run, and returns the consumers to start. */
+  start(): ConsumerOptions[] {
+    const consumers = consumersOf(ofKind('consumer', this.all));
+    this.#warnOfMistakes();
+    this.#started();
+    this.#starting = undefined;
+    return consumers;
+  }
+
+  /** After a failed start, the waiting deliveries become dead letters at once. */
+  stop(): void {
+    this.#failed(Object.assign(new Error('the application closed before it had started'), { permanent: true }));
+  }
+
+  #warnOfMistakes(): void {
+    const { session } = this.#bus;
+    const handlersOf = new Map<object, Handler[]>();
+    for (const { declaration, handler } of this.all) {
+      const others = handlersOf.get(declaration) ?? [];
+      if (declaration.kind !== 'outbox' && others.some(({ name }) => name === handler.name)) {
+        const message = `${handler.name} gets each event twice, because its class is provided twice: provide it in one module, and export it`;
+        session.warnOnce('handler.duplicated', message);
+      }
+      handlersOf.set(declaration, [...others, handler]);
+    }
+    for (const { declaration, handler } of ofKind('outbox', this.all)) {
+      const { schema } = declaration;
+      if (schema === undefined ? this.outboxSchemas.size > 0 : this.outboxSchemas.has(schema)) continue;
+      const missing = schema === undefined ? 'OutboxModule' : `OutboxModule with the schema '${schema}'`;
+      session.warnOnce('handler.unreachable', `${handler.name} is never called: the application has no ${missing}`);
+    }
+    for (const provider of providersOf(this.#modules)) {
+      const type = classOf(provider);
+      if (type === undefined || provider.isDependencyTreeStatic()) continue;
+      const hook = ['onModuleInit', 'onApplicationBootstrap'].find((name) => name in type.prototype);
+      const injected = (Reflect.getMetadata('design:paramtypes', type) ?? []) as { prototype?: unknown }[];
+      if (hook === undefined || !injected.some((parameter) => parameter?.prototype instanceof EventBus)) continue;
+      const message = `${type.name} is request-scoped, so Nest never calls its ${hook}(): declare its handlers with @Consume() or @Subscribe()`;
+      session.warnOnce('handler.unreachable', message);
+    }
+  }
+}

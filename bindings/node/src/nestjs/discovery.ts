@@ -1,0 +1,86 @@
+// Finds the decorated methods of an application's providers and controllers.
+import { type ContextId, ContextIdFactory, ModuleRef, type ModulesContainer } from '@nestjs/core';
+import type { InstanceWrapper } from '@nestjs/core/injector/instance-wrapper.js';
+import type { Delivery } from '../delivery.js';
+import type { Handler } from '../dispatcher.js';
+import { type Declaration, declarationsOf } from './decorators.js';
+
+/** @internal */
+export interface DeclaredHandler<Kind = Declaration['kind']> {
+  declaration: Extract<Declaration, { kind: Kind }>;
+  /** Named 'Class.method'. A method's declarations share it. */
+  handler: Handler;
+}
+
+type Instance = Record<string | symbol, Handler>;
+
+/** All handlers of a delivery share its request-scoped providers. */
+const contexts = new WeakMap<Delivery, ContextId>();
+
+/** @internal */
+export function providersOf(modules: ModulesContainer): InstanceWrapper[] {
+  return [...modules.values()].flatMap((module) => [...module.providers.values(), ...module.controllers.values()]);
+}
+
+/** @internal Of a provider that Nest constructs from a class. It is known before any instance exists. */
+export function classOf({ metatype, inject }: InstanceWrapper): (abstract new () => object) | undefined {
+  return typeof metatype === 'function' && !inject ? (metatype as abstract new () => object) : undefined;
+}
+
+function resolveFor(delivery: Delivery, provider: InstanceWrapper): Promise<Instance> {
+  const module = provider.host?.getProviderByKey<ModuleRef>(ModuleRef).instance as ModuleRef;
+  let context = contexts.get(delivery);
+  if (context === undefined) {
+    contexts.set(delivery, (context = ContextIdFactory.create()));
+    module.registerRequestByContextId(delivery, context);
+  }
+  return module.resolve(provider.token, context, { strict: true });
+}
+
+function handlerOf(provider: InstanceWrapper, className: string, name: string | symbol): Handler {
+  const handler: Handler = (subject, delivery) =>
+    provider.isDependencyTreeStatic() && !provider.isTransient
+      ? (provider.instance as Instance)[name](subject, delivery)
+      : resolveFor(delivery, provider).then((instance) => instance[name](subject, delivery));
+  return Object.defineProperty(handler, 'name', { value: `${className}.${String(name)}` });
+}
+
+/** As with Nest's own decorators, a method that overrides a decorated one needs the decorator again. */
+function handlersOf(provider: InstanceWrapper, prototype: object | null | undefined): DeclaredHandler[] {
+  const found: DeclaredHandler[] = [];
+  const seen = new Set<string | symbol>();
+  for (let own = prototype; own && own !== Object.prototype; own = Object.getPrototypeOf(own) as object | null) {
+    for (const name of Reflect.ownKeys(own).filter((key) => !seen.has(key))) {
+      seen.add(name);
+      const declarations = declarationsOf(own, name);
+      if (declarations.length === 0) continue;
+      const handler = handlerOf(provider, prototype?.constructor.name as string, name);
+      found.push(...declarations.map((declaration) => ({ declaration, handler })));
+    }
+  }
+  return found;
+}
+
+/** @internal Those of providers that Nest constructs from a class. */
+export function handlersOfClasses(modules: ModulesContainer): DeclaredHandler[] {
+  return providersOf(modules).flatMap((provider) =>
+    handlersOf(provider, classOf(provider)?.prototype as object | undefined),
+  );
+}
+
+/** @internal Those of values and of factories' results, once they exist. An instance with several tokens counts once. */
+export function handlersOfValues(modules: ModulesContainer): DeclaredHandler[] {
+  const providers = providersOf(modules);
+  const seen = new Set<unknown>(providers.filter(classOf).map(({ instance }) => instance));
+  return providers.flatMap((provider) => {
+    const instance: unknown = provider.instance;
+    if (provider.isAlias || typeof instance !== 'object' || instance === null || seen.has(instance)) return [];
+    seen.add(instance);
+    return handlersOf(provider, Object.getPrototypeOf(instance) as object | null);
+  });
+}
+
+/** @internal */
+export function ofKind<Kind extends Declaration['kind']>(kind: Kind, all: DeclaredHandler[]): DeclaredHandler<Kind>[] {
+  return all.filter(({ declaration }) => declaration.kind === kind) as unknown as DeclaredHandler<Kind>[];
+}

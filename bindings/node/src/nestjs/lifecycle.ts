@@ -1,0 +1,67 @@
+// Nest calls each lifecycle hook module by module, ordered by a module's distance from the root. The two modules here
+// set their own distance, so that their hooks run before and after all others, whatever the order of imports.
+import {
+  Module,
+  type OnApplicationBootstrap,
+  type OnApplicationShutdown,
+  type OnModuleDestroy,
+  type OnModuleInit,
+} from '@nestjs/common';
+import { ModulesContainer } from '@nestjs/core';
+import { invalidArgument } from '../errors.js';
+import { providersOf } from './discovery.js';
+import { EventBusService } from './event-bus.service.js';
+
+/** Nest 11 reversed the order of the shutdown hooks, so both modules have them, and the first call does the work. */
+abstract class OutermostModule implements OnModuleDestroy, OnApplicationShutdown {
+  readonly #modules: ModulesContainer;
+
+  protected constructor(modules: ModulesContainer, distance: number) {
+    this.#modules = modules;
+    for (const module of modules.values()) if (module.metatype === this.constructor) module.distance = distance;
+  }
+
+  /** None when a test has replaced the service with a mock. */
+  protected get buses(): EventBusService[] {
+    const instances = providersOf(this.#modules)
+      .filter(({ token }) => token === EventBusService)
+      .map(({ instance }): unknown => instance);
+    return [...new Set(instances)].filter((instance) => EventBusService.isOpened(instance));
+  }
+
+  async onModuleDestroy(): Promise<void> {
+    await Promise.all(this.buses.map((bus) => bus.drain('destroy')));
+  }
+
+  /** The HTTP server has answered its last request by now. */
+  async onApplicationShutdown(): Promise<void> {
+    await Promise.all(this.buses.map((bus) => bus.drain('shutdown')));
+  }
+}
+
+/** @internal */
+@Module({})
+export class EventBusFirstModule extends OutermostModule implements OnModuleInit {
+  constructor(modules: ModulesContainer) {
+    super(modules, Infinity);
+  }
+
+  onModuleInit(): void {
+    const { buses } = this;
+    for (const bus of buses) bus.declared.addValues();
+    if (buses.length > 1 && buses[0].declared.all.some(({ declaration }) => declaration.kind !== 'outbox'))
+      throw invalidArgument('@Consume() and @Subscribe() need one bus: import EventBusModule.forRoot() only once');
+  }
+}
+
+/** @internal */
+@Module({})
+export class EventBusLastModule extends OutermostModule implements OnApplicationBootstrap {
+  constructor(modules: ModulesContainer) {
+    super(modules, -Infinity);
+  }
+
+  async onApplicationBootstrap(): Promise<void> {
+    await Promise.all(this.buses.map((bus) => bus.start()));
+  }
+}
