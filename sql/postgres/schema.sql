@@ -1331,7 +1331,18 @@ CREATE TABLE core.kafka_position (
     member text,
     attempt bigint DEFAULT 0 NOT NULL,
     in_kafka boolean DEFAULT false NOT NULL,
-    updated_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+    updated_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    cluster_id text,
+    anchor_offset bigint DEFAULT '-1'::integer NOT NULL,
+    anchor_hash bigint DEFAULT 0 NOT NULL,
+    anchor_end bigint DEFAULT 0 NOT NULL,
+    last_offset bigint DEFAULT '-1'::integer NOT NULL,
+    last_hash bigint DEFAULT 0 NOT NULL,
+    problem text,
+    lost_records bigint DEFAULT 0 NOT NULL,
+    moved_from bigint,
+    replay_until bigint DEFAULT 0 NOT NULL,
+    types_mark text
 );
 CREATE FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) RETURNS core.kafka_position
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1342,8 +1353,12 @@ DECLARE
 BEGIN
     INSERT INTO core.kafka_position (colonia, grupo, topic, part) VALUES (p_colonia, p_grupo, p_topic, p_part) ON CONFLICT DO NOTHING;
     SELECT * INTO before FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part) FOR UPDATE;
-    UPDATE core.kafka_position p SET token = greatest(p.token + 1, p_token), member = p_member
+    UPDATE core.kafka_position p SET token = greatest(p.token + 1, p_token), member = p_member, types_mark = substr(p_member, 21, 8)
     WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part);
+    IF before.types_mark <> substr(p_member, 21, 8) THEN
+        UPDATE core.kafka_type t SET next_offset = greatest(t.next_offset, before.next_offset), active = false
+        WHERE (t.colonia, t.grupo, t.topic, t.part) = (p_colonia, p_grupo, p_topic, p_part) AND t.active;
+    END IF;
     RETURN before;
 END
 $$;
@@ -1351,10 +1366,21 @@ CREATE FUNCTION core.kafka_confirm(p_receipt jsonb) RETURNS boolean
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
-    SELECT core.kafka_advance(r.colonia, r.grupo, r.topic, r.part, r.token, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.events, true)
-        IS NOT NULL
-    FROM jsonb_to_record(p_receipt) r (colonia text, grupo text, topic text, part bigint, token bigint, next_offset bigint, end_offset bigint,
-        record_us bigint, in_kafka boolean, events uuid[])
+    SELECT CASE WHEN r.anchors IS NULL
+        THEN core.kafka_advance(r.colonia, r.grupo, r.topic, r.part, r.token, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.events, true) IS NOT NULL
+        ELSE core.kafka_step(r.colonia, r.grupo, r.topic, r.part, r.token, r.from_offset, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.anchors,
+            r.events, r.sequences, true) END
+    FROM jsonb_to_record(p_receipt) r (colonia text, grupo text, topic text, part bigint, token bigint, from_offset bigint, next_offset bigint, end_offset bigint,
+        record_us bigint, in_kafka boolean, anchors bigint[], events uuid[], sequences bigint[])
+$$;
+CREATE FUNCTION core.kafka_inbox_name(p_colonia text, p_grupo text) RETURNS text
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RETURN CASE WHEN EXISTS (SELECT FROM core.kafka_colony c WHERE c.colonia = p_colonia AND c.inbox_grupo = p_grupo) THEN p_colonia
+        ELSE encode(sha256(convert_to(length(p_colonia) || ' ' || p_colonia || p_grupo, 'UTF8')), 'base64') END;
+END
 $$;
 CREATE FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) RETURNS void
     LANGUAGE sql SECURITY DEFINER
@@ -1363,6 +1389,12 @@ CREATE FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) R
     UPDATE core.kafka_position p SET end_offset = p_end, behind_since = coalesce(p.behind_since, clock_timestamp())
     WHERE (p.colonia, p.grupo, p.topic, p.part) IN (SELECT x.colonia, x.grupo, x.topic, x.part FROM core.kafka_position x
         WHERE x.topic = p_topic AND x.part = p_part AND x.end_offset < p_end FOR UPDATE SKIP LOCKED)
+$$;
+CREATE FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    UPDATE core.kafka_position p SET problem = p_problem WHERE (p.colonia, p.grupo) = (p_colonia, p_grupo) AND p.problem IS NULL
 $$;
 CREATE FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) RETURNS bigint
     LANGUAGE sql SECURITY DEFINER
@@ -1375,6 +1407,19 @@ CREATE FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s
             WHERE a.at < now() - p_set_aside_s * interval '1 second' ORDER BY a.at LIMIT p_limit FOR UPDATE SKIP LOCKED)) RETURNING 1)
     SELECT (SELECT count(*) FROM ids) + (SELECT count(*) FROM records)
 $$;
+CREATE FUNCTION core.kafka_purge_groups(p_colonia text, p_inbox_s bigint, p_limit bigint) RETURNS bigint
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    WITH names AS (SELECT array_agg(n) AS list FROM (SELECT DISTINCT p.grupo FROM core.kafka_position p WHERE p.colonia = p_colonia) g,
+            core.kafka_inbox_name(p_colonia, g.grupo) n WHERE n <> p_colonia),
+        ids AS (DELETE FROM core.kafka_inbox WHERE ctid = ANY (ARRAY(SELECT i.ctid FROM core.kafka_inbox i
+            WHERE (SELECT list IS NOT NULL FROM names) AND i.handled_at < now() - p_inbox_s * interval '1 second' AND i.colonia = ANY ((SELECT list FROM names)::text[])
+            ORDER BY i.handled_at LIMIT p_limit FOR UPDATE SKIP LOCKED)) RETURNING 1),
+        blocks AS (DELETE FROM core.kafka_handled WHERE ctid = ANY (ARRAY(SELECT h.ctid FROM core.kafka_handled h
+            WHERE h.colonia = p_colonia AND h.handled_at < now() - p_inbox_s * interval '1 second' ORDER BY h.handled_at LIMIT p_limit FOR UPDATE SKIP LOCKED)) RETURNING 1)
+    SELECT (SELECT count(*) FROM ids) + (SELECT count(*) FROM blocks)
+$$;
 CREATE FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_offsets bigint[]) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1384,12 +1429,99 @@ CREATE FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_of
     WHERE NOT EXISTS (SELECT FROM core.kafka_position p WHERE p.colonia = p_colonia AND p.grupo = p_grupo AND p.topic = p_topic)
     ON CONFLICT DO NOTHING
 $$;
+CREATE FUNCTION core.kafka_seed_types(p_colonia text, p_grupo text, p_topic text, p_group_mark text, p_types text[], p_group_offsets bigint[], p_type_offsets bigint[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    fresh boolean;
+BEGIN
+    INSERT INTO core.kafka_colony VALUES (p_colonia, p_grupo) ON CONFLICT DO NOTHING;
+    PERFORM FROM core.kafka_colony c WHERE c.colonia = p_colonia FOR UPDATE;
+    fresh := NOT EXISTS (SELECT FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic));
+    IF fresh THEN
+        DELETE FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic);
+    ELSIF NOT EXISTS (SELECT FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic) = (p_colonia, p_grupo, p_topic)) THEN
+        INSERT INTO core.kafka_type SELECT p_colonia, p_grupo, p_topic, p.part, t, 0, true
+        FROM core.kafka_position p, unnest(coalesce(
+            (SELECT array_agg(e.tipo) FROM core.kafka_earlier_type e WHERE (e.colonia, e.group_mark) = (p_colonia, p_group_mark)), p_types)) t
+        WHERE (p.colonia, p.grupo, p.topic) = (p_colonia, p_grupo, p_topic);
+    END IF;
+    INSERT INTO core.kafka_position (colonia, grupo, topic, part, next_offset, end_offset)
+    SELECT p_colonia, p_grupo, p_topic, o.n - 1, o.at * fresh::int, o.at * fresh::int FROM unnest(p_group_offsets) WITH ORDINALITY o (at, n)
+    WHERE NOT EXISTS (SELECT FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, o.n - 1))
+    ON CONFLICT DO NOTHING;
+    INSERT INTO core.kafka_type SELECT p_colonia, p_grupo, p_topic, o.n - 1, t, o.at, fresh
+    FROM unnest(CASE WHEN fresh THEN p_group_offsets ELSE p_type_offsets END) WITH ORDINALITY o (at, n), unnest(p_types) t
+    WHERE NOT EXISTS (SELECT FROM core.kafka_type x WHERE (x.colonia, x.grupo, x.topic, x.tipo) = (p_colonia, p_grupo, p_topic, t)) ON CONFLICT DO NOTHING;
+    RETURN fresh;
+END
+$$;
 CREATE FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
     INSERT INTO core.kafka_set_aside (colonia, topic, part, record_offset, code, reason) VALUES (p_colonia, p_topic, p_part, p_offset, p_code, p_reason)
     ON CONFLICT (colonia, topic, part, record_offset) DO UPDATE SET code = excluded.code, reason = excluded.reason, at = excluded.at
+$$;
+CREATE FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_attempt bigint, p_reset bigint, p_replay_until bigint, p_lost bigint, p_anchors bigint[], p_cluster text, p_problem text, p_types text[], p_offsets bigint[]) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    before bigint;
+BEGIN
+    SELECT p.next_offset INTO before FROM core.kafka_position p
+    WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) FOR UPDATE;
+    IF NOT FOUND THEN RETURN false; END IF;
+    UPDATE core.kafka_type t SET next_offset = coalesce(nullif(p_reset, -1), greatest(t.next_offset, before)), active = false
+    WHERE (t.colonia, t.grupo, t.topic, t.part) = (p_colonia, p_grupo, p_topic, p_part) AND (t.active OR p_reset >= 0);
+    INSERT INTO core.kafka_type SELECT p_colonia, p_grupo, p_topic, p_part, t.tipo, t.at, true FROM unnest(p_types, p_offsets) t (tipo, at)
+    ON CONFLICT ON CONSTRAINT kafka_type_pkey DO UPDATE SET next_offset = excluded.next_offset, active = true;
+    UPDATE core.kafka_position p SET next_offset = p_next, end_offset = greatest(p_end, p_next), attempt = p_attempt,
+        behind_since = CASE WHEN p_end > p_next THEN coalesce(p.behind_since, clock_timestamp()) END, updated_at = clock_timestamp(),
+        anchor_offset = p_anchors[1], anchor_hash = p_anchors[2], anchor_end = p_anchors[3], last_offset = p_anchors[4], last_hash = p_anchors[5],
+        cluster_id = p_cluster, problem = p_problem, lost_records = p_lost, moved_from = NULL, replay_until = p_replay_until
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part);
+    RETURN true;
+END
+$$;
+CREATE FUNCTION core.kafka_step(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_from bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_anchors bigint[], p_ids uuid[], p_sequences bigint[], p_strict boolean) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $$
+DECLARE
+    inbox text;
+    fresh bigint;
+BEGIN
+    UPDATE core.kafka_position p SET next_offset = p_next, end_offset = greatest(p_end, p_next), attempt = p_attempt, in_kafka = p_in_kafka,
+        behind_since = CASE WHEN p_end > p_next THEN coalesce(to_timestamp(nullif(p_record_us, 0) / 1e6), p.behind_since, clock_timestamp()) END,
+        member = CASE WHEN NOT p_release THEN p.member END, updated_at = clock_timestamp(),
+        anchor_offset = p_anchors[1], anchor_hash = p_anchors[2], anchor_end = p_anchors[3], last_offset = p_anchors[4], last_hash = p_anchors[5]
+    WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) AND p.next_offset >= p_from
+        AND (NOT p_strict OR p.next_offset < p_next OR (p.next_offset = p_next AND cardinality(p_ids) > 0 AND 0 >= ALL (p_sequences)));
+    IF NOT FOUND THEN RETURN false; END IF;
+    IF 0 < ANY (p_sequences) THEN
+        INSERT INTO core.kafka_handled (colonia, grupo, first_sequence, last_sequence, event_ids)
+        SELECT p_colonia, p_grupo, min(i.n), max(i.n), array_agg(i.id) FROM (SELECT unnest(p_ids), unnest(p_sequences)) i (id, n) WHERE i.n > 0 GROUP BY i.n / 1024;
+        IF 0 < ALL (p_sequences) THEN RETURN true; END IF;
+        p_ids := ARRAY(SELECT i.id FROM unnest(p_ids, p_sequences) i (id, n) WHERE i.n <= 0);
+    END IF;
+    IF cardinality(p_ids) = 0 THEN RETURN true; END IF;
+    inbox := core.kafka_inbox_name(p_colonia, p_grupo);
+    IF cardinality(p_ids) >= 32 THEN -- ON CONFLICT descends the index twice for each id, and repeats are rare; fewer are not worth a subtransaction
+        BEGIN
+            INSERT INTO core.kafka_inbox (event_id, colonia) SELECT i, inbox FROM unnest(p_ids) i ORDER BY i;
+            RETURN true;
+        EXCEPTION WHEN unique_violation THEN
+            IF p_strict THEN RETURN false; END IF;
+        END;
+    END IF;
+    INSERT INTO core.kafka_inbox (event_id, colonia) SELECT i, inbox FROM unnest(p_ids) i ORDER BY i ON CONFLICT DO NOTHING;
+    GET DIAGNOSTICS fresh = ROW_COUNT;
+    RETURN fresh = cardinality(p_ids) OR NOT p_strict;
+END
 $$;
 CREATE FUNCTION core.keep_event_key() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2754,6 +2886,16 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'kafka_set_record_aside(text, text, bigint, bigint, text, text)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_note_end(text, bigint, bigint)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'kafka_purge(text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('table', 'kafka_type', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'kafka_earlier_type', '', 'SELECT', ''),
+    ('table', 'kafka_colony', '', 'SELECT', ''),
+    ('table', 'kafka_handled', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'kafka_inbox_name(text, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_seed_types(text, text, text, text, text[], bigint[], bigint[])', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_start(text, text, text, bigint, bigint, bigint, bigint, bigint, bigint, bigint, bigint, bigint[], text, text, text[], bigint[])', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_step(text, text, text, bigint, bigint, bigint, bigint, bigint, bigint, bigint, boolean, boolean, bigint[], uuid[], bigint[], boolean)', 'writer,colony', 'EXECUTE', ''),
+    ('function', 'kafka_note_problem(text, text, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_purge_groups(text, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'trilha_migration', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'event_log', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'event_log', 'writer', 'INSERT', 'event_id,tipo,versao_schema,timestamp,origem,correlacao_id,payload,criado_em'),
@@ -3121,6 +3263,33 @@ CREATE TABLE core.identity_change (
     newest_at timestamp with time zone,
     provisional boolean DEFAULT false NOT NULL
 );
+CREATE TABLE core.kafka_colony (
+    colonia character varying(100) NOT NULL,
+    inbox_grupo character varying(100)
+);
+CREATE TABLE core.kafka_earlier_type (
+    colonia character varying(100) NOT NULL,
+    group_mark text NOT NULL,
+    tipo text NOT NULL
+);
+CREATE TABLE core.kafka_handled (
+    colonia character varying(100) NOT NULL COLLATE pg_catalog."C",
+    grupo character varying(100) NOT NULL COLLATE pg_catalog."C",
+    first_sequence bigint NOT NULL,
+    last_sequence bigint NOT NULL,
+    handled_at timestamp with time zone DEFAULT now() NOT NULL,
+    id bigint NOT NULL,
+    event_ids uuid[] NOT NULL
+);
+ALTER TABLE ONLY core.kafka_handled ALTER COLUMN event_ids SET STORAGE EXTERNAL;
+ALTER TABLE core.kafka_handled ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME core.kafka_handled_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
 CREATE TABLE core.kafka_inbox (
     event_id uuid NOT NULL,
     colonia character varying(100) NOT NULL COLLATE pg_catalog."C",
@@ -3134,6 +3303,15 @@ CREATE TABLE core.kafka_set_aside (
     code text NOT NULL,
     reason text NOT NULL,
     at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+);
+CREATE TABLE core.kafka_type (
+    colonia character varying(100) NOT NULL,
+    grupo character varying(100) NOT NULL,
+    topic text NOT NULL,
+    part bigint NOT NULL,
+    tipo text NOT NULL,
+    next_offset bigint NOT NULL,
+    active boolean NOT NULL
 );
 CREATE TABLE core.outbox_progress (
     aggregate_hash bigint NOT NULL,
@@ -3254,12 +3432,20 @@ ALTER TABLE ONLY core.handler_guarantee
     ADD CONSTRAINT handler_guarantee_pkey PRIMARY KEY (colonia, grupo);
 ALTER TABLE ONLY core.identity_change
     ADD CONSTRAINT identity_change_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY core.kafka_colony
+    ADD CONSTRAINT kafka_colony_pkey PRIMARY KEY (colonia);
+ALTER TABLE ONLY core.kafka_earlier_type
+    ADD CONSTRAINT kafka_earlier_type_pkey PRIMARY KEY (colonia, group_mark, tipo);
+ALTER TABLE ONLY core.kafka_handled
+    ADD CONSTRAINT kafka_handled_pkey PRIMARY KEY (colonia, grupo, last_sequence, first_sequence, id);
 ALTER TABLE ONLY core.kafka_inbox
     ADD CONSTRAINT kafka_inbox_pkey PRIMARY KEY (event_id, colonia);
 ALTER TABLE ONLY core.kafka_position
     ADD CONSTRAINT kafka_position_pkey PRIMARY KEY (colonia, grupo, topic, part);
 ALTER TABLE ONLY core.kafka_set_aside
     ADD CONSTRAINT kafka_set_aside_pkey PRIMARY KEY (colonia, topic, part, record_offset);
+ALTER TABLE ONLY core.kafka_type
+    ADD CONSTRAINT kafka_type_pkey PRIMARY KEY (colonia, grupo, topic, part, tipo);
 ALTER TABLE ONLY core.outbox_progress
     ADD CONSTRAINT outbox_progress_pkey PRIMARY KEY (aggregate_hash);
 ALTER TABLE ONLY core.registry_revision
@@ -3298,6 +3484,7 @@ CREATE INDEX event_log_timestamp_idx ON core.event_log USING btree ("timestamp")
 CREATE INDEX event_log_tipo_idx ON core.event_log USING btree (tipo);
 CREATE INDEX event_log_tipo_sequence_idx ON core.event_log USING btree (tipo, sequence_number);
 CREATE INDEX event_log_tipo_timestamp_idx ON core.event_log USING btree (tipo, "timestamp");
+CREATE INDEX kafka_handled_at_idx ON core.kafka_handled USING btree (colonia, handled_at);
 CREATE INDEX kafka_inbox_handled_idx ON core.kafka_inbox USING btree (handled_at);
 CREATE INDEX kafka_set_aside_at_idx ON core.kafka_set_aside USING btree (at);
 CREATE INDEX reprocess_request_request_idx ON core.reprocess_request USING btree (request);
@@ -3502,15 +3689,27 @@ GRANT SELECT ON TABLE core.kafka_position TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_confirm(p_receipt jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.kafka_inbox_name(p_colonia text, p_grupo text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_inbox_name(p_colonia text, p_grupo text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_operator;
 GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_purge_groups(p_colonia text, p_inbox_s bigint, p_limit bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_purge_groups(p_colonia text, p_inbox_s bigint, p_limit bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_offsets bigint[]) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_offsets bigint[]) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_seed_types(p_colonia text, p_grupo text, p_topic text, p_group_mark text, p_types text[], p_group_offsets bigint[], p_type_offsets bigint[]) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_seed_types(p_colonia text, p_grupo text, p_topic text, p_group_mark text, p_types text[], p_group_offsets bigint[], p_type_offsets bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_attempt bigint, p_reset bigint, p_replay_until bigint, p_lost bigint, p_anchors bigint[], p_cluster text, p_problem text, p_types text[], p_offsets bigint[]) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_attempt bigint, p_reset bigint, p_replay_until bigint, p_lost bigint, p_anchors bigint[], p_cluster text, p_problem text, p_types text[], p_offsets bigint[]) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_step(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_from bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_anchors bigint[], p_ids uuid[], p_sequences bigint[], p_strict boolean) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_step(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_from bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_anchors bigint[], p_ids uuid[], p_sequences bigint[], p_strict boolean) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.keep_event_key() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) TO trilha_writer;
@@ -3696,12 +3895,18 @@ GRANT USAGE ON SEQUENCE core.event_type_version_seq_seq TO trilha_writer;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_operator;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_reader;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_handled TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_handled TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_handled TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_inbox TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_inbox TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_inbox TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_type TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_type TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_type TO trilha_writer;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_operator;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_reader;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_writer;

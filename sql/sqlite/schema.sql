@@ -334,6 +334,18 @@ CREATE TABLE core_handler_guarantee (
     CONSTRAINT core_handler_guarantee_reason_given CHECK (guarantee <> 'best effort' OR because <> '')
 ) STRICT;
 
+CREATE TABLE core_kafka_colony (
+    colonia     TEXT PRIMARY KEY,
+    inbox_grupo TEXT
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE core_kafka_earlier_type (
+    colonia    TEXT NOT NULL,
+    group_mark TEXT NOT NULL,
+    tipo       TEXT NOT NULL,
+    PRIMARY KEY (colonia, group_mark, tipo)
+) STRICT, WITHOUT ROWID;
+
 CREATE TABLE core_kafka_inbox (
     event_id   BLOB NOT NULL,
     colonia    TEXT NOT NULL,
@@ -355,9 +367,17 @@ CREATE TABLE core_kafka_position (
     member          TEXT,                        -- the grupo of its holder's lease; NULL: released
     attempt         INTEGER NOT NULL DEFAULT 0,  -- recorded for the record at next_offset, after a crash
     in_kafka        INTEGER NOT NULL DEFAULT 0,  -- Kafka has had a committed offset too
-    updated_us      INTEGER NOT NULL,
+    updated_us      INTEGER NOT NULL, cluster_id TEXT, anchor_offset INTEGER NOT NULL DEFAULT -1, anchor_hash INTEGER NOT NULL DEFAULT 0, anchor_end INTEGER NOT NULL DEFAULT 0, last_offset INTEGER NOT NULL DEFAULT -1, last_hash INTEGER NOT NULL DEFAULT 0, problem TEXT, lost_records INTEGER NOT NULL DEFAULT 0, moved_from INTEGER, replay_until INTEGER NOT NULL DEFAULT 0, types_mark TEXT,
     PRIMARY KEY (colonia, grupo, topic, part)
 ) STRICT, WITHOUT ROWID;
+
+CREATE TRIGGER core_kafka_position_claimed AFTER UPDATE OF token ON core_kafka_position
+WHEN NEW.member IS NOT NULL AND substr(NEW.member, 21, 8) IS NOT OLD.types_mark
+BEGIN
+    UPDATE core_kafka_type SET next_offset = max(next_offset, OLD.next_offset), active = 0
+    WHERE colonia = NEW.colonia AND grupo = NEW.grupo AND topic = NEW.topic AND part = NEW.part AND active AND OLD.types_mark IS NOT NULL;
+    UPDATE core_kafka_position SET types_mark = substr(NEW.member, 21, 8) WHERE colonia = NEW.colonia AND grupo = NEW.grupo AND topic = NEW.topic AND part = NEW.part;
+END;
 
 CREATE TABLE core_kafka_set_aside (
     colonia       TEXT NOT NULL,
@@ -371,6 +391,17 @@ CREATE TABLE core_kafka_set_aside (
 ) STRICT;
 
 CREATE INDEX core_kafka_set_aside_at_idx ON core_kafka_set_aside (at_us);
+
+CREATE TABLE core_kafka_type (
+    colonia     TEXT NOT NULL,
+    grupo       TEXT NOT NULL,
+    topic       TEXT NOT NULL,
+    part        INTEGER NOT NULL,
+    tipo        TEXT NOT NULL,
+    next_offset INTEGER NOT NULL,
+    active      INTEGER NOT NULL,
+    PRIMARY KEY (colonia, grupo, topic, part, tipo)
+) STRICT, WITHOUT ROWID;
 
 CREATE VIEW core_log_attachment AS
 WITH RECURSIVE token (type, name, tbl_name, depth, previous, word, condition, rest, size) AS (
