@@ -1,7 +1,7 @@
 // The tarball, installed and used outside the checkout. TRILHA_TEST_GIT=1 also builds from a git URL, which takes minutes.
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { PACKAGE, scratch } from './fixture.js';
@@ -67,6 +67,18 @@ test('a missing system library is reported with its Debian package', () => {
     { TRILHA_NODE_ADDON: 'other.node' },
   );
   assert.equal(said, "LIBRARY_MISSING Trilha needs libutf8proc.so.0: install it (Debian's package libutf8proc2)\n");
+});
+
+test('the package excludes no platform and no version of an ORM, and explains where it cannot load', () => {
+  const { os, cpu, peerDependencies } = JSON.parse(readFileSync(join(app, 'node_modules/trilha/package.json'), 'utf8'));
+  const limited = Object.keys(peerDependencies).filter((name) => peerDependencies[name] !== '*');
+  assert.deepEqual([os, cpu, limited], [undefined, undefined, ['@nestjs/common', '@nestjs/core', '@opentelemetry/api']]);
+  const open = '.openBus().catch((error) => console.log(error.code, error.message))';
+  const darwin = `Object.defineProperty(process, 'platform', { value: 'darwin' }); require('trilha')${open}`;
+  assert.match(run(app, 'darwin.cjs', darwin), /^ADDON_UNUSABLE .*only on Linux, and this is darwin/);
+  // A bundle has the same code at another path.
+  cpSync(join(app, 'node_modules/trilha/dist/src'), join(app, 'bundle'), { recursive: true });
+  assert.match(run(app, 'bundled.cjs', `require('./bundle/index.js')${open}`), /^ADDON_UNUSABLE .*keep it external/);
 });
 
 if (process.env.TRILHA_TEST_GIT === '1') {
