@@ -314,15 +314,17 @@ for (const [name, open] of Object.entries(QUERY_LIBRARIES))
   test(`${name} enqueues, accepts and confirms in its own transaction through a query function`, async (t) => {
     const lib = await open(url);
     t.after(() => lib.close());
-    const key = randomUUID(), message_id = randomUUID();
+    const key = randomUUID(),
+      message_id = randomUUID();
     const insert = 'INSERT INTO effect VALUES ($1, 1)';
     const payload = { secret: SECRET, text: "it's $1 $$ ? \\? :name - \\ ç 😀" };
-    const place = (more: Partial<OutboxMessage>, undo = false) => lib.transaction(async (query) => {
-      await query(insert, [key]);
-      const enqueued = await outbox.enqueue(query, message(key, { payload, ...more }));
-      assert.ok(!undo, 'undone');
-      return JSON.stringify(enqueued);
-    });
+    const place = (more: Partial<OutboxMessage>, undo = false) =>
+      lib.transaction(async (query) => {
+        await query(insert, [key]);
+        const enqueued = await outbox.enqueue(query, message(key, { payload, ...more }));
+        assert.ok(!undo, 'undone');
+        return JSON.stringify(enqueued);
+      });
     await assert.rejects(place({}, true), /undone/);
     assert.equal(await place({ message_id }), JSON.stringify({ message_id, aggregate_sequence: '1' }));
     const { rows } = await pool.query("SELECT payload FROM shop.outbox_reveal($1, 1, 'test', 'test')", [message_id]);
@@ -331,21 +333,41 @@ for (const [name, open] of Object.entries(QUERY_LIBRARIES))
     await assert.rejects(place({ message_id }), safeError('MESSAGE_ID_TAKEN'));
     await assert.rejects(place({ payload: { SECRET, file: Buffer.alloc(2 ** 21) } }), safeError('MESSAGE_REFUSED'));
     await assert.rejects(outbox.enqueue(lib.outer, message(key)), safeError('NOT_IN_TRANSACTION'));
-    await assert.rejects(lib.transaction((_, own) => outbox.enqueue(own, message(key))), /a function \(sql, values\)/);
-    await assert.rejects(lib.transaction((query) => outbox.enqueue(async (...call) => void (await query(...call)), message(key))), /must return/);
+    await assert.rejects(
+      lib.transaction((_, own) => outbox.enqueue(own, message(key))),
+      /a function \(sql, values\)/,
+    );
+    await assert.rejects(
+      lib.transaction((query) => outbox.enqueue(async (...call) => void (await query(...call)), message(key))),
+      /must return/,
+    );
     assert.deepEqual(await stored(key), [1, 1]);
 
     const inbox = new Inbox(pool, { schema: 'shop', consumer: name });
-    const receive = () => lib.transaction((query) => inbox.accept(query, { message_id: 'evt_1NG8Du', body: '{}' }, async () => (await query(insert, [key]), 7)));
-    assert.deepEqual([await receive(), await receive()], [{ outcome: 'new', result: 7 }, { outcome: 'duplicate', result: 7 }]);
+    const receive = () =>
+      lib.transaction((query) =>
+        inbox.accept(query, { message_id: 'evt_1NG8Du', body: '{}' }, async () => (await query(insert, [key]), 7)),
+      );
+    assert.deepEqual(
+      [await receive(), await receive()],
+      [
+        { outcome: 'new', result: 7 },
+        { outcome: 'duplicate', result: 7 },
+      ],
+    );
 
     const event = await bus.publicar({ tipo: 'pg', origem: 'test', tenant_id: key, payload: { key } });
     const consumer = await bus.consume({
-      colonia: name, tipos: ['pg'], guarantee: 'atomic', from: event.sequence_number, once: true,
-      handler: (_, { confirm }) => lib.transaction(async (query) => {
-        await outbox.enqueue(query, message(key));
-        await confirm(query);
-      }),
+      colonia: name,
+      tipos: ['pg'],
+      guarantee: 'atomic',
+      from: event.sequence_number,
+      once: true,
+      handler: (_, { confirm }) =>
+        lib.transaction(async (query) => {
+          await outbox.enqueue(query, message(key));
+          await confirm(query);
+        }),
     });
     await consumer.done;
     assert.deepEqual([await stored(key), await count('shop.outbox_message WHERE tenant_id', key)], [[2, 2], 1]);
@@ -354,18 +376,24 @@ for (const [name, open] of Object.entries(QUERY_LIBRARIES))
 test("a sender's id that is no UUID is stored as its UUID version 5", async () => {
   const inbox = new Inbox(pool, { schema: 'shop', consumer: 'webhook' });
   await inbox.process({ message_id: 'evt_1NG8Du', body: '{}' }, ignore);
-  assert.equal((await inbox.process({ message_id: '3f08adf7-bdf2-58be-a46f-b34fabe639a7', body: '{}' }, ignore)).outcome, 'duplicate');
+  assert.equal(
+    (await inbox.process({ message_id: '3f08adf7-bdf2-58be-a46f-b34fabe639a7', body: '{}' }, ignore)).outcome,
+    'duplicate',
+  );
   await assert.rejects(inbox.process({ message_id: '', body: '{}' }, ignore), /needs a message_id/);
 });
 
 test("a test's bus on SQLite relays the outbox that the ORM writes to, or logs that it cannot", async () => {
-  const logged: string[] = [], times: string[] = [];
+  const logged: string[] = [],
+    times: string[] = [];
   async function place(options: TestBusOptions): Promise<void> {
     const relay = { handlers: { mail: (envelope: OutboxEnvelope) => times.push(envelope.occurred_at) } };
-    @Module({ imports: [
-      EventBusModule.forRoot(testBusOptions({ ...options, logger: ({ name }) => logged.push(name) })),
-      OutboxModule.register({ schema: 'tested', origin: 'shop', install: { routes: { kept: 'mail' } }, relay }),
-    ] })
+    @Module({
+      imports: [
+        EventBusModule.forRoot(testBusOptions({ ...options, logger: ({ name }) => logged.push(name) })),
+        OutboxModule.register({ schema: 'tested', origin: 'shop', install: { routes: { kept: 'mail' } }, relay }),
+      ],
+    })
     class AppModule {}
     const app = await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false });
     try {

@@ -18,7 +18,8 @@ export const QUERY_LIBRARIES: Record<string, (url: string) => Promise<QueryLibra
   async knex(url) {
     const db = knex({ client: 'pg', connection: url });
     return {
-      transaction: (work) => db.transaction((trx) => work((sql, values) => trx.raw(sql.replace(/\$\d+/g, '?'), values), trx)),
+      transaction: (work) =>
+        db.transaction((trx) => work((sql, values) => trx.raw(sql.replace(/\$\d+/g, '?'), values), trx)),
       outer: (sql, values) => db.raw(sql.replace(/\$\d+/g, '?'), values),
       close: () => db.destroy(),
     };
@@ -26,7 +27,8 @@ export const QUERY_LIBRARIES: Record<string, (url: string) => Promise<QueryLibra
   async kysely(url) {
     const db = new Kysely({ dialect: new PostgresDialect({ pool: quietPool(url) }), plugins: [new CamelCasePlugin()] });
     return {
-      transaction: (work) => db.transaction().execute((trx) => work((sql, values) => trx.executeQuery(CompiledQuery.raw(sql, values)), trx)),
+      transaction: (work) =>
+        db.transaction().execute((trx) => work((sql, values) => trx.executeQuery(CompiledQuery.raw(sql, values)), trx)),
       outer: (sql, values) => db.executeQuery(CompiledQuery.raw(sql, values)),
       close: () => db.destroy(),
     };
@@ -34,7 +36,10 @@ export const QUERY_LIBRARIES: Record<string, (url: string) => Promise<QueryLibra
   async sequelize(url) {
     const sequelize = new Sequelize(url, { dialect: 'postgres', logging: false });
     return {
-      transaction: (work) => sequelize.transaction((transaction) => work((sql, bind) => sequelize.query(sql, { bind, transaction }), transaction)),
+      transaction: (work) =>
+        sequelize.transaction((transaction) =>
+          work((sql, bind) => sequelize.query(sql, { bind, transaction }), transaction),
+        ),
       outer: (sql, bind) => sequelize.query(sql, { bind }),
       close: () => sequelize.close(),
     };
@@ -42,7 +47,8 @@ export const QUERY_LIBRARIES: Record<string, (url: string) => Promise<QueryLibra
   async mikroorm(url) {
     const orm = await MikroORM.init({ clientUrl: url, entities: [], discovery: { warnWhenNoEntities: false } });
     return {
-      transaction: (work) => orm.em.fork().transactional((em) => work((sql, values) => em.execute(sql.replace(/\$\d+/g, '?'), values), em)),
+      transaction: (work) =>
+        orm.em.fork().transactional((em) => work((sql, values) => em.execute(sql.replace(/\$\d+/g, '?'), values), em)),
       outer: (sql, values) => orm.em.fork().execute(sql.replace(/\$\d+/g, '?'), values),
       close: () => orm.close(),
     };

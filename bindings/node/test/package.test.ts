@@ -72,7 +72,10 @@ test('a missing system library is reported with its Debian package', () => {
 test('the package excludes no platform and no version of an ORM, and explains where it cannot load', () => {
   const { os, cpu, peerDependencies } = JSON.parse(readFileSync(join(app, 'node_modules/trilha/package.json'), 'utf8'));
   const limited = Object.keys(peerDependencies).filter((name) => peerDependencies[name] !== '*');
-  assert.deepEqual([os, cpu, limited], [undefined, undefined, ['@nestjs/common', '@nestjs/core', '@opentelemetry/api']]);
+  assert.deepEqual(
+    [os, cpu, limited],
+    [undefined, undefined, ['@nestjs/common', '@nestjs/core', '@opentelemetry/api']],
+  );
   const open = '.openBus().catch((error) => console.log(error.code, error.message))';
   const darwin = `Object.defineProperty(process, 'platform', { value: 'darwin' }); require('trilha')${open}`;
   assert.match(run(app, 'darwin.cjs', darwin), /^ADDON_UNUSABLE .*only on Linux, and this is darwin/);

@@ -69,7 +69,10 @@ test('process.exit() keeps its status while threads open TLS connections', async
     setTimeout(() => process.exit(3), process.argv[2]);
   })`;
   for (let delay = 0; delay < 12; delay++) {
-    const { status, signal } = spawnSync(process.execPath, ['-e', source, JSON.stringify(options), String(delay)], { cwd: __dirname, stdio: ['ignore', 'ignore', 'inherit'] });
+    const { status, signal } = spawnSync(process.execPath, ['-e', source, JSON.stringify(options), String(delay)], {
+      cwd: __dirname,
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
     assert.deepEqual([status, signal], [3, null]);
   }
 });
