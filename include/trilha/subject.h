@@ -23,7 +23,8 @@ extern "C" {
 /** Bytes of a subject id: 32 hexadecimal digits and a terminator. */
 #define TRILHA_SUBJECT_ID_SIZE 33
 /** The mensagem_erro of a dead letter whose message and stack are sealed; see trilha_dead_letter_reveal(). */
-#define TRILHA_ERROR_TEXT_SEALED "the error text is sealed: run `trilha dlq show ID --reveal` [ERROR_TEXT_SEALED]"
+#define TRILHA_ERROR_TEXT_SEALED \
+  "the error text is sealed: run `trilha dlq show ID --reveal --reason TEXT` [ERROR_TEXT_SEALED]"
 /** The mensagem_erro of a dead letter whose message and stack were removed or never stored. */
 #define TRILHA_ERROR_TEXT_REMOVED \
   "the error text is not kept, because a key of the event is erased or unavailable [ERROR_TEXT_REMOVED]"
@@ -88,6 +89,11 @@ TRILHA_API trilha_status trilha_require_full_payload(trilha *handle, trilha_text
 TRILHA_API trilha_status trilha_replay_stream_as(trilha *handle, trilha_text colonia,
                                                  const trilha_stream_options *options, trilha_event_handler handler,
                                                  void *user, int64_t *ret_cursor, trilha_error *error) TRILHA_MUST_USE;
+
+/** Whether a durable consumer or a retry opened sealed values for this call of its own handler.
+ *
+ * Keep what such a handler reports about a failure out of logs, which an erasure cannot reach. */
+TRILHA_API bool trilha_delivery_has_sealed_values(const trilha_delivery *delivery);
 
 /** Returns one dead letter with its sealed message and stack opened. Needs the keyring. Audited.
  *

@@ -69,6 +69,16 @@ static trilha_status open_key_database(const trilha_store_options *options, tril
   return adapter->open(options, ret_store, err);
 }
 
+static trilha_status seal_failure(void *sealer, trilha_text event_id, trilha_text message, trilha_text stack,
+                                  trilha_buffer *out, trilha_error *err) {
+  return trilha_failure_seal(sealer, event_id, message, stack, out, err);
+}
+
+static trilha_status open_failure(void *sealer, trilha_text event_id, trilha_text stored, trilha_buffer *message,
+                                  trilha_buffer *stack, trilha_error *err) {
+  return trilha_failure_open(sealer, event_id, stored, message, stack, err);
+}
+
 static trilha_status attach_sealer(const trilha_options *options, trilha *handle, trilha_error *err) {
   const trilha_sealer_parts parts = {.log = handle->store,
                                      .eventlog = handle->log,
@@ -79,8 +89,10 @@ static trilha_status attach_sealer(const trilha_options *options, trilha *handle
                                                        .unsafe_no_fsync = options->unsafe_no_fsync,
                                                        .diagnostics = options->diagnostics}};
   trilha_status status = trilha_sealer_new(&parts, &handle->sealer, err);
-  if (status == TRILHA_OK) trilha_bus_set_sealer(handle->bus, handle->sealer);
-  return status;
+  if (status != TRILHA_OK) return status;
+  trilha_bus_set_sealer(handle->bus, handle->sealer);
+  trilha_deadletter_set_cipher(handle->deadletter, &(trilha_failure_cipher){seal_failure, open_failure, handle->sealer});
+  return TRILHA_OK;
 }
 
 static trilha_status assemble(const trilha_options *options, trilha_variable_lookup lookup, void *user, trilha *handle,

@@ -96,6 +96,24 @@ trilha_status trilha_replay_stream_as(trilha *handle, trilha_text colonia, const
                               user, ret_cursor, error);
 }
 
+trilha_status trilha_dead_letter_reveal(trilha *handle, int64_t id, trilha_text user, trilha_text reason,
+                                        trilha_dead_letters **ret_letters, trilha_error *error) {
+  trilha_dead_letters *letters = NULL;
+  trilha_status status = check(handle, ret_letters != NULL, "the output pointer", error);
+  if (status == TRILHA_OK) status = check_reason(reason, error);
+  if (status == TRILHA_OK) status = trilha_deadletter_reveal(handle->deadletter, id, &letters, error);
+  if (status == TRILHA_OK) status = trilha_failure_audit(handle->sealer, id, user_or_default(handle, user), reason, error);
+  if (status == TRILHA_OK)
+    *ret_letters = letters;
+  else
+    trilha_deadletter_letters_free(letters);
+  return status;
+}
+
+bool trilha_delivery_has_sealed_values(const trilha_delivery *delivery) {
+  return delivery != NULL && trilha_delivery_is_opened(delivery);
+}
+
 /* --- data subjects ----------------------------------------------------------------------------------------- */
 
 trilha_status trilha_subject_id(trilha *handle, trilha_text tenant_id, trilha_text subject,

@@ -167,6 +167,10 @@ static void hear_errors(trilha_cli_child *child) {
   }
 }
 
+void trilha_cli_child_pass_on_tail(const trilha_cli_child *child) {
+  pass_on(child->err_to, child->tail.data, child->tail.size);
+}
+
 static bool has_line(const trilha_cli_child *child) {
   return trilha_text_find(trilha_buffer_text(&child->said), '\n') != NULL;
 }

@@ -54,6 +54,8 @@ trilha_cli_news trilha_cli_child_feed(trilha_cli_child *child, trilha_text text,
 /* Passes on what it wrote to standard error; false when it has ended, closed its output or said something unasked. */
 bool trilha_cli_child_is_quiet(trilha_cli_child *child);
 /* Takes the first line out of `said`, without its end; absent when there is no whole one. Valid until the next call. */
+/* Writes `tail` to err_to, for a caller that held standard error back with an err_to of -1. */
+void trilha_cli_child_pass_on_tail(const trilha_cli_child *child);
 trilha_text trilha_cli_child_line(trilha_cli_child *child);
 void trilha_cli_child_line_done(trilha_cli_child *child);
 

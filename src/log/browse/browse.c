@@ -5,6 +5,7 @@
 #include "browse/browse.h"
 
 #include "base/error.h"
+#include "store/sealed_text.h"
 #include "base/moment.h"
 #include "base/uuid.h"
 #include "eventlog/eventlog.h"
@@ -199,7 +200,7 @@ static trilha_status visit_letter(void *user, const trilha_cell *row, trilha_err
                                      .colonia = row[4].text.data,
                                      .handler_nome = row[5].text.data,
                                      .mensagem_erro = row[6].text.data,
-                                     .pilha_erro = row[7].text.data,
+                                     .pilha_erro = trilha_failure_is_sealed(row[6].text) ? NULL : row[7].text.data,
                                      .tentativas = row[8].number,
                                      .ultima_tentativa = row[9].text.data,
                                      .status = row[10].text.data,

@@ -35,12 +35,15 @@ typedef struct trilha_attempt {
   int (*connection_socket)(void *connection); /* beside `advance`: the store's; may be NULL */
   /* Beside `advance`: appends the members of a receipt, for the same move by a foreign driver. */
   trilha_status (*receipt)(void *advance_user, trilha_buffer *out, trilha_error *err);
+  bool opened; /* an event has sealed values put back */
 } trilha_attempt;
+bool trilha_delivery_is_opened(const trilha_delivery *delivery);
 
 /* Why a handler failed, unscrubbed. */
 typedef struct trilha_outcome {
   bool success, timed_out;
   bool cancelled; /* by a shutdown: no fault of the handler */
+  bool own_text;  /* the message is Trilha's, not the handler's */
   trilha_buffer message, stack;
 } trilha_outcome;
 void trilha_outcome_done(trilha_outcome *outcome);

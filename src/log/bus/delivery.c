@@ -63,6 +63,10 @@ static void capture_stack(trilha_buffer *out, int skip) {
 #endif
 }
 
+bool trilha_delivery_is_opened(const trilha_delivery *delivery) {
+  return delivery->attempt != NULL && delivery->attempt->opened;
+}
+
 trilha_status trilha_delivery_fail(trilha_delivery *delivery, const char *format, ...) {
   trilha_outcome *outcome = delivery->outcome;
   if (outcome->message.size != 0) return TRILHA_INVALID; /* the first cause wins */

@@ -252,6 +252,7 @@ static trilha_status fail(struct trilha_delivery *delivery, const trilha_error *
   if (delivery->outcome->timed_out)
     trilha_emit(&delivery->bus->diagnostics, TRILHA_ERROR, "event.handler_timed_out",
                 "a handler passed its time limit and its call was abandoned", &fields);
+  delivery->outcome->own_text = delivery->outcome->message.size == 0;
   trilha_buffer_add_format(&delivery->outcome->message, "%s [%s]", why->text, why->code);
   return why->status;
 }

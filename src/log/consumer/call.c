@@ -12,6 +12,7 @@ void trilha_caller_done(trilha_caller *caller) {
 
 static void fail(trilha_outcome *outcome, const char *why, const char *code) {
   outcome->success = false;
+  outcome->own_text = true;
   trilha_buffer_clear(&outcome->message);
   trilha_buffer_add_string(&outcome->message, why);
   if (code != NULL) trilha_buffer_add_format(&outcome->message, " [%s]", code);
@@ -77,6 +78,7 @@ static trilha_status run_handler(trilha_caller *caller, trilha_call *call, const
                             .connection_socket = caller->store->delivery->connection_socket};
   for (size_t i = 0; i < call->count && call->attempt == 0; i++)
     if (call->due[i].attempts >= attempt.attempt) attempt.attempt = call->due[i].attempts + 1;
+  for (size_t i = 0; i < call->count; i++) attempt.opened |= opened[i].payload != call->events[i].payload;
   if (o->handler == NULL && o->batch_handler == NULL)
     return trilha_bus_deliver_now(caller->bus, o->colonia, opened, attempt.attempt, outcome, name, err);
   if (caller->current != NULL) {
@@ -113,7 +115,8 @@ static trilha_failed_delivery failure_of(const trilha_caller *caller, const tril
                                   .max_attempts = caller->options->max_attempts,
                                   .colonia = caller->options->colonia,
                                   .handler_nome = caller->options->handler_nome,
-                                  .message = message};
+                                  .message = message,
+ .own_text = true};
 }
 
 trilha_failed_delivery trilha_call_crashed(const trilha_caller *caller, const trilha_event *event) {
@@ -140,6 +143,7 @@ static trilha_status call_and_settle(trilha_caller *caller, trilha_call *call, b
   } else if (status == TRILHA_OK && !*ret_split) {
     trilha_failed_delivery failed = failure_of(caller, call->events, trilha_buffer_text(&outcome.message));
     failed.event = opened;
+    failed.own_text = outcome.own_text;
     failed.stack = trilha_buffer_text(&outcome.stack);
     if (name.size != 0) failed.handler_nome = trilha_buffer_text(&name);
     status = call->op->fail(call, failed, err);

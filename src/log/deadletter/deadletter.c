@@ -7,6 +7,7 @@
 #include "base/fault.h"
 #include "base/uuid.h"
 #include "deadletter/gauge.h"
+#include "store/sealed_text.h"
 
 enum { STORE_TIMEOUT_MS = 30000, LIST_DEFAULT = 100, LIST_MAX = 500 };
 
@@ -15,6 +16,7 @@ struct trilha_deadletter {
   trilha_diagnostics diagnostics;
   int64_t max_attempts;
   trilha_gauge gauge;
+  trilha_failure_cipher cipher;
 };
 
 static trilha_deadline deadline(void) {
@@ -39,11 +41,15 @@ void trilha_deadletter_free(trilha_deadletter *d) {
   free(d);
 }
 
+void trilha_deadletter_set_cipher(trilha_deadletter *d, const trilha_failure_cipher *cipher) {
+  d->cipher = *cipher;
+}
+
 /* --- recording ------------------------------------------------------------------------------------------ */
 
 /* The scrubbed texts of one failure, and what they are stored as. */
 typedef struct scrubbed {
-  trilha_buffer message, stack, handler;
+  trilha_buffer message, stack, handler, sealed;
   trilha_failure failure;
 } scrubbed;
 
@@ -51,6 +57,7 @@ static void scrubbed_done(scrubbed *s) {
   trilha_buffer_done(&s->message);
   trilha_buffer_done(&s->stack);
   trilha_buffer_done(&s->handler);
+  trilha_buffer_done(&s->sealed);
 }
 
 /* handler_nome is at most 255 characters (ruling R2); an unnamed handler is "anônimo" (ruling R5). */
@@ -63,7 +70,28 @@ static void put_handler(trilha_buffer *out, trilha_text name) {
   out->size = at;
 }
 
-static trilha_status scrub(const trilha_failed_delivery *failed, scrubbed *s, trilha_error *err) {
+/* Texts that cannot be sealed are left out, because a missing key must not keep a failure from being recorded. */
+static trilha_status seal(const trilha_deadletter *d, const trilha_failed_delivery *failed, scrubbed *s,
+                          trilha_error *err) {
+  trilha_error why = {0};
+  if (d->cipher.seal == NULL || (failed->own_text && failed->stack.size == 0)) return TRILHA_OK;
+  const trilha_status status = d->cipher.seal(d->cipher.user, trilha_text_of(failed->event->event_id),
+                                              s->failure.mensagem_erro, s->failure.pilha_erro, &s->sealed, &why);
+  if (status == TRILHA_NO_MEMORY) return trilha_error_copy(err, &why);
+  if (status == TRILHA_OK && s->sealed.size == 0) return TRILHA_OK;
+  s->failure.mensagem_erro = trilha_text_of(status == TRILHA_OK ? TRILHA_ERROR_TEXT_SEALED : TRILHA_ERROR_TEXT_REMOVED);
+  s->failure.pilha_erro = status == TRILHA_OK ? trilha_buffer_text(&s->sealed) : (trilha_text){0};
+  if (status == TRILHA_OK || strcmp(why.code, "SUBJECT_ERASED") == 0) return TRILHA_OK;
+  trilha_fields fields = {0};
+  trilha_fields_string(&fields, "event_id", failed->event->event_id);
+  trilha_fields_text(&fields, "colonia", failed->colonia);
+  trilha_fields_error(&fields, &why);
+  trilha_emit(&d->diagnostics, TRILHA_WARNING, "dlq.text_not_sealed",
+              "a handler's error text could not be sealed, and is not kept", &fields);
+  return TRILHA_OK;
+}
+
+static trilha_status scrub(const trilha_deadletter *d, const trilha_failed_delivery *failed, scrubbed *s, trilha_error *err) {
   *s = (scrubbed){0};
   const trilha_event *event = failed->event;
   trilha_masked_words *words = NULL;
@@ -90,7 +118,7 @@ static trilha_status scrub(const trilha_failed_delivery *failed, scrubbed *s, tr
   if (failed->stack.size != 0) s->failure.pilha_erro = trilha_buffer_text(&s->stack);
   if (status == TRILHA_OK && !trilha_uuid_parse(trilha_text_of(event->event_id), s->failure.event_id))
     status = trilha_error_set(err, TRILHA_USAGE, "UUID_INVALID", "event_id must be a UUID");
-  return status;
+  return status == TRILHA_OK ? seal(d, failed, s, err) : status;
 }
 
 static void say_not_recorded(const trilha_deadletter *d, const trilha_failed_delivery *failed,
@@ -115,7 +143,7 @@ trilha_status trilha_deadletter_record(trilha_deadletter *d, const trilha_failed
   scrubbed s;
   trilha_error own = {0};
   int64_t attempts = 0;
-  trilha_status status = scrub(failed, &s, &own);
+  trilha_status status = scrub(d, failed, &s, &own);
   if (status == TRILHA_OK && TRILHA_FAULT("deadletter.record.before_store"))
     status = trilha_error_set(&own, TRILHA_UNAVAILABLE, "FAULT", "fault point");
   if (status == TRILHA_OK)
@@ -136,7 +164,7 @@ trilha_status trilha_deadletter_settle(trilha_deadletter *d, int64_t id, int64_t
                                        const trilha_failed_delivery *failed, trilha_error *err) {
   scrubbed s = {0};
   trilha_error own = {0};
-  trilha_status status = failed == NULL ? TRILHA_OK : scrub(failed, &s, &own);
+  trilha_status status = failed == NULL ? TRILHA_OK : scrub(d, failed, &s, &own);
   if (status == TRILHA_OK)
     status = d->store->delivery->dead_letter_settle(d->store, id, token, failed == NULL ? NULL : &s.failure,
                                                     attempts_of(d, failed), deadline(), &own);
@@ -164,6 +192,7 @@ typedef struct gathered {
   struct trilha_dead_letter_count *counts;
   size_t count, capacity;
   int64_t total;
+  bool with_sealed; /* pilha_erro keeps the sealed texts */
 } gathered;
 
 static void gathered_free(gathered *g) {
@@ -202,6 +231,7 @@ static trilha_status gather_letter(void *user, const trilha_dead_letter_row *row
   gathered *g = user;
   if (!room_for_letter(g)) return trilha_error_no_memory(err);
   char id[TRILHA_UUID_TEXT_SIZE];
+  const bool hidden = !g->with_sealed && trilha_failure_is_sealed(row->mensagem_erro);
   bool ok = true;
   trilha_uuid_format(row->event_id, id);
   g->letters[g->count++] = (trilha_dead_letter){.id = row->id,
@@ -211,7 +241,7 @@ static trilha_status gather_letter(void *user, const trilha_dead_letter_row *row
                                                 .colonia = keep(g, row->colonia, &ok),
                                                 .handler_nome = keep(g, row->handler_nome, &ok),
                                                 .mensagem_erro = keep(g, row->mensagem_erro, &ok),
-                                                .pilha_erro = keep(g, row->pilha_erro, &ok),
+                                                .pilha_erro = keep(g, hidden ? (trilha_text){0} : row->pilha_erro, &ok),
                                                 .tentativas = row->tentativas,
                                                 .ultima_tentativa = keep_time(g, row->ultima_tentativa_us, &ok),
                                                 .status = keep(g, row->status, &ok),
@@ -238,7 +268,9 @@ static trilha_status compile_filter(const trilha_dead_letters_filter *f, trilha_
   return TRILHA_OK;
 }
 
-static trilha_status list_pages(trilha_deadletter *d, const trilha_dead_letters_filter *filter, bool all_pages,
+typedef enum listing { ONE_PAGE, ALL_PAGES, WITH_SEALED_TEXTS } listing;
+
+static trilha_status list_pages(trilha_deadletter *d, const trilha_dead_letters_filter *filter, listing how,
                                 trilha_dead_letters **ret_letters, trilha_error *err) {
   trilha_dead_letter_filter compiled;
   trilha_status status = compile_filter(filter, &compiled, err);
@@ -252,13 +284,14 @@ static trilha_status list_pages(trilha_deadletter *d, const trilha_dead_letters_
     return trilha_error_no_memory(err);
   }
   letters->memory = g;
+  g->with_sealed = how == WITH_SEALED_TEXTS;
   int64_t after = filter->after_id;
   do {
     const size_t before = g->count;
     status =
         d->store->delivery->dead_letters_list(d->store, &compiled, after, limit, deadline(), gather_letter, g, err);
     after = (int64_t)(g->count - before) == limit ? g->letters[g->count - 1].id : 0;
-  } while (status == TRILHA_OK && all_pages && after != 0);
+  } while (status == TRILHA_OK && how == ALL_PAGES && after != 0);
   if (status != TRILHA_OK) {
     trilha_error_while(err, "listing dead letters");
     trilha_deadletter_letters_free(letters);
@@ -273,13 +306,41 @@ static trilha_status list_pages(trilha_deadletter *d, const trilha_dead_letters_
 
 trilha_status trilha_deadletter_query(trilha_deadletter *d, const trilha_dead_letters_filter *filter,
                                       trilha_dead_letters **ret_letters, trilha_error *err) {
-  return list_pages(d, filter, false, ret_letters, err);
+  return list_pages(d, filter, ONE_PAGE, ret_letters, err);
 }
 
 trilha_status trilha_deadletter_pending(trilha_deadletter *d, trilha_text colonia, trilha_dead_letters **ret_letters,
                                         trilha_error *err) {
   const trilha_dead_letters_filter filter = {.colonia = colonia, .status = TRILHA_TEXT("pendente"), .limite = LIST_MAX};
-  return list_pages(d, &filter, true, ret_letters, err);
+  return list_pages(d, &filter, ALL_PAGES, ret_letters, err);
+}
+
+static trilha_status open_texts(const trilha_deadletter *d, gathered *g, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED message = {0}, stack = {0};
+  trilha_dead_letter *letter = g->letters;
+  bool ok = true;
+  if (g->count == 0) return trilha_error_set(err, TRILHA_NOT_FOUND, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
+  if (!trilha_failure_is_sealed(trilha_text_of(letter->mensagem_erro))) return TRILHA_OK;
+  const trilha_status status = d->cipher.open(d->cipher.user, trilha_text_of(letter->event_id),
+                                              trilha_text_of(letter->pilha_erro), &message, &stack, err);
+  if (status != TRILHA_OK) return status;
+  letter->mensagem_erro = keep(g, trilha_buffer_text(&message), &ok);
+  letter->pilha_erro = stack.size == 0 ? NULL : keep(g, trilha_buffer_text(&stack), &ok);
+  return ok ? TRILHA_OK : trilha_error_no_memory(err);
+}
+
+trilha_status trilha_deadletter_reveal(trilha_deadletter *d, int64_t id, trilha_dead_letters **ret_letters,
+                                       trilha_error *err) {
+  const trilha_dead_letters_filter filter = {.id = id, .limite = 1};
+  trilha_dead_letters *letters = NULL;
+  if (id <= 0) return trilha_error_set(err, TRILHA_NOT_FOUND, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
+  trilha_status status = list_pages(d, &filter, WITH_SEALED_TEXTS, &letters, err);
+  if (status == TRILHA_OK && letters != NULL) status = open_texts(d, letters->memory, err);
+  if (status == TRILHA_OK)
+    *ret_letters = letters;
+  else
+    trilha_deadletter_letters_free(letters);
+  return status;
 }
 
 void trilha_deadletter_letters_free(trilha_dead_letters *letters) {

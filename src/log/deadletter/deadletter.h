@@ -41,6 +41,20 @@ trilha_status trilha_deadletter_new(trilha_store *store, const trilha_diagnostic
                                     trilha_error *err) TRILHA_MUST_USE;
 void trilha_deadletter_free(trilha_deadletter *deadletter);
 
+/* Seals and opens the texts of failures, as trilha_failure_seal() and trilha_failure_open() do. */
+typedef struct trilha_failure_cipher {
+  trilha_status (*seal)(void *user, trilha_text event_id, trilha_text message, trilha_text stack, trilha_buffer *out,
+                        trilha_error *err);
+  trilha_status (*open)(void *user, trilha_text event_id, trilha_text stored, trilha_buffer *message,
+                        trilha_buffer *stack, trilha_error *err);
+  void *user;
+} trilha_failure_cipher;
+/* Call it before the first failure. */
+void trilha_deadletter_set_cipher(trilha_deadletter *deadletter, const trilha_failure_cipher *cipher);
+/* Lists one dead letter with its texts opened. NOT_FOUND (DEAD_LETTER_NOT_FOUND). */
+trilha_status trilha_deadletter_reveal(trilha_deadletter *deadletter, int64_t id, trilha_dead_letters **ret_letters,
+                                       trilha_error *err) TRILHA_MUST_USE;
+
 /* One failed delivery as it came, unscrubbed. */
 typedef struct trilha_failed_delivery {
   const trilha_event *event;
@@ -48,6 +62,7 @@ typedef struct trilha_failed_delivery {
   trilha_text colonia, handler_nome, message, stack;
   const trilha_lease *lease; /* of the durable consumer that delivered it; NULL: none */
   int64_t max_attempts;      /* before failed_permanent; 0: the handle's */
+  bool own_text; /* Trilha wrote the message, so it holds no payload value and is not sealed */
 } trilha_failed_delivery;
 
 /* Scrubs and stores (ruling R16), then says the new gauge. A failure to store is said ("Falha ao registrar na DLQ") and

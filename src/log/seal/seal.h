@@ -95,6 +95,19 @@ typedef struct trilha_opening {
 trilha_status trilha_sealer_open(trilha_sealer *sealer, trilha_opening *opening, trilha_event *event,
                                  trilha_error *err) TRILHA_MUST_USE;
 
+/* --- error texts ------------------------------------------------------------------------------------------ */
+
+/* Appends a failure's texts, sealed under the keys of a stored event. Appends nothing when the event has no sealed
+ * values or the process has no keyring. NOT_FOUND (SUBJECT_ERASED) when one of the keys is erased. */
+trilha_status trilha_failure_seal(trilha_sealer *sealer, trilha_text event_id, trilha_text message, trilha_text stack,
+                                  trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
+/* Appends the two texts. NOT_FOUND (SUBJECT_ERASED, SEALED_EXPIRED, SUBJECT_KEY_ABANDONED) when they are gone. */
+trilha_status trilha_failure_open(trilha_sealer *sealer, trilha_text event_id, trilha_text stored,
+                                  trilha_buffer *message, trilha_buffer *stack, trilha_error *err) TRILHA_MUST_USE;
+/* Records that a user is about to see the texts of a dead letter. */
+trilha_status trilha_failure_audit(trilha_sealer *sealer, int64_t id, trilha_text user, trilha_text reason,
+                                   trilha_error *err) TRILHA_MUST_USE;
+
 /* --- as the public functions of trilha/subject.h; `user` members are never absent -------------------------- */
 
 trilha_status trilha_sealer_grant(trilha_sealer *sealer, const trilha_sealed_grant *grant, bool revoke,

@@ -9,6 +9,7 @@
 #include "cli/core/newest.h"
 #include "cli/core/record.h"
 #include "view/log.h"
+#include "trilha/subject.h"
 
 /* --- stats -------------------------------------------------------------------------------------------------- */
 
@@ -170,12 +171,24 @@ static void show_letter(trilha_cli *cli, const trilha_dead_letter *letter) {
   put_field(cli, "pilha_erro", letter->pilha_erro);
 }
 
+/* Replaces the listed dead letter with the opened one. */
+static int reveal(trilha_cli *cli, trilha *handle, const trilha_cli_args *args, trilha_dead_letters **letters) {
+  trilha_dead_letters *listed = *letters;
+  trilha_error error = {0};
+  if (trilha_dead_letter_reveal(handle, listed->items[0].id, (trilha_text){0}, trilha_cli_text(args, "reason"), letters,
+                                &error) != TRILHA_OK)
+    return trilha_cli_fail(cli, &error);
+  trilha_dead_letters_free(listed);
+  return TRILHA_EXIT_OK;
+}
+
 static int trilha_cli_run_dlq_show(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_dead_letters *letters = NULL;
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
   status = find_letter(cli, handle, args->operands[0], &letters);
+  if (status == TRILHA_EXIT_OK && trilha_cli_has(args, "reveal")) status = reveal(cli, handle, args, &letters);
   if (status == TRILHA_EXIT_OK && cli->json) TRILHA_CLI_PUT_RECORD(cli, trilha_view_dead_letter, &letters->items[0]);
   if (status == TRILHA_EXIT_OK && !cli->json) show_letter(cli, &letters->items[0]);
   trilha_dead_letters_free(letters);
@@ -283,6 +296,14 @@ const trilha_cli_verb trilha_cli_verb_dlq_list =
                  {"why they failed", "por que falharam"}}},
    .run = trilha_cli_run_dlq_list};
 
+static const trilha_cli_option dlq_show_options[] = {
+    {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"open a sealed error text; needs the keyring. Audited", "abrir um texto de erro selado; exige o arquivo de chaves. Auditado"}},
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT",
+     {"why, for the audit trail (required with --reveal)", "o motivo, para a trilha de auditoria (obrigatório com --reveal)"}},
+    TRILHA_CLI_OPTIONS_END,
+};
+
 const trilha_cli_verb trilha_cli_verb_dlq_show =
   {.noun = "dlq",
    .name = "show",
@@ -292,7 +313,8 @@ const trilha_cli_verb trilha_cli_verb_dlq_show =
    .operands = "ID",
    .operands_min = 1,
    .operands_max = 1,
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
+   .options = dlq_show_options,
    .examples = {{"trilha dlq show 7", {"by its number", "pelo número"}}},
    .run = trilha_cli_run_dlq_show};
 

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "cli/consumer/delivery_messages.h"
 #include "cli/core/messages.h"
+#include "trilha/subject.h"
 
 enum {
   TIMEOUT_S = 30,
@@ -276,6 +277,18 @@ static trilha_status handle_line(trilha_cli_exec *exec, trilha_text line, int64_
   }
 }
 
+/* While a child has sealed values, its standard error is held back: after a failure it is the error text, which only the
+ * dead letter may keep. What a failed child writes before its next event belongs to that failure too. */
+static void hold_errors(trilha_cli_exec *exec, bool sealed) {
+  if (exec->child.pid != 0) (void)trilha_cli_child_is_quiet(&exec->child);
+  exec->child.err_to = sealed ? -1 : exec->cli->err.fd;
+}
+
+static void release_errors(trilha_cli_exec *exec) {
+  exec->child.err_to = exec->cli->err.fd;
+  trilha_cli_child_pass_on_tail(&exec->child);
+}
+
 trilha_status trilha_cli_exec_handle(void *user, const trilha_event *event, trilha_delivery *delivery) {
   trilha_cli_exec *exec = user;
   char *json = NULL;
@@ -285,8 +298,11 @@ trilha_status trilha_cli_exec_handle(void *user, const trilha_event *event, tril
     return trilha_delivery_fail_with_stack(delivery, trilha_text_of(error.text), (trilha_text){0});
   json[size] = '\n'; /* in the place of its end: the line is not used as a terminated string any more */
   trilha_text line = {json, size + 1};
+  const bool sealed = trilha_delivery_has_sealed_values(delivery);
+  hold_errors(exec, sealed);
   trilha_status status =
       exec->each ? handle_each(exec, line, delivery) : handle_line(exec, line, event->sequence_number, delivery);
+  if (sealed && status == TRILHA_OK) release_errors(exec);
   trilha_free(json);
   return status;
 }
