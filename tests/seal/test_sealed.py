@@ -109,7 +109,9 @@ def test_a_dead_letter_holds_no_sealed_word_and_its_retry_is_opened():
         log.consume("open", shell="cat >&2; exit 1")
         log.run("dlq", "reprocess", "--colony", "open", "--each", "--shell", "cat >&2; exit 1", status=1)
         stored = str(log.db.sql("SELECT * FROM {core}dead_letter_queue")) + log.run("dlq", "list", "--json").out
-        assert "road" in stored and "Azaleia" not in stored, stored
+        assert "ERROR_TEXT_SEALED" in stored and "road" not in stored, stored
+        revealed = log.run("dlq", "show", "1", "--reveal", "--reason", "test").out
+        assert "road" in revealed and "Azaleia" not in revealed, revealed
         log.run("dlq", "reprocess", "--colony", "open", "--each", "--shell", "cat > retried")
         assert json.loads((log.folder.path / "retried").read_text())["payload"] == ANA
 
@@ -184,7 +186,7 @@ def test_a_moved_ciphertext_or_a_lost_key_is_refused_with_a_code():
         assert [t.endswith("[SEALED_INVALID]") for t in log.letters()] == [True, True]
         # The same event in another log with the same keys, its text moved to another field.
         raw = base64.urlsafe_b64decode(text[3:] + "==").replace(b"/text", b"/kind")
-        moved = "s1." + base64.urlsafe_b64encode(raw).decode().rstrip("=")
+        moved = text[:3] + base64.urlsafe_b64encode(raw).decode().rstrip("=")
         for name, value, status in (("same", text, 0), ("moved", moved, 1)):
             other = scene.database(name)
             other.run("init")

@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include "redaction/position.h"
 #include "redaction/redaction_internal.h"
-#include "redaction/sealing.h"
+#include "redaction/subjects.h"
 
 /* One case of a container, with what its members inherit. */
 typedef struct scope {
@@ -15,6 +15,7 @@ typedef struct scope {
   bool keeps, unlisted;
   bool incidental; /* the schema allows this container without describing it */
   trilha_text subject;
+  const trilha_json_value *seal;
 } scope;
 
 typedef struct explainer {
@@ -64,11 +65,16 @@ static void warn_at(explainer *e, const char *reason, const trilha_json_value *v
   warn(e, reason, keep_text(e, &pointer));
 }
 
+static bool same_kind(const trilha_json_value *a, const trilha_json_value *b) {
+  return trilha_text_compare(trilha_rule_subject_ref(a, NULL).kind, trilha_rule_subject_ref(b, NULL).kind) == 0;
+}
+
 static void add_outcome(explainer *e, trilha_schema_field *field, trilha_outcome outcome) {
   if (outcome.types == 0) return;
   trilha_outcome **at = &field->outcomes;
   while (*at != NULL && (strcmp((*at)->stored, outcome.stored) != 0 || strcmp((*at)->reason, outcome.reason) != 0 ||
-                         (*at)->places != outcome.places || !trilha_text_equal((*at)->subject, outcome.subject)))
+                         (*at)->places != outcome.places || !trilha_text_equal((*at)->subject, outcome.subject) ||
+ !same_kind((*at)->seal, outcome.seal)))
     at = &(*at)->next;
   if (outcome.warns && (*at == NULL || !(*at)->warns)) warn(e, outcome.reason, field->pointer);
   if (*at != NULL) {
@@ -86,12 +92,14 @@ typedef struct ruling {
   uint8_t own, rule;   /* as written, and in effect */
   const char *removal; /* why `rule` is REMOVE */
   trilha_text subject;
+  const trilha_json_value *seal;
   bool unlisted, ruled_here;
 } ruling;
 
 static ruling rule_case(const visit *v, const trilha_case *c, const scope *outer, bool listed) {
-  ruling r = {.removal = "remover", .subject = outer->subject, .unlisted = outer->unlisted || !listed};
+  ruling r = {.removal = "remover", .subject = outer->subject, .seal = outer->seal, .unlisted = outer->unlisted || !listed};
   trilha_text subject = {NULL, 0};
+  const trilha_json_value *seal = NULL;
   bool keeps = outer->keeps;
   for (size_t i = 0; i < c->count; i++) {
     const trilha_outline *o = c->parts[i].outline;
@@ -111,12 +119,15 @@ static ruling rule_case(const visit *v, const trilha_case *c, const scope *outer
     if (merged == TRILHA_RULE_REMOVE && rule != TRILHA_RULE_REMOVE) r.removal = "conflict";
     r.own = merged;
     subject = named;
+    seal = named.data == NULL ? NULL : o->kw[KW_ANNOTATION];
   }
   r.rule = r.unlisted ? TRILHA_RULE_REMOVE : r.own;
   if (r.unlisted && r.own != TRILHA_RULE_REMOVE) r.removal = "unlisted";
   if (keeps && (r.own == TRILHA_RULE_NONE || r.own == TRILHA_RULE_KEEP || r.own == TRILHA_RULE_WHOLE))
     r.rule = TRILHA_RULE_WHOLE;
-  if (r.subject.data == NULL && r.rule != TRILHA_RULE_REMOVE) r.subject = subject;
+  if (r.subject.data != NULL || r.rule == TRILHA_RULE_REMOVE) return r;
+  r.subject = subject;
+  r.seal = seal;
   return r;
 }
 
@@ -124,12 +135,12 @@ static void drop(const visit *v, const ruling *r, unsigned types, const char *re
   bool sealed = r->subject.data != NULL, unruled = r->own == TRILHA_RULE_NONE || r->rule == TRILHA_RULE_SEAL;
   add_outcome(v->e, v->field,
               (trilha_outcome){NULL, "dropped", sealed && unruled ? "sealed" : reason, types, 0, r->subject,
-                               warns && !(sealed && unruled)});
+                               warns && !(sealed && unruled), r->seal});
 }
 
 static void store(const visit *v, const ruling *r, unsigned types, const char *stored, const char *reason) {
   int places = strcmp(stored, "rounded") == 0 ? r->rule - TRILHA_RULE_ROUND : 0;
-  add_outcome(v->e, v->field, (trilha_outcome){NULL, stored, reason, types, places, r->subject, false});
+  add_outcome(v->e, v->field, (trilha_outcome){NULL, stored, reason, types, places, r->subject, false, r->seal});
 }
 
 static void explain_scalars(const visit *v, const ruling *r, unsigned types, bool meant) {
@@ -169,7 +180,7 @@ static void explain_containers(visit *v, const ruling *r, const trilha_case *c, 
   if (!keeps && !misplaced) drop(v, r, types & ~open, "no_rule", (types & ~open & meant) != 0);
   scope *inner = open == 0 ? NULL : trilha_analysis_alloc(v->e->a, 1, sizeof *inner);
   if (inner == NULL) return;
-  *inner = (scope){v->scopes, c, open, keeps, r->unlisted, misplaced && !stays, r->subject};
+  *inner = (scope){v->scopes, c, open, keeps, r->unlisted, misplaced && !stays, r->subject, r->seal};
   v->scopes = inner;
 }
 
@@ -178,11 +189,13 @@ static void explain_null(const visit *v, const ruling *r, const scope *outer, un
   bool container = false;
   const trilha_json_value *seal = trilha_position_seal(v->position, &container);
   ruling sealed = *r;
-  if (r->rule == TRILHA_RULE_NONE && outer->subject.data == NULL && seal != NULL)
+  if (r->rule == TRILHA_RULE_NONE && outer->subject.data == NULL && seal != NULL) {
     sealed.subject = trilha_rule_subject(seal);
+    sealed.seal = seal;
+  }
   if (r->rule == TRILHA_RULE_SEAL || sealed.subject.data != r->subject.data) drop(v, &sealed, null, "sealed", false);
   if (r->rule != TRILHA_RULE_NONE || trilha_position_stores(&v->e->positions, v->position, true))
-    add_outcome(v->e, v->field, (trilha_outcome){NULL, "kept", "null", null, 0, outer->subject, false});
+    add_outcome(v->e, v->field, (trilha_outcome){NULL, "kept", "null", null, 0, outer->subject, false, outer->seal});
   else
     drop(v, r, null, "no_rule", false);
 }
@@ -232,7 +245,7 @@ static uint64_t signature_of(const scope *scopes) {
 
 static void give_up(const visit *v) {
   v->e->gave_up = true;
-  add_outcome(v->e, v->field, (trilha_outcome){NULL, "unknown", "too_complex", TRILHA_TYPES_ANY, 0, {NULL, 0}, true});
+  add_outcome(v->e, v->field, (trilha_outcome){NULL, "unknown", "too_complex", TRILHA_TYPES_ANY, 0, {NULL, 0}, true, NULL});
 }
 
 static void explain_seeds(visit *v, const trilha_seeds *seeds, const scope *outer, unsigned types) {
@@ -309,7 +322,7 @@ static void explain_coordinate(explainer *e, trilha_schema_field *field) {
     bool alike = listed && (rules & (rules - 1)) == 0 && rules >= UINT32_C(1) << TRILHA_RULE_ROUND;
     if (rules <= 1 || alike) continue;
     bool warns = listed && (field->rules != other->rules || (rules & ((UINT32_C(1) << TRILHA_RULE_ROUND) - 1)) != 0);
-    add_outcome(e, field, (trilha_outcome){NULL, "dropped", "coordinate", TRILHA_TYPES_SCALAR, 0, {NULL, 0}, warns});
+    add_outcome(e, field, (trilha_outcome){NULL, "dropped", "coordinate", TRILHA_TYPES_SCALAR, 0, {NULL, 0}, warns, NULL});
   }
 }
 
@@ -354,7 +367,7 @@ static void explain_children(visit *v, int depth) {
 /* --- the schema's text ---------------------------------------------------------------------------------------------
  */
 
-static bool names_a_field(explainer *e, trilha_text pointer) {
+static trilha_position *field_at(explainer *e, trilha_text pointer) {
   trilha_position *at = trilha_position_root(&e->positions);
   for (size_t i = 1; at != NULL && i <= pointer.size; i++) {
     char *name = trilha_analysis_alloc(e->a, pointer.size, 1);
@@ -367,7 +380,26 @@ static bool names_a_field(explainer *e, trilha_text pointer) {
     trilha_position *member = trilha_position_step(&e->positions, at, (trilha_text){name, size}, 0);
     at = member != NULL ? member : trilha_position_step(&e->positions, at, (trilha_text){NULL, 0}, index);
   }
-  return at != NULL;
+  return at;
+}
+
+static void add_subject(explainer *e, trilha_explanation *explanation, const trilha_json_value *rule) {
+  const trilha_text pointer = trilha_rule_subject(rule);
+  trilha_explained_subject found = {.ref = trilha_rule_subject_ref(rule, NULL)}, **last = &explanation->subjects;
+  for (; *last != NULL; last = &(*last)->next)
+    if (trilha_text_equal(pointer, (*last)->pointer) && trilha_text_compare((*last)->ref.kind, found.ref.kind) == 0) return;
+  found.numeric = (trilha_position_types(field_at(e, pointer), &found.uuid) & TRILHA_TYPES_INTEGER) != 0;
+  found.pointer = (trilha_text){trilha_arena_copy(e->arena, pointer), pointer.size};
+  if (found.pointer.data == NULL) e->a->no_memory = true;
+  if (found.pointer.data != NULL && (*last = keep(e, sizeof found)) != NULL) **last = found;
+}
+
+/* The recursion is as deep as that which made the fields. */
+static void add_subjects(explainer *e, trilha_explanation *explanation, const trilha_schema_field *field) {
+  for (const trilha_outcome *o = field->outcomes; o != NULL; o = o->next)
+    if (o->seal != NULL) add_subject(e, explanation, o->seal);
+  for (const trilha_schema_field *child = field->children; child != NULL; child = child->next)
+    add_subjects(e, explanation, child);
 }
 
 /* Warns of rules that no field reaches, of subjects that are no field, and of a nullable without effect. */
@@ -394,13 +426,13 @@ static void check_text(explainer *e, const trilha_schema_field *root_field) {
       continue;
     if (!library && !e->gave_up && (o->id == SIZE_MAX || !e->seen[o->id])) warn_at(e, "unreachable", rule);
     trilha_text subject = trilha_rule_subject(rule);
-    if (!library && subject.data != NULL && !names_a_field(e, subject)) warn_at(e, "no_subject", rule);
+    if (!library && subject.data != NULL && field_at(e, subject) == NULL) warn_at(e, "no_subject", rule);
   }
   trilha_type_options options;
   if (trilha_type_options_read(root, &options, NULL) != TRILHA_OK)
     warn_at(e, "malformed", trilha_json_member(root, TRILHA_TYPE_OPTIONS_KEYWORD));
   const trilha_json_value *salted = trilha_json_member(trilha_json_member(root, "x-trilha"), "hash_por_titular");
-  if (trilha_rule_is_pointer(salted) && !names_a_field(e, trilha_json_text(salted))) warn_at(e, "no_subject", salted);
+  if (trilha_rule_is_pointer(salted) && field_at(e, trilha_json_text(salted)) == NULL) warn_at(e, "no_subject", salted);
 }
 
 trilha_status trilha_explain(const trilha_schema *schema, trilha_arena *arena, trilha_explanation *ret_explanation,
@@ -420,6 +452,9 @@ trilha_status trilha_explain(const trilha_schema *schema, trilha_arena *arena, t
     explain_children(&v, 0);
     if (trilha_outline_is_dynamic(schema)) give_up(&v);
     check_text(&e, v.field);
+    add_subjects(&e, ret_explanation, v.field);
+    (void)trilha_type_options_read(trilha_outline_root(schema), &ret_explanation->options, NULL);
+    if (!trilha_redaction_seals(trilha_outline_root(schema))) ret_explanation->options.salt_subject = (trilha_text){0};
   }
   bool no_memory = e.a->no_memory;
   trilha_analysis_done(e.a);

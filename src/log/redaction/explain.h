@@ -3,7 +3,7 @@
 #define TRILHA_REDACTION_EXPLAIN_H
 
 #include "base/arena.h"
-#include "redaction/redaction.h"
+#include "redaction/sealing.h"
 
 enum { TRILHA_EXPLAIN_FIELDS_MAX = 10000 };
 
@@ -15,6 +15,7 @@ typedef struct trilha_outcome {
   int places;          /* of "rounded" */
   trilha_text subject; /* pointer to the data subject when the value is sealed; or absent */
   bool warns;          /* the author probably did not mean it */
+  const trilha_json_value *seal; /* the rule that names `subject`, or NULL */
 } trilha_outcome;
 
 typedef struct trilha_schema_field {
@@ -35,9 +36,19 @@ typedef struct trilha_warning {
   const char *pointer; /* of the field; into the schema when it begins with '#' */
 } trilha_warning;
 
+/* A data subject that the rules of a schema name. */
+typedef struct trilha_explained_subject {
+  struct trilha_explained_subject *next;
+  trilha_text pointer; /* terminated */
+  trilha_subject_ref ref; /* without a value */
+  bool numeric, uuid;     /* its field admits integers, or has the format uuid */
+} trilha_explained_subject;
+
 typedef struct trilha_explanation {
   trilha_schema_field *root;
   trilha_warning *warnings;
+  trilha_explained_subject *subjects;
+  trilha_type_options options; /* as they apply: without a sealed field there is no salt */
 } trilha_explanation;
 
 /* The result is put in `arena` and borrows from the schema. Returns OK or NO_MEMORY. */
@@ -51,6 +62,9 @@ void trilha_explanation_write_warnings(trilha_buffer *out, const trilha_explanat
 /* Appends a JSON array of the fields that `older` protects and `newer` stores readable, or more precisely. */
 size_t trilha_explanation_write_exposed(trilha_buffer *out, const trilha_explanation *older,
                                         const trilha_explanation *newer);
+/* Appends a JSON array of the fields that an erasure of the same person no longer reaches, or that are kept longer. */
+size_t trilha_explanation_write_unerased(trilha_buffer *out, const trilha_explanation *older,
+                                         const trilha_explanation *newer);
 /* Appends a JSON object: the payload before and after redaction, and the sealed pointers. Tokens are made with a
  * public example key. INVALID, code SCHEMA_MISMATCH, when the schema refuses the payload. */
 trilha_status trilha_explain_sample(const trilha_schema *schema, trilha_text tipo, trilha_text payload,

@@ -4,7 +4,7 @@
 #include "base/error.h"
 #include "redaction/explain.h"
 #include "redaction/redaction_internal.h"
-#include "redaction/sealing.h"
+#include "redaction/subjects.h"
 #include "schema/outline.h"
 
 static void separate(trilha_buffer *out) {
@@ -17,7 +17,37 @@ static void begin_record(trilha_buffer *out, const char *pointer) {
   trilha_json_write_string(out, trilha_text_of(pointer));
 }
 
-static void write_outcome(trilha_buffer *out, const trilha_outcome *o) {
+static bool is_hashed(const trilha_outcome *o) {
+  return strcmp(o->stored, "hashed") == 0;
+}
+
+/* The subject whose erasure removes a sealed value or unlinks a hash; without one, the pointer is absent. */
+static trilha_explained_subject owner_of(const trilha_explanation *e, const trilha_outcome *o) {
+  const trilha_text pointer = o->seal != NULL ? o->subject : is_hashed(o) ? e->options.salt_subject : (trilha_text){0};
+  const trilha_text kind = trilha_rule_subject_ref(o->seal, NULL).kind;
+  for (const trilha_explained_subject *s = e->subjects; s != NULL && pointer.data != NULL; s = s->next)
+    if (trilha_text_equal(pointer, s->pointer) && (o->seal == NULL || trilha_text_compare(kind, s->ref.kind) == 0)) return *s;
+  return (trilha_explained_subject){.pointer = pointer};
+}
+
+static void write_text(trilha_buffer *out, const char *name, trilha_text text) {
+  if (text.data == NULL) return;
+  trilha_buffer_add_format(out, ",\"%s\":", name);
+  trilha_json_write_string(out, text);
+}
+
+static void write_protection(trilha_buffer *out, const trilha_explanation *e, const trilha_outcome *o) {
+  const trilha_subject_ref owner = owner_of(e, o).ref;
+  write_text(out, "sealed_for", o->subject);
+  if (is_hashed(o) && e->options.salt_subject.data != NULL)
+    write_text(out, "salted_for", o->seal != NULL ? o->subject : e->options.salt_subject);
+  write_text(out, "subject_kind", owner.kind);
+  write_text(out, "subject_form", trilha_text_of(trilha_subject_form_name(owner.form)));
+  if (o->seal != NULL && e->options.sealed_ttl_s != 0)
+    trilha_buffer_add_format(out, ",\"expires_after_s\":%lld", (long long)e->options.sealed_ttl_s);
+}
+
+static void write_outcome(trilha_buffer *out, const trilha_explanation *e, const trilha_outcome *o) {
   static const char *const names[] = {"null", "boolean", "integer", "number", "string", "array", "object"};
   separate(out);
   trilha_buffer_add_format(out, "{\"stored\":\"%s\",\"reason\":\"%s\",\"types\":[", o->stored, o->reason);
@@ -29,24 +59,23 @@ static void write_outcome(trilha_buffer *out, const trilha_outcome *o) {
   }
   trilha_buffer_add_char(out, ']');
   if (strcmp(o->stored, "rounded") == 0) trilha_buffer_add_format(out, ",\"places\":%d", o->places);
-  if (o->subject.data != NULL) trilha_buffer_add_string(out, ",\"sealed_for\":");
-  if (o->subject.data != NULL) trilha_json_write_string(out, o->subject);
+  write_protection(out, e, o);
   trilha_buffer_add_char(out, '}');
 }
 
-static void write_field(trilha_buffer *out, const trilha_schema_field *field) {
+static void write_field(trilha_buffer *out, const trilha_explanation *e, const trilha_schema_field *field) {
   begin_record(out, field->pointer);
   const char *kind = field->parent == NULL ? "payload"
                      : field->is_item      ? "item"
                      : field->name.data    ? "member"
                                            : "unlisted";
   trilha_buffer_add_format(out, ",\"kind\":\"%s\",\"outcomes\":[", kind);
-  for (const trilha_outcome *o = field->outcomes; o != NULL; o = o->next) write_outcome(out, o);
+  for (const trilha_outcome *o = field->outcomes; o != NULL; o = o->next) write_outcome(out, e, o);
   trilha_buffer_add_char(out, ']');
   if (field->same_as != NULL) trilha_buffer_add_string(out, ",\"same_as\":");
   if (field->same_as != NULL) trilha_json_write_string(out, trilha_text_of(field->same_as->pointer));
   trilha_buffer_add_char(out, '}');
-  for (const trilha_schema_field *child = field->children; child != NULL; child = child->next) write_field(out, child);
+  for (const trilha_schema_field *child = field->children; child != NULL; child = child->next) write_field(out, e, child);
 }
 
 void trilha_explanation_write_warnings(trilha_buffer *out, const trilha_explanation *explanation) {
@@ -60,7 +89,7 @@ void trilha_explanation_write_warnings(trilha_buffer *out, const trilha_explanat
 
 void trilha_explanation_write(trilha_buffer *out, const trilha_explanation *explanation) {
   trilha_buffer_add_string(out, "\"fields\":[");
-  write_field(out, explanation->root);
+  write_field(out, explanation, explanation->root);
   trilha_buffer_add_string(out, "],");
   trilha_explanation_write_warnings(out, explanation);
 }
@@ -117,33 +146,110 @@ static side step_to(side s, const trilha_schema_field *step, bool *ret_exact) {
   return next;
 }
 
-static size_t write_exposed(trilha_buffer *out, side older, side newer, const char *pointer) {
+/* Two versions, and what to write about one field of both. `write` returns the number of records. */
+typedef struct comparison {
+  trilha_buffer *out;
+  const trilha_explanation *older, *newer;
+  size_t (*write)(const struct comparison *c, side older, side newer, const char *pointer);
+} comparison;
+
+static size_t compare_fields(const comparison *c, side older, side newer, const char *pointer) {
   if ((older.looped || older.below) && (newer.looped || newer.below)) return 0; /* a recursion repeats itself */
-  range before = range_of(older), after = range_of(newer);
-  size_t count = 0;
-  if (before.least != NULL && after.most != NULL && level_of(after.most) >= LEVEL_ROUNDED &&
-      (level_of(after.most) > level_of(before.most) || level_of(after.least) > level_of(before.least))) {
-    begin_record(out, pointer);
-    trilha_buffer_add_format(out, ",\"before\":\"%s\",\"after\":\"%s\"}",
-                             before.least->subject.data != NULL ? "sealed" : before.least->stored, after.most->stored);
-    count++;
-  }
+  size_t count = c->write(c, older, newer, pointer);
   bool exact = false;
   for (const trilha_schema_field *f = children_of(newer); f != NULL; f = f->next)
-    count += write_exposed(out, step_to(older, f, &exact), step_to(newer, f, &exact), f->pointer);
+    count += compare_fields(c, step_to(older, f, &exact), step_to(newer, f, &exact), f->pointer);
   for (const trilha_schema_field *f = children_of(older); f != NULL; f = f->next) {
     side was = step_to(older, f, &exact), is = step_to(newer, f, &exact);
-    if (!exact) count += write_exposed(out, was, is, f->pointer);
+    if (!exact) count += compare_fields(c, was, is, f->pointer);
   }
   return count;
 }
 
+static size_t write_comparison(const comparison *c) {
+  trilha_buffer_add_char(c->out, '[');
+  size_t count = compare_fields(c, (side){c->older->root, false, false}, (side){c->newer->root, false, false}, "");
+  trilha_buffer_add_char(c->out, ']');
+  return count;
+}
+
+static size_t write_exposed(const comparison *c, side older, side newer, const char *pointer) {
+  range before = range_of(older), after = range_of(newer);
+  if (before.least == NULL || after.most == NULL || level_of(after.most) < LEVEL_ROUNDED ||
+      (level_of(after.most) <= level_of(before.most) && level_of(after.least) <= level_of(before.least)))
+    return 0;
+  begin_record(c->out, pointer);
+  trilha_buffer_add_format(c->out, ",\"before\":\"%s\",\"after\":\"%s\"}",
+                           before.least->subject.data != NULL ? "sealed" : before.least->stored, after.most->stored);
+  return 1;
+}
+
 size_t trilha_explanation_write_exposed(trilha_buffer *out, const trilha_explanation *older,
                                         const trilha_explanation *newer) {
-  trilha_buffer_add_char(out, '[');
-  size_t count = write_exposed(out, (side){older->root, false, false}, (side){newer->root, false, false}, "");
-  trilha_buffer_add_char(out, ']');
+  return write_comparison(&(comparison){out, older, newer, write_exposed});
+}
+
+/* --- the reach of an erasure --------------------------------------------------------------------------------------- */
+
+enum { OTHER_SUBJECT = 1, OTHER_KIND = 2, OTHER_FORM = 4, UNSALTED = 8, KEPT_LONGER = 16 };
+
+static bool is_protected(const trilha_explanation *e, side s, const trilha_outcome *o) {
+  return (o->types & (s.below ? TRILHA_TYPES_CONTAINER : TRILHA_TYPES_ANY & ~TRILHA_TYPES_NULL)) != 0 &&
+         owner_of(e, o).pointer.data != NULL;
+}
+
+static bool is_unsalted(const trilha_explanation *e, const trilha_outcome *o) {
+  return is_hashed(o) && e->options.salt_subject.data == NULL;
+}
+
+/* A hash never expires. */
+static int64_t lifetime_s(const trilha_explanation *e, const trilha_outcome *o, bool sealed_copy) {
+  const bool expires = e->options.sealed_ttl_s != 0 && (sealed_copy || !is_hashed(o));
+  return expires ? e->options.sealed_ttl_s : INT64_MAX;
+}
+
+static unsigned changes_between(const comparison *c, const trilha_outcome *was, const trilha_outcome *is) {
+  const trilha_explained_subject before = owner_of(c->older, was), after = owner_of(c->newer, is);
+  unsigned changes = is_unsalted(c->newer, is) && !is_unsalted(c->older, was) ? UNSALTED : 0;
+  if (after.pointer.data == NULL) return changes;
+  if (!trilha_text_equal(before.pointer, after.pointer)) changes |= OTHER_SUBJECT;
+  if (trilha_text_compare(before.ref.kind, after.ref.kind) != 0) changes |= OTHER_KIND;
+  if (before.ref.form != TRILHA_FORM_EXACT && before.ref.form != after.ref.form) changes |= OTHER_FORM;
+  if (lifetime_s(c->newer, is, false) > lifetime_s(c->older, was, false) ||
+      (was->seal != NULL && is->seal != NULL && lifetime_s(c->newer, is, true) > lifetime_s(c->older, was, true)))
+    changes |= KEPT_LONGER;
+  return changes;
+}
+
+/* Where branches give a field several outcomes, a new one passes if any old one is no better. */
+static size_t write_unerased(const comparison *c, side older, side newer, const char *pointer) {
+  static const char *const names[] = {"subject", "kind", "form", "unsalted", "expiry"};
+  unsigned changes = 0;
+  size_t count = 0;
+  for (const trilha_outcome *is = newer.field->outcomes; is != NULL; is = is->next) {
+    unsigned first = 0;
+    bool passes = false;
+    if (!is_protected(c->newer, newer, is) && (newer.below || !is_hashed(is))) continue;
+    for (const trilha_outcome *was = older.field->outcomes; was != NULL; was = was->next) {
+      if (!is_protected(c->older, older, was)) continue;
+      const unsigned found = changes_between(c, was, is);
+      passes |= found == 0;
+      if (first == 0) first = found;
+    }
+    if (!passes) changes |= first;
+  }
+  for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    if ((changes >> i & 1) == 0) continue;
+    begin_record(c->out, pointer);
+    trilha_buffer_add_format(c->out, ",\"change\":\"%s\"}", names[i]);
+    count++;
+  }
   return count;
+}
+
+size_t trilha_explanation_write_unerased(trilha_buffer *out, const trilha_explanation *older,
+                                         const trilha_explanation *newer) {
+  return write_comparison(&(comparison){out, older, newer, write_unerased});
 }
 
 /* --- a sample ------------------------------------------------------------------------------------------------------

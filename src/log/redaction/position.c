@@ -143,3 +143,13 @@ const trilha_json_value *trilha_position_seal(const trilha_position *at, bool *r
   }
   return seal;
 }
+
+unsigned trilha_position_types(const trilha_position *at, bool *ret_uuid) {
+  unsigned types = 0;
+  *ret_uuid = false;
+  for (size_t i = 0; at != NULL && i < at->count; i++) {
+    if (at->outlines[i]->types != TRILHA_TYPES_ANY) types |= at->outlines[i]->types;
+    *ret_uuid |= trilha_json_is(trilha_json_member(at->outlines[i]->node, "format"), "uuid");
+  }
+  return types;
+}

@@ -25,5 +25,7 @@ bool trilha_position_stores(trilha_positions *p, trilha_position *at, bool itsel
 /* A rule "selar" that stands alone on the value in some branch, or NULL. *ret_container: some branch describes an
  * object or array. */
 const trilha_json_value *trilha_position_seal(const trilha_position *at, bool *ret_container);
+/* The types that the subschemas of a value name. *ret_uuid: one has the format uuid. */
+unsigned trilha_position_types(const trilha_position *at, bool *ret_uuid);
 
 #endif

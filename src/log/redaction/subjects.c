@@ -78,20 +78,31 @@ static bool contains(trilha_text text, const char *part) {
   return text.size != 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
 }
 
-trilha_status trilha_subject_kinds_add(trilha_buffer *kinds, trilha_text schema, trilha_error *err) {
+trilha_status trilha_subject_rules_each(trilha_text schema, trilha_subject_rule_visit visit, void *user,
+                                        trilha_error *err) {
   trilha_json_document *document = NULL;
   if (!contains(schema, "selar") && !contains(schema, "\\u00")) return TRILHA_OK;
-  const trilha_status status = trilha_json_parse(schema, &TRILHA_JSON_LIMITS, &document, NULL, NULL);
+  trilha_status status = trilha_json_parse(schema, &TRILHA_JSON_LIMITS, &document, NULL, NULL);
   if (status != TRILHA_OK) return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : TRILHA_OK;
-  for (const trilha_json_value *rule = NULL; (rule = trilha_rule_next_seal(document->values, rule)) != NULL;) {
+  const trilha_json_value *rule = NULL;
+  while (status == TRILHA_OK && (rule = trilha_rule_next_seal(document->values, rule)) != NULL) {
     const trilha_subject_ref ref = trilha_rule_subject_ref(rule, NULL);
-    trilha_subject_kind kind = {.forms = 1U << ref.form}, *known = find_kind(kinds, ref.kind);
-    if (ref.kind.size != 0) memcpy(kind.name, ref.kind.data, ref.kind.size);
-    if (known != NULL)
-      known->forms |= kind.forms;
-    else
-      trilha_buffer_append(kinds, &kind, sizeof kind);
+    status = visit(user, trilha_rule_subject(rule), &ref, err);
   }
   trilha_json_document_free(document);
+  return status;
+}
+
+static trilha_status add_kind(void *kinds, trilha_text pointer, const trilha_subject_ref *ref, trilha_error *err) {
+  trilha_subject_kind kind = {.forms = 1U << ref->form}, *known = find_kind(kinds, ref->kind);
+  if (ref->kind.size != 0) memcpy(kind.name, ref->kind.data, ref->kind.size);
+  if (known != NULL)
+    known->forms |= kind.forms;
+  else
+    trilha_buffer_append(kinds, &kind, sizeof kind);
   return trilha_buffer_check(kinds, err);
+}
+
+trilha_status trilha_subject_kinds_add(trilha_buffer *kinds, trilha_text schema, trilha_error *err) {
+  return trilha_subject_rules_each(schema, add_kind, kinds, err);
 }

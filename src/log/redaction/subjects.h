@@ -29,6 +29,12 @@ typedef struct trilha_subject_kind {
   char name[TRILHA_SUBJECT_KIND_MAX + 1]; /* empty: rules without a kind */
   unsigned forms;                         /* a bit for each trilha_subject_form */
 } trilha_subject_kind;
+/* The pointer and the ref are borrowed for the call. */
+typedef trilha_status (*trilha_subject_rule_visit)(void *user, trilha_text pointer, const trilha_subject_ref *ref,
+                                                   trilha_error *err);
+/* Calls `visit` for each rule "selar" in a schema's text. A text that is no JSON has none. */
+trilha_status trilha_subject_rules_each(trilha_text schema, trilha_subject_rule_visit visit, void *user,
+                                        trilha_error *err) TRILHA_MUST_USE;
 /* Merges the rules of a schema's text into an array of trilha_subject_kind. Returns OK or NO_MEMORY. */
 trilha_status trilha_subject_kinds_add(trilha_buffer *kinds, trilha_text schema, trilha_error *err) TRILHA_MUST_USE;
 /* The forms of a kind; 0 when no rule has that kind. */

@@ -3,7 +3,7 @@
 
 #include "base/error.h"
 #include "redaction/explain.h"
-#include "registry/plan.h"
+#include "registry/collisions.h"
 #include "schema/inclusion.h"
 #include "schema/outline.h"
 
@@ -78,7 +78,7 @@ typedef struct history {
 } history;
 
 static trilha_status compare_with(trilha_registry_plan *plan, const reviewed *newer, trilha_text versao,
-                                  trilha_text schema, history *h, trilha_error *err) {
+                                  trilha_text schema, bool stored, history *h, trilha_error *err) {
   static const char *const results[] = {"compatible", "undecided", "breaking"};
   reviewed older = {0};
   trilha_inclusion inclusion = {.result = TRILHA_COMPATIBILITY_UNDECIDED};
@@ -98,6 +98,11 @@ static trilha_status compare_with(trilha_registry_plan *plan, const reviewed *ne
   trilha_buffer_add_string(h->out, status == TRILHA_OK ? "],\"readable\":" : "],\"readable\":[]");
   size_t exposed =
       status == TRILHA_OK ? trilha_explanation_write_exposed(h->out, &older.explanation, &newer->explanation) : 0;
+  trilha_buffer_add_string(h->out, status == TRILHA_OK ? ",\"erasure\":" : ",\"erasure\":[]");
+  const size_t unerased =
+      status == TRILHA_OK ? trilha_explanation_write_unerased(h->out, &older.explanation, &newer->explanation) : 0;
+  /* An application that registers its whole history in a new database changes nothing about stored events. */
+  if (stored) exposed += unerased;
   trilha_buffer_add_char(h->out, '}');
   h->required = h->required || older.options.require_compatible;
   if (h->against.data == NULL && (exposed != 0 || inclusion.result != TRILHA_COMPATIBLE)) h->against = versao;
@@ -125,7 +130,7 @@ static trilha_status compare_all(trilha_registry_plan *plan, const trilha_type_v
   h->required = newer->options.require_compatible;
   trilha_buffer_add_string(h->out, ",\"comparisons\":[");
   for (size_t i = 0; i < plan->stored_count + plan->count && status == TRILHA_OK; i++)
-    if (earlier(plan, i, v, &older)) status = compare_with(plan, newer, older.versao, older.schema, h, err);
+    if (earlier(plan, i, v, &older)) status = compare_with(plan, newer, older.versao, older.schema, i < plan->stored_count, h, err);
   trilha_buffer_add_format(h->out, "],\"compatibility_required\":%s", h->required ? "true" : "false");
   return status;
 }
@@ -151,12 +156,21 @@ trilha_status trilha_registry_plan_enforce(trilha_registry_plan *plan, const tri
   if (status != TRILHA_OK || !h.required || h.against.data == NULL) return status;
   return trilha_error_set(
       err, TRILHA_INVALID, "EVENT_TYPE_INCOMPATIBLE",
-      "the type requires compatibility, and against %.*s this version is breaking, undecided or makes a "
-      "field readable; see `trilha registry check`, or register a new major version",
+      "the type requires compatibility, and against %.*s this version is breaking, undecided, makes a "
+      "field readable or weakens its erasure or expiry; see `trilha registry check`, or register a new major version",
       (int)h.against.size, h.against.data);
 }
 
-static trilha_status review_one(trilha_registry_plan *plan, size_t n, bool compare, trilha_text sample,
+/* A later version of a major must keep its subjects, so it is not asked to give them a kind. */
+static bool is_first_in_major(const trilha_registry_plan *plan, const trilha_type_version *v) {
+  trilha_type_version older;
+  for (size_t i = 0; i < plan->stored_count + plan->count; i++)
+    if (earlier(plan, i, v, &older) && memmem(older.schema.data, older.schema.size, "selar", strlen("selar")) != NULL)
+      return false;
+  return true;
+}
+
+static trilha_status review_one(trilha_registry_plan *plan, trilha_subject_census *census, size_t n, bool compare, trilha_text sample,
                                 trilha_buffer *out, trilha_error *err) {
   const trilha_type_version *v = &plan->versions[n];
   bool in_place = n < plan->stored_count && trilha_text_equal(plan->stored[n].tipo, v->tipo) &&
@@ -173,6 +187,8 @@ static trilha_status review_one(trilha_registry_plan *plan, size_t n, bool compa
   reviewed r = {0};
   history h = {.out = out};
   status = load(plan, text, stored == NULL, &r, err);
+  if (status == TRILHA_OK && r.explanation.subjects != NULL && (!compare || is_first_in_major(plan, v)))
+    status = trilha_registry_warn_of_collisions(plan, compare ? census : NULL, v->tipo, &r.explanation, err);
   trilha_buffer_add_format(out, ",\"registered\":%s,", stored == NULL ? "false" : "true");
   if (status == TRILHA_OK && compare) {
     trilha_explanation_write_warnings(out, &r.explanation);
@@ -194,13 +210,14 @@ trilha_status trilha_registry_review(trilha_registry *registry, const trilha_typ
                              ? TRILHA_OK
                              : trilha_registry_plan_read(&plan, registry->store, (trilha_text){NULL, 0},
                                                          trilha_deadline_in_ms(TRILHA_REGISTRY_STORE_WAIT_MS), err);
+  trilha_subject_census census = {0};
   trilha_buffer_add_char(out, '[');
   for (size_t i = 0; i < count && status == TRILHA_OK; i++) {
     add_member(out, i == 0 ? "{\"tipo\":" : ",{\"tipo\":", versions[i].tipo);
     add_member(out, ",\"versao\":", versions[i].versao);
     size_t size = out->size;
     trilha_error failure = {0};
-    trilha_status outcome = review_one(&plan, i, compare, sample, out, &failure);
+    trilha_status outcome = review_one(&plan, &census, i, compare, sample, out, &failure);
     if (outcome == TRILHA_NO_MEMORY) return trilha_error_copy(err, &failure);
     if (outcome != TRILHA_OK) {
       out->size = size;

@@ -181,7 +181,7 @@ trilha_status trilha_failure_audit(trilha_sealer *sealer, int64_t id, trilha_tex
   char number[24];
   (void)snprintf(number, sizeof number, "%lld", (long long)id);
   const trilha_audit_pair pair = {"reason", reason};
-  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("dead-letter"),
+  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("DeadLetter"),
                                     .entity_id = trilha_text_of(number),
                                     .change_type = TRILHA_TEXT("Accessed"),
                                     .action = TRILHA_TEXT("trilha.dead-letter.revealed"),

@@ -185,6 +185,7 @@ static int reveal(trilha_cli *cli, trilha *handle, const trilha_cli_args *args, 
 static int trilha_cli_run_dlq_show(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_dead_letters *letters = NULL;
+  if (!trilha_cli_has(args, "reveal")) cli->keyring = NULL; /* a viewer may not be able to read it */
   int status = trilha_cli_open(cli, &handle);
   if (status != TRILHA_EXIT_OK) return status;
   status = find_letter(cli, handle, args->operands[0], &letters);

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
+#include "json/number.h"
 #include "schema/analysis.h"
 #include "trilha/registry.h"
 
@@ -51,6 +52,19 @@ static const struct {
     {"unreachable", {"this rule applies to no stored field", "esta regra não vale para nenhum campo gravado"}},
     {"no_subject",
      {"the subject pointer names no field of the schema", "o ponteiro do titular não indica um campo do schema"}},
+    {"subject_kind",
+     {"another kind of person may have the same id, and would be erased too; give selar a \"categoria\"",
+      "outra categoria de pessoa pode ter o mesmo id, e seria apagada junto; dê a selar uma \"categoria\""}},
+    {"subject_form",
+     {"another type has a different \"forma\" for this subject, so one person may be two subjects",
+      "outro tipo tem uma \"forma\" diferente para este titular, e uma pessoa pode virar dois titulares"}},
+    {"subject", {"belongs to another subject", "passa a ser de outro titular"}},
+    {"kind",
+     {"has another categoria, so an erasure must name both", "tem outra categoria, e um apagamento deve citar as duas"}},
+    {"form", {"has another forma, or none", "tem outra forma, ou nenhuma"}},
+    {"unsalted",
+     {"gets an unsalted hash, which an erasure does not reach", "ganha um hash sem sal, que o apagamento não alcança"}},
+    {"expiry", {"expires later, or never", "expira mais tarde, ou nunca"}},
     {"malformed",
      {"malformed: a field with such a rule is not stored, and such an option is ignored",
       "malformado: um campo com essa regra não é gravado, e essa opção é ignorada"}},
@@ -108,7 +122,7 @@ static size_t put_warnings(trilha_cli *cli, const trilha_json_value *version) {
 
 static bool passes(const trilha_json_value *comparison) {
   return trilha_json_is(trilha_json_member(comparison, "result"), "compatible") &&
-         trilha_json_member(comparison, "readable")->size == 0;
+         trilha_json_member(comparison, "readable")->size == 0 && trilha_json_member(comparison, "erasure")->size == 0;
 }
 
 static void put_comparison(trilha_cli *cli, trilha_cli_output *to, const trilha_json_value *version,
@@ -139,6 +153,43 @@ static void put_comparison(trilha_cli *cli, trilha_cli_output *to, const trilha_
                     trilha_cli_choose(cli, (trilha_cli_words){"becomes readable", "fica legível"}),
                     words_of(cli, field, "before"), words_of(cli, field, "after"));
   }
+  TRILHA_EACH_ITEM(field, trilha_json_member(comparison, "erasure")) {
+    put_member(to, "  ", field, "pointer");
+    trilha_cli_putf(to, " %s\n", words_of(cli, field, "change"));
+  }
+}
+
+static void add_detail(const trilha_cli *cli, trilha_buffer *why, trilha_cli_words label, trilha_text value) {
+  if (value.data != NULL)
+    trilha_buffer_add_format(why, "; %s %.*s", trilha_cli_choose(cli, label), (int)value.size, value.data);
+}
+
+static void add_protection(const trilha_cli *cli, trilha_buffer *why, const trilha_json_value *outcome) {
+  static const struct {
+    int64_t seconds;
+    char unit;
+  } units[] = {{86400, 'd'}, {3600, 'h'}, {60, 'm'}, {1, 's'}};
+  const trilha_json_value *expiry = trilha_json_member(outcome, "expires_after_s");
+  int64_t seconds = 0;
+  size_t unit = 0;
+  add_detail(cli, why, (trilha_cli_words){"salted for", "com sal de"}, trilha_json_member_string(outcome, "salted_for"));
+  add_detail(cli, why, (trilha_cli_words){"kind", "categoria"}, trilha_json_member_string(outcome, "subject_kind"));
+  add_detail(cli, why, (trilha_cli_words){"form", "forma"}, trilha_json_member_string(outcome, "subject_form"));
+  if (expiry == NULL || !trilha_number_to_i64(trilha_json_text(expiry), &seconds)) return;
+  while (seconds % units[unit].seconds != 0) unit++;
+  trilha_buffer_add_format(why, "; %s %lld%c", trilha_cli_choose(cli, (trilha_cli_words){"expires after", "expira em"}),
+                           (long long)(seconds / units[unit].seconds), units[unit].unit);
+}
+
+/* Whether the outcome is a null that stays only when the payload names no subject. */
+static bool is_null_without_subject(const trilha_json_value *field, const trilha_json_value *outcome) {
+  if (!trilha_json_is(trilha_json_member(outcome, "reason"), "null")) return false;
+  TRILHA_EACH_ITEM(other, trilha_json_member(field, "outcomes")) {
+    if (trilha_json_is(trilha_json_member(other, "reason"), "sealed") &&
+        trilha_json_is(trilha_json_member(other, "types") + 1, "null"))
+      return true;
+  }
+  return false;
 }
 
 static void add_outcome(const trilha_cli *cli, trilha_cli_table *table, const trilha_json_value *field,
@@ -161,6 +212,10 @@ static void add_outcome(const trilha_cli *cli, trilha_cli_table *table, const tr
     trilha_buffer_add_string(
         &why, trilha_cli_choose(cli, (trilha_cli_words){"encrypted for the subject ", "cifrado para o titular "}));
   trilha_buffer_add_text(&why, subject);
+  add_protection(cli, &why, outcome);
+  if (is_null_without_subject(field, outcome))
+    trilha_buffer_add_string(
+        &why, trilha_cli_choose(cli, (trilha_cli_words){" if there is no subject", " se não houver titular"}));
   if (same.data != NULL)
     trilha_buffer_add_string(&why, trilha_cli_choose(cli, (trilha_cli_words){"; repeats ", "; repete "}));
   if (same.data != NULL) trilha_buffer_add_text(&why, same.size == 0 ? TRILHA_TEXT("/") : same);
@@ -358,10 +413,12 @@ const trilha_cli_verb trilha_cli_verb_registry_check =
    .summary = {"compare a version with earlier ones", "comparar uma versão com as anteriores"},
    .explains = {"Compares the versions in type files, or of a registered type (TYPE [VERSION]), with all earlier ones "
                 "of their major version. A version is compatible if it accepts every payload that they accept. The "
-                "exit status is 3 if one is breaking or undecided, or makes a field readable.",
+                "exit status is 3 if one is breaking or undecided, makes a field readable, "
+                "takes it out of an erasure's reach, or keeps it longer.",
                 "Compara as versões em arquivos de tipos, ou de um tipo registrado (TYPE [VERSION]), com todas as "
                 "anteriores da mesma versão principal. Uma versão é compatível se aceita todo payload que elas "
-                "aceitam. O status de saída é 3 se alguma for incompatível ou indeterminada, ou tornar um campo legível."},
+                "aceitam. O status de saída é 3 se alguma for incompatível ou indeterminada, tornar um campo legível, "
+                "tirá-lo do alcance de um apagamento ou guardá-lo por mais tempo."},
    .operands = "PATH…",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,
