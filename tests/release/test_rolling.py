@@ -12,6 +12,7 @@ import sys
 import older_readers
 import same_types
 import scenario
+import sealed_data
 from deployment import OUTBOX, TIMEOUT_S, Deployment, Server, records, tap, until
 from previous import Previous
 from scenario import CONSUME, worker_for
@@ -176,6 +177,16 @@ def test_released_processes_survive_an_upgrade_on_sqlite():
 
 def test_released_processes_survive_an_upgrade_on_postgresql():
     roll("postgresql")
+
+
+@tap.only_if(RELEASE == "0.2.0")
+def test_both_releases_open_each_others_sealed_events_on_sqlite():
+    sealed_data.roll("sqlite", PROGRAM, previous().program)
+
+
+@tap.only_if(RELEASE == "0.2.0")
+def test_both_releases_open_each_others_sealed_events_on_postgresql():
+    sealed_data.roll("postgresql", PROGRAM, previous().program)
 
 
 @of_the_first_release

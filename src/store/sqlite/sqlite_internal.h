@@ -248,6 +248,7 @@ typedef struct trilha_sqlite_store {
   trilha_sqlite_connection *writer;
   int64_t restart_tried_ns;
   int checkpoint_at_pages;
+  bool empty_wal; /* the next commit destroys a key, whose older pages must leave both files */
   int64_t wal_warn_at_bytes;
 } trilha_sqlite_store;
 

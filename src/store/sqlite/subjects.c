@@ -75,6 +75,7 @@ trilha_status trilha_sqlite_subjects(trilha_store *store, const trilha_subject_c
     return status;
   }
   status = write_call(c, call, err);
+  s->empty_wal = status == TRILHA_OK && call->query == TRILHA_KEY_ERASE;
   if (status == TRILHA_OK) return trilha_sqlite_write_commit(s, err);
   trilha_sqlite_write_abort(s);
   return status;

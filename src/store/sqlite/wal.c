@@ -9,6 +9,7 @@ enum {
 };
 
 bool trilha_sqlite_wal_wants_restart(const trilha_sqlite_store *s) {
+  if (s->empty_wal) return true;
   if (s->writer->wal_pages < TRILHA_SQLITE_RESTART_PAGES) return false;
   int64_t pause_ns = (int64_t)TRILHA_SQLITE_RESTART_PAUSE_MS * 1000000;
   return s->restart_tried_ns == 0 || trilha_clock_monotonic_ns() - s->restart_tried_ns >= pause_ns;
@@ -59,7 +60,12 @@ void trilha_sqlite_wal_keep_small(trilha_sqlite_store *s, bool locked) {
     s->restart_tried_ns = trilha_clock_monotonic_ns();
     sqlite3_busy_timeout(c->db, TRILHA_SQLITE_RESTART_WAIT_MS);
   }
-  int rc = sqlite3_wal_checkpoint_v2(c->db, NULL, locked ? SQLITE_CHECKPOINT_RESTART : SQLITE_CHECKPOINT_PASSIVE,
-                                     &in_log, &copied);
+  const int mode = !locked ? SQLITE_CHECKPOINT_PASSIVE : s->empty_wal ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_RESTART;
+  int rc = sqlite3_wal_checkpoint_v2(c->db, NULL, mode, &in_log, &copied);
+  if (s->empty_wal && (rc & 0xff) == SQLITE_BUSY)
+    trilha_emit(&s->diagnostics, TRILHA_WARNING, "sqlite.wal_keeps_key",
+                "a reader keeps the destroyed key in the database's files: run PRAGMA wal_checkpoint(TRUNCATE) after it ends",
+                &(trilha_fields){0});
+  s->empty_wal = false;
   say_checkpoint(s, rc, in_log, copied);
 }

@@ -1,0 +1,53 @@
+# release: a publisher and a consumer of release 0.2.0 beside this version, with sealed fields.
+import json
+import uuid
+
+from deployment import TIMEOUT_S, Deployment, records, until
+
+SEALED = {"x-redacao": {"selar": {"titular": "/who"}}}
+TYPE = {"tipo": "demand", "versao": "1.0.0", "descricao": "A demand.",
+        "schema": {"type": "object", "properties": {"who": SEALED, "text": SEALED}}}
+LOWER = "0a1b2c3d-0000-4000-8000-00000000abcd"
+UPPER, MIXED = LOWER.upper(), "1A1b2c3d-0000-4000-8000-00000000ABcd"
+
+
+def line(payload, **fields):
+    return json.dumps({"tipo": "demand", "origem": "test", "payload": payload, **fields}) + "\n"
+
+
+def roll(store, program, old):
+    with Deployment(store, program) as site:
+        site.variables["TRILHA_ERASURE_LEDGER"] = str(site.path / "ledger")
+        site.run("init", program=old)
+        site.run("registry", "apply", site.write("demand.json", json.dumps(TYPE)), program=old)
+        site.run("subject", "grant", "open", "--type", "demand", "--reason", "test", program=old)
+        consumer = site.start("consumer", "consume", "--colony", "open", "--type", "demand", "--from", "start", "--require-full",
+                              "--each", "--shell", "cat >>handled", program=old)
+        publisher = site.start("publisher", "publish", "--ndjson", "--json", program=old)
+        first = {"event_id": str(uuid.uuid4())}
+        payloads = [{"who": UPPER, "text": "old"}, {"who": MIXED}, {"who": LOWER, "text": True}, {"who": "bia", "text": None}, {"who": "bia"}]
+
+        def handled(count):
+            until(lambda: len(site.read("handled").splitlines()) == count or site.query("SELECT id FROM {core}dead_letter_queue"), "it is handled")
+            assert [event["payload"] for event in records(site.read("handled"))] == payloads[:count]
+
+        publisher.stdin.write((line(payloads[0], **first) + line(payloads[1])).encode())
+        handled(2)
+        if site.postgres:
+            site.execute("ANALYZE core.subject_key")
+        site.run("init")
+        assert not site.postgres or not site.query("SELECT attname FROM pg_stats WHERE attname = 'wrapped'")
+        site.run("publish", "--ndjson", stdin=line(payloads[0], **first) + line(payloads[2]) + line(payloads[3]))
+        publisher.stdin.write(line(payloads[4]).encode())  # under a key that this version made
+        handled(5)
+        consumer.terminate()
+        publisher.stdin.close()
+        assert (consumer.wait(TIMEOUT_S), publisher.wait(TIMEOUT_S)) == (0, 0)
+
+        site.run("subject", "rotate", "--upgrade")
+        assert [row["event"]["payload"] for row in records(site.run("subject", "export", LOWER, "--reason", "test").stdout)
+                if "event" in row] == [payloads[0], payloads[2]]
+        for subject in (LOWER, MIXED):
+            site.run("subject", "erase", subject, "--reason", "test", "--yes")
+        replayed = records(site.run("events", "replay", "--type", "demand", "--colony", "open").stdout)
+        assert [event["payload_estado"] for event in replayed] == 3 * ["apagado"] + 2 * ["completo"]
