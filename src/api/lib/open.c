@@ -91,7 +91,8 @@ static trilha_status attach_sealer(const trilha_options *options, trilha *handle
   trilha_status status = trilha_sealer_new(&parts, &handle->sealer, err);
   if (status != TRILHA_OK) return status;
   trilha_bus_set_sealer(handle->bus, handle->sealer);
-  trilha_deadletter_set_cipher(handle->deadletter, &(trilha_failure_cipher){seal_failure, open_failure, handle->sealer});
+  trilha_deadletter_set_cipher(handle->deadletter,
+                               &(trilha_failure_cipher){seal_failure, open_failure, handle->sealer});
   return TRILHA_OK;
 }
 

@@ -5,11 +5,11 @@
 #include "browse/browse.h"
 
 #include "base/error.h"
-#include "store/sealed_text.h"
 #include "base/moment.h"
 #include "base/uuid.h"
 #include "eventlog/eventlog.h"
 #include "store/operator.h"
+#include "store/sealed_text.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

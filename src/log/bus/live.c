@@ -355,7 +355,7 @@ static void record_failure(trilha_live *live, const trilha_live_entry *entry, co
                                    .handler_nome = trilha_text_of(handler_nome),
                                    .message = trilha_buffer_text(&outcome->message),
                                    .stack = trilha_buffer_text(&outcome->stack),
- .own_text = outcome->own_text};
+                                   .own_text = outcome->own_text};
   /* A failure is said there; the flow goes on (section 4.2). */
   (void)!trilha_deadletter_record(live->bus->deadletter, &failed, NULL);
 }

@@ -116,7 +116,7 @@ static trilha_failed_delivery failure_of(const trilha_caller *caller, const tril
                                   .colonia = caller->options->colonia,
                                   .handler_nome = caller->options->handler_nome,
                                   .message = message,
- .own_text = true};
+                                  .own_text = true};
 }
 
 trilha_failed_delivery trilha_call_crashed(const trilha_caller *caller, const trilha_event *event) {

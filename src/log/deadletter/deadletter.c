@@ -91,7 +91,8 @@ static trilha_status seal(const trilha_deadletter *d, const trilha_failed_delive
   return TRILHA_OK;
 }
 
-static trilha_status scrub(const trilha_deadletter *d, const trilha_failed_delivery *failed, scrubbed *s, trilha_error *err) {
+static trilha_status scrub(const trilha_deadletter *d, const trilha_failed_delivery *failed, scrubbed *s,
+                           trilha_error *err) {
   *s = (scrubbed){0};
   const trilha_event *event = failed->event;
   trilha_masked_words *words = NULL;
@@ -319,7 +320,8 @@ static trilha_status open_texts(const trilha_deadletter *d, gathered *g, trilha_
   TRILHA_BUFFER_SCOPED message = {0}, stack = {0};
   trilha_dead_letter *letter = g->letters;
   bool ok = true;
-  if (g->count == 0) return trilha_error_set(err, TRILHA_NOT_FOUND, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
+  if (g->count == 0)
+    return trilha_error_set(err, TRILHA_NOT_FOUND, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
   if (!trilha_failure_is_sealed(trilha_text_of(letter->mensagem_erro))) return TRILHA_OK;
   const trilha_status status = d->cipher.open(d->cipher.user, trilha_text_of(letter->event_id),
                                               trilha_text_of(letter->pilha_erro), &message, &stack, err);

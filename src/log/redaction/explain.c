@@ -74,7 +74,7 @@ static void add_outcome(explainer *e, trilha_schema_field *field, trilha_outcome
   trilha_outcome **at = &field->outcomes;
   while (*at != NULL && (strcmp((*at)->stored, outcome.stored) != 0 || strcmp((*at)->reason, outcome.reason) != 0 ||
                          (*at)->places != outcome.places || !trilha_text_equal((*at)->subject, outcome.subject) ||
- !same_kind((*at)->seal, outcome.seal)))
+                         !same_kind((*at)->seal, outcome.seal)))
     at = &(*at)->next;
   if (outcome.warns && (*at == NULL || !(*at)->warns)) warn(e, outcome.reason, field->pointer);
   if (*at != NULL) {
@@ -97,7 +97,8 @@ typedef struct ruling {
 } ruling;
 
 static ruling rule_case(const visit *v, const trilha_case *c, const scope *outer, bool listed) {
-  ruling r = {.removal = "remover", .subject = outer->subject, .seal = outer->seal, .unlisted = outer->unlisted || !listed};
+  ruling r = {
+      .removal = "remover", .subject = outer->subject, .seal = outer->seal, .unlisted = outer->unlisted || !listed};
   trilha_text subject = {NULL, 0};
   const trilha_json_value *seal = NULL;
   bool keeps = outer->keeps;
@@ -245,7 +246,8 @@ static uint64_t signature_of(const scope *scopes) {
 
 static void give_up(const visit *v) {
   v->e->gave_up = true;
-  add_outcome(v->e, v->field, (trilha_outcome){NULL, "unknown", "too_complex", TRILHA_TYPES_ANY, 0, {NULL, 0}, true, NULL});
+  add_outcome(v->e, v->field,
+              (trilha_outcome){NULL, "unknown", "too_complex", TRILHA_TYPES_ANY, 0, {NULL, 0}, true, NULL});
 }
 
 static void explain_seeds(visit *v, const trilha_seeds *seeds, const scope *outer, unsigned types) {
@@ -322,7 +324,8 @@ static void explain_coordinate(explainer *e, trilha_schema_field *field) {
     bool alike = listed && (rules & (rules - 1)) == 0 && rules >= UINT32_C(1) << TRILHA_RULE_ROUND;
     if (rules <= 1 || alike) continue;
     bool warns = listed && (field->rules != other->rules || (rules & ((UINT32_C(1) << TRILHA_RULE_ROUND) - 1)) != 0);
-    add_outcome(e, field, (trilha_outcome){NULL, "dropped", "coordinate", TRILHA_TYPES_SCALAR, 0, {NULL, 0}, warns, NULL});
+    add_outcome(e, field,
+                (trilha_outcome){NULL, "dropped", "coordinate", TRILHA_TYPES_SCALAR, 0, {NULL, 0}, warns, NULL});
   }
 }
 
@@ -387,7 +390,8 @@ static void add_subject(explainer *e, trilha_explanation *explanation, const tri
   const trilha_text pointer = trilha_rule_subject(rule);
   trilha_explained_subject found = {.ref = trilha_rule_subject_ref(rule, NULL)}, **last = &explanation->subjects;
   for (; *last != NULL; last = &(*last)->next)
-    if (trilha_text_equal(pointer, (*last)->pointer) && trilha_text_compare((*last)->ref.kind, found.ref.kind) == 0) return;
+    if (trilha_text_equal(pointer, (*last)->pointer) && trilha_text_compare((*last)->ref.kind, found.ref.kind) == 0)
+      return;
   found.numeric = (trilha_position_types(field_at(e, pointer), &found.uuid) & TRILHA_TYPES_INTEGER) != 0;
   found.pointer = (trilha_text){trilha_arena_copy(e->arena, pointer), pointer.size};
   if (found.pointer.data == NULL) e->a->no_memory = true;

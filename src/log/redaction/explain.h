@@ -11,10 +11,10 @@ enum { TRILHA_EXPLAIN_FIELDS_MAX = 10000 };
 typedef struct trilha_outcome {
   struct trilha_outcome *next;
   const char *stored, *reason;
-  unsigned types;      /* TRILHA_TYPES_* that it applies to */
-  int places;          /* of "rounded" */
-  trilha_text subject; /* pointer to the data subject when the value is sealed; or absent */
-  bool warns;          /* the author probably did not mean it */
+  unsigned types;                /* TRILHA_TYPES_* that it applies to */
+  int places;                    /* of "rounded" */
+  trilha_text subject;           /* pointer to the data subject when the value is sealed; or absent */
+  bool warns;                    /* the author probably did not mean it */
   const trilha_json_value *seal; /* the rule that names `subject`, or NULL */
 } trilha_outcome;
 
@@ -39,7 +39,7 @@ typedef struct trilha_warning {
 /* A data subject that the rules of a schema name. */
 typedef struct trilha_explained_subject {
   struct trilha_explained_subject *next;
-  trilha_text pointer; /* terminated */
+  trilha_text pointer;    /* terminated */
   trilha_subject_ref ref; /* without a value */
   bool numeric, uuid;     /* its field admits integers, or has the format uuid */
 } trilha_explained_subject;

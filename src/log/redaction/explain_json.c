@@ -26,7 +26,8 @@ static trilha_explained_subject owner_of(const trilha_explanation *e, const tril
   const trilha_text pointer = o->seal != NULL ? o->subject : is_hashed(o) ? e->options.salt_subject : (trilha_text){0};
   const trilha_text kind = trilha_rule_subject_ref(o->seal, NULL).kind;
   for (const trilha_explained_subject *s = e->subjects; s != NULL && pointer.data != NULL; s = s->next)
-    if (trilha_text_equal(pointer, s->pointer) && (o->seal == NULL || trilha_text_compare(kind, s->ref.kind) == 0)) return *s;
+    if (trilha_text_equal(pointer, s->pointer) && (o->seal == NULL || trilha_text_compare(kind, s->ref.kind) == 0))
+      return *s;
   return (trilha_explained_subject){.pointer = pointer};
 }
 
@@ -75,7 +76,8 @@ static void write_field(trilha_buffer *out, const trilha_explanation *e, const t
   if (field->same_as != NULL) trilha_buffer_add_string(out, ",\"same_as\":");
   if (field->same_as != NULL) trilha_json_write_string(out, trilha_text_of(field->same_as->pointer));
   trilha_buffer_add_char(out, '}');
-  for (const trilha_schema_field *child = field->children; child != NULL; child = child->next) write_field(out, e, child);
+  for (const trilha_schema_field *child = field->children; child != NULL; child = child->next)
+    write_field(out, e, child);
 }
 
 void trilha_explanation_write_warnings(trilha_buffer *out, const trilha_explanation *explanation) {
@@ -189,7 +191,8 @@ size_t trilha_explanation_write_exposed(trilha_buffer *out, const trilha_explana
   return write_comparison(&(comparison){out, older, newer, write_exposed});
 }
 
-/* --- the reach of an erasure --------------------------------------------------------------------------------------- */
+/* --- the reach of an erasure ---------------------------------------------------------------------------------------
+ */
 
 enum { OTHER_SUBJECT = 1, OTHER_KIND = 2, OTHER_FORM = 4, UNSALTED = 8, KEPT_LONGER = 16 };
 

@@ -130,7 +130,8 @@ static trilha_status compare_all(trilha_registry_plan *plan, const trilha_type_v
   h->required = newer->options.require_compatible;
   trilha_buffer_add_string(h->out, ",\"comparisons\":[");
   for (size_t i = 0; i < plan->stored_count + plan->count && status == TRILHA_OK; i++)
-    if (earlier(plan, i, v, &older)) status = compare_with(plan, newer, older.versao, older.schema, i < plan->stored_count, h, err);
+    if (earlier(plan, i, v, &older))
+      status = compare_with(plan, newer, older.versao, older.schema, i < plan->stored_count, h, err);
   trilha_buffer_add_format(h->out, "],\"compatibility_required\":%s", h->required ? "true" : "false");
   return status;
 }
@@ -170,8 +171,8 @@ static bool is_first_in_major(const trilha_registry_plan *plan, const trilha_typ
   return true;
 }
 
-static trilha_status review_one(trilha_registry_plan *plan, trilha_subject_census *census, size_t n, bool compare, trilha_text sample,
-                                trilha_buffer *out, trilha_error *err) {
+static trilha_status review_one(trilha_registry_plan *plan, trilha_subject_census *census, size_t n, bool compare,
+                                trilha_text sample, trilha_buffer *out, trilha_error *err) {
   const trilha_type_version *v = &plan->versions[n];
   bool in_place = n < plan->stored_count && trilha_text_equal(plan->stored[n].tipo, v->tipo) &&
                   trilha_text_equal(plan->stored[n].versao, v->versao); /* a listing that is passed back */

@@ -77,7 +77,8 @@ static trilha_status transform(trilha_sealer *sealer, sealed_text *t, trilha_tex
                                          .associated = trilha_buffer_text(associated),
                                          .data = nonce + TRILHA_AEAD_NONCE_SIZE,
                                          .size = t->bytes.size - header_size(t) - OVERHEAD};
-    status = encrypt ? trilha_aead_encrypt(&t->scratch.aead, &message) : trilha_aead_decrypt(&t->scratch.aead, &message);
+    status =
+        encrypt ? trilha_aead_encrypt(&t->scratch.aead, &message) : trilha_aead_decrypt(&t->scratch.aead, &message);
     if (status == TRILHA_CORRUPT && t->replaced)
       status = trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_KEY_ABANDONED",
                                 "a key of this event was lost with its keyring, and the error text with it");
@@ -128,7 +129,8 @@ trilha_status trilha_failure_seal(trilha_sealer *sealer, trilha_text event_id, t
   trilha_store *log = sealer->parts.log;
   unsigned char id[16];
   if (sealer->parts.keyring == NULL || !trilha_uuid_parse(event_id, id)) return TRILHA_OK;
-  trilha_status status = log->op->event_by_id(log, id, trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS), collect_keys, &t, err);
+  trilha_status status =
+      log->op->event_by_id(log, id, trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS), collect_keys, &t, err);
   if (status != TRILHA_OK || t.count == 0) return status == TRILHA_NOT_FOUND ? TRILHA_OK : status;
   /* A text from after the expiry holds no sealed value, unless the handler was still running then. */
   if (t.expires_at_s != 0 && trilha_clock_wall_us() / 1000000 - t.expires_at_s > 24 * 3600) t.expires_at_s = 0;

@@ -60,12 +60,15 @@ void trilha_sqlite_wal_keep_small(trilha_sqlite_store *s, bool locked) {
     s->restart_tried_ns = trilha_clock_monotonic_ns();
     sqlite3_busy_timeout(c->db, TRILHA_SQLITE_RESTART_WAIT_MS);
   }
-  const int mode = !locked ? SQLITE_CHECKPOINT_PASSIVE : s->empty_wal ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_RESTART;
+  const int mode = !locked        ? SQLITE_CHECKPOINT_PASSIVE
+                   : s->empty_wal ? SQLITE_CHECKPOINT_TRUNCATE
+                                  : SQLITE_CHECKPOINT_RESTART;
   int rc = sqlite3_wal_checkpoint_v2(c->db, NULL, mode, &in_log, &copied);
   if (s->empty_wal && (rc & 0xff) == SQLITE_BUSY)
-    trilha_emit(&s->diagnostics, TRILHA_WARNING, "sqlite.wal_keeps_key",
-                "a reader keeps the destroyed key in the database's files: run PRAGMA wal_checkpoint(TRUNCATE) after it ends",
-                &(trilha_fields){0});
+    trilha_emit(
+        &s->diagnostics, TRILHA_WARNING, "sqlite.wal_keeps_key",
+        "a reader keeps the destroyed key in the database's files: run PRAGMA wal_checkpoint(TRUNCATE) after it ends",
+        &(trilha_fields){0});
   s->empty_wal = false;
   say_checkpoint(s, rc, in_log, copied);
 }

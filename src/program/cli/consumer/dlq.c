@@ -8,8 +8,8 @@
 #include "cli/core/messages.h"
 #include "cli/core/newest.h"
 #include "cli/core/record.h"
-#include "view/log.h"
 #include "trilha/subject.h"
+#include "view/log.h"
 
 /* --- stats -------------------------------------------------------------------------------------------------- */
 

@@ -277,8 +277,8 @@ static trilha_status handle_line(trilha_cli_exec *exec, trilha_text line, int64_
   }
 }
 
-/* While a child has sealed values, its standard error is held back: after a failure it is the error text, which only the
- * dead letter may keep. What a failed child writes before its next event belongs to that failure too. */
+/* While a child has sealed values, its standard error is held back: after a failure it is the error text, which only
+ * the dead letter may keep. What a failed child writes before its next event belongs to that failure too. */
 static void hold_errors(trilha_cli_exec *exec, bool sealed) {
   if (exec->child.pid != 0) (void)trilha_cli_child_is_quiet(&exec->child);
   exec->child.err_to = sealed ? -1 : exec->cli->err.fd;

@@ -60,7 +60,8 @@ static const struct {
       "outro tipo tem uma \"forma\" diferente para este titular, e uma pessoa pode virar dois titulares"}},
     {"subject", {"belongs to another subject", "passa a ser de outro titular"}},
     {"kind",
-     {"has another categoria, so an erasure must name both", "tem outra categoria, e um apagamento deve citar as duas"}},
+     {"has another categoria, so an erasure must name both",
+      "tem outra categoria, e um apagamento deve citar as duas"}},
     {"form", {"has another forma, or none", "tem outra forma, ou nenhuma"}},
     {"unsalted",
      {"gets an unsalted hash, which an erasure does not reach", "ganha um hash sem sal, que o apagamento não alcança"}},
@@ -172,7 +173,8 @@ static void add_protection(const trilha_cli *cli, trilha_buffer *why, const tril
   const trilha_json_value *expiry = trilha_json_member(outcome, "expires_after_s");
   int64_t seconds = 0;
   size_t unit = 0;
-  add_detail(cli, why, (trilha_cli_words){"salted for", "com sal de"}, trilha_json_member_string(outcome, "salted_for"));
+  add_detail(cli, why, (trilha_cli_words){"salted for", "com sal de"},
+             trilha_json_member_string(outcome, "salted_for"));
   add_detail(cli, why, (trilha_cli_words){"kind", "categoria"}, trilha_json_member_string(outcome, "subject_kind"));
   add_detail(cli, why, (trilha_cli_words){"form", "forma"}, trilha_json_member_string(outcome, "subject_form"));
   if (expiry == NULL || !trilha_number_to_i64(trilha_json_text(expiry), &seconds)) return;
