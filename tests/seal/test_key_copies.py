@@ -1,7 +1,6 @@
 # seal: where the database keeps a copy of a destroyed key.
 import os
 import pathlib
-import uuid
 
 from test_sealed import Log, Scene, tap
 
@@ -20,7 +19,7 @@ def test_no_file_keeps_a_destroyed_key_while_another_process_has_the_database_op
         try:
             log.publish({"who": "first"})
             reader.stdout.readline()
-            log.publish(*({"who": f"p{n}"} for n in range(int(os.environ.get("TRILHA_KEYS", "600")))))
+            log.publish(*({"who": f"p{n}"} for n in range(600)))
             log.db.sql("ANALYZE")
             before = wrapped_keys(log)
             log.erase("p7")
@@ -43,10 +42,11 @@ def test_statistics_and_the_servers_log_get_no_key_and_doctor_warns_of_the_setti
         for setting in ("log_min_duration_statement = 0", "log_statement = 'mod'"):
             log.db.sql(f"ALTER DATABASE {database} RESET ALL", f"ALTER DATABASE {database} SET {setting}")
             assert "log_parameter_max_length" in log.run("doctor").out
-            control = uuid.uuid4().hex
-            log.publish({"who": control, "kind": control})
-            server_log = pathlib.Path(data, "../log").read_text(errors="replace")
-            assert control in server_log and not [key for key in wrapped_keys(log) if key in server_log]
+            with pathlib.Path(data, "../log").open(errors="replace") as server_log:
+                server_log.seek(0, os.SEEK_END)
+                log.publish({"who": setting})
+                written = server_log.read()
+            assert "INSERT INTO core.subject_key " in written and not [key for key in wrapped_keys(log) if key in written]
         log.db.sql(f"ALTER DATABASE {database} SET log_parameter_max_length = 0")
         assert "log_parameter_max_length" not in log.run("doctor").out
         log.consume("open", shell="exit 1")

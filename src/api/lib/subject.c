@@ -100,7 +100,8 @@ trilha_status trilha_dead_letter_reveal(trilha *handle, int64_t id, trilha_text 
                                         trilha_dead_letters **ret_letters, trilha_error *error) {
   trilha_dead_letters *letters = NULL;
   trilha_status status = check(handle, ret_letters != NULL, "the output pointer", error);
-  if (status == TRILHA_OK) status = check_reason(reason, error);
+  if (status != TRILHA_OK || ret_letters == NULL) return status;
+  status = check_reason(reason, error);
   if (status == TRILHA_OK) status = trilha_deadletter_reveal(handle->deadletter, id, &letters, error);
   if (status == TRILHA_OK)
     status = trilha_failure_audit(handle->sealer, id, user_or_default(handle, user), reason, error);

@@ -15,6 +15,7 @@
 enum {
   PREFIX_SIZE = sizeof PREFIX - 1,
   HEAD = 8 + 2,
+  HANDLER_S_MAX = 86400, /* the longest that a handler is assumed to hold opened values */
   OVERHEAD = TRILHA_AEAD_NONCE_SIZE + TRILHA_AEAD_TAG_SIZE,
 };
 
@@ -133,7 +134,7 @@ trilha_status trilha_failure_seal(trilha_sealer *sealer, trilha_text event_id, t
       log->op->event_by_id(log, id, trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS), collect_keys, &t, err);
   if (status != TRILHA_OK || t.count == 0) return status == TRILHA_NOT_FOUND ? TRILHA_OK : status;
   /* A text from after the expiry holds no sealed value, unless the handler was still running then. */
-  if (t.expires_at_s != 0 && trilha_clock_wall_us() / 1000000 - t.expires_at_s > 24 * 3600) t.expires_at_s = 0;
+  if (t.expires_at_s != 0 && trilha_clock_wall_us() / 1000000 - t.expires_at_s > HANDLER_S_MAX) t.expires_at_s = 0;
   status = add_body(&t, message, stack, err);
   if (status == TRILHA_OK) status = transform(sealer, &t, event_id, true, err);
   if (status != TRILHA_OK) return status;
