@@ -3187,6 +3187,8 @@ CREATE TABLE core.dead_letter_queue (
     criado_em timestamp(2) with time zone DEFAULT CURRENT_TIMESTAMP NOT NULL,
     resolvido_em timestamp(2) with time zone
 );
+ALTER TABLE ONLY core.dead_letter_queue ALTER COLUMN mensagem_erro SET STATISTICS 0;
+ALTER TABLE ONLY core.dead_letter_queue ALTER COLUMN pilha_erro SET STATISTICS 0;
 CREATE SEQUENCE core.dead_letter_queue_id_seq
     START WITH 1
     INCREMENT BY 1
@@ -3372,6 +3374,7 @@ CREATE TABLE core.subject_key (
     erased_at timestamp with time zone,
     CONSTRAINT subject_key_live_or_erased CHECK ((((wrapped IS NULL) = (erased_at IS NOT NULL)) AND ((wrapped IS NULL) = (kid IS NULL))))
 );
+ALTER TABLE ONLY core.subject_key ALTER COLUMN wrapped SET STATISTICS 0;
 CREATE TABLE core.subject_key_state (
     name text NOT NULL,
     value text NOT NULL
