@@ -50,6 +50,7 @@ typedef struct trilha_restore_state {
                          stored */
   char recorded_identity[128]; /**< at installation, or at the last finish or acknowledge */
   char current_identity[128];
+  int64_t erasures_applied; /**< erasures that the steps of this trilha_restore applied again */
 } trilha_restore_state;
 /** Reads the state; cheap enough to poll. NOT_FOUND (OUTBOX_NOT_INSTALLED): the outbox needs upgrading. */
 TRILHA_API trilha_status trilha_restore_status(trilha_restore *restore, trilha_restore_state *ret_state,
@@ -69,6 +70,9 @@ typedef struct trilha_restore_options {
    * the database's time in microseconds since 1970, which is above every number that was given out. */
   int64_t next_sequence;
   trilha_restore_grants grants; /**< finish only */
+  /** Go on although the erasure ledger is missing, foreign or incomplete. People who were erased after the backup are
+   * then readable again. Audited. */
+  bool accept_ledger_loss;
 } trilha_restore_options;
 
 /** Begins a restore. Call it before the application, workers and consumers start on the restored database.
@@ -76,7 +80,10 @@ typedef struct trilha_restore_options {
  * It raises the sequence numbers, voids every lease, and holds dispatch, durable consumers and purging until
  * trilha_restore_finish(). Publishing and enqueuing are safe as soon as it returns. Calling it again raises the numbers
  * again and forgets what was reconciled. USAGE (REASON_MISSING, RESTORE_OPTIONS); CONFLICT (RESTORE_CLOCK):
- * next_sequence is 0, and this machine's clock or the database's is wrong. */
+ * next_sequence is 0, and this machine's clock or the database's is wrong.
+ *
+ * For a log it then applies the erasure ledger, and fails as trilha_erasures_reapply() does. The restore has begun in
+ * that case, but the application must not start. */
 TRILHA_API trilha_status trilha_restore_begin(trilha_restore *restore, const trilha_restore_options *options,
                                               trilha_error *error) TRILHA_MUST_USE;
 

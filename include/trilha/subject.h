@@ -13,8 +13,8 @@
 extern "C" {
 #endif
 
-/** The type of the tombstone event that an erasure appends. Its payload is {"titular_id": ID}; see trilha_subject_id().
- */
+/** The type of the tombstone event that an erasure appends. Its payload is {"titular_id": ID, "apagado_ate": TIME}.
+ * It covers the events of that subject (see trilha_subject_id()) whose criado_em is at most TIME. */
 #define TRILHA_TOMBSTONE_TYPE "trilha.titular_apagado"
 /** Added to the path of a keyring file, it gives the default path of the erasure ledger. */
 #define TRILHA_LEDGER_SUFFIX ".erasures"
@@ -36,9 +36,10 @@ typedef struct trilha_sealing_options {
   /** URL of a separate database for the subject keys, initialised like a log. NULL: $TRILHA_KEY_DATABASE, or else the
    * log's own database. */
   const char *key_database;
-  /** Path of the erasure ledger. NULL: $TRILHA_ERASURE_LEDGER, or else PATH.erasures beside a keyring "file:PATH". */
+  /** Path of the erasure ledger, or URL of a database that holds nothing else and was initialised like a log. NULL:
+   * $TRILHA_ERASURE_LEDGER, or else PATH.erasures beside a keyring "file:PATH". */
   const char *erasure_ledger;
-  /** Subject keys kept in memory, 96 bytes each. 0: 65,536. */
+  /** Subject keys kept in memory, 120 bytes each. 0: 65,536. */
   size_t key_cache_max;
 } trilha_sealing_options;
 
@@ -120,6 +121,10 @@ typedef struct trilha_subject_request {
   bool dry_run;                   /**< erase: only look the subject up */
   bool with_values;               /**< report: open the subject's sealed values, which makes it an export */
   trilha_text kind;               /**< the `categoria` of the subject's rules; absent: rules without one */
+  bool force; /**< erase: also a subject for whom nothing was sealed yet, so that waiting messages arrive erased */
+  bool whole_tenant; /**< erase: every subject of `tenant_id` in this log, instead of `subject`; reads the whole log */
+  const trilha_text *subjects; /**< erase: these, instead of `subject` */
+  size_t subject_count;
 } trilha_subject_request;
 
 /** Works like trilha_subject_id(), for the request's subject, tenant_id and kind.
@@ -132,21 +137,34 @@ typedef struct trilha_erasure {
   size_t size;
   char subject_id[TRILHA_SUBJECT_ID_SIZE];
   bool already_erased; /**< nothing was left to do */
+  int64_t subjects;    /**< subjects that the request covers; `subject_id` is empty for a list or a tenant */
+  int64_t unknown;     /**< those of them for whom nothing was ever sealed */
 } trilha_erasure;
 
 /** Erases a subject: writes the ledger, destroys the key, waits TRILHA_ERASURE_BOUND_MS, and appends the tombstone.
  *
  * When it returns OK, no process opens a value whose publish had returned before this call. A concurrent publish is
  * either erased too or sealed under a new key; a later one gets a new key. After a failure or a crash, call it again.
- * Audited. `ret_erasure` may be NULL. Errors: NOT_FOUND (SUBJECT_NOT_FOUND), USAGE (ERASURE_LEDGER_MISSING). */
+ * A message that was enqueued before the call reaches the log erased. A list or a tenant takes one wait. Audited.
+ * `ret_erasure` may be NULL. Errors: NOT_FOUND (SUBJECT_NOT_FOUND) when no subject is known, USAGE
+ * (ERASURE_LEDGER_MISSING). */
 TRILHA_API trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request *request,
                                               trilha_erasure *ret_erasure, trilha_error *error) TRILHA_MUST_USE;
 
-/** Completes every erasure of the ledger that the databases lack, after a restore or a crash. Needs no keyring.
+/** Completes every erasure of the ledger that the databases lack, after a restore or a crash.
  *
- * Audited. `ret_count` may be NULL. Errors: USAGE (ERASURE_LEDGER_MISSING) when keys exist and no ledger is set. */
+ * Values that were published after an erasure under its restored key stay readable; only they need the keyring.
+ * Audited. `ret_count` may be NULL. Errors, once something was sealed: USAGE (ERASURE_LEDGER_MISSING) when no ledger is
+ * set or it does not exist; CONFLICT (ERASURE_LEDGER_FOREIGN, ERASURE_LEDGER_INCOMPLETE). */
 TRILHA_API trilha_status trilha_erasures_reapply(trilha *handle, trilha_text user, int64_t *ret_count,
                                                  trilha_error *error) TRILHA_MUST_USE;
+
+/** Creates the ledger if it is missing, and appends the erasures that only the key store has.
+ *
+ * After a restore this accepts the loss of the erasures that neither has. Audited. `ret_count`, which may be NULL, is
+ * the number appended. Errors: INVALID (REASON_MISSING), USAGE (ERASURE_LEDGER_MISSING) when no ledger is set. */
+TRILHA_API trilha_status trilha_erasure_ledger_rebuild(trilha *handle, trilha_text user, trilha_text reason,
+                                                       int64_t *ret_count, trilha_error *error) TRILHA_MUST_USE;
 
 /** One event that is about a subject. Everything is borrowed for the call. */
 typedef struct trilha_subject_event {
@@ -208,11 +226,15 @@ typedef struct trilha_subject_keys_state {
   int64_t live, erased;   /**< subject keys */
   int64_t old_root;       /**< keys wrapped by an older root key of the keyring; the key of subject ids counts too */
   int64_t missing_root;   /**< keys wrapped by a root key that the keyring lacks; likewise */
-  const char *ledger;     /**< its path, borrowed from the handle; NULL: none is configured */
+  const char *ledger;     /**< its path or masked URL, borrowed from the handle; NULL: none is configured */
   int64_t ledger_entries; /**< fewer than `erased`: this is not the ledger of all erasures */
   int64_t ledger_pending; /**< entries that trilha_erasures_reapply() would complete */
   bool old_format;        /**< the key store writes the formats of release 0.2.0; see trilha_rotation_options */
   bool keys_logged;       /**< the key store's server may write wrapped keys to its log */
+  /** "ok"; "incomplete": it lacks erasures; "foreign": it is another installation's; "missing": it does not exist;
+   * "unreachable": nor does its folder. NULL: none is configured, or nothing was sealed. */
+  const char *ledger_state;
+  int64_t events_without_key; /**< recent events whose subject key is neither live nor erased, but lost */
 } trilha_subject_keys_state;
 
 /** Reports the state of the keys and the ledger. Reads both whole. Errors: USAGE (KEY_DATABASE_MISMATCH). */

@@ -18,6 +18,7 @@ typedef struct trilha_restore_step {
   trilha_text user, reason;
   int64_t next_sequence; /* started, finished; the store never goes below what it has given out */
   trilha_text grants;    /* finished: "confirm", "revoke" or absent */
+  bool accept_ledger_loss;
   const trilha_restore_reconciliation *reconciliation; /* reconciled; otherwise NULL */
 } trilha_restore_step;
 

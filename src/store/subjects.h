@@ -12,20 +12,37 @@ enum { TRILHA_SUBJECT_TEXTS_MAX = 6 }; /* parameters or columns of one statement
 /* A key row is subject_id, key_id, kid, wrapped, created_at, erased_at. A batch is a JSON array of
  * [subject_id, key_id, kid, wrapped]. */
 typedef enum trilha_subject_query {
-  TRILHA_KEYS_OF_SUBJECT,    /* subject_id -> key rows */
-  TRILHA_KEYS_LIVE,          /* JSON array of [subject_id] -> the live key row of each subject that has one */
-  TRILHA_KEYS_STATE,         /* subject_id, key_id -> erasure epoch, that key's key_id or NULL */
-  TRILHA_KEYS_STALE,         /* kid, after subject_id, limit -> live key rows wrapped by another root key, in order */
-  TRILHA_KEYS_COUNT,         /* -> kid (NULL: erased), count; without the index key */
-  TRILHA_KEY_STORE_BOUND,    /* -> id of the key store that this log uses, if any */
-  TRILHA_GRANTS_LIST,        /* -> colonia, tipo, granted_by, reason, granted_at */
-  TRILHA_LOG_APPENDABLE,     /* -> a row if this role may append events */
+  TRILHA_KEYS_OF_SUBJECT,  /* subject_id -> key rows */
+  TRILHA_KEYS_OF_SUBJECTS, /* JSON array of [subject_id] -> key rows */
+  TRILHA_KEYS_STATE,       /* subject_id, key_id -> erasure epoch, that key's key_id or NULL, the state 'ledger_keys' */
+  TRILHA_KEYS_STALE,       /* kid, after subject_id, limit -> live key rows wrapped by another root key, in order */
+  TRILHA_KEYS_COUNT,       /* -> kid (NULL: erased), count; without the index key */
+  TRILHA_KEY_STORE_BOUND,  /* -> id of the key store that this log uses, if any */
+  TRILHA_GRANTS_LIST,      /* -> colonia, tipo, granted_by, reason, granted_at */
+  TRILHA_LOG_APPENDABLE,   /* -> a row if this role may append events */
+  TRILHA_KEYS_ERASED,      /* after subject_id, after key_id, limit -> erased key rows, in order */
+  TRILHA_STATE_GET,        /* name -> value */
+  TRILHA_ERASURE_CLOCK,    /* -> the database's time */
+  TRILHA_TOMBSTONES_PRESENT, /* JSON array of [label, event_id] -> the label of each that the log has */
+  TRILHA_LOG_SEQUENCE_AT,    /* time -> sequence number of the last event that was stored by then */
+  TRILHA_LOG_NEWEST_SEALED,  /* count -> sequence number of the first sealed event among that many newest events */
+  TRILHA_LEDGER_LINES,       /* first line number, limit -> line number, line */
+  TRILHA_RESEALED_GET,  /* subject_id, key_id, event_id -> event_id, under_key, ciphertext of the value or else the key
+                         */
+  TRILHA_RESEALED_KEYS, /* JSON array of [label, subject_id, key_id] -> the label of each key that is kept */
   TRILHA_KEYS_BEGIN_CURRENT, /* -> a row if the first key may have the current format */
   TRILHA_KEYS_LOGGED,        /* -> a row if the server may log the parameters of statements */
   /* The rest write, each in one durable transaction. */
-  TRILHA_KEYS_ENSURE, /* batch -> the live key row of each of its subjects; a given key is stored if there was none */
+  TRILHA_KEYS_ENSURE, /* batch -> the key rows of its subjects; a given key is stored if none was live */
   TRILHA_KEYS_REWRAP, /* batch: replaces kid and wrapped, except in erased rows */
-  TRILHA_KEY_ERASE,   /* subject_id, key_id, erased_at, new epoch */
+  /* JSON array of [subject_id, key_id, erased_at], new epoch, keep. Unless `keep` is NULL the keys move to the resealed
+   * values; if it is, the subjects' resealed values are deleted. A row's erased_at only moves forward. */
+  TRILHA_KEYS_ERASE,
+  TRILHA_STATE_PUT,          /* name, value */
+  TRILHA_ERASURES_AUDIT,     /* JSON array of [subject_id, metadata], change_type, action, user */
+  TRILHA_LEDGER_APPEND,      /* JSON array of lines */
+  TRILHA_RESEALED_PUT,       /* subject_id, key_id, event_id, under_key, ciphertext */
+  TRILHA_RESEALED_KEYS_DROP, /* JSON array of [subject_id, key_id] */
   TRILHA_KEY_STORE_BIND,     /* id -> as TRILHA_KEY_STORE_BOUND; the first id stays */
   TRILHA_GRANT_PUT,          /* colonia, tipo, user, reason */
   TRILHA_GRANT_DELETE,       /* colonia, tipo */

@@ -1,5 +1,6 @@
 foreach store : stores_of_tests
-  foreach name, file : {'seal-' : 'test_sealed.py', 'seal-subjects-' : 'test_subjects.py', 'seal-copies-' : 'test_key_copies.py', 'seal-places-' : 'test_places.py', 'seal-canaries-' : 'test_canaries.py'}
+  foreach name, file : {'seal-' : 'test_sealed.py', 'seal-subjects-' : 'test_subjects.py', 'seal-copies-' : 'test_key_copies.py',
+      'seal-time-' : 'test_erasure_time.py', 'seal-places-' : 'test_places.py', 'seal-canaries-' : 'test_canaries.py'}
     # The canaries search the server's whole WAL.
     test(name + store, python, args : [files(file), exe_trilha], protocol : 'tap', suite : 'seal', depends : exe_trilha,
       env : ['TRILHA_TEST_STORE=' + store] + (store == 'postgresql' and name == 'seal-canaries-' ? own_server : []), timeout : 600, priority : 1)

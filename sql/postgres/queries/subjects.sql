@@ -9,7 +9,8 @@ FROM core.subject_key k WHERE k.subject_id = $1::text;
 -- name: keys_state
 -- No locks. Index: subject_key_state_pkey, subject_key_pkey.
 SELECT (SELECT s.value FROM core.subject_key_state s WHERE s.name = 'epoch'),
-    (SELECT k.key_id FROM core.subject_key k WHERE k.subject_id = $1::text AND k.key_id = $2::text);
+    (SELECT k.key_id FROM core.subject_key k WHERE k.subject_id = $1::text AND k.key_id = $2::text),
+    (SELECT s.value FROM core.subject_key_state s WHERE s.name = 'ledger_keys');
 
 -- name: keys_stale
 -- No locks. Index: subject_key_live_idx.
@@ -56,24 +57,34 @@ INSERT INTO core.subject_key (subject_id, key_id, kid, wrapped)
 SELECT b.k ->> 0, b.k ->> 1, b.k ->> 2, b.k ->> 3 FROM pg_catalog.jsonb_array_elements($1::text::jsonb) b (k) ORDER BY 1
 ON CONFLICT DO NOTHING;
 
--- name: keys_live
--- No locks. A statement of its own, so that it sees the keys that keys_insert waited for. Index: subject_key_live_idx, one descent per subject.
+-- name: keys_of_subjects
+-- No locks. A statement of its own, so that it sees the keys that keys_insert waited for. Index: subject_key_pkey, one descent per subject.
 SELECT k.subject_id, k.key_id, k.kid, k.wrapped, pg_catalog.to_char(k.created_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'),
     pg_catalog.to_char(k.erased_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')
 FROM pg_catalog.jsonb_array_elements($1::text::jsonb) b (k)
-CROSS JOIN LATERAL (SELECT * FROM core.subject_key l WHERE l.subject_id = b.k ->> 0 AND l.erased_at IS NULL LIMIT 1) k;
+CROSS JOIN LATERAL (SELECT * FROM core.subject_key l WHERE l.subject_id = b.k ->> 0 OFFSET 0) k;
 
 -- name: keys_rewrap
 -- Locks the rows that it changes. A key that was erased meanwhile stays erased. Index: subject_key_pkey.
 UPDATE core.subject_key k SET kid = b.k ->> 2, wrapped = b.k ->> 3 FROM pg_catalog.jsonb_array_elements($1::text::jsonb) b (k)
 WHERE k.subject_id = b.k ->> 0 AND k.key_id = b.k ->> 1 AND k.erased_at IS NULL;
 
--- name: key_erase
--- Locks the key's row and the epoch's. A key that a restore lost gets a row too. Index: subject_key_pkey, subject_key_state_pkey.
-WITH erased AS (
-    INSERT INTO core.subject_key AS k (subject_id, key_id, erased_at) VALUES ($1::text, $2::text, $3::text::timestamptz)
-    ON CONFLICT (subject_id, key_id) DO UPDATE SET kid = NULL, wrapped = NULL, erased_at = coalesce(k.erased_at, excluded.erased_at))
-INSERT INTO core.subject_key_state (name, value) VALUES ('epoch', $4::text) ON CONFLICT (name) DO UPDATE SET value = excluded.value;
+-- name: keys_erase
+-- Locks the keys' rows in order, and then the epoch's. A key that a restore lost gets a row too. Index: the three tables' primary keys.
+WITH given AS (
+    SELECT b.k ->> 0 AS subject_id, b.k ->> 1 AS key_id, pg_catalog.max((b.k ->> 2)::timestamptz) AS erased_at
+    FROM pg_catalog.jsonb_array_elements($1::text::jsonb) b (k) GROUP BY 1, 2),
+dropped AS (
+    DELETE FROM core.resealed_value v WHERE $3::text IS NULL AND v.subject_id = ANY (ARRAY(SELECT g.subject_id FROM given g))),
+kept AS (
+    INSERT INTO core.resealed_value (subject_id, key_id, event_id, under_key, ciphertext)
+    SELECT k.subject_id, k.key_id, '', k.kid, k.wrapped FROM given g JOIN core.subject_key k USING (subject_id, key_id)
+    WHERE $3::text IS NOT NULL AND k.wrapped IS NOT NULL ON CONFLICT DO NOTHING),
+erased AS (
+    INSERT INTO core.subject_key AS k (subject_id, key_id, erased_at) SELECT g.subject_id, g.key_id, g.erased_at FROM given g ORDER BY 1, 2
+    ON CONFLICT (subject_id, key_id) DO UPDATE SET kid = NULL, wrapped = NULL, erased_at = greatest(k.erased_at, excluded.erased_at) RETURNING 1)
+INSERT INTO core.subject_key_state (name, value) SELECT 'epoch', $2::text WHERE (SELECT pg_catalog.count(*) FROM erased) > 0
+ON CONFLICT (name) DO UPDATE SET value = excluded.value;
 
 -- name: key_store_bound
 -- No locks. Index: subject_key_state_pkey.
@@ -96,3 +107,75 @@ ON CONFLICT (colonia, tipo) DO UPDATE SET granted_by = excluded.granted_by, reas
 -- name: sealed_grant_delete
 -- Locks the grant's row. Index: sealed_grant_pkey.
 DELETE FROM core.sealed_grant g WHERE g.colonia = $1::text AND g.tipo = $2::text;
+
+-- name: keys_erased
+-- No locks. Index: subject_key_pkey.
+SELECT k.subject_id, k.key_id, k.kid, k.wrapped, pg_catalog.to_char(k.created_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'),
+    pg_catalog.to_char(k.erased_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')
+FROM core.subject_key k WHERE k.erased_at IS NOT NULL AND (k.subject_id, k.key_id) > ($1::text, $2::text)
+ORDER BY k.subject_id, k.key_id LIMIT $3::text::int8;
+
+-- name: key_state_get
+-- No locks. Index: subject_key_state_pkey.
+SELECT s.value FROM core.subject_key_state s WHERE s.name = $1::text;
+
+-- name: key_state_put
+-- Locks its row. Index: subject_key_state_pkey.
+INSERT INTO core.subject_key_state (name, value) VALUES ($1::text, $2::text) ON CONFLICT (name) DO UPDATE SET value = excluded.value;
+
+-- name: erasure_clock
+-- No locks. Reads no table, and needs no index.
+SELECT pg_catalog.to_char(pg_catalog.clock_timestamp() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"');
+
+-- name: erasures_audit
+-- No locks beyond its rows, and no index is read.
+INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+SELECT 'subject', b.k ->> 0, $2::text, $3::text, $4::text, (b.k ->> 1)::jsonb FROM pg_catalog.jsonb_array_elements($1::text::jsonb) b (k);
+
+-- name: tombstones_present
+-- No locks. Index: those of event_position_of, one descent per id.
+SELECT b.k ->> 0 FROM pg_catalog.jsonb_array_elements($1::text::jsonb) b (k) WHERE EXISTS (SELECT FROM core.event_position_of((b.k ->> 1)::uuid));
+
+-- name: log_sequence_at
+-- No locks. Index: the log's and the archive's primary keys, backwards over the events since that time.
+SELECT e.sequence_number::text FROM core.event_position e WHERE e.criado_em <= $1::text::timestamptz ORDER BY e.sequence_number DESC LIMIT 1;
+
+-- name: log_newest_sealed
+-- No locks. Index: the log's primary key, backwards.
+SELECT e.sequence_number::text
+FROM (SELECT l.sequence_number, l.sealed IS NOT NULL AS is_sealed FROM core.event_log l ORDER BY l.sequence_number DESC LIMIT $1::text::int8) e
+WHERE e.is_sealed ORDER BY e.sequence_number LIMIT 1;
+
+-- name: ledger_lines
+-- No locks. Index: erasure_ledger_pkey.
+SELECT l.line_number::text, l.line FROM core.erasure_ledger l WHERE l.line_number >= $1::text::int8 ORDER BY l.line_number LIMIT $2::text::int8;
+
+-- name: ledger_lock
+-- Locks out other appends until the commit, so that lines become visible in the order of their numbers. Needs no index.
+SELECT pg_catalog.pg_advisory_xact_lock(1953655148, 34);
+
+-- name: ledger_append
+-- Needs ledger_lock. Index: erasure_ledger_pkey.
+INSERT INTO core.erasure_ledger (line_number, line)
+SELECT b.n + (SELECT coalesce(pg_catalog.max(l.line_number), 0) FROM core.erasure_ledger l), b.line
+FROM pg_catalog.jsonb_array_elements_text($1::text::jsonb) WITH ORDINALITY b (line, n);
+
+-- name: resealed_get
+-- No locks. The value sorts before the key. Index: resealed_value_pkey.
+SELECT v.event_id, v.under_key, v.ciphertext FROM core.resealed_value v
+WHERE v.subject_id = $1::text AND v.key_id = $2::text AND v.event_id IN ($3::text, '') ORDER BY v.event_id DESC LIMIT 1;
+
+-- name: resealed_keys
+-- No locks. Index: resealed_value_pkey, one descent per key.
+SELECT b.k ->> 0 FROM pg_catalog.jsonb_array_elements($1::text::jsonb) b (k)
+WHERE EXISTS (SELECT FROM core.resealed_value v WHERE v.subject_id = b.k ->> 1 AND v.key_id = b.k ->> 2 AND v.event_id = '');
+
+-- name: resealed_put
+-- Locks the row that it inserts. Index: resealed_value_pkey.
+INSERT INTO core.resealed_value (subject_id, key_id, event_id, under_key, ciphertext) VALUES ($1::text, $2::text, $3::text, $4::text, $5::text)
+ON CONFLICT DO NOTHING;
+
+-- name: resealed_keys_drop
+-- Locks the rows that it deletes. Index: resealed_value_pkey.
+DELETE FROM core.resealed_value v USING pg_catalog.jsonb_array_elements($1::text::jsonb) b (k)
+WHERE v.subject_id = b.k ->> 0 AND v.key_id = b.k ->> 1 AND v.event_id = '';

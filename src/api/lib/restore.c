@@ -3,15 +3,23 @@
 #include "lifecycle/lifecycle.h"
 #include "outbox/outbox.h"
 
+static trilha_status apply_erasures(void *user, const trilha_restore_step *step, int64_t *count, trilha_error *err) {
+  const trilha *handle = user;
+  return trilha_sealer_restore(handle->sealer, step->action, step->user, step->reason, step->accept_ledger_loss, count,
+                               err);
+}
+
 trilha_status trilha_restore_of_log(trilha *handle, trilha_restore **ret_restore, trilha_error *error) {
   trilha_status status = trilha_handle_check(handle, error);
   if (status != TRILHA_OK) return status;
-  return trilha_restore_new((trilha_restore_target){.log = handle->store}, ret_restore, error);
+  return trilha_restore_new((trilha_restore_target){.log = handle->store},
+                            (trilha_restore_erasures){apply_erasures, handle}, ret_restore, error);
 }
 
 trilha_status trilha_restore_of_outbox(trilha_outbox *outbox, trilha_restore **ret_restore, trilha_error *error) {
   if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
-  return trilha_restore_new((trilha_restore_target){.outbox = outbox->store}, ret_restore, error);
+  return trilha_restore_new((trilha_restore_target){.outbox = outbox->store}, (trilha_restore_erasures){0}, ret_restore,
+                            error);
 }
 
 /* An outbox handle connects without looking at its schema, so any name will do. */

@@ -124,12 +124,34 @@ trilha_status trilha_subject_id(trilha *handle, trilha_text tenant_id, trilha_te
   return trilha_subject_id_of(handle, &request, out, error);
 }
 
-static trilha_status read_request(const trilha *handle, const trilha_subject_request *request,
+static trilha_status check_subjects(const trilha_subject_request *request, bool several, trilha_error *error) {
+  const bool listed = request->subject_count != 0;
+  if (!several || (!listed && !request->whole_tenant))
+    return check_subject(request->tenant_id, request->subject, error);
+  if (request->subject.data != NULL || (listed && (request->whole_tenant || request->subjects == NULL)))
+    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
+                            "give exactly one of a subject, a list of subjects and a whole tenant");
+  if (request->whole_tenant && request->kind.data != NULL)
+    return trilha_error_set(error, TRILHA_INVALID, "SUBJECT_KIND_INVALID",
+                            "a whole tenant has subjects of every kind: leave out the kind");
+  if (request->whole_tenant)
+    return trilha_bus_check_name(request->tenant_id, "tenant_id", TRILHA_SIDE_CHARS_MAX, error);
+  for (size_t i = 0; i < request->subject_count; i++) {
+    const trilha_status status = check_subject(request->tenant_id, request->subjects[i], error);
+    if (status == TRILHA_OK) continue;
+    trilha_error_while(error, "checking subject %zu of the list", i + 1);
+    return status;
+  }
+  return TRILHA_OK;
+}
+
+/* `several`: the request may name a list or a tenant. */
+static trilha_status read_request(const trilha *handle, const trilha_subject_request *request, bool several,
                                   trilha_subject_request *own, trilha_error *error) {
   *own = (trilha_subject_request){0};
   trilha_status status = check(handle, request != NULL, "the request", error);
   if (status == TRILHA_OK) status = trilha_sized_read(own, sizeof *own, request, "trilha_subject_request", error);
-  if (status == TRILHA_OK) status = check_subject(own->tenant_id, own->subject, error);
+  if (status == TRILHA_OK) status = check_subjects(own, several, error);
   if (status == TRILHA_OK && own->kind.data != NULL && !trilha_subject_kind_valid(own->kind))
     status = trilha_error_set(error, TRILHA_INVALID, "SUBJECT_KIND_INVALID",
                               "a subject's kind has 1 to %d characters of a-z, 0-9, '-', '_' and '.'",
@@ -141,7 +163,7 @@ static trilha_status read_request(const trilha *handle, const trilha_subject_req
 trilha_status trilha_subject_id_of(trilha *handle, const trilha_subject_request *request,
                                    char out[TRILHA_SUBJECT_ID_SIZE], trilha_error *error) {
   trilha_subject_request own;
-  trilha_status status = read_request(handle, request, &own, error);
+  trilha_status status = read_request(handle, request, false, &own, error);
   if (status == TRILHA_OK) status = check(handle, out != NULL, "the output pointer", error);
   return status == TRILHA_OK ? trilha_sealer_subject_id(handle->sealer, &own, out, error) : status;
 }
@@ -150,7 +172,7 @@ trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request 
                                    trilha_error *error) {
   trilha_subject_request own;
   trilha_erasure erasure = {.size = sizeof erasure};
-  trilha_status status = read_request(handle, request, &own, error);
+  trilha_status status = read_request(handle, request, true, &own, error);
   if (status == TRILHA_OK) status = check_reason(own.reason, error);
   /* A result struct without its size is refused before anything is destroyed. */
   if (status == TRILHA_OK && ret_erasure != NULL)
@@ -168,10 +190,20 @@ trilha_status trilha_erasures_reapply(trilha *handle, trilha_text user, int64_t 
                                error);
 }
 
+trilha_status trilha_erasure_ledger_rebuild(trilha *handle, trilha_text user, trilha_text reason, int64_t *ret_count,
+                                            trilha_error *error) {
+  int64_t unused = 0;
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status == TRILHA_OK) status = check_reason(reason, error);
+  if (status != TRILHA_OK) return status;
+  return trilha_sealer_rebuild_ledger(handle->sealer, user_or_default(handle, user), reason,
+                                      ret_count == NULL ? &unused : ret_count, error);
+}
+
 trilha_status trilha_subject_report(trilha *handle, const trilha_subject_request *request,
                                     trilha_subject_event_visit visit, void *user, trilha_error *error) {
   trilha_subject_request own;
-  trilha_status status = read_request(handle, request, &own, error);
+  trilha_status status = read_request(handle, request, false, &own, error);
   if (status == TRILHA_OK) status = check(handle, visit != NULL, "visit", error);
   if (status == TRILHA_OK && (own.with_values || own.reason.size != 0)) status = check_reason(own.reason, error);
   return status == TRILHA_OK ? trilha_sealer_report(handle->sealer, &own, visit, user, error) : status;

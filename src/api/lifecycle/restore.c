@@ -11,17 +11,21 @@ enum { UNSETTLED_PAGE = 5000, CLOCKS_APART_S_MAX = 300 };
 struct trilha_restore {
   trilha_restore_target target;
   const trilha_restore_operations *op;
+  trilha_restore_erasures erasures;
+  _Atomic int64_t erasures_applied;
 };
 
 static trilha_status missing(trilha_error *err, const char *what) {
   return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "%s must not be NULL", what);
 }
 
-trilha_status trilha_restore_new(trilha_restore_target target, trilha_restore **ret_restore, trilha_error *err) {
+trilha_status trilha_restore_new(trilha_restore_target target, trilha_restore_erasures erasures,
+                                 trilha_restore **ret_restore, trilha_error *err) {
   if (ret_restore == NULL) return missing(err, "ret_restore");
   trilha_restore *restore = malloc(sizeof *restore);
   if (restore == NULL) return trilha_error_no_memory(err);
-  *restore = (trilha_restore){target, target.log != NULL ? target.log->op->restore : target.outbox->op->restore};
+  *restore =
+      (trilha_restore){target, target.log != NULL ? target.log->op->restore : target.outbox->op->restore, erasures, 0};
   *ret_restore = restore;
   return TRILHA_OK;
 }
@@ -35,6 +39,7 @@ void trilha_restore_free(trilha_restore *restore) {
 static trilha_status read_state(trilha_restore *restore, trilha_restore_state *state, trilha_error *err) {
   memset(state, 0, sizeof *state);
   trilha_status status = restore->op->state(restore->target, state, err);
+  state->erasures_applied = restore->erasures_applied;
   state->identity_changed =
       state->recorded_identity[0] != '\0' && strcmp(state->recorded_identity, state->current_identity) != 0;
   return status;
@@ -82,6 +87,7 @@ static trilha_status read_options(const trilha_restore_options *given, trilha_re
   step->user = options.user;
   step->reason = options.reason;
   step->next_sequence = options.next_sequence;
+  step->accept_ledger_loss = options.accept_ledger_loss;
   if (strcmp(step->action, "finished") == 0) step->grants = trilha_text_of(grants[options.grants]);
   return check_step(step, options.next_sequence, err);
 }
@@ -106,13 +112,23 @@ static trilha_status read_clock(trilha_restore *restore, int64_t *ret_now_us, tr
                           own, theirs);
 }
 
+static trilha_status apply_erasures(trilha_restore *restore, const trilha_restore_step *step, trilha_error *err) {
+  int64_t count = 0;
+  if (restore->erasures.apply == NULL) return TRILHA_OK;
+  const trilha_status status = restore->erasures.apply(restore->erasures.user, step, &count, err);
+  restore->erasures_applied += count;
+  return status;
+}
+
+/* The erasures come last, so that their tombstones get the new sequence numbers, and delivery is held if they fail. */
 trilha_status trilha_restore_begin(trilha_restore *restore, const trilha_restore_options *options,
                                    trilha_error *error) {
   if (restore == NULL) return missing(error, "restore");
   trilha_restore_step step = {.action = "started"};
   trilha_status status = read_options(options, &step, error);
   if (status == TRILHA_OK && step.next_sequence == 0) status = read_clock(restore, &step.next_sequence, error);
-  return status == TRILHA_OK ? restore->op->apply(restore->target, &step, error) : status;
+  if (status == TRILHA_OK) status = restore->op->apply(restore->target, &step, error);
+  return status == TRILHA_OK ? apply_erasures(restore, &step, error) : status;
 }
 
 trilha_status trilha_restore_finish(trilha_restore *restore, const trilha_restore_options *options,
@@ -129,7 +145,8 @@ trilha_status trilha_restore_finish(trilha_restore *restore, const trilha_restor
                             "`trilha service list`, then finish with --grants confirm or --grants revoke",
                             (long long)state.restored_grants);
   if (step.next_sequence <= state.highest_reported) step.next_sequence = state.highest_reported + 1;
-  return restore->op->apply(restore->target, &step, error);
+  status = apply_erasures(restore, &step, error);
+  return status == TRILHA_OK ? restore->op->apply(restore->target, &step, error) : status;
 }
 
 trilha_status trilha_restore_acknowledge(trilha_restore *restore, const trilha_restore_options *options,
@@ -144,7 +161,8 @@ trilha_status trilha_restore_acknowledge(trilha_restore *restore, const trilha_r
     return trilha_error_set(error, TRILHA_CONFLICT, "RESTORE_IN_PROGRESS",
                             "a restore is in progress: end it with `trilha restore finish`");
   step.next_sequence = 0;
-  return restore->op->apply(restore->target, &step, error);
+  status = restore->op->apply(restore->target, &step, error);
+  return status == TRILHA_OK ? apply_erasures(restore, &step, error) : status;
 }
 
 /* --- reconciling ---------------------------------------------------------------------------------------------- */

@@ -15,6 +15,13 @@ void trilha_view_erasure(trilha_buffer *out, const trilha_erasure *erasure, bool
   trilha_view_bool(out, "dry_run", dry_run);
 }
 
+void trilha_view_erasures(trilha_buffer *out, const trilha_erasure *erasure, bool dry_run) {
+  trilha_view_number(out, "subjects", erasure->subjects);
+  trilha_view_number(out, "unknown", erasure->unknown);
+  trilha_view_bool(out, "already_erased", erasure->already_erased);
+  trilha_view_bool(out, "dry_run", dry_run);
+}
+
 void trilha_view_subject_event(trilha_buffer *out, const trilha_subject_event *found, trilha_text event_json) {
   trilha_view_string(out, "state", found->state);
   trilha_view_name(out, "fields");
@@ -34,4 +41,6 @@ void trilha_view_subject_keys(trilha_buffer *out, const trilha_subject_keys_stat
   trilha_view_string(out, "ledger", state->ledger);
   trilha_view_number(out, "ledger_entries", state->ledger_entries);
   trilha_view_number(out, "ledger_pending", state->ledger_pending);
+  trilha_view_string(out, "ledger_state", state->ledger_state);
+  trilha_view_number(out, "events_without_key", state->events_without_key);
 }

@@ -62,6 +62,7 @@ typedef struct trilha_result_memory {
 typedef struct trilha_preparation {
   const trilha_publication *publication;
   int64_t enqueued_at_us; /* of a message of an outbox; else 0 */
+  int64_t recorded_at_us; /* of an imported event: when its outbox or broker took it; else 0 */
   int64_t began_ns;
   trilha_publish_result *result; /* its memory's arena holds what outlives the workbench */
   trilha_append_item *item;      /* the row to append */

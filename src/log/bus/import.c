@@ -46,12 +46,15 @@ static bool keep(trilha_arena *arena, trilha_text *text) {
 
 /* The version's status counts as of the event's time, as for a message that waited in an outbox. */
 static trilha_status redact(trilha_bus *bus, trilha_workbench *bench, const trilha_publication *publication,
-                            trilha_arena *arena, trilha_event_row *row, trilha_error *err) {
+                            int64_t recorded_at_us, trilha_arena *arena, trilha_event_row *row, trilha_error *err) {
   trilha_result_memory memory = {0};
   trilha_publish_result result = {.memory = &memory};
   trilha_append_item item = {.arena = &memory.arena};
-  trilha_preparation p = {
-      .publication = publication, .enqueued_at_us = row->timestamp_us, .result = &result, .item = &item};
+  trilha_preparation p = {.publication = publication,
+                          .enqueued_at_us = row->timestamp_us,
+                          .recorded_at_us = recorded_at_us,
+                          .result = &result,
+                          .item = &item};
   trilha_status status = trilha_prepare(bus, bench, &p, err);
   if (p.type != NULL) trilha_registry_release(bus->registry, p.type);
   if (status == TRILHA_OK) trilha_seal_prepared(&p, 1);
@@ -65,13 +68,14 @@ static trilha_status redact(trilha_bus *bus, trilha_workbench *bench, const tril
 }
 
 trilha_status trilha_bus_import(trilha_bus *bus, const trilha_publication *publication, bool redacted,
-                                trilha_arena *arena, trilha_event_row *row, trilha_error *err) {
+                                int64_t recorded_at_us, trilha_arena *arena, trilha_event_row *row, trilha_error *err) {
   *row = (trilha_event_row){.payload = publication->payload};
   trilha_status status = trilha_prepare_columns(publication, publication->versao_schema, row, err);
   if (status != TRILHA_OK) return status;
   trilha_workbench *bench = trilha_workbench_take(bus, err);
   if (bench == NULL) return TRILHA_NO_MEMORY;
-  status = redacted ? check_redacted(bench, row->payload, err) : redact(bus, bench, publication, arena, row, err);
+  status = redacted ? check_redacted(bench, row->payload, err)
+                    : redact(bus, bench, publication, recorded_at_us, arena, row, err);
   trilha_workbench_give(bus, bench);
   return status;
 }

@@ -11,7 +11,8 @@
  * a storable JSON object; any other is validated and redacted as a publish would. Texts are borrowed from the
  * publication or live in the arena. INVALID, NOT_FOUND, LIMIT: the event is at fault. */
 trilha_status trilha_bus_import(trilha_bus *bus, const trilha_publication *publication, bool redacted,
-                                trilha_arena *arena, trilha_event_row *row, trilha_error *err) TRILHA_MUST_USE;
+                                int64_t recorded_at_us, trilha_arena *arena, trilha_event_row *row,
+                                trilha_error *err) TRILHA_MUST_USE;
 
 enum { TRILHA_IMPORT_MARK_SIZE = 32 };
 trilha_text trilha_import_mark(int64_t published_sequence, char out[TRILHA_IMPORT_MARK_SIZE]);

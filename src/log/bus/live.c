@@ -74,9 +74,10 @@ static trilha_live_event *copy_event(const trilha_append_item *item, const trilh
   copied_event *c = calloc(1, sizeof *c);
   if (c == NULL) return NULL;
   trilha_event_row row = item->got;
-  row.payload = owner->publication->payload;
+  if (!owner->erased) row.payload = owner->publication->payload;
+  const trilha_payload_state state = owner->erased ? TRILHA_PAYLOAD_APAGADO : TRILHA_PAYLOAD_COMPLETO;
   char *stored = trilha_arena_copy(&c->arena, item->row.payload);
-  if (stored == NULL || trilha_event_from_row(&c->arena, &row, TRILHA_PAYLOAD_COMPLETO, &c->event, NULL) != TRILHA_OK) {
+  if (stored == NULL || trilha_event_from_row(&c->arena, &row, state, &c->event, NULL) != TRILHA_OK) {
     trilha_arena_done(&c->arena);
     free(c);
     return NULL;

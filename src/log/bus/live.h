@@ -81,6 +81,7 @@ typedef struct trilha_live_owner {
   struct trilha_delivery *room;
   pthread_t thread; /* of the publish, where there is room */
   unsigned depth;
+  bool erased;            /* the message is older than the erasure of its subject: deliver the stored payload */
   bool exposed;           /* `lent` waits in a mailbox that other threads may empty */
   trilha_live_event lent; /* until it is committed only its `origin` */
 } trilha_live_owner;
@@ -92,7 +93,7 @@ static inline void trilha_live_owner_init(trilha_live_owner *owner, trilha_ticke
   owner->room = room;
   owner->thread = pthread_self();
   owner->depth = depth;
-  owner->exposed = false;
+  owner->erased = owner->exposed = false;
   owner->lent.event = NULL;
   owner->lent.stored_payload = (trilha_text){0};
   owner->lent.references = 0;

@@ -1,6 +1,7 @@
 /* bus/sealed: connects a publication's redaction to the sealer, and encrypts a batch before it is appended. */
 #include "base/error.h"
 #include "bus/bus_internal.h"
+#include "bus/live.h"
 
 void trilha_bus_set_sealer(trilha_bus *bus, trilha_sealer *sealer) {
   bus->sealer = sealer;
@@ -18,6 +19,7 @@ trilha_status trilha_begin_sealing(const trilha_bus *bus, trilha_workbench *benc
                                       .arena = &((trilha_result_memory *)p->result->memory)->arena,
                                       .tenant_id = p->item->row.tenant_id,
                                       .ttl_s = p->type->options.sealed_ttl_s,
+                                      .enqueued_us = p->recorded_at_us != 0 ? p->recorded_at_us : p->enqueued_at_us,
                                       .dry_run = p->dry_run};
   return trilha_sealing_new(&setup, &p->sealing, err);
 }
@@ -34,6 +36,7 @@ void trilha_seal_prepared(trilha_preparation *waiting, size_t count) {
     item->status = fetched != TRILHA_OK
                        ? trilha_error_copy(&item->error, &error)
                        : trilha_sealing_finish(waiting[i].sealing, waiting[i].lossless, &item->row, &item->error);
+    if (item->owner != NULL) ((trilha_live_owner *)item->owner)->erased = trilha_sealing_erased(waiting[i].sealing);
   }
 }
 

@@ -1,253 +1,312 @@
-/* seal/erase: erases a data subject, and completes the erasures that a crash or a restore left undone.
+/* seal/erase: erases a data subject, a list of them or a whole tenant.
  *
- * The ledger entry is the commit point. The later steps follow from it and may be repeated: destroy the key, wait until
- * no cache holds it, audit, append the tombstone. The tombstone comes last, so a colony that has cleared its projection
- * never opens another event under the erased key. */
-#include <stdio.h>
+ * An erasure is a subject and a time, recorded on the key that it destroys. A subject without a live key still gets the
+ * time, because its messages may be waiting: on its last erased key or, without one, on the name of a key that never
+ * existed. */
 #include <stdlib.h>
 
 #include "base/fault.h"
-#include "seal/seal_internal.h"
+#include "seal/ledger.h"
 
-typedef struct erasure {
-  trilha_ledger_entry entry;
-  bool key_left, tombstone_missing;
-} erasure;
+typedef struct target {
+  trilha_key_name name; /* its id is 0 */
+  size_t person;        /* the index of its subject in the request */
+  bool in_use;          /* a message could be sealed under it; otherwise it matters only if it has keys */
+} target;
 
-/* The ledger's entries for one key store, or for one subject of it. */
-typedef struct worklist {
-  trilha_sealer *sealer;
-  trilha_store *keys;
-  trilha_key_name_text store;
-  const trilha_key_name *subject; /* NULL: all */
-  trilha_arena arena;
-  trilha_buffer erasures;
-  size_t pending;
-} worklist;
+typedef struct erasing {
+  const trilha_subject_request *request;
+  trilha_erasures list;  /* what this call has put into the ledger */
+  trilha_buffer targets; /* sorted */
+  trilha_buffer keyless; /* the targets that had no live key when they were recorded */
+  int64_t recorded_ms;   /* when the last of those was, by the key store's clock */
+  bool any_live;
+} erasing;
 
-static void worklist_done(worklist *w) {
-  trilha_arena_done(&w->arena);
-  trilha_buffer_done(&w->erasures);
+static void erasing_done(erasing *e) {
+  trilha_erasures_done(&e->list);
+  trilha_buffer_done(&e->targets);
+  trilha_buffer_done(&e->keyless);
 }
-#define WORKLIST_SCOPED __attribute__((cleanup(worklist_done))) worklist
 
 static trilha_status fault(trilha_error *err) {
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
 }
 
-static trilha_status need_ledger(const trilha_sealer *sealer, trilha_error *err) {
-  if (sealer->ledger != NULL) return TRILHA_OK;
-  return trilha_error_set(
-      err, TRILHA_USAGE, "ERASURE_LEDGER_MISSING",
-      "no erasure ledger is configured, so a restore would undo erasures: set "
-      "erasure_ledger (TRILHA_ERASURE_LEDGER) to its file, or give the keyring file that it lies beside");
-}
+/* --- who is erased ----------------------------------------------------------------------------------------- */
 
-/* --- what is left to do ------------------------------------------------------------------------------------ */
-
-/* A version 8 UUID made from the key's name, so that an erasure has one tombstone however often it is applied. */
-static void tombstone_id(const trilha_key_name *name, unsigned char out[16]) {
-  unsigned char hash[TRILHA_SHA256_SIZE];
-  trilha_sha256((trilha_text){(const char *)name, sizeof *name}, hash);
-  memcpy(out, hash, 16);
-  out[6] = (unsigned char)((out[6] & 0x0F) | 0x80);
-  out[8] = (unsigned char)((out[8] & 0x3F) | 0x80);
-}
-
-static trilha_status add_entry(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
-  worklist *w = user;
-  erasure e = {.entry = *entry};
-  if (strcmp(entry->key_store, w->store.id) != 0) return TRILHA_OK; /* another installation shares the file */
-  if (w->subject != NULL && memcmp(entry->name.subject, w->subject->subject, sizeof w->subject->subject) != 0)
-    return TRILHA_OK;
-  if (entry->tenant_id.data != NULL &&
-      (e.entry.tenant_id.data = trilha_arena_copy(&w->arena, entry->tenant_id)) == NULL)
-    return trilha_error_no_memory(err);
-  trilha_buffer_append(&w->erasures, &e, sizeof e);
-  return trilha_buffer_check(&w->erasures, err);
-}
-
-static trilha_status load(worklist *w, const trilha_key_row *index, trilha_error *err) {
-  w->store = trilha_key_name_format(&index->name);
-  trilha_status status = trilha_sealer_key_store(w->sealer, &w->keys, err);
-  return status == TRILHA_OK ? trilha_ledger_read(w->sealer->ledger, add_entry, w, err) : status;
-}
-
-static trilha_status find_pending(worklist *w, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED rows = {0};
-  trilha_store *log = w->sealer->parts.log;
-  for (size_t i = 0; i < TRILHA_ITEM_COUNT(erasure, &w->erasures); i++) {
-    erasure *e = &TRILHA_ITEMS(erasure, &w->erasures)[i];
-    unsigned char id[16];
-    tombstone_id(&e->entry.name, id);
-    trilha_status status = trilha_key_rows_of(w->keys, &e->entry.name, &rows, err);
-    if (status != TRILHA_OK) return status;
-    status = log->op->event_by_id(log, id, trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS), NULL, NULL, err);
-    if (status != TRILHA_OK && status != TRILHA_NOT_FOUND) return status;
-    const trilha_key_row *row = trilha_key_rows_find(&rows, &e->entry.name);
-    e->key_left = row == NULL || row->erased_at[0] == '\0';
-    e->tombstone_missing = status == TRILHA_NOT_FOUND;
-    w->pending += e->key_left || e->tombstone_missing;
+static void sort_targets(trilha_buffer *targets) {
+  target *all = TRILHA_ITEMS(target, targets);
+  size_t kept = 0;
+  trilha_items_sort(targets, sizeof *all);
+  for (size_t i = 0; i < TRILHA_ITEM_COUNT(target, targets); i++) {
+    if (kept == 0 || !trilha_key_name_equal(&all[kept - 1].name, &all[i].name)) {
+      all[kept++] = all[i];
+      continue;
+    }
+    all[kept - 1].in_use |= all[i].in_use;
+    if (all[i].person < all[kept - 1].person) all[kept - 1].person = all[i].person;
   }
-  return TRILHA_OK;
+  targets->size = kept * sizeof *all;
 }
 
-/* --- doing it ---------------------------------------------------------------------------------------------- */
-
-static trilha_status destroy_key(trilha_store *keys, const trilha_ledger_entry *entry, trilha_error *err) {
-  const trilha_key_name_text name = trilha_key_name_format(&entry->name);
-  unsigned char random[16];
-  char epoch[2 * sizeof random + 1];
-  trilha_status status = trilha_seal_random(random, sizeof random, err);
-  if (status != TRILHA_OK) return status;
-  trilha_hex(random, sizeof random, epoch);
-  const trilha_subject_call call = {.query = TRILHA_KEY_ERASE,
-                                    .parameters = {trilha_text_of(name.subject), trilha_text_of(name.id),
-                                                   trilha_text_of(entry->erased_at), trilha_text_of(epoch)},
-                                    .parameter_count = 4};
-  return keys->op->subjects(keys, &call, err);
-}
-
-static trilha_status append_tombstone(trilha_store *log, const trilha_ledger_entry *entry, trilha_error *err) {
-  TRILHA_SEAL_SCRATCH_SCOPED scratch = {0};
-  TRILHA_ARENA_SCOPED arena = {0};
-  char payload[64];
-  int64_t erased_at_us = 0, revision = 0;
-  trilha_append_result result;
-  (void)snprintf(payload, sizeof payload, "{\"titular_id\":\"%s\"}", trilha_key_name_format(&entry->name).subject);
-  trilha_event_row row = {.tipo = TRILHA_TEXT(TRILHA_TOMBSTONE_TYPE),
-                          .versao_schema = TRILHA_TEXT("1.0.0"),
-                          .origem = TRILHA_TEXT("trilha"),
-                          .has_correlacao_id = true,
-                          .payload = trilha_text_of(payload),
-                          .tenant_id = entry->tenant_id};
-  tombstone_id(&entry->name, row.event_id);
-  memcpy(row.correlacao_id, row.event_id, sizeof row.event_id);
-  if (trilha_timestamp_parse(trilha_text_of(entry->erased_at), &erased_at_us))
-    (void)trilha_timestamp_round_centis(erased_at_us, &row.timestamp_us);
-  /* An envelope without sections marks the payload as complete, for handlers that require that. */
-  const trilha_envelope_cursor cursor = trilha_sealed_write_begin(&scratch, true, 0);
-  trilha_status status = trilha_sealed_write_end(&cursor, &arena, &row.sealed, err);
-  if (status != TRILHA_OK) return status;
-  return log->op->append(log, &row, 1, trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS), &arena, &result, &revision, err);
-}
-
-/* An earlier attempt may have done everything, but only on the primary. */
-static trilha_status confirm(const worklist *w, trilha_error *err) {
-  trilha_store *log = w->sealer->parts.log;
-  const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS);
-  trilha_status status = w->keys == log ? TRILHA_OK : trilha_store_confirm(w->keys, deadline, err);
-  return status == TRILHA_OK ? trilha_store_confirm(log, deadline, err) : status;
-}
-
-static trilha_status complete(worklist *w, trilha_subject_request request, const char *action, trilha_error *err) {
-  const erasure *all = TRILHA_ITEMS(const erasure, &w->erasures);
-  const size_t count = TRILHA_ITEM_COUNT(erasure, &w->erasures);
-  trilha_status status = find_pending(w, err);
-  if (status != TRILHA_OK) return status;
-  if (w->pending == 0) return confirm(w, err);
-  for (size_t i = 0; status == TRILHA_OK && i < count; i++)
-    if (all[i].key_left) status = destroy_key(w->keys, &all[i].entry, err);
-  if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.after_key")) status = fault(err);
-  if (status == TRILHA_OK) trilha_clock_sleep_ms(TRILHA_ERASURE_BOUND_MS);
+static trilha_status name_subjects(trilha_sealer *sealer, erasing *e, trilha_erasure *result, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED kinds = {0};
+  trilha_subject_request one = *e->request;
+  const size_t count = one.subject_count == 0 ? 1 : one.subject_count;
+  trilha_status status = trilha_sealer_kinds(sealer, &kinds, err);
+  const unsigned forms = trilha_subject_kinds_forms(&kinds, one.kind);
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
-    if (!all[i].key_left && !all[i].tombstone_missing) continue;
-    request.tenant_id = all[i].entry.tenant_id;
-    status = trilha_subject_audit(w->sealer, &request, &all[i].entry.name, "Deleted", action, err);
-    if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.before_tombstone")) status = fault(err);
-    if (status == TRILHA_OK && all[i].tombstone_missing)
-      status = append_tombstone(w->sealer->parts.log, &all[i].entry, err);
+    trilha_subject_names names;
+    if (one.subject_count != 0) one.subject = one.subjects[i];
+    status = trilha_subject_names_in(sealer, &one, forms, one.force, &names, err);
+    for (size_t k = 0; status == TRILHA_OK && k < names.count; k++)
+      trilha_buffer_append(&e->targets, &(target){names.names[k], i, k < names.in_use}, sizeof(target));
+    if (status == TRILHA_OK && one.subject_count == 0)
+      trilha_hex(names.names[0].subject, sizeof names.names[0].subject, result->subject_id);
+  }
+  sort_targets(&e->targets);
+  return status == TRILHA_OK ? trilha_buffer_check(&e->targets, err) : status;
+}
+
+typedef struct tenant_scan {
+  erasing *erasing;
+  trilha_key_name tenant;
+  size_t sorted_size;
+  trilha_sealed_page page;
+  trilha_seal_scratch scratch;
+} tenant_scan;
+
+/* A malformed envelope names no subject. */
+static trilha_status add_subjects_of(void *user, const trilha_event *event, trilha_error *err) {
+  enum { UNSORTED_BYTES_MIN = 1 << 20 };
+  tenant_scan *s = user;
+  trilha_buffer *targets = &s->erasing->targets;
+  trilha_envelope_cursor cursor;
+  trilha_section section;
+  if (s->page.current.data == NULL || event->tenant_id == NULL ||
+      !trilha_text_is(s->erasing->request->tenant_id, event->tenant_id))
+    return TRILHA_OK;
+  trilha_status status = trilha_sealed_read_begin(&s->scratch, s->page.current, &cursor, NULL);
+  while (status == TRILHA_OK && cursor.done < cursor.count &&
+         (status = trilha_sealed_read(&cursor, &section, NULL)) == TRILHA_OK) {
+    target found = {.person = SIZE_MAX, .in_use = true};
+    memcpy(found.name.subject, section.key.subject, sizeof found.name.subject);
+    if (!trilha_key_name_equal(&found.name, &s->tenant)) trilha_buffer_append(targets, &found, sizeof found);
+  }
+  if (targets->size > 2 * s->sorted_size + UNSORTED_BYTES_MIN) {
+    sort_targets(targets);
+    s->sorted_size = targets->size;
+  }
+  return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : trilha_buffer_check(targets, err);
+}
+
+/* Keys do not name their tenant, so its subjects come from the events after *cursor. */
+static trilha_status scan_tenant(trilha_sealer *sealer, erasing *e, const trilha_key_name *tenant, int64_t *cursor,
+                                 trilha_error *err) {
+  tenant_scan s = {.erasing = e, .tenant = *tenant};
+  const trilha_stream_options options = {.after = *cursor};
+  const trilha_status status =
+      trilha_eventlog_stream_sealed(sealer->parts.eventlog, &options, add_subjects_of, &s, &s.page, cursor, err);
+  trilha_seal_scratch_done(&s.scratch);
+  sort_targets(&e->targets);
+  for (size_t i = 0; i < TRILHA_ITEM_COUNT(target, &e->targets); i++) TRILHA_ITEMS(target, &e->targets)[i].person = i;
+  return status;
+}
+
+/* --- their keys -------------------------------------------------------------------------------------------- */
+
+typedef trilha_status (*batch_work)(erasing *e, const target *targets, size_t count, const trilha_buffer *rows,
+                                    void *user, trilha_error *err);
+
+static trilha_status each_batch(erasing *e, const trilha_buffer *targets, batch_work work, void *user,
+                                trilha_error *err) {
+  TRILHA_BUFFER_SCOPED rows = {0};
+  trilha_key_name names[TRILHA_ERASURE_BATCH];
+  const size_t total = TRILHA_ITEM_COUNT(target, targets);
+  trilha_status status = trilha_buffer_check(targets, err);
+  for (size_t first = 0; status == TRILHA_OK && first < total; first += TRILHA_ERASURE_BATCH) {
+    const target *batch = TRILHA_ITEMS(const target, targets) + first;
+    const size_t count = total - first < TRILHA_ERASURE_BATCH ? total - first : TRILHA_ERASURE_BATCH;
+    for (size_t i = 0; i < count; i++) names[i] = batch[i].name;
+    status = trilha_key_rows_of_all(e->list.keys, names, count, &rows, err);
+    if (status == TRILHA_OK) status = work(e, batch, count, &rows, user, err);
   }
   return status;
 }
 
-static trilha_status note_row(void *user, const trilha_text *columns, trilha_error *err) {
-  (void)columns, (void)err;
-  *(bool *)user = true;
+/* The subject's live key, or else its last erased one, or NULL. */
+static const trilha_key_row *latest_key(const trilha_buffer *all_rows, const trilha_key_name *subject) {
+  size_t count = 0;
+  const trilha_key_row *rows = trilha_items_of_subject(all_rows, sizeof *rows, subject, &count), *latest = rows;
+  for (size_t i = 0; i < count; i++) {
+    if (rows[i].erased_at[0] == '\0') return &rows[i];
+    if (trilha_seal_time_ms(trilha_text_of(rows[i].erased_at)) > trilha_seal_time_ms(trilha_text_of(latest->erased_at)))
+      latest = &rows[i];
+  }
+  return latest;
+}
+
+enum { LISTED = 1, KNOWN = 2 };
+
+/* `user`: those flags for each person. A dry run lists the keys that are erased already. */
+static trilha_status survey_batch(erasing *e, const target *targets, size_t count, const trilha_buffer *rows,
+                                  void *user, trilha_error *err) {
+  unsigned char *people = user;
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
+    const trilha_key_row *row = latest_key(rows, &targets[i].name);
+    people[targets[i].person] |= row == NULL ? LISTED : LISTED | KNOWN;
+    if (row == NULL) continue;
+    e->any_live |= row->erased_at[0] == '\0';
+    if (e->request->dry_run) status = trilha_erasures_add(&e->list, &(trilha_ledger_entry){.name = row->name}, err);
+  }
+  return status;
+}
+
+static trilha_status survey(erasing *e, trilha_erasure *result, trilha_error *err) {
+  const trilha_subject_request *request = e->request;
+  const size_t count = request->whole_tenant ? TRILHA_ITEM_COUNT(target, &e->targets) : request->subject_count;
+  unsigned char *people = calloc(count + 1, 1);
+  if (people == NULL) return trilha_error_no_memory(err);
+  const trilha_status status = each_batch(e, &e->targets, survey_batch, people, err);
+  result->subjects = result->unknown = 0;
+  for (size_t i = 0; i <= count; i++) {
+    result->subjects += people[i] != 0;
+    result->unknown += people[i] == LISTED;
+  }
+  free(people);
+  if (status != TRILHA_OK || request->force || result->unknown < result->subjects) return status;
+  return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_NOT_FOUND",
+                          "nothing was sealed for %s %s: check the spelling, the tenant and the kind (categoria). If "
+                          "messages are still on their way to the log, erase with --force",
+                          request->subject.data != NULL ? "this subject"
+                          : request->whole_tenant       ? "anybody"
+                                                        : "these subjects",
+                          request->tenant_id.data == NULL ? "without a tenant" : "in this tenant");
+}
+
+/* --- erasing ----------------------------------------------------------------------------------------------- */
+
+static trilha_status read_clock(trilha_store *store, int64_t *ret_ms, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED now = {0};
+  const trilha_status status =
+      trilha_seal_query_text(store, (trilha_subject_call){.query = TRILHA_ERASURE_CLOCK}, &now, err);
+  *ret_ms = trilha_seal_time_ms(trilha_buffer_text(&now));
+  return status;
+}
+
+static trilha_status add_erasure(erasing *e, const target *t, const trilha_buffer *rows, int64_t now_ms,
+                                 trilha_buffer *lines, trilha_error *err) {
+  const trilha_key_row *row = latest_key(rows, &t->name);
+  trilha_ledger_entry entry = {
+      .name = row == NULL ? t->name : row->name, .erased_ms = now_ms, .tenant_id = e->request->tenant_id};
+  if (row == NULL && !t->in_use) return TRILHA_OK;
+  if (row == NULL || row->erased_at[0] != '\0') trilha_buffer_append(&e->keyless, t, sizeof *t);
+  /* The id of a key that never existed is the same each time, so that a repeated call leaves one tombstone. */
+  if (row == NULL) memset(entry.name.id, 0xFF, sizeof entry.name.id);
+  const trilha_status status = trilha_erasures_add(&e->list, &entry, err);
+  if (status != TRILHA_OK) return status;
+  trilha_erasure_item *item = trilha_erasures_at(&e->list, trilha_erasures_size(&e->list) - 1);
+  item->key_left = true;
+  trilha_ledger_format(lines, &item->entry);
   return TRILHA_OK;
 }
 
-/* A ledger entry cannot be taken back, so a role that could not finish the erasure is refused before it writes one. */
-static trilha_status check_rights(trilha_store *log, trilha_store *keys, trilha_error *err) {
-  bool appendable = false;
-  const trilha_subject_call probe = {.query = TRILHA_LOG_APPENDABLE, .visit = note_row, .user = &appendable};
-  const trilha_status status = log->op->subjects(log, &probe, err);
-  if (status != TRILHA_OK) return status;
-  if (!appendable) return trilha_error_set(err, TRILHA_DENIED, "STORE_DENIED", "this role may not append events");
-  const trilha_subject_call nothing = {
-      .query = TRILHA_KEYS_REWRAP, .parameters = {TRILHA_TEXT("[]")}, .parameter_count = 1};
-  return keys->op->subjects(keys, &nothing, err);
+/* Each batch has its own time, which is directly before its keys are destroyed. */
+static trilha_status record_batch(erasing *e, const target *targets, size_t count, const trilha_buffer *rows,
+                                  void *user, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED lines = {0};
+  trilha_sealer *sealer = e->list.sealer;
+  const size_t first = trilha_erasures_size(&e->list), keyless = e->keyless.size;
+  int64_t now_ms = 0;
+  trilha_status status = read_clock(sealer->parts.log, &now_ms, err);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++)
+    status = add_erasure(e, &targets[i], rows, now_ms, &lines, err);
+  if (status == TRILHA_OK)
+    status = trilha_erasures_audit(&e->list, first, e->request, "Created", "trilha.erasure.requested", err);
+  if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.before_ledger")) status = fault(err);
+  if (status == TRILHA_OK) status = trilha_ledger_append(sealer, &lines, err);
+  if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.after_ledger")) status = fault(err);
+  if (status == TRILHA_OK) status = trilha_erasures_destroy(&e->list, first, false, err);
+  if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.after_key")) status = fault(err);
+  return status == TRILHA_OK && e->keyless.size != keyless ? read_clock(e->list.keys, &e->recorded_ms, err) : status;
 }
 
-/* Writes the subject's keys into the ledger. One that another host erased, with another ledger, is added too. */
-static trilha_status record(worklist *w, const trilha_subject_request *request, const trilha_buffer *rows,
-                            trilha_error *err) {
-  trilha_status status = TRILHA_OK;
-  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_ITEM_COUNT(trilha_key_row, rows); i++) {
-    const trilha_key_row *row = &TRILHA_ITEMS(const trilha_key_row, rows)[i];
-    trilha_ledger_entry entry = {.name = row->name, .tenant_id = request->tenant_id};
-    bool known = false;
-    for (size_t k = 0; k < TRILHA_ITEM_COUNT(erasure, &w->erasures); k++)
-      known = known || trilha_key_name_equal(&TRILHA_ITEMS(erasure, &w->erasures)[k].entry.name, &row->name);
-    if (known) continue;
-    memcpy(entry.key_store, w->store.id, sizeof entry.key_store);
-    memcpy(entry.erased_at, row->erased_at, sizeof entry.erased_at);
-    if (entry.erased_at[0] == '\0') trilha_timestamp_format(trilha_clock_wall_us() / 1000 * 1000, entry.erased_at);
-    status = trilha_subject_audit(w->sealer, request, &row->name, "Created", "trilha.erasure.requested", err);
-    if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.before_ledger")) status = fault(err);
-    if (status == TRILHA_OK) status = trilha_ledger_append(w->sealer->ledger, &entry, err);
-    if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.after_ledger")) status = fault(err);
-    if (status == TRILHA_OK) status = add_entry(w, &entry, err);
+/* A relay that created a key while the erasure was being recorded may have sealed an older message under it. */
+static trilha_status find_raced(erasing *e, const target *targets, size_t count, const trilha_buffer *rows, void *raced,
+                                trilha_error *err) {
+  for (size_t i = 0; i < count; i++) {
+    const trilha_key_row *row = latest_key(rows, &targets[i].name);
+    if (row != NULL && row->erased_at[0] == '\0' &&
+        trilha_seal_time_ms(trilha_text_of(row->created_at)) <= e->recorded_ms)
+      trilha_buffer_append(raced, &targets[i], sizeof targets[i]);
   }
+  return trilha_buffer_check(raced, err);
+}
+
+static trilha_status destroy_keys(erasing *e, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED raced = {0};
+  trilha_status status = each_batch(e, &e->targets, record_batch, NULL, err);
+  if (status == TRILHA_OK) trilha_erasures_wait();
+  if (status == TRILHA_OK) status = each_batch(e, &e->keyless, find_raced, &raced, err);
+  if (status != TRILHA_OK || raced.size == 0) return status;
+  status = each_batch(e, &raced, record_batch, NULL, err);
+  if (status == TRILHA_OK) trilha_erasures_wait();
   return status;
+}
+
+/* The tenant's own erasure covers the waiting messages of subjects that the log does not know yet. Those that arrived
+ * during the first scan are found by a second one. */
+static trilha_status record_tenant(erasing *e, const trilha_key_name *tenant, int64_t cursor, trilha_erasure *result,
+                                   trilha_error *err) {
+  TRILHA_BUFFER_SCOPED itself = {0};
+  trilha_buffer_append(&itself, &(target){.name = *tenant, .in_use = true}, sizeof(target));
+  trilha_status status = each_batch(e, &itself, record_batch, NULL, err);
+  trilha_buffer_clear(&e->keyless);
+  if (status == TRILHA_OK) status = scan_tenant(e->list.sealer, e, tenant, &cursor, err);
+  result->subjects = (int64_t)TRILHA_ITEM_COUNT(target, &e->targets);
+  return status;
+}
+
+static bool lacks_a_tombstone(const trilha_erasures *list) {
+  for (size_t i = 0; i < trilha_erasures_size(list); i++)
+    if (trilha_erasures_at(list, i)->tombstone_missing) return true;
+  return false;
+}
+
+static trilha_status erase(erasing *e, const trilha_key_name *tenant, int64_t cursor, trilha_erasure *result,
+                           trilha_error *err) {
+  trilha_sealer *sealer = e->list.sealer;
+  trilha_status status = trilha_erasures_check_rights(&e->list, err);
+  if (status == TRILHA_OK) status = trilha_ledger_adopt(sealer, e->request->user, err);
+  if (status == TRILHA_OK && e->request->whole_tenant) status = record_tenant(e, tenant, cursor, result, err);
+  if (status == TRILHA_OK) status = destroy_keys(e, err);
+  if (status == TRILHA_OK) status = trilha_erasures_examine(&e->list, NULL, err);
+  if (status == TRILHA_OK)
+    status = trilha_erasures_audit(&e->list, 0, e->request, "Deleted", "trilha.subject.erased", err);
+  if (status == TRILHA_OK && TRILHA_FAULT("seal.erase.before_tombstone")) status = fault(err);
+  if (status == TRILHA_OK) status = trilha_erasures_append_tombstones(&e->list, err);
+  return status == TRILHA_OK ? trilha_erasures_catch_up(sealer, e->request->user, err) : status;
 }
 
 trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_request *request,
                                   trilha_erasure *ret_erasure, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED rows = {0};
-  trilha_key_name subject;
-  trilha_key_row index;
-  WORKLIST_SCOPED w = {.sealer = sealer, .subject = &subject};
-  trilha_status status = trilha_subject_find(sealer, request, &subject, &rows, err);
-  if (status == TRILHA_OK) status = need_ledger(sealer, err);
-  if (status == TRILHA_OK) status = trilha_sealer_index_row(sealer, false, &index, err);
-  if (status == TRILHA_OK) status = load(&w, &index, err);
-  if (status != TRILHA_OK) return status;
-  trilha_hex(subject.subject, sizeof subject.subject, ret_erasure->subject_id);
-  if (request->dry_run) {
-    status = find_pending(&w, err);
-    for (size_t i = 0; i < TRILHA_ITEM_COUNT(trilha_key_row, &rows); i++)
-      w.pending += TRILHA_ITEMS(trilha_key_row, &rows)[i].erased_at[0] == '\0';
-  } else {
-    status = check_rights(sealer->parts.log, w.keys, err);
-    if (status == TRILHA_OK) status = record(&w, request, &rows, err);
-    if (status == TRILHA_OK) status = complete(&w, *request, "trilha.subject.erased", err);
-  }
-  if (status == TRILHA_DENIED) trilha_error_while(err, "erasing, which needs the duties operator and writer");
-  ret_erasure->already_erased = w.pending == 0;
-  return status;
-}
-
-trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count, trilha_error *err) {
-  WORKLIST_SCOPED w = {.sealer = sealer};
-  trilha_key_row index;
-  *ret_count = 0;
-  trilha_status status = trilha_sealer_index_row(sealer, false, &index, err);
-  if (status != TRILHA_OK || index.wrapped[0] == '\0') return status;
-  status = need_ledger(sealer, err);
-  if (status == TRILHA_OK) status = load(&w, &index, err);
+  __attribute__((cleanup(erasing_done))) erasing e = {.request = request};
+  trilha_key_name tenant = {0};
+  int64_t cursor = 0;
+  trilha_status status = request->whole_tenant
+                             ? trilha_keys_tenant(sealer, request->tenant_id, request->force, &tenant, err)
+                             : name_subjects(sealer, &e, ret_erasure, err);
+  if (status == TRILHA_OK && request->whole_tenant) status = scan_tenant(sealer, &e, &tenant, &cursor, err);
+  if (status == TRILHA_OK) status = trilha_erasures_open(&e.list, sealer, err);
+  if (status == TRILHA_OK) status = survey(&e, ret_erasure, err);
+  if (status == TRILHA_OK) status = trilha_ledger_need(sealer, err);
   if (status == TRILHA_OK)
-    status = complete(&w, (trilha_subject_request){.user = user}, "trilha.erasure.reapplied", err);
-  if (status == TRILHA_OK) *ret_count = (int64_t)w.pending;
-  return status;
-}
-
-trilha_status trilha_erasures_count(trilha_sealer *sealer, const trilha_key_row *index,
-                                    trilha_subject_keys_state *state, trilha_error *err) {
-  WORKLIST_SCOPED w = {.sealer = sealer};
-  trilha_status status = load(&w, index, err);
-  if (status == TRILHA_OK) status = find_pending(&w, err);
-  state->ledger_entries = (int64_t)TRILHA_ITEM_COUNT(erasure, &w.erasures);
-  state->ledger_pending = (int64_t)w.pending;
+    status =
+        request->dry_run ? trilha_erasures_examine(&e.list, NULL, err) : erase(&e, &tenant, cursor, ret_erasure, err);
+  if (status == TRILHA_DENIED) trilha_error_while(err, "erasing, which needs the duties operator and writer");
+  ret_erasure->already_erased =
+      !e.any_live && ret_erasure->unknown == 0 && e.list.items.size != 0 && !lacks_a_tombstone(&e.list);
   return status;
 }

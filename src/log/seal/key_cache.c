@@ -16,12 +16,13 @@ static trilha_subject_key *set_of(const trilha_key_cache *cache, const trilha_ke
   return &cache->slots[hash % cache->sets * WAYS];
 }
 
-bool trilha_key_cache_get(const trilha_key_cache *cache, trilha_subject_key *key, bool any_live) {
+bool trilha_key_cache_get(const trilha_key_cache *cache, trilha_subject_key *key, trilha_key_match match) {
   if (cache->sets == 0) return false;
   const trilha_subject_key *set = set_of(cache, &key->name);
   for (size_t i = 0; i < WAYS && set[i].state != TRILHA_KEY_MISSING; i++) {
     if (memcmp(set[i].name.subject, key->name.subject, sizeof key->name.subject) != 0) continue;
-    if (any_live ? set[i].state != TRILHA_KEY_LIVE : !trilha_key_name_equal(&set[i].name, &key->name)) continue;
+    if (match == TRILHA_MATCH_LIVE && set[i].state != TRILHA_KEY_LIVE) continue;
+    if (match == TRILHA_MATCH_NAME && !trilha_key_name_equal(&set[i].name, &key->name)) continue;
     *key = set[i];
     return true;
   }

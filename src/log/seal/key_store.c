@@ -1,4 +1,6 @@
 /* seal/key_store: rows of the key store. */
+#include <stdlib.h>
+
 #include "base/uuid.h"
 #include "seal/seal_internal.h"
 
@@ -67,6 +69,61 @@ trilha_status trilha_key_rows_of(trilha_store *store, const trilha_key_name *sub
   return trilha_key_rows_query(store, call, rows, err);
 }
 
+trilha_status trilha_key_rows_of_all(trilha_store *store, const trilha_key_name *subjects, size_t count,
+                                     trilha_buffer *rows, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED batch = {0};
+  trilha_buffer_clear(rows);
+  if (count == 0) return TRILHA_OK;
+  for (size_t i = 0; i < count; i++)
+    if (i == 0 || memcmp(subjects[i - 1].subject, subjects[i].subject, sizeof subjects->subject) != 0)
+      trilha_buffer_add_format(&batch, "%c[\"%s\"]", i == 0 ? '[' : ',', trilha_key_name_format(&subjects[i]).subject);
+  const trilha_status status = trilha_key_batch_run(store, TRILHA_KEYS_OF_SUBJECTS, &batch, rows, err);
+  trilha_items_sort(rows, sizeof(trilha_key_row));
+  return status;
+}
+
+int trilha_key_name_compare(const void *a, const void *b) {
+  return memcmp(a, b, sizeof(trilha_key_name));
+}
+
+void trilha_items_sort(trilha_buffer *items, size_t item_size) {
+  if (items->size != 0) qsort(items->data, items->size / item_size, item_size, trilha_key_name_compare);
+}
+
+const void *trilha_items_of_subject(const trilha_buffer *items, size_t item_size, const trilha_key_name *subject,
+                                    size_t *ret_count) {
+  const size_t count = items->size / item_size;
+  size_t low = 0, high = count;
+  while (low < high) {
+    const size_t middle = low + (high - low) / 2;
+    if (memcmp(items->data + middle * item_size, subject->subject, sizeof subject->subject) < 0)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  while (high < count && memcmp(items->data + high * item_size, subject->subject, sizeof subject->subject) == 0) high++;
+  *ret_count = high - low;
+  return high == low ? NULL : items->data + low * item_size;
+}
+
+int64_t trilha_seal_time_ms(trilha_text timestamp) {
+  int64_t us = 0;
+  return timestamp.size != 0 && trilha_timestamp_parse(timestamp, &us) ? us / 1000 : 0;
+}
+
+static trilha_status keep_text(void *user, const trilha_text *columns, trilha_error *err) {
+  trilha_buffer_add_text(user, columns[0]);
+  return trilha_buffer_check(user, err);
+}
+
+trilha_status trilha_seal_query_text(trilha_store *store, trilha_subject_call call, trilha_buffer *out,
+                                     trilha_error *err) {
+  trilha_buffer_clear(out);
+  call.visit = keep_text;
+  call.user = out;
+  return store->op->subjects(store, &call, err);
+}
+
 const trilha_key_row *trilha_key_rows_find(const trilha_buffer *rows, const trilha_key_name *name) {
   const trilha_key_row *all = TRILHA_ITEMS(const trilha_key_row, rows);
   for (size_t i = 0; i < TRILHA_ITEM_COUNT(trilha_key_row, rows); i++)
@@ -115,7 +172,7 @@ trilha_status trilha_key_refuse(const trilha_subject_key *key, trilha_error *err
     return trilha_error_set(err, TRILHA_CORRUPT, "SUBJECT_KEY_DAMAGED",
                             "the key of subject %s does not unwrap: restore its row, or use the keyring that made it",
                             name.subject);
-  if (key->state == TRILHA_KEY_IN_LEDGER)
+  if (key->unapplied)
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "ERASURE_NOT_APPLIED",
                             "the ledger has an erasure of subject %s that the key store lacks: run `trilha subject "
                             "reapply`",

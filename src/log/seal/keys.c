@@ -1,51 +1,61 @@
 /* seal/keys: fetches and creates subject keys, through the cache.
  *
  * A cached key is used only while the last check of the key store and the ledger began less than TRILHA_SEAL_REFRESH_MS
- * ago. A check that finds an erasure or a restore clears the cache. TRILHA_ERASURE_BOUND_MS rests on both. */
+ * ago. A check that finds an erasure or a restore clears the cache. TRILHA_ERASURE_BOUND_MS rests on both.
+ *
+ * Only the ledger's tail is read: the key store records up to where it has applied the ledger, and a restore takes that
+ * mark back with it. */
 #include <stdlib.h>
 
 #include "base/fault.h"
-#include "seal/seal_internal.h"
-
-/* An erasure writes the ledger just before the key store; a publish that comes between waits for it. */
-enum { ENSURE_TRIES = 100, ENSURE_PAUSE_MS = 20 };
-
-static int compare_names(const void *a, const void *b) {
-  return memcmp(a, b, sizeof(trilha_key_name));
-}
+#include "seal/ledger.h"
 
 /* --- checking for erasures --------------------------------------------------------------------------------- */
+
+typedef struct tail_entry {
+  trilha_key_name name;
+  int64_t erased_ms;
+} tail_entry;
 
 typedef struct check {
   int64_t began_ns;
   trilha_key_row witness;
   bool witness_lost;
   char epoch[33];
-  uint64_t ledger_version;
-  bool ledger_read;
-  trilha_buffer erased;
+  trilha_ledger_mark applied, from, to; /* by the key store; and of the tail */
+  bool tail_read;
+  trilha_buffer tail;
 } check;
 
 static trilha_status keep_state(void *user, const trilha_text *columns, trilha_error *err) {
   check *c = user;
   if (columns[0].size != 0 && columns[0].size < sizeof c->epoch) memcpy(c->epoch, columns[0].data, columns[0].size);
   c->witness_lost = c->witness.created_at[0] != '\0' && columns[1].data == NULL;
+  c->applied = trilha_ledger_mark_parse(columns[2]);
   return TRILHA_OK;
 }
 
-static trilha_status keep_name(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
-  trilha_buffer_append(user, &entry->name, sizeof entry->name);
+static trilha_status keep_entry(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
+  const tail_entry kept = {entry->name, entry->erased_ms};
+  if (!entry->is_header) trilha_buffer_append(user, &kept, sizeof kept);
   return trilha_buffer_check(user, err);
 }
 
-static trilha_status check_ledger(const char *path, check *c, trilha_error *err) {
-  const uint64_t known = c->ledger_version;
-  trilha_status status = trilha_ledger_version(path, &c->ledger_version, err);
-  if (status != TRILHA_OK || c->ledger_version == known) return status;
-  c->ledger_read = true;
-  status = trilha_ledger_read(path, keep_name, &c->erased, err);
-  if (status == TRILHA_OK && c->erased.size != 0)
-    qsort(c->erased.data, TRILHA_ITEM_COUNT(trilha_key_name, &c->erased), sizeof(trilha_key_name), compare_names);
+static trilha_status check_ledger(trilha_sealer *sealer, check *c, trilha_error *err) {
+  trilha_ledger_reading reading = {.after = c->to, .visit = keep_entry, .user = &c->tail};
+  trilha_status status = TRILHA_OK;
+  if (trilha_ledger_mark_equal(c->applied, c->from)) {
+    status = trilha_ledger_read(sealer, &reading, err);
+    if (status != TRILHA_OK || !reading.exists || trilha_ledger_mark_equal(reading.last, c->to)) return status;
+  }
+  if (!reading.exists || !trilha_ledger_mark_equal(c->to, c->applied)) {
+    trilha_buffer_clear(&c->tail);
+    reading.after = c->applied;
+    status = trilha_ledger_read(sealer, &reading, err);
+  }
+  trilha_items_sort(&c->tail, sizeof(tail_entry));
+  c->to = reading.last;
+  c->tail_read = true;
   return status;
 }
 
@@ -59,15 +69,14 @@ static trilha_status run_check(trilha_sealer *sealer, check *c, trilha_error *er
   trilha_store *store = NULL;
   trilha_status status = trilha_sealer_key_store(sealer, &store, err);
   if (status == TRILHA_OK) status = store->op->subjects(store, &call, err);
-  return status == TRILHA_OK && sealer->ledger != NULL ? check_ledger(sealer->ledger, c, err) : status;
+  return status == TRILHA_OK && sealer->ledger != NULL ? check_ledger(sealer, c, err) : status;
 }
 
 /* With the mutex. */
 static void apply_check(trilha_sealer *sealer, check *c) {
   if (c->began_ns <= sealer->keys_checked_ns) return; /* a later check finished first */
-  if (c->ledger_version != sealer->ledger_version && !c->ledger_read) return;
   sealer->keys_checked_ns = c->began_ns;
-  if (!c->witness_lost && c->ledger_version == sealer->ledger_version && strcmp(c->epoch, sealer->epoch) == 0) return;
+  if (!c->witness_lost && !c->tail_read && strcmp(c->epoch, sealer->epoch) == 0) return;
   trilha_key_cache_clear(&sealer->cache);
   sealer->generation++;
   memcpy(sealer->epoch, c->epoch, sizeof c->epoch);
@@ -76,11 +85,12 @@ static void apply_check(trilha_sealer *sealer, check *c) {
     trilha_hmac_key_free(sealer->index);
     sealer->index = NULL;
   }
-  if (!c->ledger_read) return;
-  const trilha_buffer replaced = sealer->erased;
-  sealer->erased = c->erased;
-  c->erased = replaced;
-  sealer->ledger_version = c->ledger_version;
+  if (!c->tail_read) return;
+  const trilha_buffer replaced = sealer->ledger_tail;
+  sealer->ledger_tail = c->tail;
+  c->tail = replaced;
+  sealer->ledger_from = c->applied;
+  sealer->ledger_to = c->to;
 }
 
 /* Takes the mutex at a moment when the cache may be used. On failure the mutex is not held. */
@@ -89,14 +99,14 @@ static trilha_status lock_fresh(trilha_sealer *sealer, trilha_error *err) {
   pthread_mutex_lock(&sealer->mutex);
   while (sealer->keys_checked_ns == 0 ||
          now_ns - sealer->keys_checked_ns >= TRILHA_SEAL_REFRESH_MS * INT64_C(1000000)) {
-    check c = {.began_ns = now_ns, .witness = sealer->witness, .ledger_version = sealer->ledger_version};
+    check c = {.began_ns = now_ns, .witness = sealer->witness, .from = sealer->ledger_from, .to = sealer->ledger_to};
     pthread_mutex_unlock(&sealer->mutex);
     trilha_status status = run_check(sealer, &c, err);
     if (status == TRILHA_OK) {
       pthread_mutex_lock(&sealer->mutex);
       apply_check(sealer, &c);
     }
-    trilha_buffer_done(&c.erased);
+    trilha_buffer_done(&c.tail);
     if (status != TRILHA_OK) return status;
   }
   return TRILHA_OK;
@@ -107,22 +117,54 @@ static void note_witness(trilha_sealer *sealer, const trilha_key_row *row) {
   if (strcmp(row->created_at, sealer->witness.created_at) >= 0) sealer->witness = *row;
 }
 
-/* Unwraps a row that was read during `generation`, lets the ledger overrule it, and caches the result. */
-static trilha_status admit(trilha_sealer *sealer, trilha_aead *aead, const trilha_key_row *row, uint64_t generation,
-                           trilha_subject_key *ret_key, trilha_error *err) {
-  trilha_status status = trilha_key_unwrap(sealer->parts.keyring, aead, row, ret_key, err);
+static void note_erasure(trilha_subject_key *key, const trilha_key_name *erased, int64_t erased_ms) {
+  if (erased_ms <= key->erased_ms) return;
+  key->erased_ms = erased_ms;
+  memcpy(key->erased_id, erased->id, sizeof key->erased_id);
+}
+
+/* With the mutex. Adds the subject's erasures, from its rows and from the ledger. */
+static void note_erasures(const trilha_sealer *sealer, const trilha_key_row *rows, size_t count,
+                          trilha_subject_key *key) {
+  size_t entries = 0;
+  const tail_entry *entry = trilha_items_of_subject(&sealer->ledger_tail, sizeof *entry, &key->name, &entries);
+  for (size_t i = 0; i < count; i++)
+    note_erasure(key, &rows[i].name, trilha_seal_time_ms(trilha_text_of(rows[i].erased_at)));
+  for (size_t i = 0; i < entries; i++) {
+    key->unapplied |= !trilha_erasure_is_applied(rows, count, &entry[i].name, entry[i].erased_ms);
+    note_erasure(key, &entry[i].name, entry[i].erased_ms);
+  }
+}
+
+/* Fills in `key` from sorted rows that were read during `generation`, and caches it. If no row matches, the key is
+ * missing, and has only the subject's erasures. */
+static trilha_status admit(trilha_sealer *sealer, trilha_aead *aead, const trilha_buffer *rows, trilha_key_match match,
+                           uint64_t generation, trilha_subject_key *key, trilha_error *err) {
+  size_t count = 0;
+  const trilha_key_row *own = trilha_items_of_subject(rows, sizeof *own, &key->name, &count), *row = NULL;
+  for (size_t i = 0; i < count; i++)
+    if (match == TRILHA_MATCH_NAME ? trilha_key_name_equal(&own[i].name, &key->name) : own[i].erased_at[0] == '\0')
+      row = &own[i];
+  *key = (trilha_subject_key){.name = key->name};
+  const trilha_status status = row == NULL ? TRILHA_OK : trilha_key_unwrap(sealer->parts.keyring, aead, row, key, err);
   if (status != TRILHA_OK) return status;
+  if (row == NULL && match == TRILHA_MATCH_SUBJECT) key->state = TRILHA_KEY_ERASED; /* no key has the id 0 */
   pthread_mutex_lock(&sealer->mutex);
-  const size_t erased = TRILHA_ITEM_COUNT(trilha_key_name, &sealer->erased);
-  if (ret_key->state != TRILHA_KEY_ERASED && erased != 0 &&
-      bsearch(&row->name, sealer->erased.data, erased, sizeof row->name, compare_names) != NULL)
-    *ret_key = (trilha_subject_key){.name = row->name, .state = TRILHA_KEY_IN_LEDGER};
-  if (generation == sealer->generation && ret_key->state < TRILHA_KEY_NO_ROOT) {
-    trilha_key_cache_put(&sealer->cache, ret_key);
-    note_witness(sealer, row);
+  note_erasures(sealer, own, count, key);
+  if (generation == sealer->generation && (key->state == TRILHA_KEY_LIVE || key->state == TRILHA_KEY_ERASED)) {
+    trilha_key_cache_put(&sealer->cache, key);
+    if (row != NULL) note_witness(sealer, row);
   }
   pthread_mutex_unlock(&sealer->mutex);
   return TRILHA_OK;
+}
+
+/* Reads the rows of sorted names from the key store. */
+static trilha_status read_rows(trilha_sealer *sealer, const trilha_key_name *names, size_t count, trilha_buffer *rows,
+                               trilha_error *err) {
+  trilha_store *store = NULL;
+  const trilha_status status = trilha_sealer_key_store(sealer, &store, err);
+  return status == TRILHA_OK ? trilha_key_rows_of_all(store, names, count, rows, err) : status;
 }
 
 /* --- subject ids ------------------------------------------------------------------------------------------- */
@@ -179,31 +221,39 @@ trilha_status trilha_keys_subject(trilha_sealer *sealer, trilha_text spelled, bo
   return TRILHA_OK;
 }
 
+trilha_status trilha_keys_tenant(trilha_sealer *sealer, trilha_text tenant_id, bool create,
+                                 trilha_key_name *ret_subject, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED blank = {0};
+  trilha_buffer_add_text(&blank, tenant_id);
+  trilha_buffer_add_char(&blank, '\0');
+  const trilha_status status = trilha_buffer_check(&blank, err);
+  return status == TRILHA_OK ? trilha_keys_subject(sealer, trilha_buffer_text(&blank), create, ret_subject, err)
+                             : status;
+}
+
 /* --- a key to open with ------------------------------------------------------------------------------------ */
 
 trilha_status trilha_keys_load(trilha_sealer *sealer, trilha_aead *aead, trilha_key_name *names, size_t count,
                                trilha_error *err) {
-  TRILHA_BUFFER_SCOPED batch = {0}, rows = {0};
+  TRILHA_BUFFER_SCOPED rows = {0};
   trilha_subject_key key;
-  trilha_store *store = NULL;
-  qsort(names, count, sizeof *names, compare_names);
+  size_t wanted = 0;
+  qsort(names, count, sizeof *names, trilha_key_name_compare);
   trilha_status status = lock_fresh(sealer, err);
   if (status != TRILHA_OK) return status;
   const uint64_t generation = sealer->generation;
   for (size_t i = 0; i < count; i++) {
     key.name = names[i];
-    if ((i != 0 && trilha_key_name_equal(&names[i - 1], &names[i])) ||
-        trilha_key_cache_get(&sealer->cache, &key, false))
-      continue;
-    trilha_buffer_add_format(&batch, "%c[\"%s\"]", batch.size == 0 ? '[' : ',',
-                             trilha_key_name_format(&names[i]).subject);
+    if ((wanted == 0 || !trilha_key_name_equal(&names[wanted - 1], &names[i])) &&
+        !trilha_key_cache_get(&sealer->cache, &key, TRILHA_MATCH_NAME))
+      names[wanted++] = names[i];
   }
   pthread_mutex_unlock(&sealer->mutex);
-  status = trilha_sealer_key_store(sealer, &store, err);
-  if (status == TRILHA_OK && (batch.size != 0 || batch.failed != TRILHA_OK))
-    status = trilha_key_batch_run(store, TRILHA_KEYS_LIVE, &batch, &rows, err);
-  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_ITEM_COUNT(trilha_key_row, &rows); i++)
-    status = admit(sealer, aead, &TRILHA_ITEMS(const trilha_key_row, &rows)[i], generation, &key, err);
+  status = read_rows(sealer, names, wanted, &rows, err);
+  for (size_t i = 0; status == TRILHA_OK && i < wanted; i++) {
+    key.name = names[i];
+    status = admit(sealer, aead, &rows, TRILHA_MATCH_NAME, generation, &key, err);
+  }
   explicit_bzero(&key, sizeof key);
   return status;
 }
@@ -216,7 +266,7 @@ trilha_status trilha_keys_get(trilha_sealer *sealer, trilha_aead *aead, trilha_s
     status = lock_with_index(sealer, false, err);
     if (status != TRILHA_OK) return status;
     generation = sealer->generation;
-    const bool cached = trilha_key_cache_get(&sealer->cache, key, false);
+    const bool cached = trilha_key_cache_get(&sealer->cache, key, TRILHA_MATCH_NAME);
     pthread_mutex_unlock(&sealer->mutex);
     if (cached) return TRILHA_OK;
     if (page == NULL || page->marked) break;
@@ -224,13 +274,8 @@ trilha_status trilha_keys_get(trilha_sealer *sealer, trilha_aead *aead, trilha_s
     if (status != TRILHA_OK) return status;
   }
   TRILHA_BUFFER_SCOPED rows = {0};
-  trilha_store *store = NULL;
-  status = trilha_sealer_key_store(sealer, &store, err);
-  if (status == TRILHA_OK) status = trilha_key_rows_of(store, &key->name, &rows, err);
-  if (status != TRILHA_OK) return status;
-  const trilha_key_row *row = trilha_key_rows_find(&rows, &key->name);
-  key->state = TRILHA_KEY_MISSING;
-  return row == NULL ? TRILHA_OK : admit(sealer, aead, row, generation, key, err);
+  status = read_rows(sealer, &key->name, 1, &rows, err);
+  return status == TRILHA_OK ? admit(sealer, aead, &rows, TRILHA_MATCH_NAME, generation, key, err) : status;
 }
 
 /* --- keys to seal with ------------------------------------------------------------------------------------- */
@@ -260,18 +305,12 @@ static trilha_status fetch_or_create(trilha_sealer *sealer, trilha_aead *aead, t
   if (status == TRILHA_OK) status = trilha_key_batch_run(store, TRILHA_KEYS_ENSURE, &batch, &rows, err);
   if (status == TRILHA_OK && TRILHA_FAULT("seal.key.after_store"))
     status = trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
-  if (status != TRILHA_OK || rows.size == 0) return status;
-  const size_t found = TRILHA_ITEM_COUNT(trilha_key_row, &rows);
-  const trilha_key_row *row = TRILHA_ITEMS(const trilha_key_row, &rows);
-  qsort(rows.data, found, sizeof *row, compare_names); /* a row begins with its name */
-  for (size_t i = 0, at = 0; status == TRILHA_OK && i < count && at < found; i++) {
-    while (at < found && compare_subjects(&row[at].name, &keys[i]->name) < 0) at++;
-    if (at == found || compare_subjects(&row[at].name, &keys[i]->name) != 0) continue;
+  trilha_items_sort(&rows, sizeof(trilha_key_row));
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (i != 0 && compare_subjects(&keys[i - 1]->name, &keys[i]->name) == 0)
       *keys[i] = *keys[i - 1];
     else
-      status = admit(sealer, aead, &row[at], generation, keys[i], err);
-  }
+      status = admit(sealer, aead, &rows, TRILHA_MATCH_LIVE, generation, keys[i], err);
   return status;
 }
 
@@ -280,8 +319,8 @@ static size_t still_wanted(trilha_subject_key **keys, size_t count, const trilha
   size_t wanted = 0;
   for (size_t i = 0; i < count; i++) {
     trilha_subject_key *key = keys[i];
-    if (key->state != TRILHA_KEY_MISSING && key->state != TRILHA_KEY_IN_LEDGER) continue;
-    if (cache != NULL && trilha_key_cache_get(cache, key, true)) continue;
+    if (key->state != TRILHA_KEY_MISSING) continue;
+    if (cache != NULL && trilha_key_cache_get(cache, key, TRILHA_MATCH_LIVE)) continue;
     keys[i] = keys[wanted];
     keys[wanted++] = key;
   }
@@ -290,8 +329,8 @@ static size_t still_wanted(trilha_subject_key **keys, size_t count, const trilha
 
 trilha_status trilha_keys_ensure(trilha_sealer *sealer, trilha_aead *aead, trilha_subject_key **keys, size_t count,
                                  trilha_error *err) {
-  for (int tries = 0; count != 0 && tries < ENSURE_TRIES; tries++) {
-    if (tries != 0) trilha_clock_sleep_ms(ENSURE_PAUSE_MS);
+  enum { TRIES = 3 }; /* an erasure can commit between the insert of a key and its read */
+  for (int tries = 0; count != 0 && tries < TRIES; tries++) {
     trilha_status status = lock_fresh(sealer, err);
     if (status != TRILHA_OK) return status;
     const uint64_t generation = sealer->generation;
@@ -302,4 +341,51 @@ trilha_status trilha_keys_ensure(trilha_sealer *sealer, trilha_aead *aead, trilh
     count = still_wanted(keys, count, NULL);
   }
   return TRILHA_OK;
+}
+
+/* --- values from before an erasure ------------------------------------------------------------------------- */
+
+trilha_status trilha_key_shred_if_covered(trilha_subject_key *key, int64_t enqueued_us, trilha_error *err) {
+  if (enqueued_us == 0 || key->erased_ms == 0 || key->state == TRILHA_KEY_SHREDDED ||
+      enqueued_us / 1000 > key->erased_ms + TRILHA_ERASURE_SKEW_MS)
+    return TRILHA_OK;
+  memcpy(key->name.id, key->erased_id, sizeof key->name.id);
+  key->state = TRILHA_KEY_SHREDDED;
+  const trilha_status status = trilha_seal_random(key->secret, sizeof key->secret, err);
+  trilha_key_derive(key, TRILHA_USE_ENVELOPE, NULL, key->cipher);
+  return status;
+}
+
+/* Fills in the erasures of a subject and of its tenant. If either is not cached, both are read. */
+static trilha_status read_erasures(trilha_sealer *sealer, trilha_aead *aead, trilha_subject_key both[2],
+                                   trilha_error *err) {
+  TRILHA_BUFFER_SCOPED rows = {0};
+  const int first = compare_subjects(&both[0].name, &both[1].name) > 0;
+  const trilha_key_name names[2] = {both[first].name, both[!first].name};
+  trilha_status status = lock_fresh(sealer, err);
+  if (status != TRILHA_OK) return status;
+  const uint64_t generation = sealer->generation;
+  const bool cached = trilha_key_cache_get(&sealer->cache, &both[0], TRILHA_MATCH_SUBJECT) &&
+                      trilha_key_cache_get(&sealer->cache, &both[1], TRILHA_MATCH_SUBJECT);
+  pthread_mutex_unlock(&sealer->mutex);
+  if (cached) return TRILHA_OK;
+  status = read_rows(sealer, names, 2, &rows, err);
+  for (size_t i = 0; status == TRILHA_OK && i < 2; i++) {
+    memset(both[i].name.id, 0, sizeof both[i].name.id);
+    status = admit(sealer, aead, &rows, TRILHA_MATCH_SUBJECT, generation, &both[i], err);
+  }
+  return status;
+}
+
+trilha_status trilha_keys_check_enqueued(trilha_sealer *sealer, trilha_aead *aead, trilha_text tenant_id,
+                                         int64_t enqueued_us, trilha_subject_key *key, trilha_error *err) {
+  trilha_subject_key both[2] = {{.name = key->name}};
+  trilha_status status = trilha_keys_tenant(sealer, tenant_id, true, &both[1].name, err);
+  if (status == TRILHA_OK) status = read_erasures(sealer, aead, both, err);
+  for (size_t i = 0; status == TRILHA_OK && i < 2 && key->state != TRILHA_KEY_SHREDDED; i++) {
+    status = trilha_key_shred_if_covered(&both[i], enqueued_us, err);
+    if (status == TRILHA_OK && both[i].state == TRILHA_KEY_SHREDDED) *key = both[i];
+  }
+  explicit_bzero(both, sizeof both);
+  return status;
 }

@@ -1,148 +1,261 @@
-/* seal/ledger: the append-only file of erasures, one JSON object a line. It lives outside the database, so a restore
- * cannot take an erasure back. It names subjects only by their keyed hash. */
-#include <errno.h>
-#include <fcntl.h>
-#include <libgen.h>
+/* seal/ledger: the ledger's lines, and reading and appending them wherever it is kept.
+ *
+ * A header has the members of an erasure too, for a key store that does not exist, so that release 0.2.0 skips it. */
+#include "seal/ledger.h"
+
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/file.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-#include "seal/seal_internal.h"
+#include "base/store_url.h"
 
-static trilha_status io_failed(trilha_error *err, const char *doing, const char *path) {
-  return trilha_error_set_errno(err, TRILHA_IO, "ERASURE_LEDGER_IO", errno, "cannot %s the erasure ledger %s", doing,
-                                path);
+#define FORMAT       "trilha-erasures/2"
+#define LINES_A_PAGE 5000
+#define QUOTED_(x)   #x
+#define QUOTED(x)    QUOTED_(x)
+
+trilha_status trilha_ledger_need(const trilha_sealer *sealer, trilha_error *err) {
+  if (sealer->ledger != NULL) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_USAGE, "ERASURE_LEDGER_MISSING",
+                          "no erasure ledger is configured, so a restore undoes erasures: set erasure_ledger "
+                          "(TRILHA_ERASURE_LEDGER), or give the keyring file that it lies beside");
 }
 
-static bool copy_member(const trilha_json_value *object, const char *name, char *out, size_t room) {
-  const trilha_text text = trilha_json_member_string(object, name);
-  if (text.size == 0 || text.size >= room) return false;
-  memcpy(out, text.data, text.size);
+/* --- lines ------------------------------------------------------------------------------------------------- */
+
+static bool copy_id(trilha_text id, char out[17]) {
+  if (id.size == 0 || id.size > 16) return false;
+  (void)snprintf(out, 17, "%.*s", (int)id.size, id.data);
   return true;
 }
 
-/* Returns OK, INVALID or NO_MEMORY. */
-static trilha_status parse_line(trilha_json_reader *reader, trilha_text line, trilha_ledger_entry *entry) {
+trilha_status trilha_ledger_parse(trilha_json_reader *reader, trilha_text line, trilha_ledger_entry *ret_entry) {
   const trilha_json_document *document = NULL;
-  int64_t erased_at_us = 0;
-  trilha_status status = trilha_json_read(reader, line, &TRILHA_JSON_LIMITS, NULL, &document, NULL, NULL);
+  const trilha_status status = trilha_json_read(reader, line, &TRILHA_JSON_LIMITS, NULL, &document, NULL, NULL);
   if (status != TRILHA_OK) return status == TRILHA_NO_MEMORY ? status : TRILHA_INVALID;
   const trilha_json_value *object = document->values;
-  *entry = (trilha_ledger_entry){.tenant_id = trilha_json_member_string(object, "tenant_id")};
+  const trilha_text format = trilha_json_member_string(object, "format");
+  *ret_entry = (trilha_ledger_entry){.erased_ms = trilha_seal_time_ms(trilha_json_member_string(object, "erased_at")),
+                                     .tenant_id = trilha_json_member_string(object, "tenant_id"),
+                                     .is_header = format.data != NULL,
+                                     .kid = trilha_json_member_string(object, "kid"),
+                                     .wrapped = trilha_json_member_string(object, "wrapped"),
+                                     .log_since = trilha_json_member_string(object, "log_since")};
+  if (ret_entry->is_header)
+    return trilha_text_is(format, FORMAT) && copy_id(trilha_json_member_string(object, "of"), ret_entry->key_store)
+               ? TRILHA_OK
+               : TRILHA_INVALID;
   const bool ok = trilha_key_name_parse(trilha_json_member_string(object, "titular_id"),
-                                        trilha_json_member_string(object, "key_id"), &entry->name) &&
-                  copy_member(object, "key_store", entry->key_store, sizeof entry->key_store) &&
-                  copy_member(object, "erased_at", entry->erased_at, sizeof entry->erased_at) &&
-                  trilha_timestamp_parse(trilha_text_of(entry->erased_at), &erased_at_us);
+                                        trilha_json_member_string(object, "key_id"), &ret_entry->name) &&
+                  copy_id(trilha_json_member_string(object, "key_store"), ret_entry->key_store) &&
+                  ret_entry->erased_ms != 0;
   return ok ? TRILHA_OK : TRILHA_INVALID;
 }
 
-typedef struct scan {
-  const char *path;
-  trilha_ledger_visit visit; /* may be NULL */
-  void *user;
-  off_t valid_size;  /* without a last line that a crash cut short */
-  bool ends_in_line; /* the valid part lacks its last line feed */
-} scan;
+static void add_member(trilha_buffer *out, const char *name, trilha_text value) {
+  if (value.data == NULL) return;
+  trilha_buffer_add_format(out, ",\"%s\":", name);
+  trilha_json_write_string(out, value);
+}
 
-static trilha_status scan_file(FILE *file, scan *s, trilha_error *err) {
-  trilha_json_reader *reader = NULL;
-  char *line = NULL;
-  size_t room = 0, number = 0;
-  ssize_t size = 0;
-  trilha_status status = trilha_json_reader_new(&reader, err);
-  while (status == TRILHA_OK && (size = getline(&line, &room, file)) > 0) {
-    trilha_ledger_entry entry;
-    const bool whole = line[size - 1] == '\n', blank = strspn(line, " \t\r\n") == (size_t)size;
-    number++;
-    status = blank ? TRILHA_OK : parse_line(reader, (trilha_text){line, (size_t)size}, &entry);
-    if (status == TRILHA_NO_MEMORY) {
-      status = trilha_error_no_memory(err);
-    } else if (status != TRILHA_OK && whole) {
-      status =
-          trilha_error_set(err, TRILHA_CORRUPT, "ERASURE_LEDGER_INVALID",
-                           "line %zu of the erasure ledger %s is no entry: repair it from a copy", number, s->path);
-    } else if (status != TRILHA_OK) {
-      status = TRILHA_OK;
-    } else {
-      s->valid_size += size;
-      s->ends_in_line = !whole;
-      if (!blank && s->visit != NULL) status = s->visit(s->user, &entry, err);
-    }
+void trilha_ledger_format(trilha_buffer *lines, const trilha_ledger_entry *entry) {
+  const trilha_key_name_text name = trilha_key_name_format(&entry->name);
+  char erased_at[TRILHA_TIMESTAMP_SIZE];
+  trilha_timestamp_format(entry->erased_ms * 1000, erased_at);
+  trilha_buffer_add_char(lines, '{');
+  if (entry->is_header) trilha_buffer_add_format(lines, "\"format\":\"" FORMAT "\",\"of\":\"%s\",", entry->key_store);
+  trilha_buffer_add_format(lines, "\"erased_at\":\"%s\",\"titular_id\":\"%s\",\"key_id\":\"%s\",\"key_store\":\"%s\"",
+                           erased_at, name.subject, name.id, entry->is_header ? "none" : entry->key_store);
+  add_member(lines, "tenant_id", entry->tenant_id);
+  add_member(lines, "log_since", entry->log_since);
+  add_member(lines, "kid", entry->kid);
+  add_member(lines, "wrapped", entry->wrapped);
+  trilha_buffer_add_string(lines, "}\n");
+}
+
+/* --- marks ------------------------------------------------------------------------------------------------- */
+
+static trilha_ledger_mark mark_of(int64_t position, trilha_text line) {
+  unsigned char hash[TRILHA_SHA256_SIZE];
+  trilha_ledger_mark mark = {.position = position};
+  trilha_sha256(line, hash);
+  for (size_t i = 0; i < sizeof mark.digest; i++) mark.digest = mark.digest << 8 | hash[i];
+  return mark;
+}
+
+trilha_ledger_mark trilha_ledger_mark_parse(trilha_text text) {
+  char copy[48] = "", *end = NULL;
+  if (text.size != 0 && text.size < sizeof copy) memcpy(copy, text.data, text.size);
+  const int64_t position = strtoll(copy, &end, 10);
+  if (*end != ':' || position < 0) return (trilha_ledger_mark){0};
+  return (trilha_ledger_mark){position, strtoull(end + 1, NULL, 16)};
+}
+
+trilha_status trilha_ledger_mark_get(trilha_store *store, const char *name, trilha_ledger_mark *ret_mark,
+                                     trilha_error *err) {
+  TRILHA_BUFFER_SCOPED text = {0};
+  const trilha_subject_call call = {
+      .query = TRILHA_STATE_GET, .parameters = {trilha_text_of(name)}, .parameter_count = 1};
+  const trilha_status status = trilha_seal_query_text(store, call, &text, err);
+  *ret_mark = trilha_ledger_mark_parse(trilha_buffer_text(&text));
+  return status;
+}
+
+trilha_status trilha_ledger_mark_put(trilha_store *store, const char *name, trilha_ledger_mark mark,
+                                     trilha_error *err) {
+  char text[48];
+  (void)snprintf(text, sizeof text, "%" PRId64 ":%" PRIx64, mark.position, mark.digest);
+  const trilha_subject_call call = {
+      .query = TRILHA_STATE_PUT, .parameters = {trilha_text_of(name), trilha_text_of(text)}, .parameter_count = 2};
+  return store->op->subjects(store, &call, err);
+}
+
+/* --- a ledger in a database -------------------------------------------------------------------------------- */
+
+static bool is_database(const trilha_sealer *sealer) {
+  return trilha_store_url_kind(trilha_text_of(sealer->ledger)) != TRILHA_STORE_KIND_UNKNOWN;
+}
+
+const char *trilha_ledger_name(trilha_sealer *sealer) {
+  const trilha_store *store = atomic_load(&sealer->ledger_store);
+  if (sealer->ledger == NULL || !is_database(sealer)) return sealer->ledger;
+  return store == NULL ? "(a database)" : store->op->display_url(store);
+}
+
+/* Refuses a database with subject keys or sealed events, whose restore would take the ledger back too. */
+static trilha_status open_database(trilha_sealer *sealer, trilha_store **ret_store, trilha_error *err) {
+  static const trilha_key_name nobody = {0};
+  TRILHA_BUFFER_SCOPED bound = {0}, rows = {0};
+  trilha_status status = trilha_sealer_open_store(sealer, sealer->ledger, &sealer->ledger_store, ret_store, err);
+  if (status == TRILHA_OK && atomic_load(&sealer->ledger_is_separate)) return TRILHA_OK;
+  if (status == TRILHA_OK)
+    status = trilha_seal_query_text(*ret_store, (trilha_subject_call){.query = TRILHA_KEY_STORE_BOUND}, &bound, err);
+  if (status == TRILHA_OK) status = trilha_key_rows_of(*ret_store, &nobody, &rows, err);
+  if (status != TRILHA_OK) {
+    trilha_error_while(err, "opening the database of the erasure ledger");
+    return status;
   }
-  if (status == TRILHA_OK && !feof(file)) status = io_failed(err, "read", s->path);
-  free(line);
-  trilha_json_reader_free(reader);
-  return status;
-}
-
-trilha_status trilha_ledger_read(const char *path, trilha_ledger_visit visit, void *user, trilha_error *err) {
-  scan s = {.path = path, .visit = visit, .user = user};
-  FILE *file = fopen(path, "re");
-  if (file == NULL) return errno == ENOENT ? TRILHA_OK : io_failed(err, "open", path);
-  trilha_status status = scan_file(file, &s, err);
-  (void)fclose(file);
-  return status;
-}
-
-trilha_status trilha_ledger_version(const char *path, uint64_t *ret_version, trilha_error *err) {
-  struct stat st;
-  *ret_version = 0;
-  if (stat(path, &st) != 0) return errno == ENOENT ? TRILHA_OK : io_failed(err, "examine", path);
-  const int64_t facts[] = {(int64_t)st.st_ino, st.st_size, st.st_mtim.tv_sec, st.st_mtim.tv_nsec};
-  *ret_version = trilha_hash_bytes(facts, sizeof facts, 0) | 1;
+  if (bound.size != 0 || rows.size != 0)
+    return trilha_error_set(err, TRILHA_USAGE, "ERASURE_LEDGER_NOT_SEPARATE",
+                            "the erasure ledger %s is a log or a key database, and would be restored with it: run "
+                            "`trilha init` on a database of its own, and set erasure_ledger to that",
+                            trilha_ledger_name(sealer));
+  atomic_store(&sealer->ledger_is_separate, true);
   return TRILHA_OK;
 }
 
-/* --- appending --------------------------------------------------------------------------------------------- */
+typedef struct page {
+  trilha_ledger_line_visit visit;
+  void *user;
+  int64_t next, count;
+} page;
 
-static void format_entry(trilha_buffer *out, const trilha_ledger_entry *entry) {
-  const trilha_key_name_text name = trilha_key_name_format(&entry->name);
-  trilha_buffer_add_format(out, "{\"erased_at\":\"%s\",\"titular_id\":\"%s\",\"key_id\":\"%s\",\"key_store\":\"%s\"",
-                           entry->erased_at, name.subject, name.id, entry->key_store);
-  if (entry->tenant_id.data != NULL) {
-    trilha_buffer_add_string(out, ",\"tenant_id\":");
-    trilha_json_write_string(out, entry->tenant_id);
+static trilha_status visit_row(void *user, const trilha_text *columns, trilha_error *err) {
+  page *p = user;
+  int64_t number = 0;
+  for (size_t i = 0; i < columns[0].size; i++) number = number * 10 + (columns[0].data[i] - '0');
+  p->next = number + 1;
+  p->count++;
+  return p->visit(p->user, number, columns[1], true, err);
+}
+
+static trilha_status read_database(trilha_sealer *sealer, page p, trilha_error *err) {
+  trilha_store *store = NULL;
+  trilha_status status = open_database(sealer, &store, err);
+  for (p.count = LINES_A_PAGE; status == TRILHA_OK && p.count == LINES_A_PAGE;) {
+    char first[24];
+    (void)snprintf(first, sizeof first, "%" PRId64, p.next);
+    const trilha_subject_call call = {.query = TRILHA_LEDGER_LINES,
+                                      .parameters = {trilha_text_of(first), TRILHA_TEXT(QUOTED(LINES_A_PAGE))},
+                                      .parameter_count = 2,
+                                      .visit = visit_row,
+                                      .user = &p};
+    p.count = 0;
+    status = store->op->subjects(store, &call, err);
   }
-  trilha_buffer_add_string(out, "}\n");
-}
-
-static trilha_status sync_folder(const char *path, trilha_error *err) {
-  char *copy = strdup(path);
-  if (copy == NULL) return trilha_error_no_memory(err);
-  int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  trilha_status status = fd < 0 || fsync(fd) != 0 ? io_failed(err, "sync the folder of", path) : TRILHA_OK;
-  if (fd >= 0) close(fd);
-  free(copy);
   return status;
 }
 
-static trilha_status append_locked(FILE *file, const char *path, const trilha_ledger_entry *entry, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED line = {0};
-  scan s = {.path = path};
-  const int fd = fileno(file);
-  if (flock(fd, LOCK_EX) != 0) return io_failed(err, "lock", path);
-  trilha_status status = scan_file(file, &s, err);
-  if (s.ends_in_line) trilha_buffer_add_char(&line, '\n');
-  format_entry(&line, entry);
-  if (status == TRILHA_OK) status = trilha_buffer_check(&line, err);
-  if (status != TRILHA_OK) return status;
-  /* Truncates only a torn line, so that a ledger with the append-only attribute works. */
-  if (lseek(fd, 0, SEEK_END) != s.valid_size && ftruncate(fd, s.valid_size) != 0) return io_failed(err, "repair", path);
-  errno = ENOSPC; /* of a short write */
-  if (write(fd, line.data, line.size) != (ssize_t)line.size || fsync(fd) != 0) return io_failed(err, "write", path);
-  return sync_folder(path, err);
+static trilha_status append_database(trilha_sealer *sealer, trilha_text lines, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED array = {0};
+  trilha_store *store = NULL;
+  for (const char *end; (end = trilha_text_find(lines, '\n')) != NULL;) {
+    const size_t size = (size_t)(end - lines.data);
+    trilha_buffer_add_char(&array, array.size == 0 ? '[' : ',');
+    trilha_json_write_string(&array, (trilha_text){lines.data, size});
+    lines = (trilha_text){end + 1, lines.size - size - 1};
+  }
+  trilha_buffer_add_char(&array, ']');
+  const trilha_subject_call call = {
+      .query = TRILHA_LEDGER_APPEND, .parameters = {trilha_buffer_text(&array)}, .parameter_count = 1};
+  trilha_status status = trilha_buffer_check(&array, err);
+  if (status == TRILHA_OK) status = open_database(sealer, &store, err);
+  return status == TRILHA_OK ? store->op->subjects(store, &call, err) : status;
 }
 
-trilha_status trilha_ledger_append(const char *path, const trilha_ledger_entry *entry, trilha_error *err) {
-  int fd = open(path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY, 0644);
-  FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
-  trilha_status status = file == NULL ? io_failed(err, "open", path) : append_locked(file, path, entry, err);
-  if (file != NULL)
-    (void)fclose(file);
-  else if (fd >= 0)
-    close(fd);
+/* --- reading and appending --------------------------------------------------------------------------------- */
+
+typedef struct scan {
+  trilha_sealer *sealer;
+  trilha_ledger_reading *reading;
+  trilha_json_reader *reader;
+  bool seeks_mark; /* the next line must be reading->after */
+} scan;
+
+static bool is_blank(trilha_text line) {
+  for (size_t i = 0; i < line.size; i++)
+    if (line.data[i] != ' ' && line.data[i] != '\t' && line.data[i] != '\r') return false;
+  return true;
+}
+
+static trilha_status visit_line(void *user, int64_t position, trilha_text line, bool whole, trilha_error *err) {
+  scan *s = user;
+  trilha_ledger_reading *r = s->reading;
+  trilha_ledger_entry entry;
+  if (s->seeks_mark) {
+    if (!trilha_ledger_mark_equal(mark_of(position, line), r->after)) return TRILHA_CANCELLED;
+    s->seeks_mark = false;
+    r->continued = true;
+    r->last = r->after;
+    return TRILHA_OK;
+  }
+  if (is_blank(line)) return TRILHA_OK;
+  trilha_status status = s->reader != NULL ? TRILHA_OK : trilha_json_reader_new(&s->reader, NULL);
+  if (status == TRILHA_OK) status = trilha_ledger_parse(s->reader, line, &entry);
+  if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
+  if (status != TRILHA_OK && !whole) return TRILHA_OK; /* a crash cut it short, or it is being written */
+  if (status != TRILHA_OK)
+    return trilha_error_set(err, TRILHA_CORRUPT, "ERASURE_LEDGER_INVALID",
+                            "the line at %s %" PRId64
+                            " of the erasure ledger %s is damaged or from a newer release: "
+                            "repair it from a copy, or upgrade",
+                            is_database(s->sealer) ? "number" : "byte", position, trilha_ledger_name(s->sealer));
+  r->last = mark_of(position, line);
+  return r->visit(r->user, &entry, err);
+}
+
+static trilha_status read_from(scan *s, int64_t position, trilha_error *err) {
+  if (!is_database(s->sealer))
+    return trilha_ledger_file_read(s->sealer->ledger, position, visit_line, s, &s->reading->exists, err);
+  s->reading->exists = true;
+  return read_database(s->sealer, (page){.visit = visit_line, .user = s, .next = position}, err);
+}
+
+trilha_status trilha_ledger_read(trilha_sealer *sealer, trilha_ledger_reading *reading, trilha_error *err) {
+  scan s = {.sealer = sealer, .reading = reading, .seeks_mark = reading->after.digest != 0};
+  reading->continued = false;
+  reading->last = (trilha_ledger_mark){0};
+  trilha_status status = read_from(&s, reading->after.position, err);
+  if (s.seeks_mark && reading->exists && (status == TRILHA_OK || status == TRILHA_CANCELLED)) {
+    s.seeks_mark = false;
+    status = read_from(&s, 0, err);
+  }
+  trilha_json_reader_free(s.reader);
   return status;
+}
+
+trilha_status trilha_ledger_append(trilha_sealer *sealer, const trilha_buffer *lines, trilha_error *err) {
+  if (lines->failed != TRILHA_OK || lines->size == 0) return trilha_buffer_check(lines, err);
+  if (is_database(sealer)) return append_database(sealer, trilha_buffer_text(lines), err);
+  return trilha_ledger_file_append(sealer->ledger, trilha_buffer_text(lines), err);
 }

@@ -98,8 +98,8 @@ static bool raise_uuid(char *text, size_t size) {
   return true;
 }
 
-static trilha_status names_in_forms(trilha_sealer *sealer, const trilha_subject_request *request, unsigned forms,
-                                    bool create, trilha_subject_names *names, trilha_error *err) {
+trilha_status trilha_subject_names_in(trilha_sealer *sealer, const trilha_subject_request *request, unsigned forms,
+                                      bool create, trilha_subject_names *names, trilha_error *err) {
   TRILHA_BUFFER_SCOPED spelled = {0};
   const trilha_json_value value = {
       .type = TRILHA_JSON_STRING, .size = (uint32_t)request->subject.size, .u.text = request->subject.data};
@@ -107,12 +107,14 @@ static trilha_status names_in_forms(trilha_sealer *sealer, const trilha_subject_
   trilha_subject_ref subject = {.value = &value, .kind = request->kind};
   trilha_status status = TRILHA_OK;
   names->count = 0;
+  names->in_use = 1;
   for (int n = 1; status == TRILHA_OK && n <= TRILHA_FORMS; n++) { /* the exact form comes last */
     subject.form = (trilha_subject_form)(n % TRILHA_FORMS);
     if (subject.form != TRILHA_FORM_EXACT && (forms >> n & 1) == 0) continue;
     const trilha_status fits = trilha_subject_spell(request->tenant_id, &subject, &spelled, NULL);
     if (fits == TRILHA_OK) status = add_name(sealer, &spelled, create, names, err);
     if (fits == TRILHA_NO_MEMORY) status = trilha_error_no_memory(err);
+    if ((forms >> subject.form & 1) != 0 && names->count != 0) names->in_use = names->count;
   }
   if (status == TRILHA_OK) status = trilha_subject_spell_as_given(request->tenant_id, &subject, &spelled, err);
   if (status == TRILHA_OK) status = add_name(sealer, &spelled, create, names, err);
@@ -126,7 +128,8 @@ trilha_status trilha_subject_names_of(trilha_sealer *sealer, const trilha_subjec
   TRILHA_BUFFER_SCOPED kinds = {0};
   const trilha_status status = trilha_sealer_kinds(sealer, &kinds, err);
   if (status != TRILHA_OK) return status;
-  return names_in_forms(sealer, request, trilha_subject_kinds_forms(&kinds, request->kind), create, ret_names, err);
+  return trilha_subject_names_in(sealer, request, trilha_subject_kinds_forms(&kinds, request->kind), create, ret_names,
+                                 err);
 }
 
 trilha_status trilha_subject_names_rows(trilha_sealer *sealer, const trilha_subject_names *names, trilha_buffer *rows,
@@ -156,7 +159,7 @@ trilha_status trilha_sealer_subject_id(trilha_sealer *sealer, const trilha_subje
     return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_KIND_UNKNOWN",
                             "no registered rule has the categoria \"%.*s\": check its spelling, or register its type",
                             (int)request->kind.size, request->kind.data);
-  status = names_in_forms(sealer, request, forms, true, &names, err);
+  status = trilha_subject_names_in(sealer, request, forms, true, &names, err);
   if (status == TRILHA_OK) trilha_hex(names.names[0].subject, sizeof names.names[0].subject, out);
   return status;
 }

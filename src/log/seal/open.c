@@ -20,23 +20,42 @@ static trilha_status add_values(trilha_buffer *values, const trilha_section *sec
   return trilha_buffer_check(values, err);
 }
 
+/* Decrypts a section in place. Leaves *state as it is if an erasure covers the section. */
+static trilha_status decrypt(trilha_sealer *sealer, const trilha_envelope_cursor *cursor, const trilha_event *event,
+                             const trilha_section *section, const trilha_subject_key *key, trilha_section_state *state,
+                             trilha_error *err) {
+  const trilha_binding binding = {trilha_text_of(event->event_id), trilha_text_of(event->tipo),
+                                  trilha_text_of(event->tenant_id)};
+  const bool gone = key->state == TRILHA_KEY_ERASED || key->state == TRILHA_KEY_MISSING;
+  if (key->erased_ms != 0 && (gone || key->unapplied) && !trilha_event_is_after(event, key->erased_ms))
+    return TRILHA_OK;
+  if (key->state == TRILHA_KEY_ERASED) {
+    bool opened = false;
+    const trilha_status status = trilha_resealed_open(sealer, cursor, event, section, &opened, err);
+    if (opened) *state = TRILHA_SECTION_OPEN;
+    return status;
+  }
+  /* A message from before an erasure carries the name of that erasure's key, even while the key store lacks it. */
+  const bool may_be_shredded = key->erased_ms != 0 && memcmp(key->name.id, key->erased_id, sizeof key->erased_id) == 0;
+  if (key->state != TRILHA_KEY_LIVE) return may_be_shredded ? TRILHA_OK : trilha_key_refuse(key, err);
+  const trilha_status status = trilha_sealed_decrypt(cursor, &binding, section, key, NULL);
+  if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
+  if (status != TRILHA_OK && may_be_shredded) return TRILHA_OK;
+  if (status != TRILHA_OK && key->format != TRILHA_KEY_REPLACED) return trilha_sealed_invalid(err);
+  *state = status == TRILHA_OK ? TRILHA_SECTION_OPEN : TRILHA_SECTION_LOST;
+  return TRILHA_OK;
+}
+
 trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
                                   const trilha_event *event, const trilha_section *section, trilha_sealed_page *page,
                                   trilha_section_state *ret_state, trilha_error *err) {
-  const trilha_binding binding = {trilha_text_of(event->event_id), trilha_text_of(event->tipo),
-                                  trilha_text_of(event->tenant_id)};
   trilha_subject_key key = {.name = section->key};
   *ret_state = TRILHA_SECTION_ERASED;
   trilha_status status = trilha_keys_get(sealer, &cursor->scratch->aead, page, &key, err);
-  if (status != TRILHA_OK || key.state == TRILHA_KEY_ERASED || key.state == TRILHA_KEY_IN_LEDGER) return status;
-  if (key.state != TRILHA_KEY_LIVE) return trilha_key_refuse(&key, err);
   /* Decrypted first, so that an altered expiry is refused and not believed. */
-  status = trilha_sealed_decrypt(cursor, &binding, section, &key, NULL);
-  const bool lost = status == TRILHA_CORRUPT && key.format == TRILHA_KEY_REPLACED;
+  if (status == TRILHA_OK) status = decrypt(sealer, cursor, event, section, &key, ret_state, err);
   explicit_bzero(&key, sizeof key);
-  if (lost) *ret_state = TRILHA_SECTION_LOST;
-  if (lost) return TRILHA_OK;
-  if (status != TRILHA_OK) return status == TRILHA_CORRUPT ? trilha_sealed_invalid(err) : trilha_error_no_memory(err);
+  if (status != TRILHA_OK || *ret_state != TRILHA_SECTION_OPEN) return status;
   const bool expired = section->expires_at_s != 0 && trilha_clock_wall_us() / 1000000 >= section->expires_at_s;
   *ret_state = expired ? TRILHA_SECTION_EXPIRED : TRILHA_SECTION_OPEN;
   return expired ? TRILHA_OK : add_values(&cursor->scratch->values, section, err);

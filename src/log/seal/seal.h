@@ -48,8 +48,9 @@ typedef struct trilha_sealing_setup {
   trilha_seal_scratch *scratch;
   trilha_arena *arena; /* holds the sealing and its result */
   trilha_text tenant_id;
-  int64_t ttl_s; /* 0: the values never expire */
-  bool dry_run;  /* touches no key store; the sealing cannot be finished */
+  int64_t ttl_s;       /* 0: the values never expire */
+  int64_t enqueued_us; /* when an outbox or a broker took the values; 0: they are new */
+  bool dry_run;        /* touches no key store; the sealing cannot be finished */
 } trilha_sealing_setup;
 
 trilha_status trilha_sealing_new(const trilha_sealing_setup *setup, trilha_sealing **ret_sealing,
@@ -67,6 +68,8 @@ trilha_status trilha_sealing_fetch_keys(trilha_sealing *batch, trilha_error *err
 /* Sets row->sealed and blinds row->digest. `lossless`: the payload and the sealed values are all that was published. */
 trilha_status trilha_sealing_finish(trilha_sealing *sealing, bool lossless, trilha_event_row *row,
                                     trilha_error *err) TRILHA_MUST_USE;
+/* Whether the values of a subject were enqueued before its erasure, so that nobody may see the full payload. */
+bool trilha_sealing_erased(const trilha_sealing *sealing);
 /* Makes a content digest depend on the subjects' keys, so that after an erasure it cannot confirm a guessed value. */
 trilha_status trilha_sealing_blind(const trilha_sealing *sealing, trilha_text *digest,
                                    trilha_error *err) TRILHA_MUST_USE;
@@ -123,6 +126,11 @@ trilha_status trilha_sealer_erase(trilha_sealer *sealer, const trilha_subject_re
                                   trilha_erasure *ret_erasure, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count,
                                     trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_sealer_rebuild_ledger(trilha_sealer *sealer, trilha_text user, trilha_text reason,
+                                           int64_t *ret_count, trilha_error *err) TRILHA_MUST_USE;
+/* The ledger's part in a step of a restore; adds to *count. The step is "started", "finished" or "acknowledged". */
+trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, trilha_text user, trilha_text reason,
+                                    bool accept_loss, int64_t *count, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_report(trilha_sealer *sealer, const trilha_subject_request *request,
                                    trilha_subject_event_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_rotate(trilha_sealer *sealer, const trilha_rotation_options *options,

@@ -18,6 +18,9 @@ enum {
   TRILHA_KEY_CACHE_DEFAULT = 65536,
   TRILHA_KEY_CACHE_MAX = 1 << 26,
   TRILHA_SEAL_STORE_MS = 30000,
+  /* An erasure also covers messages that were enqueued this long after its time. It has not returned by then, and the
+   * outbox's clock may be this far from the log's in either direction. */
+  TRILHA_ERASURE_SKEW_MS = TRILHA_ERASURE_BOUND_MS / 2,
 };
 
 /* --- keys ------------------------------------------------------------------------------------------------- */
@@ -35,9 +38,10 @@ typedef enum trilha_key_state {
   TRILHA_KEY_MISSING = 0, /* not fetched yet, or the key store has no such row */
   TRILHA_KEY_LIVE,
   TRILHA_KEY_ERASED,
-  TRILHA_KEY_IN_LEDGER, /* erased by the ledger, but still in the key store */
-  TRILHA_KEY_NO_ROOT,   /* the keyring lacks the root key that wraps it */
-  TRILHA_KEY_DAMAGED,   /* it does not unwrap */
+  TRILHA_KEY_SHREDDED, /* for values that an erasure covers already: an erased key's name, and a secret that nobody
+                          keeps */
+  TRILHA_KEY_NO_ROOT,  /* the keyring lacks the root key that wraps it */
+  TRILHA_KEY_DAMAGED,  /* it does not unwrap */
 } trilha_key_state;
 
 /* How a key is wrapped and used. */
@@ -50,9 +54,13 @@ typedef enum trilha_key_format {
 typedef struct trilha_subject_key {
   trilha_key_name name;
   trilha_key_state state;
+  bool unapplied; /* the key store lacks an erasure of the subject, so this key opens only events from after it */
   unsigned char secret[TRILHA_AEAD_KEY_SIZE]; /* of a live key */
   unsigned char cipher[TRILHA_AEAD_KEY_SIZE]; /* derived from it for envelopes of version 2 */
   trilha_key_format format;
+  /* The subject's latest erasure in the key store or the ledger: the id of its key, and its time; 0: there is none. */
+  unsigned char erased_id[8];
+  int64_t erased_ms;
 } trilha_subject_key;
 
 /* The root key and the format for the keys that are written. */
@@ -84,6 +92,20 @@ trilha_status trilha_key_rows_query(trilha_store *store, trilha_subject_call cal
                                     trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_key_rows_of(trilha_store *store, const trilha_key_name *subject, trilha_buffer *rows,
                                  trilha_error *err) TRILHA_MUST_USE;
+/* The rows of several subjects, ordered by name. `subjects` must be sorted. */
+trilha_status trilha_key_rows_of_all(trilha_store *store, const trilha_key_name *subjects, size_t count,
+                                     trilha_buffer *rows, trilha_error *err) TRILHA_MUST_USE;
+/* For qsort() on anything that begins with a name. */
+int trilha_key_name_compare(const void *a, const void *b);
+/* In a sorted buffer of such items: the first of a subject, and in *ret_count how many it has. */
+const void *trilha_items_of_subject(const trilha_buffer *items, size_t item_size, const trilha_key_name *subject,
+                                    size_t *ret_count);
+void trilha_items_sort(trilha_buffer *items, size_t item_size);
+/* Milliseconds since 1970; 0 for what is not a timestamp. */
+int64_t trilha_seal_time_ms(trilha_text timestamp);
+/* Runs a call, and replaces the content of `out` with the first column of its row, if it has one. */
+trilha_status trilha_seal_query_text(trilha_store *store, trilha_subject_call call, trilha_buffer *out,
+                                     trilha_error *err) TRILHA_MUST_USE;
 const trilha_key_row *trilha_key_rows_find(const trilha_buffer *rows, const trilha_key_name *name);
 /* Wraps a key and adds it to an unfinished JSON array, which starts as an empty buffer. */
 trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_wrapping *wrapping, trilha_aead *aead,
@@ -91,7 +113,7 @@ trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_wrapping *
 /* The same for a new random key of a subject. */
 trilha_status trilha_key_batch_add_new(trilha_buffer *batch, const trilha_wrapping *wrapping, trilha_aead *aead,
                                        const trilha_key_name *subject, trilha_error *err) TRILHA_MUST_USE;
-/* Finishes the array and runs TRILHA_KEYS_LIVE, TRILHA_KEYS_ENSURE or TRILHA_KEYS_REWRAP on it. */
+/* Finishes the array and runs TRILHA_KEYS_OF_SUBJECTS, TRILHA_KEYS_ENSURE or TRILHA_KEYS_REWRAP on it. */
 trilha_status trilha_key_batch_run(trilha_store *store, trilha_subject_query query, trilha_buffer *batch,
                                    trilha_buffer *rows, trilha_error *err) TRILHA_MUST_USE;
 
@@ -115,6 +137,7 @@ typedef enum trilha_key_use {
   TRILHA_USE_ENVELOPE = 'e',
   TRILHA_USE_SALT = 's',
   TRILHA_USE_ERROR_TEXT = 't',
+  TRILHA_USE_RESEALED = 'r',
 } trilha_key_use;
 /* Derives the secret of one use. `input` has TRILHA_SHA256_SIZE bytes, or is NULL; it may be `out`. */
 void trilha_key_derive(const trilha_subject_key *key, trilha_key_use use, const unsigned char *input,
@@ -129,40 +152,28 @@ typedef struct trilha_key_cache {
   size_t capacity, sets;
   unsigned next_victim;
 } trilha_key_cache;
-/* Fills in the key of that name or, with `any_live`, the live key of its subject. */
-bool trilha_key_cache_get(const trilha_key_cache *cache, trilha_subject_key *key, bool any_live);
+typedef enum trilha_key_match { TRILHA_MATCH_NAME, TRILHA_MATCH_LIVE, TRILHA_MATCH_SUBJECT } trilha_key_match;
+/* Fills in the key of that name, the live key of its subject, or any key of its subject. */
+bool trilha_key_cache_get(const trilha_key_cache *cache, trilha_subject_key *key, trilha_key_match match);
 /* May evict another key. Does nothing without memory. */
 void trilha_key_cache_put(trilha_key_cache *cache, const trilha_subject_key *key);
 /* Wipes and frees the keys; the cache stays usable. */
 void trilha_key_cache_clear(trilha_key_cache *cache);
 
-/* --- ledger.c: the file of erasures ------------------------------------------------------------------------ */
-
-typedef struct trilha_ledger_entry {
-  trilha_key_name name;
-  char key_store[17]; /* the id of the key store that held it */
-  char erased_at[TRILHA_TIMESTAMP_SIZE];
-  trilha_text tenant_id; /* may be absent */
-} trilha_ledger_entry;
-
-/* The entry is borrowed for the call. */
-typedef trilha_status (*trilha_ledger_visit)(void *user, const trilha_ledger_entry *entry, trilha_error *err);
-/* A file that does not exist has no entries. */
-trilha_status trilha_ledger_read(const char *path, trilha_ledger_visit visit, void *user,
-                                 trilha_error *err) TRILHA_MUST_USE;
-/* The entry is on disk when this returns OK. */
-trilha_status trilha_ledger_append(const char *path, const trilha_ledger_entry *entry,
-                                   trilha_error *err) TRILHA_MUST_USE;
-/* A number that changes with the file; 0 when there is no file. */
-trilha_status trilha_ledger_version(const char *path, uint64_t *ret_version, trilha_error *err) TRILHA_MUST_USE;
+/* A line of the ledger, which a later read can continue after. All zeros: the beginning. */
+typedef struct trilha_ledger_mark {
+  int64_t position; /* its offset in a file, or its number in a database */
+  uint64_t digest;  /* of its text, which shows that the ledger is the same one */
+} trilha_ledger_mark;
 
 /* --- the sealer -------------------------------------------------------------------------------------------- */
 
 struct trilha_sealer {
   trilha_sealer_parts parts;
   char *key_database, *ledger; /* NULL: none; unchanged once `in_use` is set */
-  atomic_bool in_use, has_requirements;
-  trilha_store *_Atomic key_store; /* of a separate key database, once it is open */
+  atomic_bool in_use, has_requirements, ledger_is_separate;
+  trilha_store *_Atomic key_store;    /* of a separate key database, once it is open */
+  trilha_store *_Atomic ledger_store; /* of a ledger in a database, likewise */
 
   pthread_mutex_t mutex; /* guards the rest; never held across I/O */
   trilha_key_cache cache;
@@ -171,8 +182,8 @@ struct trilha_sealer {
   char epoch[33];
   trilha_key_row witness; /* the youngest key seen: if it disappears, the key store went back in time */
   trilha_hmac_key *index; /* computes subject ids; NULL: not loaded */
-  uint64_t ledger_version;
-  trilha_buffer erased; /* trilha_key_name of the ledger's entries, sorted */
+  trilha_ledger_mark ledger_from, ledger_to; /* the key store has applied the ledger up to the first */
+  trilha_buffer ledger_tail; /* the erasures between the two, sorted; the item's type is private to keys.c */
 
   trilha_wrapping wrapping;
   int64_t wrapping_checked_ns;
@@ -184,6 +195,9 @@ struct trilha_sealer {
 };
 
 /* sealer.c */
+/* Opens the database at `url` once, and keeps it in *slot. */
+trilha_status trilha_sealer_open_store(trilha_sealer *sealer, const char *url, trilha_store *_Atomic *slot,
+                                       trilha_store **ret_store, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store,
                                       trilha_error *err) TRILHA_MUST_USE;
 /* Reads the row of the key that computes subject ids, whose id also identifies the key store. With `create` it is made
@@ -209,6 +223,18 @@ trilha_status trilha_keys_get(trilha_sealer *sealer, trilha_aead *aead, trilha_s
 trilha_status trilha_keys_ensure(trilha_sealer *sealer, trilha_aead *aead, trilha_subject_key **keys, size_t count,
                                  trilha_error *err) TRILHA_MUST_USE;
 
+/* For values that were enqueued at `enqueued_us`: if an erasure of the key's subject or of its whole tenant covers
+ * them, makes the key TRILHA_KEY_SHREDDED. Creates no key. */
+trilha_status trilha_keys_check_enqueued(trilha_sealer *sealer, trilha_aead *aead, trilha_text tenant_id,
+                                         int64_t enqueued_us, trilha_subject_key *key,
+                                         trilha_error *err) TRILHA_MUST_USE;
+/* The same for a key that was fetched, by what was known then. */
+trilha_status trilha_key_shred_if_covered(trilha_subject_key *key, int64_t enqueued_us,
+                                          trilha_error *err) TRILHA_MUST_USE;
+/* The subject under which the erasure of a whole tenant is recorded. No payload can name it. */
+trilha_status trilha_keys_tenant(trilha_sealer *sealer, trilha_text tenant_id, bool create,
+                                 trilha_key_name *ret_subject, trilha_error *err) TRILHA_MUST_USE;
+
 /* --- naming.c: from a subject's value to its ids ------------------------------------------------------------ */
 
 /* Replaces the content of `out` with tenant, U+0000 and the canonical value; with a kind, U+0000 and the kind follow.
@@ -224,12 +250,15 @@ enum { TRILHA_SUBJECT_NAMES_MAX = TRILHA_FORMS + 2 };
 /* The ids that one person's data may be stored under. The first is the one that a publish uses. */
 typedef struct trilha_subject_names {
   trilha_key_name names[TRILHA_SUBJECT_NAMES_MAX];
-  size_t count;
+  size_t count, in_use; /* in all; and the first so many, which a registered rule gives */
 } trilha_subject_names;
 
 /* Without `create`: NOT_FOUND when nothing was ever sealed. */
 trilha_status trilha_subject_names_of(trilha_sealer *sealer, const trilha_subject_request *request, bool create,
                                       trilha_subject_names *ret_names, trilha_error *err) TRILHA_MUST_USE;
+/* The same with the forms of the request's kind, which trilha_subject_kinds_forms() gives. */
+trilha_status trilha_subject_names_in(trilha_sealer *sealer, const trilha_subject_request *request, unsigned forms,
+                                      bool create, trilha_subject_names *ret_names, trilha_error *err) TRILHA_MUST_USE;
 bool trilha_subject_names_have(const trilha_subject_names *names, const trilha_key_name *subject);
 /* Replaces the content of `rows` with the key rows of all the names. */
 trilha_status trilha_subject_names_rows(trilha_sealer *sealer, const trilha_subject_names *names, trilha_buffer *rows,
@@ -245,9 +274,13 @@ trilha_status trilha_subject_audit(trilha_sealer *sealer, const trilha_subject_r
                                    const trilha_key_name *subject, const char *change_type, const char *action,
                                    trilha_error *err) TRILHA_MUST_USE;
 
-/* erase.c: counts this key store's entries in the ledger, and those that are not complete. */
-trilha_status trilha_erasures_count(trilha_sealer *sealer, const trilha_key_row *index,
-                                    trilha_subject_keys_state *state, trilha_error *err) TRILHA_MUST_USE;
+/* reapply.c: fills in the members about the ledger. */
+trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_state *state,
+                                    trilha_error *err) TRILHA_MUST_USE;
+/* ledger_rebuild.c: writes the header of a new key store. A process that cannot write the ledger goes on without. */
+void trilha_ledger_start(trilha_sealer *sealer, const trilha_key_row *index);
+/* lost_keys.c. Counts the recent events whose key the key store lacks. */
+trilha_status trilha_lost_keys_count(trilha_sealer *sealer, int64_t *ret_events, trilha_error *err) TRILHA_MUST_USE;
 
 /* grants.c. An absent type asks for any grant of the colony. */
 trilha_status trilha_grants_allow(trilha_sealer *sealer, trilha_text colonia, trilha_text tipo, bool *ret_allowed,
@@ -328,6 +361,12 @@ typedef enum trilha_section_state {
 trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
                                   const trilha_event *event, const trilha_section *section, trilha_sealed_page *page,
                                   trilha_section_state *ret_state, trilha_error *err) TRILHA_MUST_USE;
+/* reseal.c. Whether an event's values reached Trilha after an erasure at that time. */
+bool trilha_event_is_after(const trilha_event *event, int64_t erased_ms);
+/* Decrypts, in place, a section from after the erasure of its key. *ret_opened is false when no copy of it is kept. */
+trilha_status trilha_resealed_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
+                                   const trilha_event *event, const trilha_section *section, bool *ret_opened,
+                                   trilha_error *err) TRILHA_MUST_USE;
 /* Whether an error of opening concerns one event, and not the process. */
 bool trilha_is_event_fault(const trilha_error *error);
 

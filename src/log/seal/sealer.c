@@ -62,11 +62,12 @@ trilha_status trilha_sealer_new(const trilha_sealer_parts *parts, trilha_sealer 
 
 void trilha_sealer_free(trilha_sealer *sealer) {
   if (sealer == NULL) return;
-  trilha_store *key_store = atomic_load(&sealer->key_store);
+  trilha_store *key_store = atomic_load(&sealer->key_store), *ledger_store = atomic_load(&sealer->ledger_store);
+  if (ledger_store != NULL) ledger_store->op->close(ledger_store);
   if (key_store != NULL) key_store->op->close(key_store);
   trilha_key_cache_clear(&sealer->cache);
   trilha_hmac_key_free(sealer->index);
-  trilha_buffer_done(&sealer->erased);
+  trilha_buffer_done(&sealer->ledger_tail);
   trilha_buffer_done(&sealer->kinds);
   trilha_buffer_done(&sealer->grants);
   trilha_buffer_done(&sealer->requirements);
@@ -93,38 +94,38 @@ trilha_status trilha_sealer_audit(trilha_sealer *sealer, const trilha_audit_entr
 
 /* --- the key store ----------------------------------------------------------------------------------------- */
 
-trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store, trilha_error *err) {
-  atomic_store(&sealer->in_use, true);
-  *ret_store = sealer->key_database == NULL ? sealer->parts.log : atomic_load(&sealer->key_store);
+trilha_status trilha_sealer_open_store(trilha_sealer *sealer, const char *url, trilha_store *_Atomic *slot,
+                                       trilha_store **ret_store, trilha_error *err) {
+  *ret_store = atomic_load(slot);
   if (*ret_store != NULL) return TRILHA_OK;
   trilha_store *opened = NULL;
   trilha_store_options options = sealer->parts.store_options;
-  options.url = trilha_text_of(sealer->key_database);
-  trilha_status status = sealer->parts.open_store(&options, &opened, err);
-  if (status != TRILHA_OK) {
-    trilha_error_while(err, "opening the key database");
-    return status;
-  }
-  if (atomic_compare_exchange_strong(&sealer->key_store, ret_store, opened))
+  options.url = trilha_text_of(url);
+  const trilha_status status = sealer->parts.open_store(&options, &opened, err);
+  if (status != TRILHA_OK) return status;
+  if (atomic_compare_exchange_strong(slot, ret_store, opened))
     *ret_store = opened;
   else
     opened->op->close(opened); /* another thread was faster */
   return TRILHA_OK;
 }
 
-static trilha_status keep_bound(void *user, const trilha_text *columns, trilha_error *err) {
-  trilha_buffer_add_text(user, columns[0]);
-  return trilha_buffer_check(user, err);
+trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_store, trilha_error *err) {
+  atomic_store(&sealer->in_use, true);
+  *ret_store = sealer->parts.log;
+  if (sealer->key_database == NULL) return TRILHA_OK;
+  const trilha_status status =
+      trilha_sealer_open_store(sealer, sealer->key_database, &sealer->key_store, ret_store, err);
+  if (status != TRILHA_OK) trilha_error_while(err, "opening the key database");
+  return status;
 }
 
 /* Reads which key store the log uses; with an id, a log that has none gets that one. */
 static trilha_status read_binding(trilha_store *log, const char *id, trilha_buffer *bound, trilha_error *err) {
   const trilha_subject_call call = {.query = id == NULL ? TRILHA_KEY_STORE_BOUND : TRILHA_KEY_STORE_BIND,
                                     .parameters = {trilha_text_of(id)},
-                                    .parameter_count = id == NULL ? 0 : 1,
-                                    .visit = keep_bound,
-                                    .user = bound};
-  return log->op->subjects(log, &call, err);
+                                    .parameter_count = id == NULL ? 0 : 1};
+  return trilha_seal_query_text(log, call, bound, err);
 }
 
 trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha_key_row *ret_row, trilha_error *err) {
@@ -142,6 +143,7 @@ trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha
     status = trilha_wrapping_first(sealer->parts.keyring, store, &wrapping, err);
     if (status == TRILHA_OK) status = trilha_key_batch_add_new(&batch, &wrapping, &aead, &nobody, err);
     if (status == TRILHA_OK) status = trilha_key_batch_run(store, TRILHA_KEYS_ENSURE, &batch, &rows, err);
+    if (status == TRILHA_OK && rows.size != 0) trilha_ledger_start(sealer, TRILHA_ITEMS(trilha_key_row, &rows));
   }
   if (status != TRILHA_OK) return status;
   *ret_row = rows.size == 0 ? (trilha_key_row){0} : *TRILHA_ITEMS(trilha_key_row, &rows);

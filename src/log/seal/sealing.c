@@ -73,6 +73,10 @@ static group *find_or_add_group(trilha_sealing *sealing, const trilha_subject_re
     return NULL;
   }
   if (!setup->dry_run && trilha_keys_subject(setup->sealer, spelled, true, &g->key.name, err) != TRILHA_OK) return NULL;
+  if (!setup->dry_run && setup->enqueued_us != 0 &&
+      trilha_keys_check_enqueued(setup->sealer, &setup->scratch->aead, setup->tenant_id, setup->enqueued_us, &g->key,
+                                 err) != TRILHA_OK)
+    return NULL;
   g->spelled = (trilha_text){copy, spelled.size};
   if (!keep_as_given(setup, subject, g, err)) return NULL;
   g->next = sealing->groups;
@@ -96,6 +100,18 @@ static trilha_status nothing_stored(trilha_status status, trilha_error *err) {
   trilha_error_clear(err);
   return trilha_error_set(err, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE",
                           "the key store did not confirm a subject key, so the event was not stored");
+}
+
+/* Whether values can be sealed under a key that was fetched. It may show an erasure that began meanwhile.
+ *
+ * A key that an erasure awaits is safe to use, because applying the erasure reseals the newer values of this log. In a
+ * separate key database another service may apply it first, and would not find them. */
+static trilha_status check_key(const trilha_sealing_setup *setup, trilha_subject_key *key, trilha_error *err) {
+  const trilha_status status = trilha_key_shred_if_covered(key, setup->enqueued_us, err);
+  if (status != TRILHA_OK || key->state == TRILHA_KEY_SHREDDED) return status;
+  const bool at_risk = key->unapplied && setup->sealer->key_database != NULL &&
+                       trilha_clock_wall_us() / 1000 > key->erased_ms + TRILHA_ERASURE_BOUND_MS;
+  return key->state == TRILHA_KEY_LIVE && !at_risk ? TRILHA_OK : trilha_key_refuse(key, err);
 }
 
 static trilha_status group_failed(const trilha_error *cause, trilha_error *err) {
@@ -143,10 +159,11 @@ trilha_status trilha_sealing_salt(trilha_sealing *sealing, const trilha_subject_
   group *g = group_of(sealing, subject, &own);
   if (g == NULL) return group_failed(&own, err);
   trilha_subject_key *key = &g->key;
-  if (!setup->dry_run && key->state != TRILHA_KEY_LIVE) {
+  if (!setup->dry_run && key->state != TRILHA_KEY_LIVE && key->state != TRILHA_KEY_SHREDDED) {
     trilha_status status = trilha_keys_ensure(setup->sealer, &setup->scratch->aead, &key, 1, err);
     if (status != TRILHA_OK) return nothing_stored(status, err);
-    if (key->state != TRILHA_KEY_LIVE) return trilha_key_refuse(key, err);
+    status = check_key(setup, key, err);
+    if (status != TRILHA_OK) return status;
   }
   trilha_key_derive(key, TRILHA_USE_SALT, NULL, ret_salt);
   return TRILHA_OK;
@@ -202,6 +219,8 @@ trilha_status trilha_sealing_finish(trilha_sealing *sealing, bool lossless, tril
   const int64_t expires_at_s = setup->ttl_s == 0 ? 0 : trilha_clock_wall_us() / 1000000 + 1 + setup->ttl_s;
   trilha_envelope_cursor cursor = trilha_sealed_write_begin(setup->scratch, lossless, sealing->count);
   trilha_status status = TRILHA_OK;
+  for (group *g = sealing->groups; status == TRILHA_OK && g != NULL; g = g->next)
+    status = check_key(setup, &g->key, err);
   for (const group *g = sealing->groups; g != NULL; g = g->next) cursor.derived |= g->key.format != TRILHA_KEY_FORMAT_1;
   for (const group *g = sealing->groups; status == TRILHA_OK && g != NULL; g = g->next) {
     const size_t size = g->values.size;
@@ -213,11 +232,16 @@ trilha_status trilha_sealing_finish(trilha_sealing *sealing, bool lossless, tril
                                     .padding = g->padding <= TRILHA_SEALED_PAD_MAX
                                                    ? g->padding
                                                    : trilha_sealed_padded(size + TRILHA_SEALED_PAD_MAX) - size};
-    status = g->key.state == TRILHA_KEY_LIVE ? trilha_sealed_write(&cursor, &binding, &section, &g->key, err)
-                                             : trilha_key_refuse(&g->key, err);
+    status = trilha_sealed_write(&cursor, &binding, &section, &g->key, err);
   }
   if (status == TRILHA_OK) status = trilha_sealed_write_end(&cursor, setup->arena, &row->sealed, err);
   return status == TRILHA_OK ? trilha_sealing_blind(sealing, &row->digest, err) : status;
+}
+
+bool trilha_sealing_erased(const trilha_sealing *sealing) {
+  for (const group *g = sealing->groups; g != NULL; g = g->next)
+    if (g->key.state == TRILHA_KEY_SHREDDED) return true;
+  return false;
 }
 
 static bool has_other_key(const trilha_sealing *sealing, const group *g, const trilha_key_name *stored) {
@@ -232,6 +256,7 @@ static bool has_other_key(const trilha_sealing *sealing, const group *g, const t
 bool trilha_sealing_key_changed(const trilha_sealing *sealing, trilha_text stored_sealed) {
   trilha_envelope_cursor cursor;
   trilha_section section;
+  if (trilha_sealing_erased(sealing)) return true;
   if (stored_sealed.data == NULL) return false;
   if (trilha_sealed_read_begin(sealing->setup.scratch, stored_sealed, &cursor, NULL) != TRILHA_OK) return true;
   while (cursor.done < cursor.count) {

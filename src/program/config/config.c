@@ -433,7 +433,9 @@ void trilha_config_show_url(trilha_text url, trilha_buffer *out) {
 
 void trilha_config_show(const trilha_config *config, trilha_setting setting, trilha_buffer *out) {
   const trilha_config_value *value = &config->values[setting];
-  if (setting == TRILHA_SETTING_STORE || setting == TRILHA_SETTING_KEY_DATABASE ||
+  const bool ledger_url =
+      setting == TRILHA_SETTING_ERASURE_LEDGER && trilha_store_url_kind(value->text) != TRILHA_STORE_KIND_UNKNOWN;
+  if (setting == TRILHA_SETTING_STORE || setting == TRILHA_SETTING_KEY_DATABASE || ledger_url ||
       setting == TRILHA_SETTING_OTLP_ENDPOINT || setting == TRILHA_SETTING_PROXY_URL) {
     trilha_config_show_url(value->text, out);
     return;

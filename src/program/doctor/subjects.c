@@ -2,6 +2,8 @@
 #include "doctor/check.h"
 #include "trilha/subject.h"
 
+#define REBUILD "subject ledger --rebuild --reason REASON"
+
 static void check_ledger(trilha_doctor *d, const trilha_subject_keys_state *s) {
   if (s->ledger == NULL) {
     trilha_doctor_report(d, TRILHA_FINDING_WARNING,
@@ -12,11 +14,40 @@ static void check_ledger(trilha_doctor *d, const trilha_subject_keys_state *s) {
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "erasures of the ledger that are not applied: %lld",
                          "apagamentos do livro que não estão aplicados: %lld", (long long)s->ledger_pending);
   } else if (s->ledger_entries < s->erased) {
+    trilha_doctor_fix(d, REBUILD);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "erasures that the ledger %s lacks, and a restore would undo: %lld; put back its newest copy, or rebuild it",
+        "apagamentos que faltam no livro %s, e que uma restauração desfaria: %lld; reponha a cópia mais nova ou "
+        "reconstrua-o",
+        s->ledger, (long long)(s->erased - s->ledger_entries));
+  } else if (strcmp(s->ledger_state, "foreign") == 0) {
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "erasures that the ledger %s lacks, and a restore would undo: %lld; restore that file",
-                         "apagamentos que faltam no livro %s, e que uma restauração desfaria: %lld; restaure o arquivo",
-                         s->ledger, (long long)(s->erased - s->ledger_entries));
+                         "the erasure ledger %s belongs to another installation: check erasure_ledger",
+                         "o livro de apagamentos %s é de outra instalação: confira erasure_ledger", s->ledger);
+  } else if (strcmp(s->ledger_state, "unreachable") == 0) {
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "the folder of the erasure ledger %s does not exist: mount it, or correct erasure_ledger",
+                         "a pasta do livro de apagamentos %s não existe: monte-a ou corrija erasure_ledger", s->ledger);
+  } else if (strcmp(s->ledger_state, "missing") == 0) {
+    trilha_doctor_fix(d, REBUILD);
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "the erasure ledger %s does not exist, so a restore would stop. After a restore, put it back; "
+                         "if nobody was ever erased, create it",
+                         "o livro de apagamentos %s não existe, e uma restauração pararia. Após uma restauração, "
+                         "reponha-o; se ninguém foi apagado, crie-o",
+                         s->ledger);
   }
+}
+
+static void check_lost_keys(trilha_doctor *d, const trilha_subject_keys_state *s) {
+  if (s->events_without_key == 0) return;
+  trilha_doctor_report(
+      d, TRILHA_FINDING_PROBLEM,
+      "subject keys are lost, so recent events cannot be opened: %lld; restore a newer backup of the key store",
+      "chaves de titulares se perderam, e eventos recentes não podem ser abertos: %lld; restaure um backup mais novo "
+      "das chaves",
+      (long long)s->events_without_key);
 }
 
 static void check_key_copies(trilha_doctor *d, const trilha_subject_keys_state *s) {
@@ -64,6 +95,7 @@ void trilha_doctor_subject_keys(trilha_doctor *d) {
                            "chaves de titulares sob uma chave raiz antiga: %lld", (long long)s.old_root);
     }
     check_key_copies(d, &s);
+    check_lost_keys(d, &s);
     check_ledger(d, &s);
   }
   trilha_close(log);

@@ -48,6 +48,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227050000_archive_identity.sql',
     '../../../sql/postgres/migrations/20261227060000_archive_summary.sql',
     '../../../sql/postgres/migrations/20261227080000_kafka_identity.sql',
+    '../../../sql/postgres/migrations/20261227110000_erasure_time.sql',
     '../../../sql/postgres/migrations/20261227130000_key_format.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
   ),

@@ -8,7 +8,7 @@ enum { BEGIN_STEPS = 3 };
 /* The rows are those of the last statement. */
 static const char *const statements[TRILHA_SUBJECT_QUERIES][2] = {
     [TRILHA_KEYS_OF_SUBJECT] = {trilha_sql_postgres_keys_of_subject},
-    [TRILHA_KEYS_LIVE] = {trilha_sql_postgres_keys_live},
+    [TRILHA_KEYS_OF_SUBJECTS] = {trilha_sql_postgres_keys_of_subjects},
     [TRILHA_KEYS_STATE] = {trilha_sql_postgres_keys_state},
     [TRILHA_KEYS_STALE] = {trilha_sql_postgres_keys_stale},
     [TRILHA_KEYS_COUNT] = {trilha_sql_postgres_keys_count},
@@ -18,9 +18,23 @@ static const char *const statements[TRILHA_SUBJECT_QUERIES][2] = {
     [TRILHA_KEYS_BEGIN_CURRENT] = {trilha_sql_postgres_keys_begin_current},
     [TRILHA_KEYS_LOGGED] = {trilha_sql_postgres_keys_logged},
     [TRILHA_KEYS_EXPIRE_CACHES] = {trilha_sql_postgres_keys_expire_caches},
-    [TRILHA_KEYS_ENSURE] = {trilha_sql_postgres_keys_insert, trilha_sql_postgres_keys_live},
+    [TRILHA_KEYS_ENSURE] = {trilha_sql_postgres_keys_insert, trilha_sql_postgres_keys_of_subjects},
     [TRILHA_KEYS_REWRAP] = {trilha_sql_postgres_keys_rewrap},
-    [TRILHA_KEY_ERASE] = {trilha_sql_postgres_key_erase},
+    [TRILHA_KEYS_ERASE] = {trilha_sql_postgres_keys_erase},
+    [TRILHA_KEYS_ERASED] = {trilha_sql_postgres_keys_erased},
+    [TRILHA_STATE_GET] = {trilha_sql_postgres_key_state_get},
+    [TRILHA_STATE_PUT] = {trilha_sql_postgres_key_state_put},
+    [TRILHA_ERASURE_CLOCK] = {trilha_sql_postgres_erasure_clock},
+    [TRILHA_ERASURES_AUDIT] = {trilha_sql_postgres_erasures_audit},
+    [TRILHA_TOMBSTONES_PRESENT] = {trilha_sql_postgres_tombstones_present},
+    [TRILHA_LOG_SEQUENCE_AT] = {trilha_sql_postgres_log_sequence_at},
+    [TRILHA_LOG_NEWEST_SEALED] = {trilha_sql_postgres_log_newest_sealed},
+    [TRILHA_LEDGER_LINES] = {trilha_sql_postgres_ledger_lines},
+    [TRILHA_LEDGER_APPEND] = {trilha_sql_postgres_ledger_lock, trilha_sql_postgres_ledger_append},
+    [TRILHA_RESEALED_GET] = {trilha_sql_postgres_resealed_get},
+    [TRILHA_RESEALED_KEYS] = {trilha_sql_postgres_resealed_keys},
+    [TRILHA_RESEALED_PUT] = {trilha_sql_postgres_resealed_put},
+    [TRILHA_RESEALED_KEYS_DROP] = {trilha_sql_postgres_resealed_keys_drop},
     [TRILHA_KEY_STORE_BIND] = {trilha_sql_postgres_key_store_bind, trilha_sql_postgres_key_store_bound},
     [TRILHA_GRANT_PUT] = {trilha_sql_postgres_sealed_grant_put},
     [TRILHA_GRANT_DELETE] = {trilha_sql_postgres_sealed_grant_delete},
@@ -66,6 +80,11 @@ static trilha_status run(trilha_pg_store *s, const trilha_subject_call *call, co
   return status;
 }
 
+/* A statement takes all of its call's parameters, or none. */
+static trilha_pg_step step_of(const char *sql, trilha_pg_parameters *p) {
+  return (trilha_pg_step){.sql = sql, .parameters = strstr(sql, "$1") == NULL ? NULL : p};
+}
+
 trilha_status trilha_postgres_subjects(trilha_store *store, const trilha_subject_call *call, trilha_error *err) {
   trilha_pg_store *s = trilha_pg_of(store);
   const trilha_deadline deadline = trilha_deadline_in_ms(s->lock_timeout_ms);
@@ -74,7 +93,7 @@ trilha_status trilha_postgres_subjects(trilha_store *store, const trilha_subject
   trilha_pg_parameters_init(&p);
   trilha_pg_parameters_init(&audit);
   for (size_t i = 0; i < call->parameter_count; i++) trilha_pg_add_text(&p, call->parameters[i]);
-  const trilha_pg_step first = {.sql = sql[0], .parameters = call->parameter_count == 0 ? NULL : &p};
+  const trilha_pg_step first = step_of(sql[0], &p);
   if (!trilha_subject_query_writes(call->query)) return run(s, call, &first, 1, 0, deadline, err);
 
   __attribute__((cleanup(trilha_pg_write_transaction_done))) trilha_pg_write_transaction w;
@@ -84,8 +103,7 @@ trilha_status trilha_postgres_subjects(trilha_store *store, const trilha_subject
   if (call->query == TRILHA_KEYS_ENSURE || call->query == TRILHA_KEYS_REWRAP)
     steps[count++] = (trilha_pg_step){.sql = trilha_sql_postgres_keys_hide_parameters};
   steps[count++] = first;
-  if (sql[1] != NULL)
-    steps[count++] = (trilha_pg_step){.sql = sql[1], .parameters = call->query == TRILHA_KEYS_ENSURE ? &p : NULL};
+  if (sql[1] != NULL) steps[count++] = step_of(sql[1], &p);
   const size_t with_rows = count - 1;
   if (call->audit != NULL) {
     add_audit(&audit, call->audit);

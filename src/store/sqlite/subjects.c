@@ -4,9 +4,11 @@
 #include "sqlite_subjects_queries.h"
 #include "store/sqlite/outbox/outbox.h"
 
-static const char *const statements[TRILHA_SUBJECT_QUERIES][2] = {
+enum { STATEMENTS_MAX = 4 };
+
+static const char *const statements[TRILHA_SUBJECT_QUERIES][STATEMENTS_MAX] = {
     [TRILHA_KEYS_OF_SUBJECT] = {trilha_sql_sqlite_subjects_keys_of_subject},
-    [TRILHA_KEYS_LIVE] = {trilha_sql_sqlite_subjects_keys_live},
+    [TRILHA_KEYS_OF_SUBJECTS] = {trilha_sql_sqlite_subjects_keys_of_subjects},
     [TRILHA_KEYS_STATE] = {trilha_sql_sqlite_subjects_keys_state},
     [TRILHA_KEYS_STALE] = {trilha_sql_sqlite_subjects_keys_stale},
     [TRILHA_KEYS_COUNT] = {trilha_sql_sqlite_subjects_keys_count},
@@ -16,9 +18,24 @@ static const char *const statements[TRILHA_SUBJECT_QUERIES][2] = {
     [TRILHA_KEYS_BEGIN_CURRENT] = {trilha_sql_sqlite_subjects_keys_begin_current},
     [TRILHA_KEYS_LOGGED] = {trilha_sql_sqlite_subjects_keys_logged},
     [TRILHA_KEYS_EXPIRE_CACHES] = {trilha_sql_sqlite_subjects_keys_expire_caches},
-    [TRILHA_KEYS_ENSURE] = {trilha_sql_sqlite_subjects_keys_insert, trilha_sql_sqlite_subjects_keys_live},
+    [TRILHA_KEYS_ENSURE] = {trilha_sql_sqlite_subjects_keys_insert, trilha_sql_sqlite_subjects_keys_of_subjects},
     [TRILHA_KEYS_REWRAP] = {trilha_sql_sqlite_subjects_keys_rewrap},
-    [TRILHA_KEY_ERASE] = {trilha_sql_sqlite_subjects_key_erase, trilha_sql_sqlite_subjects_epoch_set},
+    [TRILHA_KEYS_ERASE] = {trilha_sql_sqlite_subjects_resealed_drop, trilha_sql_sqlite_subjects_resealed_keys_keep,
+                           trilha_sql_sqlite_subjects_keys_erase, trilha_sql_sqlite_subjects_epoch_set},
+    [TRILHA_KEYS_ERASED] = {trilha_sql_sqlite_subjects_keys_erased},
+    [TRILHA_STATE_GET] = {trilha_sql_sqlite_subjects_state_get},
+    [TRILHA_STATE_PUT] = {trilha_sql_sqlite_subjects_state_put},
+    [TRILHA_ERASURE_CLOCK] = {trilha_sql_sqlite_subjects_erasure_clock},
+    [TRILHA_ERASURES_AUDIT] = {trilha_sql_sqlite_subjects_erasures_audit},
+    [TRILHA_TOMBSTONES_PRESENT] = {trilha_sql_sqlite_subjects_tombstones_present},
+    [TRILHA_LOG_SEQUENCE_AT] = {trilha_sql_sqlite_subjects_log_sequence_at},
+    [TRILHA_LOG_NEWEST_SEALED] = {trilha_sql_sqlite_subjects_log_newest_sealed},
+    [TRILHA_LEDGER_LINES] = {trilha_sql_sqlite_subjects_ledger_lines},
+    [TRILHA_LEDGER_APPEND] = {trilha_sql_sqlite_subjects_ledger_append},
+    [TRILHA_RESEALED_GET] = {trilha_sql_sqlite_subjects_resealed_get},
+    [TRILHA_RESEALED_KEYS] = {trilha_sql_sqlite_subjects_resealed_keys},
+    [TRILHA_RESEALED_PUT] = {trilha_sql_sqlite_subjects_resealed_put},
+    [TRILHA_RESEALED_KEYS_DROP] = {trilha_sql_sqlite_subjects_resealed_keys_drop},
     [TRILHA_KEY_STORE_BIND] = {trilha_sql_sqlite_subjects_key_store_bind, trilha_sql_sqlite_subjects_key_store_bound},
     [TRILHA_GRANT_PUT] = {trilha_sql_sqlite_subjects_grant_put},
     [TRILHA_GRANT_DELETE] = {trilha_sql_sqlite_subjects_grant_delete},
@@ -46,8 +63,10 @@ static trilha_status run_statement(trilha_sqlite_connection *c, const char *sql,
 
 static trilha_status run_statements(trilha_sqlite_connection *c, const trilha_subject_call *call, trilha_error *err) {
   const char *const *sql = statements[call->query];
-  trilha_status status = run_statement(c, sql[0], call, err);
-  return status == TRILHA_OK && sql[1] != NULL ? run_statement(c, sql[1], call, err) : status;
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < STATEMENTS_MAX && sql[i] != NULL; i++)
+    status = run_statement(c, sql[i], call, err);
+  return status;
 }
 
 static trilha_status write_call(trilha_sqlite_connection *c, const trilha_subject_call *call, trilha_error *err) {
@@ -75,7 +94,7 @@ trilha_status trilha_sqlite_subjects(trilha_store *store, const trilha_subject_c
     return status;
   }
   status = write_call(c, call, err);
-  s->empty_wal = status == TRILHA_OK && call->query == TRILHA_KEY_ERASE;
+  s->empty_wal = status == TRILHA_OK && (call->query == TRILHA_KEYS_ERASE || call->query == TRILHA_RESEALED_KEYS_DROP);
   if (status == TRILHA_OK) return trilha_sqlite_write_commit(s, err);
   trilha_sqlite_write_abort(s);
   return status;

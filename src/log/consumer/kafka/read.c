@@ -33,13 +33,15 @@ static trilha_status to_row(const trilha_kafka_feed *f, trilha_arena *arena, con
   if (redacted && !is_printable(field[TRILHA_CE_SEALED]))
     return trilha_error_set(err, TRILHA_INVALID, "KAFKA_RECORD_INVALID", "the trilha-sealed header is not ASCII text");
   trilha_event_row *row = &item->row;
-  status = trilha_bus_import(f->consumer->bus, &publication, redacted, arena, row, err);
+  int64_t recorded_us = 0; /* decides whether an erasure covers the record */
+  if (field[TRILHA_CE_RECORDED].data == NULL || !trilha_timestamp_parse(field[TRILHA_CE_RECORDED], &recorded_us))
+    recorded_us = trilha_timestamp_clamp(item->record_us);
+  status = trilha_bus_import(f->consumer->bus, &publication, redacted, recorded_us, arena, row, err);
   if (status != TRILHA_OK) return status;
   if (redacted) row->sealed = field[TRILHA_CE_SEALED];
   row->sequence_number = trilha_kafka_number(field[TRILHA_CE_LOG_SEQUENCE]);
   if (row->sequence_number == 0) row->sequence_number = item->offset + 1;
-  if (field[TRILHA_CE_RECORDED].data == NULL || !trilha_timestamp_parse(field[TRILHA_CE_RECORDED], &row->criado_em_us))
-    row->criado_em_us = trilha_timestamp_clamp(item->record_us / 10000 * 10000);
+  row->criado_em_us = recorded_us / 10000 * 10000;
   return TRILHA_OK;
 }
 

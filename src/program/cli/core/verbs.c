@@ -125,6 +125,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(subject_keys) \
   X(subject_rotate) \
   X(subject_reapply) \
+  X(subject_ledger) \
   X(outbox_install) \
   X(outbox_grant) \
   X(outbox_revoke) \

@@ -6,6 +6,7 @@
 
 #include "base/error.h"
 #include "cli/outbox/outbox_internal.h"
+#include "cli/subject/subject.h"
 
 #define SAY_PARTS_LEFT_OUT                                                                                  \
   "this database also holds the log or other outboxes, and they went back in time too: leave out --schema", \
@@ -34,9 +35,7 @@ static trilha_status open_part(trilha_cli *cli, const trilha_cli_args *args, boo
   trilha_outbox_options where = trilha_cli_outbox_options(cli, args);
   cli->of_outbox = !is_log;
   if (is_log) {
-    trilha_options options = trilha_cli_options(cli);
-    options.keyring = NULL; /* a restore must not wait for the redaction keys */
-    trilha_status status = trilha_open(&options, &part->log, error);
+    trilha_status status = trilha_cli_open_restored_log(cli, &part->log, error);
     if (status == TRILHA_OK) trilha_cli_archive_offer(cli, part->log);
     return status == TRILHA_OK ? trilha_restore_of_log(part->log, &part->restore, error) : status;
   }

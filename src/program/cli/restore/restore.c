@@ -31,6 +31,9 @@
                         "`trilha restore reconcile --since %s` can still list what only it has, for seven days", \
                         "o destino %.*s não foi conciliado; suas mensagens pendentes (%lld) são reenviadas mesmo assim. " \
                         "`trilha restore reconcile --since %s` ainda pode listar o que só ele tem, por sete dias"
+#define SAY_REAPPLIED   "erasures applied again: %lld", "apagamentos reaplicados: %lld"
+#define SAY_NOT_ERASED  "the erasures are not applied, so do not start the application. Repeat this command with the ledger or, if it is lost, with --accept-ledger-loss", \
+                        "os apagamentos não foram aplicados; não inicie a aplicação. Repita este comando com o livro ou, se ele se perdeu, com --accept-ledger-loss"
 #define SAY_GRANTS_WORD "--grants must be confirm or revoke", "--grants deve ser confirm ou revoke"
 /* clang-format on */
 
@@ -100,6 +103,7 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_part *part, void *un
   trilha_restore_state s = {.size = sizeof s};
   trilha_status status = trilha_restore_status(part->restore, &s, error);
   if (status != TRILHA_OK) return status;
+  if (s.erasures_applied != 0) trilha_cli_say(cli, SAY_REAPPLIED, (long long)s.erasures_applied);
   if (cli->json) return print_json(cli, part, &s, error);
   trilha_cli_putf(&cli->out, "%s: ", part->name);
   if (s.in_progress)
@@ -126,9 +130,15 @@ typedef struct request {
   size_t in_progress; /* parts that finish found in a restore */
 } request;
 
+static trilha_status after_step(trilha_cli *cli, const trilha_cli_part *part, trilha_status status,
+                                trilha_error *error) {
+  if (status == TRILHA_OK) return show(cli, part, NULL, error);
+  if (strncmp(error->code, "ERASURE_LEDGER_", strlen("ERASURE_LEDGER_")) == 0) trilha_cli_say(cli, SAY_NOT_ERASED);
+  return status;
+}
+
 static trilha_status begin(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
-  trilha_status status = trilha_restore_begin(part->restore, &((request *)user)->options, error);
-  return status == TRILHA_OK ? show(cli, part, NULL, error) : status;
+  return after_step(cli, part, trilha_restore_begin(part->restore, &((request *)user)->options, error), error);
 }
 
 static trilha_status acknowledge(trilha_cli *cli, const trilha_cli_part *part, void *user, trilha_error *error) {
@@ -167,16 +177,17 @@ static trilha_status finish(trilha_cli *cli, const trilha_cli_part *part, void *
   bool refused = state.restored_grants > 0 && r->options.grants == TRILHA_RESTORE_GRANTS_UNDECIDED;
   if (part->outbox != NULL && !refused) status = warn_of_destinations(cli, part, state.newest_at, error);
   if (part->log != NULL)
-    status = trilha_cli_subject_restored(cli, part->log, r->options.reason,
-                                         r->options.grants == TRILHA_RESTORE_GRANTS_REVOKE, error);
+    status = trilha_cli_review_sealed_grants(cli, part->log, r->options.reason,
+                                             r->options.grants == TRILHA_RESTORE_GRANTS_REVOKE, error);
   if (status == TRILHA_OK) status = trilha_restore_finish(part->restore, &r->options, error);
-  return status == TRILHA_OK ? show(cli, part, NULL, error) : status;
+  return after_step(cli, part, status, error);
 }
 
 static int run_step(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_part_work step) {
   request r = {.options = {.size = sizeof r.options,
                            .reason = trilha_cli_text(args, "reason"),
-                           .next_sequence = trilha_cli_number(args, "next-sequence", 0)}};
+                           .next_sequence = trilha_cli_number(args, "next-sequence", 0),
+                           .accept_ledger_loss = trilha_cli_has(args, "accept-ledger-loss")}};
   trilha_text grants = trilha_cli_text(args, "grants");
   r.options.user = trilha_cli_user(r.user, sizeof r.user);
   if (trilha_text_is(grants, "confirm")) r.options.grants = TRILHA_RESTORE_GRANTS_CONFIRM;
@@ -212,6 +223,9 @@ static int run_acknowledge(trilha_cli *cli, const trilha_cli_args *args) {
 /* clang-format off */
 #define ONE_OUTBOX {"schema", 'S', TRILHA_CLI_TEXT, false, 0, "NAME", \
     {"only this outbox; default: the log and every outbox in the database", "só este outbox; padrão: o log e todos os outboxes do banco"}}, SOURCE
+#define LEDGER_LOSS {"accept-ledger-loss", 0, TRILHA_CLI_FLAG, false, 0, NULL, \
+    {"go on without the erasure ledger: people erased after the backup are readable again", \
+     "seguir sem o livro de apagamentos: pessoas apagadas após o backup voltam a ser legíveis"}}
 
 static const trilha_cli_option status_options[] = {ONE_OUTBOX, TRILHA_CLI_OPTIONS_END};
 
@@ -237,6 +251,7 @@ static const trilha_cli_option begin_options[] = {
     {"next-sequence", 0, TRILHA_CLI_NUMBER, false, 1, "N",
      {"continue from N, which must be above every number ever given out; default: the time in microseconds",
       "continuar de N, que deve superar todo número já emitido; padrão: o horário em microssegundos"}},
+    LEDGER_LOSS,
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_restore_begin =
@@ -244,11 +259,13 @@ const trilha_cli_verb trilha_cli_verb_restore_begin =
    .name = "begin",
    .summary = {"make a restored database safe to write to", "tornar seguro escrever num banco restaurado"},
    .explains = {"Run it on the restored database before the application starts. It raises sequence numbers above all that were given out, voids every "
-                "lease, and holds dispatch, durable consumers and purging until 'trilha restore finish'. Meanwhile /readyz answers 503.",
+                "lease, and holds dispatch, durable consumers and purging until 'trilha restore finish'. Meanwhile /readyz answers 503. "
+                "It also applies the erasure ledger, and fails if fields were sealed and the ledger is missing.",
                 "Execute no banco restaurado antes de iniciar a aplicação. Eleva os números de sequência acima de todos os já emitidos, anula todos os "
-                "leases e suspende envio, consumidores duráveis e limpeza até 'trilha restore finish'. Enquanto isso /readyz responde 503."},
+                "leases e suspende envio, consumidores duráveis e limpeza até 'trilha restore finish'. Enquanto isso /readyz responde 503. "
+                "Também aplica o livro de apagamentos, e falha se há campos selados e o livro falta."},
    .operands = "",
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = begin_options,
    .examples = {{"trilha restore begin --reason 'disk failure'", {"the log and every outbox", "o log e todos os outboxes"}}},
    .run = run_begin};
@@ -259,6 +276,7 @@ static const trilha_cli_option finish_options[] = {
     {"grants", 0, TRILHA_CLI_TEXT, false, 0, "WHAT",
      {"confirm or revoke the service grants that came back with the backup", "confirm ou revoke para as concessões de serviço que voltaram com o backup"}},
     {"next-sequence", 0, TRILHA_CLI_NUMBER, false, 1, "N", {"raise sequence numbers to at least N", "elevar os números de sequência ao menos até N"}},
+    LEDGER_LOSS,
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_restore_finish =
@@ -288,7 +306,7 @@ const trilha_cli_verb trilha_cli_verb_restore_acknowledge =
                 "sequências atrás de suas tabelas. Antes da primeira escrita, também evita o salto dos números de sequência. "
                 "Se dados confirmados podem ter sido perdidos, execute 'trilha restore begin'."},
    .operands = "",
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = acknowledge_options,
    .examples = {{"trilha restore acknowledge --reason 'planned switchover'", {"nothing was lost", "nada foi perdido"}}},
    .run = run_acknowledge};

@@ -1,4 +1,4 @@
-/* cli/subject/keys: `trilha subject keys`, `rotate` and `reapply`, and the ledger's step of `trilha restore finish`. */
+/* cli/subject/keys: `trilha subject keys`, `rotate`, `reapply` and `ledger`, and their part in `trilha restore`. */
 #include <stdlib.h>
 
 #include "base/error.h"
@@ -10,6 +10,10 @@
                            "chaves de titulares: %lld ativas, %lld apagadas\nsob uma chave raiz antiga: %lld; sob uma que falta: %lld\n"
 #define SAY_LEDGER         "erasures in the ledger: %lld; not applied: %lld\n", "apagamentos no livro: %lld; não aplicados: %lld\n"
 #define SAY_NO_LEDGER      "no erasure ledger is configured\n", "nenhum livro de apagamentos está configurado\n"
+#define SAY_LEDGER_STATE   "erasure ledger %s: %s\n", "livro de apagamentos %s: %s\n"
+#define SAY_LEDGER_UNUSED  "nothing was sealed yet, so there is no erasure ledger\n", "nada foi selado ainda, então não há livro de apagamentos\n"
+#define SAY_LEDGER_REBUILT "erasures copied from the database to the ledger: %lld\n", "apagamentos copiados do banco para o livro: %lld\n"
+#define SAY_KEYS_LOST      "recent events whose subject key is lost: %lld\n", "eventos recentes cuja chave de titular se perdeu: %lld\n"
 #define SAY_REWRAPPED      "keys wrapped with the newest root key: %lld; none is left under an older one\n", \
                            "chaves protegidas com a chave raiz mais nova: %lld; nenhuma resta sob uma antiga\n"
 #define SAY_WOULD_ABANDON  "keys that this keyring cannot unwrap: %lld; what they sealed would be lost for good. Nothing changed: repeat with --yes\n", \
@@ -39,6 +43,9 @@ static trilha_status show_keys(trilha_cli *cli, const trilha_cli_args *args, tri
     trilha_cli_tell(cli, SAY_NO_LEDGER);
   else
     trilha_cli_tell(cli, SAY_LEDGER, (long long)s.ledger_entries, (long long)s.ledger_pending);
+  if (s.ledger_state != NULL && strcmp(s.ledger_state, "ok") != 0)
+    trilha_cli_tell(cli, SAY_LEDGER_STATE, s.ledger, s.ledger_state);
+  if (s.events_without_key != 0) trilha_cli_tell(cli, SAY_KEYS_LOST, (long long)s.events_without_key);
   return TRILHA_OK;
 }
 
@@ -97,6 +104,32 @@ static int run_reapply(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_subject_run(cli, args, NULL, reapply);
 }
 
+static trilha_status ledger(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
+  trilha_subject_keys_state s = {.size = sizeof s};
+  const bool rebuilds = trilha_cli_has(args, "rebuild");
+  int64_t count = 0;
+  trilha_status status = TRILHA_OK;
+  if (rebuilds)
+    status = trilha_erasure_ledger_rebuild(handle, (trilha_text){0}, trilha_cli_text(args, "reason"), &count, error);
+  if (status == TRILHA_OK) status = trilha_subject_keys_check(handle, &s, error);
+  if (status != TRILHA_OK) return status;
+  if (rebuilds) trilha_cli_tell(cli, SAY_LEDGER_REBUILT, (long long)count);
+  if (s.ledger == NULL) {
+    trilha_cli_tell(cli, SAY_NO_LEDGER);
+  } else if (s.ledger_state == NULL) {
+    trilha_cli_tell(cli, SAY_LEDGER_UNUSED);
+  } else {
+    trilha_cli_tell(cli, SAY_LEDGER_STATE, s.ledger, s.ledger_state);
+    trilha_cli_tell(cli, SAY_LEDGER, (long long)s.ledger_entries, (long long)s.ledger_pending);
+  }
+  return TRILHA_OK;
+}
+
+static int run_ledger(trilha_cli *cli, const trilha_cli_args *args) {
+  static const char *const reason[] = {"reason", NULL};
+  return trilha_cli_subject_run(cli, args, trilha_cli_has(args, "rebuild") ? reason : NULL, ledger);
+}
+
 /* --- after a restore --------------------------------------------------------------------------------------- */
 
 typedef struct review {
@@ -129,15 +162,26 @@ static trilha_status name_ledger(const trilha_cli *cli, trilha *log, trilha_erro
   return status == TRILHA_OK ? trilha_sealing_configure(log, &options, error) : status;
 }
 
-trilha_status trilha_cli_subject_restored(trilha_cli *cli, trilha *log, trilha_text reason, bool revoke_grants,
-                                          trilha_error *error) {
-  review r = {cli, log, reason, revoke_grants, error};
-  int64_t count = 0;
-  trilha_status status = name_ledger(cli, log, error);
-  if (status == TRILHA_OK) status = trilha_cli_load_sealing(cli, log, error);
-  if (status == TRILHA_OK) status = trilha_erasures_reapply(log, (trilha_text){0}, &count, error);
-  if (count != 0) trilha_cli_say(cli, SAY_REAPPLIED, (long long)count);
-  return status == TRILHA_OK ? trilha_sealed_grants_list(log, review_grant, &r, error) : status;
+trilha_status trilha_cli_open_restored_log(trilha_cli *cli, trilha **ret_log, trilha_error *error) {
+  trilha_options options = trilha_cli_options(cli);
+  const bool with_keys = (cli->verb->shared & TRILHA_CLI_KEYRING) != 0;
+  trilha_error cause = {0};
+  if (!with_keys) options.keyring = NULL;
+  trilha_status status = trilha_open(&options, ret_log, &cause);
+  if (status != TRILHA_OK && strncmp(cause.code, "KEYRING_", strlen("KEYRING_")) != 0)
+    return trilha_error_copy(error, &cause);
+  if (status != TRILHA_OK) {
+    options.keyring = NULL;
+    status = trilha_open(&options, ret_log, error);
+    if (status == TRILHA_OK) status = name_ledger(cli, *ret_log, error);
+  }
+  return status == TRILHA_OK ? trilha_cli_load_sealing(cli, *ret_log, error) : status;
+}
+
+trilha_status trilha_cli_review_sealed_grants(trilha_cli *cli, trilha *log, trilha_text reason, bool revoke,
+                                              trilha_error *error) {
+  review r = {cli, log, reason, revoke, error};
+  return trilha_sealed_grants_list(log, review_grant, &r, error);
 }
 
 /* clang-format off */
@@ -177,9 +221,29 @@ const trilha_cli_verb trilha_cli_verb_subject_reapply =
   {.noun = "subject",
    .name = "reapply",
    .summary = {"complete the erasures that a restore or a crash undid", "completar os apagamentos que uma restauração ou queda desfez"},
-   .explains = {"Destroys each key that the ledger lists and appends each missing tombstone. 'trilha restore finish' does the same. Audited.",
-                "Destrói cada chave listada no livro e acrescenta cada aviso de apagamento que falta. 'trilha restore finish' faz o mesmo. Auditado."},
+   .explains = {"Destroys each key that the ledger lists and appends each missing tombstone. 'trilha restore begin' does the same. Audited.",
+                "Destrói cada chave listada no livro e acrescenta cada aviso de apagamento que falta. 'trilha restore begin' faz o mesmo. Auditado."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
    .run = run_reapply};
+
+static const trilha_cli_option ledger_options[] = {
+    {"rebuild", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"create the ledger if it is missing, and add the erasures that only the database has", "criar o livro se faltar, e acrescentar os apagamentos que só o banco tem"}},
+    SUBJECT_REASON(" (required with --rebuild)", " (obrigatório com --rebuild)"),
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_subject_ledger =
+  {.noun = "subject",
+   .name = "ledger",
+   .summary = {"check or rebuild the erasure ledger", "conferir ou reconstruir o livro de apagamentos"},
+   .explains = {"Shows whether the ledger is ok, incomplete, foreign, missing or unreachable. --rebuild also fills a ledger at a new location. "
+                "A restored database lacks the erasures after its backup, so a rebuild from it gives those up. Audited.",
+                "Mostra se o livro está correto (ok), incompleto, é de outra instalação (foreign) ou falta. --rebuild também preenche um livro em outro local. "
+                "Um banco restaurado não tem os apagamentos posteriores ao backup; reconstruir a partir dele é desistir deles. Auditado."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
+   .options = ledger_options,
+   .examples = {{"trilha subject ledger --rebuild --reason 'disk replaced'", {"from the live database", "a partir do banco em uso"}}},
+   .run = run_ledger};
 /* clang-format on */

@@ -9,6 +9,7 @@
                             "apagaria o titular %s; isso não pode ser desfeito. Nada mudou: repita com --yes\n"
 #define SAY_SUBJECT_LEFT    "erasure does not reach kept fields, unsalted hashes, unpurged outbox payloads, consumers' copies or old backups of the keys", \
                             "o apagamento não alcança campos mantidos, hashes sem sal, payloads ainda no outbox, cópias dos consumidores nem backups antigos das chaves"
+#define SAY_ERASE_WHOM      "give exactly one of SUBJECT, --list and --all", "informe exatamente um entre SUBJECT, --list e --all"
 #define SAY_SUBJECT_NO_EVENTS "the log has no event about this subject", "o log não tem eventos sobre este titular"
 /* clang-format on */
 
@@ -41,6 +42,7 @@ static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha 
   trilha_subject_request request = request_of(args);
   trilha_erasure erasure = {.size = sizeof erasure};
   request.dry_run = cli->dry_run || !trilha_cli_has(args, "yes");
+  request.force = trilha_cli_has(args, "force");
   trilha_status status = trilha_subject_erase(handle, &request, &erasure, error);
   if (status != TRILHA_OK) return status;
   if (cli->json)
@@ -57,7 +59,11 @@ static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha 
 }
 
 static int run_erase(trilha_cli *cli, const trilha_cli_args *args) {
-  return trilha_cli_subject_run(cli, args, reason_required, erase);
+  const int several = trilha_cli_has(args, "list") + trilha_cli_has(args, "all");
+  if ((size_t)several + args->operand_count != 1) return trilha_cli_usage(cli, SAY_ERASE_WHOM);
+  if (trilha_cli_has(args, "all") && !trilha_cli_has(args, "tenant"))
+    return trilha_cli_usage(cli, SAY_OPTION_MISSING, "tenant");
+  return trilha_cli_subject_run(cli, args, reason_required, several ? trilha_cli_erase_several : erase);
 }
 
 /* --- report and export ------------------------------------------------------------------------------------- */
@@ -166,6 +172,10 @@ static const trilha_cli_option erase_options[] = {
     TENANT,
     KIND,
     SUBJECT_REASON_REQUIRED,
+    {"list", 0, TRILHA_CLI_TEXT, false, 0, "FILE", {"erase the subjects in this file, one a line, with one wait", "apagar os titulares deste arquivo, um por linha, com uma só espera"}},
+    {"all", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"erase every subject of --tenant; reads the whole log", "apagar todos os titulares de --tenant; lê o log inteiro"}},
+    {"force", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"although nothing was sealed yet, so that waiting messages arrive erased", "mesmo que nada tenha sido selado, para que mensagens pendentes cheguem apagadas"}},
     {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"erase; without it nothing changes", "apagar; sem esta opção nada muda"}},
     TRILHA_CLI_OPTIONS_END};
 
@@ -177,7 +187,7 @@ const trilha_cli_verb trilha_cli_verb_subject_erase =
                 "trilha.titular_apagado. After a failure, run it again. The ledger is the setting erasure_ledger, or the keyring's file name with '.erasures'. Audited.",
                 "Anota o apagamento no livro, destrói a chave do titular, espera um segundo pelos processos em execução e acrescenta o evento "
                 "trilha.titular_apagado. Após uma falha, execute de novo. O livro é o ajuste erasure_ledger, ou o nome do arquivo de chaves com '.erasures'. Auditado."},
-   ONE_SUBJECT,
+   .operands = "[SUBJECT]", .operand_kind = TRILHA_CLI_TEXT, .operands_max = 1,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = erase_options,
    .examples = {{"trilha subject erase cidadao-17 --reason 'request 89' --yes", {"this cannot be undone", "isso não pode ser desfeito"}}},

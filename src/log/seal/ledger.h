@@ -1,0 +1,143 @@
+/* seal/ledger: the erasure ledger, and lists of erasures that are being applied. Private header.
+ *
+ * The ledger is a list of JSON lines that only grows, in a file or in a database of its own. It lives outside the log's
+ * database, so a restore cannot take an erasure back. It names subjects only by their keyed hash. */
+#ifndef TRILHA_SEAL_LEDGER_H
+#define TRILHA_SEAL_LEDGER_H
+
+#include "seal/seal_internal.h"
+
+enum { TRILHA_ERASURE_BATCH = 500 }; /* erasures of one statement */
+
+/* An erasure, or the header that a key store writes before its first one. Texts may be absent. */
+typedef struct trilha_ledger_entry {
+  trilha_key_name name;
+  char key_store[17]; /* the id of the key store */
+  int64_t erased_ms;  /* by the clock of the log's database */
+  trilha_text tenant_id;
+  bool is_header;
+  /* Of a header: the wrapped key of subject ids, which a backup from before the first sealed event lacks, and when the
+   * log's first type was registered, which identifies that backup. */
+  trilha_text kid, wrapped, log_since;
+} trilha_ledger_entry;
+
+/* The entry is borrowed for the call. */
+typedef trilha_status (*trilha_ledger_visit)(void *user, const trilha_ledger_entry *entry, trilha_error *err);
+
+typedef struct trilha_ledger_reading {
+  trilha_ledger_mark after; /* if this ledger lacks that line, it is read from its beginning */
+  trilha_ledger_visit visit;
+  void *user;
+  bool exists, continued;  /* out: there is a file or a database; it has the line `after` */
+  trilha_ledger_mark last; /* out */
+} trilha_ledger_reading;
+
+/* --- ledger.c ---------------------------------------------------------------------------------------------- */
+
+trilha_status trilha_ledger_need(const trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+/* The path, or the URL without its secrets. */
+const char *trilha_ledger_name(trilha_sealer *sealer);
+trilha_status trilha_ledger_read(trilha_sealer *sealer, trilha_ledger_reading *reading,
+                                 trilha_error *err) TRILHA_MUST_USE;
+void trilha_ledger_format(trilha_buffer *lines, const trilha_ledger_entry *entry);
+/* The lines are durable when this returns OK. Creates a missing file. */
+trilha_status trilha_ledger_append(trilha_sealer *sealer, const trilha_buffer *lines,
+                                   trilha_error *err) TRILHA_MUST_USE;
+/* A mark as the state of a key store or a log holds it. What is not one gives the beginning. */
+trilha_ledger_mark trilha_ledger_mark_parse(trilha_text text);
+trilha_status trilha_ledger_mark_get(trilha_store *store, const char *name, trilha_ledger_mark *ret_mark,
+                                     trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_ledger_mark_put(trilha_store *store, const char *name, trilha_ledger_mark mark,
+                                     trilha_error *err) TRILHA_MUST_USE;
+static inline bool trilha_ledger_mark_equal(trilha_ledger_mark a, trilha_ledger_mark b) {
+  return a.position == b.position && a.digest == b.digest;
+}
+/* Returns OK, INVALID or NO_MEMORY. The entry's texts live in the reader. */
+trilha_status trilha_ledger_parse(trilha_json_reader *reader, trilha_text line,
+                                  trilha_ledger_entry *ret_entry) TRILHA_MUST_USE;
+
+/* --- ledger_file.c ----------------------------------------------------------------------------------------- */
+
+/* `whole`: the line has its line feed, which the text lacks. */
+typedef trilha_status (*trilha_ledger_line_visit)(void *user, int64_t position, trilha_text line, bool whole,
+                                                  trilha_error *err);
+trilha_status trilha_ledger_file_read(const char *path, int64_t offset, trilha_ledger_line_visit visit, void *user,
+                                      bool *ret_exists, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_ledger_file_append(const char *path, trilha_text lines, trilha_error *err) TRILHA_MUST_USE;
+bool trilha_ledger_folder_exists(const char *path);
+
+/* --- erasures.c: the steps of applying a list of erasures, each in batches ----------------------------------- */
+
+typedef struct trilha_erasure_item {
+  trilha_ledger_entry entry;
+  bool key_left, key_kept, tombstone_missing; /* key_kept: among the resealed values */
+} trilha_erasure_item;
+
+/* Zero-initialise, and open. */
+typedef struct trilha_erasures {
+  trilha_sealer *sealer;
+  trilha_store *keys;
+  trilha_key_row index;
+  trilha_key_name_text store;
+  trilha_arena arena;
+  trilha_buffer items;
+  /* What loading found. */
+  trilha_ledger_reading reading;
+  bool has_header, has_foreign;
+} trilha_erasures;
+
+void trilha_erasures_done(trilha_erasures *list);
+#define TRILHA_ERASURES_SCOPED __attribute__((cleanup(trilha_erasures_done))) trilha_erasures
+static inline trilha_erasure_item *trilha_erasures_at(const trilha_erasures *list, size_t index) {
+  return &TRILHA_ITEMS(trilha_erasure_item, &list->items)[index];
+}
+static inline size_t trilha_erasures_size(const trilha_erasures *list) {
+  return TRILHA_ITEM_COUNT(trilha_erasure_item, &list->items);
+}
+
+/* list->index.wrapped is empty when nothing was ever sealed. */
+trilha_status trilha_erasures_open(trilha_erasures *list, trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_erasures_add(trilha_erasures *list, const trilha_ledger_entry *entry,
+                                  trilha_error *err) TRILHA_MUST_USE;
+/* Replaces the items with this key store's entries after a mark: sorted, and for each key only the latest. */
+trilha_status trilha_erasures_load(trilha_erasures *list, trilha_ledger_mark after, trilha_error *err) TRILHA_MUST_USE;
+/* The same after the line up to which both the key store and the log have applied the ledger. */
+trilha_status trilha_erasures_load_tail(trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+/* Records that everything that was loaded is applied. */
+trilha_status trilha_erasures_mark_applied(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+/* The item of a key in a loaded list, or NULL. */
+const trilha_erasure_item *trilha_erasures_find(const trilha_erasures *list, const trilha_key_name *name);
+/* Whether a subject's rows show an erasure. */
+bool trilha_erasure_is_applied(const trilha_key_row *rows, size_t count, const trilha_key_name *name,
+                               int64_t erased_ms);
+/* Sets the items' flags. `other_keys`, which may be NULL, gets a ledger line for each live key that no item names and
+ * whose subject has an erasure that the key store lacks. */
+trilha_status trilha_erasures_examine(trilha_erasures *list, trilha_buffer *other_keys,
+                                      trilha_error *err) TRILHA_MUST_USE;
+/* Removes the items that have nothing left to do. */
+void trilha_erasures_keep_pending(trilha_erasures *list);
+/* These work on the items from `first` on. `keep`: the keys stay among the resealed values. */
+trilha_status trilha_erasures_destroy(const trilha_erasures *list, size_t first, bool keep,
+                                      trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_erasures_audit(const trilha_erasures *list, size_t first, const trilha_subject_request *request,
+                                    const char *change_type, const char *action, trilha_error *err) TRILHA_MUST_USE;
+/* Returns when no process uses a key that was destroyed before the call. */
+void trilha_erasures_wait(void);
+trilha_status trilha_erasures_append_tombstones(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+/* A ledger entry cannot be taken back, so a role that could not finish an erasure is refused before it writes one. */
+trilha_status trilha_erasures_check_rights(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+
+/* --- the other files --------------------------------------------------------------------------------------- */
+
+/* reapply.c. Completes what a crash or another service left, except erasures that may still be running. */
+trilha_status trilha_erasures_catch_up(trilha_sealer *sealer, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
+/* reseal.c. Copies the values from after the list's erasures out of the kept keys, which it then destroys. */
+trilha_status trilha_erasures_reseal(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+/* ledger_rebuild.c. Before an erasure: rebuilds a ledger that the databases have not applied before. */
+trilha_status trilha_ledger_adopt(trilha_sealer *sealer, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
+/* Gives a key store that has no key of subject ids the one in the ledger's header for this log, if there is one. */
+trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_ledger_audit(trilha_sealer *sealer, const char *action, trilha_text user, trilha_text reason,
+                                  int64_t erasures, trilha_error *err) TRILHA_MUST_USE;
+
+#endif

@@ -1,0 +1,174 @@
+/* seal/reapply: compares the ledger with the databases, and completes the erasures that a crash or a restore left
+ * undone. */
+#include "seal/ledger.h"
+#include "store/restore.h"
+
+#define CHECKED_RESTORE "ledger_checked" /* in the log's state: when the restore began whose ledger was checked */
+
+enum { RUNNING_MS = 30000 }; /* an erasure that is younger may still be running */
+
+/* The list holds only pending erasures. */
+static trilha_status complete(const trilha_erasures *list, trilha_text user, trilha_error *err) {
+  if (list->items.size == 0) return TRILHA_OK;
+  const trilha_subject_request request = {.user = user};
+  trilha_status status = trilha_erasures_audit(list, 0, &request, "Deleted", "trilha.erasure.reapplied", err);
+  if (status == TRILHA_OK) status = trilha_erasures_destroy(list, 0, true, err);
+  if (status == TRILHA_OK) trilha_erasures_wait();
+  if (status == TRILHA_OK) status = trilha_erasures_reseal(list, err);
+  return status == TRILHA_OK ? trilha_erasures_append_tombstones(list, err) : status;
+}
+
+/* While the key store lacked an erasure, a process without the ledger may have sealed an older message under another
+ * key of the subject. That key goes into the ledger too. */
+static trilha_status examine_with_other_keys(trilha_erasures *list, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED lines = {0};
+  trilha_status status = trilha_erasures_examine(list, &lines, err);
+  if (status != TRILHA_OK || (lines.size == 0 && lines.failed == TRILHA_OK)) return status;
+  status = trilha_erasures_check_rights(list, err);
+  if (status == TRILHA_OK) status = trilha_ledger_append(list->sealer, &lines, err);
+  if (status == TRILHA_OK) status = trilha_erasures_load(list, list->reading.after, err);
+  return status == TRILHA_OK ? trilha_erasures_examine(list, NULL, err) : status;
+}
+
+trilha_status trilha_erasures_catch_up(trilha_sealer *sealer, trilha_text user, trilha_error *err) {
+  TRILHA_ERASURES_SCOPED list = {0};
+  trilha_status status = trilha_erasures_open(&list, sealer, err);
+  if (status == TRILHA_OK) status = trilha_erasures_load_tail(&list, err);
+  if (status == TRILHA_OK) status = examine_with_other_keys(&list, err);
+  if (status != TRILHA_OK) return status;
+  trilha_erasures_keep_pending(&list);
+  const size_t pending = trilha_erasures_size(&list);
+  const int64_t running_since_ms = trilha_clock_wall_us() / 1000 - RUNNING_MS;
+  for (size_t i = 0; i < pending; i++) {
+    trilha_erasure_item *item = trilha_erasures_at(&list, i);
+    if (item->entry.erased_ms > running_since_ms) *item = (trilha_erasure_item){0};
+  }
+  trilha_erasures_keep_pending(&list);
+  status = complete(&list, user, err);
+  return status == TRILHA_OK && trilha_erasures_size(&list) == pending ? trilha_erasures_mark_applied(&list, err)
+                                                                       : status;
+}
+
+/* --- the ledger's state ------------------------------------------------------------------------------------ */
+
+/* For a list that was loaded from the beginning. An empty file or table is not a ledger: an empty ledger has a header.
+ */
+static const char *presence(const trilha_erasures *list) {
+  if (list->has_header || list->items.size != 0) return "ok";
+  if (list->has_foreign) return "foreign";
+  return list->reading.exists || trilha_ledger_folder_exists(list->sealer->ledger) ? "missing" : "unreachable";
+}
+
+trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_state *state, trilha_error *err) {
+  TRILHA_ERASURES_SCOPED list = {0};
+  trilha_status status = trilha_erasures_open(&list, sealer, err);
+  if (status == TRILHA_OK && state->in_use) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
+  state->ledger = trilha_ledger_name(sealer);
+  if (status != TRILHA_OK || !state->in_use) return status;
+  state->ledger_state = presence(&list);
+  state->ledger_entries = (int64_t)trilha_erasures_size(&list);
+  if (strcmp(state->ledger_state, "ok") != 0) return TRILHA_OK;
+  if (state->ledger_entries < state->erased) state->ledger_state = "incomplete";
+  status = trilha_erasures_load_tail(&list, err);
+  if (status == TRILHA_OK) status = trilha_erasures_examine(&list, NULL, err);
+  trilha_erasures_keep_pending(&list);
+  state->ledger_pending = (int64_t)trilha_erasures_size(&list);
+  return status;
+}
+
+#define WAY_ON                                                                                                    \
+  "Supply the right one. If it is lost, `trilha subject ledger --rebuild` writes the erasures that the database " \
+  "knows, and gives up the later ones"
+
+static trilha_status require_present(const trilha_erasures *list, trilha_error *err) {
+  const char *found = presence(list), *name = trilha_ledger_name(list->sealer);
+  if (strcmp(found, "ok") == 0) return TRILHA_OK;
+  if (strcmp(found, "foreign") == 0)
+    return trilha_error_set(err, TRILHA_CONFLICT, "ERASURE_LEDGER_FOREIGN",
+                            "the erasure ledger %s belongs to another installation. " WAY_ON, name);
+  return trilha_error_set(err, TRILHA_USAGE, "ERASURE_LEDGER_MISSING", "the erasure ledger %s is missing. " WAY_ON,
+                          name);
+}
+
+static trilha_status count_erased(void *user, const trilha_text *columns, trilha_error *err) {
+  int64_t *erased = user;
+  for (size_t i = 0; columns[0].data == NULL && i < columns[1].size; i++)
+    *erased = *erased * 10 + (columns[1].data[i] - '0');
+  return TRILHA_OK;
+}
+
+/* Once the ledger is applied, the key store has all its keys. More than those show that it is an old copy. */
+static trilha_status require_complete(trilha_erasures *list, trilha_error *err) {
+  int64_t erased = 0;
+  const trilha_subject_call call = {.query = TRILHA_KEYS_COUNT, .visit = count_erased, .user = &erased};
+  trilha_status status = list->keys->op->subjects(list->keys, &call, err);
+  if (status == TRILHA_OK) status = trilha_erasures_load(list, (trilha_ledger_mark){0}, err);
+  if (status != TRILHA_OK || erased <= (int64_t)trilha_erasures_size(list)) return status;
+  return trilha_error_set(
+      err, TRILHA_CONFLICT, "ERASURE_LEDGER_INCOMPLETE",
+      "the erasure ledger %s lacks erasures that the database has, so it may lack later ones too. " WAY_ON,
+      trilha_ledger_name(list->sealer));
+}
+
+/* --- applying all of it ------------------------------------------------------------------------------------ */
+
+trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int64_t *ret_count, trilha_error *err) {
+  TRILHA_ERASURES_SCOPED list = {0};
+  *ret_count = 0;
+  trilha_status status = trilha_erasures_open(&list, sealer, err);
+  if (status == TRILHA_OK && list.index.wrapped[0] == '\0' && sealer->ledger != NULL) {
+    status = trilha_ledger_recover_index(sealer, err);
+    if (status == TRILHA_OK) status = trilha_erasures_open(&list, sealer, err);
+  }
+  if (status != TRILHA_OK || list.index.wrapped[0] == '\0') return status;
+  status = trilha_ledger_need(sealer, err);
+  if (status == TRILHA_OK) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
+  if (status == TRILHA_OK) status = require_present(&list, err);
+  if (status == TRILHA_OK) status = examine_with_other_keys(&list, err);
+  if (status != TRILHA_OK) return status;
+  trilha_erasures_keep_pending(&list);
+  status = complete(&list, user, err);
+  if (status == TRILHA_OK) *ret_count = (int64_t)trilha_erasures_size(&list);
+  /* These commits also wait until a synchronous standby has what an earlier attempt did. */
+  if (status == TRILHA_OK) status = trilha_erasures_mark_applied(&list, err);
+  return status == TRILHA_OK ? require_complete(&list, err) : status;
+}
+
+static bool is_ledger_loss(const trilha_error *error) {
+  return strcmp(error->code, "ERASURE_LEDGER_MISSING") == 0 || strcmp(error->code, "ERASURE_LEDGER_FOREIGN") == 0 ||
+         strcmp(error->code, "ERASURE_LEDGER_INCOMPLETE") == 0;
+}
+
+/* Records that the restore in progress has passed the check of the ledger or, without `put`, reads whether it has. */
+static trilha_status checked_restore(trilha_store *log, bool put, bool *ret_checked, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED recorded = {0};
+  trilha_restore_state state = {0};
+  trilha_status status = log->op->restore->state((trilha_restore_target){.log = log}, &state, err);
+  const trilha_subject_call call = {.query = put ? TRILHA_STATE_PUT : TRILHA_STATE_GET,
+                                    .parameters = {TRILHA_TEXT(CHECKED_RESTORE), trilha_text_of(state.started_at)},
+                                    .parameter_count = put ? 2 : 1};
+  if (status == TRILHA_OK) status = trilha_seal_query_text(log, call, &recorded, err);
+  *ret_checked = recorded.size != 0 && strcmp(recorded.data, state.started_at) == 0;
+  return status;
+}
+
+trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, trilha_text user, trilha_text reason,
+                                    bool accept_loss, int64_t *count, trilha_error *err) {
+  const bool acknowledges = strcmp(step, "acknowledged") == 0, begins = strcmp(step, "started") == 0;
+  trilha_error own = {0};
+  int64_t applied = 0;
+  bool checked = acknowledges; /* the operator states that nothing was lost */
+  if (acknowledges && sealer->ledger == NULL) return TRILHA_OK;
+  trilha_status status = trilha_sealer_reapply(sealer, user, &applied, &own);
+  *count += applied;
+  if (status != TRILHA_OK && !is_ledger_loss(&own)) return trilha_error_copy(err, &own);
+  if (status != TRILHA_OK && accept_loss) {
+    status = trilha_ledger_audit(sealer, "trilha.ledger.loss-accepted", user, reason, 0, err);
+    if (status == TRILHA_OK && sealer->ledger != NULL && trilha_ledger_folder_exists(sealer->ledger))
+      status = trilha_sealer_rebuild_ledger(sealer, user, reason, &applied, err);
+  } else if (status != TRILHA_OK) {
+    status = begins || acknowledges ? TRILHA_OK : checked_restore(sealer->parts.log, false, &checked, err);
+    return status != TRILHA_OK || checked ? status : trilha_error_copy(err, &own);
+  }
+  return status == TRILHA_OK && begins ? checked_restore(sealer->parts.log, true, &checked, err) : status;
+}

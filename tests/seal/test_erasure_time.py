@@ -1,0 +1,264 @@
+# seal: an erasure is a subject and a time, whatever is restored or relayed; the ledger; erasing many subjects.
+import json
+
+from test_sealed import TOMBSTONE, Log, Scene, parsed, tap
+
+from scene import CORRELATION  # isort: skip
+from test_restore import BILLING, KIND  # isort: skip
+
+ERASED = ("apagado", {})
+WHY = ("--reason", "test")
+
+
+def person(who, text):
+    return {"who": who, "text": text}
+
+
+def whole(who, text):
+    return ("completo", person(who, text))
+
+
+class Site(Log):
+    """A log, and an outbox that is routed to it. All events have the tenant `acme`."""
+
+    def __init__(self, scene, **env):
+        super().__init__(scene, **env)
+        self.db.install("bus")
+        self.ledger = self.folder.path / "keys.erasures"
+        # What a process has whose keyring comes from a variable.
+        keys = [line for line in (self.folder.path / "keys").read_text().splitlines() if not line.startswith("#")]
+        self.no_ledger = {"TRILHA_KEYRING": "env:KEYS", "KEYS": keys[-1]}
+
+    def send(self, *payloads, tenant="acme", **more):
+        return self.publish(*payloads, fields={"tenant_id": tenant}, **more)
+
+    def enqueue(self, payload, occurred_at=None):
+        values = {"tenant_id": "acme", "aggregate_type": "case", "aggregate_key": "1", "message_type": "demand", "version": "1.0.0",
+                  "payload": json.dumps(payload), "origin": "app", "correlation_id": CORRELATION}
+        named = "" if occurred_at is None else f", occurred_at => '{occurred_at}'"
+        if KIND == "sqlite" and occurred_at is not None:
+            values["occurred_at"] = occurred_at
+        quoted = ", ".join(f"'{value}'" for value in values.values())
+        self.db.sql(f"INSERT INTO {{p}}outbox_enqueue ({', '.join(values)}) VALUES ({quoted})" if KIND == "sqlite"
+                    else f"SELECT {{p}}outbox_enqueue({quoted}{named})")
+
+    def relay(self, **more):
+        self.run("worker", "run", *BILLING, "--destination", "bus", "--bus", "--once", **more)
+        assert parsed(self.run("outbox", "lanes", *BILLING, "--json").out) == []
+
+    def forget(self, *words, **more):
+        return self.run("subject", "erase", "--tenant", "acme", "--yes", *WHY, *words, **more)
+
+    def restore(self, step, *words, **more):
+        return self.run("restore", step, *WHY, *words, **more)
+
+    def audited(self, action):
+        return self.db.number(f"SELECT count(*) FROM {{core}}audit_log WHERE action = '{action}'")
+
+    def wrapped_keys(self):
+        return {key for key, in self.db.sql(f"SELECT wrapped FROM {{core}}subject_key WHERE wrapped IS NOT NULL AND subject_id <> '{'0' * 32}'")}
+
+
+def test_a_restored_message_of_an_erased_person_arrives_erased_in_its_lanes_order():
+    with Scene() as scene:
+        site = Site(scene)
+        site.enqueue(person("ana", "before"), occurred_at="2099-01-01T00:00:00Z")
+        site.enqueue(person("bia", "other"))
+        unsealed = scene.backup("unsealed")  # it lacks even the key of subject ids
+        site.send(person("cid", "first"))
+        backup = scene.backup()
+        site.relay()
+        site.forget("ana")
+        for site.db, first in ((backup, [whole("cid", "first")]), (unsealed, [])):
+            assert "applied again: 1" in site.restore("begin").err
+            site.enqueue(person("ana", "after"), occurred_at="2001-01-01T00:00:00Z")
+            site.restore("finish")
+            site.relay(**site.no_ledger)
+            assert site.opened() == [*first, ERASED, whole("bia", "other"), whole("ana", "after")]
+        site.run("outbox", "resend", *BILLING, "--destination", "bus", "--since", "2000-01-01T00:00:00Z", "--yes", *WHY)
+        site.relay()
+        assert site.opened() == [ERASED, whole("bia", "other"), whole("ana", "after")]
+
+
+def test_each_erasure_covers_the_messages_that_wait_even_without_a_key():
+    with Scene() as scene:
+        site = Site(scene)
+        outbox = scene.database("producer")  # which the erasure does not know
+        outbox.install("bus")
+        for _ in range(2):
+            site.db = outbox
+            site.enqueue(person("ana", "waiting"))
+            site.db = scene.app
+            site.forget("ana", "--force")
+        site.run("worker", "run", *BILLING, "--store", outbox.url, "--log", site.db.url, "--destination", "bus", "--bus", "--once")
+        assert site.opened() == [ERASED, ERASED] and len(site.tombstones()) == 1 and site.keys()["live"] == 0
+        assert "--force" in site.forget("anna", status=1).err
+
+
+def test_after_restore_begin_a_publisher_without_a_ledger_gets_a_new_key():
+    with Scene() as scene:
+        site = Site(scene)
+        site.send(person("ana", "before"))
+        backup = scene.backup()
+        site.forget("ana")
+        site.db = backup
+        site.restore("begin")
+        assert site.wrapped_keys() == set()
+        site.send(person("ana", "after"), **site.no_ledger)
+        site.send(*(person(who, "batch") for who in ("ana", "bia")))
+        site.restore("finish")
+        assert site.opened() == [ERASED, whole("ana", "after"), whole("ana", "batch"), whole("bia", "batch")]
+        assert site.db.number("SELECT count(*) FROM {core}resealed_value") == 0
+
+
+def test_an_erasure_that_is_applied_late_destroys_only_what_came_before_it():
+    with Scene() as scene:
+        site = Site(scene)
+        site.send(person("ana", "before"))
+        site.enqueue(person("ana", "waiting"))
+        site.enqueue(person("bia", "waiting"))
+        snapshot, old_keys = scene.snapshot(), site.wrapped_keys()
+        site.relay()
+        site.folder.write("people", "ana\nbia\n")
+        site.forget("--list", "people")
+        site.db = snapshot
+        site.enqueue(person("bia", "after"))
+        site.relay(**site.no_ledger)
+        site.send(person("ana", "no ledger"), **site.no_ledger)
+        site.send(person("ana", "with ledger"))
+        expected = [ERASED, ERASED, ERASED, whole("bia", "after"), whole("ana", "no ledger"), whole("ana", "with ledger")]
+        assert site.opened() == expected
+        site.run("subject", "reapply", status=-9, TRILHA_FAULT="seal.reapply.before_reseal=kill")
+        assert site.opened() == expected and site.keys()["ledger_pending"] != 0
+        site.run("subject", "reapply")
+        site.env |= site.no_ledger
+        assert site.opened() == expected
+        assert not old_keys & (site.wrapped_keys() | {text for text, in site.db.sql("SELECT ciphertext FROM {core}resealed_value")})
+
+        events = parsed(site.run("events", "replay").out)
+        until = max(e["payload"]["apagado_ate"] for e in events if e["tipo"] == TOMBSTONE)
+        stored = [e["criado_em"] for e in events if e["tipo"] == "demand"]
+        assert stored[0][:-1] < until[:-1] < stored[3][:-1], "the tombstones come last, and their time separates the events"
+        site.forget("ana", TRILHA_KEYRING="file:keys")
+        assert site.opened() == [ERASED, ERASED, ERASED, whole("bia", "after"), ERASED, ERASED]
+
+
+def test_a_restore_stops_without_the_right_ledger_until_the_loss_is_accepted():
+    with Scene() as scene:
+        site = Site(scene)
+        site.send(person("ana", "before"), person("bia", "before"))
+        quiet = scene.backup("quiet")
+        empty = site.ledger.read_text()
+        site.forget("bia")
+        backup = scene.backup()
+        site.ledger.unlink()
+        site.db = backup
+        for step in ("begin", "finish"):
+            assert "ERASURE_LEDGER_MISSING" in site.restore(step, status=2).err
+        assert "--accept-ledger-loss" in site.restore("begin", status=2, **site.no_ledger).err
+        assert "ERASURE_LEDGER_MISSING" in site.forget("ana", status=2).err and not site.ledger.exists()
+        own = json.loads(empty)["of"]
+        for text, code, status in (("", "MISSING", 2), (empty, "INCOMPLETE", 1), (empty.replace(own, own[::-1]), "FOREIGN", 1)):
+            site.ledger.write_text(text)
+            assert f"ERASURE_LEDGER_{code}" in site.restore("begin", status=status).err
+        site.restore("begin", "--accept-ledger-loss")
+        site.restore("finish")
+        assert site.audited("trilha.ledger.loss-accepted") == 1 and site.keys()["ledger_state"] == "ok"
+
+        site.db = quiet
+        nowhere = {"TRILHA_ERASURE_LEDGER": "nowhere/ledger"}
+        site.run("subject", "reapply", status=2, **nowhere)
+        assert "folder of the erasure ledger" in site.run("doctor", status=1, **nowhere).out
+        site.ledger.write_text(empty)
+        site.restore("begin")  # an empty ledger is a ledger
+
+
+def test_the_ledger_is_rebuilt_from_the_database_and_that_of_0_2_0_is_read():
+    with Scene() as scene:
+        site = Site(scene)
+        site.send(person("ana", "before"), person("bia", "before"))
+        backup = scene.backup()
+        site.ledger.unlink()  # as release 0.2.0 leaves it until the first erasure
+        site.send(person("cid", "runs"))
+        site.run("doctor")
+        site.forget("ana")
+        entry = site.ledger.read_text().splitlines(True)[-1]
+        site.ledger.unlink()
+        assert "subject ledger --rebuild" in site.run("doctor", status=1).out
+        site.run("subject", "ledger", "--rebuild", *WHY)
+        assert site.ledger.read_text().splitlines(True)[1:] == [entry] and site.audited("trilha.ledger.rebuilt") == 1
+        site.run("doctor")
+        site.ledger.write_text(entry)
+        site.db = backup
+        site.restore("begin")
+        assert site.opened() == [ERASED, whole("bia", "before")]
+
+
+def test_the_ledger_can_live_in_a_database_of_its_own():
+    with Scene() as scene:
+        home = scene.database("ledger")
+        home.run("init")
+        site = Site(scene, TRILHA_ERASURE_LEDGER=home.url)
+        site.env |= site.no_ledger
+        site.send(person("ana", "before"), person("bia", "before"))
+        backup = scene.backup()
+        site.forget("ana")
+        assert home.number("SELECT count(*) FROM {core}erasure_ledger") == 2 and not site.ledger.exists()
+        assert "ERASURE_LEDGER_NOT_SEPARATE" in site.forget("bia", status=2, TRILHA_ERASURE_LEDGER=site.db.url).err
+        site.db = backup
+        assert site.opened() == [ERASED, whole("bia", "before")]
+        site.restore("begin")
+        assert len(site.wrapped_keys()) == 1 and len(site.tombstones()) == 1 and site.keys()["ledger_state"] == "ok"
+
+
+def test_a_key_database_that_is_restored_alone_keeps_its_erasures_and_shows_its_lost_keys():
+    with Scene() as scene:
+        keys, log = scene.app, scene.database("log")
+        keys.run("init")
+        scene.app = log
+        site = Site(scene, TRILHA_KEY_DATABASE=keys.url)
+        site.send(person("ana", "before"))
+        scene.app = keys
+        restored = scene.backup()
+        site.send(person("bia", "lost"))
+        site.forget("ana")
+        site.env["TRILHA_KEY_DATABASE"] = restored.url
+        assert "ERASURE_NOT_APPLIED" in site.send(person("ana", "after"), status=4).out
+        site.run("subject", "reapply")
+        assert "subject keys are lost" in site.run("doctor", status=1).out and site.keys()["events_without_key"] == 1
+        site.forget("bia", "--force")
+        site.send(person("ana", "after"))
+        assert site.opened() == [ERASED, ERASED, whole("ana", "after")] and site.keys()["events_without_key"] == 0
+
+
+def test_a_list_or_a_tenant_is_erased_at_once():
+    with Scene() as scene:
+        site = Site(scene)
+        people = [f"p{n}" for n in range(700)]
+        site.send(*(person(who, "x") for who in people))
+        site.send(person("p1", "stays"), tenant="other")
+        site.folder.write("people", "".join(f"{who}\r\n" for who in people[:600]) + "\np0\nstranger")
+        preview = json.loads(site.run("subject", "erase", "--tenant", "acme", "--list", "people", "--json", *WHY).out)
+        assert (preview["subjects"], preview["unknown"]) == (601, 1) and site.keys()["erased"] == 0
+        site.forget("--list", "people")
+        assert [state for state, _ in site.opened()] == 600 * ["apagado"] + 101 * ["completo"]
+        assert len(site.tombstones()) == site.audited("trilha.subject.erased") == 601
+        site.enqueue(person("unseen", "waiting"))
+        for words in (("p1", "--all"), ("--all", "--list", "people"), ()):
+            site.forget(*words, status=2)
+        site.run("subject", "erase", "--all", "--yes", *WHY, status=2)
+        assert json.loads(site.forget("--all", "--json").out)["subjects"] == 700
+        site.enqueue(person("unseen", "after"))
+        site.relay()
+        assert site.opened() == 700 * [ERASED] + [whole("p1", "stays"), ERASED, whole("unseen", "after")]
+
+        # Neither an erasure nor a publisher reads the part of the ledger that is applied.
+        lines = site.ledger.read_text().splitlines(True)
+        site.ledger.write_text("".join(line.replace("{", "!") for line in lines[:-1]) + lines[-1])
+        site.send(person("new", "x"))
+        site.forget("new")
+        assert site.opened()[-1] == ERASED
+
+
+if __name__ == "__main__":
+    tap.run(globals())
