@@ -211,6 +211,21 @@ def test_a_new_root_key_wraps_nothing_before_the_rotation():
         assert [payload["who"] for _, payload in log.opened()] == ["bia", "ana", "ana", "eva"]
 
 
+def test_a_staged_key_lets_processes_that_restart_in_turn_recognise_each_others_hashes():
+    with Scene() as scene:
+        log = Log(scene, schema(phone={"x-redacao": "hash"}))
+        keys, payload = log.folder.path / "keys", {"who": "ana", "phone": "555"}
+        for number, step in enumerate(("--stage", "--activate"), 1):
+            old, event = {"TRILHA_KEYRING": "env:OLD", "OLD": keys.read_text()}, {"event_id": str(uuid.uuid4())}
+            log.run("keyring", "add", "keys", "--kid", "two", step)
+            log.publish(payload, fields=event)
+            assert '"same"' in log.publish(payload, fields=event, **old).out
+            found = log.run("events", "list", "--type", "demand", "--where", "phone=555", "--reason", "test", "--json", **old).out
+            assert found.count('"h1:') == number
+        assert [payload["phone"][:7] for _, payload in log.replay()] == ["h1:one:", "h1:two:"]
+        assert "KEYRING_KID_UNKNOWN" in log.run("keyring", "add", "keys", "--kid", "tw", "--activate", status=1).err
+
+
 def test_sealing_goes_on_after_a_lost_keyring_is_abandoned():
     with Scene() as scene:
         log = Log(scene)

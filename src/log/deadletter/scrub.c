@@ -2,8 +2,10 @@
  *
  * An error text is written by whoever wrote the handler and may repeat any part of the payload. Whole values are seldom
  * repeated, words are: so the text is cut into words, and each word that the payload holds and its redacted copy does
- * not is masked. Words are runs of letters and digits of any script; case does not count. Short words without digits
- * ("na", "rua") say nothing about a person and stay.
+ * not is masked. Words are runs of letters and digits of any script; case and accents do not count. A number is also
+ * recognised without its punctuation and after a prefix. Short words without digits ("na", "rua") stay.
+ *
+ * This is a best effort: a handler can spell a value in ways that nobody can foresee.
  */
 #include <stdlib.h>
 
@@ -14,7 +16,7 @@
 #include "base/uuid.h"
 #include "deadletter/deadletter.h"
 
-enum { WORD_LEAST = 4, DIGITS_LEAST = 3 };
+enum { WORD_LEAST = 4, DIGITS_LEAST = 3, NUMBER_LEAST = 6, NUMBER_MOST = 40 };
 static const char mask[] = "[…]";
 static const char replacement[] = "\xEF\xBF\xBD";
 
@@ -61,13 +63,26 @@ static bool is_telling(trilha_text word) {
   return characters >= WORD_LEAST || digits >= DIGITS_LEAST;
 }
 
+/* In lower case and without its accents; 0 for an accent on its own. */
+static uint32_t base_letter(uint32_t c) {
+  utf8proc_int32_t parts[8] = {0};
+  int boundary = 0;
+  if (c < 0x80) return c >= 'A' && c <= 'Z' ? c | 0x20 : c;
+  const utf8proc_ssize_t count = utf8proc_decompose_char(utf8proc_tolower((utf8proc_int32_t)c), parts, 8,
+                                                         UTF8PROC_DECOMPOSE | UTF8PROC_STRIPMARK, &boundary);
+  return count == 0 ? 0 : count == 1 ? (uint32_t)parts[0] : c;
+}
+
 static uint64_t hash_word(const trilha_masked_words *words, trilha_text word) {
   uint64_t hash = words->seed;
   for (size_t at = 0; at < word.size;) {
     uint32_t folded[64];
     size_t n = 0;
-    for (; n < sizeof folded / sizeof folded[0] && at < word.size; n++)
-      folded[n] = (uint32_t)utf8proc_tolower((utf8proc_int32_t)trilha_utf8_next(word.data, word.size, &at));
+    while (n < sizeof folded / sizeof folded[0] && at < word.size) {
+      const uint32_t c = base_letter(trilha_utf8_next(word.data, word.size, &at));
+      if (c != 0) folded[n++] = c;
+    }
+    if (n == 0) break;
     hash = trilha_hash_bytes(folded, n * sizeof folded[0], hash);
   }
   return hash == 0 ? 1 : hash;
@@ -108,6 +123,24 @@ static bool add(trilha_masked_words *words, uint64_t hash) {
   return true;
 }
 
+/* The digits of a value that has no letters, such as a formatted taxpayer or phone number; otherwise empty. */
+static trilha_text digits_of(trilha_text value, char digits[NUMBER_MOST]) {
+  size_t count = 0;
+  for (size_t i = 0; i < value.size; i++) {
+    const unsigned char c = (unsigned char)value.data[i];
+    const bool digit = c >= '0' && c <= '9';
+    if (digit ? count == NUMBER_MOST : c >= 0x80 || is_word_character(c)) return (trilha_text){0};
+    if (digit) digits[count++] = (char)c;
+  }
+  return (trilha_text){digits, count < NUMBER_LEAST ? 0 : count};
+}
+
+static bool add_word(trilha_masked_words *words, trilha_text word, const trilha_masked_words *allowed) {
+  if (!is_telling(word)) return true;
+  const uint64_t hash = hash_word(words, word);
+  return (allowed != NULL && contains(allowed, hash)) || add(words, hash);
+}
+
 /* Adds the telling words of every name, string and number of the document, except those in `allowed` (may be NULL). */
 static bool add_document(trilha_masked_words *words, const trilha_json_document *document,
                          const trilha_masked_words *allowed) {
@@ -116,12 +149,10 @@ static bool add_document(trilha_masked_words *words, const trilha_json_document 
     if (v->type != TRILHA_JSON_STRING && v->type != TRILHA_JSON_NUMBER) continue;
     size_t at = 0;
     trilha_text word;
-    while (next_word(trilha_json_text(v), &at, &word)) {
-      if (!is_telling(word)) continue;
-      uint64_t hash = hash_word(words, word);
-      if (allowed != NULL && contains(allowed, hash)) continue;
-      if (!add(words, hash)) return false;
-    }
+    char digits[NUMBER_MOST];
+    while (next_word(trilha_json_text(v), &at, &word))
+      if (!add_word(words, word, allowed)) return false;
+    if (!add_word(words, digits_of(trilha_json_text(v), digits), allowed)) return false;
   }
   return true;
 }
@@ -186,9 +217,19 @@ static void clean(trilha_buffer *out, trilha_text text, size_t max) {
   }
 }
 
-static bool is_masked(const trilha_masked_words *words, trilha_text word) {
+/* `escaped`: a backslash comes before the word, so its first letter may be that of an escape such as \n. */
+static bool is_masked(const trilha_masked_words *words, trilha_text word, bool escaped) {
   if (words == NULL || !is_telling(word)) return false;
-  return words->everything || contains(words, hash_word(words, word));
+  if (words->everything || contains(words, hash_word(words, word))) return true;
+  if (escaped && strchr("nrt", word.data[0]) != NULL &&
+      contains(words, hash_word(words, (trilha_text){word.data + 1, word.size - 1})))
+    return true;
+  for (size_t size = 1; size < word.size && size <= NUMBER_MOST; size++) {
+    const trilha_text end = {word.data + word.size - size, size};
+    if (end.data[0] < '0' || end.data[0] > '9') break;
+    if (size >= NUMBER_LEAST && contains(words, hash_word(words, end))) return true;
+  }
+  return false;
 }
 
 void trilha_scrub(trilha_buffer *out, trilha_text text, const trilha_masked_words *words, size_t max) {
@@ -203,7 +244,7 @@ void trilha_scrub(trilha_buffer *out, trilha_text text, const trilha_masked_word
     trilha_text word;
     if (!next_word(left, &at, &word)) word = (trilha_text){left.data + left.size, 0};
     trilha_buffer_append(out, left.data + before, (size_t)(word.data - (left.data + before)));
-    if (is_masked(words, word))
+    if (is_masked(words, word, word.data != left.data && word.data[-1] == '\\'))
       trilha_buffer_add_string(out, mask);
     else
       trilha_buffer_add_text(out, word);

@@ -44,12 +44,7 @@ static trilha_status open_locked(const char *path, int *ret_fd, trilha_error *er
                           path);
 }
 
-/* The whole new content: what was there, its last line ended, and the new key. */
-static trilha_status new_content(int fd, const char *path, trilha_text kid, trilha_buffer *content, trilha_error *err) {
-  trilha_status status = trilha_keyring_check_mode(fd, path, err);
-  if (status == TRILHA_OK) status = trilha_keyring_read_fd(fd, path, content, err);
-  if (status != TRILHA_OK) return status;
-  if (content->size != 0 && content->data[content->size - 1] != '\n') trilha_buffer_add_char(content, '\n');
+static trilha_status append_key(trilha_buffer *content, trilha_text kid, trilha_error *err) {
   unsigned char root[TRILHA_ROOT_KEY_SIZE_MIN];
   if (!trilha_random_bytes(root, sizeof root))
     return trilha_error_set(err, TRILHA_IO, "RANDOM_FAILED", "the system's random source failed");
@@ -61,8 +56,51 @@ static trilha_status new_content(int fd, const char *path, trilha_text kid, tril
   trilha_buffer_add_char(content, '\n');
   explicit_bzero(root, sizeof root);
   explicit_bzero(encoded, sizeof encoded);
-  status = trilha_buffer_check(content, err);
+  return trilha_buffer_check(content, err);
+}
+
+static void reverse(char *from, char *to) {
+  while (from < --to) {
+    const char c = *from;
+    *from++ = *to;
+    *to = c;
+  }
+}
+
+/* Swaps [from, middle) with the rest in place, because a copy would leave key material behind. */
+static void swap_parts(trilha_buffer *content, size_t from, size_t middle) {
+  reverse(content->data + from, content->data + middle);
+  reverse(content->data + middle, content->data + content->size);
+  reverse(content->data + from, content->data + content->size);
+}
+
+static trilha_status move_last(trilha_buffer *content, trilha_text kid, const char *path, trilha_error *err) {
+  for (size_t at = 0, end = 0; at < content->size; at = end) {
+    const char *line = content->data + at;
+    while (*line == ' ' || *line == '\t') line++;
+    end = (size_t)((const char *)memchr(content->data + at, '\n', content->size - at) - content->data) + 1;
+    if (line + kid.size >= content->data + end || memcmp(line, kid.data, kid.size) != 0 || line[kid.size] != ':') continue;
+    swap_parts(content, at, end);
+    return TRILHA_OK;
+  }
+  return trilha_error_set(err, TRILHA_NOT_FOUND, "KEYRING_KID_UNKNOWN",
+                          "keyring %s has no key '%.*s': name a key that `trilha keyring list` shows", path,
+                          (int)kid.size, kid.data);
+}
+
+/* The whole new content: what was there, its last line ended, and the step applied. */
+static trilha_status new_content(int fd, const char *path, trilha_text kid, trilha_keyring_step step,
+                                 trilha_buffer *content, trilha_error *err) {
+  trilha_status status = trilha_keyring_check_mode(fd, path, err);
+  if (status == TRILHA_OK) status = trilha_keyring_read_fd(fd, path, content, err);
   if (status != TRILHA_OK) return status;
+  if (content->size != 0 && content->data[content->size - 1] != '\n') trilha_buffer_add_char(content, '\n');
+  const size_t old_size = content->size;
+  status = trilha_buffer_check(content, err);
+  if (status == TRILHA_OK)
+    status = step == TRILHA_KEY_ACTIVATE ? move_last(content, kid, path, err) : append_key(content, kid, err);
+  if (status != TRILHA_OK) return status;
+  if (step == TRILHA_KEY_STAGE) swap_parts(content, 0, old_size);
   /* Also finds a kid that is there already, and refuses to extend a broken file. */
   trilha_keyring *check = calloc(1, sizeof *check);
   if (check == NULL) return trilha_error_no_memory(err);
@@ -133,29 +171,27 @@ static trilha_status check_arguments(trilha_text path, trilha_text kid, trilha_b
   return trilha_buffer_check(terminated, err);
 }
 
-trilha_status trilha_keyring_add_check(trilha_text path, trilha_text kid, trilha_error *err) {
+trilha_status trilha_keyring_change(trilha_text path, trilha_text kid, trilha_keyring_step step, bool dry_run,
+                                    trilha_error *err) {
   TRILHA_BUFFER_SCOPED terminated = {0};
+  int fd = -1;
   trilha_status status = check_arguments(path, kid, &terminated, err);
   if (status != TRILHA_OK) return status;
-  int fd = open(terminated.data, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NOFOLLOW);
-  if (fd < 0) return errno == ENOENT ? TRILHA_OK : io_error(err, "open", terminated.data);
+  if (step != TRILHA_KEY_ADD && access(terminated.data, F_OK) != 0 && errno == ENOENT)
+    return trilha_error_set(err, TRILHA_NOT_FOUND, "KEYRING_NOT_FOUND", "there is no keyring %s", terminated.data);
+  if (!dry_run)
+    status = open_locked(terminated.data, &fd, err);
+  else if ((fd = open(terminated.data, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NOFOLLOW)) < 0)
+    return errno == ENOENT ? TRILHA_OK : io_error(err, "open", terminated.data);
+  if (status != TRILHA_OK) return status;
   trilha_buffer content = {0};
-  status = new_content(fd, terminated.data, kid, &content, err); /* it only lacks the writing */
+  status = new_content(fd, terminated.data, kid, step, &content, err);
+  if (status == TRILHA_OK && !dry_run) status = replace(terminated.data, fd, trilha_buffer_text(&content), err);
   trilha_keyring_wipe(&content);
   close(fd);
   return status;
 }
 
 trilha_status trilha_keyring_add(trilha_text path, trilha_text kid, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED terminated = {0};
-  int fd = -1;
-  trilha_status status = check_arguments(path, kid, &terminated, err);
-  if (status == TRILHA_OK) status = open_locked(terminated.data, &fd, err);
-  if (status != TRILHA_OK) return status;
-  trilha_buffer content = {0};
-  status = new_content(fd, terminated.data, kid, &content, err);
-  if (status == TRILHA_OK) status = replace(terminated.data, fd, trilha_buffer_text(&content), err);
-  trilha_keyring_wipe(&content);
-  close(fd);
-  return status;
+  return trilha_keyring_change(path, kid, TRILHA_KEY_ADD, false, err);
 }

@@ -29,8 +29,10 @@ static int trilha_cli_run_keyring_add(trilha_cli *cli, const trilha_cli_args *ar
   kid_of_today(today);
   if (kid == NULL) kid = today;
   bool dry = cli->dry_run;
-  trilha_status status = dry ? trilha_keyring_add_check(trilha_text_of(path), trilha_text_of(kid), &error)
-                             : trilha_keyring_add(trilha_text_of(path), trilha_text_of(kid), &error);
+  const bool stage = trilha_cli_has(args, "stage"), activate = trilha_cli_has(args, "activate");
+  if (stage && activate) return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "stage", "activate");
+  const trilha_keyring_step step = activate ? TRILHA_KEY_ACTIVATE : stage ? TRILHA_KEY_STAGE : TRILHA_KEY_ADD;
+  trilha_status status = trilha_keyring_change(trilha_text_of(path), trilha_text_of(kid), step, dry, &error);
   if (status != TRILHA_OK) return trilha_cli_fail(cli, &error);
   if (cli->json) {
     trilha_cli_puts(&cli->out, "{");
@@ -39,8 +41,15 @@ static int trilha_cli_run_keyring_add(trilha_cli *cli, const trilha_cli_args *ar
     trilha_cli_puts(&cli->out, dry ? ",\"dry_run\":true}\n" : "}\n");
     return TRILHA_EXIT_OK;
   }
-  if (dry)
+  if (activate && dry)
+    trilha_cli_tell(cli, "would make %s the newest key of %s", "tornaria %s a chave mais nova de %s", kid, path);
+  else if (activate)
+    trilha_cli_tell(cli, "%s is now the newest key of %s", "%s agora é a chave mais nova de %s", kid, path);
+  else if (dry)
     trilha_cli_tell(cli, SAY_KEY_WOULD_ADD, kid, path);
+  else if (stage)
+    trilha_cli_tell(cli, "staged the key %s in %s; restart every process, then repeat with --activate",
+                    "chave %s preparada em %s; reinicie todos os processos e repita com --activate", kid, path);
   else
     trilha_cli_tell(cli, SAY_KEY_ADDED, kid, path);
   trilha_cli_puts(&cli->out, "\n");
@@ -105,6 +114,10 @@ static const trilha_cli_option keyring_add_options[] = {
      "NAME",
      {"the key's name, 1-16 of a-z, 0-9 and -; default: k and today's date",
       "nome da chave, 1-16 de a-z, 0-9 e -; padrão: k e a data de hoje"}},
+    {"stage", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"add the key as the oldest: it is recognised, and not used yet", "acrescentar a chave como a mais antiga: é reconhecida, mas ainda não usada"}},
+    {"activate", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"add nothing; make the staged key the newest", "não acrescentar nada; tornar a chave preparada a mais nova"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
