@@ -240,6 +240,26 @@ test('a consumer with a backlog stops before a pool closes in onModuleDestroy', 
   assert.equal((await other.listConsumers('billing'))[0].last_sequence, BigInt(handled));
 });
 
+test('a start that fails leaves dead letters for the subscribers that were waiting for it', async (t) => {
+  @Injectable()
+  class Broken {
+    constructor(private readonly bus: EventBusService) {}
+    @Subscribe('a', 'live')
+    handle() {}
+    async onModuleInit() {
+      await publish(this.bus, 'a', 1);
+      await this.bus.waitForDeliveries(0);
+    }
+  }
+  const { AppModule, store, warnings } = await moduleOf({ providers: [Broken] });
+  const app = await NestFactory.create(AppModule, QUIET);
+  await assert.rejects(app.init(), { code: 'DELIVERIES_UNFINISHED' });
+  await app.close();
+  assert.equal(warnings('handler.not_started').length, 1);
+  const [dead] = await (await freshBus(t, { store })).bus.getPendingDeadLetters('live');
+  assert.equal(dead.mensagem_erro, 'the application closed before it had started');
+});
+
 test('declarations that cannot work stop the start', async (t) => {
   function providerOf(...decorators: MethodDecorator[]) {
     return decorators.map((decorator) => {

@@ -76,6 +76,7 @@ export class DeclaredHandlers {
   readonly #modules: ModulesContainer;
   /** Until the application has started. Subscribers' deliveries wait for it. */
   #starting: Promise<void> | undefined;
+  #hasValues = false;
   #started!: () => void;
   #failed!: (error: Error) => void;
 
@@ -90,7 +91,17 @@ export class DeclaredHandlers {
 
   /** Call it when all providers exist. */
   addValues(): void {
-    this.#add(handlersOfValues(this.#modules));
+    if (!this.#hasValues) this.#add(handlersOfValues(this.#modules));
+    this.#hasValues = true;
+  }
+
+  /** Whether a consumer or subscriber is declared. */
+  get receiveEvents(): boolean {
+    return this.all.some(({ declaration }) => declaration.kind !== 'outbox');
+  }
+
+  get waiting(): boolean {
+    return this.#starting !== undefined && this.receiveEvents;
   }
 
   #add(found: DeclaredHandler[]): void {
@@ -111,6 +122,7 @@ export class DeclaredHandlers {
 
   /** Lets the subscribers run, and returns the consumers to start. */
   start(): ConsumerOptions[] {
+    if (this.#starting === undefined) return []; // a hybrid application can run the hooks twice
     const consumers = consumersOf(ofKind('consumer', this.all));
     this.#warnOfMistakes();
     this.#started();

@@ -79,6 +79,14 @@ export class EventBusService
     };
   }
 
+  override async waitForDeliveries(timeoutMs?: number): Promise<void> {
+    if (this.declared.waiting) {
+      const message = "waitForDeliveries() was called before the application had started, and decorated handlers run only after that: call the testing module's init() first";
+      this.session.warnOnce('handler.not_started', message);
+    }
+    await super.waitForDeliveries(timeoutMs);
+  }
+
   /** Every onModuleInit() has run, so each colony's types are known. */
   onApplicationBootstrap(): Promise<void> {
     return this.startKafka();

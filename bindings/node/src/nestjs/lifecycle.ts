@@ -49,7 +49,7 @@ export class EventBusFirstModule extends OutermostModule implements OnModuleInit
   onModuleInit(): void {
     const { buses } = this;
     for (const bus of buses) bus.declared.addValues();
-    if (buses.length > 1 && buses[0].declared.all.some(({ declaration }) => declaration.kind !== 'outbox'))
+    if (buses.length > 1 && buses[0].declared.receiveEvents)
       throw invalidArgument('@Consume() and @Subscribe() need one bus: import EventBusModule.forRoot() only once');
   }
 }
