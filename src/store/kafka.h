@@ -11,26 +11,90 @@ typedef struct trilha_kafka_partition {
   int64_t number;
 } trilha_kafka_partition;
 
-/* What its previous holder left. */
-typedef struct trilha_kafka_claimed {
+/* A record that a position has passed. */
+typedef struct trilha_kafka_anchor {
+  int64_t offset; /* -1: none */
+  int64_t hash;   /* 0: no record is at that offset */
+} trilha_kafka_anchor;
+
+typedef struct trilha_kafka_anchors {
+  trilha_kafka_anchor checked; /* the newest one that the broker was seen to still have */
+  int64_t checked_end;         /* the partition's end at that check */
+  trilha_kafka_anchor last;
+} trilha_kafka_anchors;
+
+enum { TRILHA_KAFKA_CLUSTER_SIZE = 128 };
+
+/* A position as it is stored. */
+typedef struct trilha_kafka_state {
   int64_t next_offset; /* -1: none */
-  int64_t attempt;     /* recorded for the record at next_offset; 0: none */
-  int64_t token;       /* 0: nobody held it */
+  int64_t end_offset;
+  int64_t attempt;      /* recorded for the record at next_offset; 0: none */
+  int64_t token;        /* 0: nobody held it */
+  int64_t moved_from;   /* next_offset before an operator's move that no member has seen; -1: there is none */
+  int64_t replay_until; /* records below it are delivered even if they were before */
+  int64_t updated_us;
+  trilha_kafka_anchors anchors;
   bool unreleased, in_kafka;
-} trilha_kafka_claimed;
+  bool offset_lost;                        /* it was stopped with KAFKA_OFFSET_LOST */
+  char cluster[TRILHA_KAFKA_CLUSTER_SIZE]; /* empty: unknown */
+} trilha_kafka_state;
+
+/* What a member watches while it holds a partition, or waits for one. */
+typedef struct trilha_kafka_hold {
+  trilha_kafka_partition partition;
+  int64_t next_offset, token;
+  bool moved;              /* by an operator */
+  trilha_text busy_member; /* its holder, if that is alive and in a long handler call; else absent */
+} trilha_kafka_hold;
+typedef void (*trilha_kafka_hold_visit)(void *user, const trilha_kafka_hold *hold);
+
+typedef struct trilha_kafka_ids {
+  const unsigned char (*ids)[16];
+  const int64_t *sequences; /* of a forwarded event, its number in the publisher's log; else 0 */
+  size_t count;
+} trilha_kafka_ids;
 
 typedef struct trilha_kafka_move {
   trilha_kafka_partition partition;
   int64_t token;
-  int64_t next_offset; /* -1: only wait for open transactions, and add 1 to the token so that no late one commits */
+  int64_t from_offset; /* was stored before; a store that is behind it has lost writes, and refuses the move */
+  int64_t next_offset;
   int64_t end_offset;
   int64_t record_us; /* when the last record that was read was written; 0: unknown */
   int64_t attempt;   /* about to begin on the record at next_offset; 0: none */
-  bool in_kafka;     /* Kafka has had a committed offset of this partition */
+  trilha_kafka_anchors anchors;
+  bool in_kafka; /* Kafka has had a committed offset of this partition */
   bool release;
-  const unsigned char (*handled)[16];
-  size_t handled_count;
+  bool unflushed; /* commit without waiting for fsync or a standby */
+  trilha_kafka_ids handled;
 } trilha_kafka_move;
+
+/* A consumer's types in one topic. */
+typedef struct trilha_kafka_types {
+  const trilha_text *names;
+  int64_t *offsets; /* in one partition, the offset from which each is due */
+  size_t count;
+} trilha_kafka_types;
+
+typedef struct trilha_kafka_seeds {
+  trilha_kafka_partition topic;
+  trilha_text group_mark;   /* from the name of a member's lease */
+  trilha_kafka_types types; /* without offsets */
+  /* For each partition, where a new group begins, and where a new type of an existing group does. */
+  const int64_t *group_offsets, *type_offsets;
+  size_t partitions;
+} trilha_kafka_seeds;
+
+/* How a new holder starts. Other types than its own wait at the position that it found. */
+typedef struct trilha_kafka_start_at {
+  const trilha_kafka_move *at;
+  trilha_kafka_types types;
+  int64_t reset; /* replaces the offsets of the other types; -1: they stay */
+  int64_t replay_until, lost_records;
+  trilha_text cluster;
+  trilha_text problem; /* absent: none */
+} trilha_kafka_start_at;
 
 typedef struct trilha_kafka_position {
   trilha_kafka_partition partition;
@@ -45,20 +109,33 @@ typedef trilha_status (*trilha_kafka_position_visit)(void *user, const trilha_ka
 
 /* Each call waits for at most the store's lock timeout. */
 typedef struct trilha_kafka_operations {
-  /* Gives the group one position for each partition of the topic, unless it has any. */
-  trilha_status (*seed)(trilha_store *store, const trilha_kafka_partition *topic, const int64_t *offsets, size_t count,
-                        trilha_error *err);
-  /* From now on the position's token is the larger of `token` and the previous one plus 1. `member` is the grupo of the
-   * holder's lease. */
+  /* Gives the group the positions and types that it lacks. *ret_fresh: it had no position in the topic. */
+  trilha_status (*seed)(trilha_store *store, const trilha_kafka_seeds *seeds, bool *ret_fresh, trilha_error *err);
+  /* Returns what the previous holder left. From now on the position's token is the larger of `token` and the previous
+   * one plus 1. `member` is the grupo of the holder's lease. */
   trilha_status (*claim)(trilha_store *store, const trilha_kafka_partition *partition, int64_t token,
-                         trilha_text member, trilha_kafka_claimed *ret_claimed, trilha_error *err);
-  /* Moves the position and records the ids in one transaction. CONFLICT (LEASE_LOST): another token has claimed it. */
-  trilha_status (*advance)(trilha_store *store, const trilha_kafka_move *move, int64_t *ret_next_offset,
-                           trilha_error *err);
-  /* The same in the caller's open transaction (PGconn * or sqlite3 *). Also refused if an id is recorded already. */
+                         trilha_text member, trilha_kafka_state *ret_state, trilha_error *err);
+  /* Fills types->offsets, with 0 for a type that the partition has never had. */
+  trilha_status (*type_offsets)(trilha_store *store, const trilha_kafka_partition *partition,
+                                const trilha_kafka_types *types, trilha_error *err);
+  /* This and the next three return CONFLICT (LEASE_LOST) if another token has claimed the position. */
+  trilha_status (*start)(trilha_store *store, const trilha_kafka_start_at *start, trilha_error *err);
+  /* Moves the position and records the ids in one transaction. */
+  trilha_status (*advance)(trilha_store *store, const trilha_kafka_move *move, trilha_error *err);
+  /* The same in the caller's open transaction (PGconn * or sqlite3 *). Also refused if the events were handled. */
   trilha_status (*advance_in)(trilha_store *store, void *connection, const trilha_kafka_move *move, trilha_error *err);
-  /* For each of the distinct ids, whether the colony has handled it or has a dead letter for it. */
-  trilha_status (*seen)(trilha_store *store, trilha_text colonia, const unsigned char (*ids)[16], size_t count,
+  /* Waits for open transactions, and adds 1 to the token so that no late one commits. */
+  trilha_status (*fence)(trilha_store *store, const trilha_kafka_partition *partition, int64_t token,
+                         int64_t *ret_next_offset, trilha_error *err);
+  /* Visits the partition or, without a topic, all of the group's. The visitor must not call the store. */
+  trilha_status (*holds)(trilha_store *store, const trilha_kafka_partition *partition, trilha_kafka_hold_visit visit,
+                         void *user, trilha_error *err);
+  /* Notes a problem at each of the group's positions that has none, until its next start. */
+  trilha_status (*note_problem)(trilha_store *store, const trilha_kafka_partition *group, trilha_text code,
+                                trilha_error *err);
+  /* For each of the distinct ids, whether the group has handled it. A dead letter counts if the colony has no other
+   * group. */
+  trilha_status (*seen)(trilha_store *store, const trilha_kafka_partition *group, const trilha_kafka_ids *ids,
                         bool *ret_seen, trilha_error *err);
   trilha_status (*set_aside)(trilha_store *store, const trilha_kafka_set_aside *record, trilha_error *err);
   trilha_status (*set_aside_list)(trilha_store *store, trilha_text colonia, int64_t limit,

@@ -3,10 +3,12 @@
 `feeds.py TRILHA KAFKA_MEMBER` runs the first two, which need no broker; test_kafka.py runs the third."""
 import contextlib
 import itertools
+import json
 import sys
 
-from cluster import SCHEMA, TYPE, Service, Topic, tap, until
+from cluster import SCHEMA, TYPE, Service, Topic, consume, tap, until
 
+PAID = "pedido.pago"
 OUTCOMES = "SELECT CAST(e.payload AS text), d.status, d.mensagem_erro FROM core.dead_letter_queue d JOIN core.event_log e USING (event_id)"
 
 
@@ -62,9 +64,62 @@ def a_time_limit_makes_a_dead_letter(feed):
         assert "HANDLER_TIMED_OUT" in open_letters(s)["HANG"]
 
 
+@contextlib.contextmanager
+def two_types(feed, postgres):
+    """Yields a service, and a function that publishes one order of each type."""
+    settings = Topic(2).settings(consume={"deduplicate_s": 0}, forward={"types": [TYPE, PAID]}) if feed == "kafka" else None
+    with Service(settings, postgres, SCHEMA) as s:
+        s.write("paid.json", json.dumps({"tipo": PAID, "versao": "1.0.0", "schema": SCHEMA}))
+        s.ok("registry", "apply", "paid.json")
+
+        def publish(number):
+            s.publish([f"created{number}"], first=2 * number)
+            s.publish([f"paid{number}"], first=2 * number + 1, tipo=PAID)
+            if feed == "kafka":
+                s.ok("kafka", "forward", "--once")
+        yield s, publish
+
+
+def a_type_is_added_from_the_start_and_waits_while_it_is_dropped(feed):
+    for postgres in (False, True):
+        with two_types(feed, postgres) as (s, publish):
+            both = ("--type", PAID)
+            for number, (types, expected) in enumerate((((), ["created0"]), (both, ["created1", "paid0", "paid1"]), ((), ["created2"]),
+                                                        (both, ["created3", "paid2", "paid3"]))):
+                before = len(s.orders())
+                publish(number)
+                s.ok(*consume("--from", "start", "--once", *types))
+                assert sorted(s.orders()[before:]) == expected, s.orders()
+
+
+def a_rolling_deploy_adds_a_type_from_now_and_its_rollback_loses_none(feed):
+    with two_types(feed, True) as (s, publish):
+        def wait_for(*orders):
+            until(lambda: set(orders) <= set(s.orders()), s.log)
+        publish(0)
+        old = s.spawn(*consume("--from", "start", "--lease", "3"))
+        wait_for("created0")
+        new = s.spawn(*consume("--type", PAID, "--lease", "3"))
+        until(lambda: "standing_by" in s.log(), s.log)
+        s.stop(old)
+        until(lambda: any(row["holder"] and PAID in str(row) for row in s.rows("guarantees")), s.log)
+        until(lambda: feed == "kafka" or PAID in str(s.rows("consumers", "list")), s.log)
+        publish(1)
+        wait_for("created1", "paid1")
+        old = s.spawn(*consume("--lease", "3"))
+        s.stop(new)
+        publish(2)
+        wait_for("created2")
+        s.stop(old)
+        s.ok(*consume("--type", PAID, "--once"))
+        assert sorted(s.orders()) == ["created0", "created1", "created2", "paid1", "paid2"]
+
+
 def cases(*feeds):
     checks = (the_transaction_decides, a_running_call_is_shown, a_time_limit_makes_a_dead_letter)
-    return {f"test_{check.__name__}_on_{feed}": lambda check=check, feed=feed: check(feed) for feed in feeds for check in checks}
+    of_positions = (a_type_is_added_from_the_start_and_waits_while_it_is_dropped, a_rolling_deploy_adds_a_type_from_now_and_its_rollback_loses_none)
+    return {f"test_{check.__name__}_on_{feed}": lambda check=check, feed=feed: check(feed)
+            for feed in feeds for check in checks + (() if feed == "reprocess" else of_positions)}
 
 
 if __name__ == "__main__":

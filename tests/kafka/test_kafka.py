@@ -15,6 +15,7 @@ from cluster import cluster, tap
 GROUPS = {
     "sending": ["sending", "demonstration"],
     "receiving": ["receiving"],
+    "positions": ["positions"],
     "feeds": ["feeds", "sealing"],
     "operating": ["operating"],
     "tokens": ["tokens", "foreign"],

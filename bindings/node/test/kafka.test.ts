@@ -100,3 +100,18 @@ test('outside NestJS subscriptions start by themselves, and other colonies stay 
   await until(() => states.size === 2);
   assert.deepEqual(Object.fromEntries(states), { 'D-6': 'redigido', local: 'completo' });
 });
+
+test('a subscription and a consumer of one colony each get every event', async (t) => {
+  const { bus } = await freshBus(t, { kafka: { ...consuming('D-7'), forward: { types: ['a'] } } });
+  const consumed: unknown[] = [];
+  const subscribed: unknown[] = [];
+  bus.inscrever('a', 'D-7', async (event) => {
+    await until(() => consumed.length === 5);
+    subscribed.push(event.payload.n);
+  });
+  await bus.consume({ colonia: 'D-7', tipos: ['a'], handler: (event) => void consumed.push(event.payload.n) });
+  await settled(bus);
+  for (let n = 0; n < 5; n++) await publish(bus, 'a', n);
+  await until(() => subscribed.length === 5);
+  assert.deepEqual(subscribed.sort(), consumed.sort());
+});

@@ -3,6 +3,7 @@
 
 #include "postgres_kafka_queries.h"
 #include "store/postgres/delivery.h"
+#include "store/restore.h"
 
 static trilha_deadline soon(trilha_store *store) {
   return trilha_deadline_in_ms(trilha_pg_of(store)->lock_timeout_ms);
@@ -35,79 +36,182 @@ static void begin_with_topic(trilha_pg_parameters *p, const trilha_kafka_partiti
   trilha_pg_add_text(p, partition->topic);
 }
 
-static void add_ids(trilha_pg_parameters *p, const unsigned char (*ids)[16], size_t count) {
-  trilha_pg_array_begin(p, TRILHA_PG_UUID, count);
-  for (size_t i = 0; i < count; i++) trilha_pg_element_uuid(p, ids[i]);
+static void begin_with_partition(trilha_pg_parameters *p, const trilha_kafka_partition *partition) {
+  begin_with_topic(p, partition);
+  trilha_pg_add_i64(p, partition->number);
+}
+
+static void add_numbers(trilha_pg_parameters *p, const int64_t *numbers, size_t count) {
+  trilha_pg_array_begin(p, TRILHA_PG_INT8, count);
+  for (size_t i = 0; i < count; i++) trilha_pg_element_i64(p, numbers[i]);
   trilha_pg_array_end(p);
 }
 
-static trilha_status seed(trilha_store *store, const trilha_kafka_partition *topic, const int64_t *offsets,
-                          size_t count, trilha_error *err) {
+static void add_ids(trilha_pg_parameters *p, const trilha_kafka_ids *list) {
+  trilha_pg_array_begin(p, TRILHA_PG_UUID, list->count);
+  for (size_t i = 0; i < list->count; i++) trilha_pg_element_uuid(p, list->ids[i]);
+  trilha_pg_array_end(p);
+  add_numbers(p, list->sequences, list->count);
+}
+
+static void add_type_names(trilha_pg_parameters *p, const trilha_kafka_types *types) {
+  trilha_pg_array_begin(p, TRILHA_PG_TEXT, types->count);
+  for (size_t i = 0; i < types->count; i++) trilha_pg_element_text(p, types->names[i]);
+  trilha_pg_array_end(p);
+}
+
+static void add_anchors(trilha_pg_parameters *p, const trilha_kafka_anchors *a) {
+  add_numbers(p, (const int64_t[]){a->checked.offset, a->checked.hash, a->checked_end, a->last.offset, a->last.hash},
+              5);
+}
+
+static trilha_status seed(trilha_store *store, const trilha_kafka_seeds *seeds, bool *ret_fresh, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   TRILHA_PG_PARAMETERS_SCOPED p;
-  begin_with_topic(&p, topic);
-  trilha_pg_array_begin(&p, TRILHA_PG_INT8, count);
-  for (size_t i = 0; i < count; i++) trilha_pg_element_i64(&p, offsets[i]);
-  trilha_pg_array_end(&p);
-  return write_one(store, trilha_sql_postgres_kafka_seed, &p, &r, err);
+  begin_with_topic(&p, &seeds->topic);
+  trilha_pg_add_text(&p, seeds->group_mark);
+  add_type_names(&p, &seeds->types);
+  add_numbers(&p, seeds->group_offsets, seeds->partitions);
+  add_numbers(&p, seeds->type_offsets, seeds->partitions);
+  const trilha_status status = write_one(store, trilha_sql_postgres_kafka_seed, &p, &r, err);
+  if (status == TRILHA_OK) *ret_fresh = trilha_pg_get_bool(r, 0, 0);
+  return status;
 }
 
 static trilha_status claim(trilha_store *store, const trilha_kafka_partition *partition, int64_t token,
-                           trilha_text member, trilha_kafka_claimed *ret_claimed, trilha_error *err) {
+                           trilha_text member, trilha_kafka_state *ret_state, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   TRILHA_PG_PARAMETERS_SCOPED p;
-  begin_with_topic(&p, partition);
-  trilha_pg_add_i64(&p, partition->number);
+  begin_with_partition(&p, partition);
   trilha_pg_add_i64(&p, token);
   trilha_pg_add_text(&p, member);
   const trilha_status status = write_one(store, trilha_sql_postgres_kafka_claim, &p, &r, err);
   if (status != TRILHA_OK) return status;
-  *ret_claimed = (trilha_kafka_claimed){.next_offset = trilha_pg_get_i64(r, 0, 0),
-                                        .token = trilha_pg_get_i64(r, 0, 1),
-                                        .unreleased = !PQgetisnull(r, 0, 2),
-                                        .attempt = trilha_pg_get_i64(r, 0, 3),
-                                        .in_kafka = trilha_pg_get_bool(r, 0, 4)};
+  int64_t n[12];
+  for (int i = 0; i < 12; i++) n[i] = trilha_pg_get_i64(r, 0, i);
+  *ret_state = (trilha_kafka_state){.next_offset = n[0],
+                                    .end_offset = n[1],
+                                    .attempt = n[2],
+                                    .token = n[3],
+                                    .moved_from = n[4],
+                                    .replay_until = n[5],
+                                    .updated_us = n[6],
+                                    .anchors = {{n[7], n[8]}, n[9], {n[10], n[11]}},
+                                    .unreleased = trilha_pg_get_bool(r, 0, 12),
+                                    .in_kafka = trilha_pg_get_bool(r, 0, 13),
+                                    .offset_lost = trilha_pg_get_bool(r, 0, 14)};
+  trilha_restore_copy_text(ret_state->cluster, sizeof ret_state->cluster, trilha_pg_get_text(r, 0, 15));
   return TRILHA_OK;
 }
 
-static void begin_with_move(trilha_pg_parameters *p, const trilha_kafka_move *move, bool strict) {
-  const int64_t numbers[] = {move->partition.number, move->token,     move->next_offset,
-                             move->end_offset,       move->record_us, move->attempt};
-  begin_with_topic(p, &move->partition);
+static trilha_status type_offsets(trilha_store *store, const trilha_kafka_partition *partition,
+                                  const trilha_kafka_types *types, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  begin_with_partition(&p, partition);
+  add_type_names(&p, types);
+  const trilha_status status = read_one(store, trilha_sql_postgres_kafka_type_offsets, &p, &r, err);
+  for (int i = 0; status == TRILHA_OK && i < PQntuples(r); i++) types->offsets[i] = trilha_pg_get_i64(r, i, 0);
+  return status;
+}
+
+static trilha_status write_fenced(trilha_store *store, const char *sql, const trilha_pg_parameters *p,
+                                  trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  const trilha_status status = write_one(store, sql, p, &r, err);
+  return status == TRILHA_OK && !trilha_pg_get_bool(r, 0, 0) ? trilha_pg_lease_lost(err) : status;
+}
+
+static trilha_status start(trilha_store *store, const trilha_kafka_start_at *s, trilha_error *err) {
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  const int64_t numbers[] = {s->at->token, s->at->next_offset, s->at->end_offset, s->at->attempt,
+                             s->reset,     s->replay_until,    s->lost_records};
+  begin_with_partition(&p, &s->at->partition);
+  for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) trilha_pg_add_i64(&p, numbers[i]);
+  add_anchors(&p, &s->at->anchors);
+  trilha_pg_add_text(&p, s->cluster);
+  trilha_pg_add_text(&p, s->problem);
+  add_type_names(&p, &s->types);
+  add_numbers(&p, s->types.offsets, s->types.count);
+  return write_fenced(store, trilha_sql_postgres_kafka_start, &p, err);
+}
+
+static void begin_with_move(trilha_pg_parameters *p, const trilha_kafka_move *move) {
+  const int64_t numbers[] = {move->token,      move->from_offset, move->next_offset,
+                             move->end_offset, move->record_us,   move->attempt};
+  begin_with_partition(p, &move->partition);
   for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) trilha_pg_add_i64(p, numbers[i]);
   trilha_pg_add_bool(p, move->in_kafka);
   trilha_pg_add_bool(p, move->release);
-  add_ids(p, move->handled, move->handled_count);
-  trilha_pg_add_bool(p, strict);
+  add_anchors(p, &move->anchors);
+  add_ids(p, &move->handled);
 }
 
-static trilha_status advance(trilha_store *store, const trilha_kafka_move *move, int64_t *ret_next_offset,
-                             trilha_error *err) {
-  TRILHA_PG_RESULT_SCOPED *r = NULL;
+static trilha_status advance(trilha_store *store, const trilha_kafka_move *move, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
-  begin_with_move(&p, move, false);
-  const trilha_status status = write_one(store, trilha_sql_postgres_kafka_advance, &p, &r, err);
-  if (status != TRILHA_OK) return status;
-  if (!trilha_pg_get_bool(r, 0, 0)) return trilha_pg_lease_lost(err);
-  *ret_next_offset = trilha_pg_get_i64(r, 0, 1);
-  return TRILHA_OK;
+  begin_with_move(&p, move);
+  const char *sql = move->unflushed ? trilha_sql_postgres_kafka_advance_unflushed : trilha_sql_postgres_kafka_advance;
+  return write_fenced(store, sql, &p, err);
 }
 
 static trilha_status advance_in(trilha_store *store, void *connection, const trilha_kafka_move *move,
                                 trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
-  begin_with_move(&p, move, true);
-  return trilha_pg_take_part(connection, trilha_sql_postgres_kafka_advance, &p, err);
+  begin_with_move(&p, move);
+  return trilha_pg_take_part(connection, trilha_sql_postgres_kafka_advance_in, &p, err);
 }
 
-static trilha_status seen(trilha_store *store, trilha_text colonia, const unsigned char (*ids)[16], size_t count,
+static trilha_status fence(trilha_store *store, const trilha_kafka_partition *partition, int64_t token,
+                           int64_t *ret_next_offset, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  begin_with_partition(&p, partition);
+  trilha_pg_add_i64(&p, token);
+  const trilha_status status = write_one(store, trilha_sql_postgres_kafka_fence, &p, &r, err);
+  if (status != TRILHA_OK) return status;
+  if (PQgetisnull(r, 0, 0)) return trilha_pg_lease_lost(err);
+  *ret_next_offset = trilha_pg_get_i64(r, 0, 0);
+  return TRILHA_OK;
+}
+
+static trilha_status holds(trilha_store *store, const trilha_kafka_partition *partition, trilha_kafka_hold_visit visit,
+                           void *user, trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  begin_with_partition(&p, partition);
+  const trilha_status status = read_one(store, trilha_sql_postgres_kafka_holds, &p, &r, err);
+  for (int i = 0; status == TRILHA_OK && i < PQntuples(r); i++)
+    visit(user, &(trilha_kafka_hold){.partition = {partition->colonia, partition->grupo, trilha_pg_get_text(r, i, 0),
+                                                   trilha_pg_get_i64(r, i, 1)},
+                                     .next_offset = trilha_pg_get_i64(r, i, 2),
+                                     .token = trilha_pg_get_i64(r, i, 3),
+                                     .moved = trilha_pg_get_bool(r, i, 4),
+                                     .busy_member = trilha_pg_get_text(r, i, 5)});
+  return status;
+}
+
+static void begin_with_group(trilha_pg_parameters *p, const trilha_kafka_partition *group) {
+  trilha_pg_parameters_init(p);
+  trilha_pg_add_text(p, group->colonia);
+  trilha_pg_add_text(p, group->grupo);
+}
+
+static trilha_status note_problem(trilha_store *store, const trilha_kafka_partition *group, trilha_text code,
+                                  trilha_error *err) {
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  begin_with_group(&p, group);
+  trilha_pg_add_text(&p, code);
+  return write_one(store, trilha_sql_postgres_kafka_note_problem, &p, &r, err);
+}
+
+static trilha_status seen(trilha_store *store, const trilha_kafka_partition *group, const trilha_kafka_ids *ids,
                           bool *ret_seen, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   TRILHA_PG_PARAMETERS_SCOPED p;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_text(&p, colonia);
-  add_ids(&p, ids, count);
-  memset(ret_seen, 0, count * sizeof *ret_seen);
+  begin_with_group(&p, group);
+  add_ids(&p, ids);
+  memset(ret_seen, 0, ids->count * sizeof *ret_seen);
   const trilha_status status = read_one(store, trilha_sql_postgres_kafka_seen, &p, &r, err);
   for (int i = 0; status == TRILHA_OK && i < PQntuples(r); i++) ret_seen[trilha_pg_get_i64(r, i, 0) - 1] = true;
   return status;
@@ -197,5 +301,20 @@ static trilha_status positions(trilha_store *store, trilha_text colonia, trilha_
   return status;
 }
 
-const trilha_kafka_operations trilha_postgres_kafka = {seed,      claim,          advance,  advance_in, seen,
-                                                       set_aside, set_aside_list, note_end, purge,      positions};
+const trilha_kafka_operations trilha_postgres_kafka = {
+    .seed = seed,
+    .claim = claim,
+    .type_offsets = type_offsets,
+    .start = start,
+    .advance = advance,
+    .advance_in = advance_in,
+    .fence = fence,
+    .holds = holds,
+    .note_problem = note_problem,
+    .seen = seen,
+    .set_aside = set_aside,
+    .set_aside_list = set_aside_list,
+    .note_end = note_end,
+    .purge = purge,
+    .positions = positions,
+};

@@ -1,60 +1,46 @@
-/* consumer/kafka/assign: claims and releases partitions, and chooses where each one resumes. */
+/* consumer/kafka/assign: claims and releases partitions, and stores their positions. */
 #include <stdlib.h>
 
 #include "base/error.h"
 #include "base/fault.h"
 #include "consumer/kafka/kafka_internal.h"
 
-static void destroy_list(rd_kafka_topic_partition_list_t **list) {
-  rd_kafka_topic_partition_list_destroy(*list);
-}
-#define LIST_SCOPED __attribute__((cleanup(destroy_list))) rd_kafka_topic_partition_list_t
-
-static trilha_kafka_partition partition_of(const trilha_kafka_feed *f, const char *topic, int64_t number) {
-  return (trilha_kafka_partition){f->consumer->options.colonia, f->consumer->options.grupo, trilha_text_of(topic),
-                                  number};
-}
-
-static trilha_status seed_topic(trilha_kafka_feed *f, const trilha_kafka_topic *topic, trilha_error *err) {
-  LIST_SCOPED *list = rd_kafka_topic_partition_list_new((int)topic->partitions);
-  for (int32_t i = 0; i < topic->partitions; i++) rd_kafka_topic_partition_list_add(list, topic->name, i);
-  const trilha_status status =
-      trilha_kafka_watermarks(&f->client, list, RD_KAFKA_OFFSET_END, TRILHA_KAFKA_REQUEST_MS, err);
-  if (status != TRILHA_OK) return status;
-  int64_t *offsets = trilha_arena_array(&f->arena, (size_t)list->cnt, sizeof *offsets);
-  if (offsets == NULL) return trilha_error_no_memory(err);
-  for (int i = 0; i < list->cnt; i++) offsets[list->elems[i].partition] = list->elems[i].offset;
-  const trilha_kafka_partition first = partition_of(f, topic->name, 0);
-  return f->op->seed(f->consumer->store, &first, offsets, (size_t)list->cnt, err);
-}
-
-/* A partition without a position begins at its first record, so one that is added later loses nothing. */
-trilha_status trilha_kafka_seed(trilha_kafka_feed *f, const trilha_kafka_topic *topics, trilha_error *err) {
-  trilha_status status = TRILHA_OK;
-  if (f->consumer->options.from != TRILHA_FROM_NOW || f->consumer->has_begun) return TRILHA_OK;
-  for (size_t i = 0; status == TRILHA_OK && i < f->settings->topic_count; i++)
-    if ((f->topics >> i & 1) != 0) status = seed_topic(f, &topics[i], err);
-  f->consumer->has_begun = status == TRILHA_OK;
-  return status;
-}
-
-trilha_status trilha_kafka_store(trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err) {
+trilha_kafka_move trilha_kafka_next_move(const trilha_kafka_feed *f, const trilha_kafka_assigned *a) {
   trilha_kafka_move move = a->at;
-  move.handled = (const unsigned char(*)[16])f->ids;
-  move.handled_count = f->settings->deduplicate_s == 0 ? 0 : f->id_count;
-  f->id_count = 0;
-  trilha_status status = move.handled_count > 0 && TRILHA_FAULT("kafka.position.before_store")
-                             ? trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point")
-                             : f->op->advance(f->consumer->store, &move, &a->stored_next, err);
-  if (status == TRILHA_OK)
-    a->stored_end = move.end_offset;
-  else
+  move.from_offset = a->stored_next;
+  move.handled = (trilha_kafka_ids){(const unsigned char(*)[16])f->ids, f->sequences, f->id_count};
+  return move;
+}
+
+/* As on the log, a consumer that moves after each event flushes once in TRILHA_CURSOR_FLUSH_MS. */
+trilha_status trilha_kafka_store(trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err) {
+  trilha_kafka_move move = trilha_kafka_next_move(f, a);
+  const size_t settled = f->settled_count;
+  move.unflushed = f->consumer->options.batch_max == 1 && settled == 1 && !trilha_deadline_passed(f->flush_at);
+  f->id_count = f->settled_count = 0;
+  const trilha_status status = settled > 0 && TRILHA_FAULT("kafka.position.before_store")
+                                   ? trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point")
+                                   : f->op->advance(f->consumer->store, &move, err);
+  if (status != TRILHA_OK) {
     a->at.next_offset = a->stored_next; /* the ids are gone, so their records must come again */
-  return status;
+    return status;
+  }
+  a->stored_next = move.next_offset;
+  a->stored_end = move.end_offset;
+  a->unstored = false;
+  if (!move.unflushed) f->flush_at = trilha_deadline_in_ms(TRILHA_CURSOR_FLUSH_MS);
+  return TRILHA_OK;
+}
+
+trilha_status trilha_kafka_read_committed(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t *list,
+                                          trilha_error *err) {
+  rd_kafka_resp_err_t code = rd_kafka_committed(f->client.rk, list, TRILHA_KAFKA_REQUEST_MS);
+  for (int i = 0; code == RD_KAFKA_RESP_ERR_NO_ERROR && i < list->cnt; i++) code = list->elems[i].err;
+  return code == RD_KAFKA_RESP_ERR_NO_ERROR ? TRILHA_OK : trilha_kafka_fail(code, "reading the group's offsets", err);
 }
 
 bool trilha_kafka_commit(trilha_kafka_feed *f, bool wait) {
-  LIST_SCOPED *list = rd_kafka_topic_partition_list_new(1);
+  TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new(1);
   for (size_t i = 0; i < f->assigned_count; i++) {
     trilha_kafka_assigned *a = &f->assigned[i];
     if (a->stored_next < 0 || a->stored_next == a->committed) continue;
@@ -79,96 +65,153 @@ void trilha_kafka_give_up(trilha_kafka_feed *f) {
   free(f->assigned);
   f->assigned = NULL;
   f->held_count = f->assigned_count = f->ahead->count = 0;
-  f->has_assignment = false;
+  f->has_assignment = f->must_retake = false;
+  trilha_error_clear(&f->stopped);
 }
 
 /* --- claiming --------------------------------------------------------------------------------------------------- */
 
-static trilha_status claim(trilha_kafka_feed *f, const rd_kafka_topic_partition_t *given, bool *ret_held_before,
+static trilha_kafka_assigned *find(const trilha_kafka_feed *f, const trilha_kafka_partition *partition) {
+  for (size_t i = 0; i < f->assigned_count; i++) {
+    const trilha_kafka_partition *own = &f->assigned[i].at.partition;
+    if (own->number == partition->number && trilha_text_equal(own->topic, partition->topic)) return &f->assigned[i];
+  }
+  return NULL;
+}
+
+static bool is_busy_elsewhere(const trilha_kafka_feed *f, const trilha_kafka_hold *hold) {
+  return hold->busy_member.data != NULL && !trilha_text_is(hold->busy_member, f->lease_name);
+}
+
+static trilha_status visit_holds(const trilha_kafka_feed *f, trilha_kafka_hold_visit visit, void *user,
+                                 trilha_error *err) {
+  const trilha_kafka_partition group = {.colonia = f->consumer->options.colonia, .grupo = f->consumer->options.grupo};
+  return f->op->holds(f->consumer->store, &group, visit, user, err);
+}
+
+/* Kafka expels a member whose handler outlasts max.poll.interval.ms. As on the log, it keeps its position while it
+ * renews its lease: a takeover would run the handler twice at once, and count the slow call as a crash. */
+static void wait_if_busy(void *user, const trilha_kafka_hold *hold) {
+  const trilha_kafka_feed *f = user;
+  trilha_kafka_assigned *a = is_busy_elsewhere(f, hold) ? find(f, &hold->partition) : NULL;
+  if (a == NULL) return;
+  a->state = TRILHA_KAFKA_WAITING;
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", hold->partition.colonia);
+  trilha_fields_text(&fields, "topic", hold->partition.topic);
+  trilha_fields_i64(&fields, "partition", hold->partition.number);
+  trilha_emit(&f->consumer->diagnostics, TRILHA_WARNING, "kafka.partition_busy",
+              "the previous holder is still in a handler call, probably beyond max.poll.interval.ms; the partition "
+              "waits for it",
+              &fields);
+}
+
+static trilha_status claim(trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_kafka_state *found,
                            trilha_error *err) {
   const trilha_consumer *c = f->consumer;
-  const char *topic = NULL; /* the settings' copy of the name outlives the list */
-  for (size_t i = 0; i < f->settings->topic_count; i++)
-    if (strcmp(f->settings->topics[i].name, given->topic) == 0) topic = f->settings->topics[i].name;
-  const trilha_kafka_partition partition = partition_of(f, topic, given->partition);
-  trilha_kafka_claimed found;
-  const trilha_status status = f->op->claim(c->store, &partition, c->lease.token, c->lease.grupo, &found, err);
+  const trilha_status status = f->op->claim(c->store, &a->at.partition, c->lease.token, c->lease.grupo, found, err);
   if (status != TRILHA_OK) return status;
-  *ret_held_before = found.token != 0 && found.next_offset >= 0;
-  f->assigned[f->assigned_count++] =
-      (trilha_kafka_assigned){.at = {.partition = partition,
-                                     .token = found.token < c->lease.token ? c->lease.token : found.token + 1,
-                                     .next_offset = found.next_offset,
-                                     .attempt = found.attempt,
-                                     .in_kafka = found.in_kafka},
-                              .stored_next = found.next_offset,
-                              .committed = -1,
-                              .crashed_attempt = found.attempt,
-                              .suspects = found.unreleased ? c->options.batch_max : 0};
+  a->at = (trilha_kafka_move){.partition = a->at.partition,
+                              .token = found->token < c->lease.token ? c->lease.token : found->token + 1,
+                              .next_offset = found->next_offset,
+                              .end_offset = found->end_offset,
+                              .attempt = found->attempt,
+                              .anchors = found->anchors,
+                              .in_kafka = found->in_kafka};
+  a->stored_next = found->next_offset;
+  a->crashed_attempt = found->attempt;
+  a->suspects = found->unreleased ? c->options.batch_max : 0;
   return TRILHA_OK;
 }
 
-static void log_moved(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t start) {
-  trilha_fields fields = {0};
-  trilha_fields_text(&fields, "colonia", a->at.partition.colonia);
-  trilha_fields_text(&fields, "topic", a->at.partition.topic);
-  trilha_fields_i64(&fields, "partition", a->at.partition.number);
-  trilha_fields_i64(&fields, "stored_offset", a->at.next_offset);
-  trilha_fields_i64(&fields, "offset", start);
-  trilha_emit(&f->consumer->diagnostics, TRILHA_WARNING, "kafka.position_reset",
-              "the stored position does not fit the partition; reading resumes at another offset", &fields);
-}
-
-/* The stored position wins. Kafka's offset counts for a group that is new to this store, and as an operator's answer
- * to KAFKA_OFFSET_LOST. If it has vanished, the topic may have been recreated, so all of it is read again. */
-static trilha_status choose_start(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool held_before, int64_t first,
-                                  trilha_error *err) {
-  const int64_t stored = a->at.next_offset, end = a->at.end_offset;
-  int64_t start = stored;
-  if (!held_before && a->committed >= 0) start = a->committed;
-  if (start < 0 || (a->at.in_kafka && a->committed < 0 && stored >= first)) start = first;
-  if ((start < first || start > end) && a->committed >= first && a->committed <= end) start = a->committed;
-  if (start < first || start > end)
-    return trilha_error_set(
-        err, TRILHA_CORRUPT, "KAFKA_OFFSET_LOST",
-        "partition %lld of %s has the offsets %lld to %lld, but this consumer is at %lld, so events "
-        "would be skipped; to accept that, run: kafka-consumer-groups.sh --bootstrap-server BROKER "
-        "--group %s --topic %s --reset-offsets --to-earliest --execute",
-        (long long)a->at.partition.number, a->at.partition.topic.data, (long long)first, (long long)end,
-        (long long)start, f->group, a->at.partition.topic.data);
-  if (held_before && start != stored) log_moved(f, a, start);
-  if (start != stored) a->crashed_attempt = a->at.attempt = 0;
-  a->at.next_offset = start;
-  a->at.in_kafka = a->committed >= 0;
-  a->suspects_end = end;
-  return trilha_kafka_store(f, a, err);
+static void add_assigned(trilha_kafka_feed *f, const rd_kafka_topic_partition_t *given) {
+  size_t topic = 0;
+  while (topic + 1 < f->settings->topic_count && strcmp(f->settings->topics[topic].name, given->topic) != 0) topic++;
+  f->assigned[f->assigned_count++] = (trilha_kafka_assigned){
+      .at = {.partition = trilha_kafka_partition_of(f, topic, given->partition), .next_offset = -1},
+      .topic = topic,
+      .state = TRILHA_KAFKA_STOPPED,
+      .stored_next = -1,
+      .committed = -1};
 }
 
 /* Claims first: until then the previous holder may still advance beyond the end that is read here. */
 static trilha_status take(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t *list, trilha_error *err) {
   const size_t count = (size_t)list->cnt;
   trilha_arena_reset(&f->arena);
-  bool *held_before = trilha_arena_array(&f->arena, count, sizeof *held_before);
+  trilha_kafka_state *found = trilha_arena_array(&f->arena, count + 1, sizeof *found);
+  int64_t *ends = trilha_arena_array(&f->arena, count + 1, sizeof *ends);
   f->assigned = calloc(count + 1, sizeof *f->assigned);
-  if (f->assigned == NULL || held_before == NULL) return trilha_error_no_memory(err);
-  trilha_status status = TRILHA_OK;
-  for (size_t i = 0; status == TRILHA_OK && i < count; i++) status = claim(f, &list->elems[i], &held_before[i], err);
-  if (status != TRILHA_OK || count == 0) return status;
-  rd_kafka_resp_err_t code = rd_kafka_committed(f->client.rk, list, TRILHA_KAFKA_REQUEST_MS);
-  for (size_t i = 0; code == RD_KAFKA_RESP_ERR_NO_ERROR && i < count; i++) {
-    code = list->elems[i].err;
-    f->assigned[i].committed = list->elems[i].offset;
-  }
-  if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return trilha_kafka_fail(code, "reading the group's offsets", err);
-  status = trilha_kafka_watermarks(&f->client, list, RD_KAFKA_OFFSET_END, TRILHA_KAFKA_REQUEST_MS, err);
-  for (size_t i = 0; status == TRILHA_OK && i < count; i++) f->assigned[i].at.end_offset = list->elems[i].offset;
+  if (f->assigned == NULL || found == NULL || ends == NULL) return trilha_error_no_memory(err);
+  if (count == 0) return TRILHA_OK;
+  for (size_t i = 0; i < count; i++) add_assigned(f, &list->elems[i]);
+  trilha_status status = visit_holds(f, wait_if_busy, f, err);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++)
+    if (f->assigned[i].state != TRILHA_KAFKA_WAITING) status = claim(f, &f->assigned[i], &found[i], err);
+  if (status == TRILHA_OK) status = trilha_kafka_probe_cluster(f, err);
+  if (status == TRILHA_OK) status = trilha_kafka_read_committed(f, list, err);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) f->assigned[i].committed = list->elems[i].offset;
   if (status == TRILHA_OK)
-    status = trilha_kafka_watermarks(&f->client, list, RD_KAFKA_OFFSET_BEGINNING, TRILHA_KAFKA_REQUEST_MS, err);
-  for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
-    status = choose_start(f, &f->assigned[i], held_before[i], list->elems[i].offset, err);
-    list->elems[i].offset = f->assigned[i].at.next_offset;
-  }
+    status = trilha_kafka_watermarks(&f->probe, list, RD_KAFKA_OFFSET_END, TRILHA_KAFKA_REQUEST_MS, err);
+  for (size_t i = 0; i < count; i++) ends[i] = list->elems[i].offset;
+  if (status == TRILHA_OK)
+    status = trilha_kafka_watermarks(&f->probe, list, RD_KAFKA_OFFSET_BEGINNING, TRILHA_KAFKA_REQUEST_MS, err);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++)
+    if (f->assigned[i].state != TRILHA_KAFKA_WAITING)
+      status = trilha_kafka_resume(f, &f->assigned[i], &found[i], list->elems[i].offset, ends[i], err);
   return status;
+}
+
+static rd_kafka_topic_partition_list_t *list_assigned(const trilha_kafka_feed *f, bool all) {
+  rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)f->assigned_count);
+  for (size_t i = 0; i < f->assigned_count; i++) {
+    const trilha_kafka_move *at = &f->assigned[i].at;
+    if (all || f->assigned[i].state == TRILHA_KAFKA_READING)
+      rd_kafka_topic_partition_list_add(list, at->partition.topic.data, (int32_t)at->partition.number)->offset =
+          at->next_offset;
+  }
+  return list;
+}
+
+/* Without a list, or after a failure, the client is left without partitions. */
+static void replace_assignment(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t *list) {
+  trilha_error *failure = &f->client.failure;
+  f->has_assignment = list != NULL && failure->status == TRILHA_OK && take(f, list, failure) == TRILHA_OK;
+  const bool committed = f->has_assignment && trilha_kafka_commit(f, true);
+  for (size_t i = 0; i < f->assigned_count; i++) f->assigned[i].at.in_kafka |= committed;
+  TRILHA_KAFKA_LIST_SCOPED *read = list_assigned(f, false);
+  const rd_kafka_resp_err_t code = rd_kafka_assign(f->client.rk, f->has_assignment ? read : NULL);
+  if (code != RD_KAFKA_RESP_ERR_NO_ERROR) trilha_kafka_fail(code, "taking partitions", failure);
+}
+
+trilha_status trilha_kafka_retake(trilha_kafka_feed *f, trilha_error *err) {
+  TRILHA_KAFKA_LIST_SCOPED *list = list_assigned(f, true);
+  const bool had_assignment = f->has_assignment;
+  trilha_kafka_give_up(f);
+  if (had_assignment) replace_assignment(f, list);
+  return trilha_error_copy(err, &f->client.failure);
+}
+
+typedef struct watch {
+  trilha_kafka_feed *f;
+  size_t intact;
+} watch;
+
+static void compare_hold(void *user, const trilha_kafka_hold *hold) {
+  watch *w = user;
+  const trilha_kafka_assigned *a = find(w->f, &hold->partition);
+  if (a == NULL) return;
+  const bool waits = a->state == TRILHA_KAFKA_WAITING;
+  w->f->must_retake |= waits ? !is_busy_elsewhere(w->f, hold) : hold->moved;
+  w->intact += waits || (hold->token == a->at.token && hold->next_offset >= a->stored_next);
+}
+
+trilha_status trilha_kafka_watch(trilha_kafka_feed *f, trilha_error *err) {
+  watch w = {.f = f};
+  const trilha_status status = f->assigned_count == 0 ? TRILHA_OK : visit_holds(f, compare_hold, &w, err);
+  if (status != TRILHA_OK || f->must_retake || w.intact == f->assigned_count) return status;
+  return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST",
+                          "another member took a partition over, or the store has lost the last moves of its position");
 }
 
 static void log_assignment(const trilha_kafka_feed *f) {
@@ -183,13 +226,9 @@ static void log_assignment(const trilha_kafka_feed *f) {
 void trilha_kafka_on_rebalance(rd_kafka_t *rk, rd_kafka_resp_err_t event, rd_kafka_topic_partition_list_t *list,
                                void *opaque) {
   trilha_kafka_feed *f = ((trilha_kafka_client *)opaque)->owner;
-  trilha_error *failure = &f->client.failure;
+  const bool assigns = event == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
   trilha_kafka_give_up(f);
-  f->has_assignment = event == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS && failure->status == TRILHA_OK &&
-                      take(f, list, failure) == TRILHA_OK;
-  const bool committed = f->has_assignment && trilha_kafka_commit(f, true);
-  for (size_t i = 0; i < f->assigned_count; i++) f->assigned[i].at.in_kafka |= committed;
-  const rd_kafka_resp_err_t code = rd_kafka_assign(rk, f->has_assignment ? list : NULL);
-  if (code != RD_KAFKA_RESP_ERR_NO_ERROR) trilha_kafka_fail(code, "taking partitions", failure);
+  if (assigns && f->client.failure.status == TRILHA_OK) trilha_kafka_check_members(f, &f->client.failure);
+  replace_assignment(f, assigns ? list : NULL);
   if (f->has_assignment) log_assignment(f);
 }

@@ -17,7 +17,7 @@ static unsigned fingerprint(trilha_text text) {
 }
 
 /* A lease whose name begins with "live " excludes nobody, and receives the colony's reprocess requests. The rest tells
- * the other members its group and its types; member.c compares them. */
+ * the other members its group and its types; standby.c compares them. */
 static void name_member(trilha_kafka_feed *f) {
   const trilha_consumer_options *o = &f->consumer->options;
   unsigned types = 0;
@@ -67,6 +67,19 @@ trilha_status trilha_kafka_attach(trilha_consumer *c, trilha_text json, trilha_e
   }
   name_member(c->feed);
   return TRILHA_OK;
+}
+
+trilha_kafka_partition trilha_kafka_partition_of(const trilha_kafka_feed *f, size_t topic, int64_t number) {
+  const trilha_consumer_options *o = &f->consumer->options;
+  return (trilha_kafka_partition){o->colonia, o->grupo, trilha_text_of(f->settings->topics[topic].name), number};
+}
+
+size_t trilha_kafka_types_in(const trilha_kafka_feed *f, size_t topic, trilha_text types[TRILHA_CONSUMER_TYPES_MAX]) {
+  const trilha_consumer *c = f->consumer;
+  size_t count = 0;
+  for (size_t i = 0; i < c->options.type_count; i++)
+    if (trilha_kafka_topic_of(f->settings, c->types[i]) == (int)topic) types[count++] = c->types[i];
+  return count;
 }
 
 void trilha_kafka_detach(trilha_consumer *c) {

@@ -9,6 +9,7 @@
 #include "json/json.h"
 
 enum { SLICE_MS = 200, RUN_LEAST = 32 };
+enum { BLOCK_LEAST = 32 }; /* from this batch size on, the store may keep the ids of forwarded events in blocks */
 
 /* The delivery of one run. */
 typedef struct dispatch {
@@ -26,10 +27,12 @@ static const trilha_kafka_item *item_of(const trilha_call *call, size_t index) {
 }
 
 static void pass(trilha_kafka_move *at, const trilha_kafka_item *item) {
-  if (item->next_offset <= at->next_offset) return;
+  if (item->again || item->next_offset <= at->next_offset) return;
   at->next_offset = item->next_offset;
   at->attempt = 0;
   if (item->record_us != 0) at->record_us = item->record_us;
+  if (item->message != NULL && item->offset > at->anchors.last.offset)
+    at->anchors.last = (trilha_kafka_anchor){item->offset, trilha_kafka_record_hash(item->message, item->headers)};
 }
 
 static void pass_item(dispatch *d, const trilha_kafka_item *item) {
@@ -38,10 +41,25 @@ static void pass_item(dispatch *d, const trilha_kafka_item *item) {
 }
 
 /* Writes the call's ids behind the noted ones, and returns how many there are in all. */
-static size_t append_ids(trilha_kafka_feed *feed, const trilha_call *call) {
-  for (size_t i = 0; i < call->count; i++)
-    memcpy(feed->ids[feed->id_count + i], item_of(call, i)->row.event_id, sizeof *feed->ids);
-  return feed->id_count + call->count;
+static size_t append_ids(const trilha_call *call) {
+  const dispatch *d = call->feed;
+  trilha_kafka_feed *feed = d->feed;
+  const bool in_blocks = feed->consumer->options.batch_max >= BLOCK_LEAST;
+  size_t count = feed->id_count;
+  for (size_t i = 0; i < call->count; i++) {
+    const trilha_kafka_item *item = item_of(call, i);
+    if (!trilha_kafka_has_id(feed, d->from, item)) continue;
+    memcpy(feed->ids[count], item->identity, sizeof *feed->ids);
+    feed->sequences[count++] = in_blocks && !item->again ? item->log_sequence : 0;
+  }
+  return count;
+}
+
+static void note_settled(const trilha_call *call) {
+  dispatch *d = call->feed;
+  pass_item(d, item_of(call, call->count - 1));
+  d->feed->id_count = append_ids(call);
+  d->feed->settled_count += call->count;
 }
 
 /* The members that core.kafka_confirm reads. */
@@ -51,25 +69,31 @@ static void write_receipt(const trilha_kafka_move *move, trilha_buffer *out) {
   trilha_buffer_add_string(out, ",\"grupo\":");
   trilha_json_write_string(out, move->partition.grupo);
   trilha_buffer_add_format(out,
-                           ",\"topic\":\"%s\",\"part\":%lld,\"token\":%lld,\"next_offset\":%lld,\"end_offset\":%lld,"
-                           "\"record_us\":%lld,\"in_kafka\":%s,\"events\":[",
+                           ",\"topic\":\"%s\",\"part\":%lld,\"token\":%lld,\"from_offset\":%lld,\"next_offset\":%lld,"
+                           "\"end_offset\":%lld,\"record_us\":%lld,\"in_kafka\":%s",
                            move->partition.topic.data, (long long)move->partition.number, (long long)move->token,
-                           (long long)move->next_offset, (long long)move->end_offset, (long long)move->record_us,
-                           move->in_kafka ? "true" : "false");
-  for (size_t i = 0; i < move->handled_count; i++) {
+                           (long long)move->from_offset, (long long)move->next_offset, (long long)move->end_offset,
+                           (long long)move->record_us, move->in_kafka ? "true" : "false");
+  const trilha_kafka_anchors *a = &move->anchors;
+  trilha_buffer_add_format(out, ",\"anchors\":[%lld,%lld,%lld,%lld,%lld],\"events\":[", (long long)a->checked.offset,
+                           (long long)a->checked.hash, (long long)a->checked_end, (long long)a->last.offset,
+                           (long long)a->last.hash);
+  for (size_t i = 0; i < move->handled.count; i++) {
     char id[TRILHA_UUID_TEXT_SIZE];
-    trilha_uuid_format(move->handled[i], id);
+    trilha_uuid_format(move->handled.ids[i], id);
     trilha_buffer_add_format(out, "%s\"%s\"", i == 0 ? "" : ",", id);
   }
+  trilha_buffer_add_string(out, "],\"sequences\":[");
+  for (size_t i = 0; i < move->handled.count; i++)
+    trilha_buffer_add_format(out, "%s%lld", i == 0 ? "" : ",", (long long)move->handled.sequences[i]);
   trilha_buffer_add_char(out, ']');
 }
 
 static trilha_status confirm(const trilha_call *call, void *connection, trilha_buffer *receipt, trilha_error *err) {
   const dispatch *d = call->feed;
-  trilha_kafka_move move = d->from->at;
+  trilha_kafka_move move = trilha_kafka_next_move(d->feed, d->from);
   pass(&move, item_of(call, call->count - 1));
-  move.handled = (const unsigned char(*)[16])d->feed->ids;
-  move.handled_count = append_ids(d->feed, call);
+  move.handled.count = append_ids(call);
   if (receipt == NULL) return d->feed->op->advance_in(d->feed->consumer->store, connection, &move, err);
   write_receipt(&move, receipt);
   return TRILHA_OK;
@@ -77,34 +101,50 @@ static trilha_status confirm(const trilha_call *call, void *connection, trilha_b
 
 static trilha_status is_recorded(const trilha_call *call, bool *ret_seen, trilha_error *err) {
   const dispatch *d = call->feed;
-  const trilha_consumer *c = d->feed->consumer;
-  return d->feed->op->seen(c->store, c->options.colonia, &item_of(call, call->count - 1)->row.event_id, 1, ret_seen,
-                           err);
+  const trilha_kafka_item *item = item_of(call, call->count - 1);
+  const trilha_kafka_ids id = {&item->identity, &item->log_sequence, 1};
+  return d->feed->op->seen(d->feed->consumer->store, &d->from->at.partition, &id, ret_seen, err);
+}
+
+static void take_offset(void *user, const trilha_kafka_hold *hold) {
+  *(int64_t *)user = hold->next_offset;
+}
+
+static trilha_status is_committed(const trilha_call *call, bool *ret_committed, trilha_error *err) {
+  const dispatch *d = call->feed;
+  const trilha_kafka_item *item = item_of(call, call->count - 1);
+  if (item->again) return is_recorded(call, ret_committed, err);
+  int64_t stored = -1;
+  const trilha_status status =
+      d->feed->op->holds(d->feed->consumer->store, &d->from->at.partition, take_offset, &stored, err);
+  *ret_committed = stored >= item->next_offset;
+  return status;
 }
 
 /* Also keeps a late transaction from committing, and checks that the partition is still ours. */
 static trilha_status fence(const trilha_call *call, bool *ret_committed, trilha_error *err) {
   const dispatch *d = call->feed;
-  const trilha_kafka_move probe = {.partition = d->from->at.partition, .token = d->from->at.token, .next_offset = -1};
+  const trilha_kafka_item *item = item_of(call, call->count - 1);
+  trilha_kafka_move *at = &d->from->at;
   int64_t stored = -1;
-  const trilha_status status = d->feed->op->advance(d->feed->consumer->store, &probe, &stored, err);
-  if (status == TRILHA_OK) d->from->at.token++;
-  *ret_committed = stored >= item_of(call, call->count - 1)->next_offset;
-  return status;
+  const trilha_status status = d->feed->op->fence(d->feed->consumer->store, &at->partition, at->token, &stored, err);
+  if (status != TRILHA_OK) return status;
+  at->token++;
+  *ret_committed = stored >= item->next_offset;
+  return item->again ? is_recorded(call, ret_committed, err) : TRILHA_OK;
 }
 
 static trilha_status succeed(const trilha_call *call, trilha_error *err) {
   dispatch *d = call->feed;
   const trilha_consumer_options *o = &d->feed->consumer->options;
-  pass_item(d, item_of(call, call->count - 1));
+  note_settled(call);
   if (call->confirmed) {
-    d->feed->id_count = 0;
+    d->feed->id_count = d->feed->settled_count = 0;
     d->from->stored_next = d->from->at.next_offset;
     d->from->stored_end = d->from->at.end_offset;
     return TRILHA_OK;
   }
-  d->feed->id_count = append_ids(d->feed, call);
-  const bool store = o->batch_handler != NULL || call->attempt != 0 || d->feed->id_count >= o->batch_max;
+  const bool store = o->batch_handler != NULL || call->attempt != 0 || d->feed->settled_count >= o->batch_max;
   return store ? trilha_kafka_store(d->feed, d->from, err) : TRILHA_OK;
 }
 
@@ -131,14 +171,15 @@ static trilha_status dead_letter(const dispatch *d, trilha_event_row row, trilha
 static trilha_status fail(const trilha_call *call, trilha_failed_delivery failed, trilha_error *err) {
   dispatch *d = call->feed;
   bool elsewhere = false; /* a copy in another partition succeeded meanwhile */
-  trilha_status status = d->feed->settings->deduplicate_s == 0 ? TRILHA_OK : is_recorded(call, &elsewhere, err);
+  trilha_status status =
+      trilha_kafka_has_id(d->feed, d->from, item_of(call, 0)) ? is_recorded(call, &elsewhere, err) : TRILHA_OK;
   if (status == TRILHA_OK && !elsewhere) status = dead_letter(d, item_of(call, 0)->row, failed, err);
   if (status != TRILHA_OK) return status;
-  pass_item(d, item_of(call, 0));
+  note_settled(call);
   return trilha_kafka_store(d->feed, d->from, err);
 }
 
-static const trilha_feed_operations kafka_feed = {confirm, is_recorded, fence, succeed, fail, false};
+static const trilha_feed_operations kafka_feed = {confirm, is_committed, fence, succeed, fail, false};
 
 /* An event that may have ended the previous holder's process comes alone, and its attempt is stored first. When the
  * attempts are used up it becomes a dead letter without another call. */
@@ -207,7 +248,8 @@ static trilha_status step(dispatch *d, trilha_error *err) {
     if (from->at.attempt == 0) from->crashed_attempt = 0;
     return TRILHA_OK;
   }
-  const bool suspect = from->crashed_attempt != 0 || (from->suspects > 0 && item->offset < from->suspects_end);
+  const bool suspect =
+      !item->again && (from->crashed_attempt != 0 || (from->suspects > 0 && item->offset < from->suspects_end));
   trilha_call call = {.op = &kafka_feed, .feed = d, .due = d->due};
   d->failures = 1;
   const trilha_status status =
@@ -228,7 +270,7 @@ trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned 
   if (next < f->run->count || f->run->count == f->run_size)
     f->run_size = 2 * next + RUN_LEAST < TRILHA_KAFKA_RUN_RECORDS ? 2 * next + RUN_LEAST : TRILHA_KAFKA_RUN_RECORDS;
   *ret_passed = next;
-  if (f->id_count == 0) return status;
+  if (f->settled_count == 0) return status;
   const trilha_status stored = trilha_kafka_store(f, a, err); /* successes before an error are kept */
   return status == TRILHA_OK ? stored : status;
 }

@@ -15,13 +15,37 @@
 enum { TRILHA_KAFKA_RUN_RECORDS = TRILHA_CONSUMER_BATCH_MAX, TRILHA_KAFKA_GROUP_SIZE = 1024 };
 enum { TRILHA_KAFKA_HELD_RECORDS = 2 * TRILHA_KAFKA_RUN_RECORDS }; /* a run and the next one */
 
+/* A member's lease is named "live kafka:GROUP_MARK:TYPES_MARK HOLDER". The stores' SQL reads both marks. */
+enum { TRILHA_KAFKA_MARK_SIZE = 8, TRILHA_KAFKA_GROUP_MARK_AT = 11, TRILHA_KAFKA_TYPES_MARK_AT = 20 };
+
+static inline void trilha_kafka_destroy_list(rd_kafka_topic_partition_list_t **list) {
+  rd_kafka_topic_partition_list_destroy(*list);
+}
+#define TRILHA_KAFKA_LIST_SCOPED __attribute__((cleanup(trilha_kafka_destroy_list))) rd_kafka_topic_partition_list_t
+
+static inline bool trilha_kafka_is_out_of_range(rd_kafka_resp_err_t code) {
+  return code == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET || code == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE;
+}
+
+typedef enum trilha_kafka_progress {
+  TRILHA_KAFKA_WAITING, /* not claimed: its previous holder is still in a handler call */
+  TRILHA_KAFKA_STOPPED, /* claimed and not read: that would skip events */
+  TRILHA_KAFKA_READING
+} trilha_kafka_progress;
+
 /* A partition that is assigned to this member. */
 typedef struct trilha_kafka_assigned {
   trilha_kafka_move at; /* as it will be stored next, without ids */
+  size_t topic;         /* its index in the settings */
+  trilha_kafka_progress state;
   int64_t stored_next, stored_end, committed;
-  int64_t crashed_attempt; /* in which the previous holder died, on the first record; 0: none */
-  size_t suspects;         /* so many of the next events may have been in flight when it died */
-  int64_t suspects_end;    /* none from this offset on was */
+  bool unstored;                               /* a check has changed its anchors */
+  int64_t due_from[TRILHA_CONSUMER_TYPES_MAX]; /* for each of the consumer's types, the first offset to deliver */
+  int64_t replay_until;                        /* an operator moved back from here: no earlier record is a repeat */
+  trilha_deadline silent_at, check_at;         /* when its anchors are checked before a delivery, and without one */
+  int64_t crashed_attempt;                     /* in which the previous holder died, on the first record; 0: none */
+  size_t suspects;                             /* so many of the next events may have been in flight when it died */
+  int64_t suspects_end;                        /* none from this offset on was */
   bool reached_end;
 } trilha_kafka_assigned;
 
@@ -43,7 +67,11 @@ typedef struct trilha_kafka_item {
   int64_t offset, next_offset, record_us;
   const char *code, *reason; /* of an invalid one */
   trilha_event_row row;
-  unsigned char identity[16]; /* equal for repeats only; differs from the event id of some foreign events */
+  unsigned char identity[16];        /* equal for repeats only; differs from the event id of some foreign events */
+  int64_t log_sequence;              /* of a forwarded event; else 0 */
+  bool again;                        /* it is behind the position, which stays; only its id shows that it was handled */
+  const rd_kafka_message_t *message; /* NULL: the end of the partition, or `again` */
+  const trilha_kafka_headers *headers;
 } trilha_kafka_item;
 
 /* The first held records of one partition. */
@@ -63,7 +91,16 @@ typedef struct trilha_kafka_feed {
   char lease_name[TRILHA_COLONIA_CHARS_MAX + 1];
 
   trilha_kafka_client client;
+  trilha_kafka_client probe;
+  rd_kafka_topic_t *probed_topics[TRILHA_KAFKA_TOPICS_MAX];
+  trilha_deadline probe_at; /* after a check without an answer, there is none until then */
+  size_t next_checked;      /* the partition at which the periodic checks go on */
+  char cluster[TRILHA_KAFKA_CLUSTER_SIZE];
+  uint64_t compacted; /* one bit for each such topic */
+
   bool has_assignment;
+  bool must_retake;     /* a partition changed: all are released, and claimed and checked again */
+  trilha_error stopped; /* why the first stopped partition is */
   trilha_kafka_assigned *assigned;
   size_t assigned_count;
   trilha_kafka_held held[TRILHA_KAFKA_HELD_RECORDS + 1]; /* polled and not yet passed, oldest first */
@@ -78,19 +115,80 @@ typedef struct trilha_kafka_feed {
 
   trilha_arena arena; /* for one delivery of a run, or one assignment */
   size_t run_size;    /* most items: about what the handler gets through in one time slice */
-  unsigned char ids[TRILHA_KAFKA_RUN_RECORDS][16]; /* of successes that are not stored yet */
+  unsigned char ids[TRILHA_KAFKA_RUN_RECORDS][16]; /* of settled events that are not stored yet */
+  int64_t sequences[TRILHA_KAFKA_RUN_RECORDS];
   size_t id_count;
+  size_t settled_count;     /* the same events, also those whose id is not recorded */
+  trilha_deadline flush_at; /* the first move from then on is flushed */
 } trilha_kafka_feed;
 
 /* attach.c */
 void trilha_kafka_detach(trilha_consumer *c);
+trilha_kafka_partition trilha_kafka_partition_of(const trilha_kafka_feed *f, size_t topic, int64_t number);
+/* Returns how many of the consumer's types the topic has. */
+size_t trilha_kafka_types_in(const trilha_kafka_feed *f, size_t topic, trilha_text types[TRILHA_CONSUMER_TYPES_MAX]);
+
+/* standby.c */
+/* Returns with the lease, the probe and seeded positions, or without a lease when the consumer is stopped. */
+trilha_status trilha_kafka_stand_by(trilha_kafka_feed *f, trilha_error *err);
+void trilha_kafka_release_lease(trilha_consumer *c);
+/* For a member that has joined. UNAVAILABLE (KAFKA_GROUP_SHARED): the group has members with another store. */
+trilha_status trilha_kafka_check_members(trilha_kafka_feed *f, trilha_error *err);
+void trilha_kafka_log_missing_topic(const trilha_kafka_feed *f);
+int64_t trilha_kafka_session_ms(const trilha_kafka_feed *f);
+
+/* seed.c: gives the group the positions and types that it lacks. Needs both clients. */
+trilha_status trilha_kafka_seed(trilha_kafka_feed *f, const trilha_kafka_topic *topics, trilha_error *err);
+
+/* probe.c */
+typedef struct trilha_kafka_probed {
+  int64_t hash; /* 0: no record is at the offset */
+  int64_t written_ms;
+} trilha_kafka_probed;
+trilha_status trilha_kafka_probe_open(trilha_kafka_feed *f, trilha_error *err);
+void trilha_kafka_probe_close(trilha_kafka_feed *f);
+trilha_status trilha_kafka_probe_record(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t offset,
+                                        int timeout_ms, trilha_kafka_probed *ret_probed, trilha_error *err);
+/* Sets f->cluster. */
+trilha_status trilha_kafka_probe_cluster(trilha_kafka_feed *f, trilha_error *err);
+/* The members of the group; 0 also if the cluster does not answer. */
+int64_t trilha_kafka_probe_members(trilha_kafka_feed *f);
+/* At least 2. */
+int64_t trilha_kafka_record_hash(const rd_kafka_message_t *message, const trilha_kafka_headers *headers);
+
+/* position.c */
+/* Decides where a claimed partition is read from, or stops it, and stores that. The broker has `first` to `end`. */
+trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a, const trilha_kafka_state *stored,
+                                  int64_t first, int64_t end, trilha_error *err);
+/* If it is time, compares the partition's anchors with the broker's records, and sets must_retake if they differ. */
+void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery);
+void trilha_kafka_note_delivery(trilha_kafka_assigned *a);
+
+/* repeats.c */
+/* Whether the consumer has the type, and has not passed this offset with it. */
+bool trilha_kafka_is_due(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_text type, int64_t offset);
+/* Whether the event's id is looked up and recorded. */
+bool trilha_kafka_has_id(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, const trilha_kafka_item *item);
+/* Marks the repeats as items to pass. The ids of `before`, if there is one, may not be in the store yet. */
+trilha_status trilha_kafka_drop_repeats(const trilha_kafka_feed *f, trilha_kafka_run *run,
+                                        const trilha_kafka_run *before, trilha_error *err);
 
 /* member.c: one session in the group, until it is stopped, done (`once`) or fails. It leaves no lease behind. */
 trilha_status trilha_kafka_take_part(trilha_consumer *c, trilha_error *err);
+/* Opens the member's client, without joining the group. */
+trilha_status trilha_kafka_open_member(trilha_kafka_feed *f, trilha_error *err);
 
 /* assign.c */
-/* Gives a new group its first positions. */
-trilha_status trilha_kafka_seed(trilha_kafka_feed *f, const trilha_kafka_topic *topics, trilha_error *err);
+/* Replaces each item's offset by the group's, which is negative if there is none. */
+trilha_status trilha_kafka_read_committed(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t *list,
+                                          trilha_error *err);
+/* Releases the partitions and claims them again, without a rebalance. */
+trilha_status trilha_kafka_retake(trilha_kafka_feed *f, trilha_error *err);
+/* Sets must_retake if an operator moved a partition, or one has become free. CONFLICT (LEASE_LOST): the store no longer
+ * has a position as this member stored it. */
+trilha_status trilha_kafka_watch(trilha_kafka_feed *f, trilha_error *err);
+/* The partition's position with the noted ids. */
+trilha_kafka_move trilha_kafka_next_move(const trilha_kafka_feed *f, const trilha_kafka_assigned *a);
 /* librdkafka's rebalance callback; an error is left in client.failure. */
 void trilha_kafka_on_rebalance(rd_kafka_t *rk, rd_kafka_resp_err_t event, rd_kafka_topic_partition_list_t *list,
                                void *opaque);

@@ -2,12 +2,16 @@
 #include <stdio.h>
 
 #include "base/error.h"
-#include "base/uuid.h"
 #include "consumer/kafka/kafka_internal.h"
-#include "store/guarantee.h"
-#include "store/restore.h"
 
-enum { POLL_MS = 100, REQUESTS_MS = 200, REPORT_MS = 1000, MAINTAIN_MS = 60000, SESSION_LEAST_MS = 6000 };
+enum {
+  POLL_MS = 100,
+  REQUESTS_MS = 200,
+  REPORT_MS = 1000,
+  MAINTAIN_MS = 60000,
+  CHECKS_MS = 100,
+  POLL_INTERVAL_MS = 300000
+};
 enum { PURGE_ROWS = 5000, SET_ASIDE_S = 30 * 86400, HELD_BYTES = 8 << 20 };
 
 static trilha_deadline soon(void) {
@@ -15,70 +19,6 @@ static trilha_deadline soon(void) {
 }
 
 /* --- the lease -------------------------------------------------------------------------------------------------- */
-
-typedef struct rivals {
-  const trilha_kafka_feed *f;
-  char holder[128];
-} rivals;
-
-/* Members of one group with different types would each pass the other's events. */
-static trilha_status find_rival(void *user, const trilha_handler_row *row, trilha_error *err) {
-  enum { GROUP = sizeof "live kafka:12345678:" - 1, TYPES = 8 };
-  rivals *r = user;
-  const char *own = r->f->lease_name;
-  if (row->live && trilha_text_equal(row->colonia, r->f->consumer->options.colonia) &&
-      row->grupo.size > GROUP + TYPES && memcmp(row->grupo.data, own, GROUP) == 0 &&
-      memcmp(row->grupo.data + GROUP, own + GROUP, TYPES) != 0)
-    trilha_restore_copy_text(r->holder, sizeof r->holder, row->holder);
-  return TRILHA_OK;
-}
-
-static void release_lease(trilha_consumer *c) {
-  if (c->lease.token != 0) (void)!c->store->delivery->lease_release(c->store, &c->lease, soon(), NULL);
-  c->lease.token = 0;
-}
-
-/* Leaves the token 0, and names who is in the way, when the member must wait. */
-static trilha_status try_lease(trilha_kafka_feed *f, rivals *r, trilha_error *err) {
-  trilha_consumer *c = f->consumer;
-  const trilha_delivery_operations *op = c->store->delivery;
-  trilha_restore_state restore = {0};
-  trilha_status status = c->store->op->restore->state((trilha_restore_target){.log = c->store}, &restore, err);
-  if (status == TRILHA_OK && restore.in_progress) (void)snprintf(r->holder, sizeof r->holder, "trilha restore");
-  if (status != TRILHA_OK || restore.in_progress) return status;
-  c->lease = (trilha_lease){
-      .colonia = c->options.colonia, .grupo = trilha_text_of(f->lease_name), .holder = trilha_text_of(c->holder)};
-  status = op->lease_acquire(c->store, &c->lease, c->types, c->options.type_count, c->options.lease_ms, r->holder,
-                             soon(), err);
-  r->holder[0] = '\0';
-  if (status == TRILHA_OK) status = op->handlers_list(c->store, soon(), find_rival, r, err);
-  if (status == TRILHA_OK)
-    status = op->lease_declare(c->store, &c->lease, trilha_text_of(trilha_guarantee_name(c->options.guarantee)),
-                               c->options.because, soon(), err);
-  if (status != TRILHA_OK || r->holder[0] != '\0') release_lease(c);
-  return status;
-}
-
-static trilha_status stand_by(trilha_kafka_feed *f, trilha_error *err) {
-  trilha_consumer *c = f->consumer;
-  for (bool logged = false; !atomic_load(&c->stopping); logged = true) {
-    rivals r = {.f = f};
-    trilha_status status = trilha_consumer_wait_while_paused(c, err);
-    if (status != TRILHA_OK || atomic_load(&c->stopping)) return status;
-    status = try_lease(f, &r, err);
-    if (status != TRILHA_OK || c->lease.token != 0) return status;
-    trilha_fields fields = {0};
-    trilha_fields_text(&fields, "colonia", c->options.colonia);
-    trilha_fields_string(&fields, "holder", r.holder);
-    if (!logged)
-      trilha_emit(&c->diagnostics, TRILHA_WARNING, "kafka.standing_by",
-                  "this consumer waits for a restore, or for a member of its group that has other types", &fields);
-    unsigned char jitter = 0; /* two that stepped back for each other must not collide again */
-    (void)!trilha_random_bytes(&jitter, 1);
-    trilha_consumer_pause(c, c->options.lease_ms / 10 + jitter);
-  }
-  return TRILHA_OK;
-}
 
 static bool renew(void *user) {
   trilha_consumer *c = user;
@@ -93,10 +33,12 @@ static bool renew(void *user) {
 
 /* --- the group -------------------------------------------------------------------------------------------------- */
 
-static trilha_status open_client(trilha_kafka_feed *f, trilha_error *err) {
-  const unsigned lease_ms = f->consumer->options.lease_ms;
-  char session[16];
-  (void)snprintf(session, sizeof session, "%u", lease_ms < SESSION_LEAST_MS ? SESSION_LEAST_MS : lease_ms);
+trilha_status trilha_kafka_open_member(trilha_kafka_feed *f, trilha_error *err) {
+  const int64_t session_ms = trilha_kafka_session_ms(f);
+  char session[TRILHA_KAFKA_DIGITS_SIZE], interval[TRILHA_KAFKA_DIGITS_SIZE];
+  (void)snprintf(session, sizeof session, "%lld", (long long)session_ms);
+  (void)snprintf(interval, sizeof interval, "%lld",
+                 (long long)(session_ms > POLL_INTERVAL_MS ? session_ms : POLL_INTERVAL_MS));
   /* clang-format off */
   const char *const defaults[] = {"group.id", f->group,
                                   "enable.auto.commit", "false",
@@ -106,6 +48,7 @@ static trilha_status open_client(trilha_kafka_feed *f, trilha_error *err) {
                                   /* cooperative-sticky can lose its assignment before librdkafka 2.10 */
                                   "partition.assignment.strategy", "range",
                                   "session.timeout.ms", session,
+                                  "max.poll.interval.ms", interval,
                                   "heartbeat.interval.ms", "500",
                                   "fetch.wait.max.ms", "100",
                                   NULL};
@@ -123,14 +66,12 @@ static trilha_status open_client(trilha_kafka_feed *f, trilha_error *err) {
 }
 
 static trilha_status join(trilha_kafka_feed *f, trilha_error *err) {
-  trilha_kafka_topic topics[TRILHA_KAFKA_TOPICS_MAX] = {0};
-  trilha_status status = trilha_kafka_require_topics(f->settings, f->topics, topics, err);
-  if (status == TRILHA_OK) status = open_client(f, err);
-  if (status == TRILHA_OK) status = trilha_kafka_seed(f, topics, err);
+  const trilha_status status = f->client.rk != NULL ? TRILHA_OK : trilha_kafka_open_member(f, err);
   if (status != TRILHA_OK) return status;
   rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
   for (size_t i = 0; i < f->settings->topic_count; i++)
-    if ((f->topics >> i & 1) != 0) rd_kafka_topic_partition_list_add(list, topics[i].name, RD_KAFKA_PARTITION_UA);
+    if ((f->topics >> i & 1) != 0)
+      rd_kafka_topic_partition_list_add(list, f->settings->topics[i].name, RD_KAFKA_PARTITION_UA);
   const rd_kafka_resp_err_t code = rd_kafka_subscribe(f->client.rk, list);
   rd_kafka_topic_partition_list_destroy(list);
   return code == RD_KAFKA_RESP_ERR_NO_ERROR ? TRILHA_OK : trilha_kafka_fail(code, "joining the consumer group", err);
@@ -159,6 +100,23 @@ static trilha_kafka_assigned *source_of(trilha_kafka_feed *f, const rd_kafka_mes
   return NULL;
 }
 
+/* What concerns one partition or one topic does not end the session. */
+static void note_error(trilha_kafka_feed *f, rd_kafka_resp_err_t code) {
+  const bool missing = code == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART ||
+                       code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION || code == RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC;
+  const bool has_other_topics = (f->topics & (f->topics - 1)) != 0;
+  if (trilha_kafka_is_out_of_range(code))
+    f->must_retake = true;
+  else if (code == RD_KAFKA_RESP_ERR__MAX_POLL_EXCEEDED)
+    trilha_error_set(&f->client.failure, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE",
+                     "a handler outlasted max.poll.interval.ms, so this member joins its group again; to avoid that, "
+                     "raise the property in kafka.properties");
+  else if (missing && has_other_topics && !f->consumer->options.once)
+    trilha_kafka_log_missing_topic(f);
+  else
+    trilha_kafka_fail(code, "reading from a topic", &f->client.failure);
+}
+
 /* Polls at least once, however slow the handler is, so that the member stays in its group. Each run passes at least
  * one record, so there is room for that one. */
 static trilha_status poll_records(trilha_kafka_feed *f, trilha_error *err) {
@@ -169,7 +127,7 @@ static trilha_status poll_records(trilha_kafka_feed *f, trilha_error *err) {
     if (message == NULL) break;
     const bool failed = message->err != RD_KAFKA_RESP_ERR_NO_ERROR && message->err != RD_KAFKA_RESP_ERR__PARTITION_EOF;
     trilha_kafka_assigned *from = failed ? NULL : source_of(f, message);
-    if (failed) trilha_kafka_fail(message->err, "reading from a topic", &f->client.failure);
+    if (failed) note_error(f, message->err);
     bytes += message->len;
     if (from != NULL)
       f->held[f->held_count++] = (trilha_kafka_held){.message = message, .from = from};
@@ -189,6 +147,8 @@ static void note_end(trilha_kafka_feed *f, trilha_kafka_assigned *a) {
 static trilha_status deliver_run(trilha_kafka_feed *f, trilha_error *err) {
   trilha_kafka_assigned *a = f->held[0].from;
   size_t passed = 0, kept = 0;
+  if (f->held[0].message->err == RD_KAFKA_RESP_ERR_NO_ERROR) trilha_kafka_check(f, a, true);
+  if (f->must_retake) return TRILHA_OK;
   note_end(f, a);
   trilha_status status = trilha_kafka_read_run(f, err);
   if (status != TRILHA_OK) return status;
@@ -205,6 +165,7 @@ static trilha_status deliver_run(trilha_kafka_feed *f, trilha_error *err) {
     passed--;
   }
   f->held_count = kept;
+  trilha_kafka_note_delivery(a);
   return status;
 }
 
@@ -220,13 +181,25 @@ static bool is_due(trilha_deadline *at, int64_t every_ms) {
   return true;
 }
 
+/* Checks some partitions, in turn. The probe's errors show in its answers, so its queue is only emptied. */
+static void check_partitions(trilha_kafka_feed *f) {
+  const trilha_deadline end = trilha_deadline_in_ms(CHECKS_MS);
+  rd_kafka_poll(f->probe.rk, 0);
+  for (size_t i = 0; i < f->assigned_count && !trilha_deadline_passed(end); i++) {
+    trilha_kafka_assigned *a = &f->assigned[f->next_checked++ % f->assigned_count];
+    if (a->state == TRILHA_KAFKA_READING) trilha_kafka_check(f, a, false);
+  }
+}
+
 /* Stores the lag, and the positions that moved only over records that are not this consumer's. Notices a pause. */
 static trilha_status report(trilha_kafka_feed *f, trilha_error *err) {
-  trilha_status status = TRILHA_OK;
-  for (size_t i = 0; status == TRILHA_OK && i < f->assigned_count; i++) {
+  trilha_status status = trilha_kafka_watch(f, err);
+  if (status == TRILHA_OK) check_partitions(f);
+  for (size_t i = 0; status == TRILHA_OK && !f->must_retake && i < f->assigned_count; i++) {
     trilha_kafka_assigned *a = &f->assigned[i];
+    if (a->state != TRILHA_KAFKA_READING) continue;
     note_end(f, a);
-    if (a->at.next_offset != a->stored_next || a->at.end_offset != a->stored_end)
+    if (a->at.next_offset != a->stored_next || a->at.end_offset != a->stored_end || a->unstored)
       status = trilha_kafka_store(f, a, err);
   }
   if (status == TRILHA_OK) trilha_kafka_commit(f, false);
@@ -242,7 +215,7 @@ static trilha_status do_periodic_work(trilha_kafka_feed *f, timers *t, trilha_er
   if (status == TRILHA_OK && is_due(&t->report, REPORT_MS)) status = report(f, err);
   if (status != TRILHA_OK || !is_due(&t->maintain, MAINTAIN_MS)) return status;
   status = c->store->delivery->dead_letters_recover(c->store, soon(), &recovered, err);
-  /* With deduplication off, an atomic handler's ids are still read back right after its commit. */
+  /* With deduplication off, the id of a record that is delivered again is still read back right after its commit. */
   const int64_t keep_s = f->settings->deduplicate_s == 0 ? MAINTAIN_MS / 1000 : f->settings->deduplicate_s;
   if (status == TRILHA_OK)
     status = f->op->purge(c->store, c->options.colonia, keep_s, SET_ASIDE_S, PURGE_ROWS, &purged, err);
@@ -252,8 +225,8 @@ static trilha_status do_periodic_work(trilha_kafka_feed *f, timers *t, trilha_er
 
 static bool is_caught_up(const trilha_kafka_feed *f) {
   for (size_t i = 0; i < f->assigned_count; i++)
-    if (!f->assigned[i].reached_end) return false;
-  return f->has_assignment;
+    if (!f->assigned[i].reached_end && f->assigned[i].state != TRILHA_KAFKA_STOPPED) return false;
+  return f->has_assignment && !f->must_retake;
 }
 
 static trilha_status follow(trilha_kafka_feed *f, trilha_error *err) {
@@ -262,20 +235,25 @@ static trilha_status follow(trilha_kafka_feed *f, trilha_error *err) {
   while (status == TRILHA_OK && !trilha_consumer_must_end(f->consumer) &&
          !(f->consumer->options.once && is_caught_up(f))) {
     status = do_periodic_work(f, &t, err);
+    if (status == TRILHA_OK && f->must_retake) status = trilha_kafka_retake(f, err);
     if (status == TRILHA_OK) status = poll_records(f, err);
     if (status == TRILHA_OK && f->held_count > 0) status = deliver_run(f, err);
   }
+  if (status == TRILHA_OK && f->consumer->options.once) status = trilha_error_copy(err, &f->stopped);
   leave(f);
   return status;
 }
 
 trilha_status trilha_kafka_take_part(trilha_consumer *c, trilha_error *err) {
   atomic_store(&c->lost, false);
-  trilha_status status = stand_by(c->feed, err);
-  if (status != TRILHA_OK || c->lease.token == 0) return status;
-  status = trilha_heartbeat_start(&c->heartbeat, c->options.lease_ms / 3, renew, c, err);
-  if (status == TRILHA_OK) status = follow(c->feed, err);
-  trilha_heartbeat_stop(&c->heartbeat);
-  release_lease(c);
+  trilha_status status = trilha_kafka_stand_by(c->feed, err);
+  if (status == TRILHA_OK && c->lease.token != 0) {
+    status = trilha_heartbeat_start(&c->heartbeat, c->options.lease_ms / 3, renew, c, err);
+    if (status == TRILHA_OK) status = follow(c->feed, err);
+    trilha_heartbeat_stop(&c->heartbeat);
+    trilha_kafka_release_lease(c);
+  }
+  trilha_kafka_client_close(&c->feed->client);
+  trilha_kafka_probe_close(c->feed);
   return status;
 }

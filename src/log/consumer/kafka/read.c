@@ -3,19 +3,12 @@
 #include <stdlib.h>
 
 #include "base/error.h"
-#include "base/hash.h"
 #include "bus/import.h"
 #include "consumer/kafka/kafka_internal.h"
 #include "consumer/kafka/mapping.h"
 
 /* A run that is read ahead rests on the registry and the handled ids of that moment, so it is kept only briefly. */
 enum { AHEAD_LEAST = 100, AHEAD_KEPT_MS = 500 };
-
-static bool is_wanted(const trilha_consumer *c, trilha_text type) {
-  for (size_t i = 0; i < c->options.type_count; i++)
-    if (trilha_text_equal(c->types[i], type)) return true;
-  return false;
-}
 
 static bool is_printable(trilha_text text) {
   for (size_t i = 0; i < text.size; i++)
@@ -40,6 +33,7 @@ static trilha_status to_row(const trilha_kafka_feed *f, trilha_arena *arena, con
   if (status != TRILHA_OK) return status;
   if (redacted) row->sealed = field[TRILHA_CE_SEALED];
   row->sequence_number = trilha_kafka_number(field[TRILHA_CE_LOG_SEQUENCE]);
+  if (redacted && !event->foreign) item->log_sequence = row->sequence_number;
   if (row->sequence_number == 0) row->sequence_number = item->offset + 1;
   row->criado_em_us = recorded_us / 10000 * 10000;
   return TRILHA_OK;
@@ -64,11 +58,14 @@ static trilha_status read_item(const trilha_kafka_feed *f, trilha_kafka_held *he
   if (!is_record) return TRILHA_OK;
   if (held->headers == NULL) held->headers = trilha_kafka_detach_headers(held->message);
   if (held->headers == NULL) return trilha_error_no_memory(err);
+  item->message = message;
+  item->headers = held->headers;
   trilha_kafka_cloudevent event;
   const trilha_text value = {message->payload, message->len};
   trilha_status status = trilha_kafka_read(value, held->headers->fields, &run->arena, &event, scratch);
   const trilha_text type = event.record.fields[TRILHA_CE_TYPE];
-  if ((type.size == 0 || is_wanted(f->consumer, type)) && !is_before_start(f->consumer, &event.record)) {
+  if ((type.size == 0 || trilha_kafka_is_due(f, run->from, type, item->offset)) &&
+      !is_before_start(f->consumer, &event.record)) {
     if (status == TRILHA_OK) status = to_row(f, &run->arena, &event, item, scratch);
     item->kind = status == TRILHA_OK ? TRILHA_KAFKA_EVENT : TRILHA_KAFKA_INVALID;
   }
@@ -79,39 +76,6 @@ static trilha_status read_item(const trilha_kafka_feed *f, trilha_kafka_held *he
   item->reason = trilha_arena_copy(&run->arena, trilha_text_of(scratch->text));
   trilha_error_clear(scratch);
   return item->code != NULL && item->reason != NULL ? TRILHA_OK : trilha_error_no_memory(err);
-}
-
-enum { ID_SLOTS = 4 * TRILHA_KAFKA_RUN_RECORDS + 1 };
-
-/* Returns whether the id was not in the set. */
-static bool add_id(const unsigned char *set[ID_SLOTS], const unsigned char *id) {
-  size_t at = trilha_hash_bytes(id, 16, 0) % ID_SLOTS;
-  while (set[at] != NULL && memcmp(set[at], id, 16) != 0) at = (at + 1) % ID_SLOTS;
-  const bool absent = set[at] == NULL;
-  set[at] = id;
-  return absent;
-}
-
-/* The ids of `before`, if there is one, may not be in the store yet. */
-static trilha_status drop_repeats(const trilha_kafka_feed *f, trilha_kafka_run *run, const trilha_kafka_run *before,
-                                  trilha_error *err) {
-  const unsigned char *set[ID_SLOTS] = {NULL};
-  unsigned char ids[TRILHA_KAFKA_RUN_RECORDS][16];
-  bool seen[TRILHA_KAFKA_RUN_RECORDS];
-  size_t count = 0;
-  for (size_t i = 0; before != NULL && i < before->count; i++)
-    if (before->items[i].kind == TRILHA_KAFKA_EVENT) add_id(set, before->items[i].row.event_id);
-  for (size_t i = 0; i < run->count; i++) {
-    trilha_kafka_item *item = &run->items[i];
-    if (item->kind == TRILHA_KAFKA_EVENT && !add_id(set, item->row.event_id)) item->kind = TRILHA_KAFKA_PASS;
-    if (item->kind == TRILHA_KAFKA_EVENT) memcpy(ids[count++], item->row.event_id, sizeof *ids);
-  }
-  if (count == 0) return TRILHA_OK;
-  const trilha_status status =
-      f->op->seen(f->consumer->store, f->consumer->options.colonia, (const unsigned char(*)[16])ids, count, seen, err);
-  for (size_t i = 0, k = 0; status == TRILHA_OK && k < count; i++)
-    if (run->items[i].kind == TRILHA_KAFKA_EVENT && seen[k++]) run->items[i].kind = TRILHA_KAFKA_PASS;
-  return status;
 }
 
 /* Reads as if the records of `before`, if there is one, were no longer held. */
@@ -129,7 +93,7 @@ static trilha_status fill(trilha_kafka_feed *f, trilha_kafka_run *run, size_t mo
     if (run->from == NULL) run->from = held->from;
     if (held->from == run->from) status = read_item(f, held, run, &scratch, err);
   }
-  return status == TRILHA_OK && f->settings->deduplicate_s != 0 ? drop_repeats(f, run, before, err) : status;
+  return status == TRILHA_OK ? trilha_kafka_drop_repeats(f, run, before, err) : status;
 }
 
 trilha_status trilha_kafka_read_run(trilha_kafka_feed *f, trilha_error *err) {

@@ -26,6 +26,9 @@
   F(rd_kafka_metadata) F(rd_kafka_metadata_destroy) F(rd_kafka_msg_partitioner_murmur2) F(rd_kafka_new) \
   F(rd_kafka_offsets_for_times) F(rd_kafka_poll) F(rd_kafka_poll_set_consumer) F(rd_kafka_producev) \
   F(rd_kafka_purge) F(rd_kafka_queue_destroy) F(rd_kafka_queue_new) F(rd_kafka_queue_poll) F(rd_kafka_subscribe) \
+  F(rd_kafka_ConsumerGroupDescription_member_count) F(rd_kafka_DescribeConsumerGroups) \
+  F(rd_kafka_DescribeConsumerGroups_result_groups) F(rd_kafka_clusterid) F(rd_kafka_consume) \
+  F(rd_kafka_consume_start) F(rd_kafka_consume_stop) F(rd_kafka_mem_free) \
   F(rd_kafka_topic_destroy) F(rd_kafka_topic_name) F(rd_kafka_topic_new) F(rd_kafka_topic_partition_list_add) \
   F(rd_kafka_topic_partition_list_destroy) F(rd_kafka_topic_partition_list_new) F(rd_kafka_topic_result_error) \
   F(rd_kafka_topic_result_error_string) F(rd_kafka_version) F(rd_kafka_version_str)
@@ -115,5 +118,16 @@ const trilha_rdkafka *trilha_rdkafka_functions(void);
 #define rd_kafka_topic_result_error_string    (trilha_rdkafka_functions()->rd_kafka_topic_result_error_string)
 #define rd_kafka_version                      (trilha_rdkafka_functions()->rd_kafka_version)
 #define rd_kafka_version_str                  (trilha_rdkafka_functions()->rd_kafka_version_str)
+
+#define rd_kafka_ConsumerGroupDescription_member_count \
+  (trilha_rdkafka_functions()->rd_kafka_ConsumerGroupDescription_member_count)
+#define rd_kafka_DescribeConsumerGroups (trilha_rdkafka_functions()->rd_kafka_DescribeConsumerGroups)
+#define rd_kafka_DescribeConsumerGroups_result_groups \
+  (trilha_rdkafka_functions()->rd_kafka_DescribeConsumerGroups_result_groups)
+#define rd_kafka_clusterid     (trilha_rdkafka_functions()->rd_kafka_clusterid)
+#define rd_kafka_consume       (trilha_rdkafka_functions()->rd_kafka_consume)
+#define rd_kafka_consume_start (trilha_rdkafka_functions()->rd_kafka_consume_start)
+#define rd_kafka_consume_stop  (trilha_rdkafka_functions()->rd_kafka_consume_stop)
+#define rd_kafka_mem_free      (trilha_rdkafka_functions()->rd_kafka_mem_free)
 
 #endif

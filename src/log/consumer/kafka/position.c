@@ -1,0 +1,279 @@
+/* consumer/kafka/position: checks that a position still counts in the partition that the broker has, and decides where
+ * a claimed partition resumes.
+ *
+ * A position has two anchors, each a record that it has passed. `last` follows every delivery. `checked` follows only
+ * a successful check, so that records of a recreated topic that were read between two checks cannot hide the change. */
+#include <stdio.h>
+
+#include "base/error.h"
+#include "consumer/kafka/kafka_internal.h"
+
+/* librdkafka retries most fetch errors without reporting them, after a pause of 500 ms. So a partition is checked
+ * before the first delivery after a shorter silence, and now and then anyway. */
+enum { SILENCE_MS = 400, CHECK_EVERY_MS = 10000, CHECK_TIMEOUT_MS = 2000 };
+enum { NO_RECORD = 0, UNKNOWN_RECORD = 1 }; /* hashes that no record has */
+
+static const trilha_kafka_anchors no_anchors = {.checked.offset = -1, .last.offset = -1};
+
+typedef enum evidence { SAME, UNKNOWN, DIFFERENT } evidence;
+
+static trilha_status first_offset(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int timeout_ms,
+                                  int64_t *ret_first, trilha_error *err) {
+  TRILHA_KAFKA_LIST_SCOPED *list = rd_kafka_topic_partition_list_new(1);
+  rd_kafka_topic_partition_list_add(list, a->at.partition.topic.data, (int32_t)a->at.partition.number);
+  const trilha_status status = trilha_kafka_watermarks(&f->probe, list, RD_KAFKA_OFFSET_BEGINNING, timeout_ms, err);
+  *ret_first = list->elems[0].offset;
+  return status;
+}
+
+/* UNKNOWN: there is no anchor, or retention or compaction may have removed its record. */
+static trilha_status compare(trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_kafka_anchor anchor,
+                             int timeout_ms, evidence *ret_evidence, trilha_error *err) {
+  trilha_kafka_probed found;
+  int64_t first = 0;
+  *ret_evidence = UNKNOWN;
+  if (anchor.offset < 0) return TRILHA_OK;
+  trilha_status status = trilha_kafka_probe_record(f, a, anchor.offset, timeout_ms, &found, err);
+  if (status != TRILHA_OK) return status;
+  if (found.hash != NO_RECORD) {
+    *ret_evidence = found.hash == anchor.hash ? SAME : DIFFERENT;
+    return TRILHA_OK;
+  }
+  if (anchor.hash == NO_RECORD || (f->compacted >> a->topic & 1) != 0) return TRILHA_OK;
+  status = first_offset(f, a, timeout_ms, &first, err);
+  if (anchor.offset >= first) *ret_evidence = DIFFERENT;
+  return status;
+}
+
+static trilha_status compare_both(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int timeout_ms,
+                                  evidence *ret_checked, evidence *ret_last, trilha_error *err) {
+  const trilha_kafka_anchors *anchors = &a->at.anchors;
+  const trilha_status status = compare(f, a, anchors->checked, timeout_ms, ret_checked, err);
+  *ret_last = *ret_checked;
+  if (status != TRILHA_OK || anchors->last.offset == anchors->checked.offset) return status;
+  return compare(f, a, anchors->last, timeout_ms, ret_last, err);
+}
+
+static void note_checked(trilha_kafka_assigned *a) {
+  a->unstored |=
+      a->at.anchors.checked.offset != a->at.anchors.last.offset || a->at.anchors.checked_end != a->at.end_offset;
+  a->at.anchors.checked = a->at.anchors.last;
+  a->at.anchors.checked_end = a->at.end_offset;
+}
+
+void trilha_kafka_note_delivery(trilha_kafka_assigned *a) {
+  a->silent_at = trilha_deadline_in_ms(SILENCE_MS);
+}
+
+/* A check that gets no answer holds nothing up: `checked` stays, so a later one still notices a change. */
+void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery) {
+  evidence checked = UNKNOWN, last = UNKNOWN;
+  trilha_error error = {0};
+  if (!trilha_deadline_passed(before_delivery ? a->silent_at : a->check_at) || !trilha_deadline_passed(f->probe_at))
+    return;
+  a->check_at = trilha_deadline_in_ms(CHECK_EVERY_MS);
+  if (compare_both(f, a, CHECK_TIMEOUT_MS, &checked, &last, &error) != TRILHA_OK)
+    f->probe_at = trilha_deadline_in_ms(CHECK_TIMEOUT_MS);
+  else if (checked == DIFFERENT || last == DIFFERENT)
+    f->must_retake = true;
+  else
+    note_checked(a);
+}
+
+/* --- resuming --------------------------------------------------------------------------------------------------- */
+
+typedef struct resumption {
+  trilha_kafka_feed *f;
+  trilha_kafka_assigned *a;
+  const trilha_kafka_state *stored;
+  int64_t first;
+  trilha_kafka_start_at start;
+  int64_t offsets[TRILHA_CONSUMER_TYPES_MAX]; /* of start.types */
+  trilha_error problem;
+} resumption;
+
+static void stop(resumption *r, const char *code, int64_t lost, const char *why) {
+  const trilha_kafka_partition *p = &r->a->at.partition;
+  trilha_error_set(
+      &r->problem, TRILHA_CORRUPT, code,
+      "partition %lld of %s (group %.100s) has the offsets %lld to %lld and is stopped at %lld: %s; to go "
+      "on with what is there, run: trilha consumers move --colony %s%s%s --type kafka:%s/%lld --after start "
+      "--reason TEXT",
+      (long long)p->number, p->topic.data, r->f->group, (long long)r->first, (long long)r->a->at.end_offset,
+      (long long)r->a->at.next_offset, why, p->colonia.data, p->grupo.size == 0 ? "" : " --group ", p->grupo.data,
+      p->topic.data, (long long)p->number);
+  r->start.problem = trilha_text_of(code);
+  r->start.lost_records = lost;
+}
+
+/* The stored offsets of all types mean nothing in other records. */
+static void restart_at(resumption *r, int64_t offset) {
+  r->a->at.next_offset = r->start.reset = offset;
+  r->a->at.anchors = no_anchors;
+  r->start.replay_until = 0;
+  for (size_t i = 0; i < r->start.types.count; i++) r->offsets[i] = offset;
+}
+
+static void log_reset(const resumption *r, const char *text) {
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", r->a->at.partition.colonia);
+  trilha_fields_text(&fields, "topic", r->a->at.partition.topic);
+  trilha_fields_i64(&fields, "partition", r->a->at.partition.number);
+  trilha_fields_i64(&fields, "stored_offset", r->stored->next_offset);
+  trilha_fields_i64(&fields, "offset", r->a->at.next_offset);
+  trilha_emit(&r->f->consumer->diagnostics, TRILHA_WARNING, "kafka.position_reset", text, &fields);
+}
+
+/* Reads all of the new records, unless some of them, or some of the old ones, are known to be gone unread. */
+static void resume_replaced(resumption *r) {
+  trilha_kafka_move *at = &r->a->at;
+  int64_t known_end = at->anchors.checked_end;
+  if (r->stored->end_offset > at->end_offset && r->stored->end_offset > known_end) known_end = r->stored->end_offset;
+  if (known_end > at->next_offset) {
+    at->anchors.checked_end = known_end;
+    stop(r, "KAFKA_TOPIC_REPLACED", known_end - at->next_offset,
+         "the topic was recreated or truncated while it had unread records");
+  } else if (r->first > 0) {
+    stop(r, "KAFKA_TOPIC_REPLACED", 0, "the topic was recreated or truncated, and its first records are gone");
+  } else {
+    restart_at(r, 0);
+    log_reset(r,
+              "the topic was recreated or truncated, so the partition is read from its start; a record that was "
+              "written and removed while no consumer ran cannot be delivered");
+  }
+}
+
+/* Gives an anchor to a position that was seeded, moved or stored by release 0.2.0. Deleting a topic deletes its groups'
+ * offsets, but they also expire: then the time of the record before the position shows whether it can have been read.
+ */
+static trilha_status adopt_anchor(resumption *r, bool suspect, evidence *ret_evidence, trilha_error *err) {
+  trilha_kafka_move *at = &r->a->at;
+  trilha_kafka_probed found = {0};
+  const int64_t offset = r->stored->next_offset - 1;
+  if (offset < 0) return TRILHA_OK;
+  const trilha_status status =
+      offset < r->first || offset >= at->end_offset
+          ? TRILHA_OK
+          : trilha_kafka_probe_record(r->f, r->a, offset, TRILHA_KAFKA_REQUEST_MS, &found, err);
+  if (status != TRILHA_OK) return status;
+  if (offset >= at->end_offset || (suspect && found.written_ms > r->stored->updated_us / 1000)) {
+    *ret_evidence = DIFFERENT;
+    found.hash = UNKNOWN_RECORD;
+  }
+  at->anchors.checked = at->anchors.last = (trilha_kafka_anchor){offset, found.hash};
+  return TRILHA_OK;
+}
+
+/* An operator's move accepts the topic and the cluster as they are. */
+static trilha_status resume_moved(resumption *r, bool same_records, trilha_error *err) {
+  evidence ignored = UNKNOWN;
+  if (!same_records)
+    restart_at(r, r->stored->next_offset);
+  else if (r->stored->moved_from > r->stored->next_offset && r->stored->moved_from > r->start.replay_until)
+    r->start.replay_until = r->stored->moved_from;
+  return same_records && r->a->at.anchors.last.offset >= 0 ? TRILHA_OK : adopt_anchor(r, false, &ignored, err);
+}
+
+static trilha_status identify(resumption *r, trilha_error *err) {
+  trilha_kafka_move *at = &r->a->at;
+  const trilha_kafka_state *stored = r->stored;
+  const bool other_cluster = stored->cluster[0] != '\0' && strcmp(stored->cluster, r->f->cluster) != 0;
+  const bool moved = stored->moved_from >= 0;
+  evidence checked = UNKNOWN, last = UNKNOWN;
+  trilha_status status = compare_both(r->f, r->a, TRILHA_KAFKA_REQUEST_MS, &checked, &last, err);
+  if (status == TRILHA_OK && at->anchors.last.offset < 0 && !other_cluster && !moved)
+    status = adopt_anchor(r, stored->in_kafka && r->a->committed < 0, &last, err);
+  if (status != TRILHA_OK) return status;
+  const bool replaced = checked == DIFFERENT || last == DIFFERENT || stored->next_offset > at->end_offset;
+  const bool foreign = other_cluster && (replaced || last != SAME);
+  if (moved) return resume_moved(r, !replaced && !foreign, err);
+  if (foreign) {
+    stop(r, "KAFKA_CLUSTER_CHANGED", 0, "its position belongs to another Kafka cluster, so check kafka.brokers");
+    r->start.cluster = trilha_text_of(stored->cluster);
+  } else if (replaced) {
+    resume_replaced(r);
+  }
+  return TRILHA_OK;
+}
+
+/* Stopping a partition overwrites the group's offset in Kafka. If that is now the first offset, an operator has reset
+ * it with Kafka's own tools, which accepts the loss. */
+static void check_range(resumption *r) {
+  trilha_kafka_move *at = &r->a->at;
+  if (r->problem.status != TRILHA_OK || at->next_offset >= r->first) return;
+  if (r->stored->offset_lost && r->a->committed == r->first) {
+    at->next_offset = r->first;
+    log_reset(r, "the group's offset was reset in Kafka, which accepts the loss of the deleted records");
+  } else {
+    stop(r, "KAFKA_OFFSET_LOST", r->first - at->next_offset, "records were deleted before they were read");
+  }
+}
+
+/* The partition is read from where its most backward type is. */
+static trilha_status read_types(resumption *r, trilha_text types[TRILHA_CONSUMER_TYPES_MAX], trilha_error *err) {
+  trilha_kafka_move *at = &r->a->at;
+  r->start.types = (trilha_kafka_types){types, r->offsets, trilha_kafka_types_in(r->f, r->a->topic, types)};
+  const trilha_status status = r->f->op->type_offsets(r->f->consumer->store, &at->partition, &r->start.types, err);
+  at->next_offset = INT64_MAX;
+  for (size_t i = 0; status == TRILHA_OK && i < r->start.types.count; i++) {
+    if (r->offsets[i] > at->end_offset && r->stored->next_offset <= at->end_offset) r->offsets[i] = 0; /* truncated */
+    if (r->offsets[i] < at->next_offset) at->next_offset = r->offsets[i];
+  }
+  /* A move goes back for all types, and a replay that is under way continues. */
+  const bool replays = r->stored->moved_from >= 0 || r->stored->next_offset < r->stored->replay_until;
+  if (replays && r->stored->next_offset < at->next_offset) at->next_offset = r->stored->next_offset;
+  return status;
+}
+
+static void note_stopped(resumption *r) {
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", r->a->at.partition.colonia);
+  trilha_fields_text(&fields, "topic", r->a->at.partition.topic);
+  trilha_fields_i64(&fields, "partition", r->a->at.partition.number);
+  trilha_fields_i64(&fields, "lost_records", r->start.lost_records);
+  trilha_fields_error(&fields, &r->problem);
+  trilha_emit(&r->f->consumer->diagnostics, TRILHA_ERROR, "kafka.partition_stopped",
+              "reading on would skip events, so this partition is stopped; the others continue", &fields);
+  trilha_error_copy(&r->f->stopped, &r->problem);
+}
+
+static void keep_type_offsets(const resumption *r) {
+  const trilha_consumer *c = r->f->consumer;
+  for (size_t i = 0; i < r->start.types.count; i++)
+    r->a->due_from[trilha_consumer_type(c, r->start.types.names[i].data)] = r->offsets[i];
+  r->a->replay_until = r->start.replay_until;
+}
+
+trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a, const trilha_kafka_state *stored,
+                                  int64_t first, int64_t end, trilha_error *err) {
+  trilha_text types[TRILHA_CONSUMER_TYPES_MAX];
+  trilha_kafka_assigned next = *a; /* after an error, `a` is released with the position that it had */
+  resumption r = {.f = f,
+                  .a = &next,
+                  .stored = stored,
+                  .first = first,
+                  .start = {.at = &next.at,
+                            .reset = -1,
+                            .replay_until = stored->next_offset < stored->replay_until ? stored->replay_until : 0,
+                            .cluster = trilha_text_of(f->cluster)}};
+  next.at.end_offset = end;
+  trilha_status status = read_types(&r, types, err);
+  if (status == TRILHA_OK) status = identify(&r, err);
+  if (status != TRILHA_OK) return status;
+  check_range(&r);
+  if (r.problem.status == TRILHA_OK) note_checked(&next);
+  if (next.at.next_offset != stored->next_offset) next.crashed_attempt = next.at.attempt = 0;
+  status = f->op->start(f->consumer->store, &r.start, err);
+  if (status != TRILHA_OK) return status;
+  keep_type_offsets(&r);
+  next.stored_next = next.at.next_offset;
+  next.stored_end = next.at.end_offset;
+  next.at.in_kafka = next.committed >= 0;
+  next.suspects_end = next.at.end_offset;
+  next.state = r.problem.status == TRILHA_OK ? TRILHA_KAFKA_READING : TRILHA_KAFKA_STOPPED;
+  next.check_at = trilha_deadline_in_ms(CHECK_EVERY_MS);
+  trilha_kafka_note_delivery(&next);
+  if (r.problem.status != TRILHA_OK) note_stopped(&r);
+  *a = next;
+  return TRILHA_OK;
+}

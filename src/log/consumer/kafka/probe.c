@@ -1,0 +1,118 @@
+/* consumer/kafka/probe: asks the cluster about single records and about the group, through a client outside the group.
+ * The member's own client cannot do that: it reads each partition at one offset, and its requests queue behind fetches.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "consumer/kafka/kafka_internal.h"
+
+enum { HASHED_VALUE_BYTES = 256 };
+
+/* FNV-1a. Stored positions hold its results, so it must never change. */
+static uint64_t mix(uint64_t hash, const void *data, size_t size) {
+  for (size_t i = 0; i < size; i++) hash = (hash ^ ((const unsigned char *)data)[i]) * UINT64_C(0x100000001b3);
+  return hash;
+}
+
+static uint64_t mix_number(uint64_t hash, uint64_t number) {
+  for (int shift = 0; shift < 64; shift += 8) hash = mix(hash, &(unsigned char){(unsigned char)(number >> shift)}, 1);
+  return hash;
+}
+
+int64_t trilha_kafka_record_hash(const rd_kafka_message_t *message, const trilha_kafka_headers *headers) {
+  const trilha_text id = headers->fields[TRILHA_CE_ID];
+  uint64_t hash = mix_number(UINT64_C(0xcbf29ce484222325), (uint64_t)rd_kafka_message_timestamp(message, NULL));
+  hash = mix(mix_number(hash, message->len), id.data, id.size);
+  hash = mix(hash, message->payload, message->len < HASHED_VALUE_BYTES ? message->len : HASHED_VALUE_BYTES);
+  return (int64_t)(hash >> 1 | 2);
+}
+
+trilha_status trilha_kafka_probe_open(trilha_kafka_feed *f, trilha_error *err) {
+  /* clang-format off */
+  static const char *const overrides[] = {"enable.partition.eof", "true",
+                                          "auto.offset.reset", "error",
+                                          "enable.auto.commit", "false",
+                                          "enable.auto.offset.store", "false",
+                                          "fetch.min.bytes", "1",
+                                          "fetch.wait.max.ms", "1",
+                                          "fetch.error.backoff.ms", "20",
+                                          "max.partition.fetch.bytes", "16384",
+                                          NULL};
+  /* clang-format on */
+  rd_kafka_conf_t *conf = NULL;
+  const trilha_status status = trilha_kafka_configure(f->settings, NULL, &conf, err);
+  if (status != TRILHA_OK) return status;
+  for (const char *const *name = overrides; *name != NULL; name += 2)
+    rd_kafka_conf_set(conf, name[0], name[1], NULL, 0);
+  f->probe.settings = f->settings;
+  f->probe.diagnostics = &f->consumer->diagnostics;
+  return trilha_kafka_client_open(&f->probe, RD_KAFKA_CONSUMER, conf, err);
+}
+
+void trilha_kafka_probe_close(trilha_kafka_feed *f) {
+  for (size_t i = 0; i < f->settings->topic_count; i++) {
+    if (f->probed_topics[i] != NULL) rd_kafka_topic_destroy(f->probed_topics[i]);
+    f->probed_topics[i] = NULL;
+  }
+  trilha_kafka_client_close(&f->probe);
+}
+
+static trilha_status describe_message(rd_kafka_message_t *message, int64_t offset, trilha_kafka_probed *ret_probed,
+                                      trilha_error *err) {
+  if (message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF || trilha_kafka_is_out_of_range(message->err)) return TRILHA_OK;
+  if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) return trilha_kafka_fail(message->err, "checking a record", err);
+  if (message->offset != offset) return TRILHA_OK;
+  trilha_kafka_headers *headers = trilha_kafka_detach_headers(message);
+  if (headers == NULL) return trilha_error_no_memory(err);
+  *ret_probed =
+      (trilha_kafka_probed){trilha_kafka_record_hash(message, headers), rd_kafka_message_timestamp(message, NULL)};
+  free(headers);
+  return TRILHA_OK;
+}
+
+trilha_status trilha_kafka_probe_record(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t offset,
+                                        int timeout_ms, trilha_kafka_probed *ret_probed, trilha_error *err) {
+  const int32_t partition = (int32_t)a->at.partition.number;
+  rd_kafka_topic_t **topic = &f->probed_topics[a->topic];
+  *ret_probed = (trilha_kafka_probed){0};
+  if (*topic == NULL && (*topic = rd_kafka_topic_new(f->probe.rk, a->at.partition.topic.data, NULL)) == NULL)
+    return trilha_error_no_memory(err);
+  if (rd_kafka_consume_start(*topic, partition, offset) != 0)
+    return trilha_kafka_fail(RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION, "checking a record", err);
+  rd_kafka_message_t *message = rd_kafka_consume(*topic, partition, timeout_ms);
+  rd_kafka_consume_stop(*topic, partition);
+  if (message == NULL) return trilha_kafka_fail(RD_KAFKA_RESP_ERR__TIMED_OUT, "checking a record", err);
+  const trilha_status status = describe_message(message, offset, ret_probed, err);
+  rd_kafka_message_destroy(message);
+  return status;
+}
+
+/* The client remembers the id of its last metadata response, so it is made to ask again. */
+trilha_status trilha_kafka_probe_cluster(trilha_kafka_feed *f, trilha_error *err) {
+  const rd_kafka_metadata_t *metadata = NULL;
+  const rd_kafka_resp_err_t code = rd_kafka_metadata(f->probe.rk, 0, NULL, &metadata, TRILHA_KAFKA_REQUEST_MS);
+  if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return trilha_kafka_fail(code, "identifying the cluster", err);
+  rd_kafka_metadata_destroy(metadata);
+  char *id = rd_kafka_clusterid(f->probe.rk, 0);
+  (void)snprintf(f->cluster, sizeof f->cluster, "%s", id == NULL ? "" : id);
+  if (id != NULL) rd_kafka_mem_free(f->probe.rk, id);
+  return TRILHA_OK;
+}
+
+int64_t trilha_kafka_probe_members(trilha_kafka_feed *f) {
+  rd_kafka_AdminOptions_t *options = rd_kafka_AdminOptions_new(f->probe.rk, RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS);
+  rd_kafka_queue_t *queue = rd_kafka_queue_new(f->probe.rk);
+  rd_kafka_AdminOptions_set_request_timeout(options, TRILHA_KAFKA_REQUEST_MS, NULL, 0);
+  rd_kafka_DescribeConsumerGroups(f->probe.rk, (const char *[]){f->group}, 1, options, queue);
+  rd_kafka_event_t *answer = rd_kafka_queue_poll(queue, 2 * TRILHA_KAFKA_REQUEST_MS);
+  size_t count = 0;
+  const rd_kafka_ConsumerGroupDescription_t **groups = NULL;
+  if (answer != NULL && rd_kafka_event_error(answer) == RD_KAFKA_RESP_ERR_NO_ERROR)
+    groups = rd_kafka_DescribeConsumerGroups_result_groups(answer, &count);
+  const size_t members = count == 1 ? rd_kafka_ConsumerGroupDescription_member_count(groups[0]) : 0;
+  if (answer != NULL) rd_kafka_event_destroy(answer);
+  rd_kafka_queue_destroy(queue);
+  rd_kafka_AdminOptions_destroy(options);
+  return (int64_t)members;
+}
