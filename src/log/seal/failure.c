@@ -49,7 +49,7 @@ static trilha_status combine_keys(trilha_sealer *sealer, sealed_text *t, unsigne
     trilha_subject_key key = {0};
     memcpy(&key.name, t->bytes.data + HEAD + i * sizeof key.name, sizeof key.name);
     status = trilha_keys_get(sealer, &t->scratch.aead, NULL, &key, err);
-    if (status == TRILHA_OK && key.state == TRILHA_KEY_LIVE)
+    if (status == TRILHA_OK && key.state == TRILHA_KEY_LIVE && !key.unapplied)
       trilha_key_derive(&key, TRILHA_USE_ERROR_TEXT, i == 0 ? NULL : secret, secret);
     else if (status == TRILHA_OK && key.state != TRILHA_KEY_MISSING && key.state < TRILHA_KEY_NO_ROOT)
       status = trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_ERASED",
