@@ -1396,7 +1396,7 @@ components:
               colonia: {type: string}
               grupo: {type: [string, 'null']}
               tipo: {type: string}
-              state: {enum: [catching-up, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, subscription, pausing, paused, held]}
+              state: {enum: [catching-up, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, subscription, pausing, paused, held, retrying]}
               holder: {type: [string, 'null']}
               last_sequence: {$ref: '#/components/schemas/Sequence'}
               lag_events: {type: [integer, 'null'], minimum: 0}
@@ -1404,6 +1404,9 @@ components:
               resume_after: {$ref: '#/components/schemas/Sequence'}
               running_sequence: {$ref: '#/components/schemas/Sequence'}
               running_seconds: {type: integer, minimum: 0}
+              retry_sequence: {$ref: '#/components/schemas/Sequence'}
+              retry_failures: {type: integer, minimum: 1}
+              retry_seconds: {type: integer, minimum: 0}
               paused_at: {$ref: '#/components/schemas/Time'}
               paused_by: {type: string}
               pause_reason: {type: string}

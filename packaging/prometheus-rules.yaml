@@ -62,6 +62,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A handler of {{ $labels.colonia }} has been running for {{ $value }} s
+      - alert: TrilhaHandlerRetrying
+        expr: trilha_consumer_retry_seconds > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A handler of {{ $labels.colonia }} has been retrying one event for {{ $value }} s
       - alert: TrilhaOutboxUnreachable
         expr: trilha_outbox_up == 0
         for: 5m

@@ -32,6 +32,7 @@ if get_option('tests')
   # Name, stores and suites. The programs outside the suite `processes` run under AddressSanitizer in CI.
   foreach program : [
     ['bus', ['sqlite', 'postgresql'], ['node']],
+    ['retry', ['sqlite', 'postgresql'], ['node']],
     ['search', ['sqlite'], ['node']],
     ['threads', ['sqlite'], ['node']],
     ['contract', ['sqlite', 'postgresql'], ['node', 'processes']],

@@ -347,6 +347,7 @@ export interface Consumer {
     | 'catching-up'
     | 'live'
     | 'behind'
+    | 'retrying'
     | 'stopped'
     | 'cursor-lost'
     | 'cursor-ahead'
@@ -362,6 +363,9 @@ export interface Consumer {
   resume_after?: string;
   running_sequence?: string;
   running_seconds?: number;
+  retry_sequence?: string;
+  retry_failures?: number;
+  retry_seconds?: number;
   paused_at?: string;
   paused_by?: string;
   pause_reason?: string;

@@ -12,6 +12,7 @@
 
 #include "trilha/delivery.h"
 #include "trilha/relay.h"
+#include "trilha/retry.h"
 
 #ifdef __cplusplus
 extern "C" {
@@ -125,6 +126,7 @@ typedef struct trilha_async_counts {
   int64_t refused;                   /**< publishes refused so far because a bound was reached */
   int64_t diagnostics_dropped;       /**< so far, because 1,000 were waiting to be taken */
   int64_t lost_first_sequence, lost_last_sequence; /**< as trilha_lost_events_get() */
+  size_t retrying; /**< consumers, and colonies' queues of subscriptions, that are retrying an event */
 } trilha_async_counts;
 /** Counts what is in progress. Errors: USAGE. */
 TRILHA_API trilha_status trilha_async_count(trilha_async *async, trilha_async_counts *ret_counts,
@@ -167,9 +169,25 @@ TRILHA_API trilha_status trilha_async_subscribe(trilha_async *async, const trilh
 /** Runs a durable consumer on a thread of its own; `handler`, `batch_handler` and `user` are ignored.
  *
  * It has one delivery at a time. With `batches` a delivery has up to batch_max events, as for a batch_handler.
- * One TRILHA_ASYNC_ENDED follows. Errors: those of trilha_consumer_new(); IO (THREAD_FAILED). */
+ * If a delivery is not taken within lease_ms, the consumer withdraws it and gives up its lease until you take items
+ * again. One TRILHA_ASYNC_ENDED follows. Errors: those of trilha_consumer_new(); IO (THREAD_FAILED). */
 TRILHA_API trilha_status trilha_async_consume(trilha_async *async, const trilha_consumer_options *options, bool batches,
                                               uint64_t token, int64_t *ret_id, trilha_error *error) TRILHA_MUST_USE;
+/** trilha_async_consume() with the options of trilha_consumer_new_with(). Each retry is a new delivery. */
+TRILHA_API trilha_status trilha_async_consume_with(trilha_async *async, const trilha_consumer_options *options,
+                                                   const trilha_handler_options *more, bool batches, uint64_t token,
+                                                   int64_t *ret_id, trilha_error *error) TRILHA_MUST_USE;
+/** trilha_async_subscribe() with the options of trilha_subscribe_with().
+ *
+ * Each retry is a new delivery, and no publish waits for it. With retries, a delivery has no publish_token and may come
+ * after its publish's completion, because the later deliveries of its queue come only when it has ended. */
+TRILHA_API trilha_status trilha_async_subscribe_with(trilha_async *async, const trilha_subscription *subscription,
+                                                     const trilha_handler_options *more, uint64_t token,
+                                                     int64_t *ret_id, trilha_error *error) TRILHA_MUST_USE;
+/** Ends the retries of all subscriptions for good: an event that waits gets its last attempt now.
+ *
+ * Call it when the application begins to drain. trilha_async_shutdown() includes it. Thread-safe. */
+TRILHA_API void trilha_async_end_retries(trilha_async *async);
 /** Runs the forwarder of trilha_kafka_forwarder_new() on a thread of its own. It is stopped, and ends, as a consumer.
  */
 TRILHA_API trilha_status trilha_async_forward(trilha_async *async, uint64_t token, int64_t *ret_id,
@@ -194,7 +212,7 @@ typedef struct trilha_async_failure {
   trilha_text message;
   trilha_text stack; /**< your language's; may be absent. An outbox keeps none */
   trilha_text code;  /**< of an outbox message: its error_code; absent: HANDLER_FAILED */
-  bool permanent;    /**< of an outbox message: make it a dead letter without further attempts */
+  bool permanent;    /**< make it a dead letter without further attempts */
 } trilha_async_failure;
 
 /** Reports that a delivery's handler succeeded (`failure` NULL) or failed. Costs no thread switch for a subscription.

@@ -26,8 +26,8 @@ TRILHA_API const char *trilha_delivery_correlacao_id(const trilha_delivery *deli
 /** The W3C traceparent of this call: of its span `event.process` where the handle exports spans, else the running
  * event's own; NULL where there is none. What the handler calls may carry it on. */
 TRILHA_API const char *trilha_delivery_traceparent(const trilha_delivery *delivery);
-/** 1 for the first; one more than the failures that are recorded; at least 2 for an event that may have been in flight
- * when the previous process died. In a batch: the largest of its events'. */
+/** 1 for the first; one more than the failures that are recorded or were retried; at least 2 for an event that may have
+ * been in flight when the previous process died. In a batch: the largest of its events'. */
 TRILHA_API int64_t trilha_delivery_attempt(const trilha_delivery *delivery);
 /** Publishes as trilha_publish() with the context: correlacao_id and causation_id that are absent are taken from the
  * running event (in a batch of several there is none), and its span is a child of the handler's. Its own subscribers
@@ -207,6 +207,12 @@ typedef struct trilha_consumer_options {
 /** Registers nothing yet; checks options. */
 TRILHA_API trilha_status trilha_consumer_new(trilha *handle, const trilha_consumer_options *options,
                                              trilha_consumer **ret_consumer, trilha_error *error) TRILHA_MUST_USE;
+/** Creates the consumer's missing cursors now, also while another process holds the lease or the colony is paused.
+ *
+ * Every event that is published after it returns is delivered. trilha_consumer_run() begins with the same step; call
+ * this first when that runs on another thread and you must know the moment, as for a readiness probe. It does nothing
+ * for a consumer of Kafka. Errors: USAGE (CONSUMER_OPTION_INVALID: from_sequence is beyond the log), the store's. */
+TRILHA_API trilha_status trilha_consumer_prepare(trilha_consumer *consumer, trilha_error *error) TRILHA_MUST_USE;
 /** Runs until trilha_consumer_stop(), `once`, or an error that does not pass by itself. While another process holds the
  * colony's lease it stands by and takes over. Returns OK after a clean stop; what was delivered and succeeded is then
  * in the cursor. CORRUPT (CURSOR_LOST, CURSOR_AHEAD, CURSOR_DIVERGED): events would be skipped; see
@@ -247,7 +253,7 @@ TRILHA_API trilha_status trilha_handlers_list(trilha *handle, trilha_handler_gua
 typedef struct trilha_consumer_state {
   const char *colonia, *grupo, *tipo, *holder; /**< holder NULL: nobody */
   const char *state; /**< "catching-up", "live", "behind", "stopped", "cursor-lost", "cursor-ahead", "cursor-diverged",
-                        "subscription", "pausing", "paused", "held" (by a restore) */
+                        "subscription", "pausing", "paused", "held" (by a restore), "retrying" */
   int64_t last_sequence, lag_events, lag_seconds; /**< lag_events counted up to 10,000; both lags -1: unknown */
   const char *updated_at;
 } trilha_consumer_state;
@@ -270,6 +276,9 @@ typedef struct trilha_consumer_details {
   bool needs_repair;    /**< the cursor was lost or does not fit the log */
   bool is_subscription; /**< no cursor: a plain subscription, listed only while its handler runs for long */
   const char *paused_at, *paused_by, *pause_reason; /**< NULL: the colony is not paused (trilha/pause.h) */
+  int64_t retry_sequence;                           /**< the event that is being retried in place (trilha/retry.h) */
+  int64_t retry_failures;                           /**< its failed calls so far; 0: nothing is being retried */
+  int64_t retry_seconds;                            /**< since its first failure */
 } trilha_consumer_details;
 /** Returns the details of states->items[index], borrowed from `states`; NULL when there is no such item. */
 TRILHA_API const trilha_consumer_details *trilha_consumer_details_at(const trilha_consumer_states *states,

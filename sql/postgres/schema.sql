@@ -616,19 +616,29 @@ CREATE FUNCTION core.cursors_seed(p_colonia text, p_grupo text, p_token bigint, 
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $_$
 DECLARE
-    seeded bigint;
+    seeded text[];
 BEGIN
-    PERFORM 1 FROM core.consumer_lease WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token FOR SHARE;
-    IF NOT FOUND THEN RETURN NULL; END IF;
-    EXECUTE format('INSERT INTO %I.consumer_offset (tipo_evento, last_sequence, updated_at) '
-        'SELECT t.tipo, t.last_sequence, clock_timestamp() FROM unnest($1, $2) t(tipo, last_sequence) ON CONFLICT (tipo_evento) DO NOTHING',
-        (SELECT s.schema_name FROM core.colony_schema s WHERE s.colonia = p_colonia)) USING p_types, p_sequences;
-    GET DIAGNOSTICS seeded = ROW_COUNT;
-    IF seeded > 0 AND p_action IS NOT NULL THEN
+    IF p_token <> 0 THEN
+        PERFORM 1 FROM core.consumer_lease WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token FOR SHARE;
+        IF NOT FOUND THEN RETURN NULL; END IF;
+    END IF;
+    -- In the order of the types, so that two processes which list them differently do not deadlock.
+    EXECUTE format('WITH inserted AS (INSERT INTO %I.consumer_offset (tipo_evento, last_sequence, updated_at) '
+        'SELECT t.tipo, t.last_sequence, clock_timestamp() FROM unnest($1, $2) t(tipo, last_sequence) '
+        'WHERE $3 <> 0 OR NOT EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = $4 AND a.tipo = t.tipo) ORDER BY t.tipo '
+        'ON CONFLICT (tipo_evento) DO NOTHING RETURNING tipo_evento::text) SELECT array_agg(tipo_evento) FROM inserted',
+        (SELECT s.schema_name FROM core.colony_schema s WHERE s.colonia = p_colonia)) INTO seeded USING p_types, p_sequences, p_token, p_colonia;
+    IF seeded IS NULL THEN RETURN 0; END IF;
+    INSERT INTO core.cursor_anchor (colonia, tipo, last_sequence, event_id, recorded_at)
+    SELECT p_colonia, t.tipo, t.last_sequence,
+        (SELECT e.event_id FROM core.event_position e WHERE e.sequence_number <= t.last_sequence ORDER BY e.sequence_number DESC LIMIT 1), clock_timestamp()
+    FROM unnest(p_types, p_sequences) t (tipo, last_sequence) WHERE p_token = 0 AND t.tipo = ANY (seeded)
+    ON CONFLICT (colonia, tipo) DO NOTHING;
+    IF p_action IS NOT NULL THEN
         INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
         VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata);
     END IF;
-    RETURN seeded;
+    RETURN cardinality(seeded);
 END
 $_$;
 CREATE FUNCTION core.date_deprecation() RETURNS trigger
@@ -1544,11 +1554,15 @@ CREATE FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, 
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
-    DELETE FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo LIKE 'live %' AND l.expires_at <= clock_timestamp()
-        AND l.grupo <> p_grupo;
     -- Two groups of one colony that share a type would share its cursor and lose events: the lock decides who is first.
     IF p_grupo NOT LIKE 'live %' THEN
-        LOCK TABLE core.consumer_lease IN SHARE ROW EXCLUSIVE MODE;
+        PERFORM 1 FROM core.colony_schema s WHERE s.colonia = p_colonia FOR NO KEY UPDATE;
+        IF NOT FOUND THEN LOCK TABLE core.consumer_lease IN SHARE ROW EXCLUSIVE MODE; END IF;
+    END IF;
+    -- This also waits for a restore that is taking all leases.
+    DELETE FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo LIKE 'live %' AND l.expires_at <= clock_timestamp()
+        AND l.grupo <> p_grupo;
+    IF p_grupo NOT LIKE 'live %' THEN
         SELECT l.holder INTO held_by FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.expires_at > clock_timestamp()
             AND CASE WHEN l.grupo = p_grupo THEN l.holder <> p_holder ELSE l.grupo NOT LIKE 'live %' AND l.types && p_types END LIMIT 1;
         IF FOUND THEN RETURN; END IF;
@@ -1652,6 +1666,17 @@ BEGIN
         working_token = CASE WHEN p_lease_ms = 0 THEN nullif(working_token, token) ELSE working_token END,
         running_sequence = nullif(p_running_sequence, 0),
         running_since = CASE WHEN p_running_sequence <> 0 THEN clock_timestamp() - p_running_ms * interval '1 millisecond' END
+    WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
+    RETURN FOUND;
+END
+$$;
+CREATE FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_failures bigint, p_ms bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    UPDATE core.consumer_lease SET retry_token = CASE WHEN p_failures > 0 THEN token END, retry_tipo = p_tipo, retry_sequence = p_sequence,
+        retry_failures = p_failures, retry_since = clock_timestamp() - p_ms * interval '1 millisecond'
     WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
     RETURN FOUND;
 END
@@ -2827,6 +2852,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'archive_begin_step(text)', '', 'EXECUTE', ''),
     ('function', 'archive_require_whole(core.archive_part)', '', 'EXECUTE', ''),
     ('function', 'archive_guard_boundary()', '', 'EXECUTE', ''),
+    ('function', 'lease_set_retry(text, text, bigint, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'copy_detached', 'writer', 'SELECT', ''),
     ('function', 'copy_detach(boolean, text, text, bigint)', '', 'EXECUTE', ''),
     ('function', 'receiver_history()', 'reader,writer,operator', 'EXECUTE', ''),
@@ -3144,7 +3170,12 @@ CREATE TABLE core.consumer_lease (
     suspect_sequence bigint,
     suspect_attempt bigint,
     running_sequence bigint,
-    running_since timestamp with time zone
+    running_since timestamp with time zone,
+    retry_token bigint,
+    retry_tipo text,
+    retry_sequence bigint,
+    retry_failures bigint,
+    retry_since timestamp with time zone
 );
 CREATE TABLE core.consumer_pause (
     colonia character varying(100) NOT NULL,
@@ -3728,6 +3759,8 @@ GRANT ALL ON FUNCTION core.lease_record_attempt(p_colonia text, p_grupo text, p_
 REVOKE ALL ON FUNCTION core.lease_refuse_paused() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_renew(p_colonia text, p_grupo text, p_token bigint, p_lease_ms bigint, p_running_sequence bigint, p_running_ms bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_failures bigint, p_ms bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.lease_set_retry(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_failures bigint, p_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.log_attachments(p_operation text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.log_attachments(p_operation text) TO trilha_operator;
 GRANT ALL ON FUNCTION core.log_attachments(p_operation text) TO trilha_reader;

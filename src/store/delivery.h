@@ -214,7 +214,7 @@ typedef struct trilha_delivery_operations {
   trilha_status (*cursors_read)(trilha_store *store, trilha_text colonia, trilha_cursor *cursors, size_t count,
                                 trilha_deadline deadline, trilha_error *err);
   /* Inserts the absent ones with last_sequence as given, never overwrites; under the lease's token; the audit row (may
-   * be NULL) is written when any was inserted. */
+   * be NULL) is written when any was inserted. Token 0: without a lease, and the new cursors are anchored at once. */
   trilha_status (*cursors_seed)(trilha_store *store, const trilha_lease *lease, const trilha_cursor *cursors,
                                 size_t count, const trilha_audit_row *audit, trilha_deadline deadline,
                                 trilha_error *err);

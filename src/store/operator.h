@@ -33,6 +33,8 @@
   X(letters_requested, false, "n") /* colony, group, token: ids; a NULL stands for all */ \
   X(consumer_pauses, false, "twtt") /* colony or NULL */ \
   X(consumer_set_paused, true, "n") /* colony, paused, reason, audit: changed; NULL or no row: unknown colony */ \
+  X(lease_set_retry, true, "n") /* colony, group, token, type, sequence, failures, ms since the first */ \
+  X(lease_retries, false, "ttttnnn") /* colony or NULL */ \
   /* On an outbox. */ \
   X(attempts, false, "tnwttt") /* message: one row of NULLs if it has none */ \
   X(destinations, false, "twtt") \

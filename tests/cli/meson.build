@@ -1,7 +1,7 @@
 # Black-box tests: they run the built program as a person or another program would.
 # These start the program hundreds of times, on code that other tests run under the sanitizers.
 cli_on_gcc = ['consume', 'demo', 'environment', 'schema']
-foreach name : ['usage', 'environment', 'audit', 'backup', 'errors', 'publish', 'events', 'consume', 'cursors', 'delivery', 'registry', 'schema', 'demo', 'manual', 'mistakes', 'moving', 'outage', 'outbox', 'postgres', 'upkeep', 'webhook']
+foreach name : ['usage', 'environment', 'audit', 'backup', 'errors', 'publish', 'events', 'consume', 'cursors', 'delivery', 'deploy', 'registry', 'schema', 'demo', 'manual', 'mistakes', 'moving', 'outage', 'outbox', 'postgres', 'upkeep', 'webhook']
   test('cli_' + name, python, args : [files('test_' + name + '.py'), exe_trilha], protocol : 'tap',
     suite : ['cli'] + (name in ['manual', 'mistakes'] ? ['plain'] : []) + (name in cli_on_gcc ? ['gcc'] : []),
     priority : name == 'consume' ? 1 : 0,

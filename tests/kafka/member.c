@@ -5,7 +5,8 @@
  * Its effect is one row of the table `effect` for each event. A payload that contains FAIL fails, HANG outlasts the
  * time limit, and FORGET succeeds without a transaction. After confirming the delivery, ROLLBACK rolls back, ABORT
  * ignores an error that ends the transaction, and REGRET commits and then fails. With FAIL_FIRST in the environment,
- * every first attempt fails. BATCH 0 means a handler of single events. */
+ * every first attempt fails. BATCH 0 means a handler of single events. RETRY_ATTEMPTS and RETRY_DELAY_MS ask
+ * for retries; REJECT then fails permanently, and every call fails while the file that DOWN names exists. */
 #include <libpq-fe.h>
 #include <signal.h>
 #include <sqlite3.h>
@@ -14,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "trilha/delivery.h"
+#include "trilha/retry.h"
 #include "trilha/timeout.h"
 
 static PGconn *pg;
@@ -36,8 +37,14 @@ static trilha_status handle(void *user, const trilha_event *events, size_t count
   bool commits = true, aborts = false, regrets = false;
   if (getenv("FAIL_FIRST") != NULL && trilha_delivery_attempt(delivery) == 1)
     return trilha_delivery_fail(delivery, "not yet");
+  const char *down = getenv("DOWN");
+  if (down != NULL && access(down, F_OK) == 0) return trilha_delivery_fail(delivery, "down");
   for (size_t i = 0; i < count; i++) {
     const trilha_event *e = &events[i];
+    if (strstr(e->payload, "REJECT") != NULL) {
+      trilha_delivery_mark_permanent(delivery);
+      return trilha_delivery_fail(delivery, "rejected");
+    }
     if (strstr(e->payload, "FAIL") != NULL) return trilha_delivery_fail(delivery, "refused");
     if (strstr(e->payload, "HANG") != NULL) pause();
     if (strstr(e->payload, "FORGET") != NULL) return TRILHA_OK;
@@ -72,6 +79,11 @@ static void log_line(void *user, const trilha_diagnostic *d) {
   (void)fputc('\n', stderr);
 }
 
+static unsigned number_of(const char *variable) {
+  const char *text = getenv(variable);
+  return text == NULL ? 0 : (unsigned)strtoul(text, NULL, 10);
+}
+
 int main(int argc, char **argv) {
   if (argc < 5) return 2;
   const trilha_options options = {.store_url = argv[1], .diagnostics.emit = log_line};
@@ -90,6 +102,10 @@ int main(int argc, char **argv) {
                                        .lease_ms = 6000,
                                        .guarantee = atomic ? TRILHA_GUARANTEE_ATOMIC : TRILHA_GUARANTEE_DURABLE,
                                        .once = argc > 5};
+  const trilha_handler_options more = {.size = sizeof more,
+                                       .retry_attempts = number_of("RETRY_ATTEMPTS"),
+                                       .retry_delay_ms = number_of("RETRY_DELAY_MS"),
+                                       .retry_max_delay_ms = number_of("RETRY_DELAY_MS")};
   trilha *store = NULL;
   trilha_error error = {0};
   trilha_status status = trilha_open(&options, &store, &error);
@@ -99,7 +115,7 @@ int main(int argc, char **argv) {
     sqlite3_busy_timeout(db, 60000);
   if (status == TRILHA_OK && limit_ms != NULL)
     status = trilha_set_handler_timeout(store, how.colonia, (unsigned)strtol(limit_ms, NULL, 10), &error);
-  if (status == TRILHA_OK) status = trilha_consumer_new(store, &how, &consumer, &error);
+  if (status == TRILHA_OK) status = trilha_consumer_new_with(store, &how, &more, &consumer, &error);
   (void)signal(SIGTERM, stop);
   if (status == TRILHA_OK) status = trilha_consumer_run(consumer, &error);
   if (status != TRILHA_OK) (void)fprintf(stderr, "%s: %s\n", error.code, error.text);

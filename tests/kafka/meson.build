@@ -5,3 +5,5 @@ test('kafka', find_program('python3'), args : [files('test_kafka.py'), exe_trilh
   env : node_env, protocol : 'tap', suite : ['kafka'], timeout : 600, priority : 2)
 test('consumer-feeds', find_program('python3'), args : [files('feeds.py'), exe_trilha, kafka_member],
   protocol : 'tap', suite : ['consumer'], timeout : 300)
+test('consumer-retrying', find_program('python3'), args : [files('retrying.py'), exe_trilha, kafka_member],
+  protocol : 'tap', suite : ['consumer'], timeout : 300)

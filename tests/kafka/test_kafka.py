@@ -9,14 +9,16 @@ import subprocess
 import sys
 
 import feeds
+import retrying
 from cluster import cluster, tap
 
 # A case that listens on the broker's proxy port takes it with cluster.proxy_port().
+ON_EVERY_FEED = {"feeds": feeds, "retrying": retrying}
 GROUPS = {
     "sending": ["sending", "demonstration"],
     "receiving": ["receiving"],
     "positions": ["positions"],
-    "feeds": ["feeds", "sealing"],
+    "feeds": ["feeds", "retrying", "sealing"],
     "operating": ["operating"],
     "tokens": ["tokens", "foreign"],
 }
@@ -25,7 +27,7 @@ GROUPS = {
 def cases(group):
     found = {}
     for module in GROUPS[group]:
-        found.update(feeds.cases("kafka") if module == "feeds" else vars(importlib.import_module(module)))
+        found.update(ON_EVERY_FEED[module].cases("kafka") if module in ON_EVERY_FEED else vars(importlib.import_module(module)))
     return found
 
 

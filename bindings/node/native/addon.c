@@ -22,6 +22,7 @@ NAPI_MODULE_INIT() {
       {.utf8name = "receipt", .method = node_receipt},
       {.utf8name = "setTimeout", .method = node_set_timeout},
       {.utf8name = "counts", .method = node_counts},
+      {.utf8name = "endRetries", .method = node_end_retries},
       {.utf8name = "shutdown", .method = node_shutdown},
       {.utf8name = "startRelay", .method = node_relay_start},
       {.utf8name = "wakeRelay", .method = node_relay_wake},

@@ -135,6 +135,7 @@ napi_value node_forward(napi_env env, napi_callback_info info);
 napi_value node_kafka_feeds(napi_env env, napi_callback_info info);
 napi_value node_set_timeout(napi_env env, napi_callback_info info);
 napi_value node_counts(napi_env env, napi_callback_info info);
+napi_value node_end_retries(napi_env env, napi_callback_info info);
 napi_value node_shutdown(napi_env env, napi_callback_info info);
 /* Reads the argument "guarantee". */
 trilha_guarantee node_guarantee(node_arguments *arguments);

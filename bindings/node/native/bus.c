@@ -88,12 +88,22 @@ static napi_value register_handler(napi_env env, napi_callback_info info, regist
   return status == TRILHA_OK ? node_number_value(env, (double)id) : outcome(env, status, &error);
 }
 
+static trilha_handler_options handler_options(node_arguments *arguments) {
+  return (trilha_handler_options){.size = sizeof(trilha_handler_options),
+                                  .retry_attempts = node_flag(arguments, "retryForever")
+                                                        ? TRILHA_RETRY_FOREVER
+                                                        : node_unsigned(arguments, "retryAttempts"),
+                                  .retry_delay_ms = node_unsigned(arguments, "retryDelayMs"),
+                                  .retry_max_delay_ms = node_unsigned(arguments, "retryMaxDelayMs")};
+}
+
 static trilha_status subscribe(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,
                                trilha_error *error) {
   const trilha_subscription subscription = {.tipo = node_text(arguments, "tipo"),
                                             .colonia = node_text(arguments, "colonia"),
                                             .handler_nome = node_text(arguments, "name")};
-  return trilha_async_subscribe(async, &subscription, token, ret_id, error);
+  const trilha_handler_options more = handler_options(arguments);
+  return trilha_async_subscribe_with(async, &subscription, &more, token, ret_id, error);
 }
 
 napi_value node_subscribe(napi_env env, napi_callback_info info) {
@@ -124,6 +134,7 @@ static trilha_status consume(trilha_async *async, node_arguments *arguments, uin
       .guarantee = node_guarantee(arguments),
       .because = node_text(arguments, "because"),
   };
+  const trilha_handler_options more = handler_options(arguments);
   const bool require_full = node_flag(arguments, "requireFullPayload");
   trilha_text from = node_text(arguments, "from");
   if (trilha_text_is(from, "start")) {
@@ -138,7 +149,7 @@ static trilha_status consume(trilha_async *async, node_arguments *arguments, uin
   for (size_t i = 0; status == TRILHA_OK && require_full && i < options.type_count; i++)
     status = trilha_require_full_payload(trilha_async_handle(async), options.colonia, types[i], error);
   if (status == TRILHA_OK)
-    status = trilha_async_consume(async, &options, node_flag(arguments, "batches"), token, ret_id, error);
+    status = trilha_async_consume_with(async, &options, &more, node_flag(arguments, "batches"), token, ret_id, error);
   free(types);
   return status;
 }
@@ -241,10 +252,19 @@ napi_value node_counts(napi_env env, napi_callback_info info) {
   napi_set_named_property(env, object, "deliveries", node_number_value(env, (double)counts.deliveries));
   napi_set_named_property(env, object, "items", node_number_value(env, (double)counts.items));
   napi_set_named_property(env, object, "refused", node_number_value(env, (double)counts.refused));
+  napi_set_named_property(env, object, "retrying", node_number_value(env, (double)counts.retrying));
   if (counts.lost_last_sequence == 0) return object;
   napi_set_named_property(env, object, "lostFirst", node_number_value(env, (double)counts.lost_first_sequence));
   napi_set_named_property(env, object, "lostLast", node_number_value(env, (double)counts.lost_last_sequence));
   return object;
+}
+
+/* endRetries(session) */
+napi_value node_end_retries(napi_env env, napi_callback_info info) {
+  napi_value argv[1];
+  node_session *session = node_session_of(env, info, argv, 1, true);
+  if (session != NULL) trilha_async_end_retries(session->async);
+  return NULL;
 }
 
 /* shutdown(session, timeoutMs) */

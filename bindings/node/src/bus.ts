@@ -24,6 +24,7 @@ import { ARCHIVE_OPTIONS, type ArchiveOptions, type BusOptions, type TypeSource 
 import { snapshotPayload } from './payload.js';
 import { type InstallOutboxOptions, type Relay, type RelayOptions, RunningRelay, installOutbox } from './relay.js';
 import { type SearchOptions, type SearchPage, searchEvents } from './search.js';
+import { type RetryOptions, retryArguments, retryOf } from './retry.js';
 import { Session } from './session.js';
 import { now, sleep, within } from './timers.js';
 import { typeArguments } from './type-files.js';
@@ -42,6 +43,11 @@ export interface SubscribeOptions {
    * Default: true, and false for the decorator.
    */
   inheritContext?: boolean;
+  /**
+   * Retries a failed event with backoff before it becomes a dead letter; the colony's later events wait. Such a handler
+   * never inherits the publisher's context. Default: false, and true for the decorator.
+   */
+  retry?: boolean | RetryOptions;
 }
 
 export interface Health {
@@ -51,6 +57,8 @@ export interface Health {
   pendingPublishes?: number;
   pendingDeliveries?: number;
   pendingDeadLetters?: number;
+  /** This bus's consumers and subscribing colonies that are retrying an event; absent when none is. The status stays 'up'. */
+  retrying?: number;
   /** Events that this bus acknowledged and that a failover or restore has lost. The bus works, so the status stays 'up'. */
   lostEvents?: { firstSequence: string; lastSequence: string };
 }
@@ -60,7 +68,7 @@ const IDLE_POLL_MAX_MS = 20;
 const KAFKA_JOIN_WAIT_MS = 10_000;
 const CONSUMER_START_WAIT_MS = 10_000;
 
-const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = { inheritContext: true };
+const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = { inheritContext: true, retry: true };
 const AUDITED: OptionNames<Audited> = { user: true, reason: true };
 const EVENT_FILTERS: OptionNames<ConsultarEventosDto> = {
   tipo: true,
@@ -210,7 +218,12 @@ export class EventBus {
     if (this.#session.isFedFromKafka(colonia, tipo)) {
       const later: Handler = (event, delivery) =>
         starting?.()?.then(() => manipulador(event, delivery)) ?? manipulador(event, delivery);
-      this.#kafka.add(colonia, tipo, Object.defineProperty(later, 'name', { value: manipulador.name }));
+      this.#kafka.add(
+        colonia,
+        tipo,
+        Object.defineProperty(later, 'name', { value: manipulador.name }),
+        retryOf(options.retry),
+      );
       if (!this.bootstrapping)
         void Promise.resolve()
           .then(() => this.startKafka())
@@ -219,7 +232,7 @@ export class EventBus {
     }
     this.#session.register(
       'subscribe',
-      { tipo, colonia, name: handlerName(manipulador) },
+      { tipo, colonia, name: handlerName(manipulador), ...retryArguments(options.retry) },
       {
         inheritsContext: options.inheritContext ?? true,
         read(parsed) {
@@ -464,12 +477,13 @@ export class EventBus {
       const statistics = await within(timeoutMs, this.obterEstatisticasDLQ());
       if (statistics === undefined)
         return { status: 'down', message: `the store did not answer within ${timeoutMs} ms` };
-      const { publishes, deliveries, lostFirst, lostLast } = this.#session.counts();
+      const { publishes, deliveries, retrying, lostFirst, lostLast } = this.#session.counts();
       const counts: Omit<Health, 'status'> = {
         pendingPublishes: publishes,
         pendingDeliveries: deliveries,
         pendingDeadLetters: statistics.total_pendentes,
       };
+      if (retrying > 0) counts.retrying = retrying;
       if (lostFirst !== undefined && lostLast !== undefined)
         counts.lostEvents = { firstSequence: String(lostFirst), lastSequence: String(lostLast) };
       const failed = [...this.#workers].find((worker) => worker.failure !== undefined);
@@ -528,6 +542,7 @@ export class EventBus {
       return condition();
     };
     const workers = [...this.#workers];
+    this.#session.endRetries();
     for (const worker of workers) void worker.stop();
     await waitFor(() => workers.every((worker) => worker.ended));
     await this.#session.finishCurrentWork(waitFor);

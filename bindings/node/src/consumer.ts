@@ -4,6 +4,7 @@ import type { Handler } from './dispatcher.js';
 import { type ConsumerState, type ResultadoPaginado, type StoredEvent, reviveEvent, reviveRows } from './dto.js';
 import { invalidArgument } from './errors.js';
 import { type OptionNames, refuseUnknownOptions } from './native.js';
+import { type RetryOptions, retryArguments } from './retry.js';
 import type { Session } from './session.js';
 import { sleep } from './timers.js';
 import { RunningWorker } from './worker.js';
@@ -33,7 +34,12 @@ export interface ConsumerOptions<T extends string = string> {
   because?: string;
   /** How long another process waits to take over from one that died. Default: 15,000. */
   leaseMs?: number;
-  /** Default: the bus's `maxAttempts`. */
+  /**
+   * Retries a failed event with backoff before it becomes a dead letter; later events wait. An event that waits or fails
+   * while the consumer stops is left to the next process. Default: false.
+   */
+  retry?: boolean | RetryOptions;
+  /** Attempts of a dead letter, by reprocessing, before it is 'failed_permanent'. Default: the bus's `maxAttempts`. */
   maxAttempts?: number;
   /** End after catching up with the log. */
   once?: boolean;
@@ -51,12 +57,14 @@ const CONSUMER_OPTIONS: OptionNames<ConsumerOptions> = {
   guarantee: true,
   because: true,
   leaseMs: true,
+  retry: true,
   maxAttempts: true,
   once: true,
 };
 
 const HANDLER_NAME_MAX = 255;
 const POLL_MAX_MS = 250;
+const SLOW_START_MS = 5000;
 
 /** @internal */
 export function handlerName(handler: Handler): string | undefined {
@@ -67,28 +75,31 @@ export function handlerName(handler: Handler): string | undefined {
 export class RunningConsumer extends RunningWorker {
   readonly #session: Session;
   readonly #options: ConsumerOptions;
-  readonly #progress: { delivered: bigint };
+  readonly #progress: { delivered: bigint; eventId?: string };
   readonly #fromKafka: boolean;
 
   constructor(session: Session, options: ConsumerOptions) {
     refuseUnknownOptions('consume', options, CONSUMER_OPTIONS);
-    const { handler: single, batchHandler, ...rest } = options;
+    const { handler: single, batchHandler, retry, ...rest } = options;
     const handler = single ?? batchHandler;
     if (typeof handler !== 'function' || (single !== undefined && batchHandler !== undefined)) {
       throw invalidArgument('consume needs one function: handler or batchHandler');
     }
     if (!Array.isArray(options.tipos)) throw invalidArgument('tipos must be an array of event types');
     const batches = batchHandler !== undefined;
-    const progress = { delivered: 0n };
+    const progress: { delivered: bigint; eventId?: string } = { delivered: 0n };
     super(
       session,
       'consume',
       `the consumer of ${options.colonia}`,
-      { ...rest, batches, name: handlerName(handler) },
+      { ...rest, ...retryArguments(retry), batches, name: handlerName(handler) },
       (parsed) => {
         const events = (parsed as unknown[]).map(reviveEvent);
         const last = events[events.length - 1];
-        if (last.sequence_number > progress.delivered) progress.delivered = last.sequence_number;
+        if (last.sequence_number > progress.delivered) {
+          progress.delivered = last.sequence_number;
+          progress.eventId = last.event_id;
+        }
         const only = events.length === 1 ? last : undefined;
         return {
           handler,
@@ -101,7 +112,7 @@ export class RunningConsumer extends RunningWorker {
       },
     );
     this.#session = session;
-    this.#options = { ...rest, tipos: [...options.tipos] };
+    this.#options = { ...rest, retry, tipos: [...options.tipos] };
     this.#progress = progress;
     this.#fromKafka = session.isFedFromKafka(rest.colonia, options.tipos[0]);
   }
@@ -122,12 +133,34 @@ export class RunningConsumer extends RunningWorker {
 
   /** Resolves when the cursors exist, so that no event published afterwards is missed. */
   async started(): Promise<void> {
+    let waited = 0;
     for (let pause = 1; !this.ended && !this.#session.closing; pause = Math.min(pause * 2, POLL_MAX_MS)) {
       if ((await this.#cursors()) !== undefined) break;
+      if (waited < SLOW_START_MS && (waited += pause) >= SLOW_START_MS) this.#warnOfSlowStart();
       await sleep(pause);
     }
     if (this.failure !== undefined) throw this.failure;
     if (!this.#fromKafka) await this.#warnOfUnknownTypes();
+  }
+
+  #warnOfSlowStart(): void {
+    const what = this.#fromKafka ? 'Kafka to assign partitions to its group' : 'the store to create its cursors';
+    const message = `${this.name} has not started yet: it waits for ${what}`;
+    this.#session.log({
+      level: 'warn',
+      name: 'consumer.starting',
+      message,
+      fields: { colonia: this.#options.colonia },
+    });
+  }
+
+  /** Whether the newest delivered event may come again, because it has neither moved a cursor nor become a dead letter. */
+  async #mayRetry(cursors: ConsumerState[]): Promise<boolean> {
+    const { colonia, retry } = this.#options;
+    const { delivered, eventId } = this.#progress;
+    if (!retry || cursors.some((row) => row.last_sequence >= delivered)) return false;
+    const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id: eventId })) as unknown[];
+    return letters.length === 0;
   }
 
   /** Not an error, since the publisher may register the type later. A misspelt type would otherwise stay silent. */
@@ -145,8 +178,9 @@ export class RunningConsumer extends RunningWorker {
     if (this.#fromKafka) await this.#session.job('refreshKafkaLag');
     const cursors = await this.#cursors();
     if (this.#fromKafka) return cursors?.every((row) => row.lag_events === 0 || row.holder === null) ?? false;
-    for (const { tipo, last_sequence } of cursors ?? []) {
-      const { delivered } = this.#progress;
+    const { delivered } = this.#progress;
+    if (cursors === undefined || (await this.#mayRetry(cursors))) return false;
+    for (const { tipo, last_sequence } of cursors) {
       const sequence_inicio = (delivered > last_sequence ? delivered : last_sequence) + 1n;
       const due = (await this.#session.job('queryEvents', {
         tipo,
@@ -155,6 +189,6 @@ export class RunningConsumer extends RunningWorker {
       })) as ResultadoPaginado<unknown>;
       if (due.total > 0) return false;
     }
-    return cursors !== undefined;
+    return true;
   }
 }

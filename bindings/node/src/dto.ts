@@ -169,6 +169,10 @@ export interface ConsumerState {
   /** Counted up to 10,000; null: unknown. */
   lag_events: number | null;
   lag_seconds: number | null;
+  /** Present while an event is being retried in place: its sequence number, its failed calls, and the time since the first. */
+  retry_sequence?: bigint;
+  retry_failures?: number;
+  retry_seconds?: number;
 }
 
 /** One version of an event type, as in a type file. */
@@ -181,7 +185,7 @@ export interface TypeVersion {
   schema: object;
 }
 
-const BIGINTS = ['id', 'sequence_number', 'last_sequence'];
+const BIGINTS = ['id', 'sequence_number', 'last_sequence', 'retry_sequence'];
 
 function bigintsAsText(this: object): object {
   // An application that gave bigints a toJSON() has chosen their form.

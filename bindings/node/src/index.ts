@@ -1,5 +1,6 @@
 export { type Audited, EventBus, type Health, type SubscribeOptions, openBus } from './bus.js';
 export type { ConsumerOptions } from './consumer.js';
+export type { RetryOptions } from './retry.js';
 export {
   type AroundDelivery,
   type Delivery,

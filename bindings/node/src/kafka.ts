@@ -3,6 +3,7 @@ import type { ConsumerOptions } from './consumer.js';
 import type { Handler } from './dispatcher.js';
 import { TrilhaError } from './errors.js';
 import { fanOut } from './fan-out.js';
+import type { RetryOptions } from './retry.js';
 
 type Start = 'start' | 'end' | number;
 
@@ -37,9 +38,11 @@ export function kafkaSettings(option: KafkaSettings | undefined): string | undef
  */
 export class KafkaSubscriptions {
   readonly #colonies = new Map<string, Map<string, Handler[]>>();
+  /** One consumer has one backoff: that of the colony's subscription with the most attempts. */
+  readonly #retries = new Map<string, RetryOptions>();
   readonly #started = new Set<string>();
 
-  add(colonia: string, tipo: string, handler: Handler): void {
+  add(colonia: string, tipo: string, handler: Handler, retry?: RetryOptions): void {
     const types = this.#colonies.get(colonia) ?? new Map<string, Handler[]>();
     if (this.#started.has(colonia) && !types.has(tipo)) {
       throw new TrilhaError({
@@ -50,6 +53,8 @@ export class KafkaSubscriptions {
           'make all its subscriptions in onModuleInit(), or, outside NestJS, with no await between them',
       });
     }
+    if (retry !== undefined && (retry.attempts ?? 0) > (this.#retries.get(colonia)?.attempts ?? 0))
+      this.#retries.set(colonia, retry);
     this.#colonies.set(colonia, types.set(tipo, [...(types.get(tipo) ?? []), handler]));
   }
 
@@ -62,6 +67,7 @@ export class KafkaSubscriptions {
         colonia,
         grupo: 'inscrever',
         tipos: [...types.keys()],
+        retry: this.#retries.get(colonia),
         handler: fanOut(types) as ConsumerOptions['handler'],
       };
     });

@@ -41,6 +41,7 @@ export interface Counts {
   deliveries: number;
   items: number;
   refused: number;
+  retrying: number;
   lostFirst?: number;
   lostLast?: number;
 }
@@ -74,6 +75,7 @@ export interface Addon {
   ack(handle: Handle, delivery: number, failure?: Arguments): void;
   receipt(handle: Handle, delivery: number): [sql: string, parameter: string] | Failure;
   counts(handle: Handle): Counts | Failure;
+  endRetries(handle: Handle): void;
   shutdown(handle: Handle, timeoutMs: number): void;
 }
 

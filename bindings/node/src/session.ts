@@ -368,6 +368,11 @@ export class Session implements Acknowledger {
     check(this.#addon.setTimeout(this.#opened(), 0, toArguments({ colonia, handlerTimeoutMs })));
   }
 
+  /** Gives each subscriber that waits to retry its last attempt now. */
+  endRetries(): void {
+    if (this.#open) this.#addon.endRetries(this.#handle);
+  }
+
   counts(): Counts {
     return check(this.#addon.counts(this.#opened()));
   }

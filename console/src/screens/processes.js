@@ -50,6 +50,10 @@ export function consumers() {
               badge(row.state === 'held' ? 'restoring' : row.state),
               note(row.paused_by && `${row.paused_by}: ${row.pause_reason}`),
               note(row.running_sequence && `#${row.running_sequence}: ${duration(row.running_seconds)}`),
+              note(
+                row.retry_sequence &&
+                  `#${row.retry_sequence}: ${t('failures', 'falhas')} ${row.retry_failures}, ${duration(row.retry_seconds)}`,
+              ),
             ],
           },
           { title: 'Cursor', kind: 'number', value: (row) => row.last_sequence, show: (row) => row.last_sequence },

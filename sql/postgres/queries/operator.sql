@@ -109,6 +109,18 @@ SELECT p.colonia, p.paused_at, p.user_name, p.reason FROM core.consumer_pause p 
 -- Locks the pause's row. Index: the primary keys.
 SELECT core.consumer_set_paused($1::text, $2::int8 <> 0, $3::text, $4::text, $5::text, $6::text, $7::text, $8::text, $9::text::jsonb)::int::int8;
 
+-- name: lease_set_retry
+-- Locks the lease's row. Index: consumer_lease_pkey.
+/* acknowledges nothing */
+SELECT core.lease_set_retry($1::text, $2::text, $3::int8, $4::text, $5::int8, $6::int8, $7::int8)::int::int8;
+
+-- name: lease_retries
+-- No locks. Reads the leases, one for each colony and group.
+SELECT l.colonia, l.grupo, l.holder, l.retry_tipo, l.retry_sequence, l.retry_failures,
+    floor(extract(epoch FROM pg_catalog.clock_timestamp() - l.retry_since))::int8
+FROM core.consumer_lease l
+WHERE l.retry_token = l.token AND l.expires_at > pg_catalog.clock_timestamp() AND ($1::text IS NULL OR l.colonia = $1::text);
+
 -- name: attempts
 -- The function's migration names its locks and index.
 SELECT f.destination, f.attempt, f.at, f.worker, f.error_code, f.error_text

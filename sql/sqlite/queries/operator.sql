@@ -120,6 +120,17 @@ SELECT changes() FROM core_colony_schema s WHERE s.colonia = ?1;
 INSERT OR IGNORE INTO core_consumer_pause (colonia, user_name, reason) SELECT ?1, ?8, ?3 FROM core_colony_schema s WHERE s.colonia = ?1 AND ?2;
 DELETE FROM core_consumer_pause WHERE colonia = ?1 AND NOT ?2;
 
+-- name: lease_set_retry
+-- Needs the write transaction. Index: the primary key.
+UPDATE core_consumer_lease SET retry_token = iif(?6 > 0, token, NULL), retry_tipo = ?4, retry_sequence = ?5, retry_failures = ?6,
+    retry_since_us = ?22 - ?7 * 1000
+WHERE colonia = ?1 AND grupo = ?2 AND token = ?3;
+
+-- name: lease_retries
+-- No locks. Reads the leases, one for each colony and group.
+SELECT l.colonia, l.grupo, l.holder, l.retry_tipo, l.retry_sequence, l.retry_failures, (?22 - l.retry_since_us) / 1000000
+FROM core_consumer_lease l WHERE l.retry_token = l.token AND l.boot_id IS ?21 AND l.boot_us > ?22 AND (?1 IS NULL OR l.colonia = ?1);
+
 -- name: attempts
 -- No locks. Index: the unique one on message_id, then the primary key.
 SELECT d.name, a.attempt, a.at_us, a.worker, a.error_code, a.error_text FROM {{p}}outbox_message m

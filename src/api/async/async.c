@@ -179,7 +179,8 @@ trilha_status trilha_async_count(trilha_async *async, trilha_async_counts *ret_c
                                       .refused = async->refused,
                                       .diagnostics_dropped = async->diagnostics_dropped,
                                       .lost_first_sequence = lost.first,
-                                      .lost_last_sequence = lost.last};
+                                      .lost_last_sequence = lost.last,
+                                      .retrying = trilha_async_count_retrying(async)};
   pthread_mutex_unlock(&async->mutex);
   return trilha_sized_write(ret_counts, &counts, sizeof counts, "trilha_async_counts", error);
 }

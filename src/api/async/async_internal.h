@@ -13,6 +13,7 @@
 #include "async/async.h"
 #include "base/error.h"
 #include "bus/deferred.h"
+#include "bus/retry.h"
 
 enum {
   TRILHA_ASYNC_WRITERS = 2, /* one prepares a batch while the other commits */
@@ -62,6 +63,7 @@ typedef struct trilha_async_subscription {
   struct trilha_async_subscription *next;
   int64_t id;
   uint64_t token;
+  trilha_retry_policy policy;
   trilha_text tipo, handler_nome;
   char texts[];
 } trilha_async_subscription;
@@ -72,8 +74,10 @@ typedef struct trilha_async_queue {
   uint64_t number;
   trilha_async_subscription *subscriptions;
   trilha_async_delivery *first, *last;
-  trilha_async_delivery *failed; /* the last failure so far among the handlers of the first event; a reference */
-  bool paused;                   /* the caller has not yet learned that the previous delivery was abandoned */
+  trilha_async_delivery *failed;   /* the last failure so far among the handlers of the first event; a reference */
+  trilha_async_delivery *barrier;  /* is posted and may be retried, so nothing behind it is posted */
+  trilha_async_delivery *withheld; /* the first delivery that is not posted yet */
+  bool paused;                     /* the caller has not yet learned that the previous delivery was abandoned */
   trilha_text colonia;
   char name[];
 } trilha_async_queue;
@@ -93,6 +97,14 @@ struct trilha_async_delivery {
   bool taken, last_of_event;
   unsigned timeout_ms;
   int64_t started_ns, took_ns; /* started_ns 0: not running yet */
+  int64_t take_by_ns;          /* of a consumer's: it is withdrawn unless taken by then; 0: no limit */
+
+  /* Retries of a subscription. */
+  trilha_retry_policy policy;
+  int64_t subscription;
+  int64_t failures, first_failed_ns; /* of the earlier attempts */
+  int64_t retry_at_ns;               /* it is not posted before; 0: it does not wait */
+  int64_t retry_delay_ms;            /* it failed, and another attempt follows after this wait; 0: none does */
 
   trilha_async_ending ending;
   trilha_buffer message, stack;
@@ -113,6 +125,9 @@ typedef struct trilha_async_task {
   trilha_async *async;
   int64_t id;
   void *subject;
+  trilha_consumer *consumer; /* the subject, if it is a consumer with handlers */
+  unsigned lease_ms;         /* of that consumer */
+  uint64_t stalled_at_take;  /* `takes` when its handler last could not start */
   trilha_status (*run)(void *subject, trilha_error *err);
   void (*stop)(void *subject);    /* must not block */
   void (*destroy)(void *subject); /* may be NULL */
@@ -157,6 +172,7 @@ struct trilha_async {
   bool signalled;
   trilha_async_node *first, *last;
   size_t items, diagnostics;
+  uint64_t takes; /* calls of trilha_async_take() so far */
   int64_t diagnostics_dropped, refused;
 
   trilha_async_publish_queue publishes;
@@ -184,6 +200,7 @@ struct trilha_async {
   int64_t supervisor_wakes_ns;
   trilha_async_delivery *first_letter, *last_letter;
 
+  bool retries_ended;
   bool closing, cancelled, closed; /* shutdown has begun; its deadline has passed; all work is over */
   int64_t deadline_ns;
   trilha_async_node *closed_node; /* NULL once it is posted */
@@ -248,6 +265,10 @@ typedef struct trilha_async_ended {
 
 /* Locked. */
 void trilha_async_offer(trilha_async *async, trilha_async_delivery *take_delivery);
+/* Opens a delivery right behind `head` in its queue, without posting it. */
+void trilha_async_open_after(trilha_async *async, trilha_async_delivery *head, trilha_async_delivery *take_delivery);
+/* Makes the supervisor wake by this time. */
+void trilha_async_supervise_at(trilha_async *async, int64_t monotonic_ns);
 /* False: the delivery ended before it was taken, and the caller must not see it. */
 bool trilha_async_delivery_taken(trilha_async *async, const trilha_async_node *node);
 void trilha_async_start_clock(trilha_async *async, trilha_async_delivery *delivery);
@@ -277,6 +298,19 @@ void *trilha_async_record(void *async);
 trilha_status trilha_async_admit(trilha_async *async, trilha_text tipo, bool nested, trilha_error *err) TRILHA_MUST_USE;
 bool trilha_async_unsubscribe(trilha_async *async, int64_t id);
 void trilha_async_queues_free(trilha_async *async);
+/* Makes a new delivery one of this queue's, and begins its span. */
+void trilha_async_subscribed(trilha_async *async, trilha_async_queue *queue, trilha_async_delivery *delivery);
+
+/* --- retry.c: locked --- */
+
+/* Posts the queue's deliveries up to the first that may be retried or must wait. */
+void trilha_async_post_withheld(trilha_async *async, trilha_async_queue *queue);
+/* For the head of a queue that has just failed. True: another attempt is queued behind it. */
+bool trilha_async_schedule_retry(trilha_async *async, trilha_async_delivery *failed);
+/* Returns when the next one is due; INT64_MAX: none waits. */
+int64_t trilha_async_post_due_retries(trilha_async *async, int64_t now_ns);
+void trilha_async_end_retries_of(trilha_async *async, const trilha_async_queue *queue, int64_t subscription);
+size_t trilha_async_count_retrying(const trilha_async *async);
 
 /* --- consume.c: the handlers of an asynchronous consumer; `task` is its trilha_async_task --- */
 

@@ -31,6 +31,7 @@ static trilha_status report(const trilha_async_delivery *d, trilha_delivery *con
     case TRILHA_ASYNC_SUCCEEDED:
       return TRILHA_OK;
     case TRILHA_ASYNC_FAILED:
+      if (d->permanent) trilha_delivery_mark_permanent(context);
       return trilha_delivery_fail_with_stack(context, trilha_buffer_text(&d->message), trilha_buffer_text(&d->stack));
     case TRILHA_ASYNC_TIMED_OUT:
       return trilha_delivery_time_out(context, d->timeout_ms);
@@ -39,21 +40,38 @@ static trilha_status report(const trilha_async_delivery *d, trilha_delivery *con
   }
 }
 
+static bool can_start(void *user) {
+  const trilha_async_task *task = user;
+  trilha_async *async = task->async;
+  pthread_mutex_lock(&async->mutex);
+  const bool can =
+      (async->first == NULL || async->takes != task->stalled_at_take) && !trilha_async_backlog_full(async, 1);
+  pthread_mutex_unlock(&async->mutex);
+  return can;
+}
+
 trilha_status trilha_async_handle_batch(void *user, const trilha_event *events, size_t count,
                                         trilha_delivery *context) {
-  const trilha_async_task *task = user;
+  trilha_async_task *task = user;
   trilha_async *async = task->async;
   int socket = -1;
   trilha_async_delivery *d = delivery_new(task, events, count, context);
   if (d == NULL) return trilha_delivery_fail(context, "out of memory before the handler was called");
+  d->take_by_ns = trilha_deadline_in_ms(task->lease_ms).monotonic_ns;
   pthread_mutex_lock(&async->mutex);
   /* The handler may publish, so it waits here until the subscriptions have room, rather than be refused later. */
-  while (trilha_async_backlog_full(async, 1) && !task->stopping) pthread_cond_wait(&async->room, &async->mutex);
+  while (trilha_async_backlog_full(async, 1) && !task->stopping && trilha_clock_monotonic_ns() < d->take_by_ns)
+    trilha_async_wait_until(async, &async->room, d->take_by_ns);
   if (!trilha_async_backlog_full(async, 1)) {
     atomic_fetch_add(&d->references, 1);
     trilha_async_offer(async, d);
+    trilha_async_supervise_at(async, d->take_by_ns);
     trilha_async_await(async, d, context, &socket);
     trilha_async_retire(async, d);
+  }
+  if (!d->taken && !task->stopping) {
+    task->stalled_at_take = async->takes;
+    trilha_consumer_stall(task->consumer, can_start);
   }
   pthread_mutex_unlock(&async->mutex);
   if (socket >= 0 && d->ending >= TRILHA_ASYNC_TIMED_OUT) shutdown(socket, SHUT_RDWR);
@@ -97,6 +115,12 @@ static trilha_status start(trilha_status status, trilha_async_task *task, trilha
 
 trilha_status trilha_async_consume(trilha_async *async, const trilha_consumer_options *options, bool batches,
                                    uint64_t token, int64_t *ret_id, trilha_error *error) {
+  return trilha_async_consume_with(async, options, NULL, batches, token, ret_id, error);
+}
+
+trilha_status trilha_async_consume_with(trilha_async *async, const trilha_consumer_options *options,
+                                        const trilha_handler_options *more, bool batches, uint64_t token,
+                                        int64_t *ret_id, trilha_error *error) {
   trilha_status status = trilha_async_check(async, options != NULL, "the options", error);
   if (status != TRILHA_OK) return status;
   trilha_async_task *task = trilha_async_task_new(async, token);
@@ -106,7 +130,9 @@ trilha_status trilha_async_consume(trilha_async *async, const trilha_consumer_op
   own.handler = batches ? NULL : trilha_async_handle_one;
   own.batch_handler = batches ? trilha_async_handle_batch : NULL;
   own.user = task;
-  status = trilha_consumer_new(trilha_async_handle(async), &own, &consumer, error);
+  status = trilha_consumer_new_with(trilha_async_handle(async), &own, more, &consumer, error);
+  task->consumer = consumer;
+  task->lease_ms = own.lease_ms == 0 ? TRILHA_CONSUMER_LEASE_MS : own.lease_ms;
   return start(status, task, consumer, ret_id, error);
 }
 

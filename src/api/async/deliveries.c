@@ -98,13 +98,16 @@ static void remove_head(trilha_async *async, const trilha_async_delivery *d) {
   if (d->next_head != NULL) d->next_head->previous_head = d->previous_head;
 }
 
+void trilha_async_supervise_at(trilha_async *async, int64_t monotonic_ns) {
+  if (monotonic_ns >= async->supervisor_wakes_ns) return;
+  async->supervisor_wakes_ns = monotonic_ns;
+  pthread_cond_signal(&async->supervise);
+}
+
 void trilha_async_start_clock(trilha_async *async, trilha_async_delivery *d) {
   if (d->started_ns != 0) return;
   d->started_ns = trilha_clock_monotonic_ns();
-  const int64_t limit_ns = d->started_ns + (int64_t)d->timeout_ms * 1000000;
-  if (d->timeout_ms == 0 || limit_ns >= async->supervisor_wakes_ns) return;
-  async->supervisor_wakes_ns = limit_ns;
-  pthread_cond_signal(&async->supervise);
+  if (d->timeout_ms != 0) trilha_async_supervise_at(async, d->started_ns + (int64_t)d->timeout_ms * 1000000);
 }
 
 static void start_first(trilha_async *async, const trilha_async_queue *queue) {
@@ -116,24 +119,39 @@ static size_t bytes_of(const trilha_async_delivery *d) {
   return d->last_of_event ? d->content->bytes : 0;
 }
 
+static void register_open(trilha_async *async, trilha_async_delivery *d) {
+  d->node.item.delivery = ++async->last_delivery;
+  *bucket_place(async, d->node.item.delivery) = d;
+  async->deliveries++;
+  if (d->queue == NULL) return;
+  d->node.item.queue = d->queue->number;
+  async->backlog++;
+}
+
 void trilha_async_offer(trilha_async *async, trilha_async_delivery *take_delivery) {
   trilha_async_delivery *d = take_delivery;
   trilha_async_queue *queue = d->queue;
-  d->node.item.delivery = ++async->last_delivery;
-  *bucket_place(async, d->node.item.delivery) = d;
+  register_open(async, d);
   if (queue == NULL || queue->first == NULL) add_head(async, d);
-  async->deliveries++;
   async->delivery_bytes += bytes_of(d);
   if (queue != NULL) {
-    d->node.item.queue = queue->number;
     *(queue->last == NULL ? &queue->first : &queue->last->next) = d;
     queue->last = d;
-    async->backlog++;
     async->backlog_bytes += bytes_of(d);
+    if (queue->withheld == NULL) queue->withheld = d;
+    trilha_async_post_withheld(async, queue);
+  } else {
+    atomic_fetch_add(&d->references, 1);
+    trilha_async_post(async, &d->node);
   }
-  atomic_fetch_add(&d->references, 1);
-  trilha_async_post(async, &d->node);
   trilha_async_progress(async);
+}
+
+void trilha_async_open_after(trilha_async *async, trilha_async_delivery *head, trilha_async_delivery *take_delivery) {
+  register_open(async, take_delivery);
+  take_delivery->next = head->next;
+  head->next = take_delivery;
+  if (head->queue->last == head) head->queue->last = take_delivery;
 }
 
 bool trilha_async_delivery_taken(trilha_async *async, const trilha_async_node *node) {
@@ -159,7 +177,13 @@ bool trilha_async_backlog_full(const trilha_async *async, size_t times) {
 /* An event has one dead letter for each colony, with the last failure among the colony's handlers. */
 static void leave_queue(trilha_async *async, trilha_async_delivery *d) {
   trilha_async_queue *queue = d->queue;
-  const bool failed = d->ending != TRILHA_ASYNC_SUCCEEDED;
+  const bool failed = d->ending != TRILHA_ASYNC_SUCCEEDED && !trilha_async_schedule_retry(async, d);
+  if (queue->barrier == d) queue->barrier = NULL;
+  if (queue->withheld == d) queue->withheld = d->next;
+  if (queue->withheld != NULL) {
+    trilha_async_post_withheld(async, queue);
+    trilha_async_wake(async);
+  }
   queue->first = d->next;
   if (queue->first == NULL) queue->last = NULL;
   if (queue->first != NULL) add_head(async, queue->first);

@@ -43,7 +43,8 @@ static trilha_async_queue *make_queue(trilha_async *async, trilha_text colonia) 
   return queue;
 }
 
-static trilha_status add(trilha_async *async, const trilha_subscription *given, uint64_t token, trilha_error *err) {
+static trilha_status add(trilha_async *async, const trilha_subscription *given, trilha_retry_policy policy,
+                         uint64_t token, trilha_error *err) {
   if (async->closing) return trilha_async_refuse_closed(err);
   const trilha_text nome = given->handler_nome.data == NULL ? TRILHA_TEXT("anônimo") : given->handler_nome;
   trilha_async_queue *queue = make_queue(async, given->colonia);
@@ -53,6 +54,7 @@ static trilha_status add(trilha_async *async, const trilha_subscription *given, 
   s->tipo = trilha_async_pack(&at, given->tipo);
   s->handler_nome = trilha_async_pack(&at, nome);
   s->token = token;
+  if (policy.attempts > 1) s->policy = policy;
   s->id = ++async->last_id;
   trilha_async_subscription **end = &queue->subscriptions;
   while (*end != NULL) end = &(*end)->next;
@@ -67,6 +69,7 @@ bool trilha_async_unsubscribe(trilha_async *async, int64_t id) {
       if (s->id != id) continue;
       *at = s->next;
       free(s);
+      trilha_async_end_retries_of(async, queue, id);
       return true;
     }
   return false;
@@ -107,11 +110,19 @@ static trilha_status check_subscription(trilha_async *async, const trilha_subscr
 
 trilha_status trilha_async_subscribe(trilha_async *async, const trilha_subscription *subscription, uint64_t token,
                                      int64_t *ret_id, trilha_error *error) {
+  return trilha_async_subscribe_with(async, subscription, NULL, token, ret_id, error);
+}
+
+trilha_status trilha_async_subscribe_with(trilha_async *async, const trilha_subscription *subscription,
+                                          const trilha_handler_options *more, uint64_t token, int64_t *ret_id,
+                                          trilha_error *error) {
+  trilha_retry_policy policy;
   trilha_status status = trilha_async_check(async, subscription != NULL, "the subscription", error);
+  if (status == TRILHA_OK) status = trilha_retry_policy_read(more, &policy, error);
   if (status == TRILHA_OK) status = check_subscription(async, subscription, error);
   if (status != TRILHA_OK) return status;
   pthread_mutex_lock(&async->mutex);
-  status = add(async, subscription, token, error);
+  status = add(async, subscription, policy, token, error);
   const int64_t id = async->last_id;
   const size_t listeners = count_listeners(async, subscription->tipo);
   pthread_mutex_unlock(&async->mutex);
@@ -140,6 +151,7 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
   if (d->ending != TRILHA_ASYNC_CANCELLED || d->started_ns != 0)
     trilha_bus_call_end(async->parts.bus, &attempt, &d->span, d->ending == TRILHA_ASYNC_SUCCEEDED,
                         d->ending == TRILHA_ASYNC_TIMED_OUT ? d->timeout_ms : 0, d->took_ns);
+  if (d->retry_delay_ms != 0) trilha_retry_log(async->parts.bus, &attempt, d->retry_delay_ms);
   if (d->waiter != NULL) {
     trilha_async_wake_waiter(async, d);
     return;
@@ -155,18 +167,28 @@ static void finish(trilha_async *async, trilha_async_delivery *d) {
   pthread_mutex_unlock(&async->mutex);
 }
 
+void trilha_async_subscribed(trilha_async *async, trilha_async_queue *queue, trilha_async_delivery *d) {
+  const trilha_attempt attempt = attempt_of(d);
+  trilha_bus_call_begin(async->parts.bus, &attempt, &d->span, d->traceparent);
+  d->node.item.traceparent = d->traceparent[0] != '\0' ? d->traceparent : d->content->events->traceparent;
+  d->finish = finish;
+  d->queue = queue;
+  d->timeout_ms = trilha_bus_timeout_ms(async->parts.bus, queue->colonia);
+}
+
 /* Locked. Offers the event to each of the colony's handlers of its type, or to none when out of memory. Returns the
  * last delivery, or NULL. `publish` may be NULL. */
 static trilha_async_delivery *offer_to(trilha_async *async, trilha_async_queue *queue, trilha_async_content *content,
-                                       int64_t attempt_number, const trilha_async_node *publish) {
+                                       int64_t attempt_number, bool may_retry, const trilha_async_node *publish) {
   const trilha_text tipo = trilha_text_of(content->events->tipo);
-  const unsigned timeout_ms = trilha_bus_timeout_ms(async->parts.bus, queue->colonia);
   trilha_async_delivery *first = NULL, *last = NULL;
   const trilha_async_subscription *s = next_of_type(queue->subscriptions, tipo);
   for (; s != NULL; s = next_of_type(s->next, tipo)) {
     trilha_async_delivery *d =
         trilha_async_delivery_new(content, queue->colonia, s->handler_nome, s->token, attempt_number);
     if (d == NULL) break;
+    if (may_retry) d->policy = s->policy;
+    d->subscription = s->id;
     *(last == NULL ? &first : &last->next) = d;
     last = d;
   }
@@ -176,15 +198,13 @@ static trilha_async_delivery *offer_to(trilha_async *async, trilha_async_queue *
       trilha_async_delivery_release(d);
       continue;
     }
-    const trilha_attempt attempt = attempt_of(d);
-    trilha_bus_call_begin(async->parts.bus, &attempt, &d->span, d->traceparent);
-    d->node.item.traceparent = d->traceparent[0] != '\0' ? d->traceparent : content->events->traceparent;
-    d->node.item.publish_token = publish == NULL ? 0 : publish->item.token;
-    d->node.publish_number = publish == NULL ? 0 : publish->publish_number;
+    trilha_async_subscribed(async, queue, d);
+    /* A withheld delivery comes after its publish's completion, when the token means nothing any more. */
+    if (publish != NULL && d->policy.attempts == 0 && queue->barrier == NULL && queue->withheld == NULL) {
+      d->node.item.publish_token = publish->item.token;
+      d->node.publish_number = publish->publish_number;
+    }
     d->next = NULL;
-    d->finish = finish;
-    d->queue = queue;
-    d->timeout_ms = timeout_ms;
     d->last_of_event = next == NULL;
     trilha_async_offer(async, d);
   }
@@ -227,7 +247,7 @@ static void committed(void *user, const trilha_event_row *row, trilha_text store
   const trilha_async_node *publish = trilha_async_publish_of(async, row);
   for (trilha_async_queue *queue = async->queues; queue != NULL; queue = queue->next)
     if (next_of_type(queue->subscriptions, row->tipo) != NULL)
-      dropped += content == NULL || async->closed || offer_to(async, queue, content, 1, publish) == NULL;
+      dropped += content == NULL || async->closed || offer_to(async, queue, content, 1, true, publish) == NULL;
   /* A writer wakes the caller once, when it has posted the completions too. */
   if (!async->publishes.committing || !pthread_equal(async->publishes.committer, pthread_self()))
     trilha_async_wake(async);
@@ -258,7 +278,7 @@ static trilha_status deliver_now(void *user, trilha_text colonia, const trilha_e
     status = trilha_error_set(err, TRILHA_NOT_FOUND, "LISTENER_NOT_FOUND",
                               "no subscription of this colony to this type exists in this process");
   } else {
-    trilha_async_delivery *last = offer_to(async, queue, content, attempt, NULL);
+    trilha_async_delivery *last = offer_to(async, queue, content, attempt, false, NULL);
     if (last == NULL) {
       status = trilha_error_no_memory(err);
     } else {
@@ -377,15 +397,16 @@ static trilha_status can_call(void *user, trilha_error *err) {
   return closing ? trilha_async_refuse_closed(err) : TRILHA_OK;
 }
 
-static trilha_running sample_running(void *user, trilha_text colonia) {
+static trilha_running sample_running(void *user, trilha_text colonia, int64_t *ret_failures) {
   trilha_async *async = user;
   trilha_running running = {0};
   pthread_mutex_lock(&async->mutex);
   const trilha_async_queue *queue = find_queue(async, colonia);
   const trilha_async_delivery *d = queue == NULL ? NULL : queue->first;
-  if (d != NULL && d->started_ns != 0)
-    running =
-        (trilha_running){d->content->events->sequence_number, (trilha_clock_monotonic_ns() - d->started_ns) / 1000000};
+  *ret_failures = d == NULL ? 0 : d->failures;
+  const int64_t since_ns = d == NULL ? 0 : d->failures != 0 ? d->first_failed_ns : d->started_ns;
+  if (since_ns != 0)
+    running = (trilha_running){d->content->events->sequence_number, (trilha_clock_monotonic_ns() - since_ns) / 1000000};
   pthread_mutex_unlock(&async->mutex);
   return running;
 }

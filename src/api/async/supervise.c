@@ -6,10 +6,11 @@ static int64_t expire(trilha_async *async, int64_t now_ns, trilha_async_ended *e
   int64_t earliest_ns = INT64_MAX;
   for (trilha_async_delivery *d = async->heads, *next; d != NULL; d = next) {
     next = d->next_head;
-    if (d->started_ns == 0 || d->timeout_ms == 0) continue;
-    const int64_t limit_ns = d->started_ns + (int64_t)d->timeout_ms * 1000000;
+    const bool runs = d->started_ns != 0;
+    if (runs ? d->timeout_ms == 0 : d->take_by_ns == 0) continue;
+    const int64_t limit_ns = runs ? d->started_ns + (int64_t)d->timeout_ms * 1000000 : d->take_by_ns;
     if (limit_ns <= now_ns)
-      trilha_async_abandon(async, d, TRILHA_ASYNC_TIMED_OUT, ended);
+      trilha_async_abandon(async, d, runs ? TRILHA_ASYNC_TIMED_OUT : TRILHA_ASYNC_CANCELLED, ended);
     else if (limit_ns < earliest_ns)
       earliest_ns = limit_ns;
   }
@@ -35,6 +36,8 @@ void *trilha_async_supervise(void *user) {
     trilha_async_ended ended = {0};
     const int64_t now_ns = trilha_clock_monotonic_ns();
     int64_t wake_ns = expire(async, now_ns, &ended);
+    const int64_t retry_ns = trilha_async_post_due_retries(async, now_ns);
+    if (retry_ns < wake_ns) wake_ns = retry_ns;
     if (now_ns >= async->deadline_ns)
       cancel_all(async, &ended);
     else if (async->deadline_ns < wake_ns)

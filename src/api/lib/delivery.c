@@ -26,9 +26,14 @@ static trilha_reprocessor reprocessor(const trilha *handle) {
 
 trilha_status trilha_subscribe(trilha *handle, const trilha_subscription *subscription, int64_t *ret_id,
                                trilha_error *error) {
+  return trilha_subscribe_with(handle, subscription, NULL, ret_id, error);
+}
+
+trilha_status trilha_subscribe_with(trilha *handle, const trilha_subscription *subscription,
+                                    const trilha_handler_options *more, int64_t *ret_id, trilha_error *error) {
   trilha_status status = check(handle, subscription != NULL, "the subscription", error);
   int64_t id = 0;
-  if (status == TRILHA_OK) status = trilha_bus_subscribe(handle->bus, subscription, &id, error);
+  if (status == TRILHA_OK) status = trilha_bus_subscribe_with(handle->bus, subscription, more, &id, error);
   if (status != TRILHA_OK) return status;
   status = trilha_service_watch(handle->service, subscription->colonia, error);
   if (status != TRILHA_OK) {
@@ -204,13 +209,27 @@ trilha_status trilha_handler_timeouts(trilha *handle, trilha_timeout_counts *ret
 
 trilha_status trilha_consumer_new(trilha *handle, const trilha_consumer_options *options,
                                   trilha_consumer **ret_consumer, trilha_error *error) {
+  return trilha_consumer_new_with(handle, options, NULL, ret_consumer, error);
+}
+
+trilha_status trilha_consumer_new_with(trilha *handle, const trilha_consumer_options *options,
+                                       const trilha_handler_options *more, trilha_consumer **ret_consumer,
+                                       trilha_error *error) {
+  trilha_retry_policy retry;
   trilha_status status =
       check(handle, options != NULL && ret_consumer != NULL, "options and the output pointer", error);
+  if (status == TRILHA_OK) status = trilha_retry_policy_read(more, &retry, error);
   if (status != TRILHA_OK) return status;
   trilha_consumer *consumer = NULL;
   status = trilha_consumer_create(handle->bus, handle->store, handle->deadletter, &handle->diagnostics, options,
                                   &consumer, error);
-  return status == TRILHA_OK ? trilha_handle_feed(handle, consumer, ret_consumer, error) : status;
+  if (status != TRILHA_OK) return status;
+  trilha_consumer_set_retry(consumer, retry);
+  return trilha_handle_feed(handle, consumer, ret_consumer, error);
+}
+
+trilha_status trilha_consumer_prepare(trilha_consumer *consumer, trilha_error *error) {
+  return consumer == NULL ? missing(error, "the consumer") : trilha_consumer_seed_missing(consumer, error);
 }
 
 trilha_status trilha_consumer_run(trilha_consumer *consumer, trilha_error *error) {

@@ -34,6 +34,11 @@ void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state
     trilha_view_string(out, "paused_by", details->paused_by);
     trilha_view_string(out, "pause_reason", details->pause_reason);
   }
+  if (details->retry_failures != 0) {
+    trilha_view_sequence(out, "retry_sequence", details->retry_sequence);
+    trilha_view_number(out, "retry_failures", details->retry_failures);
+    trilha_view_number(out, "retry_seconds", details->retry_seconds);
+  }
   if (details->running_sequence == 0) return;
   trilha_view_sequence(out, "running_sequence", details->running_sequence);
   trilha_view_number(out, "running_seconds", details->running_seconds);

@@ -44,6 +44,7 @@ typedef struct trilha_outcome {
   bool success, timed_out;
   bool cancelled; /* by a shutdown: no fault of the handler */
   bool own_text;  /* the message is Trilha's, not the handler's */
+  bool permanent; /* a retry would fail too */
   trilha_buffer message, stack;
 } trilha_outcome;
 void trilha_outcome_done(trilha_outcome *outcome);
@@ -59,8 +60,8 @@ void trilha_bus_count_timeouts(trilha_bus *bus, trilha_timeout_counts *sum);
 /* UNAVAILABLE (HANDLERS_STUCK) when a call for this colony would fail without reaching its handler. */
 trilha_status trilha_bus_can_call(trilha_bus *bus, trilha_text colonia, trilha_error *err) TRILHA_MUST_USE;
 /* The event that the colony's subscriptions are handling, timed from the first of these calls that saw it, so that
- * deliveries need not read the clock. */
-trilha_running trilha_bus_sample_running(trilha_bus *bus, trilha_text colonia);
+ * deliveries need not read the clock. *ret_failures: its failed calls, if it is being retried. */
+trilha_running trilha_bus_sample_running(trilha_bus *bus, trilha_text colonia, int64_t *ret_failures);
 
 /* INVALID (FIELD_LENGTH) unless the text has 1 to `max` characters of UTF-8. */
 trilha_status trilha_bus_check_name(trilha_text text, const char *name, size_t max, trilha_error *err) TRILHA_MUST_USE;

@@ -315,10 +315,41 @@ static void note_failure(trilha_outcome *one, const trilha_listener *l, trilha_o
   trilha_outcome_init(one);
 }
 
+static void show_failures(trilha_live *live, trilha_mailbox *m, int64_t failures) {
+  pthread_mutex_lock(&live->mutex);
+  m->failures = failures;
+  pthread_mutex_unlock(&live->mutex);
+}
+
+/* Repeats the turn's failed call until it succeeds, its attempts are used up or its handler is unsubscribed. */
+static __attribute__((noinline)) void retry_call(trilha_live *live, struct trilha_delivery *turn, trilha_mailbox *m,
+                                                 const trilha_listener *l, trilha_attempt *attempt) {
+  enum { SLICE_MS = 50 };
+  const int64_t first = attempt->attempt;
+  trilha_outcome *outcome = turn->outcome;
+  for (int64_t failures = 1; !outcome->success; failures++) {
+    const int64_t delay_ms = trilha_retry_delay_ms(&l->retry, failures, outcome->permanent);
+    if (delay_ms == 0) break;
+    trilha_retry_log(live->bus, attempt, delay_ms);
+    show_failures(live, m, failures);
+    const trilha_deadline at = trilha_deadline_in_ms(delay_ms);
+    while (!atomic_load(&l->gone) && !trilha_deadline_passed(at))
+      trilha_clock_sleep_ms(trilha_deadline_left_ms(at, SLICE_MS));
+    turn->now_ns = 0;
+    if (atomic_load(&l->gone)) break;
+    trilha_outcome_done(outcome);
+    trilha_outcome_init(outcome);
+    attempt->attempt++;
+    trilha_call_in_context(turn);
+  }
+  show_failures(live, m, 0);
+  attempt->attempt = first;
+}
+
 /* All handlers of the audience that the turn is for, each protected. *ret_failed: the last that failed, valid in this
  * turn, with *ret_outcome; NULL: none. False when there was none to call. */
 static bool run_handlers(trilha_live *live, struct trilha_delivery *turn, const trilha_audience *audience,
-                         const trilha_event *event, int64_t attempt_number, trilha_outcome *ret_outcome,
+                         const trilha_event *event, int64_t attempt_number, bool may_retry, trilha_outcome *ret_outcome,
                          const trilha_listener **ret_failed) {
   trilha_outcome one;
   trilha_attempt attempt;
@@ -341,7 +372,9 @@ static bool run_handlers(trilha_live *live, struct trilha_delivery *turn, const 
     attempt.handler = l->handler;
     attempt.user = l->user;
     trilha_call_in_context(turn);
-    if (!one.success || one.message.data != NULL || one.stack.data != NULL) note_failure(&one, l, ret_outcome, &failed);
+    if (one.success && !one.permanent && one.message.data == NULL && one.stack.data == NULL) continue;
+    if (may_retry && l->retry.attempts != 0) retry_call(live, turn, audience->mailbox, l, &attempt);
+    note_failure(&one, l, ret_outcome, &failed);
   }
   if (failed != NULL) pass_on(live, turn, ran, 0); /* what comes now may take long */
   *ret_failed = failed;
@@ -366,7 +399,7 @@ static void run_entry(trilha_live *live, const trilha_live_entry *entry, struct 
   const trilha_listener *failed;
   trilha_outcome outcome;
   if (event == NULL) return; /* said when there was no memory for it */
-  run_handlers(live, turn, entry->audience, event, 1, &outcome, &failed);
+  run_handlers(live, turn, entry->audience, event, 1, true, &outcome, &failed);
   if (failed == NULL) return;
   record_failure(live, entry, turn, &outcome, failed->nome);
   trilha_outcome_done(&outcome);
@@ -498,7 +531,7 @@ trilha_status trilha_bus_deliver_now(trilha_bus *bus, trilha_text colonia, const
   ret_outcome->success = true;
   if (audience != NULL) {
     const trilha_listener *failed;
-    any = run_handlers(live, &turn, audience, event, attempt, ret_outcome, &failed);
+    any = run_handlers(live, &turn, audience, event, attempt, false, ret_outcome, &failed);
     if (failed != NULL) trilha_buffer_clear(handler_nome);
     if (failed != NULL) trilha_buffer_add_string(handler_nome, failed->nome);
   }

@@ -110,7 +110,7 @@ void trilha_live_drain(trilha_live *live, trilha_ticket *ticket);
 /* Field by field: the compiler clears a structure of this size with an instruction that takes as long as a handler. */
 static inline void trilha_outcome_init(trilha_outcome *outcome) {
   trilha_buffer *const buffers[] = {&outcome->message, &outcome->stack};
-  outcome->own_text = outcome->success = outcome->timed_out = outcome->cancelled = false;
+  outcome->own_text = outcome->success = outcome->timed_out = outcome->cancelled = outcome->permanent = false;
   for (size_t i = 0; i < 2; i++) {
     buffers[i]->data = NULL;
     buffers[i]->size = buffers[i]->capacity = buffers[i]->max = 0;

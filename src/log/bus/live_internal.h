@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 
 #include "bus/live.h"
+#include "bus/retry.h"
 
 enum { TRILHA_TOPIC_BITS = 8, TRILHA_ENTRIES_KEPT = 64 };
 
@@ -18,6 +19,7 @@ typedef struct trilha_listener {
   int64_t id; /* rises along the list */
   trilha_handler handler;
   void *user;
+  trilha_retry_policy retry;
   atomic_bool gone; /* unsubscribed: not called any more */
   size_t nome_size;
   char nome[];
@@ -31,6 +33,7 @@ typedef struct trilha_mailbox {
   struct trilha_live_entry *first, *last;
   bool busy; /* somebody has the colony's turn */
   pthread_t runner;
+  int64_t failures;       /* of the handler that the turn is retrying; 0: none */
   trilha_stopwatch watch; /* whose turn it is uses these */
   trilha_meter *meter;    /* NULL: nothing is measured */
 } trilha_mailbox;

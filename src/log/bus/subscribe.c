@@ -168,7 +168,14 @@ void trilha_bus_warn_of_many(const trilha_bus *bus, trilha_text tipo, size_t cou
 }
 
 trilha_status trilha_bus_subscribe(trilha_bus *bus, const trilha_subscription *s, int64_t *ret_id, trilha_error *err) {
-  trilha_status status = trilha_bus_check_name(s->tipo, "tipo", TRILHA_TIPO_CHARS_MAX, err);
+  return trilha_bus_subscribe_with(bus, s, NULL, ret_id, err);
+}
+
+trilha_status trilha_bus_subscribe_with(trilha_bus *bus, const trilha_subscription *s,
+                                        const trilha_handler_options *more, int64_t *ret_id, trilha_error *err) {
+  trilha_retry_policy retry;
+  trilha_status status = trilha_retry_policy_read(more, &retry, err);
+  if (status == TRILHA_OK) status = trilha_bus_check_name(s->tipo, "tipo", TRILHA_TIPO_CHARS_MAX, err);
   if (status == TRILHA_OK) status = trilha_bus_check_name(s->colonia, "colonia", TRILHA_COLONIA_CHARS_MAX, err);
   if (status == TRILHA_OK && s->handler_nome.data != NULL)
     status = trilha_bus_check_name(s->handler_nome, "handler_nome", TRILHA_HANDLER_NOME_CHARS_MAX, err);
@@ -179,6 +186,7 @@ trilha_status trilha_bus_subscribe(trilha_bus *bus, const trilha_subscription *s
   if (status != TRILHA_OK) return status;
   trilha_listener *l = listener_new(s, err);
   if (l == NULL) return TRILHA_NO_MEMORY;
+  l->retry = retry;
   pthread_mutex_lock(&bus->live->mutex);
   size_t count = 0;
   bool ok = add(bus->live, s, l, &count);
@@ -271,9 +279,9 @@ trilha_status trilha_bus_listened_types(trilha_bus *bus, trilha_text colonia, tr
   return TRILHA_OK;
 }
 
-trilha_running trilha_bus_sample_running(trilha_bus *bus, trilha_text colonia) {
+trilha_running trilha_bus_sample_running(trilha_bus *bus, trilha_text colonia, int64_t *ret_failures) {
   if (trilha_bus_defers(bus, (trilha_text){0}, colonia))
-    return bus->deferred->sample_running(bus->deferred_user, colonia);
+    return bus->deferred->sample_running(bus->deferred_user, colonia, ret_failures);
   trilha_running running = {0};
   const int64_t now_ns = trilha_clock_monotonic_ns();
   pthread_mutex_lock(&bus->live->mutex);
@@ -282,6 +290,8 @@ trilha_running trilha_bus_sample_running(trilha_bus *bus, trilha_text colonia) {
     if (d->sampled_ns == 0) d->sampled_ns = now_ns;
     running = (trilha_running){d->sequence_number, (now_ns - d->sampled_ns) / 1000000};
   }
+  const trilha_mailbox *m = trilha_mailbox_find(bus->live, colonia);
+  *ret_failures = m == NULL ? 0 : m->failures;
   pthread_mutex_unlock(&bus->live->mutex);
   return running;
 }

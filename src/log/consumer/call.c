@@ -41,6 +41,7 @@ static trilha_status open_events(trilha_caller *caller, const trilha_call *call,
     if (status != TRILHA_OK) return status;
     if (opening.refusal.status == TRILHA_OK) continue;
     fail(outcome, opening.refusal.text, opening.refusal.code);
+    outcome->permanent = true;
     break;
   }
   return trilha_buffer_check(&outcome->message, err);
@@ -60,6 +61,13 @@ static trilha_status write_receipt(void *call, trilha_buffer *out, trilha_error 
   return confirm(call, NULL, out, err);
 }
 
+static int64_t attempt_of(const trilha_caller *caller, const trilha_call *call) {
+  int64_t attempt = call->attempt;
+  for (size_t i = 0; i < call->count && call->attempt == 0; i++)
+    if (call->due[i].attempts >= attempt) attempt = call->due[i].attempts + 1;
+  return attempt + (caller->consumer == NULL ? 0 : atomic_load(&caller->consumer->retry.failures));
+}
+
 /* `name` gets the name of a subscription that failed. */
 static trilha_status run_handler(trilha_caller *caller, trilha_call *call, const trilha_event *opened,
                                  trilha_outcome *outcome, trilha_buffer *name, trilha_error *err) {
@@ -71,13 +79,11 @@ static trilha_status run_handler(trilha_caller *caller, trilha_call *call, const
                             .handler = o->handler,
                             .batch_handler = o->batch_handler,
                             .user = o->user,
-                            .attempt = call->attempt,
+                            .attempt = attempt_of(caller, call),
                             .advance = advance_in,
                             .receipt = write_receipt,
                             .advance_user = call,
                             .connection_socket = caller->store->delivery->connection_socket};
-  for (size_t i = 0; i < call->count && call->attempt == 0; i++)
-    if (call->due[i].attempts >= attempt.attempt) attempt.attempt = call->due[i].attempts + 1;
   for (size_t i = 0; i < call->count; i++) attempt.opened |= opened[i].payload != call->events[i].payload;
   if (o->handler == NULL && o->batch_handler == NULL)
     return trilha_bus_deliver_now(caller->bus, o->colonia, opened, attempt.attempt, outcome, name, err);
@@ -101,6 +107,7 @@ static trilha_status check_commit(const trilha_caller *caller, const trilha_call
       fail(outcome, "the handler succeeded, but the transaction that confirms the delivery was not committed", NULL);
   } else if (outcome->success && caller->options->guarantee == TRILHA_GUARANTEE_ATOMIC) {
     fail(outcome, "the consumer declares atomic, and the handler succeeded without trilha_delivery_advance_in()", NULL);
+    outcome->permanent = true; /* each retry would repeat the effect */
   }
   if (status != TRILHA_OK || outcome->success || call->op->fence == NULL) return status;
   status = call->op->fence(call, &outcome->success, err);
@@ -124,6 +131,16 @@ trilha_failed_delivery trilha_call_crashed(const trilha_caller *caller, const tr
                     TRILHA_TEXT("the process ended or stopped responding inside the handler [HANDLER_CRASHED]"));
 }
 
+/* An event that has a dead letter already was retried before, and is now an operator's to reprocess. */
+static bool schedule_retry(const trilha_caller *caller, const trilha_call *call, const trilha_outcome *outcome) {
+  if (caller->consumer == NULL || call->due->attempts > 0) return false;
+  const trilha_attempt failed = {.event = call->events,
+                                 .colonia = caller->options->colonia,
+                                 .handler_nome = caller->options->handler_nome,
+                                 .attempt = attempt_of(caller, call)};
+  return trilha_consumer_schedule_retry(caller->consumer, &failed, outcome->permanent);
+}
+
 /* *ret_split: a batch failed, and nothing was settled. */
 static trilha_status call_and_settle(trilha_caller *caller, trilha_call *call, bool *ret_split, trilha_error *err) {
   trilha_outcome outcome = {0};
@@ -138,7 +155,10 @@ static trilha_status call_and_settle(trilha_caller *caller, trilha_call *call, b
   if (status != TRILHA_OK && why != err) fail(&outcome, why->text, why->code);
   if (status == TRILHA_OK || why != err) status = check_commit(caller, call, &outcome, err);
   *ret_split = !outcome.success && call->count > 1;
-  if (status == TRILHA_OK && outcome.success) {
+  const bool retries = status == TRILHA_OK && !outcome.success && !*ret_split && schedule_retry(caller, call, &outcome);
+  if (retries) {
+    status = call->op->postpone(call, err);
+  } else if (status == TRILHA_OK && outcome.success) {
     status = call->op->succeed(call, err);
   } else if (status == TRILHA_OK && !*ret_split) {
     trilha_failed_delivery failed = failure_of(caller, call->events, trilha_buffer_text(&outcome.message));
@@ -148,6 +168,7 @@ static trilha_status call_and_settle(trilha_caller *caller, trilha_call *call, b
     if (name.size != 0) failed.handler_nome = trilha_buffer_text(&name);
     status = call->op->fail(call, failed, err);
   }
+  if (!retries && caller->consumer != NULL) trilha_consumer_end_retry(caller->consumer);
   trilha_buffer_done(&name);
   trilha_outcome_done(&outcome);
   return status;
@@ -155,9 +176,16 @@ static trilha_status call_and_settle(trilha_caller *caller, trilha_call *call, b
 
 trilha_status trilha_call_deliver(trilha_caller *caller, trilha_call *call, trilha_error *err) {
   bool split = false, never = false;
+  trilha_consumer *c = caller->consumer;
+  if (c != NULL && trilha_consumer_is_retrying(c)) {
+    if (strcmp(c->retry.event_id, call->events->event_id) == 0)
+      call->count = 1;
+    else
+      trilha_consumer_end_retry(c);
+  }
   trilha_status status = call_and_settle(caller, call, &split, err);
   for (size_t i = 0; status == TRILHA_OK && split && i < call->count; i++) {
-    if (trilha_consumer_must_end(caller->consumer)) break;
+    if (c == NULL || trilha_consumer_must_end(c) || trilha_consumer_is_retrying(c)) break;
     trilha_call alone = {
         .op = call->op, .feed = call->feed, .events = call->events + i, .due = call->due + i, .count = 1};
     status = call_and_settle(caller, &alone, &never, err);

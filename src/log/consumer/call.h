@@ -10,7 +10,7 @@ typedef struct trilha_caller {
   trilha_store *store;
   const trilha_consumer_options *options; /* without a handler: the colony's subscriptions in this process */
   trilha_current_call *current;           /* shows the running call; may be NULL */
-  const trilha_consumer *consumer;        /* a split batch stops when it must end; NULL only without batches */
+  trilha_consumer *consumer;              /* NULL: there are no batches and no retries */
   trilha_seal_scratch scratch;
   trilha_arena arena;
 } trilha_caller;
@@ -45,9 +45,14 @@ typedef struct trilha_feed_operations {
   /* Stores the dead letter of a call's only event. */
   trilha_status (*fail)(const trilha_call *call, trilha_failed_delivery failed, trilha_error *err);
   bool counts_attempt_first; /* so a handler that could not be called is a failure to settle, not an error */
+  /* The call's only event failed and stays due, to be retried. Its handler returned, so an attempt that was recorded
+   * before the call must not count as a crash. NULL where the caller has no consumer. */
+  trilha_status (*postpone)(const trilha_call *call, trilha_error *err);
 } trilha_feed_operations;
 
-/* Settles each event in order, by `succeed` or `fail`. An error or the consumer's end leaves the rest unsettled. */
+/* Settles each event in order, by `succeed` or `fail`. An error or the consumer's end leaves the rest unsettled.
+ * So does a retry: while trilha_consumer_is_retrying(), deliver nothing until trilha_consumer_retry_wait_ms() is 0, and
+ * then begin again at the first unsettled event. That event is delivered alone, which lowers call->count. */
 trilha_status trilha_call_deliver(trilha_caller *caller, trilha_call *call, trilha_error *err) TRILHA_MUST_USE;
 /* The failure of an event whose handler ended the process. */
 trilha_failed_delivery trilha_call_crashed(const trilha_caller *caller, const trilha_event *event);

@@ -109,6 +109,14 @@ trilha_status trilha_consumer_create(trilha_bus *bus, trilha_store *store, trilh
   return status;
 }
 
+void trilha_consumer_set_retry(trilha_consumer *c, trilha_retry_policy policy) {
+  c->retry.policy = policy;
+}
+
+void trilha_consumer_stall(trilha_consumer *c, bool (*can_start)(void *user)) {
+  c->stalled_until = can_start;
+}
+
 void trilha_consumer_ask_stop(trilha_consumer *c) {
   atomic_store(&c->stopping, true);
 }
@@ -221,6 +229,7 @@ trilha_status trilha_consumer_states_list(trilha_store *store, trilha_text colon
   trilha_status status =
       store->delivery->consumers_list(store, colonia, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), gather, g, err);
   if (status == TRILHA_OK) status = trilha_kafka_list_positions(store, colonia, gather, g, err);
+  if (status == TRILHA_OK) status = trilha_retry_describe(store, colonia, g->items, g->details, g->count, err);
   if (status == TRILHA_OK)
     status = trilha_pause_describe(store, colonia, &g->arena, g->items, g->details, g->count, err);
   if (status != TRILHA_OK) {

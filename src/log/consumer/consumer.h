@@ -6,7 +6,7 @@
 #ifndef TRILHA_CONSUMER_CONSUMER_H
 #define TRILHA_CONSUMER_CONSUMER_H
 
-#include "bus/deliver.h"
+#include "bus/retry.h"
 #include "store/delivery.h"
 
 #define TRILHA_CONSUMER_TYPES_MAX      64
@@ -19,6 +19,15 @@
 trilha_status trilha_consumer_create(trilha_bus *bus, trilha_store *store, trilha_deadletter *deadletter,
                                      const trilha_diagnostics *diagnostics, const trilha_consumer_options *options,
                                      trilha_consumer **ret_consumer, trilha_error *err) TRILHA_MUST_USE;
+/* Before it runs. */
+void trilha_consumer_set_retry(trilha_consumer *consumer, trilha_retry_policy policy);
+/* Any thread. */
+bool trilha_consumer_is_retrying(const trilha_consumer *consumer);
+/* For a handler that cannot start its work, before it cancels its delivery: the consumer gives up its lease, and asks
+ * for it again only when can_start(options.user) returns true. */
+void trilha_consumer_stall(trilha_consumer *consumer, bool (*can_start)(void *user));
+/* As trilha_consumer_prepare(). */
+trilha_status trilha_consumer_seed_missing(trilha_consumer *consumer, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_consumer_run_until_stopped(trilha_consumer *consumer, trilha_error *err) TRILHA_MUST_USE;
 void trilha_consumer_ask_stop(trilha_consumer *consumer); /* async-signal-safe */
 void trilha_consumer_destroy(trilha_consumer *consumer);
@@ -66,8 +75,9 @@ typedef struct trilha_reprocess_how {
   int64_t lease_ms;         /* of the row that is being run, renewed every third of it; 0: the default */
   bool atomic;              /* a success without its own settlement is a failure: see trilha_delivery_advance_in() */
   const _Atomic bool *stop; /* may be NULL */
-  trilha_current_call *current;  /* may be NULL */
-  const trilha_audit_row *audit; /* written with the first rows that are taken; NULL: their request was */
+  const trilha_consumer *consumer; /* no further row is taken when it must end; may be NULL */
+  trilha_current_call *current;    /* may be NULL */
+  const trilha_audit_row *audit;   /* written with the first rows that are taken; NULL: their request was */
 } trilha_reprocess_how;
 trilha_status trilha_reprocess_rows(const trilha_reprocessor *r, const trilha_reprocess_how *how,
                                     trilha_reprocessed *ret_reprocessed, trilha_error *err) TRILHA_MUST_USE;

@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
+#include "base/uuid.h"
 #include "consumer/call.h"
 
 enum { TRILHA_CONSUMER_STORE_MS = 30000, TRILHA_CONSUMER_PAGE_ROWS = 500, TRILHA_CONSUMER_WAIT_MS = 250 };
@@ -36,6 +37,15 @@ typedef struct trilha_suspects {
   int64_t attempt;         /* that attempt; 0 once it is counted */
 } trilha_suspects;
 
+/* The event that is being retried in place (retry.c). */
+typedef struct trilha_retry {
+  trilha_retry_policy policy;
+  _Atomic int64_t failures; /* 0: there is no such event */
+  char event_id[TRILHA_UUID_TEXT_SIZE];
+  int64_t since_ns;   /* its first failure */
+  trilha_deadline at; /* its next attempt */
+} trilha_retry;
+
 /* One owner: the thread in trilha_consumer_run(). `stopping` and `lost` are set by others. */
 struct trilha_consumer {
   trilha_bus *bus;
@@ -51,21 +61,24 @@ struct trilha_consumer {
   struct trilha_kafka_forwarder *forwarder; /* NULL: events go to the handler */
 
   _Atomic bool stopping;
-  _Atomic bool lost;   /* the lease is somebody else's */
-  _Atomic bool paused; /* an operator paused the colony: the turn ends, and what succeeded is stored */
+  _Atomic bool lost;                 /* the lease is somebody else's */
+  _Atomic bool paused;               /* an operator paused the colony: the turn ends, and what succeeded is stored */
+  bool (*stalled_until)(void *user); /* not NULL: its handlers cannot start, so the turn ends */
   trilha_lease lease;
   trilha_heartbeat heartbeat;
   trilha_current_call current;
   bool has_begun;        /* its cursors have existed at some time since it was made */
   int64_t working_token; /* of its last turn */
   trilha_suspects suspects;
+  trilha_retry retry;
   trilha_caller caller;
   trilha_log_mark mark; /* the log's end at the last read */
 
   trilha_cursor *positions; /* per type: up to where the log has been looked at in this run */
-  bool *everything;     /* per type: seeded by --from in this run, so closed dead letters do not count (ruling R15) */
-  trilha_cursor *moves; /* successes whose cursor move is not stored yet; tipo absent: none */
-  size_t move_count;    /* events in them */
+  bool *everything;      /* per type: seeded by --from in this run, so closed dead letters do not count (ruling R15) */
+  uint64_t seeded_early; /* one bit per type: seeded without the lease, since the last turn */
+  trilha_cursor *moves;  /* successes whose cursor move is not stored yet; tipo absent: none */
+  size_t move_count;     /* events in them */
   unsigned char (*resolved)[16]; /* their ids: dead letters to resolve */
   bool closes_letters;           /* among the successes is one that had failed before: the gauge changes */
   trilha_deadline flush_at;      /* the first move from then on is flushed */
@@ -104,6 +117,16 @@ trilha_status trilha_consumer_record_crashes(trilha_consumer *c, const trilha_ev
 bool trilha_consumer_suspects(const trilha_consumer *c, const trilha_event *event);
 trilha_status trilha_consumer_record_attempt(trilha_consumer *c, const trilha_event *event, const trilha_due_event *due,
                                              int64_t *ret_attempt, trilha_error *err);
+/* That attempt failed without a crash and will be repeated: a process that dies meanwhile did not die of the event. */
+trilha_status trilha_consumer_withdraw_attempt(trilha_consumer *c, const trilha_event *event, int64_t attempt,
+                                               trilha_error *err);
+
+/* retry.c: counts a failed call of one event. True: the event stays due; false: it becomes a dead letter. */
+bool trilha_consumer_schedule_retry(trilha_consumer *c, const trilha_attempt *failed, bool permanent);
+/* How long the feed must still wait before it delivers again, up to most_ms. */
+int64_t trilha_consumer_retry_wait_ms(const trilha_consumer *c, int64_t most_ms);
+/* The event was settled, or is no longer this consumer's next one. */
+void trilha_consumer_end_retry(trilha_consumer *c);
 
 /* run.c: runs the dead letters again if an operator has asked for that. */
 trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *err);

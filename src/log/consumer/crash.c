@@ -25,7 +25,7 @@ trilha_status trilha_consumer_record_crashes(trilha_consumer *c, const trilha_ev
   trilha_suspects *suspects = &c->suspects;
   trilha_status status = TRILHA_OK;
   *ret_recorded = false;
-  if (suspects->attempt == 0) return TRILHA_OK;
+  if (suspects->attempt == 0 || trilha_consumer_is_retrying(c)) return TRILHA_OK;
   size_t at = 0;
   bool is_next = true;
   for (; at < count && events[at].sequence_number != suspects->sequence_number; at++) is_next &= due[at].closed;
@@ -48,7 +48,7 @@ bool trilha_consumer_suspects(const trilha_consumer *c, const trilha_event *even
 trilha_status trilha_consumer_record_attempt(trilha_consumer *c, const trilha_event *event, const trilha_due_event *due,
                                              int64_t *ret_attempt, trilha_error *err) {
   /* An event with a dead letter was passed before the crash, so it is not one of those that were in flight. */
-  const bool maybe_in_flight = c->suspects.unnamed > 0 && due->attempts == 0;
+  const bool maybe_in_flight = c->suspects.unnamed > 0 && due->attempts == 0 && !trilha_consumer_is_retrying(c);
   *ret_attempt = maybe_in_flight ? 2 : due->attempts + 1;
   const bool named = event->sequence_number == c->suspects.sequence_number;
   if (named && c->suspects.attempt >= *ret_attempt) *ret_attempt = c->suspects.attempt + 1;
@@ -57,4 +57,12 @@ trilha_status trilha_consumer_record_attempt(trilha_consumer *c, const trilha_ev
   if (status == TRILHA_OK && maybe_in_flight) c->suspects.unnamed--;
   if (status == TRILHA_OK && named) c->suspects.attempt = 0;
   return status;
+}
+
+trilha_status trilha_consumer_withdraw_attempt(trilha_consumer *c, const trilha_event *event, int64_t attempt,
+                                               trilha_error *err) {
+  c->suspects.sequence_number = event->sequence_number;
+  c->suspects.attempt = attempt - 1;
+  return c->store->delivery->lease_record_attempt(c->store, &c->lease, event->sequence_number, attempt - 1,
+                                                  trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), err);
 }

@@ -68,7 +68,8 @@ static void warn_of_lost_cursors(const trilha_consumer *c) {
 }
 
 /* An explicit position is an operator's choice and is audited; the end of the log is not. */
-static trilha_status store_seeds(trilha_consumer *c, const trilha_cursor *cursors, size_t count, trilha_error *err) {
+static trilha_status store_seeds(trilha_consumer *c, const trilha_lease *lease, const trilha_cursor *cursors,
+                                 size_t count, trilha_error *err) {
   TRILHA_BUFFER_SCOPED metadata;
   trilha_buffer_init(&metadata, 0);
   trilha_buffer_add_format(&metadata, "{\"last_sequence\":\"%lld\",\"cursors\":%zu}", (long long)cursors->last_sequence,
@@ -81,7 +82,7 @@ static trilha_status store_seeds(trilha_consumer *c, const trilha_cursor *cursor
                                   .metadata = trilha_buffer_text(&metadata)};
   trilha_status status = trilha_buffer_check(&metadata, err);
   if (status != TRILHA_OK) return status;
-  return c->store->delivery->cursors_seed(c->store, &c->lease, cursors, count,
+  return c->store->delivery->cursors_seed(c->store, lease, cursors, count,
                                           c->options.from == TRILHA_FROM_NOW ? NULL : &audit, soon(), err);
 }
 
@@ -99,26 +100,50 @@ static trilha_status skip_inherited(trilha_consumer *c, trilha_cursor *cursors, 
   return TRILHA_OK;
 }
 
-static trilha_status seed(trilha_consumer *c, trilha_error *err) {
+/* One bit for each of c->positions that has no cursor. */
+static uint64_t absent_types(const trilha_consumer *c) {
+  uint64_t absent = 0;
+  for (size_t i = 0; i < c->options.type_count; i++) absent |= (uint64_t)!c->positions[i].present << i;
+  return absent;
+}
+
+/* Creates the cursors that c->positions lacks; c->mark is the end of the log. */
+static trilha_status seed(trilha_consumer *c, const trilha_lease *lease, trilha_error *err) {
   const int64_t log_end = c->mark.sequence_number;
   int64_t sequence = c->options.from == TRILHA_FROM_NOW ? log_end : 0;
   if (c->options.from == TRILHA_FROM_SEQUENCE) sequence = c->options.from_sequence - 1;
   trilha_cursor absent[TRILHA_CONSUMER_TYPES_MAX];
   size_t count = 0;
-  for (size_t i = 0; i < c->options.type_count; i++) {
-    c->everything[i] = !c->positions[i].present && c->options.from != TRILHA_FROM_NOW;
+  for (size_t i = 0; i < c->options.type_count; i++)
     if (!c->positions[i].present) absent[count++] = (trilha_cursor){.tipo = c->types[i], .last_sequence = sequence};
-  }
   if (count == 0) return TRILHA_OK;
   if (sequence > log_end)
     return trilha_error_set(err, TRILHA_USAGE, "CONSUMER_OPTION_INVALID",
                             "cannot start at event %lld: the log ends at %lld", (long long)sequence + 1,
                             (long long)log_end);
   trilha_status status = skip_inherited(c, absent, count, err);
-  if (status == TRILHA_OK) status = store_seeds(c, absent, count, err);
+  if (status == TRILHA_OK) status = store_seeds(c, lease, absent, count, err);
   if (status != TRILHA_OK) return status;
   warn_of_lost_cursors(c);
   return read_cursors(c, c->positions, err);
+}
+
+trilha_status trilha_consumer_seed_missing(trilha_consumer *c, trilha_error *err) {
+  const trilha_delivery_operations *op = c->store->delivery;
+  const trilha_lease none = {.colonia = c->options.colonia, .grupo = c->options.grupo};
+  if (c->feed != NULL) return TRILHA_OK;
+  trilha_status status = read_cursors(c, c->positions, err);
+  const uint64_t absent = absent_types(c);
+  if (status != TRILHA_OK || absent == 0) return status;
+  /* The lease's holder decides about a cursor that was lost. */
+  for (size_t i = 0; i < c->options.type_count; i++)
+    if (c->positions[i].problem == TRILHA_CURSOR_LOST) return TRILHA_OK;
+  c->mark = (trilha_log_mark){0};
+  status = op->cursors_prepare(c->store, c->options.colonia, soon(), err);
+  if (status == TRILHA_OK) status = op->log_verify(c->store, &c->mark, soon(), err);
+  if (status == TRILHA_OK) status = seed(c, &none, err);
+  if (status == TRILHA_OK) c->seeded_early |= absent;
+  return status;
 }
 
 trilha_status trilha_consumer_read_positions(trilha_consumer *c, trilha_error *err) {
@@ -131,7 +156,11 @@ trilha_status trilha_consumer_read_positions(trilha_consumer *c, trilha_error *e
   for (size_t i = 0; i < c->options.type_count && status == TRILHA_OK; i++)
     if (c->positions[i].problem != TRILHA_CURSOR_FITS && !may_seed_again(c, &c->positions[i]))
       status = report(c, &c->positions[i], err);
-  if (status == TRILHA_OK) status = seed(c, err);
+  const uint64_t seeded = absent_types(c) | c->seeded_early;
+  for (size_t i = 0; i < c->options.type_count; i++)
+    c->everything[i] = (seeded >> i & 1) != 0 && c->options.from != TRILHA_FROM_NOW;
+  if (status == TRILHA_OK) status = seed(c, &c->lease, err);
+  if (status == TRILHA_OK) c->seeded_early = 0;
   c->has_begun |= status == TRILHA_OK;
   return status;
 }

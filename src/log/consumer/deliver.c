@@ -16,7 +16,7 @@ static trilha_deadline soon(void) {
 }
 
 bool trilha_consumer_must_end(const trilha_consumer *c) {
-  return atomic_load(&c->stopping) || atomic_load(&c->lost) || atomic_load(&c->paused);
+  return atomic_load(&c->stopping) || atomic_load(&c->lost) || atomic_load(&c->paused) || c->stalled_until != NULL;
 }
 
 /* --- cursor moves --------------------------------------------------------------------------------------------- */
@@ -159,7 +159,12 @@ static trilha_status fail(const trilha_call *call, trilha_failed_delivery failed
   return status;
 }
 
-static const trilha_feed_operations log_feed = {confirm, is_committed, fence, succeed, fail, false};
+static trilha_status postpone(const trilha_call *call, trilha_error *err) {
+  return call->attempt == 0 ? TRILHA_OK
+                            : trilha_consumer_withdraw_attempt(call->feed, call->events, call->attempt, err);
+}
+
+static const trilha_feed_operations log_feed = {confirm, is_committed, fence, succeed, fail, false, postpone};
 
 /* --- a page ----------------------------------------------------------------------------------------------------- */
 
@@ -186,14 +191,16 @@ trilha_status trilha_consumer_deliver(trilha_consumer *c, const trilha_event *ev
       continue;
     }
     trilha_call call = {.op = &log_feed, .feed = c, .events = &events[i], .due = &due[i], .count = 1};
-    c->gave_receipt = false;
+    if (!trilha_consumer_is_retrying(c)) c->gave_receipt = false; /* an earlier attempt's receipt is still valid */
     trilha_status status = TRILHA_OK;
     if (trilha_consumer_suspects(c, &events[i]))
       status = trilha_consumer_record_attempt(c, &events[i], &due[i], &call.attempt, err);
     else
-      n = call.count = call_size(c, &events[i], &due[i], count - i);
+      call.count = call_size(c, &events[i], &due[i], count - i);
     if (status == TRILHA_OK) status = trilha_call_deliver(&c->caller, &call, err);
     if (status != TRILHA_OK) return status;
+    if (trilha_consumer_is_retrying(c)) break;
+    n = call.count;
   }
   return trilha_consumer_store_moves(c, err);
 }

@@ -15,6 +15,14 @@ trilha_status trilha_pause_describe(trilha_store *store, trilha_text colonia, tr
                                     trilha_consumer_state *items, trilha_consumer_details *details, size_t count,
                                     trilha_error *err) TRILHA_MUST_USE;
 
+/* retry.c */
+/* Records on the lease which event its holder retries, and since when. `failures` 0: none any more. */
+trilha_status trilha_retry_publish(trilha_store *store, const trilha_lease *lease, const char *tipo,
+                                   trilha_running event, int64_t failures, trilha_error *err) TRILHA_MUST_USE;
+/* Adds those records to a list of consumers. */
+trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
+                                    trilha_consumer_details *details, size_t count, trilha_error *err) TRILHA_MUST_USE;
+
 /* chosen.c */
 /* Appends the ids, as int64_t, of at most `limit` dead letters that can be retried. `error` absent: any. */
 trilha_status trilha_chosen_select(trilha_store *store, trilha_text colonia, trilha_text error, int64_t limit,

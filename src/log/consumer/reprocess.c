@@ -144,7 +144,7 @@ static trilha_status fail(const trilha_call *call, trilha_failed_delivery failed
   return settle(call, &failed, err);
 }
 
-static const trilha_feed_operations retry_feed = {confirm, is_committed, NULL, succeed, fail, true};
+static const trilha_feed_operations retry_feed = {confirm, is_committed, NULL, succeed, fail, true, NULL};
 
 static trilha_status run_row(const trilha_reprocess_how *how, retry *t, trilha_error *err) {
   const trilha_reprocessor *r = t->r;
@@ -252,6 +252,7 @@ static trilha_status run_all(const trilha_reprocessor *r, const trilha_reprocess
   if (status != TRILHA_OK) return status;
   for (size_t at = 0; status == TRILHA_OK && at < count; at++) {
     if (how->stop != NULL && atomic_load(how->stop)) break;
+    if (how->consumer != NULL && trilha_consumer_must_end(how->consumer)) break;
     retry t = {.r = r, .how = how, .done = done, .lease_ms = held.lease_ms};
     trilha_error own = {0};
     const trilha_deadline slow = trilha_deadline_in_ms(SLOW_FAILURE_MS);

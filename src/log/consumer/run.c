@@ -1,6 +1,6 @@
 /* consumer/run: the loop of a durable consumer (specification 000, section 3.6).
  *
- * Stand by for the lease; seed missing cursors; then read pages of what is due, merged by sequence over the types, each
+ * Seed missing cursors; stand by for the lease; then read pages of what is due, merged by sequence over the types, each
  * from its own position, and deliver them (deliver.c). Between pages: reprocess requests, and rows that a crash left.
  */
 #include <unistd.h>
@@ -78,6 +78,7 @@ trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *e
                               .max_attempts = c->options.max_attempts,
                               .atomic = c->options.guarantee == TRILHA_GUARANTEE_ATOMIC,
                               .stop = &c->stopping,
+                              .consumer = c,
                               .current = &c->current};
   trilha_reprocessed done = {0};
   status = trilha_reprocess_requested(&r, &c->lease, &how, &done, err);
@@ -130,6 +131,17 @@ static void note_scanned(trilha_consumer *c, const page *p) {
     if (p->scanned_to[i] > c->positions[i].last_sequence) c->positions[i].last_sequence = p->scanned_to[i];
 }
 
+static bool renew(void *user);
+
+/* True: the next attempt is not due yet, or the turn is over. */
+static bool wait_to_retry(trilha_consumer *c) {
+  if (!trilha_consumer_is_retrying(c)) return false;
+  const int64_t wait_ms = trilha_consumer_retry_wait_ms(c, TRILHA_CONSUMER_WAIT_MS);
+  if (wait_ms > 0) trilha_consumer_pause(c, wait_ms);
+  /* An operator may have moved the cursor past the event meanwhile, which voids the token. */
+  return wait_ms > 0 || !renew(c);
+}
+
 static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
   trilha_deadline requests_at = trilha_deadline_in_ms(0), recover_at = requests_at;
   trilha_deadline pause_at = trilha_deadline_in_ms(PAUSE_EVERY_MS);
@@ -142,8 +154,10 @@ static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
       continue;
     }
     status = between_pages(c, &requests_at, &recover_at, err);
+    if (status == TRILHA_OK && wait_to_retry(c)) continue;
     if (status == TRILHA_OK) status = read_page(c, p, err);
     if (status != TRILHA_OK) break;
+    if (p->count == 0 || p->due[0].closed) trilha_consumer_end_retry(c);
     if (p->count != 0) {
       bool stale = false;
       status = trilha_consumer_record_crashes(c, p->events, p->due, p->count, &stale, err);
@@ -190,14 +204,19 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
   while (!atomic_load(&c->stopping)) {
     char holder[128] = "";
     trilha_error own = {0};
-    trilha_status status = trilha_consumer_wait_while_paused(c, err);
+    /* Each time: a failover may have lost the cursors that were seeded before. */
+    trilha_status status = trilha_consumer_seed_missing(c, err);
+    if (status == TRILHA_OK) status = trilha_consumer_wait_while_paused(c, err);
     if (status != TRILHA_OK || atomic_load(&c->stopping)) return status;
     status = op->lease_acquire(c->store, &c->lease, c->types, c->options.type_count, c->options.lease_ms, holder,
                                soon(), &own);
-    if (status == TRILHA_OK) return declare(c, err);
-    if (status != TRILHA_CONFLICT) return trilha_error_copy(err, &own) == TRILHA_OK ? status : own.status;
     trilha_fields fields = {0};
     trilha_fields_text(&fields, "colonia", c->options.colonia);
+    if (status == TRILHA_OK && said)
+      trilha_emit(&c->diagnostics, TRILHA_INFO, "consumer.took_over", "this process now holds the colony's lease",
+                  &fields);
+    if (status == TRILHA_OK) return declare(c, err);
+    if (status != TRILHA_CONFLICT) return trilha_error_copy(err, &own) == TRILHA_OK ? status : own.status;
     trilha_fields_string(&fields, "holder", holder);
     if (!restore_logged && strcmp(holder, "trilha restore") == 0) {
       trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.held_by_restore",
@@ -205,7 +224,8 @@ static trilha_status stand_by(trilha_consumer *c, trilha_error *err) {
       restore_logged = said = true;
     }
     if (!said) {
-      trilha_emit(&c->diagnostics, TRILHA_INFO, "consumer.standing_by", "another process holds this colony's lease",
+      trilha_emit(&c->diagnostics, TRILHA_INFO, "consumer.standing_by",
+                  "another process holds this colony's lease; this one has its cursors and takes over when that ends",
                   &fields);
       said = true;
     }
@@ -285,6 +305,19 @@ static void say_retry(const trilha_consumer *c, const trilha_error *error) {
               "the consumer hit an error and restarts from its stored cursor", &fields);
 }
 
+/* Another process can take over meanwhile. */
+static void wait_while_stalled(trilha_consumer *c) {
+  enum { POLL_MS = 50 };
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", c->options.colonia);
+  trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.stalled",
+              "no handler could start for a whole lease, because the event loop is blocked or its subscriptions are "
+              "too far behind; this consumer gave up its lease until handlers can start",
+              &fields);
+  while (!c->stalled_until(c->options.user) && !trilha_consumer_pause(c, POLL_MS)) continue;
+  c->stalled_until = NULL;
+}
+
 static bool passes_by_itself(const trilha_error *error) {
   if (strcmp(error->code, "HANDLERS_STUCK") == 0) return false; /* only a new process gets its threads back */
   return error->retriable || error->status == TRILHA_CONFLICT || error->status == TRILHA_UNAVAILABLE;
@@ -303,6 +336,12 @@ trilha_status trilha_consumer_run_until_stopped(trilha_consumer *c, trilha_error
     trilha_error_clear(&own);
     status = c->feed != NULL ? trilha_kafka_take_part(c, &own) : stand_by(c, &own);
     if (status == TRILHA_OK && c->lease.token != 0) status = hold(c, &p, &own);
+    trilha_consumer_end_retry(c);
+    if (c->stalled_until != NULL) {
+      wait_while_stalled(c);
+      status = TRILHA_OK;
+      continue;
+    }
     if (status == TRILHA_OK) {
       ended = c->options.once && !atomic_load(&c->lost) && !atomic_load(&c->paused);
       continue;

@@ -18,6 +18,7 @@ typedef struct watched {
   trilha_lease lease; /* token 0: none */
   trilha_deadline renew_at;
   int64_t shown_sequence; /* the long-running event that the lease names; 0: none */
+  int64_t shown_failures; /* of that event, if it is being retried */
 } watched;
 
 struct trilha_service {
@@ -54,16 +55,22 @@ static trilha_status keep_lease(trilha_service *s, watched *w, const trilha_text
   trilha_status status =
       s->r.store->delivery->lease_acquire(s->r.store, &w->lease, types, type_count, LEASE_MS, holder, soon(), err);
   w->renew_at = trilha_deadline_in_ms(RENEW_MS);
-  w->shown_sequence = 0;
+  w->shown_sequence = w->shown_failures = 0;
   return status;
 }
 
-/* Writes only when a handler becomes long-running or such a one ends. */
+/* Writes only when a handler becomes long-running, is retried, or ends after either. */
 static trilha_status show_running(trilha_service *s, watched *w, trilha_error *err) {
-  trilha_running running = trilha_bus_sample_running(s->r.bus, trilha_text_of(w->colonia));
-  if (running.ms < TRILHA_LONG_RUNNING_MS) running.sequence_number = 0;
-  if (running.sequence_number == w->shown_sequence) return TRILHA_OK;
+  int64_t failures = 0;
+  trilha_status status = TRILHA_OK;
+  trilha_running running = trilha_bus_sample_running(s->r.bus, trilha_text_of(w->colonia), &failures);
+  if (running.ms < TRILHA_LONG_RUNNING_MS && failures == 0) running.sequence_number = 0;
+  const bool is_other = running.sequence_number != w->shown_sequence;
+  if (failures != w->shown_failures || (is_other && failures != 0))
+    status = trilha_retry_publish(s->r.store, &w->lease, NULL, running, failures, err);
   w->shown_sequence = running.sequence_number;
+  w->shown_failures = failures;
+  if (status != TRILHA_OK || !is_other) return status;
   return s->r.store->delivery->lease_renew(s->r.store, &w->lease, LEASE_MS, running, soon(), err);
 }
 

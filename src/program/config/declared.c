@@ -85,6 +85,9 @@ static trilha_status take_consumers(trilha_config *config, const trilha_config_n
                                   .timeout_ms = trilha_node_number(node, "timeout_ms"),
                                   .lease_ms = trilha_node_number(node, "lease_ms"),
                                   .batch = trilha_node_number(node, "batch"),
+                                  .retry_attempts = trilha_node_number(node, "retry_attempts"),
+                                  .retry_delay_ms = trilha_node_number(node, "retry_delay_ms"),
+                                  .retry_max_delay_ms = trilha_node_number(node, "retry_max_delay_ms"),
                                   .node = node};
     c->types = trilha_node_words(node, "types", &c->type_count);
   }

@@ -22,7 +22,8 @@ typedef struct trilha_config_consumer {
   const char *const *command; /* ended by NULL */
   bool each, from_start;
   int64_t timeout_ms, lease_ms, batch;
-  const trilha_config_node *node; /* the whole entry */
+  int64_t retry_attempts, retry_delay_ms, retry_max_delay_ms; /* 0: not set */
+  const trilha_config_node *node;                             /* the whole entry */
 } trilha_config_consumer;
 
 const trilha_config_destination *trilha_config_destinations(const trilha_config *config, size_t *ret_count);

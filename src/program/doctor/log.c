@@ -37,6 +37,14 @@ static void check_cursor(trilha_doctor *d, const trilha_consumer_state *c, const
                          "um handler de %s executa há %lld s no evento %lld. Reinicie o processo e defina um limite de "
                          "tempo",
                          c->colonia, (long long)details->running_seconds, (long long)details->running_sequence);
+  else if (details->retry_failures != 0)
+    trilha_doctor_report(d, details->retry_seconds >= LATE_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld), and later events "
+                         "wait. Check what the handler depends on",
+                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld), e os eventos "
+                         "seguintes esperam. Verifique as dependências do handler",
+                         c->colonia, (long long)details->retry_sequence, (long long)details->retry_seconds,
+                         (long long)details->retry_failures);
   else if (strcmp(c->state, "paused") == 0) {
     trilha_doctor_fix(d, "consumers resume --reason 'pause is over'");
     trilha_doctor_fix_option(d, "colony", trilha_text_of(c->colonia));
@@ -65,13 +73,13 @@ void trilha_doctor_cursors(trilha_doctor *d) {
     trilha_doctor_report_error(d, &error);
     return;
   }
-  int64_t stuck_on = 0; /* each partition of a Kafka member shows its running call */
+  int64_t stuck_on = 0; /* each partition of a Kafka member shows its running call and its retry */
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *c = &states->items[i];
     const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
-    if (stuck_on == 0 || stuck_on != details->running_sequence || strcmp(c->colonia, c[-1].colonia) != 0)
-      check_cursor(d, c, details);
-    stuck_on = details->running_seconds >= STUCK_S ? details->running_sequence : 0;
+    const int64_t held_by = details->running_seconds >= STUCK_S ? details->running_sequence : details->retry_sequence;
+    if (stuck_on == 0 || stuck_on != held_by || strcmp(c->colonia, c[-1].colonia) != 0) check_cursor(d, c, details);
+    stuck_on = held_by;
   }
   trilha_consumer_states_free(states);
 }

@@ -208,6 +208,12 @@ static int64_t cursor_valid(const trilha_consumer_states *states, size_t i) {
 static int64_t running_seconds(const trilha_consumer_states *states, size_t i) {
   return trilha_consumer_details_at(states, i)->running_seconds;
 }
+static int64_t retry_seconds(const trilha_consumer_states *states, size_t i) {
+  return trilha_consumer_details_at(states, i)->retry_seconds;
+}
+static int64_t retry_failures(const trilha_consumer_states *states, size_t i) {
+  return trilha_consumer_details_at(states, i)->retry_failures;
+}
 
 static void write_consumers(const trilha_consumer_states *states, const char *name, const char *help, of_consumer value,
                             trilha_buffer *out) {
@@ -255,6 +261,10 @@ static void write_store(trilha_serve *serve, trilha_buffer *out) {
                     "Whether the cursor exists and is consistent with the log.", cursor_valid, out);
     write_consumers(sample->consumers, "trilha_consumer_handler_running_seconds",
                     "How long the current handler call has been running.", running_seconds, out);
+    write_consumers(sample->consumers, "trilha_consumer_retry_failures",
+                    "Failed calls for the event that is being retried in place.", retry_failures, out);
+    write_consumers(sample->consumers, "trilha_consumer_retry_seconds", "How long that event has been retried.",
+                    retry_seconds, out);
   }
   pthread_mutex_unlock(&sample->mutex);
 }

@@ -50,6 +50,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227080000_kafka_identity.sql',
     '../../../sql/postgres/migrations/20261227110000_erasure_time.sql',
     '../../../sql/postgres/migrations/20261227130000_key_format.sql',
+    '../../../sql/postgres/migrations/20261227140000_consumer_standby.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

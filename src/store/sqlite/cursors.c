@@ -137,9 +137,13 @@ trilha_status trilha_sqlite_cursors_seed(trilha_store *store, const trilha_lease
   if (status == TRILHA_OK) status = trilha_sqlite_write_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_moment_now(&m);
-  status = trilha_sqlite_lease_check(c, lease, err);
-  if (status == TRILHA_OK)
-    status = write_cursors(c, trilha_sql_sqlite_colony_offset_seed, schema, cursors, count, m.now, &changed, err);
+  if (lease->token != 0) status = trilha_sqlite_lease_check(c, lease, err);
+  for (size_t i = 0; i < count && status == TRILHA_OK; i++) {
+    const int before = changed;
+    status = write_cursors(c, trilha_sql_sqlite_colony_offset_seed, schema, &cursors[i], 1, m.now, &changed, err);
+    if (status == TRILHA_OK && lease->token == 0 && changed > before)
+      status = trilha_sqlite_anchor_put(c, lease, &cursors[i], m.now, err);
+  }
   if (status == TRILHA_OK && audit != NULL && changed > 0) status = trilha_sqlite_audit_write(c, audit, m.now, err);
   return trilha_sqlite_write_end(s, status, err);
 }

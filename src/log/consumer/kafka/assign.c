@@ -55,6 +55,7 @@ bool trilha_kafka_commit(trilha_kafka_feed *f, bool wait) {
 
 void trilha_kafka_give_up(trilha_kafka_feed *f) {
   trilha_error error = {0}; /* a partition that stays claimed only looks like a crash to its next holder */
+  trilha_kafka_end_retry(f);
   for (size_t i = 0; i < f->held_count; i++) trilha_kafka_held_done(&f->held[i]);
   for (size_t i = 0; i < f->assigned_count && (error.status == TRILHA_OK || error.status == TRILHA_CONFLICT); i++) {
     trilha_error_clear(&error);

@@ -179,7 +179,14 @@ static trilha_status fail(const trilha_call *call, trilha_failed_delivery failed
   return trilha_kafka_store(d->feed, d->from, err);
 }
 
-static const trilha_feed_operations kafka_feed = {confirm, is_committed, fence, succeed, fail, false};
+static trilha_status postpone(const trilha_call *call, trilha_error *err) {
+  const dispatch *d = call->feed;
+  if (call->attempt == 0) return TRILHA_OK;
+  d->from->at.attempt = d->from->crashed_attempt = call->attempt - 1;
+  return trilha_kafka_store(d->feed, d->from, err);
+}
+
+static const trilha_feed_operations kafka_feed = {confirm, is_committed, fence, succeed, fail, false, postpone};
 
 /* An event that may have ended the previous holder's process comes alone, and its attempt is stored first. When the
  * attempts are used up it becomes a dead letter without another call. */
@@ -264,7 +271,7 @@ trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned 
   trilha_status status = TRILHA_OK;
   dispatch d = {.feed = f, .from = a};
   while (status == TRILHA_OK && d.next < f->run->count && !trilha_consumer_must_end(f->consumer) &&
-         (d.next == 0 || !trilha_deadline_passed(end)))
+         trilha_consumer_retry_wait_ms(f->consumer, 1) == 0 && (d.next == 0 || !trilha_deadline_passed(end)))
     status = step(&d, err);
   const size_t next = d.next;
   if (next < f->run->count || f->run->count == f->run_size)

@@ -101,6 +101,7 @@ typedef struct trilha_kafka_feed {
   bool has_assignment;
   bool must_retake;     /* a partition changed: all are released, and claimed and checked again */
   trilha_error stopped; /* why the first stopped partition is */
+  bool paused; /* its partitions, while a record is retried */
   trilha_kafka_assigned *assigned;
   size_t assigned_count;
   trilha_kafka_held held[TRILHA_KAFKA_HELD_RECORDS + 1]; /* polled and not yet passed, oldest first */
@@ -211,6 +212,12 @@ void trilha_kafka_held_done(trilha_kafka_held *held);
 /* dispatch.c: delivers the run's first items, at least one and for a short time, and stores the position. */
 trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned *a, size_t *ret_passed,
                                     trilha_error *err);
+
+/* retry.c */
+/* Call it before each poll. Pauses or resumes the partitions, and sleeps for a slice of the wait, if there is one. */
+trilha_status trilha_kafka_wait_to_retry(trilha_kafka_feed *f, trilha_error *err);
+/* Call it before the partitions are given up. */
+void trilha_kafka_end_retry(trilha_kafka_feed *f);
 
 /* forward.c: one turn of a forwarder that holds its lease. */
 trilha_status trilha_kafka_forward(trilha_consumer *c, trilha_error *err);

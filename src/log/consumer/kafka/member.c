@@ -236,7 +236,9 @@ static trilha_status follow(trilha_kafka_feed *f, trilha_error *err) {
          !(f->consumer->options.once && is_caught_up(f))) {
     status = do_periodic_work(f, &t, err);
     if (status == TRILHA_OK && f->must_retake) status = trilha_kafka_retake(f, err);
+    if (status == TRILHA_OK) status = trilha_kafka_wait_to_retry(f, err);
     if (status == TRILHA_OK) status = poll_records(f, err);
+    if (trilha_consumer_retry_wait_ms(f->consumer, 1) > 0) continue;
     if (status == TRILHA_OK && f->held_count > 0) status = deliver_run(f, err);
   }
   if (status == TRILHA_OK && f->consumer->options.once) status = trilha_error_copy(err, &f->stopped);

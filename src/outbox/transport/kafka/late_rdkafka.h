@@ -25,6 +25,7 @@
   F(rd_kafka_headers_new) F(rd_kafka_message_destroy) F(rd_kafka_message_timestamp) F(rd_kafka_message_detach_headers) \
   F(rd_kafka_metadata) F(rd_kafka_metadata_destroy) F(rd_kafka_msg_partitioner_murmur2) F(rd_kafka_new) \
   F(rd_kafka_offsets_for_times) F(rd_kafka_poll) F(rd_kafka_poll_set_consumer) F(rd_kafka_producev) \
+  F(rd_kafka_pause_partitions) F(rd_kafka_resume_partitions) \
   F(rd_kafka_purge) F(rd_kafka_queue_destroy) F(rd_kafka_queue_new) F(rd_kafka_queue_poll) F(rd_kafka_subscribe) \
   F(rd_kafka_ConsumerGroupDescription_member_count) F(rd_kafka_DescribeConsumerGroups) \
   F(rd_kafka_DescribeConsumerGroups_result_groups) F(rd_kafka_clusterid) F(rd_kafka_consume) \
@@ -100,6 +101,8 @@ const trilha_rdkafka *trilha_rdkafka_functions(void);
 #define rd_kafka_msg_partitioner_murmur2      (trilha_rdkafka_functions()->rd_kafka_msg_partitioner_murmur2)
 #define rd_kafka_new                          (trilha_rdkafka_functions()->rd_kafka_new)
 #define rd_kafka_offsets_for_times            (trilha_rdkafka_functions()->rd_kafka_offsets_for_times)
+#define rd_kafka_pause_partitions             (trilha_rdkafka_functions()->rd_kafka_pause_partitions)
+#define rd_kafka_resume_partitions            (trilha_rdkafka_functions()->rd_kafka_resume_partitions)
 #define rd_kafka_poll                         (trilha_rdkafka_functions()->rd_kafka_poll)
 #define rd_kafka_poll_set_consumer            (trilha_rdkafka_functions()->rd_kafka_poll_set_consumer)
 #define rd_kafka_producev                     (trilha_rdkafka_functions()->rd_kafka_producev)

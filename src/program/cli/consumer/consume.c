@@ -14,7 +14,7 @@
 #include "trilha/subject.h"
 #include "view/log.h"
 
-enum { LEASE_S_MAX = 3600, BATCH_MAX = 1000 };
+enum { LEASE_S_MAX = 3600, BATCH_MAX = 1000, RETRY_ATTEMPTS_MAX = 1000000000, RETRY_MS_MAX = 86400000 };
 
 /* --- the options --------------------------------------------------------------------------------------------- */
 
@@ -43,6 +43,25 @@ static int take_options(trilha_cli *cli, const trilha_cli_args *args, trilha_con
   return take_from(cli, args, options);
 }
 
+static int take_retry(trilha_cli *cli, const trilha_cli_args *args, trilha_handler_options *more) {
+  const struct {
+    const char *name;
+    int most;
+    unsigned *value;
+  } numbers[] = {{"retry-attempts", RETRY_ATTEMPTS_MAX, &more->retry_attempts},
+                 {"retry-delay-ms", RETRY_MS_MAX, &more->retry_delay_ms},
+                 {"retry-max-delay-ms", RETRY_MS_MAX, &more->retry_max_delay_ms}};
+  *more = (trilha_handler_options){.size = sizeof *more};
+  for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+    const int64_t number = trilha_cli_number(args, numbers[i].name, 0);
+    if (number > numbers[i].most) return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, numbers[i].name, numbers[i].most);
+    *numbers[i].value = (unsigned)number;
+  }
+  if (more->retry_attempts == 0 && (more->retry_delay_ms != 0 || more->retry_max_delay_ms != 0))
+    return trilha_cli_usage(cli, SAY_OPTION_MISSING, "retry-attempts");
+  return TRILHA_EXIT_OK;
+}
+
 /* --- running ---------------------------------------------------------------------------------------------------- */
 
 static void stop_consumer(void *user) {
@@ -50,11 +69,11 @@ static void stop_consumer(void *user) {
 }
 
 static int run_consumer(trilha_cli *cli, trilha *handle, const trilha_consumer_options *options,
-                        trilha_cli_exec *exec) {
+                        const trilha_handler_options *more, trilha_cli_exec *exec) {
   trilha_consumer *consumer = NULL;
   trilha_cli_stop stop = {.signals = -1, .wake = -1};
   trilha_error error = {0};
-  trilha_status status = trilha_consumer_new(handle, options, &consumer, &error);
+  trilha_status status = trilha_consumer_new_with(handle, options, more, &consumer, &error);
   if (status == TRILHA_OK) status = trilha_cli_stop_watch(&stop, stop_consumer, consumer, &error);
   if (status == TRILHA_OK) {
     exec->give_up = stop_consumer;
@@ -99,7 +118,9 @@ static void hint_at_existing_cursor(trilha_cli *cli, trilha *handle, const trilh
 static int consume(trilha_cli *cli, const trilha_cli_args *args, trilha_consumer_options *options,
                    trilha_cli_exec *exec) {
   trilha *handle = NULL;
-  int status = trilha_cli_open_with_kafka(cli, false, &handle);
+  trilha_handler_options more;
+  int status = take_retry(cli, args, &more);
+  if (status == TRILHA_EXIT_OK) status = trilha_cli_open_with_kafka(cli, false, &handle);
   trilha_error error = {0};
   if (status == TRILHA_EXIT_OK && trilha_cli_has(args, "require-full") &&
       trilha_require_full_payload(handle, options->colonia, (trilha_text){0}, &error) != TRILHA_OK)
@@ -110,7 +131,7 @@ static int consume(trilha_cli *cli, const trilha_cli_args *args, trilha_consumer
   options->handler_nome = trilha_text_of(exec->name);
   if (status == TRILHA_EXIT_OK) tell_unknown_types(cli, handle, options);
   if (status == TRILHA_EXIT_OK) hint_at_existing_cursor(cli, handle, options);
-  if (status == TRILHA_EXIT_OK) status = run_consumer(cli, handle, options, exec);
+  if (status == TRILHA_EXIT_OK) status = run_consumer(cli, handle, options, &more, exec);
   trilha_close(handle);
   return status;
 }
@@ -142,6 +163,7 @@ static trilha_cli_words state_words(const char *state) {
                {"behind", {SAY_STATE_BEHIND}},
                {"stopped", {SAY_STATE_STOPPED}},
                {"held", {SAY_STATE_HELD}},
+               {"retrying", {"retrying", "tentando de novo"}},
                {"pausing", {"pausing", "pausando"}},
                {"paused", {"paused", "pausado"}},
                {"cursor-lost", {SAY_STATE_LOST}},
@@ -274,20 +296,30 @@ static const trilha_cli_option consume_options[] = {
      "SECONDS",
      {"lease duration: how soon a standby takes over after a crash; default 15",
       "duração do lease: em quanto tempo outro processo assume após uma queda; padrão 15"}},
+    {"retry-attempts", 0, TRILHA_CLI_NUMBER, false, 1, "N",
+     {"call CMD up to N times for an event before it becomes a dead letter; 10 span about two minutes",
+      "chamar CMD até N vezes para um evento antes que ele vire dead letter; 10 cobrem cerca de dois minutos"}},
+    {"retry-delay-ms", 0, TRILHA_CLI_NUMBER, false, 1, "MS",
+     {"wait after the first failure, doubled after each further one; default 500",
+      "espera após a primeira falha, dobrada a cada nova falha; padrão 500"}},
+    {"retry-max-delay-ms", 0, TRILHA_CLI_NUMBER, false, 1, "MS",
+     {"longest wait between two attempts; default 30000", "maior espera entre duas tentativas; padrão 30000"}},
     TRILHA_CLI_OPTIONS_END,
 };
 
 const trilha_cli_verb trilha_cli_verb_consume =
   {.name = "consume",
    .summary = {"handle events with a program, durably", "tratar eventos com um programa, de forma durável"},
-   .explains = {"Runs a durable consumer. Each event of the given types goes to CMD in log order, with its payload redacted (`redigido`), and with its sealed fields if the colony has a grant (trilha subject grant). A success advances the cursor; a failure becomes a dead letter (trilha dlq).\n\nCMD is started once. It reads one JSON event from each line and answers 'ok SEQUENCE' or 'error SEQUENCE TEXT'. Any other answer, an exit, or silence for --timeout fails the event, and CMD is restarted for the next one. With --each, CMD is started for every event instead.\n\nOne process of a colony (or of its --group) consumes at a time; others stand by. SIGTERM and Ctrl-C finish the running event and exit with 0. After a crash, the event or batch in flight may come again.",
+   .explains = {"Runs a durable consumer. Each event of the given types goes to CMD in log order, with its payload redacted (`redigido`), and with its sealed fields if the colony has a grant (trilha subject grant). A success advances the cursor; a failure becomes a dead letter (trilha dlq).\n\nCMD is started once. It reads one JSON event from each line and answers 'ok SEQUENCE' or 'error SEQUENCE TEXT'. Any other answer, an exit, or silence for --timeout fails the event, and CMD is restarted for the next one. With --each, CMD is started for every event instead.\n\nWith --retry-attempts, a failed event is retried with backoff first, and later events wait. The answer 'reject SEQUENCE TEXT', or exit status 65 with --each, makes the dead letter at once.\n\nOne process of a colony (or of its --group) consumes at a time; others stand by. SIGTERM and Ctrl-C finish the running event and exit with 0. After a crash, the event or batch in flight may come again.",
                 "Executa um consumidor durável. Cada evento dos tipos indicados vai para CMD na ordem do "
                 "log, com o payload sem dados pessoais (`redigido`) e, se a colônia tiver permissão (trilha "
                 "subject grant), com os campos selados. Um sucesso avança o cursor; uma falha vira dead "
                 "letter (trilha dlq).\n\nCMD é iniciado uma vez. Ele lê um evento JSON por linha e responde "
                 "'ok SEQUENCIA' ou 'error SEQUENCIA TEXTO'. Se responder outra coisa, terminar ou ficar em "
                 "silêncio por --timeout, o evento falha e CMD é reiniciado para o próximo. Com --each, CMD é "
-                "iniciado a cada evento.\n\nSó um processo da colônia (ou do seu --group) consome por vez; "
+                "iniciado a cada evento.\n\nCom --retry-attempts, um evento que falha é antes tentado de novo, com backoff, e os "
+                "seguintes esperam. A resposta 'reject SEQUENCIA TEXTO', ou o código de saída 65 com --each, gera a "
+                "dead letter de imediato.\n\nSó um processo da colônia (ou do seu --group) consome por vez; "
                 "os outros ficam em espera. SIGTERM e Ctrl-C concluem o evento em curso e saem com 0. Após "
                 "uma queda, o evento ou lote em curso pode vir de novo."},
    .operands = "",

@@ -161,6 +161,8 @@ static trilha_status start(trilha_cli_exec *exec, bool answers, trilha_delivery 
 
 /* --- a process for each event ----------------------------------------------------------------------------------- */
 
+enum { EXIT_PERMANENT = 65 }; /* EX_DATAERR, as for a destination's program */
+
 static trilha_status handle_each(trilha_cli_exec *exec, trilha_text line, trilha_delivery *delivery) {
   TRILHA_BUFFER_SCOPED reason;
   trilha_buffer_init(&reason, 0);
@@ -169,6 +171,8 @@ static trilha_status handle_each(trilha_cli_exec *exec, trilha_text line, trilha
   trilha_cli_news news = trilha_cli_child_feed(&exec->child, line, trilha_deadline_in_ms(exec->timeout_ms));
   int ended = trilha_cli_child_end(&exec->child, 0);
   if (news == TRILHA_CHILD_ENDED && ended != -1 && WIFEXITED(ended) && WEXITSTATUS(ended) == 0) return TRILHA_OK;
+  if (news == TRILHA_CHILD_ENDED && ended != -1 && WIFEXITED(ended) && WEXITSTATUS(ended) == EXIT_PERMANENT)
+    trilha_delivery_mark_permanent(delivery);
   trilha_text said = last_lines(trimmed(trilha_buffer_text(&exec->child.tail)), MESSAGE_MAX);
   if (news == TRILHA_CHILD_LATE)
     put_late(exec, &reason);
@@ -182,7 +186,7 @@ static trilha_status handle_each(trilha_cli_exec *exec, trilha_text line, trilha
 /* --- one child for all events ---------------------------------------------------------------------------------------
  */
 
-typedef enum verdict { SAID_OK, SAID_ERROR, SAID_OTHER, SAID_WRONG } verdict;
+typedef enum verdict { SAID_OK, SAID_ERROR, SAID_PERMANENT, SAID_OTHER, SAID_WRONG } verdict;
 
 /* Takes "WORD NUMBER" off the line; the rest, after one blank, is what follows. */
 static bool take_word_and_number(trilha_text line, const char *word, int64_t *ret_number, trilha_text *ret_rest) {
@@ -206,6 +210,7 @@ static verdict read_answer(trilha_text line, int64_t sequence, trilha_text *ret_
   if (take_word_and_number(line, "ok", &number, ret_text) && ret_text->size == 0)
     return number == sequence ? SAID_OK : SAID_OTHER;
   if (take_word_and_number(line, "error", &number, ret_text)) return number == sequence ? SAID_ERROR : SAID_OTHER;
+  if (take_word_and_number(line, "reject", &number, ret_text)) return number == sequence ? SAID_PERMANENT : SAID_OTHER;
   return SAID_WRONG;
 }
 
@@ -214,7 +219,8 @@ static trilha_status judge(trilha_cli_exec *exec, int64_t sequence, trilha_deliv
   trilha_buffer_init(&reason, 0);
   trilha_text text = {0}, line = trilha_cli_child_line(&exec->child);
   verdict said = read_answer(line, sequence, &text);
-  if (said == SAID_OK || said == SAID_ERROR) {
+  if (said == SAID_PERMANENT) trilha_delivery_mark_permanent(delivery);
+  if (said == SAID_OK || said == SAID_ERROR || said == SAID_PERMANENT) {
     trilha_text empty = TRILHA_TEXT("the command answered error without a message");
     trilha_status status = said == SAID_OK ? TRILHA_OK : fail(exec, delivery, text.size == 0 ? empty : text);
     trilha_cli_child_line_done(&exec->child);

@@ -4,7 +4,7 @@
 
 #include "base/child.h"
 #include "cli/core/cli_internal.h"
-#include "trilha/delivery.h"
+#include "trilha/retry.h"
 
 typedef struct trilha_cli_exec {
   trilha_cli *cli;

@@ -23,11 +23,11 @@ static bool is_told_by_verb(const trilha_cli *cli, const char *name) {
          (cli->results_told && (strcmp(name, "event.duplicate") == 0 || strcmp(name, "event.handler_failed") == 0));
 }
 
-/* These end a condition that a warning reported. Without them, the log's last line would be out of date. */
-static bool is_recovery(const char *name) {
+/* These begin a wait, or end a condition that was reported. Without them, the log's last line would be out of date. */
+static bool is_state_change(const char *name) {
   static const char *const names[] = {"relay.breaker_closed", "webhook.breaker_closed",     "relay.store_back",
                                       "stream.resumed",       "postgres.listener_restored", "otlp.export_restored",
-                                      "kafka.connected"};
+                                      "kafka.connected",      "consumer.standing_by",       "consumer.took_over"};
   for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
     if (strcmp(name, names[i]) == 0) return true;
   return false;
@@ -37,7 +37,7 @@ static bool is_recovery(const char *name) {
  * May be called from any thread of the library: it only reads what does not change and writes one whole line. */
 static void on_diagnostic(void *user, const trilha_diagnostic *diagnostic) {
   const trilha_cli *cli = user;
-  bool detail = diagnostic->level < TRILHA_WARNING && !is_recovery(diagnostic->name);
+  bool detail = diagnostic->level < TRILHA_WARNING && !is_state_change(diagnostic->name);
   if (!cli->verbose && (detail || is_told_by_verb(cli, diagnostic->name))) return;
   TRILHA_BUFFER_SCOPED line;
   trilha_buffer_init(&line, 0);

@@ -9,7 +9,7 @@
 typedef struct colony {
   const char *name, *state;
   int64_t lag_events, lag_seconds, dead_letters;
-  bool needs_repair;
+  bool needs_repair, is_retrying;
 } colony;
 
 static colony *find_or_add(colony *colonies, size_t *count, const char *name) {
@@ -37,6 +37,8 @@ static size_t gather(const trilha_consumer_states *cursors, const trilha_dead_le
     int64_t lag_seconds = cursor->lag_events > 0 ? cursor->lag_seconds : -1;
     if (c->state == NULL || broken || (!c->needs_repair && lag_seconds > c->lag_seconds)) c->state = cursor->state;
     c->needs_repair |= broken;
+    c->is_retrying |= trilha_consumer_details_at(cursors, i)->retry_failures != 0;
+    if (c->is_retrying && !c->needs_repair) c->state = "retrying";
     if (cursor->lag_events > 0) c->lag_events += cursor->lag_events;
     if (lag_seconds > c->lag_seconds) c->lag_seconds = lag_seconds;
   }

@@ -36,6 +36,9 @@ static void give_up(void *user) {
 
 static trilha_status open_consumer(trilha_part *part, trilha_error *error) {
   const trilha_config_consumer *declared = part->spec.item;
+  if (declared->retry_attempts == 0 && (declared->retry_delay_ms != 0 || declared->retry_max_delay_ms != 0))
+    return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID",
+                            "a retry delay has no effect alone: set the consumer's retry_attempts too");
   consumer *c = part->state = calloc(1, sizeof *c);
   if (c == NULL) return trilha_error_no_memory(error);
   const char *slash = strrchr(declared->command[0], '/');
@@ -82,12 +85,19 @@ static trilha_status run_consumer(trilha_part *part, trilha_error *error) {
                                            .from = declared->from_start ? TRILHA_FROM_START : TRILHA_FROM_NOW,
                                            .lease_ms = (unsigned)declared->lease_ms,
                                            .batch_max = (unsigned)declared->batch};
+  const trilha_handler_options more = {.size = sizeof more,
+                                       .retry_attempts = (unsigned)declared->retry_attempts,
+                                       .retry_delay_ms = (unsigned)declared->retry_delay_ms,
+                                       .retry_max_delay_ms = (unsigned)declared->retry_max_delay_ms};
   trilha_consumer *running = NULL;
   trilha_status status = trilha_part_open_log(part, error);
-  if (status == TRILHA_OK) status = trilha_consumer_new(part->log, &options, &running, error);
+  if (status == TRILHA_OK) status = trilha_consumer_new_with(part->log, &options, &more, &running, error);
   if (status != TRILHA_OK) return status;
   atomic_store(&c->running, running);
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_consumer() may have found nothing to stop */
+  status = trilha_consumer_prepare(running, error);
+  if (status != TRILHA_OK) return status;
+  atomic_store(&part->is_ready, true);
   warn_of_unknown_types(part, c, declared->type_count);
   /* A program that cannot start must fail the part, not the first event. */
   if (!declared->each) status = trilha_cli_child_start(&c->exec.child, c->exec.argv, true, error);

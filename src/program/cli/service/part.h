@@ -64,6 +64,7 @@ struct trilha_part {
   const trilha_cli *cli;          /* read-only */
   trilha_foreground *foreground;  /* NULL in the service */
   trilha *log;                    /* set by trilha_part_open_log() */
+  atomic_bool is_ready;           /* a consumer has its cursors, so the service may report that it is ready */
   void *state;                    /* the kind's own */
 };
 

@@ -78,7 +78,7 @@ trilha_status trilha_service_start(trilha_service *service, trilha_config *take_
   if (status == TRILHA_OK) status = open_log(service, true, error);
   if (status == TRILHA_OK) {
     trilha_supervisor_apply(service->supervisor, &plan, service->config);
-    /* Whoever sees the service ready may enqueue at once. */
+    /* Whoever sees the service ready may enqueue and publish at once. */
     trilha_supervisor_await_setup(service->supervisor);
   }
   trilha_plan_done(&plan);

@@ -271,11 +271,17 @@ void trilha_supervisor_apply(trilha_supervisor *s, trilha_plan *plan, trilha_con
   pthread_mutex_unlock(&s->mutex);
 }
 
+static bool is_preparing(const runner *r) {
+  const bool lacks_cursors = r->planned->kind == &trilha_part_kind_consumer && !atomic_load(&r->planned->part.is_ready);
+  return (is_setup(r) || lacks_cursors) && !r->tried && !r->finished;
+}
+
 void trilha_supervisor_await_setup(trilha_supervisor *s) {
+  enum { READY_POLL_MS = 10 };
   trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_SERVE_SETUP_WAIT_MS);
   pthread_mutex_lock(&s->mutex);
   for (const runner *r = s->runners; r != NULL; r = r->next)
-    while (is_setup(r) && !r->tried && !r->finished && !trilha_deadline_passed(deadline)) wait_until(s, deadline);
+    while (is_preparing(r) && !trilha_deadline_passed(deadline)) wait_until(s, trilha_deadline_in_ms(READY_POLL_MS));
   pthread_mutex_unlock(&s->mutex);
 }
 

@@ -1,0 +1,108 @@
+/* consumer/retry: the event that a consumer retries in place, and how operators see it.
+ *
+ * Nothing sleeps here. The failed event stays unsettled and its feed's loop goes on, so pauses, requests and Kafka's
+ * polls are served as usual. The loop delivers the event again when the wait is over. */
+#include <stdio.h>
+
+#include "base/error.h"
+#include "consumer/consumer_internal.h"
+#include "consumer/operate.h"
+#include "store/operator.h"
+
+/* --- what operators see ----------------------------------------------------------------------------------------- */
+
+trilha_status trilha_retry_publish(trilha_store *store, const trilha_lease *lease, const char *tipo,
+                                   trilha_running event, int64_t failures, trilha_error *err) {
+  const trilha_value values[] = {trilha_value_text(lease->colonia),
+                                 trilha_value_text(lease->grupo),
+                                 trilha_value_number(lease->token),
+                                 trilha_value_text(trilha_text_of(tipo)),
+                                 trilha_value_number(event.sequence_number),
+                                 trilha_value_number(failures),
+                                 trilha_value_number(event.ms)};
+  int64_t updated = 0;
+  const trilha_statement_call call = {TRILHA_STATEMENT_lease_set_retry, values, sizeof values / sizeof values[0],
+                                      trilha_cells_first_number, &updated};
+  return trilha_statement_on_log(store, &call, err);
+}
+
+typedef struct consumer_list {
+  trilha_consumer_state *items;
+  trilha_consumer_details *details;
+  size_t count;
+} consumer_list;
+
+enum { COLONIA, GRUPO, HOLDER, TIPO, SEQUENCE, FAILURES, SECONDS };
+
+/* All partitions of a Kafka member wait with the one that failed. */
+static bool is_about(const trilha_cell *row, const trilha_consumer_state *item, bool is_subscription) {
+  if (item->holder == NULL || !trilha_text_is(row[COLONIA].text, item->colonia)) return false;
+  if (is_subscription) return trilha_text_is(row[GRUPO].text, item->grupo);
+  return trilha_text_is(row[HOLDER].text, item->holder) &&
+         (trilha_text_is(row[TIPO].text, item->tipo) || strncmp(item->tipo, "kafka:", 6) == 0);
+}
+
+static trilha_status describe(void *user, const trilha_cell *row, trilha_error *err) {
+  const consumer_list *list = user;
+  for (size_t i = 0; i < list->count; i++) {
+    trilha_consumer_details *details = &list->details[i];
+    if (details->needs_repair || !is_about(row, &list->items[i], details->is_subscription)) continue;
+    details->retry_sequence = row[SEQUENCE].number;
+    details->retry_failures = row[FAILURES].number;
+    details->retry_seconds = row[SECONDS].number;
+    if (details->is_subscription)
+      details->running_sequence = details->running_seconds = 0; /* they include the waits */
+    else
+      list->items[i].state = "retrying";
+  }
+  return TRILHA_OK;
+}
+
+trilha_status trilha_retry_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
+                                    trilha_consumer_details *details, size_t count, trilha_error *err) {
+  consumer_list list = {items, details, count};
+  const trilha_value value = trilha_value_text(colonia);
+  const trilha_statement_call call = {TRILHA_STATEMENT_lease_retries, &value, 1, describe, &list};
+  return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, &call, err);
+}
+
+/* --- the consumer's state --------------------------------------------------------------------------------------- */
+
+bool trilha_consumer_is_retrying(const trilha_consumer *c) {
+  return atomic_load(&c->retry.failures) != 0;
+}
+
+int64_t trilha_consumer_retry_wait_ms(const trilha_consumer *c, int64_t most_ms) {
+  return trilha_consumer_is_retrying(c) ? trilha_deadline_left_ms(c->retry.at, most_ms) : 0;
+}
+
+/* A write that fails only leaves the operators' view stale, so it does not interrupt the consumer. */
+static void publish(const trilha_consumer *c, const trilha_event *event) {
+  const trilha_running since = {event == NULL ? 0 : event->sequence_number,
+                                (trilha_clock_monotonic_ns() - c->retry.since_ns) / 1000000};
+  (void)!trilha_retry_publish(c->store, &c->lease, event == NULL ? NULL : event->tipo, since,
+                              atomic_load(&c->retry.failures), NULL);
+}
+
+bool trilha_consumer_schedule_retry(trilha_consumer *c, const trilha_attempt *failed, bool permanent) {
+  const int64_t failures = atomic_load(&c->retry.failures) + 1;
+  const int64_t delay_ms = trilha_retry_delay_ms(&c->retry.policy, failures, permanent);
+  /* The shutdown may be the cause, so the next process decides, also after the last attempt. */
+  const bool leaves = c->retry.policy.attempts != 0 && !permanent && atomic_load(&c->stopping);
+  if (delay_ms == 0 && !leaves) return false;
+  if (failures == 1) c->retry.since_ns = trilha_clock_monotonic_ns();
+  (void)snprintf(c->retry.event_id, sizeof c->retry.event_id, "%s", failed->event->event_id);
+  c->retry.at = trilha_deadline_in_ms(delay_ms);
+  atomic_store(&c->retry.failures, failures);
+  if (leaves) return true;
+  trilha_retry_log(c->bus, failed, delay_ms);
+  publish(c, failed->event);
+  return true;
+}
+
+void trilha_consumer_end_retry(trilha_consumer *c) {
+  if (!trilha_consumer_is_retrying(c)) return;
+  atomic_store(&c->retry.failures, 0);
+  /* A lease that is released or lost hides its retry. */
+  if (c->lease.token != 0 && !trilha_consumer_must_end(c)) publish(c, NULL);
+}
