@@ -1,9 +1,11 @@
 /* bench/sealed: what sealing costs, beside a type that keeps the same three fields.
  *
- *     sealed [--subjects N] [--events N] [STORE_URL]    default: SQLite, then the database of TRILHA_TEST_POSTGRES_URL
+ *     sealed [--subjects N] [--events N] [--erasures N] [STORE_URL]
+ *     default: SQLite, then the database of TRILHA_TEST_POSTGRES_URL
  *
  * The sides take turns call by call. --subjects (a million) is for the key cache, and --events (200,000) is the number
- * of events of the subject who is erased last; 0 leaves that measure out. */
+ * of events of the subject who is erased last. --erasures (100,000) is the number of earlier erasures. 0 leaves a
+ * measure out. */
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -160,20 +162,59 @@ static void compare_replays(bench *b) {
 
 /* --- erasure and the key cache ---------------------------------------------------------------------------------- */
 
-static double erase(bench *b, const char *subject) {
-  const trilha_subject_request request = {
-      .size = sizeof request, .subject = trilha_text_of(subject), .reason = trilha_text_of("benchmark")};
+/* Returns the milliseconds beyond the erasure's wait. */
+static double erase(bench *b, const char *subject, const trilha_text *list, size_t count) {
+  const trilha_subject_request request = {.size = sizeof request, .subject = trilha_text_of(subject), .reason = trilha_text_of("benchmark"),
+                                          .force = true, .subjects = list, .subject_count = count};
   const int64_t began_ns = trilha_clock_monotonic_ns();
   must(b, trilha_subject_erase(b->handle, &request, NULL, &b->error));
-  return trilha_judge_seconds_since(began_ns);
+  return trilha_judge_seconds_since(began_ns) * 1000 - TRILHA_ERASURE_BOUND_MS;
 }
 
-static void compare_erasures(bench *b, double small_s, long events) {
+/* In milliseconds, each the best of three. */
+typedef struct costs {
+  double erasure, start;
+} costs;
+
+static costs measure_costs(bench *b) {
+  static const char *const subjects[] = {"1", "2", "3"};
+  costs best = {1e9, 1e9};
+  for (size_t i = 0; i < 3; i++) {
+    publish(b, KNOWN_SUBJECTS, KNOWN);
+    const double erasure = erase(b, subjects[i], NULL, 0);
+    open_log(b);
+    const double start = publish(b, ONE_SUBJECT, 1) * 1000;
+    best = (costs){erasure < best.erasure ? erasure : best.erasure, start < best.start ? start : best.start};
+  }
+  return best;
+}
+
+static void compare_log_sizes(bench *b, costs small, long events) {
   for (long i = 0; i < events; i += BATCH) publish(b, ONE_SUBJECT, BATCH);
-  const double large_s = erase(b, "0");
-  trilha_judge_figure(&b->missed, named(b, "erasure, many events against one"), large_s / small_s, 1.1, true,
-                      "%.3f s for %ld events in a log of %lld, %.3f s for one in a log of %d; both wait %d ms", large_s,
-                      events, (long long)b->last_sequence, small_s, KNOWN, TRILHA_ERASURE_BOUND_MS);
+  const double large = erase(b, "0", NULL, 0);
+  trilha_judge_figure(&b->missed, named(b, "erasure, ms more for many events"), large - small.erasure, 20, true,
+                      "beyond the wait: %.1f ms for %ld events in a log of %lld, %.1f ms in a small log", large, events,
+                      (long long)b->last_sequence, small.erasure);
+}
+
+static void compare_ledger_sizes(bench *b, costs small, size_t erasures) {
+  enum { NAME_SIZE = 24 };
+  char *names = calloc(erasures, NAME_SIZE);
+  trilha_text *list = calloc(erasures, sizeof *list);
+  if (names == NULL || list == NULL) exit(2);
+  for (size_t i = 0; i < erasures; i++) {
+    (void)snprintf(names + i * NAME_SIZE, NAME_SIZE, "gone-%zu", i);
+    list[i] = trilha_text_of(names + i * NAME_SIZE);
+  }
+  const double list_ms = erase(b, NULL, list, erasures);
+  free(list);
+  free(names);
+  const costs large = measure_costs(b);
+  trilha_judge_figure(&b->missed, named(b, "erasure, ms more after many erasures"), large.erasure - small.erasure, 20, true,
+                      "beyond the wait: %.1f ms after %zu erasures, whose list took %.0f ms; %.1f ms before",
+                      large.erasure, erasures, list_ms, small.erasure);
+  trilha_judge_figure(&b->missed, named(b, "first publish, ms more after many erasures"), large.start - small.start, 5, true,
+                      "%.1f ms against %.1f ms", large.start, small.start);
 }
 
 static double peak_mib(void) {
@@ -215,7 +256,7 @@ static void register_type(bench *b, const char *tipo, const char *schema) {
   must(b, trilha_sealed_grant_add(b->handle, &grant, &b->error));
 }
 
-static bool run(const char *url, long subjects, long events) {
+static bool run(const char *url, long subjects, long events, long erasures) {
   bench b = {.store = url[0] == 's' ? "SQLite" : "PostgreSQL",
              .options = {.store_url = url, .keyring = "env:BENCH_KEYS", .create = true},
              .next_subject = KNOWN};
@@ -224,32 +265,33 @@ static bool run(const char *url, long subjects, long events) {
   register_type(&b, "sealed", SCHEMA(SEAL("/who")));
   register_type(&b, "crowd", "{\"properties\":{\"people\":{\"items\":" SEAL("/people/*") "}}}");
   publish(&b, KNOWN_SUBJECTS, KNOWN);
-  const double small_s = events == 0 ? 0 : erase(&b, "1");
+  const costs small = events + erasures == 0 ? (costs){0} : measure_costs(&b);
   publish(&b, KNOWN_SUBJECTS, KNOWN);
   compare_publishes(&b, "publish, known subject", "publish, new subject", SINGLES, 1);
   compare_publishes(&b, "batch, known subjects", "batch, new subjects", 3, BATCH);
   compare_replays(&b);
   if (subjects != 0) measure_cache(&b, subjects);
-  if (events != 0) compare_erasures(&b, small_s, events);
+  if (events != 0) compare_log_sizes(&b, small, events);
+  if (erasures > 0) compare_ledger_sizes(&b, small, (size_t)erasures);
   trilha_close(b.handle);
   return b.missed;
 }
 
 int main(int argc, char **argv) {
-  static const struct option options[] = {{"subjects", 1, NULL, 's'}, {"events", 1, NULL, 'e'}, {0}};
+  static const struct option options[] = {{"subjects", 1, NULL, 's'}, {"events", 1, NULL, 'e'}, {"erasures", 1, NULL, 'r'}, {0}};
   static const char *const files[] = {"trilha.db", "trilha.db-wal", "trilha.db-shm", "trilha.db.lock", "ledger"};
   char folder[] = "sealed-XXXXXX";
-  long subjects = 1000000, events = 200000;
+  long subjects = 1000000, events = 200000, erasures = 100000;
   for (int letter; (letter = getopt_long(argc, argv, "", options, NULL)) != -1;) {
     if (letter == '?') return 2;
-    *(letter == 's' ? &subjects : &events) = strtol(optarg, NULL, 10);
+    *(letter == 's' ? &subjects : letter == 'e' ? &events : &erasures) = strtol(optarg, NULL, 10);
   }
   if (subjects != 0 && subjects < (long)BATCH * CROWD) subjects = (long)BATCH * CROWD;
   if (mkdtemp(folder) == NULL || chdir(folder) != 0) return 2;
   setenv("BENCH_KEYS", "bench:YmVuY2htYXJrIGtleSwgZm9yIHRocm93LWF3YXkgZGF0YQ==", 1);
-  bool missed = run(optind < argc ? argv[optind] : "sqlite:trilha.db", subjects, events);
+  bool missed = run(optind < argc ? argv[optind] : "sqlite:trilha.db", subjects, events, erasures);
   const char *server = getenv("TRILHA_TEST_POSTGRES_URL");
-  if (optind == argc && server != NULL) missed = run(server, subjects, events) || missed;
+  if (optind == argc && server != NULL) missed = run(server, subjects, events, erasures) || missed;
   for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) unlink(files[i]);
   if (chdir("..") == 0) rmdir(folder);
   return missed ? 1 : 0;

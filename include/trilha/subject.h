@@ -234,7 +234,7 @@ typedef struct trilha_subject_keys_state {
   /** "ok"; "incomplete": it lacks erasures; "foreign": it is another installation's; "missing": it does not exist;
    * "unreachable": nor does its folder. NULL: none is configured, or nothing was sealed. */
   const char *ledger_state;
-  int64_t events_without_key; /**< recent events whose subject key is neither live nor erased, but lost */
+  int64_t events_without_key; /**< events that were found with a lost subject key; there may be more */
 } trilha_subject_keys_state;
 
 /** Reports the state of the keys and the ledger. Reads both whole. Errors: USAGE (KEY_DATABASE_MISMATCH). */

@@ -47,6 +47,11 @@ typedef struct trilha_restore_operations {
                                             trilha_error *err);
 } trilha_restore_operations;
 
+/* Whether a database is in a restore, or has a change of identity that nobody has answered. */
+static inline bool trilha_restore_is_open(const trilha_restore_state *state) {
+  return state->in_progress || (state->recorded_identity[0] != '\0' && strcmp(state->recorded_identity, state->current_identity) != 0);
+}
+
 /* Copies as many whole characters as fit, and a terminator. */
 static inline void trilha_restore_copy_text(char *out, size_t room, trilha_text text) {
   size_t size = text.size < room ? text.size : trilha_utf8_boundary(text.data, room - 1);

@@ -8,6 +8,7 @@ from test_restore import BILLING, KIND  # isort: skip
 
 ERASED = ("apagado", {})
 WHY = ("--reason", "test")
+FILLER_ID = "printf('00000000-0000-4000-8000-%012d', n)" if KIND == "sqlite" else "gen_random_uuid()"
 
 
 def person(who, text):
@@ -222,6 +223,9 @@ def test_a_key_database_that_is_restored_alone_keeps_its_erasures_and_shows_its_
         restored = scene.backup()
         site.send(person("bia", "lost"))
         site.forget("ana")
+        site.db.sql("INSERT INTO {core}event_log (event_id, tipo, versao_schema, timestamp, origem, payload) "
+                    "WITH RECURSIVE counted (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM counted WHERE n < 10000) "
+                    f"SELECT {FILLER_ID}, 'filler', versao_schema, timestamp, origem, payload FROM counted, {{core}}event_log WHERE sequence_number = 1")
         site.env["TRILHA_KEY_DATABASE"] = restored.url
         assert "ERASURE_NOT_APPLIED" in site.send(person("ana", "after"), status=4).out
         site.run("subject", "reapply")

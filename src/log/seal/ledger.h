@@ -133,6 +133,8 @@ trilha_status trilha_erasures_check_rights(const trilha_erasures *list, trilha_e
 trilha_status trilha_erasures_catch_up(trilha_sealer *sealer, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
 /* reseal.c. Copies the values from after the list's erasures out of the kept keys, which it then destroys. */
 trilha_status trilha_erasures_reseal(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+/* lost_keys.c. If a separate key database was restored or moved, records where the log's first lost key is. */
+trilha_status trilha_lost_keys_locate(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 /* ledger_rebuild.c. Before an erasure: rebuilds a ledger that the databases have not applied before. */
 trilha_status trilha_ledger_adopt(trilha_sealer *sealer, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
 /* Gives a key store that has no key of subject ids the one in the ledger's header for this log, if there is one. */

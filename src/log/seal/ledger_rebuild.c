@@ -167,8 +167,7 @@ static trilha_status require_no_restore(trilha_sealer *sealer, trilha_error *err
   trilha_store *log = sealer->parts.log;
   trilha_restore_state state = {0};
   const trilha_status status = log->op->restore->state((trilha_restore_target){.log = log}, &state, err);
-  const bool moved = state.recorded_identity[0] != '\0' && strcmp(state.recorded_identity, state.current_identity) != 0;
-  if (status != TRILHA_OK || (!state.in_progress && !moved)) return status;
+  if (status != TRILHA_OK || !trilha_restore_is_open(&state)) return status;
   return trilha_error_set(err, TRILHA_USAGE, "ERASURE_LEDGER_MISSING",
                           "this database was restored or moved, and the erasure ledger %s is missing or incomplete. "
                           "Supply the right one or, if there is none, run `trilha subject ledger --rebuild`",

@@ -1,11 +1,16 @@
 /* seal/lost_keys: finds events whose subject key the key store lacks, as after the restore of a key database alone.
  *
- * Reading the whole log would take too long for a routine check. So it reads the newest events. */
+ * Reading the whole log would take too long for a routine check. So that reads the newest events, and those from the
+ * first loss on, which is located once after a restore. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "seal/ledger.h"
+#include "store/restore.h"
 
-#define NEWEST_EVENTS "10000"
+#define FIRST_LOSS "first_lost_key" /* in the log's state: a sequence number */
+
+enum { EVENTS_A_RANGE = 10000 };
 
 typedef struct use {
   trilha_key_name name;
@@ -17,7 +22,7 @@ typedef struct search {
   trilha_sealed_page page;
   trilha_seal_scratch scratch;
   trilha_buffer uses;
-  int64_t events, last_sequence;
+  int64_t events, first_sequence, last_sequence; /* with a lost key */
 } search;
 
 /* An erasure of the subject makes the loss of an older key irrelevant. */
@@ -43,7 +48,7 @@ static trilha_status check_uses(search *s, trilha_error *err) {
   for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
     if (uses[i].sequence_number == s->last_sequence || !is_lost(&rows, &uses[i])) continue;
     s->last_sequence = uses[i].sequence_number;
-    s->events++;
+    if (s->events++ == 0) s->first_sequence = s->last_sequence;
   }
   trilha_buffer_clear(&s->uses);
   return status;
@@ -65,19 +70,57 @@ static trilha_status note_uses(void *user, const trilha_event *event, trilha_err
   return TRILHA_ITEM_COUNT(use, &s->uses) < USES_A_QUERY ? TRILHA_OK : check_uses(s, err);
 }
 
-trilha_status trilha_lost_keys_count(trilha_sealer *sealer, int64_t *ret_events, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED first = {0};
-  search s = {0};
-  const trilha_subject_call call = {
-      .query = TRILHA_LOG_NEWEST_SEALED, .parameters = {TRILHA_TEXT(NEWEST_EVENTS)}, .parameter_count = 1};
-  trilha_status status = trilha_sealer_key_store(sealer, &s.keys, err);
-  if (status == TRILHA_OK) status = trilha_seal_query_text(sealer->parts.log, call, &first, err);
-  if (status != TRILHA_OK || first.size == 0) return status;
-  const trilha_stream_options options = {.after = strtoll(first.data, NULL, 10) - 1};
-  status = trilha_eventlog_stream_sealed(sealer->parts.eventlog, &options, note_uses, &s, &s.page, NULL, err);
-  if (status == TRILHA_OK) status = check_uses(&s, err);
-  trilha_seal_scratch_done(&s.scratch);
-  trilha_buffer_done(&s.uses);
-  *ret_events = s.events;
+static trilha_status search_range(trilha_sealer *sealer, int64_t first, int64_t until, search *s, trilha_error *err) {
+  const trilha_stream_options options = {.after = first - 1, .until = until};
+  trilha_status status = trilha_sealer_key_store(sealer, &s->keys, err);
+  if (status == TRILHA_OK) status = trilha_eventlog_stream_sealed(sealer->parts.eventlog, &options, note_uses, s, &s->page, NULL, err);
+  if (status == TRILHA_OK) status = check_uses(s, err);
+  trilha_seal_scratch_done(&s->scratch);
+  trilha_buffer_done(&s->uses);
   return status;
+}
+
+/* *ret_number is 0 without a row. */
+static trilha_status read_number(trilha_store *log, trilha_subject_query query, const char *parameter, int64_t *ret_number, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED text = {0};
+  const trilha_subject_call call = {.query = query, .parameters = {trilha_text_of(parameter)}, .parameter_count = 1};
+  const trilha_status status = trilha_seal_query_text(log, call, &text, err);
+  *ret_number = text.size == 0 ? 0 : strtoll(text.data, NULL, 10);
+  return status;
+}
+
+/* The first sealed event among so many newest ones that are not archived. */
+static trilha_status first_sealed(trilha_store *log, int64_t events, int64_t *ret_sequence, trilha_error *err) {
+  char count[24];
+  (void)snprintf(count, sizeof count, "%lld", (long long)events);
+  return read_number(log, TRILHA_LOG_NEWEST_SEALED, count, ret_sequence, err);
+}
+
+trilha_status trilha_lost_keys_count(trilha_sealer *sealer, int64_t *ret_events, trilha_error *err) {
+  search earlier = {0}, newest = {0};
+  int64_t recent = 0, loss = 0;
+  trilha_status status = first_sealed(sealer->parts.log, EVENTS_A_RANGE, &recent, err);
+  if (status == TRILHA_OK) status = read_number(sealer->parts.log, TRILHA_STATE_GET, FIRST_LOSS, &loss, err);
+  const int64_t until = recent != 0 && recent < loss + EVENTS_A_RANGE ? recent : loss + EVENTS_A_RANGE;
+  if (status == TRILHA_OK && loss != 0 && loss < until) status = search_range(sealer, loss, until - 1, &earlier, err);
+  if (status == TRILHA_OK && recent != 0) status = search_range(sealer, recent, 0, &newest, err);
+  *ret_events = earlier.events + newest.events;
+  return status;
+}
+
+trilha_status trilha_lost_keys_locate(trilha_sealer *sealer, trilha_error *err) {
+  trilha_store *log = sealer->parts.log, *keys = NULL;
+  trilha_restore_state state = {0};
+  search all = {0};
+  int64_t first = 0;
+  char loss[24];
+  if (sealer->key_database == NULL) return TRILHA_OK;
+  trilha_status status = trilha_sealer_key_store(sealer, &keys, err);
+  if (status == TRILHA_OK) status = keys->op->restore->state((trilha_restore_target){.log = keys}, &state, err);
+  if (status != TRILHA_OK || !trilha_restore_is_open(&state)) return status;
+  status = first_sealed(log, INT64_MAX, &first, err);
+  if (status == TRILHA_OK && first != 0) status = search_range(sealer, first, 0, &all, err);
+  (void)snprintf(loss, sizeof loss, "%lld", (long long)all.first_sequence);
+  const trilha_subject_call call = {.query = TRILHA_STATE_PUT, .parameters = {TRILHA_TEXT(FIRST_LOSS), trilha_text_of(loss)}, .parameter_count = 2};
+  return status == TRILHA_OK ? log->op->subjects(log, &call, err) : status;
 }

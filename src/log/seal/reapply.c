@@ -131,6 +131,7 @@ trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int
   if (status == TRILHA_OK) *ret_count = (int64_t)trilha_erasures_size(&list);
   /* These commits also wait until a synchronous standby has what an earlier attempt did. */
   if (status == TRILHA_OK) status = trilha_erasures_mark_applied(&list, err);
+  if (status == TRILHA_OK) status = trilha_lost_keys_locate(sealer, err);
   return status == TRILHA_OK ? require_complete(&list, err) : status;
 }
 
@@ -164,8 +165,8 @@ trilha_status trilha_sealer_restore(trilha_sealer *sealer, const char *step, tri
   if (status != TRILHA_OK && !is_ledger_loss(&own)) return trilha_error_copy(err, &own);
   if (status != TRILHA_OK && accept_loss) {
     status = trilha_ledger_audit(sealer, "trilha.ledger.loss-accepted", user, reason, 0, err);
-    if (status == TRILHA_OK && sealer->ledger != NULL && trilha_ledger_folder_exists(sealer->ledger))
-      status = trilha_sealer_rebuild_ledger(sealer, user, reason, &applied, err);
+    /* The loss is accepted even where no ledger can be written; the check of the keys goes on reporting that. */
+    if (status == TRILHA_OK) (void)!trilha_sealer_rebuild_ledger(sealer, user, reason, &applied, NULL);
   } else if (status != TRILHA_OK) {
     status = begins || acknowledges ? TRILHA_OK : checked_restore(sealer->parts.log, false, &checked, err);
     return status != TRILHA_OK || checked ? status : trilha_error_copy(err, &own);

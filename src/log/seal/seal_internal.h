@@ -279,7 +279,7 @@ trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_s
                                     trilha_error *err) TRILHA_MUST_USE;
 /* ledger_rebuild.c: writes the header of a new key store. A process that cannot write the ledger goes on without. */
 void trilha_ledger_start(trilha_sealer *sealer, const trilha_key_row *index);
-/* lost_keys.c. Counts the recent events whose key the key store lacks. */
+/* lost_keys.c. Counts events whose key the key store lacks, without reading the whole log. */
 trilha_status trilha_lost_keys_count(trilha_sealer *sealer, int64_t *ret_events, trilha_error *err) TRILHA_MUST_USE;
 
 /* grants.c. An absent type asks for any grant of the colony. */

@@ -44,8 +44,8 @@ static void check_lost_keys(trilha_doctor *d, const trilha_subject_keys_state *s
   if (s->events_without_key == 0) return;
   trilha_doctor_report(
       d, TRILHA_FINDING_PROBLEM,
-      "subject keys are lost, so recent events cannot be opened: %lld; restore a newer backup of the key store",
-      "chaves de titulares se perderam, e eventos recentes não podem ser abertos: %lld; restaure um backup mais novo "
+      "subject keys are lost, so at least %lld events cannot be opened; restore a newer backup of the key store",
+      "chaves de titulares se perderam, e ao menos %lld eventos não podem ser abertos; restaure um backup mais novo "
       "das chaves",
       (long long)s->events_without_key);
 }

@@ -13,7 +13,7 @@
 #define SAY_LEDGER_STATE   "erasure ledger %s: %s\n", "livro de apagamentos %s: %s\n"
 #define SAY_LEDGER_UNUSED  "nothing was sealed yet, so there is no erasure ledger\n", "nada foi selado ainda, então não há livro de apagamentos\n"
 #define SAY_LEDGER_REBUILT "erasures copied from the database to the ledger: %lld\n", "apagamentos copiados do banco para o livro: %lld\n"
-#define SAY_KEYS_LOST      "recent events whose subject key is lost: %lld\n", "eventos recentes cuja chave de titular se perdeu: %lld\n"
+#define SAY_KEYS_LOST      "events whose subject key is lost: at least %lld\n", "eventos cuja chave de titular se perdeu: ao menos %lld\n"
 #define SAY_REWRAPPED      "keys wrapped with the newest root key: %lld; none is left under an older one\n", \
                            "chaves protegidas com a chave raiz mais nova: %lld; nenhuma resta sob uma antiga\n"
 #define SAY_WOULD_ABANDON  "keys that this keyring cannot unwrap: %lld; what they sealed would be lost for good. Nothing changed: repeat with --yes\n", \
