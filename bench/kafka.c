@@ -1,7 +1,7 @@
 /* bench/kafka: the single sides that bench/against-kafka compares. Each prints "COUNT FIRST_NS LAST_NS".
  *
  *     kafka produce BROKERS TOPIC COUNT PAYLOAD NAME=VALUE...   bare librdkafka: acks=all, idempotent, these headers
- *     kafka fetch BROKERS TOPIC COUNT                           bare librdkafka: a group member that only counts
+ *     kafka fetch BROKERS TOPIC COUNT                           bare librdkafka: a group member that only reads headers
  *     kafka replay STORE                                        a streaming replay that only counts
  *     kafka consume STORE COLONY BATCH WAIT_US [once]           a durable consumer; TRILHA_KAFKA has the settings */
 #include <librdkafka/rdkafka.h>
@@ -67,7 +67,14 @@ static void fetch(char **argv) {
   for (const int64_t total = strtoll(argv[2], NULL, 10); count < total;) {
     rd_kafka_message_t *message = rd_kafka_consumer_poll(rk, 30000);
     if (message == NULL) return;
-    if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR) note(1);
+    rd_kafka_headers_t *headers = NULL;
+    const char *name = NULL;
+    const void *value = NULL;
+    size_t size = 0, index = 0;
+    if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR && rd_kafka_message_headers(message, &headers) == 0) {
+      while (rd_kafka_header_get_all(headers, index, &name, &value, &size) == 0) index++;
+      note(1);
+    }
     rd_kafka_message_destroy(message);
   }
 }
