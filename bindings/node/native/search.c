@@ -26,7 +26,7 @@ trilha_status node_job_search(node_job *job, trilha_error *error) {
                           .user = node_text(arguments, "user"),
                           .reason = node_text(arguments, "reason")};
   trilha_text *where = node_list(arguments, "where", &search.where_count);
-  search.where = where;
+  search.where = search.where_count > 0 ? where : NULL;
   trilha_search_result result = {0};
   trilha_status status = trilha_error_copy(error, &arguments->error);
   if (status == TRILHA_OK) status = trilha_view_search(&job->out, job->handle, &search, &result, error);

@@ -282,6 +282,8 @@ export class EventBus {
 
   /** Returns one page of the log, in sequence order. */
   async consultarEventos(filtros: ConsultarEventosDto = {}): Promise<ResultadoPaginado<EventoConsultado>> {
+    if (Object.hasOwn(filtros ?? {}, 'tenant_id'))
+      throw invalidArgument('consultarEventos has no filter tenant_id: use searchEvents({ tenant_id, where: {} })');
     refuseUnknownOptions('consultarEventos', filtros, EVENT_FILTERS);
     for (const name of ['limite', 'sequence_fim'] as const) {
       // To C, 0 means that the filter is absent.

@@ -7,7 +7,8 @@ import type { Session } from './session.js';
 export type SearchValue = string | number | bigint | boolean | null;
 
 export interface SearchOptions extends Omit<ConsultarEventosDto, 'deslocamento'> {
-  /** Fields and their values, which must all match. `'a.b'` is a nested field; in an array any item may match. */
+  /** Fields and their values, which must all match. `'a.b'` is a nested field; in an array any item may match.
+   * With `tenant_id` it may be empty, to list that tenant's events. */
   where: Record<string, SearchValue>;
   tenant_id?: string;
   aggregate_type?: string;

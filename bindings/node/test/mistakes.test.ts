@@ -207,6 +207,12 @@ test("what a handler publishes inherits its event's tenant, and a mixed batch is
     assert.equal(named(logged, 'delivery.tenant_ambiguous').length, batchSize === 1 ? 0 : 1);
   }
   assert.deepEqual(tenants, ['acme', undefined, undefined, undefined]);
+  const { linhas } = await bus.searchEvents({ tenant_id: 'acme', where: {} });
+  assert.deepEqual(
+    linhas.map(({ tipo }) => tipo),
+    ['a', 'b', 'b'],
+  );
+  await assert.rejects(bus.queryEvents({ tenant_id: 'acme' } as object), /use searchEvents/);
 });
 
 test("a subscriber can leave the publisher's context, and the hook surrounds every handler", async (t) => {

@@ -17,6 +17,7 @@ static void write_comparison(const trilha_condition *c, const trilha_json_value 
 }
 
 void trilha_conditions_write_predicate(const trilha_conditions *all, trilha_buffer *out) {
+  if (all->count == 0) trilha_buffer_add_string(out, "exists($)");
   for (size_t i = 0; i < all->count; i++) {
     trilha_buffer_add_string(out, i == 0 ? "lax (" : " && (");
     for (const trilha_search_value *value = all->items[i].values; value != NULL; value = value->next) {
@@ -50,6 +51,8 @@ static bool holds(const trilha_condition *c, size_t depth, const trilha_json_val
 /* Plain SQL can store a text that is not JSON in SQLite. It has no fields. */
 trilha_status trilha_conditions_match(void *conditions, trilha_text payload, bool *ret_matches, trilha_error *err) {
   const trilha_conditions *all = conditions;
+  *ret_matches = true;
+  if (all->count == 0) return TRILHA_OK;
   const trilha_json_document *document = NULL;
   const trilha_status status = trilha_json_read(all->reader, payload, &TRILHA_JSON_LIMITS, NULL, &document, NULL, NULL);
   if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);

@@ -89,7 +89,8 @@ static trilha_status find_keys(const trilha_searcher *s, trilha_scan *scan, int6
     if (!has_range(scan)) return TRILHA_OK;
     result->timed_out = trilha_deadline_passed(time_limit);
     if (result->timed_out) return TRILHA_OK;
-    scan->by_index = result->index == TRILHA_SEARCH_INDEX_READY;
+    const trilha_conditions *conditions = scan->user;
+    scan->by_index = result->index == TRILHA_SEARCH_INDEX_READY && conditions->count > 0;
     if (!trilha_deadline_passed(quick) && window * WINDOW_GROWTH <= WINDOW_MAX) window *= WINDOW_GROWTH;
   }
 }
@@ -141,7 +142,9 @@ trilha_status trilha_search_run(const trilha_searcher *searcher, const trilha_se
   trilha_scan scan = {0};
   visitor v = {visit, user};
   trilha_status status = read_filters(search, &scan, err);
-  if (status == TRILHA_OK) status = trilha_conditions_parse(&conditions, search->where, search->where_count, err);
+  const bool whole_tenant = search->where == NULL && search->where_count == 0 && search->tenant_id.data != NULL;
+  if (status == TRILHA_OK && !whole_tenant)
+    status = trilha_conditions_parse(&conditions, search->where, search->where_count, err);
   if (status == TRILHA_OK) status = trilha_conditions_resolve(&conditions, searcher, search, &result->hashed, err);
   if (status == TRILHA_OK) {
     trilha_conditions_write_predicate(&conditions, &predicate);
