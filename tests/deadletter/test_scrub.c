@@ -34,6 +34,9 @@ static void words_of_the_payload_are_masked_at_any_depth_and_in_any_case(void **
   expect("{\"n\":52998224725}", NULL, "cpf 52998224725 bad", "cpf […] bad");
   expect("{\"52998224725\":true}", NULL, "key 52998224725", "key […]");
   expect("{\"e\":\"ana@exemplo.com.br\"}", NULL, "to <ana@exemplo.com.br>", "to <ana@[…].com.br>");
+  expect("{\"nome\":\"Maria Conceição\"}", NULL, "MARIA CONCEICAO", "[…] […]");
+  expect("[\"529.982.247-25\",\"(21) 98765-4321\"]", NULL, "(52998224725) +5521987654321 5521", "([…]) +[…] 5521");
+  expect("{\"t\":\"12\\nCopacabana\"}", NULL, "12\\nCopacabana", "12\\[…]");
 }
 
 static void what_the_log_keeps_and_short_words_stay(void **state) {
