@@ -188,6 +188,17 @@ def test_an_error_text_is_sealed_under_every_subject_and_goes_with_any():
         assert "handled" in log.run("dlq", "reprocess", "--colony", "open", "--each", "--shell", "echo handled >&2").err
 
 
+def test_a_restored_backup_does_not_reveal_an_erased_persons_error_text():
+    with Scene() as scene:
+        log = Log(scene)
+        log.publish(ANA)
+        log.consume("open", shell="echo HIV >&2; exit 1")
+        backup = scene.backup()
+        log.erase("ana")
+        log.db = backup
+        assert "SUBJECT_ERASED" in log.run("dlq", "show", "1", "--reveal", "--reason", "test", status=1).err
+
+
 # --- root keys ---
 
 
