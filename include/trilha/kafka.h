@@ -50,9 +50,23 @@ TRILHA_API bool trilha_kafka_feeds(const trilha *handle, trilha_text colonia, tr
 /** Creates the durable consumer that copies the events of `forward.types` from the handle's log to their topics.
  *
  * Run, stop and free it like any trilha_consumer. Its colony is "kafka-forwarder". With `once` it ends at the end of
- * the log. It never skips an event: trilha_consumer_run() returns INVALID (KAFKA_MESSAGE_TOO_LARGE) instead.
+ * the log. It never skips an event: a topic that refuses one is held, and the others go on. When all are held, or
+ * with `once` at the end, trilha_consumer_run() returns INVALID (KAFKA_MESSAGE_TOO_LARGE, KAFKA_RECORD_REFUSED).
  * USAGE (KAFKA_NOT_CONFIGURED): the handle's settings have no `forward`. */
 TRILHA_API trilha_status trilha_kafka_forwarder_new(trilha *handle, bool once, trilha_consumer **ret_consumer,
+                                                    trilha_error *error) TRILHA_MUST_USE;
+
+/** A reason why the forwarder does not go on. Borrowed for the call. */
+typedef struct trilha_kafka_forward_hold {
+  size_t size;
+  trilha_text topic;       /**< absent: the whole cluster */
+  int64_t sequence_number; /**< of the first event that waits; 0: not known */
+  trilha_text code, reason;
+  trilha_text since; /**< RFC 3339, UTC */
+} trilha_kafka_forward_hold;
+typedef trilha_status (*trilha_kafka_forward_hold_visit)(void *user, const trilha_kafka_forward_hold *hold);
+/** Visits what the forwarder of this store last recorded, whether or not it still runs. Needs no Kafka settings. */
+TRILHA_API trilha_status trilha_kafka_forward_holds(trilha *handle, trilha_kafka_forward_hold_visit visit, void *user,
                                                     trilha_error *error) TRILHA_MUST_USE;
 
 /* --- operations ------------------------------------------------------------------------------------------------ */

@@ -22,6 +22,8 @@
   X(events_count, false, "n") /* bounds, limit, type */ \
   X(event_id_in_range, false, "u") /* lowest id, highest id, offset: counted from the highest */ \
   X(correlation_in_range, false, "u") \
+  X(forward_holds, false, "tnttw") \
+  X(forward_holds_store, true, "") /* all holds of the Kafka forwarder as JSON */ \
   X(audit_top, false, "n") \
   X(audit_page, false, "nttttttw") /* action, entity, entity id, user, changes only, from, to */ \
   X(letters_top, false, "n") \

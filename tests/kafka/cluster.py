@@ -232,8 +232,11 @@ class Service(Folder):
         self.ok("outbox", "route", "*", "kafka", "--schema", "billing")
 
     def enqueue(self, messages, kind=TYPE):
-        """Pairs of an aggregate's key and a payload, on SQLite."""
+        """Pairs of an aggregate's key and a payload."""
         rows = ", ".join(f"('acme', 'pedido', '{key}', '{kind}', '1.0.0', '{json.dumps(payload)}', 'a loja', '{uuid.uuid4()}')" for key, payload in messages)
+        if self.postgres:
+            self.sql(f"SELECT billing.outbox_enqueue(a, b, c, d, e, f, g, h::uuid) FROM (VALUES {rows}) m (a, b, c, d, e, f, g, h)")
+            return
         self.sql("INSERT INTO billing.outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, "
                  f"correlation_id) VALUES {rows}")
 

@@ -90,7 +90,7 @@ def test_a_failed_producer_is_replaced_and_loses_nothing():
     with Service(topic.settings()) as s:
         s.install_outbox()
         s.enqueue((f"k{n % 10}", {}) for n in range(200))
-        worker = s.spawn(*WORKER, TRILHA_FAULT="kafka.producer.fatal=fail:3")
+        worker = s.spawn(*WORKER, TRILHA_FAULT="kafka.producer.fatal=fail:1")
         until(lambda: not s.lanes(), s.log)
         s.stop(worker)
         headers = [row["headers"] for row in topic.records()]

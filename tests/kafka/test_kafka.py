@@ -16,6 +16,7 @@ from cluster import cluster, tap
 ON_EVERY_FEED = {"feeds": feeds, "retrying": retrying}
 GROUPS = {
     "sending": ["sending", "demonstration"],
+    "refusals": ["refusals"],
     "receiving": ["receiving"],
     "positions": ["positions"],
     "feeds": ["feeds", "retrying", "sealing"],

@@ -43,6 +43,15 @@ SELECT e.event_id FROM core.event_log e WHERE e.event_id BETWEEN $1::uuid AND $2
 -- No locks. Index: the one on correlacao_id.
 SELECT e.correlacao_id FROM core.event_log e WHERE e.correlacao_id BETWEEN $1::uuid AND $2::uuid ORDER BY e.correlacao_id DESC OFFSET $3::int8 LIMIT 1;
 
+-- name: forward_holds
+-- No locks. Reads the table, which has at most one row for each topic.
+SELECT h.topic, h.sequence_number, h.code, h.reason, h.since FROM core.kafka_forward_hold h ORDER BY h.topic;
+
+-- name: forward_holds_store
+-- Locks the table's rows.
+/* acknowledges nothing */
+SELECT FROM core.kafka_forward_holds_store($1::text::jsonb);
+
 -- name: audit_top
 -- No locks. Index: the primary key, one entry.
 SELECT max(a.id) FROM core.audit_log a WHERE a.id < $1::int8;

@@ -44,6 +44,17 @@ SELECT e.event_id FROM core_event_log e WHERE e.event_id BETWEEN ?1 AND ?2 ORDER
 -- No locks. Index: the one on correlacao_id.
 SELECT e.correlacao_id FROM core_event_log e WHERE e.correlacao_id BETWEEN ?1 AND ?2 ORDER BY e.correlacao_id DESC LIMIT 1 OFFSET ?3;
 
+-- name: forward_holds
+-- No locks. Reads the table, which has at most one row for each topic.
+SELECT h.topic, h.sequence_number, h.code, h.reason, h.since FROM core_kafka_forward_hold h ORDER BY h.topic;
+
+-- name: forward_holds_store
+-- Needs the write transaction. A topic that stays held keeps its time.
+DELETE FROM core_kafka_forward_hold WHERE topic NOT IN (SELECT json_extract(j.value, '$[0]') FROM json_each(?1) j);
+INSERT INTO core_kafka_forward_hold (topic, sequence_number, code, reason)
+SELECT json_extract(j.value, '$[0]'), json_extract(j.value, '$[1]'), json_extract(j.value, '$[2]'), json_extract(j.value, '$[3]') FROM json_each(?1) j WHERE true
+ON CONFLICT (topic) DO UPDATE SET sequence_number = excluded.sequence_number, code = excluded.code, reason = excluded.reason;
+
 -- name: audit_top
 -- No locks. Index: the primary key, one entry.
 SELECT max(a.id) FROM core_audit_log a WHERE a.id < ?1;
@@ -172,7 +183,7 @@ SELECT x.name, CASE WHEN x.state = 'X' THEN 'dead' WHEN x.held IS NOT NULL THEN 
     min(coalesce(x.failed_us, CASE WHEN x.due_us <= ?20 THEN x.due_us END)), min(x.error_text)
 FROM (SELECT h.name, l.*, CASE WHEN l.state = 'R' THEN CASE WHEN l.due_us >= 253402214400000000 THEN l.error_code ELSE h.code END END AS held
     FROM hold h CROSS JOIN {{p}}outbox_lane l ON l.destination = h.destination WHERE ?1 IS NULL OR l.tenant_id = ?1) x
-WHERE x.state = 'X' OR x.held IS NOT NULL OR (x.attempts > 0 AND (x.state = 'R' OR x.due_us <= ?20))
+WHERE x.state = 'X' OR x.held IS NOT NULL OR ((x.attempts > 0 OR x.failed_us IS NOT NULL) AND (x.state = 'R' OR x.due_us <= ?20))
 GROUP BY 1, 2, 3 ORDER BY 2, 4 DESC, 1, 3 LIMIT ?2;
 
 -- name: tenants

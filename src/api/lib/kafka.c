@@ -69,6 +69,14 @@ trilha_status trilha_kafka_forwarder_new(trilha *handle, bool once, trilha_consu
   return trilha_kafka_forwarder_create(&parts, trilha_text_of(handle->kafka), once, ret_consumer, error);
 }
 
+trilha_status trilha_kafka_forward_holds(trilha *handle, trilha_kafka_forward_hold_visit visit, void *user,
+                                         trilha_error *error) {
+  const trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK) return status;
+  if (visit == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "visit is NULL");
+  return trilha_kafka_holds_list(handle->store, visit, user, error);
+}
+
 trilha_status trilha_kafka_refresh_lag(trilha *handle, trilha_error *error) {
   const trilha_status status = check_configured(handle, error);
   return status == TRILHA_OK ? trilha_kafka_store_ends(handle->store, trilha_text_of(handle->kafka), error) : status;

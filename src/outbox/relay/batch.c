@@ -16,7 +16,7 @@ static bool share_a_scope(const trilha_sending *a, const trilha_sending *b) {
 }
 
 /* A grant is asked for the lane's next message: it answers for those behind it that would ask the same. */
-static bool may_go(const trilha_sending *lane, size_t at) {
+bool trilha_relay_may_follow(const trilha_sending *lane, size_t at) {
   const trilha_outbox_row *next = &lane->messages[lane->at], *row = &lane->messages[at];
   return is_same(row->company_id, next->company_id) && row->guarded == next->guarded &&
          (!row->guarded || is_same(row->message_type, next->message_type)) && row->held_by.data == NULL &&
@@ -28,7 +28,7 @@ static bool may_go(const trilha_sending *lane, size_t at) {
 static size_t share_of(const trilha_sending *lane, size_t room) {
   size_t count = 0;
   if (lane->alone || lane->lease->attempts > 0) return 0;
-  while (count < room && lane->at + count < lane->count && may_go(lane, lane->at + count)) count++;
+  while (count < room && lane->at + count < lane->count && trilha_relay_may_follow(lane, lane->at + count)) count++;
   return count;
 }
 

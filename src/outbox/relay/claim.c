@@ -83,7 +83,6 @@ static trilha_relay_group *make_group(trilha_relay_round *round, size_t lanes) {
 
 typedef struct reading {
   trilha_relay_group *group;
-  size_t run;
   int64_t lease_ms;
 } reading;
 
@@ -97,9 +96,14 @@ static trilha_status keep_message(void *user, const trilha_outbox_row *row, tril
   const reading *r = user;
   trilha_arena *arena = &r->group->arena;
   trilha_sending *lane = &r->group->lanes[row->lane];
-  if (lane->count == r->run) return TRILHA_OK;
-  if (lane->messages == NULL) lane->messages = trilha_arena_array(arena, r->run, sizeof *lane->messages);
-  if (lane->messages == NULL) return trilha_error_no_memory(err);
+  if (lane->count == r->group->run) return TRILHA_OK;
+  const size_t usual = lane->round->worker->relay->options.run;
+  if (lane->count == 0 || lane->count == usual) {
+    trilha_outbox_row *more = trilha_arena_array(arena, lane->count == 0 ? usual : r->group->run, sizeof *more);
+    if (more == NULL) return trilha_error_no_memory(err);
+    if (lane->count > 0) memcpy(more, lane->messages, lane->count * sizeof *more);
+    lane->messages = more;
+  }
   lane->messages[lane->count] = *row; /* its texts live as long as the group */
   if (lane->count == 0 && is_fresh(r, row)) r->group->fresh = true;
   r->group->bytes += row->payload.size;
@@ -172,14 +176,23 @@ static trilha_status lease(trilha_relay_round *round, trilha_relay_group *group,
   return TRILHA_OK;
 }
 
+/* A transport that sends a run in one request gains from long ones. Few lanes get them, so memory stays bounded. */
+static size_t run_for(const trilha_relay_round *round, size_t lanes) {
+  const trilha_relay *relay = round->worker->relay;
+  const size_t share = TRILHA_RELAY_CLAIM_MESSAGES / lanes;
+  if (!round->extends || !relay->run_grows || share <= relay->options.run) return relay->options.run;
+  return share < TRILHA_RELAY_RUN_MAX ? share : TRILHA_RELAY_RUN_MAX;
+}
+
 static trilha_status fill(trilha_relay_round *round, trilha_relay_group *group, trilha_error *err) {
   const trilha_relay_options *o = &round->worker->relay->options;
   trilha_outbox_store *store = round->worker->store;
-  reading r = {.group = group, .run = o->run, .lease_ms = o->lease_ms};
+  reading r = {.group = group, .lease_ms = o->lease_ms};
   if (group->count == 0) return TRILHA_OK;
+  group->run = run_for(round, group->count);
   if (TRILHA_FAULT("relay.claim.after"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.claim.after");
-  return store->op->fetch(store, round->transport->destination, group->leases, group->count, o->run,
+  return store->op->fetch(store, round->transport->destination, group->leases, group->count, (int64_t)group->run,
                           TRILHA_RELAY_RUN_BYTES_MAX, &group->arena, keep_message, &r, err);
 }
 
@@ -188,7 +201,7 @@ static trilha_status fill(trilha_relay_round *round, trilha_relay_group *group, 
 static void enter(trilha_sending *lane) {
   const trilha_relay_options *o = &lane->round->worker->relay->options;
   lane->outcome = (trilha_lane_outcome){
-      .lease = lane->lease, .next_sequence = lane->lease->head_sequence, .drained = lane->count < o->run};
+      .lease = lane->lease, .next_sequence = lane->lease->head_sequence, .drained = lane->count < lane->group->run};
   lane->round->open++;
   if (lane->lease->attempts >= o->attempts_max) {
     trilha_error_set(

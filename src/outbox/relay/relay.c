@@ -163,6 +163,7 @@ trilha_status trilha_relay_make(const trilha_relay_options *options, trilha_rela
   r->open = open;
   r->log = log;
   r->lanes_grow = options->lanes == 0;
+  r->run_grows = options->run == 0;
   r->quota_grows = options->tenant_quota == 0;
   name_owner(r);
   if (!copy_options(r, &filled)) {

@@ -25,8 +25,10 @@ enum {
   TRILHA_RELAY_BATCH_FIRST = 16,          /* messages of a call of send_batch, until its pace is known */
   TRILHA_RELAY_BATCH_TIME_SHARE = 4,      /* and then as many as take this part of the time-out */
   TRILHA_RELAY_FRESH_MS = 1000, /* a message that waited for less is not of a backlog: somebody may look at the clock */
-  TRILHA_RELAY_WIDE_CAPACITY = 4096, /* a transport with this much room is a broker: it gains from large batches */
-  TRILHA_RELAY_WIDE_PATIENCE = 10,   /* so during a backlog it gets this multiple of SETTLE_AFTER_MS and QUICK_MS */
+  TRILHA_RELAY_WIDE_CAPACITY = 4096,  /* a transport with this much room is a broker: it gains from large batches */
+  TRILHA_RELAY_WIDE_PATIENCE = 10,    /* so during a backlog it gets this multiple of SETTLE_AFTER_MS and QUICK_MS */
+  TRILHA_RELAY_CLAIM_MESSAGES = 4096, /* the runs of a claim grow to so many in all, if sendings are extended */
+  TRILHA_RELAY_DEFER_MS_MAX = 30000,  /* between two tries of a deferred lane */
   TRILHA_RELAY_ERROR_TEXT_BYTES_MAX = 1000
 };
 
@@ -45,7 +47,10 @@ struct trilha_sending {
   trilha_deadline lease_end;   /* on our own clock, from before it was asked for: never later than the database's */
   trilha_outbox_row *messages; /* the run */
   size_t count, at;            /* of messages; the one that is next or under way */
-  size_t together;             /* of messages from `at` on, those that go in a batch */
+  size_t together;             /* of messages from `at` on, those that go in a batch or in one sending */
+  size_t accepted;             /* of those, before the one that failed */
+  bool deferred;               /* the failure is that of a part of the destination */
+  int64_t lasted_ms;           /* and has lasted so long */
   bool alone;                  /* it was in a batch that failed: the rest of the run goes one by one */
   trilha_relay_batch *batch;   /* that it stands for while it is being sent, and owns; NULL: only for itself */
   trilha_envelope envelope;
@@ -82,6 +87,7 @@ struct trilha_relay_group {
   trilha_lane_lease *leases;
   trilha_sending *lanes;
   size_t count, open, room;
+  size_t run;        /* the most messages that were read of one lane */
   size_t window;     /* the round's, when it was claimed */
   int64_t begun_ns;  /* when it was claimed */
   bool fresh;        /* a head was enqueued just now */
@@ -156,6 +162,7 @@ struct trilha_relay_round {
   bool dry;                  /* a whole round of tenants gave nothing, each looked at from its first lane */
   trilha_claim_gate gate;    /* as last known; while it is shut, only a probe is sent */
   bool wide;                 /* the transport last reported at least TRILHA_RELAY_WIDE_CAPACITY */
+  bool extends;              /* the transport takes several messages of a lane in one sending */
   bool resumed;              /* the first claim of the run is over */
   bool probes_any;           /* no lane that never failed is due, so the next probe may be any lane */
   int64_t accepted_ns;       /* when the destination last accepted a message */
@@ -199,8 +206,8 @@ struct trilha_relay {
   unsigned worker_count;
   trilha_error first_error;
 
-  bool lanes_grow, quota_grows;  /* nobody said how many */
-  _Atomic unsigned tenant_lanes; /* the smallest quota of a claim since the last beat; 0: there was none */
+  bool lanes_grow, quota_grows, run_grows; /* nobody said how many */
+  _Atomic unsigned tenant_lanes;           /* the smallest quota of a claim since the last beat; 0: there was none */
 
   _Atomic int64_t first_lease_us; /* of a run that is `once`, by the database's clock; else, and until then, 0 */
 
@@ -267,6 +274,8 @@ trilha_status trilha_relay_resume(trilha_relay_round *round, trilha_error *err) 
 void trilha_relay_ask_for_grants(trilha_relay_round *round, size_t lanes);
 
 /* batch.c */
+/* Whether the lane's message `at` may be sent together with its next one. */
+bool trilha_relay_may_follow(const trilha_sending *lane, size_t at);
 /* Brings the lanes that may share a call with the first that waits right behind it. Returns how many lanes that makes.
  */
 size_t trilha_relay_gather(trilha_relay_round *round);
@@ -296,6 +305,8 @@ void trilha_relay_send_now(trilha_sending *lane);
 /* A lane whose outcome is known waits to be settled with others that end soon. */
 void trilha_relay_finish(trilha_sending *lane);
 void trilha_relay_fail(trilha_sending *lane, trilha_status status, int64_t failures);
+/* Turns the lane's failure into one that uses no attempt. */
+void trilha_relay_defer(trilha_sending *lane);
 /* The pause that the destination asked for with the lane's result, within its limit. */
 int64_t trilha_relay_asked_pause_ms(const trilha_sending *lane);
 void trilha_relay_count_lost(trilha_relay_round *round, const trilha_sending *lane);

@@ -1,6 +1,7 @@
 /* relay/send: one message of each lane under way, many lanes at once. A lane's next message is begun only when the one
  * before it was accepted, and only under a lease that outlives it: order within the lane is strict, whatever the
- * transport does. A transport that takes several as one is given batches: batch.c. */
+ * transport does. A transport that takes several as one is given batches (batch.c), and one that keeps their order
+ * itself extends its sendings (sending.c). */
 #include <stdio.h>
 
 #include "base/error.h"
@@ -81,6 +82,7 @@ static void end_with_failure(trilha_sending *lane, trilha_status status, int64_t
   lane->outcome.last = &lane->messages[lane->at];
   lane->outcome.next_sequence = lane->outcome.last->aggregate_sequence;
   trilha_relay_fail(lane, status, attempt);
+  if (lane->deferred) trilha_relay_defer(lane);
   trilha_relay_finish(lane);
 }
 
@@ -115,7 +117,10 @@ static bool begin(trilha_sending *lane, size_t others) {
   trilha_relay_round *round = lane->round;
   const trilha_transport *transport = round->transport;
   lane->envelope = trilha_relay_envelope(lane, lane->at, lane->occurred_at);
+  lane->accepted = 0;
+  lane->deferred = false;
   if (transport->send_batch != NULL) trilha_relay_make_batch(lane, others);
+  if (lane->batch == NULL) lane->together = 1;
   round->sending++;
   if (TRILHA_FAULT("relay.send.before")) {
     trilha_send_result result = {.status = TRILHA_UNAVAILABLE};
@@ -261,19 +266,16 @@ void trilha_sending_done(trilha_sending *take_sending, const trilha_send_result 
   pthread_mutex_unlock(&worker->lock);
 }
 
-/* Nothing of a message is there when the lane's next one begins, or another lane's. */
-static int64_t end_scope(trilha_sending *lane) {
-  int64_t attempt = lane->envelope.attempt;
-  lane->envelope = (trilha_envelope){0};
-  return attempt;
-}
-
-void trilha_relay_accepted(trilha_sending *lane, size_t count) {
+static void advance(trilha_sending *lane, size_t count) {
   atomic_fetch_add(&lane->round->worker->relay->sent, (int64_t)count);
   lane->at += count;
   lane->round->accepted_ns = trilha_clock_monotonic_ns();
   lane->outcome.last = &lane->messages[lane->at - 1];
   lane->outcome.next_sequence = lane->outcome.last->aggregate_sequence + 1;
+}
+
+void trilha_relay_accepted(trilha_sending *lane, size_t count) {
+  advance(lane, count);
   if (lane->at < lane->count)
     trilha_relay_put(&lane->round->waiting, lane);
   else
@@ -290,18 +292,20 @@ static void hold(trilha_sending *lane, int64_t attempt) {
 void trilha_relay_arrived(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
   trilha_status status = lane->result.status;
-  int64_t attempt = end_scope(lane);
+  lane->envelope = (trilha_envelope){0}; /* nothing of a message is there when another begins */
   round->sending--;
   if (TRILHA_FAULT("relay.send.after")) {
     status = TRILHA_UNAVAILABLE;
     trilha_error_clear(&lane->result.error);
     trilha_error_set(&lane->result.error, status, "FAULT", "fault point relay.send.after");
   }
-  if (lane->batch == NULL && status != TRILHA_OK) trilha_relay_note_failure(lane, status);
+  if (status != TRILHA_OK && lane->accepted > 0) advance(lane, lane->accepted);
+  const int64_t attempt = attempt_of(lane, lane->at);
+  if (lane->batch == NULL && status != TRILHA_OK && !lane->deferred) trilha_relay_note_failure(lane, status);
   if (lane->batch != NULL)
     trilha_relay_batch_arrived(lane, status);
   else if (status == TRILHA_OK)
-    trilha_relay_accepted(lane, 1);
+    trilha_relay_accepted(lane, lane->together);
   else if (lane->result.held)
     hold(lane, attempt);
   else

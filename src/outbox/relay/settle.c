@@ -60,6 +60,19 @@ void trilha_relay_fail(trilha_sending *lane, trilha_status status, int64_t failu
   o->text = (trilha_text){why->text, size};
 }
 
+/* The pause grows with the age of the failure, because every try of every such lane costs a claim and a settle. */
+void trilha_relay_defer(trilha_sending *lane) {
+  const trilha_relay_options *o = &lane->round->worker->relay->options;
+  const int64_t most = o->backoff_max_ms < TRILHA_RELAY_DEFER_MS_MAX ? o->backoff_max_ms : TRILHA_RELAY_DEFER_MS_MAX;
+  const int64_t pause = o->backoff_ms + lane->lasted_ms / 4;
+  const uint64_t half = (uint64_t)(pause < most ? pause : most) / 2;
+  uint64_t random = 0;
+  (void)!trilha_random_bytes(&random, sizeof random);
+  lane->outcome.spared = true;
+  lane->outcome.dead = lane->failure.fatal = false;
+  lane->outcome.delay_ms = (int64_t)(1 + half + random % (half + 1));
+}
+
 /* --- counting ------------------------------------------------------------------------------------------------ */
 
 static void fields_of(const trilha_relay_round *round, const trilha_lane_outcome *o, trilha_fields *fields) {

@@ -47,6 +47,12 @@ void trilha_doctor_partitions(trilha_doctor *d);
 void trilha_doctor_kafka(trilha_doctor *d);
 void trilha_doctor_set_aside(trilha_doctor *d);
 
+/* kafka_sending.c. They add to other checks: the first to a log's cursors, the second to an outbox's lanes. */
+void trilha_doctor_forwarder(trilha_doctor *d);
+trilha_status trilha_doctor_kafka_lanes(trilha_doctor *d, trilha_error *err);
+/* A lane's error text if the Kafka transport wrote it, and so it quotes nothing of a message; otherwise absent. */
+trilha_text trilha_doctor_kafka_reason(trilha_text code, trilha_text error_text);
+
 /* The log. */
 void trilha_doctor_archive(trilha_doctor *d);
 void trilha_doctor_attachments(trilha_doctor *d);

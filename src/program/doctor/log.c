@@ -82,6 +82,7 @@ void trilha_doctor_cursors(trilha_doctor *d) {
     stuck_on = held_by;
   }
   trilha_consumer_states_free(states);
+  trilha_doctor_forwarder(d);
 }
 
 static trilha_status check_given_up(trilha_doctor *d, trilha_error *error) {

@@ -172,13 +172,15 @@ static trilha_status report_dead(void *user, const trilha_outbox_lane *lane) {
   trilha_doctor_fix(d, "outbox retry --reason 'cause fixed' --yes");
   trilha_doctor_fix_option(d, "destination", lane->destination);
   trilha_doctor_fix_option(d, "code", lane->error_code);
-  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                       "lanes to %.*s that a dead letter blocks: %lld. The oldest failed with %.*s. Fix the cause and "
-                       "retry, or correct or discard the message",
-                       "faixas para %.*s bloqueadas por uma dead letter: %lld. A mais antiga falhou com %.*s. "
-                       "Corrija a causa e tente de novo, ou corrija ou descarte a mensagem",
-                       TEXT_ARGUMENTS(lane->destination), (long long)dead->counts[dead->current],
-                       TEXT_ARGUMENTS(lane->error_code));
+  const trilha_text reason = trilha_doctor_kafka_reason(lane->error_code, lane->error_text);
+  trilha_doctor_report(
+      d, TRILHA_FINDING_PROBLEM,
+      "lanes to %.*s that a dead letter blocks: %lld. The oldest failed with %.*s%s%.*s. Fix the cause and "
+      "retry, or correct or discard the message",
+      "faixas para %.*s bloqueadas por uma dead letter: %lld. A mais antiga falhou com %.*s%s%.*s. "
+      "Corrija a causa e tente de novo, ou corrija ou descarte a mensagem",
+      TEXT_ARGUMENTS(lane->destination), (long long)dead->counts[dead->current], TEXT_ARGUMENTS(lane->error_code),
+      reason.size > 0 ? ": " : "", TEXT_ARGUMENTS(reason));
   return TRILHA_OK;
 }
 
@@ -197,6 +199,7 @@ void trilha_doctor_lanes(trilha_doctor *d) {
                                                .limit = 1};
     status = trilha_outbox_lanes(d->outbox, &oldest, report_dead, &dead, &error);
   }
+  if (status == TRILHA_OK) status = trilha_doctor_kafka_lanes(d, &error);
   if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
 }
 

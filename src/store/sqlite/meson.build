@@ -47,6 +47,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227050000_archive_identity.sql',
     '../../../sql/sqlite/migrations/20261227060000_archive_summary.sql',
     '../../../sql/sqlite/migrations/20261227080000_kafka_identity.sql',
+    '../../../sql/sqlite/migrations/20261227100000_forward_holds.sql',
     '../../../sql/sqlite/migrations/20261227110000_erasure_time.sql',
     '../../../sql/sqlite/migrations/20261227130000_key_format.sql',
     '../../../sql/sqlite/migrations/20261227140000_consumer_standby.sql',

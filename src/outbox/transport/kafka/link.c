@@ -1,179 +1,238 @@
-/* transport/kafka/link: connects a producer, places records as Java's client does, and interprets delivery reports. */
-#include "transport/kafka/link.h"
-
-#include <stdio.h>
+/* transport/kafka/link: opens and replaces the producer's client, and watches its topics and deadlines. */
+#include <stdlib.h>
 
 #include "base/error.h"
 #include "base/fault.h"
+#include "transport/kafka/link_internal.h"
 
-enum { BATCH_BYTES = 1000000, RECORD_FRAME_BYTES = 100, CHECK_EVERY_MS = 5000, CHECK_WAIT_MS = 250 };
+enum { BATCH_BYTES = 1000000, REQUEST_FRAME_BYTES = 2048 };
+enum { WATCH_EVERY_MS = 50, CHECK_EVERY_MS = 5000, CHECK_AGAIN_MS = 500, CHECK_WAIT_MS = 250 };
+enum { SLOW_MS = 1000, STALL_MS = 30000, DRAIN_MS = 250 };
 
-static trilha_status too_large(const char *topic, size_t bytes, trilha_error *err) {
-  return trilha_error_set(err, TRILHA_INVALID, "KAFKA_MESSAGE_TOO_LARGE",
-                          "a record of about %zu bytes is too large for the topic %s; raise the topic's "
-                          "max.message.bytes (and message.max.bytes, if kafka.properties sets it)",
-                          bytes, topic);
+static bool is_needed(const trilha_kafka_link *link, size_t topic) {
+  return (link->needed >> topic & 1) != 0;
 }
 
-static void on_report(rd_kafka_t *rk, const rd_kafka_message_t *message, void *opaque) {
-  trilha_kafka_link *link = ((trilha_kafka_client *)opaque)->owner;
-  trilha_kafka_ticket *ticket = message->_private;
-  trilha_error *failure = &link->client.failure;
-  link->reported = true;
-  if (message->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
-    link->report(link->user, ticket, NULL);
+/* Walks all partitions: begin with NULL, and stop at NULL. */
+static trilha_kafka_link_partition *next_partition(trilha_kafka_link *link, trilha_kafka_link_partition *p) {
+  if (p != NULL && p->number + 1 < p->topic->count) return p + 1;
+  const trilha_kafka_link_topic *end = link->topics + link->client.settings->topic_count;
+  for (const trilha_kafka_link_topic *t = p == NULL ? link->topics : p->topic + 1; t < end; t++)
+    if (t->count > 0) return t->partitions;
+  return NULL;
+}
+
+/* --- topics ----------------------------------------------------------------------------------------------------- */
+
+static void record_partitions(trilha_kafka_link *link, size_t topic, int32_t found) {
+  trilha_kafka_link_topic *t = &link->topics[topic];
+  const int32_t declared = (int32_t)link->client.settings->topics[topic].partitions;
+  const int32_t count = declared != 0 ? declared : found;
+  t->partitions = calloc((size_t)count, sizeof *t->partitions);
+  if (t->partitions == NULL) {
+    trilha_error_no_memory(&link->client.failure);
     return;
   }
-  if (message->err == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE || message->err == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE) {
-    if (ticket->bytes >= link->batch_bytes) {
-      trilha_error refusal = {0};
-      too_large(rd_kafka_topic_name(message->rkt), ticket->bytes, &refusal);
-      link->report(link->user, ticket, &refusal);
-      return;
-    }
-    /* The broker refuses whole batches. Smaller ones will show whether this record is at fault. */
-    link->batch_ceiling = link->batch_bytes / 2;
+  t->count = count;
+  for (int32_t i = 0; i < count; i++) t->partitions[i] = (trilha_kafka_link_partition){.topic = t, .number = i};
+}
+
+static void update_topic(trilha_kafka_link *link, size_t topic, int32_t found, bool denied) {
+  trilha_kafka_link_topic *t = &link->topics[topic];
+  if (found > 0 && t->count == 0) record_partitions(link, topic, found);
+  rd_kafka_resp_err_t code = RD_KAFKA_RESP_ERR_NO_ERROR;
+  if (found == 0)
+    code = denied ? RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED : RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
+  else if (found != t->count)
+    code = RD_KAFKA_RESP_ERR_INVALID_PARTITIONS;
+  /* librdkafka numbers the records of a topic that comes back from 0, and a broker could take them for repeats. */
+  if (t->found == 0 && found > 0) link->must_renew = true;
+  t->found = found;
+  t->fault = (trilha_kafka_fault){code, t->fault.code == 0 ? trilha_clock_monotonic_ns() : t->fault.since_ns};
+}
+
+/* With no topic to send to, the whole link fails, so that its owner stops taking messages. */
+static void require_a_topic(trilha_kafka_link *link) {
+  const trilha_kafka_link_topic *first = NULL;
+  for (size_t i = 0; i < link->client.settings->topic_count; i++) {
+    if (!is_needed(link, i)) continue;
+    if (link->topics[i].fault.code == 0) return;
+    if (first == NULL) first = &link->topics[i];
   }
-  trilha_kafka_fail(message->err, "writing to a topic", failure);
-  link->report(link->user, ticket, failure);
+  if (first == NULL) return;
+  const trilha_kafka_failure failure = trilha_kafka_explain(first, -1, first->fault, 0);
+  trilha_error_copy(&link->client.failure, &failure.error);
 }
 
-static trilha_status check_partitions(trilha_kafka_link *link, size_t topic, int64_t found, trilha_error *err) {
-  const trilha_kafka_topic_settings *declared = &link->client.settings->topics[topic];
-  int64_t *recorded = &link->partitions[topic];
-  if (*recorded == 0) *recorded = declared->partitions != 0 ? declared->partitions : found;
-  if (*recorded == found) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_UNAVAILABLE, "KAFKA_PARTITIONS_CHANGED",
-                          "the topic %s has %lld partitions instead of %lld, which would move keys and break their "
-                          "order; when its consumers have caught up, set `partitions: %lld` for it and restart",
-                          declared->name, (long long)found, (long long)*recorded, (long long)found);
+static void take_metadata(trilha_kafka_link *link, size_t topic, const rd_kafka_metadata_topic_t *found) {
+  trilha_kafka_link_topic *t = &link->topics[topic];
+  const bool denied = found->err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+  if (found->partition_cnt == 0 && !denied && found->err != RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART) return;
+  update_topic(link, topic, found->partition_cnt, denied);
+  for (const rd_kafka_metadata_partition_t *p = found->partitions; p < found->partitions + found->partition_cnt; p++)
+    if (t->partitions != NULL && p->id >= 0 && p->id < t->count) t->partitions[p->id].leaderless = p->leader < 0;
 }
 
-static trilha_status inspect_topics(trilha_kafka_link *link, trilha_error *err) {
+/* No answer in time is no failure: the runs have their deadlines. */
+static void check_topics(trilha_kafka_link *link) {
+  const rd_kafka_metadata_t *metadata = NULL;
+  const rd_kafka_resp_err_t code = rd_kafka_metadata(link->client.rk, 0, NULL, &metadata, CHECK_WAIT_MS);
+  link->checked_ns = trilha_clock_monotonic_ns();
+  if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return;
+  for (int k = 0; k < metadata->topic_cnt; k++)
+    for (size_t i = 0; i < link->client.settings->topic_count; i++)
+      if (is_needed(link, i) && strcmp(metadata->topics[k].topic, link->topics[i].name) == 0)
+        take_metadata(link, i, &metadata->topics[k]);
+  rd_kafka_metadata_destroy(metadata);
+  require_a_topic(link);
+}
+
+/* --- the client ------------------------------------------------------------------------------------------------- */
+
+static size_t configured(const rd_kafka_conf_t *conf, const char *name) {
+  char value[TRILHA_KAFKA_DIGITS_SIZE] = "";
+  size_t size = sizeof value;
+  rd_kafka_conf_get(conf, name, value, &size);
+  return strtoul(value, NULL, 10);
+}
+
+static trilha_status open_client(trilha_kafka_link *link, trilha_error *err) {
   const trilha_kafka_settings *s = link->client.settings;
-  trilha_kafka_topic found[TRILHA_KAFKA_TOPICS_MAX] = {0};
-  trilha_status status = trilha_kafka_require_topics(s, link->needed, found, err);
-  link->batch_bytes = link->batch_ceiling != 0 ? link->batch_ceiling : BATCH_BYTES;
-  for (size_t i = 0; status == TRILHA_OK && i < s->topic_count; i++) {
-    if ((link->needed >> i & 1) == 0) continue;
-    const size_t room = (size_t)(found[i].max_message_bytes - found[i].max_message_bytes / 8);
-    if (room != 0 && room < link->batch_bytes) link->batch_bytes = room;
-    status = check_partitions(link, i, found[i].partitions, err);
-  }
-  return status;
-}
-
-trilha_status trilha_kafka_link_connect(trilha_kafka_link *link, trilha_error *err) {
-  const trilha_kafka_settings *s = link->client.settings;
-  trilha_status status = inspect_topics(link, err);
-  if (status != TRILHA_OK) return status;
-  char batch[TRILHA_KAFKA_DIGITS_SIZE];
-  (void)snprintf(batch, sizeof batch, "%zu", link->batch_bytes);
   /* clang-format off */
   const char *const defaults[] = {"acks", "all",
                                   "enable.idempotence", "true",
-                                  "enable.gapless.guarantee", link->gapless ? "true" : "false",
+                                  "retries", "2", /* then the broker's reason is reported */
                                   "message.timeout.ms", "0",
-                                  "linger.ms", link->gapless ? "20" : "0.5", /* the forwarder flushes */
-                                  "batch.size", batch,
+                                  "linger.ms", "0",
+                                  "batch.size", "16777216",
                                   "message.max.bytes", "16777216", /* the broker decides */
                                   NULL};
   /* clang-format on */
   rd_kafka_conf_t *conf = NULL;
-  status = trilha_kafka_configure(s, defaults, &conf, err);
+  trilha_status status = trilha_kafka_configure(s, defaults, &conf, err);
   if (status != TRILHA_OK) return status;
-  rd_kafka_conf_set_dr_msg_cb(conf, on_report);
+  const size_t request_bytes = configured(conf, "message.max.bytes");
+  link->batch_bytes = request_bytes > REQUEST_FRAME_BYTES ? request_bytes - REQUEST_FRAME_BYTES : 1;
+  if (link->batch_bytes > BATCH_BYTES) link->batch_bytes = BATCH_BYTES;
+  link->batch_records = configured(conf, "batch.num.messages");
+  rd_kafka_conf_set_dr_msg_cb(conf, trilha_kafka_on_delivery);
   link->client.owner = link;
   status = trilha_kafka_client_open(&link->client, RD_KAFKA_PRODUCER, conf, err);
   for (size_t i = 0; status == TRILHA_OK && i < s->topic_count; i++) {
-    if ((link->needed >> i & 1) == 0) continue;
-    link->topics[i] = rd_kafka_topic_new(link->client.rk, s->topics[i].name, NULL);
-    if (link->topics[i] == NULL) status = trilha_error_no_memory(err);
+    if (!is_needed(link, i)) continue;
+    link->topics[i].handle = rd_kafka_topic_new(link->client.rk, s->topics[i].name, NULL);
+    if (link->topics[i].handle == NULL) status = trilha_error_no_memory(err);
   }
-  link->check_at = trilha_deadline_in_ms(0);
-  link->reported = false;
-  if (status != TRILHA_OK) trilha_kafka_link_disconnect(link);
+  link->checked_ns = 0;
+  link->watch_at = trilha_deadline_in_ms(0);
+  link->reported = link->must_renew = false;
   return status;
 }
 
-/* By the recorded count, so that no key moves between a change of the topic and the next check. */
-static int32_t partition_of(const trilha_kafka_link *link, int topic, const char *key, size_t size) {
-  return rd_kafka_msg_partitioner_murmur2(NULL, key, size, (int32_t)link->partitions[topic], NULL, NULL);
-}
-
-int32_t trilha_kafka_link_partition(trilha_kafka_link *link, const trilha_kafka_record *record) {
-  const int topic = trilha_kafka_topic_of(link->client.settings, record->fields[TRILHA_CE_TYPE]);
-  trilha_buffer *key = &link->scratch;
-  trilha_buffer_clear(key);
-  trilha_kafka_write_key(key, record);
-  return topic < 0 || key->failed != TRILHA_OK ? 0 : partition_of(link, topic, key->data, key->size);
-}
-
-trilha_status trilha_kafka_link_send(trilha_kafka_link *link, const trilha_kafka_record *record,
-                                     trilha_kafka_ticket *ticket, trilha_error *err) {
-  const int topic = trilha_kafka_topic_of(link->client.settings, record->fields[TRILHA_CE_TYPE]);
-  if (topic < 0) return trilha_kafka_type_unmapped(TRILHA_INVALID, record->fields[TRILHA_CE_TYPE], err);
-  trilha_buffer *scratch = &link->scratch;
-  trilha_buffer_clear(scratch);
-  trilha_kafka_write_key(scratch, record);
-  const size_t key_size = scratch->size;
-  rd_kafka_headers_t *headers = trilha_kafka_write_headers(record, scratch, &ticket->bytes);
-  const size_t bytes = ticket->bytes += key_size + record->payload.size + RECORD_FRAME_BYTES;
-  if (scratch->failed != TRILHA_OK) {
-    rd_kafka_headers_destroy(headers);
-    return trilha_error_no_memory(err);
-  }
-  const int32_t partition = partition_of(link, topic, scratch->data, key_size);
-  const rd_kafka_resp_err_t code =
-      rd_kafka_producev(link->client.rk, RD_KAFKA_VTYPE_RKT, link->topics[topic], RD_KAFKA_VTYPE_PARTITION, partition,
-                        RD_KAFKA_VTYPE_MSGFLAGS, RD_KAFKA_MSG_F_COPY, RD_KAFKA_VTYPE_KEY, scratch->data, key_size,
-                        RD_KAFKA_VTYPE_VALUE, record->payload.data, record->payload.size, RD_KAFKA_VTYPE_HEADERS,
-                        headers, RD_KAFKA_VTYPE_OPAQUE, ticket, RD_KAFKA_VTYPE_END);
-  if (code == RD_KAFKA_RESP_ERR_NO_ERROR) return TRILHA_OK;
-  rd_kafka_headers_destroy(headers);
-  if (code == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE)
-    return too_large(link->client.settings->topics[topic].name, bytes, err);
-  if (code == RD_KAFKA_RESP_ERR__QUEUE_FULL)
-    return trilha_error_set(err, TRILHA_LIMIT, "KAFKA_QUEUE_FULL", "the Kafka producer's queue is full");
-  return trilha_kafka_fail(code, "writing to a topic", err);
-}
-
-/* No answer in time is no failure: the owner watches its records' deadlines. */
-static void check_topics(trilha_kafka_link *link) {
-  const trilha_kafka_settings *s = link->client.settings;
-  const rd_kafka_metadata_t *metadata = NULL;
-  link->check_at = trilha_deadline_in_ms(CHECK_EVERY_MS);
-  if (rd_kafka_metadata(link->client.rk, 0, NULL, &metadata, CHECK_WAIT_MS) != RD_KAFKA_RESP_ERR_NO_ERROR) return;
-  for (int k = 0; k < metadata->topic_cnt; k++)
-    for (size_t i = 0; i < s->topic_count; i++)
-      if (metadata->topics[k].partition_cnt > 0 && strcmp(metadata->topics[k].topic, s->topics[i].name) == 0)
-        check_partitions(link, i, metadata->topics[k].partition_cnt, &link->client.failure);
-  rd_kafka_metadata_destroy(metadata);
-}
-
-trilha_status trilha_kafka_link_poll(trilha_kafka_link *link, int wait_ms, trilha_error *err) {
-  if (trilha_deadline_passed(link->check_at)) check_topics(link);
-  rd_kafka_poll(link->client.rk, wait_ms);
-  if (link->reported && TRILHA_FAULT("kafka.producer.fatal"))
-    trilha_kafka_fail(RD_KAFKA_RESP_ERR__FATAL, "writing to a topic", &link->client.failure);
-  link->reported = false;
-  return trilha_error_copy(err, &link->client.failure);
-}
-
-void trilha_kafka_link_flush(trilha_kafka_link *link, int wait_ms) {
-  (void)rd_kafka_flush(link->client.rk, wait_ms);
-}
-
-void trilha_kafka_link_disconnect(trilha_kafka_link *link) {
+/* The records of the open batches go back to their queues. None lingers in a client, to be written much later. */
+static void close_client(trilha_kafka_link *link) {
   if (link->client.rk == NULL) return;
   do {
     rd_kafka_purge(link->client.rk, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
   } while (rd_kafka_flush(link->client.rk, 100) != RD_KAFKA_RESP_ERR_NO_ERROR);
   for (size_t i = 0; i < TRILHA_KAFKA_TOPICS_MAX; i++) {
-    if (link->topics[i] != NULL) rd_kafka_topic_destroy(link->topics[i]);
-    link->topics[i] = NULL;
+    if (link->topics[i].handle != NULL) rd_kafka_topic_destroy(link->topics[i].handle);
+    link->topics[i].handle = NULL;
   }
   trilha_kafka_client_close(&link->client);
+}
+
+trilha_status trilha_kafka_link_connect(trilha_kafka_link *link, trilha_error *err) {
+  const trilha_kafka_settings *s = link->client.settings;
+  trilha_kafka_topic found[TRILHA_KAFKA_TOPICS_MAX] = {0};
+  trilha_status status = trilha_kafka_require_topics(s, 0, found, err);
+  if (status != TRILHA_OK) return status;
+  trilha_error_clear(&link->client.failure);
+  for (size_t i = 0; i < s->topic_count; i++) {
+    if (!is_needed(link, i)) continue;
+    link->topics[i].name = s->topics[i].name;
+    link->topics[i].batch_bytes = (size_t)(found[i].max_message_bytes - found[i].max_message_bytes / 8);
+    update_topic(link, i, (int32_t)found[i].partitions,
+                 link->topics[i].fault.code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED);
+  }
+  require_a_topic(link);
+  status = trilha_error_copy(err, &link->client.failure);
+  if (status == TRILHA_OK) status = open_client(link, err);
+  if (status != TRILHA_OK) close_client(link);
+  return status;
+}
+
+void trilha_kafka_link_disconnect(trilha_kafka_link *link, const trilha_error *why) {
+  trilha_kafka_failure failure = {.scope = TRILHA_KAFKA_OF_LINK, .error = *why};
+  trilha_error_set(&failure.error, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE", "the Kafka producer was closed");
+  close_client(link);
+  for (trilha_kafka_link_partition *p = NULL; (p = next_partition(link, p)) != NULL;) {
+    trilha_kafka_partition_clear(link, p, &failure);
+    p->is_ready = p->leaderless = false;
+  }
+  link->ready = NULL;
+}
+
+void trilha_kafka_link_done(trilha_kafka_link *link) {
+  for (size_t i = 0; i < TRILHA_KAFKA_TOPICS_MAX; i++) free(link->topics[i].partitions);
   trilha_buffer_done(&link->scratch);
-  trilha_buffer_init(&link->scratch, 0);
+}
+
+/* --- watching --------------------------------------------------------------------------------------------------- */
+
+static int64_t waited_ms(const trilha_kafka_link_partition *p, int64_t now_ns) {
+  return p->unanswered == 0 ? 0 : (now_ns - p->sent_ns) / TRILHA_KAFKA_NS_A_MS;
+}
+
+/* Why the partition's open batch must be given up; 0: it may still be answered. librdkafka would retry for ever. */
+static rd_kafka_resp_err_t reason_to_abandon(trilha_kafka_link *link, trilha_kafka_link_partition *p, int64_t now_ns) {
+  const bool overdue = trilha_kafka_partition_expire(link, p, now_ns) || waited_ms(p, now_ns) > STALL_MS;
+  if (!overdue && waited_ms(p, now_ns) < SLOW_MS) return RD_KAFKA_RESP_ERR_NO_ERROR;
+  if (p->topic->found == 0) return p->topic->fault.code;
+  if (p->leaderless) return RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
+  if (!overdue) return RD_KAFKA_RESP_ERR_NO_ERROR;
+  if (link->answered_ns > p->sent_ns + (now_ns - p->sent_ns) / 2) return RD_KAFKA_RESP_ERR__TIMED_OUT;
+  trilha_error_set(&link->client.failure, TRILHA_UNAVAILABLE, "KAFKA_TIMEOUT",
+                   "Kafka did not acknowledge a message in time; it may be stored, and will be sent again");
+  return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+/* Only a whole client can be purged. The other batches get a moment to be answered, or they are sent twice. */
+static void renew_client(trilha_kafka_link *link) {
+  (void)rd_kafka_flush(link->client.rk, DRAIN_MS);
+  close_client(link);
+  trilha_error failure = link->client.failure;
+  for (trilha_kafka_link_partition *p = NULL; (p = next_partition(link, p)) != NULL;) {
+    if (p->abandoned != 0 && p->head != NULL) trilha_kafka_partition_fail(link, p, p->abandoned);
+    p->abandoned = RD_KAFKA_RESP_ERR_NO_ERROR;
+  }
+  if (failure.status == TRILHA_OK && open_client(link, &failure) == TRILHA_OK) return;
+  trilha_error_copy(&link->client.failure, &failure);
+}
+
+static void watch(trilha_kafka_link *link) {
+  const int64_t now_ns = trilha_clock_monotonic_ns();
+  bool in_doubt = false;
+  for (size_t i = 0; i < link->client.settings->topic_count; i++)
+    in_doubt |= link->topics[i].fault.code != 0 && link->topics[i].logged != 0;
+  for (trilha_kafka_link_partition *p = NULL; (p = next_partition(link, p)) != NULL;) {
+    p->abandoned = p->head == NULL ? RD_KAFKA_RESP_ERR_NO_ERROR : reason_to_abandon(link, p, now_ns);
+    link->must_renew |= p->abandoned != 0;
+    in_doubt |= p->fault.code != 0 || waited_ms(p, now_ns) > CHECK_AGAIN_MS;
+  }
+  if (link->client.failure.status != TRILHA_OK) return;
+  const int64_t check_every_ns = (in_doubt ? CHECK_AGAIN_MS : CHECK_EVERY_MS) * TRILHA_KAFKA_NS_A_MS;
+  if (!link->must_renew && (link->checked_ns == 0 || now_ns - link->checked_ns > check_every_ns)) check_topics(link);
+  link->watch_at = trilha_deadline_in_ms(WATCH_EVERY_MS);
+  if (link->must_renew) renew_client(link);
+  if (link->checked_ns == 0 && link->client.failure.status == TRILHA_OK) check_topics(link);
+}
+
+trilha_status trilha_kafka_link_poll(trilha_kafka_link *link, int wait_ms, trilha_error *err) {
+  rd_kafka_poll(link->client.rk, wait_ms);
+  if (link->reported && TRILHA_FAULT("kafka.producer.fatal"))
+    trilha_kafka_fail(RD_KAFKA_RESP_ERR__FATAL, "writing to a topic", &link->client.failure);
+  link->reported = false;
+  if (link->client.failure.status == TRILHA_OK && trilha_deadline_passed(link->watch_at)) watch(link);
+  return trilha_error_copy(err, &link->client.failure);
 }

@@ -1,54 +1,110 @@
-/* transport/kafka/link: an idempotent producer with acks=all, for the outbox and the forwarder. Room: transport/kafka.
+/* transport/kafka/link: an idempotent producer with acks=all, for the outbox and the forwarder.
  *
- * librdkafka retries without a time limit. After any failure the owner disconnects, which reports every open record,
- * and connects again: a producer that had a fatal error cannot be used, and a record that timed out must not linger.
- * One thread uses it at a time. */
+ * The link keeps a queue for each partition, and gives librdkafka one record batch of it at a time. A broker stores a
+ * batch whole or not at all, and the next one is built only after the answer. No record can therefore be stored before
+ * an earlier one of its partition, whatever is refused and whenever the process dies.
+ *
+ * A topic or partition that takes no records fails only its own runs. After a failure of the whole link the owner
+ * disconnects and connects again. One thread uses a link at a time. */
 #ifndef TRILHA_TRANSPORT_KAFKA_LINK_H
 #define TRILHA_TRANSPORT_KAFKA_LINK_H
 
+#include "base/diagnostics.h"
+#include "base/uuid.h"
 #include "transport/kafka/client.h"
 #include "transport/kafka/record.h"
 
-/* The owner's note of one record; it must stay in place until its report. */
-typedef struct trilha_kafka_ticket {
-  size_t bytes;
-} trilha_kafka_ticket;
+/* Consecutive records of one key and topic. The owner keeps it in place until its report. */
+typedef struct trilha_kafka_link_run {
+  size_t count;             /* set by the owner */
+  trilha_deadline deadline; /* set by the owner: the report comes soon after it at the latest */
+  size_t accepted;          /* its first records, which the broker has acknowledged */
+  size_t in_flight;         /* the records after those that are in the partition's open batch */
+  struct trilha_kafka_link_run *next;
+} trilha_kafka_link_run;
 
-/* Called once for each record, from poll, flush and disconnect. `error` is NULL when the broker acknowledged it.
- * INVALID: the record can never be stored. UNAVAILABLE: the link has failed, and the record may or may not be stored.
- */
-typedef void (*trilha_kafka_report)(void *user, trilha_kafka_ticket *ticket, const trilha_error *error);
+/* Memory for the texts of a record that its source has as numbers. */
+typedef struct trilha_kafka_texts {
+  char digits[4][TRILHA_KAFKA_DIGITS_SIZE], times[3][TRILHA_TIMESTAMP_SIZE], ids[3][TRILHA_UUID_TEXT_SIZE];
+} trilha_kafka_texts;
+typedef void (*trilha_kafka_describe_record)(const trilha_kafka_link_run *run, size_t index, trilha_kafka_texts *texts,
+                                             trilha_kafka_record *ret_record);
+
+typedef enum trilha_kafka_scope {
+  TRILHA_KAFKA_OF_RECORD, /* the broker refuses the run's first record that is not accepted */
+  TRILHA_KAFKA_OF_TOPIC,  /* its topic or partition takes no records now */
+  TRILHA_KAFKA_OF_LINK    /* the link was disconnected */
+} trilha_kafka_scope;
+
+/* Unless the scope is the record, the records that are not accepted may be stored all the same. */
+typedef struct trilha_kafka_failure {
+  trilha_kafka_scope scope;
+  int64_t lasted_ms; /* of a topic's failure */
+  trilha_error error;
+} trilha_kafka_failure;
+
+/* Called once for each run, from any function below. `failure` is NULL when every record is accepted. It must not call
+ * the link. */
+typedef void (*trilha_kafka_report)(void *user, trilha_kafka_link_run *run, const trilha_kafka_failure *failure);
+
+typedef struct trilha_kafka_link_partition trilha_kafka_link_partition;
+
+/* Why a topic or a partition takes no records. */
+typedef struct trilha_kafka_fault {
+  rd_kafka_resp_err_t code; /* 0: no fault */
+  int64_t since_ns;
+} trilha_kafka_fault;
+
+typedef struct trilha_kafka_link_topic {
+  const char *name;
+  rd_kafka_topic_t *handle;
+  trilha_kafka_link_partition *partitions;
+  int32_t count;               /* declared or first seen, and kept across connections; 0: not known yet */
+  int32_t found;               /* the count in the last metadata */
+  size_t batch_bytes;          /* a larger record travels alone */
+  trilha_kafka_fault fault;    /* by the metadata */
+  rd_kafka_resp_err_t logged;  /* the fault in the last kafka.topic_held */
+  trilha_deadline quiet_until; /* before that is logged for another fault */
+  bool owner_holds;            /* acknowledgements of other partitions are no recovery */
+} trilha_kafka_link_topic;
 
 typedef struct trilha_kafka_link {
   /* Set by the owner, with client.settings. */
   trilha_kafka_client client;
-  uint64_t needed; /* one bit for each topic that it sends to */
-  bool gapless;    /* several records of a key are in flight, so a refused one must stop the later ones */
+  const trilha_diagnostics *diagnostics;
+  uint64_t needed; /* one bit for each topic that it may send to */
+  bool gapless;    /* runs share keys, so a run that fails takes the later ones of its partition with it */
+  trilha_kafka_describe_record describe;
   trilha_kafka_report report;
   void *user;
 
-  rd_kafka_topic_t *topics[TRILHA_KAFKA_TOPICS_MAX];
-  int64_t partitions[TRILHA_KAFKA_TOPICS_MAX]; /* declared or first seen; kept across connections */
-  size_t batch_bytes;                          /* a larger record travels alone */
-  size_t batch_ceiling;                        /* lowered when the broker refuses a batch; 0: none */
-  bool reported;                               /* since the last poll */
-  trilha_deadline check_at;
+  trilha_kafka_link_topic topics[TRILHA_KAFKA_TOPICS_MAX];
+  trilha_kafka_link_partition *ready; /* those with queued records and no open batch */
+  size_t runs, batches;               /* not reported yet; not answered yet */
+  size_t batch_bytes, batch_records;  /* the most that librdkafka puts into one request */
+  int64_t answered_ns;                /* when a broker last answered a batch */
+  bool reported;                      /* since the last poll */
+  bool must_renew;                    /* the client is replaced at the next poll */
+  int64_t checked_ns;                 /* when the metadata was last requested; 0: do it now */
+  trilha_deadline watch_at;
   trilha_buffer scratch;
 } trilha_kafka_link;
 
-/* UNAVAILABLE (KAFKA_UNAVAILABLE, KAFKA_DENIED, KAFKA_TOPIC_MISSING, KAFKA_PARTITIONS_CHANGED): try again later. */
+/* UNAVAILABLE: the cluster cannot be used, or none of the needed topics can; try again later. */
 trilha_status trilha_kafka_link_connect(trilha_kafka_link *link, trilha_error *err) TRILHA_MUST_USE;
-/* The partition that a send would choose; 0 if it would fail. */
-int32_t trilha_kafka_link_partition(trilha_kafka_link *link, const trilha_kafka_record *record);
-/* Queues a copy of the record. After an error there is no report. INVALID: unmapped or too large; LIMIT: the queue is
- * full. */
-trilha_status trilha_kafka_link_send(trilha_kafka_link *link, const trilha_kafka_record *record,
-                                     trilha_kafka_ticket *ticket, trilha_error *err) TRILHA_MUST_USE;
-/* Delivers reports, waiting up to `wait_ms` for the first. After an error, disconnect. */
+/* Queues a run, or reports its failure at once. */
+void trilha_kafka_link_add(trilha_kafka_link *link, trilha_kafka_link_run *run);
+/* Sends a batch to each partition that has queued records and no open batch. */
+void trilha_kafka_link_send(trilha_kafka_link *link);
+/* Delivers reports, waiting up to `wait_ms` for the first answer. After an error, disconnect. */
 trilha_status trilha_kafka_link_poll(trilha_kafka_link *link, int wait_ms, trilha_error *err) TRILHA_MUST_USE;
-/* Sends what lingers, and delivers reports until none is open or `wait_ms` have passed. Poll afterwards, for errors. */
-void trilha_kafka_link_flush(trilha_kafka_link *link, int wait_ms);
-/* Does nothing when not connected. */
-void trilha_kafka_link_disconnect(trilha_kafka_link *link);
+/* Logs kafka.topic_held for a topic that its owner holds behind a refused record. */
+void trilha_kafka_link_hold(trilha_kafka_link *link, size_t topic, const trilha_error *why);
+/* Ends that hold. */
+void trilha_kafka_link_release(trilha_kafka_link *link, size_t topic);
+/* Reports every open run, with `why` unless it is accepted. */
+void trilha_kafka_link_disconnect(trilha_kafka_link *link, const trilha_error *why);
+/* Frees a link that is not connected. */
+void trilha_kafka_link_done(trilha_kafka_link *link);
 
 #endif

@@ -1,10 +1,10 @@
 /* transport/kafka/producer: the outbox's transport to Kafka.
  *
- * The relay has one message of a lane in flight, so a refusal leaves no gap. A thread of the producer's own sends,
- * delivers the reports, watches the deadlines and reconnects. The destination is held while there is no connection.
+ * A sending is a run of one lane's messages for one topic; the link keeps their order. A thread of the producer's own
+ * owns the link: it sends, delivers the reports and reconnects. The destination is held while there is no connection.
  *
- * librdkafka makes one request for each partition, and a request costs the broker far more than a record. Messages are
- * therefore gathered while others are unacknowledged, and then sent partition by partition. */
+ * librdkafka makes one request for each partition, and a request costs the broker far more than a record. Sendings are
+ * therefore gathered while the relay begins more, or while others are unacknowledged. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -13,19 +13,17 @@
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "base/wait.h"
+#include "relay/sending.h"
 #include "transport/kafka/link.h"
 
 enum { IN_FLIGHT_MOST = 16384, POLL_MS = 50, PAUSE_FIRST_MS = 100, PAUSE_MOST_MS = 5000, ASK_AGAIN_MS = 100 };
-enum { GATHER_MS = 15, GATHER_POLL_MS = 1, BUCKETS = 256 };
+enum { GATHER_MS = 15, GATHER_POLL_MS = 1 };
 
 typedef struct pending {
-  trilha_kafka_ticket ticket; /* first */
+  trilha_kafka_link_run run; /* first */
   trilha_sending *sending;
-  trilha_deadline deadline;
-  struct pending *previous, *next;
-  trilha_kafka_record record; /* borrows the envelope's texts and the following */
-  char sequence[TRILHA_KAFKA_DIGITS_SIZE], previous_sequence[TRILHA_KAFKA_DIGITS_SIZE];
-  char revision[TRILHA_KAFKA_DIGITS_SIZE];
+  trilha_envelope first; /* a transport that wraps this one may have changed it */
+  struct pending *next;
 } pending;
 
 struct trilha_kafka_producer {
@@ -38,14 +36,15 @@ struct trilha_kafka_producer {
 
   pthread_mutex_t mutex; /* guards this group */
   pthread_cond_t arrived;
-  pending *gathered; /* not sent yet, newest first */
+  pending *gathered, **gathered_end; /* not given to the link yet, oldest first */
+  bool complete;                     /* the relay has begun all that it has */
   trilha_deadline send_by;
   trilha_error outage;
 
   trilha_kafka_link link; /* this group is the thread's */
-  pending open;           /* the head of a circular list: sent and not reported */
   int64_t pause_ms;       /* before the next attempt to connect */
   bool outage_logged;
+  bool lost_writes; /* the link failed with open runs: only an acknowledgement shows that the outage is over */
 };
 
 static void hold(trilha_kafka_producer *p, const trilha_error *why) {
@@ -75,25 +74,30 @@ static void finish(trilha_kafka_producer *p, pending *take_sent, const trilha_se
 
 /* For a message that Kafka never saw. */
 static trilha_send_result refusal_for(const trilha_error *why) {
-  const bool held = why->status == TRILHA_UNAVAILABLE || why->status == TRILHA_LIMIT;
-  return (trilha_send_result){.status = why->status, .error = *why, .held = held};
+  return (trilha_send_result){.status = why->status, .error = *why, .held = why->status == TRILHA_UNAVAILABLE};
 }
 
-static void on_report(void *user, trilha_kafka_ticket *ticket, const trilha_error *error) {
+static void log_recovery(trilha_kafka_producer *p) {
+  if (p->outage_logged) trilha_emit(&p->diagnostics, TRILHA_INFO, "kafka.connected", "Kafka is reachable again", NULL);
+  p->outage_logged = false;
+}
+
+static void on_report(void *user, trilha_kafka_link_run *run, const trilha_kafka_failure *failure) {
   trilha_kafka_producer *p = user;
-  pending *sent = (pending *)ticket;
+  pending *sent = (pending *)run;
   static const trilha_send_result accepted = {.status = TRILHA_OK};
-  sent->previous->next = sent->next;
-  sent->next->previous = sent->previous;
-  if (error == NULL) {
+  if (failure == NULL) {
     p->pause_ms = 0;
+    if (atomic_load(&p->holding) == NULL) log_recovery(p);
     finish(p, sent, &accepted);
     return;
   }
-  const bool refused = error->status == TRILHA_INVALID;
-  if (!refused) hold(p, error);
   const trilha_send_result result = {
-      .status = error->status, .error = *error, .held = !refused && !trilha_deadline_passed(sent->deadline)};
+      .status = failure->error.status,
+      .error = failure->error,
+      .held = failure->scope == TRILHA_KAFKA_OF_LINK && !trilha_deadline_passed(run->deadline)};
+  trilha_sending_accept(sent->sending, run->accepted);
+  if (failure->scope == TRILHA_KAFKA_OF_TOPIC) trilha_sending_defer(sent->sending, failure->lasted_ms);
   finish(p, sent, &result);
 }
 
@@ -103,64 +107,28 @@ static trilha_status connect_link(trilha_kafka_producer *p, trilha_error *err) {
   pthread_mutex_lock(&p->mutex);
   atomic_store(&p->holding, NULL);
   pthread_mutex_unlock(&p->mutex);
-  if (p->outage_logged) trilha_emit(&p->diagnostics, TRILHA_INFO, "kafka.connected", "Kafka is reachable again", NULL);
-  p->outage_logged = false;
+  if (!p->lost_writes) log_recovery(p);
   return TRILHA_OK;
 }
 
-static void check_deadlines(trilha_kafka_producer *p) {
-  const int64_t now_ns = trilha_clock_monotonic_ns();
-  bool late = false;
-  for (const pending *sent = p->open.next; sent != &p->open && !late; sent = sent->next)
-    late = sent->deadline.monotonic_ns <= now_ns;
-  if (late)
-    trilha_error_set(&p->link.client.failure, TRILHA_UNAVAILABLE, "KAFKA_TIMEOUT",
-                     "Kafka did not acknowledge a message in time; it may be stored, and will be sent again");
-}
-
-static bool has_open(const trilha_kafka_producer *p) {
-  return p->open.next != &p->open;
-}
-
-/* With nothing unacknowledged, waits up to POLL_MS for a message and takes it at once. */
-static pending *take_gathered(trilha_kafka_producer *p) {
-  const trilha_deadline end = trilha_deadline_in_ms(POLL_MS);
-  pending *taken = NULL;
-  pthread_mutex_lock(&p->mutex);
-  while (p->gathered == NULL && !has_open(p) && trilha_cond_wait(&p->arrived, &p->mutex, end)) continue;
-  if (!has_open(p) || trilha_deadline_passed(p->send_by)) {
-    taken = p->gathered;
-    p->gathered = NULL;
-  }
-  pthread_mutex_unlock(&p->mutex);
+/* Call it with the mutex. */
+static pending *take_all(trilha_kafka_producer *p) {
+  pending *taken = p->gathered;
+  p->gathered = NULL;
+  p->gathered_end = &p->gathered;
+  p->complete = false;
   return taken;
 }
 
-static void send_one(trilha_kafka_producer *p, pending *take_sent) {
-  trilha_error error = {0};
-  if (trilha_kafka_link_send(&p->link, &take_sent->record, &take_sent->ticket, &error) != TRILHA_OK) {
-    const trilha_send_result refusal = refusal_for(&error);
-    finish(p, take_sent, &refusal);
-    return;
-  }
-  take_sent->next = &p->open;
-  take_sent->previous = p->open.previous;
-  take_sent->previous->next = p->open.previous = take_sent;
-}
-
-static void send_by_partition(trilha_kafka_producer *p, pending *take_list) {
-  pending *buckets[BUCKETS] = {NULL}, *next = NULL;
-  for (pending *one = take_list; one != NULL; one = next) {
-    pending **bucket = &buckets[trilha_kafka_link_partition(&p->link, &one->record) % BUCKETS];
-    next = one->next;
-    one->next = *bucket;
-    *bucket = one;
-  }
-  for (size_t i = 0; i < BUCKETS; i++)
-    for (pending *one = buckets[i]; one != NULL; one = next) {
-      next = one->next;
-      send_one(p, one);
-    }
+/* With nothing unacknowledged, waits up to POLL_MS for messages. */
+static pending *take_gathered(trilha_kafka_producer *p) {
+  const trilha_deadline end = trilha_deadline_in_ms(POLL_MS);
+  const bool idle = p->link.runs == 0;
+  pthread_mutex_lock(&p->mutex);
+  while (idle && !p->complete && trilha_cond_wait(&p->arrived, &p->mutex, end)) continue;
+  pending *taken = (idle && p->complete) || trilha_deadline_passed(p->send_by) ? take_all(p) : NULL;
+  pthread_mutex_unlock(&p->mutex);
+  return taken;
 }
 
 /* Answers every message, sent or not. None is added meanwhile: the destination is held, or the producer ends. */
@@ -168,26 +136,26 @@ static void disconnect(trilha_kafka_producer *p, trilha_error *why) {
   trilha_error_set(why, TRILHA_UNAVAILABLE, "KAFKA_UNAVAILABLE", "the Kafka producer was closed");
   const trilha_send_result refusal = refusal_for(why);
   pthread_mutex_lock(&p->mutex);
-  pending *unsent = p->gathered;
-  p->gathered = NULL;
+  pending *unsent = take_all(p);
   pthread_mutex_unlock(&p->mutex);
   for (pending *next = NULL; unsent != NULL; unsent = next) {
     next = unsent->next;
     finish(p, unsent, &refusal);
   }
-  trilha_kafka_link_disconnect(&p->link);
+  trilha_kafka_link_disconnect(&p->link, why);
 }
 
 /* Returns when the link has failed or the producer ends. */
 static void serve(trilha_kafka_producer *p, trilha_error *err) {
-  trilha_deadline check_at = trilha_deadline_in_ms(POLL_MS);
   while (!atomic_load(&p->ending) &&
-         trilha_kafka_link_poll(&p->link, has_open(p) ? GATHER_POLL_MS : 0, err) == TRILHA_OK) {
-    send_by_partition(p, take_gathered(p));
-    if (!trilha_deadline_passed(check_at)) continue;
-    check_at = trilha_deadline_in_ms(POLL_MS);
-    check_deadlines(p);
+         trilha_kafka_link_poll(&p->link, p->link.runs > 0 ? GATHER_POLL_MS : 0, err) == TRILHA_OK) {
+    for (pending *one = take_gathered(p), *next = NULL; one != NULL; one = next) {
+      next = one->next;
+      trilha_kafka_link_add(&p->link, &one->run);
+    }
+    trilha_kafka_link_send(&p->link);
   }
+  p->lost_writes = p->link.runs > 0;
 }
 
 static void *run(void *user) {
@@ -206,8 +174,13 @@ static void *run(void *user) {
   return NULL;
 }
 
-static void describe(pending *sent, const trilha_envelope *e) {
-  sent->record = (trilha_kafka_record){
+static void describe(const trilha_kafka_link_run *run, size_t index, trilha_kafka_texts *texts,
+                     trilha_kafka_record *ret_record) {
+  const pending *sent = (const pending *)run;
+  const trilha_envelope envelope =
+      index == 0 ? sent->first : trilha_sending_envelope(sent->sending, index, texts->times[0]);
+  const trilha_envelope *e = &envelope;
+  *ret_record = (trilha_kafka_record){
       .fields = {[TRILHA_CE_ID] = e->message_id,
                  [TRILHA_CE_SOURCE] = e->origin,
                  [TRILHA_CE_TYPE] = e->message_type,
@@ -215,9 +188,9 @@ static void describe(pending *sent, const trilha_envelope *e) {
                  [TRILHA_CE_VERSION] = e->version,
                  [TRILHA_CE_SUBJECT] = e->aggregate_key,
                  [TRILHA_CE_AGGREGATE_TYPE] = e->aggregate_type,
-                 [TRILHA_CE_SEQUENCE] = trilha_kafka_digits(e->aggregate_sequence, sent->sequence),
-                 [TRILHA_CE_PREVIOUS_SEQUENCE] = trilha_kafka_digits(e->previous_sequence, sent->previous_sequence),
-                 [TRILHA_CE_REVISION] = trilha_kafka_digits(e->revision, sent->revision),
+                 [TRILHA_CE_SEQUENCE] = trilha_kafka_digits(e->aggregate_sequence, texts->digits[0]),
+                 [TRILHA_CE_PREVIOUS_SEQUENCE] = trilha_kafka_digits(e->previous_sequence, texts->digits[1]),
+                 [TRILHA_CE_REVISION] = trilha_kafka_digits(e->revision, texts->digits[2]),
                  [TRILHA_CE_CORRELATION] = e->correlation_id,
                  [TRILHA_CE_CAUSATION] = e->causation_id,
                  [TRILHA_CE_TENANT] = e->tenant_id,
@@ -228,32 +201,49 @@ static void describe(pending *sent, const trilha_envelope *e) {
 
 /* False: the destination is held, `err` says why, and `sent` stays the caller's. */
 static bool gather(trilha_kafka_producer *p, pending *sent, trilha_error *err) {
+  const bool last = !trilha_sending_has_successor(sent->sending);
   pthread_mutex_lock(&p->mutex);
-  const bool held = atomic_load(&p->holding) != NULL, first = !held && p->gathered == NULL;
-  if (first) p->send_by = trilha_deadline_in_ms(GATHER_MS);
+  const bool held = atomic_load(&p->holding) != NULL;
   if (held) {
     trilha_error_copy(err, &p->outage);
   } else {
-    sent->next = p->gathered;
-    p->gathered = sent;
+    if (p->gathered == NULL) p->send_by = trilha_deadline_in_ms(GATHER_MS);
+    *p->gathered_end = sent;
+    p->gathered_end = &sent->next;
+    p->complete |= last;
     atomic_fetch_add(&p->in_flight, 1);
+    if (last) pthread_cond_signal(&p->arrived);
   }
-  if (first) pthread_cond_signal(&p->arrived);
   pthread_mutex_unlock(&p->mutex);
   return !held;
 }
 
+typedef struct route {
+  const trilha_kafka_settings *settings;
+  trilha_text first_type;
+} route;
+
+/* Topics are written independently, so a message for another one waits for the acknowledgement of those before it. */
+static bool shares_the_topic(void *user, trilha_text message_type) {
+  const route *r = user;
+  return trilha_kafka_topic_of(r->settings, message_type) == trilha_kafka_topic_of(r->settings, r->first_type);
+}
+
 static void begin(void *user, const trilha_envelope *envelope, trilha_sending *sending) {
+  trilha_kafka_producer *p = user;
   /* The deadline leaves time to notice it and to disconnect. */
   const unsigned margin_ms = envelope->timeout_ms / 2 < 1000 ? envelope->timeout_ms / 2 : 1000;
   trilha_error error = {0};
+  route r = {p->settings, envelope->message_type};
   pending *sent = malloc(sizeof *sent);
   if (sent == NULL) {
     trilha_error_no_memory(&error);
   } else {
-    *sent = (pending){.sending = sending, .deadline = trilha_deadline_in_ms(envelope->timeout_ms - margin_ms)};
-    describe(sent, envelope);
-    if (gather(user, sent, &error)) return;
+    *sent = (pending){.run = {.count = trilha_sending_extend(sending, begin, shares_the_topic, &r),
+                              .deadline = trilha_deadline_in_ms(envelope->timeout_ms - margin_ms)},
+                      .sending = sending,
+                      .first = *envelope};
+    if (gather(p, sent, &error)) return;
     free(sent);
   }
   const trilha_send_result refusal = refusal_for(&error);
@@ -282,7 +272,8 @@ trilha_transport trilha_kafka_transport(trilha_kafka_producer *producer, trilha_
 }
 
 static void release(trilha_kafka_producer *p) {
-  trilha_kafka_link_disconnect(&p->link);
+  if (p->link.client.rk != NULL) trilha_kafka_link_disconnect(&p->link, &(trilha_error){0});
+  trilha_kafka_link_done(&p->link);
   pthread_cond_destroy(&p->arrived);
   pthread_mutex_destroy(&p->mutex);
   trilha_kafka_settings_free(p->settings);
@@ -291,7 +282,12 @@ static void release(trilha_kafka_producer *p) {
 
 static trilha_status start(trilha_kafka_producer *p, trilha_error *err) {
   trilha_error first = {0};
-  p->link = (trilha_kafka_link){.client.settings = p->settings, .needed = UINT64_MAX, .report = on_report, .user = p};
+  p->link = (trilha_kafka_link){.client.settings = p->settings,
+                                .diagnostics = &p->diagnostics,
+                                .needed = UINT64_MAX,
+                                .describe = describe,
+                                .report = on_report,
+                                .user = p};
   if (connect_link(p, &first) == TRILHA_UNAVAILABLE)
     hold(p, &first);
   else if (first.status != TRILHA_OK)
@@ -308,7 +304,7 @@ trilha_status trilha_kafka_producer_new(trilha_text settings, const trilha_diagn
   if (p == NULL) return trilha_error_no_memory(error);
   trilha_cond_init(&p->arrived);
   pthread_mutex_init(&p->mutex, NULL);
-  p->open.next = p->open.previous = &p->open;
+  p->gathered_end = &p->gathered;
   if (diagnostics != NULL) p->diagnostics = *diagnostics;
   trilha_status status = trilha_kafka_settings_parse(settings, &p->settings, error);
   if (status == TRILHA_OK) status = start(p, error);

@@ -27,7 +27,8 @@ static bool is_told_by_verb(const trilha_cli *cli, const char *name) {
 static bool is_state_change(const char *name) {
   static const char *const names[] = {"relay.breaker_closed", "webhook.breaker_closed",     "relay.store_back",
                                       "stream.resumed",       "postgres.listener_restored", "otlp.export_restored",
-                                      "kafka.connected",      "consumer.standing_by",       "consumer.took_over"};
+                                      "kafka.connected",      "consumer.standing_by",       "consumer.took_over",
+                                      "kafka.topic_resumed"};
   for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
     if (strcmp(name, names[i]) == 0) return true;
   return false;

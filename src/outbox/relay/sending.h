@@ -1,0 +1,30 @@
+/* relay/sending: what Trilha's own transports can do with a sending, beyond trilha/transport.h. */
+#ifndef TRILHA_RELAY_SENDING_H
+#define TRILHA_RELAY_SENDING_H
+
+#include "base/clock.h"
+#include "trilha/transport.h"
+
+/* Whether a message of this type can travel with the sending's first. */
+typedef bool (*trilha_sending_joins)(void *user, trilha_text message_type);
+
+/* Extends a sending to the lane's next messages, and returns how many it has now. Call it inside `self`, the
+ * transport's begin. A transport that wraps `self` must see every message, and so keeps sendings of one.
+ *
+ * The transport must never let the destination store one of them before all earlier ones. */
+size_t trilha_sending_extend(trilha_sending *sending, trilha_begin self, trilha_sending_joins joins, void *user);
+/* Whether the relay is about to begin another sending. Call it inside begin. */
+bool trilha_sending_has_successor(const trilha_sending *sending);
+
+/* The following work from any thread, before trilha_sending_done(). */
+
+/* One of its messages. It borrows the sending's texts and `occurred_at`. */
+trilha_envelope trilha_sending_envelope(const trilha_sending *sending, size_t index,
+                                        char occurred_at[TRILHA_TIMESTAMP_SIZE]);
+/* The destination has its first `count` messages, and the failure that follows belongs to the next one. */
+void trilha_sending_accept(trilha_sending *sending, size_t count);
+/* The failure that follows belongs to a part of the destination, such as one topic, and has lasted so long. The lane
+ * keeps the error and is tried again later. It uses no attempt, and the destination's breaker does not count it. */
+void trilha_sending_defer(trilha_sending *sending, int64_t lasted_ms);
+
+#endif
