@@ -50,6 +50,7 @@ def test_sealed_fields_travel_sealed_open_only_with_a_grant_and_not_after_an_era
         assert read_as(receiver, "delivery", env) == [("completo", order) for order in ORDERS]
         stored = receiver.sql("SELECT d::text || e::text FROM core.dead_letter_queue d JOIN core.event_log e USING (event_id)")
         assert len(stored) == 2 and not is_readable_in(str(stored)), "the handler's error quoted the opened payload"
+        assert all("ERROR_TEXT_SEALED" in str(row) for row in stored), stored
 
         publisher.ok("subject", "erase", "Zeferina Quintela", "--reason", "test", "--yes", **env)
         assert read_as(receiver, "late", env) == [("apagado", kept[0]), ("completo", ORDERS[1]), ("apagado", kept[2])]

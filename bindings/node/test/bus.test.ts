@@ -422,6 +422,24 @@ if (onPostgres) {
     assert.equal(await bus.subjectId('ana'), keys[1].subject_id);
   });
 
+  test("a handler's error on an event with sealed fields is neither stored in clear nor logged", async (t) => {
+    const cpf = { 'x-redacao': { selar: { titular: '/cpf' } } };
+    const types = [{ tipo: 'holder', versao: '1.0.0', schema: { type: 'object', properties: { cpf } } }];
+    const { bus, store, logged } = await freshBus(t, { types });
+    const handler = () => {
+      throw new Error('holder 5-2-9-9-8 is unknown');
+    };
+    bus.inscrever('holder', 'D-2', handler);
+    await bus.publicar({ tipo: 'holder', origem: 'D-1', payload: { cpf: '52998' } });
+    const consumer = await bus.consume({ colonia: 'D-3', tipos: ['holder'], from: 'start', once: true, handler });
+    await consumer.done;
+    await until(async () => (await bus.obterPendentesDLQ('D-2')).length === 1);
+    await bus.reprocessarPendentesDLQ('D-2');
+    const rows = await sql(store, 'SELECT mensagem_erro, pilha_erro FROM core.dead_letter_queue');
+    assert.equal(rows.filter((row) => String(row.mensagem_erro).endsWith('[ERROR_TEXT_SEALED]')).length, 2);
+    assert.doesNotMatch(JSON.stringify([rows, logged]), /5-2-9-9-8/);
+  });
+
   test('an effect and the cursor commit or roll back together', async (t) => {
     const { bus, store } = await freshBus(t);
     await sql(store, 'CREATE TABLE effect (n int)');
