@@ -8,7 +8,7 @@
 
 /* clang-format off */
 #define TRILHA_RDKAFKA(F) \
-  F(rd_kafka_conf_get) F(rd_kafka_err2name) F(rd_kafka_pause_partitions) F(rd_kafka_resume_partitions) \
+  F(rd_kafka_conf_get) F(rd_kafka_err2name) \
   F(rd_kafka_AdminOptions_destroy) F(rd_kafka_AdminOptions_new) F(rd_kafka_AdminOptions_set_operation_timeout) \
   F(rd_kafka_conf_set_oauthbearer_token_refresh_cb) F(rd_kafka_oauthbearer_set_token) \
   F(rd_kafka_oauthbearer_set_token_failure) \
@@ -50,8 +50,6 @@ const trilha_rdkafka *trilha_rdkafka_functions(void);
 #define rd_kafka_oauthbearer_set_token_failure (trilha_rdkafka_functions()->rd_kafka_oauthbearer_set_token_failure)
 #define rd_kafka_conf_get                      (trilha_rdkafka_functions()->rd_kafka_conf_get)
 #define rd_kafka_err2name                      (trilha_rdkafka_functions()->rd_kafka_err2name)
-#define rd_kafka_pause_partitions              (trilha_rdkafka_functions()->rd_kafka_pause_partitions)
-#define rd_kafka_resume_partitions             (trilha_rdkafka_functions()->rd_kafka_resume_partitions)
 
 #define rd_kafka_AdminOptions_destroy (trilha_rdkafka_functions()->rd_kafka_AdminOptions_destroy)
 #define rd_kafka_AdminOptions_new     (trilha_rdkafka_functions()->rd_kafka_AdminOptions_new)
