@@ -268,3 +268,15 @@ def test_forwarded_events_are_repeats_by_their_ids_and_not_by_their_numbers():
         assert effects() == ("401", "401")
         s.sql("UPDATE core.kafka_handled SET handled_at = '2000-01-01'")
         assert effects() == ("401", "401") and not s.sql("SELECT 1 FROM core.kafka_handled")
+
+
+def test_from_now_means_the_consumers_start_even_if_it_joins_later():
+    topic = Topic(1)
+    with Service(topic.settings(consume={})) as s:
+        write(topic, ["before"])
+        s.ok("restore", "begin", "--reason", "test")
+        consumer = s.spawn(*consume("--once"))
+        until(lambda: "kafka.standing_by" in s.log(), s.log)
+        write(topic, ["meanwhile"])
+        s.ok("restore", "finish", "--reason", "test")
+        assert consumer.wait(TIMEOUT_S) == 0 and s.orders() == ["meanwhile"], s.log()

@@ -58,6 +58,7 @@ trilha_status trilha_kafka_attach(trilha_consumer *c, trilha_text json, trilha_e
   c->feed->settings = settings;
   c->feed->op = c->store->delivery->kafka;
   c->feed->topics = topics;
+  c->feed->created_ms = trilha_clock_wall_us() / 1000;
   c->feed->run = &c->feed->runs[0];
   c->feed->ahead = &c->feed->runs[1];
   c->feed->run_size = TRILHA_KAFKA_RUN_RECORDS;

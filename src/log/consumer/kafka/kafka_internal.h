@@ -87,6 +87,7 @@ typedef struct trilha_kafka_feed {
   trilha_kafka_settings *settings;
   const trilha_kafka_operations *op;
   uint64_t topics; /* one bit for each topic of the settings that it reads */
+  int64_t created_ms; /* what "from now" means, however long the first start takes */
   char group[TRILHA_KAFKA_GROUP_SIZE];
   char lease_name[TRILHA_COLONIA_CHARS_MAX + 1];
 

@@ -9,7 +9,8 @@ static trilha_status set_paused(trilha_kafka_feed *f, bool paused, trilha_error 
   rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)f->assigned_count);
   for (size_t i = 0; i < f->assigned_count; i++) {
     const trilha_kafka_partition *partition = &f->assigned[i].at.partition;
-    rd_kafka_topic_partition_list_add(list, partition->topic.data, (int32_t)partition->number);
+    if (f->assigned[i].state == TRILHA_KAFKA_READING)
+      rd_kafka_topic_partition_list_add(list, partition->topic.data, (int32_t)partition->number);
   }
   rd_kafka_resp_err_t code =
       paused ? rd_kafka_pause_partitions(f->client.rk, list) : rd_kafka_resume_partitions(f->client.rk, list);

@@ -7,7 +7,7 @@ static bool lower_to(int64_t *offsets, const rd_kafka_topic_partition_list_t *li
   bool any = false;
   for (int i = 0; i < list->cnt; i++) {
     const rd_kafka_topic_partition_t *found = &list->elems[i];
-    if (found->offset < 0) continue;
+    if (found->offset < 0 || found->err != RD_KAFKA_RESP_ERR_NO_ERROR) continue;
     if (found->offset < offsets[found->partition]) offsets[found->partition] = found->offset;
     any = true;
   }
@@ -26,6 +26,11 @@ static trilha_status read_offsets(trilha_kafka_feed *f, const trilha_kafka_topic
   for (int i = 0; i < list->cnt; i++)
     group[list->elems[i].partition] = type[list->elems[i].partition] = list->elems[i].offset;
   if (status != TRILHA_OK || !at_end) return status;
+  for (int i = 0; i < list->cnt; i++) list->elems[i].offset = f->created_ms;
+  const rd_kafka_resp_err_t code = rd_kafka_offsets_for_times(f->probe.rk, list, TRILHA_KAFKA_REQUEST_MS);
+  if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return trilha_kafka_fail(code, "reading partition offsets", err);
+  lower_to(group, list);
+  lower_to(type, list);
   status = trilha_kafka_read_committed(f, list, err);
   *ret_continues = status == TRILHA_OK && lower_to(group, list);
   return status;
