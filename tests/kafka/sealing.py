@@ -55,3 +55,20 @@ def test_sealed_fields_travel_sealed_open_only_with_a_grant_and_not_after_an_era
         publisher.ok("subject", "erase", "Zeferina Quintela", "--reason", "test", "--yes", **env)
         assert read_as(receiver, "late", env) == [("apagado", kept[0]), ("completo", ORDERS[1]), ("apagado", kept[2])]
         assert topic.records() == records
+
+
+def test_a_message_from_before_an_erasure_is_erased_on_arrival_whenever_it_was_sent():
+    topic = Topic(1)
+    with Service(topic.settings(consume={"colonies": ["*"]})) as s:
+        env = {"TRILHA_KEYRING": f"file:{s.path}/sealing-keys"}
+        s.ok("keyring", "add", f"{s.path}/sealing-keys")
+        s.write("type.json", json.dumps({"tipo": TYPE, "versao": "1.0.0", "schema": SCHEMA}))
+        s.ok("registry", "apply", "type.json", **env)
+        s.ok("subject", "grant", "delivery", "--type", TYPE, "--reason", "test", **env)
+        with Service(topic.settings()) as producer:
+            producer.install_outbox()
+            producer.enqueue([("k", ORDERS[0]), ("k", ORDERS[1])])
+            s.ok("subject", "erase", ORDERS[0]["cliente"], "--tenant", "acme", "--force", "--reason", "test", "--yes", **env)
+            producer.enqueue([("k", ORDERS[0])])
+            producer.ok("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka", "--once")
+        assert read_as(s, "delivery", env) == [("apagado", {"pedido": "A"}), ("completo", ORDERS[1]), ("completo", ORDERS[0])]

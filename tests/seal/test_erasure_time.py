@@ -235,6 +235,34 @@ def test_a_key_database_that_is_restored_alone_keeps_its_erasures_and_shows_its_
         assert site.opened() == [ERASED, ERASED, whole("ana", "after")] and site.keys()["events_without_key"] == 0
 
 
+def test_a_restored_key_is_kept_until_a_second_service_without_the_ledger_has_saved_its_newer_events():
+    with Scene() as scene:
+        keys, scene.app = scene.app, scene.database("first")
+        keys.run("init")
+        site = Site(scene, TRILHA_KEY_DATABASE=keys.url)
+        first, second = site.db, scene.database("second")
+        site.db = second
+        site.run("init")
+        site.run("registry", "apply", "demand.json")
+        site.grant("open")
+        site.send(person("ana", "before"))
+        scene.app = keys
+        restored = scene.backup()
+        site.db = first
+        site.forget("ana")
+        site.env["TRILHA_KEY_DATABASE"] = restored.url
+        site.db = second
+        site.send(person("ana", "after"), **site.no_ledger)
+        for service, kept in ((first, 1), (second, 0)):
+            site.db = service
+            site.run("subject", "reapply")
+            assert site.keys()["erased_keys_kept"] == kept and len(site.tombstones()) == 1
+            assert ("not destroyed yet" in site.run("doctor", status=kept).out) == bool(kept)
+            site.db = second
+            assert site.opened() == [ERASED, whole("ana", "after")]
+        assert restored.number("SELECT count(*) FROM {core}resealed_value") == 1
+
+
 def test_a_list_or_a_tenant_is_erased_at_once():
     with Scene() as scene:
         site = Site(scene)

@@ -175,7 +175,22 @@ WHERE EXISTS (SELECT FROM core.resealed_value v WHERE v.subject_id = b.k ->> 1 A
 INSERT INTO core.resealed_value (subject_id, key_id, event_id, under_key, ciphertext) VALUES ($1::text, $2::text, $3::text, $4::text, $5::text)
 ON CONFLICT DO NOTHING;
 
+-- name: resealed_log_done
+-- In the transaction of resealed_keys_drop, with its parameters. Locks the rows that it inserts. Index: resealed_value_pkey.
+INSERT INTO core.resealed_value (subject_id, key_id, event_id, under_key, ciphertext)
+SELECT b.k ->> 0, b.k ->> 1, $2::text, '', '' FROM pg_catalog.jsonb_array_elements($1::text::jsonb) b (k) ON CONFLICT DO NOTHING;
+
 -- name: resealed_keys_drop
--- Locks the rows that it deletes. Index: resealed_value_pkey.
+-- Locks the rows that it deletes. Index: resealed_value_pkey; the few states are read whole.
 DELETE FROM core.resealed_value v USING pg_catalog.jsonb_array_elements($1::text::jsonb) b (k)
-WHERE v.subject_id = b.k ->> 0 AND v.key_id = b.k ->> 1 AND v.event_id = '';
+WHERE v.subject_id = b.k ->> 0 AND v.key_id = b.k ->> 1 AND (v.event_id IN ('', $2::text) OR v.event_id LIKE 'log %')
+    AND NOT EXISTS (SELECT FROM core.subject_key_state s WHERE s.name LIKE 'log %' AND NOT EXISTS (
+        SELECT FROM core.resealed_value d WHERE d.subject_id = v.subject_id AND d.key_id = v.key_id AND d.event_id = s.name));
+
+-- name: resealed_keys_count
+-- No locks. Reads the whole table, which is small, without an index.
+SELECT pg_catalog.count(*)::text FROM core.resealed_value v WHERE v.event_id = '';
+
+-- name: key_state_add
+-- Locks the row that it inserts. Index: subject_key_state_pkey.
+INSERT INTO core.subject_key_state (name, value) VALUES ($1::text, $2::text) ON CONFLICT DO NOTHING;

@@ -6,6 +6,7 @@ CREATE TABLE core_erasure_ledger (
 
 -- A restore can bring back an erased key, and a publisher may use it before the erasure is applied again. Such values are newer than the
 -- erasure, so they are encrypted again under the subject's next key. Until that is done, a row with an empty event_id holds the old key.
+-- A row whose event_id begins with 'log ' records that one of the logs which share the key store is done.
 CREATE TABLE core_resealed_value (
     subject_id TEXT NOT NULL,
     key_id     TEXT NOT NULL, -- the erased key, which the event names

@@ -159,7 +159,23 @@ SELECT json_extract(b.value, '$[0]') FROM json_each(?1) b WHERE EXISTS (SELECT 1
 -- Needs the write transaction. Index: the table itself.
 INSERT INTO core_resealed_value (subject_id, key_id, event_id, under_key, ciphertext) VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT DO NOTHING;
 
+-- name: resealed_log_done
+-- In the transaction of resealed_keys_drop, with its parameters. Index: the table itself.
+INSERT INTO core_resealed_value (subject_id, key_id, event_id, under_key, ciphertext)
+SELECT json_extract(value, '$[0]'), json_extract(value, '$[1]'), ?2, '', '' FROM json_each(?1) WHERE true ON CONFLICT DO NOTHING;
+
 -- name: resealed_keys_drop
+-- Needs the write transaction. Index: the table itself; the few states are read whole.
+DELETE FROM core_resealed_value WHERE (event_id = '' OR event_id LIKE 'log %') AND (subject_id, key_id) IN (
+    SELECT json_extract(b.value, '$[0]'), json_extract(b.value, '$[1]') FROM json_each(?1) b
+    WHERE NOT EXISTS (SELECT 1 FROM core_subject_key_state s WHERE s.name LIKE 'log %' AND NOT EXISTS (
+        SELECT 1 FROM core_resealed_value d
+        WHERE d.subject_id = json_extract(b.value, '$[0]') AND d.key_id = json_extract(b.value, '$[1]') AND d.event_id = s.name)));
+
+-- name: resealed_keys_count
+-- Reads the whole table, which is small, without an index.
+SELECT count(*) FROM core_resealed_value WHERE event_id = '';
+
+-- name: state_add
 -- Needs the write transaction. Index: the table itself.
-DELETE FROM core_resealed_value
-WHERE (subject_id, key_id, event_id) IN (SELECT json_extract(value, '$[0]'), json_extract(value, '$[1]'), '' FROM json_each(?1));
+INSERT INTO core_subject_key_state (name, value) VALUES (?1, ?2) ON CONFLICT DO NOTHING;

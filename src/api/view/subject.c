@@ -43,4 +43,5 @@ void trilha_view_subject_keys(trilha_buffer *out, const trilha_subject_keys_stat
   trilha_view_number(out, "ledger_pending", state->ledger_pending);
   trilha_view_string(out, "ledger_state", state->ledger_state);
   trilha_view_number(out, "events_without_key", state->events_without_key);
+  trilha_view_number(out, "erased_keys_kept", state->erased_keys_kept);
 }

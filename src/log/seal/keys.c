@@ -80,6 +80,7 @@ static void apply_check(trilha_sealer *sealer, check *c) {
   trilha_key_cache_clear(&sealer->cache);
   sealer->generation++;
   memcpy(sealer->epoch, c->epoch, sizeof c->epoch);
+  atomic_store(&sealer->registered, false);
   if (c->witness_lost) {
     sealer->witness = (trilha_key_row){0};
     trilha_hmac_key_free(sealer->index);
@@ -330,6 +331,11 @@ static size_t still_wanted(trilha_subject_key **keys, size_t count, const trilha
 trilha_status trilha_keys_ensure(trilha_sealer *sealer, trilha_aead *aead, trilha_subject_key **keys, size_t count,
                                  trilha_error *err) {
   enum { TRIES = 3 }; /* an erasure can commit between the insert of a key and its read */
+  if (count != 0 && !atomic_load(&sealer->registered)) {
+    const trilha_status status = trilha_reseal_register(sealer, err);
+    if (status != TRILHA_OK) return status;
+    atomic_store(&sealer->registered, true);
+  }
   for (int tries = 0; count != 0 && tries < TRIES; tries++) {
     trilha_status status = lock_fresh(sealer, err);
     if (status != TRILHA_OK) return status;

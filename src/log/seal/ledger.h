@@ -133,10 +133,15 @@ trilha_status trilha_erasures_check_rights(const trilha_erasures *list, trilha_e
 trilha_status trilha_erasures_catch_up(trilha_sealer *sealer, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
 /* reseal.c. Copies the values from after the list's erasures out of the kept keys, which it then destroys. */
 trilha_status trilha_erasures_reseal(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+/* A publisher without the ledger cannot notice a restored key. In a separate key database it registers its log, so that
+ * such a key is kept until this log's values are copied too. */
+trilha_status trilha_reseal_register(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 /* lost_keys.c. If a separate key database was restored or moved, records where the log's first lost key is. */
 trilha_status trilha_lost_keys_locate(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 /* ledger_rebuild.c. Before an erasure: rebuilds a ledger that the databases have not applied before. */
 trilha_status trilha_ledger_adopt(trilha_sealer *sealer, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
+/* When the log's first type was registered. It identifies the log and all its backups. */
+trilha_status trilha_log_since(trilha_store *log, char out[TRILHA_TIMESTAMP_SIZE], trilha_error *err) TRILHA_MUST_USE;
 /* Gives a key store that has no key of subject ids the one in the ledger's header for this log, if there is one. */
 trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_ledger_audit(trilha_sealer *sealer, const char *action, trilha_text user, trilha_text reason,

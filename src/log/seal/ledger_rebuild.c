@@ -30,7 +30,7 @@ static trilha_status note_type(void *user, const trilha_type_row *row, trilha_er
   return TRILHA_OK;
 }
 
-static trilha_status read_log_since(trilha_store *log, char out[TRILHA_TIMESTAMP_SIZE], trilha_error *err) {
+trilha_status trilha_log_since(trilha_store *log, char out[TRILHA_TIMESTAMP_SIZE], trilha_error *err) {
   int64_t earliest_us = 0;
   const trilha_status status = log->op->types_list(log, (trilha_text){0}, trilha_deadline_in_ms(TRILHA_SEAL_STORE_MS),
                                                    note_type, &earliest_us, err);
@@ -41,7 +41,7 @@ static trilha_status read_log_since(trilha_store *log, char out[TRILHA_TIMESTAMP
 static trilha_status add_header(trilha_sealer *sealer, const trilha_key_row *index, trilha_buffer *lines,
                                 trilha_error *err) {
   char since[TRILHA_TIMESTAMP_SIZE];
-  const trilha_status status = read_log_since(sealer->parts.log, since, err);
+  const trilha_status status = trilha_log_since(sealer->parts.log, since, err);
   trilha_ledger_entry header = {.is_header = true,
                                 .erased_ms = trilha_clock_wall_us() / 1000,
                                 .kid = trilha_text_of(index->kid),
@@ -92,7 +92,7 @@ trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, trilha_error *e
   trilha_ledger_reading reading = {.visit = find_header, .user = &r};
   trilha_subject_key key = {0};
   trilha_store *store = NULL;
-  trilha_status status = read_log_since(sealer->parts.log, r.since, err);
+  trilha_status status = trilha_log_since(sealer->parts.log, r.since, err);
   if (status == TRILHA_OK) status = trilha_ledger_read(sealer, &reading, err);
   if (status != TRILHA_OK || r.erasing.wrapped[0] == '\0') return status;
   if (sealer->parts.keyring != NULL) status = trilha_key_unwrap(sealer->parts.keyring, &aead, &r.erasing, &key, err);

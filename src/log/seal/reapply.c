@@ -1,5 +1,7 @@
 /* seal/reapply: compares the ledger with the databases, and completes the erasures that a crash or a restore left
  * undone. */
+#include <stdlib.h>
+
 #include "seal/ledger.h"
 #include "store/restore.h"
 
@@ -61,6 +63,7 @@ static const char *presence(const trilha_erasures *list) {
 
 trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_state *state, trilha_error *err) {
   TRILHA_ERASURES_SCOPED list = {0};
+  TRILHA_BUFFER_SCOPED kept = {0};
   trilha_status status = trilha_erasures_open(&list, sealer, err);
   if (status == TRILHA_OK && state->in_use) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
   state->ledger = trilha_ledger_name(sealer);
@@ -73,6 +76,8 @@ trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_s
   if (status == TRILHA_OK) status = trilha_erasures_examine(&list, NULL, err);
   trilha_erasures_keep_pending(&list);
   state->ledger_pending = (int64_t)trilha_erasures_size(&list);
+  if (status == TRILHA_OK) status = trilha_seal_query_text(list.keys, (trilha_subject_call){.query = TRILHA_RESEALED_KEYS_COUNT}, &kept, err);
+  if (kept.size != 0) state->erased_keys_kept = strtoll(kept.data, NULL, 10);
   return status;
 }
 

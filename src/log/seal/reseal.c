@@ -12,6 +12,7 @@
 
 #define PREFIX "r1."
 enum { PREFIX_SIZE = sizeof PREFIX - 1, OVERHEAD = TRILHA_AEAD_NONCE_SIZE + TRILHA_AEAD_TAG_SIZE };
+enum { LOG_NAME_SIZE = TRILHA_TIMESTAMP_SIZE + 4 };
 
 /* The log does not store when a message was enqueued. The default id of a message holds that time; with another id,
  * only the producer's occurred_at is left. */
@@ -214,8 +215,29 @@ static trilha_status reseal_since(const trilha_erasures *list, int64_t since_ms,
   return status;
 }
 
+static trilha_status name_log(trilha_store *log, char out[LOG_NAME_SIZE], trilha_error *err) {
+  char since[TRILHA_TIMESTAMP_SIZE];
+  const trilha_status status = trilha_log_since(log, since, err);
+  (void)snprintf(out, LOG_NAME_SIZE, "log %s", since);
+  return status;
+}
+
+trilha_status trilha_reseal_register(trilha_sealer *sealer, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED found = {0};
+  char log[LOG_NAME_SIZE];
+  trilha_store *store = NULL;
+  if (sealer->key_database == NULL || sealer->ledger != NULL) return TRILHA_OK;
+  trilha_status status = name_log(sealer->parts.log, log, err);
+  const trilha_subject_call get = {.query = TRILHA_STATE_GET, .parameters = {trilha_text_of(log)}, .parameter_count = 1};
+  const trilha_subject_call add = {.query = TRILHA_STATE_ADD, .parameters = {trilha_text_of(log), TRILHA_TEXT("publishes without the ledger")}, .parameter_count = 2};
+  if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &store, err);
+  if (status == TRILHA_OK) status = trilha_seal_query_text(store, get, &found, err);
+  return status == TRILHA_OK && found.size == 0 ? store->op->subjects(store, &add, err) : status;
+}
+
 trilha_status trilha_erasures_reseal(const trilha_erasures *list, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED keys = {0}, none = {0};
+  TRILHA_BUFFER_SCOPED keys = {0};
+  char log[LOG_NAME_SIZE] = "";
   int64_t since_ms = INT64_MAX;
   for (size_t i = 0; i < trilha_erasures_size(list); i++) {
     const trilha_erasure_item *item = trilha_erasures_at(list, i);
@@ -227,6 +249,10 @@ trilha_status trilha_erasures_reseal(const trilha_erasures *list, trilha_error *
   if (since_ms == INT64_MAX) return TRILHA_OK;
   if (TRILHA_FAULT("seal.reapply.before_reseal"))
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point");
-  const trilha_status status = reseal_since(list, since_ms, err);
-  return status == TRILHA_OK ? trilha_key_batch_run(list->keys, TRILHA_RESEALED_KEYS_DROP, &keys, &none, err) : status;
+  trilha_buffer_add_char(&keys, ']');
+  trilha_status status = trilha_buffer_check(&keys, err);
+  if (status == TRILHA_OK) status = reseal_since(list, since_ms, err);
+  if (status == TRILHA_OK) status = name_log(list->sealer->parts.log, log, err);
+  const trilha_subject_call drop = {.query = TRILHA_RESEALED_KEYS_DROP, .parameters = {trilha_buffer_text(&keys), trilha_text_of(log)}, .parameter_count = 2};
+  return status == TRILHA_OK ? list->keys->op->subjects(list->keys, &drop, err) : status;
 }
