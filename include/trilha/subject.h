@@ -235,7 +235,7 @@ typedef struct trilha_subject_keys_state {
    * "unreachable": nor does its folder. NULL: none is configured, or nothing was sealed. */
   const char *ledger_state;
   int64_t events_without_key; /**< events that were found with a lost subject key; there may be more */
-  int64_t erased_keys_kept; /**< restored keys that await trilha_erasures_reapply() in a log of this key store */
+  int64_t erased_keys_kept;   /**< restored keys that await trilha_erasures_reapply() in a log of this key store */
 } trilha_subject_keys_state;
 
 /** Reports the state of the keys and the ledger. Reads both whole. Errors: USAGE (KEY_DATABASE_MISMATCH). */

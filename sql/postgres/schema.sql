@@ -1467,6 +1467,34 @@ BEGIN
     RETURN fresh;
 END
 $$;
+CREATE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) RETURNS SETOF bigint
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    inbox text;
+BEGIN
+    IF 0 < ANY (p_sequences) THEN
+        RETURN QUERY WITH near AS MATERIALIZED (SELECT unnest(h.event_ids) AS id
+            FROM (SELECT min(n) AS low, max(n) AS high FROM (SELECT unnest(p_sequences)) s (n) WHERE n > 0 GROUP BY n / 1024) r,
+                LATERAL (SELECT h.event_ids FROM core.kafka_handled h WHERE h.colonia = p_colonia COLLATE "C" AND h.grupo = p_grupo COLLATE "C"
+                    AND h.last_sequence BETWEEN r.low AND r.high | 1023 AND h.first_sequence <= r.high OFFSET 0) h)
+        SELECT i.n FROM unnest(p_ids) WITH ORDINALITY i (id, n) WHERE EXISTS (SELECT FROM near) AND (i.id IN (SELECT id FROM near)) IS TRUE;
+    END IF;
+    IF (SELECT max(k.handled_at) FROM core.kafka_inbox k) IS NOT NULL THEN
+        inbox := core.kafka_inbox_name(p_colonia, p_grupo);
+        RETURN QUERY SELECT i.n FROM unnest(p_ids) WITH ORDINALITY i (id, n) WHERE (SELECT true FROM core.kafka_inbox k WHERE k.event_id = i.id AND k.colonia = inbox);
+    END IF;
+    IF EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.colonia = p_colonia)
+        AND NOT EXISTS (SELECT FROM core.kafka_position p WHERE p.colonia = p_colonia AND p.grupo <> p_grupo) THEN
+        RETURN QUERY SELECT i.n FROM unnest(p_ids) WITH ORDINALITY i (id, n)
+        WHERE (SELECT true FROM core.dead_letter_queue d WHERE d.event_id = i.id AND d.colonia = p_colonia);
+    END IF;
+END
+$$;
 CREATE FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2902,6 +2930,11 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'trilha_revoke(text, text)', '', 'EXECUTE', ''),
     ('function', 'trilha_rights_differences(text)', '', 'EXECUTE', ''),
     ('function', 'trilha_rights_repair(text, text)', '', 'EXECUTE', ''),
+    ('table', 'erasure_ledger', 'writer,operator', 'SELECT', ''),
+    ('table', 'erasure_ledger', 'operator', 'INSERT', 'line_number,line'),
+    ('table', 'resealed_value', 'writer,operator', 'SELECT', ''),
+    ('table', 'resealed_value', 'operator', 'INSERT', 'subject_id,key_id,event_id,under_key,ciphertext'),
+    ('table', 'resealed_value', 'operator', 'DELETE', ''),
     ('table', 'kafka_position', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_inbox', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_set_aside', 'reader,writer,operator', 'SELECT', ''),
@@ -2916,7 +2949,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'kafka_earlier_type', '', 'SELECT', ''),
     ('table', 'kafka_colony', '', 'SELECT', ''),
     ('table', 'kafka_handled', 'reader,writer,operator', 'SELECT', ''),
-    ('function', 'kafka_inbox_name(text, text)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_inbox_name(text, text)', '', 'EXECUTE', ''),
+    ('function', 'kafka_seen(text, text, uuid[], bigint[])', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_seed_types(text, text, text, text, text[], bigint[], bigint[])', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_start(text, text, text, bigint, bigint, bigint, bigint, bigint, bigint, bigint, bigint, bigint[], text, text, text[], bigint[])', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_step(text, text, text, bigint, bigint, bigint, bigint, bigint, bigint, bigint, boolean, boolean, bigint[], uuid[], bigint[], boolean)', 'writer,colony', 'EXECUTE', ''),
@@ -3227,6 +3261,10 @@ CREATE SEQUENCE core.dead_letter_queue_id_seq
     NO MAXVALUE
     CACHE 1;
 ALTER SEQUENCE core.dead_letter_queue_id_seq OWNED BY core.dead_letter_queue.id;
+CREATE TABLE core.erasure_ledger (
+    line_number bigint NOT NULL,
+    line text NOT NULL
+);
 CREATE TABLE core.event_key (
     event_id uuid NOT NULL,
     sequence_number bigint NOT NULL
@@ -3380,6 +3418,14 @@ ALTER TABLE core.reprocess_request ALTER COLUMN id ADD GENERATED ALWAYS AS IDENT
     NO MAXVALUE
     CACHE 1
 );
+CREATE TABLE core.resealed_value (
+    subject_id text NOT NULL COLLATE pg_catalog."C",
+    key_id text NOT NULL COLLATE pg_catalog."C",
+    event_id text NOT NULL COLLATE pg_catalog."C",
+    under_key text NOT NULL,
+    ciphertext text NOT NULL
+);
+ALTER TABLE ONLY core.resealed_value ALTER COLUMN ciphertext SET STATISTICS 0;
 CREATE TABLE core.restore_step (
     id bigint NOT NULL,
     at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
@@ -3448,6 +3494,8 @@ ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_pkey PRIMARY KEY (dead_letter_id);
 ALTER TABLE ONLY core.dead_letter_queue
     ADD CONSTRAINT dead_letter_queue_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY core.erasure_ledger
+    ADD CONSTRAINT erasure_ledger_pkey PRIMARY KEY (line_number);
 ALTER TABLE ONLY core.event_key
     ADD CONSTRAINT event_key_pkey PRIMARY KEY (event_id);
 ALTER TABLE ONLY core.event_log_conversion
@@ -3486,6 +3534,8 @@ ALTER TABLE ONLY core.registry_revision
     ADD CONSTRAINT registry_revision_pkey PRIMARY KEY (only_row);
 ALTER TABLE ONLY core.reprocess_request
     ADD CONSTRAINT reprocess_request_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY core.resealed_value
+    ADD CONSTRAINT resealed_value_pkey PRIMARY KEY (subject_id, key_id, event_id);
 ALTER TABLE ONLY core.restore_step
     ADD CONSTRAINT restore_step_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY core.sealed_grant
@@ -3724,7 +3774,6 @@ REVOKE ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic te
 GRANT ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_confirm(p_receipt jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_inbox_name(p_colonia text, p_grupo text) FROM PUBLIC;
-GRANT ALL ON FUNCTION core.kafka_inbox_name(p_colonia text, p_grupo text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_operator;
 GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_writer;
@@ -3738,6 +3787,8 @@ REVOKE ALL ON FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic tex
 GRANT ALL ON FUNCTION core.kafka_seed(p_colonia text, p_grupo text, p_topic text, p_offsets bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_seed_types(p_colonia text, p_grupo text, p_topic text, p_group_mark text, p_types text[], p_group_offsets bigint[], p_type_offsets bigint[]) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_seed_types(p_colonia text, p_grupo text, p_topic text, p_group_mark text, p_types text[], p_group_offsets bigint[], p_type_offsets bigint[]) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_attempt bigint, p_reset bigint, p_replay_until bigint, p_lost bigint, p_anchors bigint[], p_cluster text, p_problem text, p_types text[], p_offsets bigint[]) FROM PUBLIC;
@@ -3911,6 +3962,10 @@ GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_writer;
 GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_operator;
 GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_reader;
 GRANT SELECT ON TABLE core.dead_letter_queue TO trilha_writer;
+GRANT SELECT ON TABLE core.erasure_ledger TO trilha_operator;
+GRANT SELECT ON TABLE core.erasure_ledger TO trilha_writer;
+GRANT INSERT(line_number) ON TABLE core.erasure_ledger TO trilha_operator;
+GRANT INSERT(line) ON TABLE core.erasure_ledger TO trilha_operator;
 GRANT SELECT ON TABLE core.event_key TO trilha_operator;
 GRANT SELECT ON TABLE core.event_key TO trilha_reader;
 GRANT SELECT ON TABLE core.event_key TO trilha_writer;
@@ -3950,6 +4005,13 @@ GRANT UPDATE(revision) ON TABLE core.registry_revision TO trilha_writer;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_operator;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_reader;
 GRANT SELECT ON TABLE core.reprocess_request TO trilha_writer;
+GRANT SELECT,DELETE ON TABLE core.resealed_value TO trilha_operator;
+GRANT SELECT ON TABLE core.resealed_value TO trilha_writer;
+GRANT INSERT(subject_id) ON TABLE core.resealed_value TO trilha_operator;
+GRANT INSERT(key_id) ON TABLE core.resealed_value TO trilha_operator;
+GRANT INSERT(event_id) ON TABLE core.resealed_value TO trilha_operator;
+GRANT INSERT(under_key) ON TABLE core.resealed_value TO trilha_operator;
+GRANT INSERT(ciphertext) ON TABLE core.resealed_value TO trilha_operator;
 GRANT SELECT,DELETE ON TABLE core.sealed_grant TO trilha_operator;
 GRANT SELECT ON TABLE core.sealed_grant TO trilha_reader;
 GRANT SELECT ON TABLE core.sealed_grant TO trilha_writer;

@@ -210,6 +210,11 @@ CREATE INDEX core_dead_letter_queue_status_colonia_idx ON core_dead_letter_queue
 
 CREATE INDEX core_dead_letter_queue_status_idx         ON core_dead_letter_queue (status);
 
+CREATE TABLE core_erasure_ledger (
+    line_number INTEGER PRIMARY KEY,
+    line        TEXT NOT NULL -- as in a ledger file
+) STRICT;
+
 CREATE TABLE core_event_log (
     sequence_number INTEGER PRIMARY KEY AUTOINCREMENT
         CONSTRAINT core_event_log_sequence_number_positive CHECK (sequence_number > 0),
@@ -480,6 +485,15 @@ CREATE TABLE core_reprocess_request (
 CREATE INDEX core_reprocess_request_request_idx ON core_reprocess_request (request);
 
 CREATE INDEX core_reprocess_request_unfinished_idx ON core_reprocess_request (colonia, grupo) WHERE status IN ('open', 'taken');
+
+CREATE TABLE core_resealed_value (
+    subject_id TEXT NOT NULL,
+    key_id     TEXT NOT NULL, -- the erased key, which the event names
+    event_id   TEXT NOT NULL,
+    under_key  TEXT NOT NULL, -- the key id of the next key; for the old key itself, its root key
+    ciphertext TEXT NOT NULL,
+    CONSTRAINT core_resealed_value_pkey PRIMARY KEY (subject_id, key_id, event_id)
+) STRICT, WITHOUT ROWID;
 
 CREATE TABLE core_restore_step (
     id            INTEGER PRIMARY KEY,

@@ -30,8 +30,8 @@ typedef enum trilha_subject_query {
   TRILHA_RESEALED_GET,  /* subject_id, key_id, event_id -> event_id, under_key, ciphertext of the value or else the key
                          */
   TRILHA_RESEALED_KEYS, /* JSON array of [label, subject_id, key_id] -> the label of each key that is kept */
-  TRILHA_KEYS_BEGIN_CURRENT, /* -> a row if the first key may have the current format */
-  TRILHA_KEYS_LOGGED,        /* -> a row if the server may log the parameters of statements */
+  TRILHA_KEYS_BEGIN_CURRENT,  /* -> a row if the first key may have the current format */
+  TRILHA_KEYS_LOGGED,         /* -> a row if the server may log the parameters of statements */
   TRILHA_RESEALED_KEYS_COUNT, /* -> the number of kept keys */
   /* The rest write, each in one durable transaction. */
   TRILHA_KEYS_ENSURE, /* batch -> the key rows of its subjects; a given key is stored if none was live */
@@ -39,13 +39,13 @@ typedef enum trilha_subject_query {
   /* JSON array of [subject_id, key_id, erased_at], new epoch, keep. Unless `keep` is NULL the keys move to the resealed
    * values; if it is, the subjects' resealed values are deleted. A row's erased_at only moves forward. */
   TRILHA_KEYS_ERASE,
-  TRILHA_STATE_PUT,          /* name, value */
-  TRILHA_ERASURES_AUDIT,     /* JSON array of [subject_id, metadata], change_type, action, user */
-  TRILHA_LEDGER_APPEND,      /* JSON array of lines */
-  TRILHA_RESEALED_PUT,       /* subject_id, key_id, event_id, under_key, ciphertext */
+  TRILHA_STATE_PUT,      /* name, value */
+  TRILHA_ERASURES_AUDIT, /* JSON array of [subject_id, metadata], change_type, action, user */
+  TRILHA_LEDGER_APPEND,  /* JSON array of lines */
+  TRILHA_RESEALED_PUT,   /* subject_id, key_id, event_id, under_key, ciphertext */
   /* JSON array of [subject_id, key_id], log. Deletes the kept keys once each log among the states has called it. */
   TRILHA_RESEALED_KEYS_DROP,
-  TRILHA_STATE_ADD, /* name, value; an existing one stays */
+  TRILHA_STATE_ADD,          /* name, value; an existing one stays */
   TRILHA_KEY_STORE_BIND,     /* id -> as TRILHA_KEY_STORE_BOUND; the first id stays */
   TRILHA_GRANT_PUT,          /* colonia, tipo, user, reason */
   TRILHA_GRANT_DELETE,       /* colonia, tipo */

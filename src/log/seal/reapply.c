@@ -76,7 +76,8 @@ trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_s
   if (status == TRILHA_OK) status = trilha_erasures_examine(&list, NULL, err);
   trilha_erasures_keep_pending(&list);
   state->ledger_pending = (int64_t)trilha_erasures_size(&list);
-  if (status == TRILHA_OK) status = trilha_seal_query_text(list.keys, (trilha_subject_call){.query = TRILHA_RESEALED_KEYS_COUNT}, &kept, err);
+  if (status == TRILHA_OK)
+    status = trilha_seal_query_text(list.keys, (trilha_subject_call){.query = TRILHA_RESEALED_KEYS_COUNT}, &kept, err);
   if (kept.size != 0) state->erased_keys_kept = strtoll(kept.data, NULL, 10);
   return status;
 }

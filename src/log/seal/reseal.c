@@ -223,16 +223,19 @@ static trilha_status name_log(trilha_store *log, char out[LOG_NAME_SIZE], trilha
 }
 
 trilha_status trilha_reseal_register(trilha_sealer *sealer, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED found = {0};
+  TRILHA_BUFFER_SCOPED entry = {0};
   char log[LOG_NAME_SIZE];
   trilha_store *store = NULL;
   if (sealer->key_database == NULL || sealer->ledger != NULL) return TRILHA_OK;
   trilha_status status = name_log(sealer->parts.log, log, err);
-  const trilha_subject_call get = {.query = TRILHA_STATE_GET, .parameters = {trilha_text_of(log)}, .parameter_count = 1};
-  const trilha_subject_call add = {.query = TRILHA_STATE_ADD, .parameters = {trilha_text_of(log), TRILHA_TEXT("publishes without the ledger")}, .parameter_count = 2};
+  const trilha_subject_call get = {
+      .query = TRILHA_STATE_GET, .parameters = {trilha_text_of(log)}, .parameter_count = 1};
+  const trilha_subject_call add = {.query = TRILHA_STATE_ADD,
+                                   .parameters = {trilha_text_of(log), TRILHA_TEXT("publishes without the ledger")},
+                                   .parameter_count = 2};
   if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &store, err);
-  if (status == TRILHA_OK) status = trilha_seal_query_text(store, get, &found, err);
-  return status == TRILHA_OK && found.size == 0 ? store->op->subjects(store, &add, err) : status;
+  if (status == TRILHA_OK) status = trilha_seal_query_text(store, get, &entry, err);
+  return status == TRILHA_OK && entry.size == 0 ? store->op->subjects(store, &add, err) : status;
 }
 
 trilha_status trilha_erasures_reseal(const trilha_erasures *list, trilha_error *err) {
@@ -253,6 +256,8 @@ trilha_status trilha_erasures_reseal(const trilha_erasures *list, trilha_error *
   trilha_status status = trilha_buffer_check(&keys, err);
   if (status == TRILHA_OK) status = reseal_since(list, since_ms, err);
   if (status == TRILHA_OK) status = name_log(list->sealer->parts.log, log, err);
-  const trilha_subject_call drop = {.query = TRILHA_RESEALED_KEYS_DROP, .parameters = {trilha_buffer_text(&keys), trilha_text_of(log)}, .parameter_count = 2};
+  const trilha_subject_call drop = {.query = TRILHA_RESEALED_KEYS_DROP,
+                                    .parameters = {trilha_buffer_text(&keys), trilha_text_of(log)},
+                                    .parameter_count = 2};
   return status == TRILHA_OK ? list->keys->op->subjects(list->keys, &drop, err) : status;
 }

@@ -15,12 +15,13 @@ static void check_ledger(trilha_doctor *d, const trilha_subject_keys_state *s) {
                          "apagamentos do livro que não estão aplicados: %lld", (long long)s->ledger_pending);
   } else if (s->erased_keys_kept != 0) {
     trilha_doctor_fix(d, "subject reapply");
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
-                         "erased keys that a restore brought back and that are not destroyed yet: %lld; reapply the ledger in "
-                         "each service of this key database. If one is gone, erase those subjects again",
-                         "chaves apagadas que uma restauração trouxe de volta e ainda não foram destruídas: %lld; reaplique o livro em "
-                         "cada serviço deste banco de chaves. Se algum não existe mais, apague esses titulares de novo",
-                         (long long)s->erased_keys_kept);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "erased keys that a restore brought back and that are not destroyed yet: %lld; reapply the ledger in "
+        "each service of this key database. If one is gone, erase those subjects again",
+        "chaves apagadas que uma restauração trouxe de volta e ainda não foram destruídas: %lld; reaplique o livro em "
+        "cada serviço deste banco de chaves. Se algum não existe mais, apague esses titulares de novo",
+        (long long)s->erased_keys_kept);
   } else if (s->ledger_entries < s->erased) {
     trilha_doctor_fix(d, REBUILD);
     trilha_doctor_report(

@@ -45,9 +45,13 @@ static void relay(trilha *handle, const char *id, int64_t sequence, int64_t enqu
 static void a_subscriber_gets_only_the_kept_fields_of_a_message_from_before_the_erasure(void **state) {
   const trilha_fixture *f = *state;
   received got = {0};
-  const trilha_subscription subscription = {.tipo = TRILHA_TEXT("demand"), .colonia = TRILHA_TEXT("live"), .handler = keep, .user = &got};
-  const trilha_subject_request request = {.size = sizeof request, .subject = TRILHA_TEXT("ana"), .tenant_id = TRILHA_TEXT("acme"),
-                                          .reason = TRILHA_TEXT("test"), .force = true};
+  const trilha_subscription subscription = {
+      .tipo = TRILHA_TEXT("demand"), .colonia = TRILHA_TEXT("live"), .handler = keep, .user = &got};
+  const trilha_subject_request request = {.size = sizeof request,
+                                          .subject = TRILHA_TEXT("ana"),
+                                          .tenant_id = TRILHA_TEXT("acme"),
+                                          .reason = TRILHA_TEXT("test"),
+                                          .force = true};
   int64_t id = 0;
   trilha_fixture_register(f->handle, "demand", "1.0.0", "{\"type\":\"object\",\"properties\":{\"who\":" SEALED "}}");
   assert_int_equal(trilha_subscribe(f->handle, &subscription, &id, NULL), TRILHA_OK);
@@ -64,7 +68,8 @@ static void a_subscriber_gets_only_the_kept_fields_of_a_message_from_before_the_
 
 int main(void) {
   const struct CMUnitTest tests[] = {
-      cmocka_unit_test_setup_teardown(a_subscriber_gets_only_the_kept_fields_of_a_message_from_before_the_erasure, trilha_fixture_setup, trilha_fixture_teardown),
+      cmocka_unit_test_setup_teardown(a_subscriber_gets_only_the_kept_fields_of_a_message_from_before_the_erasure,
+                                      trilha_fixture_setup, trilha_fixture_teardown),
   };
   cmocka_set_message_output(CM_OUTPUT_TAP);
   return cmocka_run_group_tests(tests, NULL, NULL);
