@@ -123,6 +123,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "DROP TABLE core_restore_step; DROP INDEX core_event_log_aggregate_sequence_idx;"
               "DROP TABLE core_cursor_anchor; DROP TABLE core_consumer_pause;"
               "DROP TABLE core_subject_key; DROP TABLE core_subject_key_state; DROP TABLE core_sealed_grant;"
+              "DROP TABLE core_erasure_ledger; DROP TABLE core_resealed_value;"
               "DROP TABLE core_kafka_position; DROP TABLE core_kafka_inbox; DROP TABLE core_kafka_set_aside;"
               "DROP TABLE core_kafka_type; DROP TABLE core_kafka_earlier_type; DROP TABLE core_kafka_colony;"
               "DROP TABLE core_kafka_forward_hold;"

@@ -180,11 +180,13 @@ static void describe(const trilha_kafka_link_run *run, size_t index, trilha_kafk
   const trilha_envelope envelope =
       index == 0 ? sent->first : trilha_sending_envelope(sent->sending, index, texts->times[0]);
   const trilha_envelope *e = &envelope;
+  trilha_timestamp_format(e->enqueued_at_us, texts->times[2]);
   *ret_record = (trilha_kafka_record){
       .fields = {[TRILHA_CE_ID] = e->message_id,
                  [TRILHA_CE_SOURCE] = e->origin,
                  [TRILHA_CE_TYPE] = e->message_type,
                  [TRILHA_CE_TIME] = e->occurred_at,
+                 [TRILHA_CE_RECORDED] = trilha_text_of(e->enqueued_at_us == 0 ? NULL : texts->times[2]),
                  [TRILHA_CE_VERSION] = e->version,
                  [TRILHA_CE_SUBJECT] = e->aggregate_key,
                  [TRILHA_CE_AGGREGATE_TYPE] = e->aggregate_type,
