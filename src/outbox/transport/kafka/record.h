@@ -23,7 +23,7 @@ typedef enum trilha_kafka_field {
   TRILHA_CE_TENANT,
   TRILHA_CE_COMPANY,
   TRILHA_CE_LOG_SEQUENCE, /* the publisher's sequence_number */
-  TRILHA_CE_RECORDED,     /* its criado_em */
+  TRILHA_CE_RECORDED,     /* its criado_em; of a message, when it was enqueued */
   TRILHA_CE_PAYLOAD_STATE,
   TRILHA_CE_TRACEPARENT,
   TRILHA_CE_TRACESTATE,
