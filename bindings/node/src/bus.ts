@@ -212,6 +212,8 @@ export class EventBus {
     starting?: () => Promise<void> | undefined,
   ): void {
     refuseUnknownOptions('inscrever', options, SUBSCRIBE_OPTIONS);
+    if (options.inheritContext && options.retry)
+      throw invalidArgument('inheritContext needs retry: false, because a retry outlives its publisher');
     requireText('tipo', tipo);
     requireText('colonia', colonia);
     if (typeof manipulador !== 'function') throw invalidArgument('the handler must be a function');
@@ -232,7 +234,12 @@ export class EventBus {
     }
     this.#session.register(
       'subscribe',
-      { tipo, colonia, name: handlerName(manipulador), ...retryArguments(options.retry) },
+      {
+        tipo,
+        colonia,
+        name: handlerName(manipulador),
+        ...retryArguments(options.retry, this.#session.test.retryDelayMs),
+      },
       {
         inheritsContext: options.inheritContext ?? true,
         read(parsed) {
@@ -263,19 +270,8 @@ export class EventBus {
   /** @internal Ends an application's start. A consumer that is slow to start does not hold the application back. */
   async startConsumers(all: ConsumerOptions[]): Promise<void> {
     const consumers = all.map((options) => this.#track(new RunningConsumer(this.#session, options)));
-    const started = async (consumer: RunningConsumer): Promise<void> => {
-      if (
-        await within(
-          CONSUMER_START_WAIT_MS,
-          consumer.started().then(() => true),
-        )
-      )
-        return;
-      this.#session.warnOnce(
-        'consumer.start_slow',
-        `${consumer.name} still waits for its store or its Kafka group; the application starts without it`,
-      );
-    };
+    // started() logs what it waits for.
+    const started = (consumer: RunningConsumer): Promise<void> => within(CONSUMER_START_WAIT_MS, consumer.started());
     const types = [...this.#session.subscribedTypes];
     await Promise.all([...consumers.map(started), ...types.map((tipo) => this.#warnOfUnknownType(tipo))]);
   }

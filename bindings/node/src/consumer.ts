@@ -92,7 +92,7 @@ export class RunningConsumer extends RunningWorker {
       session,
       'consume',
       `the consumer of ${options.colonia}`,
-      { ...rest, ...retryArguments(retry), batches, name: handlerName(handler) },
+      { ...rest, ...retryArguments(retry, session.test.retryDelayMs), batches, name: handlerName(handler) },
       (parsed) => {
         const events = (parsed as unknown[]).map(reviveEvent);
         const last = events[events.length - 1];

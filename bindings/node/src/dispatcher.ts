@@ -177,16 +177,8 @@ export class Dispatcher {
     this.#advance(queue);
   }
 
-  has(id: number): boolean {
-    return this.#tasks.get(id) !== undefined;
-  }
-
-  /** The ids of the deliveries whose events were caused by at least `depth` handlers in a row. */
-  unfinished(depth: number): number[] {
-    return this.#tasks
-      .values()
-      .filter(({ delivery }) => delivery.depth >= depth)
-      .map(({ id }) => id);
+  unfinished(): Delivery[] {
+    return this.#tasks.values().map(({ delivery }) => delivery);
   }
 
   abandon(id: number, reason: TrilhaError): void {

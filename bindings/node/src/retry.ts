@@ -33,9 +33,11 @@ export function retryOf(retry: boolean | RetryOptions | undefined): (RetryOption
   return { ...retry, attempts: retry.attempts ?? DEFAULT_ATTEMPTS };
 }
 
-/** @internal The option as native/bus.c reads it. */
-export function retryArguments(retry: boolean | RetryOptions | undefined): object {
-  const { attempts, delayMs, maxDelayMs } = retryOf(retry) ?? {};
+/** @internal The option as native/bus.c reads it. A test's `fixedDelayMs` replaces the backoff. */
+export function retryArguments(retry: boolean | RetryOptions | undefined, fixedDelayMs: number | undefined): object {
+  const policy = retryOf(retry);
+  if (policy === undefined) return {};
+  const { attempts, delayMs, maxDelayMs } = policy;
   const limit = attempts === Infinity ? { retryForever: true } : { retryAttempts: attempts };
-  return { ...limit, retryDelayMs: delayMs, retryMaxDelayMs: maxDelayMs };
+  return { ...limit, retryDelayMs: fixedDelayMs ?? delayMs, retryMaxDelayMs: fixedDelayMs ?? maxDelayMs };
 }

@@ -78,8 +78,6 @@ interface Publishing {
   id: number;
   resolve(outcome: EventoConsultado | Promise<never>): void;
   eventId: string;
-  /** How many handlers in a row caused it. */
-  depth: number;
   /** The publisher's asynchronous context, if the type has subscribers. */
   context: AsyncResource | undefined;
   /** As it was at the call. The publisher gets this object back, and each handler a copy. */
@@ -130,6 +128,8 @@ export class Session implements Acknowledger {
   readonly #receivers = new Map<number, Receiver>();
   readonly #logger: (diagnostic: Diagnostic) => void;
   readonly #logLevel: number;
+  /** During a round of finishCurrentWork(): the ids of the events published since it began, and their nesting depths. */
+  #publishedLater: Map<string, number> | undefined;
   #lastToken = 0;
   #workers = 0;
   #keepAliveTimer: NodeJS.Timeout | undefined;
@@ -230,14 +230,24 @@ export class Session implements Acknowledger {
    * of which a busy application never runs out. `waitFor` polls a condition.
    */
   async finishCurrentWork(waitFor: (condition: () => boolean) => Promise<boolean>): Promise<void> {
-    for (let depth = 0; ; depth++) {
-      const tokens = this.#publishing.values().map(({ id }) => id);
-      if (!(await waitFor(() => !tokens.some((token) => this.#publishing.get(token))))) return;
-      const ids = this.#dispatcher.unfinished(depth);
-      // A handler may have finished since the last poll, and left only its publish.
-      if (ids.length === 0 && !this.#publishing.values().some((publishing) => publishing.depth > depth)) return;
-      if (!(await waitFor(() => !ids.some((id) => this.#dispatcher.has(id))))) return;
+    try {
+      for (let depth = 0; ; depth++) {
+        const later = (this.#publishedLater = new Map<string, number>());
+        const tokens = this.#publishing.values().map(({ id }) => id);
+        if (!(await waitFor(() => !tokens.some((token) => this.#publishing.get(token))))) return;
+        if (!(await waitFor(() => this.#deliveredAllBut(later)))) return;
+        if (![...later.values()].some((nesting) => nesting > depth)) return;
+      }
+    } finally {
+      this.#publishedLater = undefined;
     }
+  }
+
+  /** C withholds what follows a delivery that may be retried, so an empty dispatcher alone proves nothing. */
+  #deliveredAllBut(events: ReadonlyMap<string, unknown>): boolean {
+    if (!this.#open) return true;
+    const { items, retrying } = this.counts();
+    return items + retrying === 0 && this.#dispatcher.unfinished().every(({ event_id }) => events.has(event_id ?? ''));
   }
 
   #opened(): Handle {
@@ -301,7 +311,8 @@ export class Session implements Acknowledger {
       );
       const depth = ((deliveries.getStore() as RunningDelivery | undefined)?.depth ?? -1) + 1;
       const context = this.subscribedTypes.has(dto.tipo) ? new AsyncResource('TrilhaPublish') : undefined;
-      this.#publishing.add({ id, resolve, eventId, depth, context, payload, event: undefined });
+      this.#publishedLater?.set(eventId.toLowerCase(), depth);
+      this.#publishing.add({ id, resolve, eventId, context, payload, event: undefined });
     });
   }
 

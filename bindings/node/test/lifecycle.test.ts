@@ -230,7 +230,7 @@ test('a consumer with a backlog stops before a pool closes in onModuleDestroy', 
     }
     async onModuleDestroy() {
       open = false;
-      for (let i = 0; i < 10; i++) await other.getLastSequence();
+      for (let i = 0; i < 10; i++) await other.health();
     }
   }
   const { app } = await start(t, { providers: [Pool] }, { store });
@@ -238,6 +238,109 @@ test('a consumer with a backlog stops before a pool closes in onModuleDestroy', 
   await app.close();
   assert.deepEqual([late, await other.listDeadLetters()], [0, []]);
   assert.equal((await other.listConsumers('billing'))[0].last_sequence, BigInt(handled));
+});
+
+test('a decorated method is retried by default, alone, and a permanent failure is not', async (t) => {
+  const calls: string[] = [];
+  @Injectable()
+  class Billing {
+    @Consume('a', 'durable')
+    @Subscribe('a', 'live')
+    charge({ payload }: Counted, { colonia }: Delivery) {
+      calls.push(`${colonia} charge ${payload.n}`);
+    }
+    @Consume('a', 'durable')
+    @Subscribe('a', 'live')
+    mail({ payload }: Counted, { colonia, attempt }: Delivery) {
+      calls.push(`${colonia} mail ${payload.n}`);
+      if (payload.n === 1 || attempt < 10) throw Object.assign(new Error('down'), { permanent: payload.n === 1 });
+    }
+  }
+  const { bus } = await start(t, { providers: [Billing] });
+  const [, last] = await Promise.all(range(2).map((n) => publish(bus, 'a', n)));
+  await settled(bus);
+  for (const colonia of ['durable', 'live']) {
+    const expected = ['charge 0', ...Array(10).fill('mail 0'), 'charge 1', 'mail 1'].map(
+      (call) => `${colonia} ${call}`,
+    );
+    assert.deepEqual(
+      calls.filter((call) => call.startsWith(colonia)),
+      expected,
+    );
+    assert.deepEqual(
+      (await bus.getPendingDeadLetters(colonia)).map(({ event_id }) => event_id),
+      [last.event_id],
+    );
+  }
+});
+
+test("a retrying subscriber's backlog, and what it causes, is delivered before a pool closes", async (t) => {
+  const steps: unknown[] = [];
+  @Injectable()
+  class Mail {
+    constructor(private readonly bus: EventBusService) {}
+    @Subscribe(['a', 'b'], 'live', { retry: { delayMs: 600_000 } })
+    async send({ tipo, payload }: Counted, { attempt }: Delivery) {
+      await this.bus.getLastSequence();
+      if (steps.length === 0 && attempt === 1) throw new Error('down');
+      if (tipo === 'a') void publish(this.bus, 'b', payload.n + 20);
+      steps.push(payload.n);
+    }
+    onModuleDestroy = () => steps.push('pool closed');
+  }
+  const { options } = await freshOptions({ shutdownTimeoutMs: PATIENCE_MS });
+  @Module({ imports: [EventBusModule.forRoot(options)], providers: [Mail] })
+  class AppModule {}
+  const app = await NestFactory.createApplicationContext(AppModule, QUIET);
+  t.after(() => app.close());
+  const bus = app.get(EventBusService);
+  await Promise.all(range(20).map((n) => publish(bus, 'a', n)));
+  await until(async () => (await bus.health(PATIENCE_MS)).retrying === 1);
+  await app.close();
+  assert.deepEqual(steps, [...range(40), 'pool closed']);
+});
+
+test("a consumer's handler that outlasts the drain and then fails leaves its event to the next process", async (t) => {
+  const closed = gate();
+  let calls = 0;
+  const pool = { provide: 'pool', useValue: { onModuleDestroy: closed.open } };
+  const { app, bus, store } = await start(t, { providers: [pool] }, { shutdownTimeoutMs: 600 });
+  const handler = () => (calls++, closed.opened.then(() => assert.fail('the pool is closed')));
+  await bus.consume({ colonia: 'billing', tipos: ['a'], handler });
+  await publish(bus, 'a', 1);
+  await until(() => calls === 1);
+  await app.close();
+  const { bus: next } = await freshBus(t, { store });
+  assert.deepEqual([await next.listDeadLetters(), (await next.listConsumers())[0].last_sequence], [[], 0n]);
+});
+
+test('a rolling deploy that adds a method, and its rollback, lose nothing and make no dead letter', async (t) => {
+  const seen: number[] = [];
+  @Injectable()
+  class Placed {
+    @Consume('a', 'billing')
+    handle({ payload }: Counted) {
+      seen.push(payload.n);
+    }
+  }
+  @Injectable()
+  class Billed {
+    @Consume('b', 'billing')
+    handle({ payload }: Counted) {
+      seen.push(payload.n);
+    }
+  }
+  let running = await start(t, { providers: [Placed] });
+  let n = 0;
+  for (const providers of [[Placed, Billed], [Placed], [Placed, Billed]]) {
+    const next = await start(t, { providers }, { store: running.store });
+    for (const tipo of ['a', 'b']) await publish(next.bus, tipo, n++);
+    await running.app.close();
+    running = next;
+    for (const tipo of ['a', 'b']) await publish(next.bus, tipo, n++);
+  }
+  await until(() => seen.length >= n);
+  assert.deepEqual([seen.sort((a, b) => a - b), await running.bus.listDeadLetters()], [range(n), []]);
 });
 
 test('a start that fails leaves dead letters for the subscribers that were waiting for it', async (t) => {
@@ -275,6 +378,7 @@ test('declarations that cannot work stop the start', async (t) => {
     [[on('a', { from: 'start' }), on('b', { from: 'now' })], /'from' different values/],
     [[on('a', { guarantee: 'atomic' }), on('a', {})], /several methods for 'a'/],
     [[on('a', { group: 'x' }), on('a', {})], /two groups/],
+    [[Subscribe('a', 'c', { inheritContext: true }) as MethodDecorator], /needs retry: false/],
     [[on('a', { lease: 1 })], /no option 'lease'/],
     [[Subscribe('a', 'c', { retries: 1 } as never) as MethodDecorator], /no option 'retries'/],
   ];

@@ -40,7 +40,8 @@ function sharedConsumer(members: DeclaredHandler<'consumer'>[]): ConsumerOptions
   const { group, ...rest } = options;
   const grupo = group as string | undefined;
   return {
-    /*RETRY*/ ...rest,
+    retry: true,
+    ...rest,
     colonia: colony,
     grupo,
     tipos: [...handlers.keys()],
@@ -111,7 +112,7 @@ export class DeclaredHandlers {
       const { types, colony, options } = declaration;
       const own = subscribed.get(handler) ?? new Set();
       subscribed.set(handler, own);
-      const settings = { ...options, /*RETRY2*/ inheritContext: options.inheritContext ?? false };
+      const settings = { ...options, retry: options.retry ?? true, inheritContext: options.inheritContext ?? false };
       for (const type of types) {
         const key = JSON.stringify([colony, type]);
         if (!own.has(key)) this.#bus.addSubscriber(type, colony, handler, settings, () => this.#starting);

@@ -70,18 +70,21 @@ export class EventBusService
   }
 
   #withDefaults<T extends string>(options: ConsumerOptions<T>): ConsumerOptions<T> {
-    const { colonia, tipos, from } = options ?? {};
+    const { colonia, tipos, from, retry } = options ?? {};
     // consume() refuses what is wrong here.
     if (typeof colonia !== 'string' || typeof tipos?.[0] !== 'string' || this.session.closing) return options;
     return {
       ...options,
+      // One attempt differs from no retries only in a shutdown, which then leaves a failing event to the next process.
+      retry: retry === undefined || retry === false ? { attempts: 1 } : retry,
       from: from ?? (this.session.isFedFromKafka(colonia, tipos[0]) ? undefined : this.#firstSequence),
     };
   }
 
   override async waitForDeliveries(timeoutMs?: number): Promise<void> {
     if (this.declared.waiting) {
-      const message = "waitForDeliveries() was called before the application had started, and decorated handlers run only after that: call the testing module's init() first";
+      const message =
+        "waitForDeliveries() was called before the application had started, and decorated handlers run only after that: call the testing module's init() first";
       this.session.warnOnce('handler.not_started', message);
     }
     await super.waitForDeliveries(timeoutMs);
