@@ -1396,11 +1396,18 @@ components:
               colonia: {type: string}
               grupo: {type: [string, 'null']}
               tipo: {type: string}
-              state: {enum: [catching-up, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, subscription, pausing, paused, held, retrying]}
+              state: {enum: [catching-up, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, records-lost, unread, blocked, unknown, subscription, pausing, paused, held, retrying]}
               holder: {type: [string, 'null']}
               last_sequence: {$ref: '#/components/schemas/Sequence'}
               lag_events: {type: [integer, 'null'], minimum: 0}
               lag_seconds: {type: [integer, 'null'], minimum: 0}
+              problem: {type: [string, 'null'], description: 'why a Kafka partition is not read. Only partitions have this member and the next six'}
+              lost_records: {type: integer, minimum: 0, description: deleted before they were read}
+              expiring_records: {type: integer, minimum: 0, description: not handled and soon deleted by retention}
+              waiting_records: {type: integer, minimum: 0, description: 'waiting for a version or a retry, counted up to 10000'}
+              waiting_for: {type: [string, 'null'], description: the TYPE@VERSION that is not registered}
+              checked_seconds: {type: [integer, 'null'], minimum: 0, description: since the brokers were asked}
+              check_code: {type: [string, 'null'], description: why the brokers did not answer}
               resume_after: {$ref: '#/components/schemas/Sequence'}
               running_sequence: {$ref: '#/components/schemas/Sequence'}
               running_seconds: {type: integer, minimum: 0}
@@ -2079,8 +2086,14 @@ components:
       required: [tipo, after, reason]
       additionalProperties: false
       properties:
-        tipo: {type: string, minLength: 1, maxLength: 255}
-        after: {type: string, pattern: '^([0-9]{1,18}|start|end)$', description: 'the consumer resumes after this sequence'}
+        tipo: {type: string, minLength: 1, maxLength: 300, description: 'a type, or kafka:TOPIC/PARTITION'}
+        grupo: {type: string, minLength: 1, maxLength: 100, description: 'for a partition, if the colony has several groups'}
+        after:
+          type: string
+          minLength: 1
+          maxLength: 40
+          description: >-
+            The consumer resumes after this sequence, or at start or end. For a partition it is the next offset to read, start, end, or a time.
         reason: {type: string, minLength: 1, maxLength: 2000}
         dry_run: {type: boolean, default: true}
     CursorMoved:
@@ -2090,10 +2103,11 @@ components:
       properties:
         colonia: {type: string}
         tipo: {type: string}
+        grupo: {type: string, description: only for a partition}
         previous_sequence: {$ref: '#/components/schemas/Sequence'}
         last_sequence: {$ref: '#/components/schemas/Sequence'}
-        skipped: {type: integer, minimum: 0, description: 'events of the type, counted up to 100000'}
-        repeated: {type: integer, minimum: 0, description: 'events of the type, counted up to 100000'}
+        skipped: {type: integer, minimum: 0, description: 'events of the type, counted up to 100000; for a partition, all records'}
+        repeated: {type: integer, minimum: 0, description: 'events of the type, counted up to 100000; for a partition, all records'}
         dry_run: {type: boolean}
     OutboxRoute:
       type: object

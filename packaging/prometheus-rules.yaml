@@ -56,6 +56,34 @@ groups:
         annotations:
           summary: The cursor of {{ $labels.colonia }} for {{ $labels.tipo }} was lost or does not fit the log
           description: Its consumer has stopped. Run trilha consumers repair.
+      - alert: TrilhaKafkaPartitionNotRead
+        expr: trilha_kafka_partition_readable == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Colony {{ $labels.colonia }} does not read {{ $labels.tipo }}
+          description: Records were lost, or the partition was never read. trilha doctor shows the count and the fix.
+      - alert: TrilhaKafkaRecordsExpiring
+        expr: trilha_kafka_expiring_records > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Retention will soon delete records of {{ $labels.tipo }} that {{ $labels.colonia }} has not handled
+          description: Let the consumer catch up, or raise the topic's retention.
+      - alert: TrilhaKafkaRecordsWaiting
+        expr: trilha_kafka_waiting_records > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Records of {{ $labels.tipo }} wait for a version that {{ $labels.colonia }} has not registered
+          description: trilha doctor names the version.
+      - alert: TrilhaKafkaUnchecked
+        expr: trilha_kafka_partition_checked == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The lag and losses of {{ $labels.colonia }} in {{ $labels.tipo }} are unknown
+          description: The brokers do not answer, or trilha serve has no Kafka settings.
       - alert: TrilhaHandlerStuck
         expr: trilha_consumer_handler_running_seconds > 300
         for: 1m

@@ -314,6 +314,7 @@ export interface InboxConflict {
   place: string;
 }
 export interface CursorMoved {
+  grupo?: string;
   colonia: string;
   tipo: string;
   previous_sequence: string;
@@ -352,6 +353,10 @@ export interface Consumer {
     | 'cursor-lost'
     | 'cursor-ahead'
     | 'cursor-diverged'
+    | 'records-lost'
+    | 'unread'
+    | 'blocked'
+    | 'unknown'
     | 'subscription'
     | 'pausing'
     | 'paused'
@@ -360,6 +365,13 @@ export interface Consumer {
   last_sequence: string;
   lag_events: number | null;
   lag_seconds: number | null;
+  problem?: string | null;
+  lost_records?: number;
+  expiring_records?: number;
+  waiting_records?: number;
+  waiting_for?: string | null;
+  checked_seconds?: number | null;
+  check_code?: string | null;
   resume_after?: string;
   running_sequence?: string;
   running_seconds?: number;

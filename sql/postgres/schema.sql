@@ -1392,6 +1392,24 @@ BEGIN
         ELSE encode(sha256(convert_to(length(p_colonia) || ' ' || p_colonia || p_grupo, 'UTF8')), 'base64') END;
 END
 $$;
+CREATE FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    before bigint;
+BEGIN
+    INSERT INTO core.kafka_position (colonia, grupo, topic, part, next_offset) VALUES (p_colonia, p_grupo, p_topic, p_part, 0) ON CONFLICT DO NOTHING;
+    SELECT greatest(p.next_offset, 0) INTO before FROM core.kafka_position p
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part) FOR UPDATE;
+    UPDATE core.kafka_position p SET moved_from = coalesce(p.moved_from, before), next_offset = p_next, end_offset = p_end, token = p.token + 1, attempt = 0,
+        problem = NULL, lost_records = 0, behind_since = CASE WHEN p_end > p_next THEN clock_timestamp() END, updated_at = clock_timestamp()
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part);
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata || jsonb_build_object('previous_sequence', before::text));
+    RETURN before;
+END
+$$;
 CREATE FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1400,11 +1418,41 @@ CREATE FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) R
     WHERE (p.colonia, p.grupo, p.topic, p.part) IN (SELECT x.colonia, x.grupo, x.topic, x.part FROM core.kafka_position x
         WHERE x.topic = p_topic AND x.part = p_part AND x.end_offset < p_end FOR UPDATE SKIP LOCKED)
 $$;
+CREATE FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    DELETE FROM core.kafka_pending k USING jsonb_to_recordset(p_records) r (record_offset bigint, was bigint)
+    WHERE (k.colonia, k.grupo, k.topic, k.part, k.record_offset, k.record_us) = (p_colonia, p_grupo, p_topic, p_part, r.record_offset, r.was);
+    INSERT INTO core.kafka_pending (colonia, grupo, topic, part, record_offset, record_us, key_hash, tipo, versao)
+    SELECT p_colonia, p_grupo, p_topic, p_part, r.* FROM jsonb_to_recordset(p_records) r (record_offset bigint, record_us bigint, key_hash bigint, tipo text, versao text)
+    WHERE r.key_hash IS NOT NULL ON CONFLICT DO NOTHING;
+    DELETE FROM core.kafka_set_aside a USING jsonb_to_recordset(p_records) r (record_offset bigint, settled boolean)
+    WHERE r.settled AND (a.colonia, a.topic, a.part, a.record_offset) = (p_colonia, p_topic, p_part, r.record_offset);
+$$;
 CREATE FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
     UPDATE core.kafka_position p SET problem = p_problem WHERE (p.colonia, p.grupo) = (p_colonia, p_grupo) AND p.problem IS NULL
+$$;
+CREATE FUNCTION core.kafka_note_survey(p_survey jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    WITH given AS (SELECT * FROM jsonb_populate_recordset(NULL::core.kafka_partition, p_survey))
+    INSERT INTO core.kafka_partition SELECT g.topic, g.part, g.first_offset, g.end_offset, g.expiring_offset, g.code, g.reason, now() FROM given g
+    ORDER BY g.topic, g.part ON CONFLICT ON CONSTRAINT kafka_partition_pkey DO UPDATE SET first_offset = excluded.first_offset, end_offset = excluded.end_offset,
+        expiring_offset = excluded.expiring_offset, code = excluded.code, reason = excluded.reason, asked_at = excluded.asked_at;
+    DELETE FROM core.kafka_partition WHERE ctid = ANY (ARRAY(SELECT k.ctid FROM core.kafka_partition k WHERE k.asked_at <> now()
+        AND k.topic IN (SELECT x.topic FROM core.kafka_partition x WHERE x.asked_at = now() AND x.part = 0) FOR UPDATE SKIP LOCKED));
+    -- SKIP LOCKED: a handler's open transaction must not hold up the lag of other partitions.
+    UPDATE core.kafka_position p SET end_offset = due.end_offset, behind_since = coalesce(p.behind_since, clock_timestamp())
+    FROM (SELECT x.colonia, x.grupo, x.topic, x.part, k.end_offset FROM core.kafka_position x JOIN core.kafka_partition k USING (topic, part)
+        WHERE k.asked_at = now() AND x.end_offset < k.end_offset FOR UPDATE OF x SKIP LOCKED) due
+    WHERE (p.colonia, p.grupo, p.topic, p.part) = (due.colonia, due.grupo, due.topic, due.part);
+END
 $$;
 CREATE FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) RETURNS bigint
     LANGUAGE sql SECURITY DEFINER
@@ -1501,6 +1549,36 @@ CREATE FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part
     AS $$
     INSERT INTO core.kafka_set_aside (colonia, topic, part, record_offset, code, reason) VALUES (p_colonia, p_topic, p_part, p_offset, p_code, p_reason)
     ON CONFLICT (colonia, topic, part, record_offset) DO UPDATE SET code = excluded.code, reason = excluded.reason, at = excluded.at
+$$;
+CREATE FUNCTION core.kafka_settle_set_aside(p_colonia text, p_code text, p_topic text, p_part bigint, p_offset bigint, p_discard boolean, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb, OUT records bigint, OUT gone bigint) RETURNS record
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF p_discard THEN
+        WITH aside AS (DELETE FROM core.kafka_set_aside a WHERE a.colonia = coalesce(p_colonia, a.colonia) AND a.code = coalesce(p_code, a.code)
+                AND a.topic = coalesce(p_topic, a.topic) AND p_part IN (-1, a.part) AND p_offset IN (-1, a.record_offset) RETURNING 1),
+            pending AS (DELETE FROM core.kafka_pending k WHERE k.colonia = coalesce(p_colonia, k.colonia) AND k.topic = coalesce(p_topic, k.topic)
+                AND p_part IN (-1, k.part) AND p_offset IN (-1, k.record_offset) AND k.key_hash IS NOT NULL
+                AND CASE WHEN p_code IS NULL THEN p_offset >= 0 WHEN k.versao IS NULL THEN p_code = 'KAFKA_KEY_WAITING' AND p_offset >= 0
+                    ELSE p_code = 'KAFKA_VERSION_WAITING' AND (p_offset >= 0 OR NOT EXISTS (SELECT FROM core.event_type_version v
+                        WHERE v.tipo = k.tipo AND v.versao = k.versao AND v.schema IS NOT NULL)) END RETURNING 1)
+        SELECT (SELECT count(*) FROM aside) + (SELECT count(*) FROM pending), 0 INTO records, gone;
+    ELSE
+        WITH chosen AS (SELECT a.*, a.code = 'KAFKA_RECORD_GONE' OR a.record_offset < coalesce(s.first_offset, 0) AS is_gone
+                FROM core.kafka_set_aside a LEFT JOIN core.kafka_partition s ON (s.topic, s.part) = (a.topic, a.part)
+                WHERE a.colonia = coalesce(p_colonia, a.colonia) AND a.code = coalesce(p_code, a.code) AND a.topic = coalesce(p_topic, a.topic)
+                    AND p_part IN (-1, a.part) AND p_offset IN (-1, a.record_offset)),
+            due AS (SELECT c.colonia, p.grupo, c.topic, c.part, c.record_offset, -(extract(epoch FROM c.at) * 1e6)::bigint AS record_us
+                FROM chosen c JOIN core.kafka_position p USING (colonia, topic, part) WHERE NOT c.is_gone),
+            added AS (INSERT INTO core.kafka_pending (colonia, grupo, topic, part, record_offset, record_us) SELECT * FROM due ON CONFLICT DO NOTHING)
+        SELECT (SELECT count(DISTINCT (d.colonia, d.topic, d.part, d.record_offset)) FROM due d), (SELECT count(*) FROM chosen c WHERE c.is_gone)
+        INTO records, gone;
+    END IF;
+    IF records = 0 THEN RETURN; END IF;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata || jsonb_build_object('records', records));
+END
 $$;
 CREATE FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_attempt bigint, p_reset bigint, p_replay_until bigint, p_lost bigint, p_anchors bigint[], p_cluster text, p_problem text, p_types text[], p_offsets bigint[]) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -2956,6 +3034,12 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'kafka_step(text, text, text, bigint, bigint, bigint, bigint, bigint, bigint, bigint, boolean, boolean, bigint[], uuid[], bigint[], boolean)', 'writer,colony', 'EXECUTE', ''),
     ('function', 'kafka_note_problem(text, text, text)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_purge_groups(text, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('table', 'kafka_partition', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'kafka_pending', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'kafka_note_survey(jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'kafka_move(text, text, text, bigint, bigint, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'kafka_note_pending(text, text, text, bigint, jsonb)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_settle_set_aside(text, text, text, bigint, bigint, boolean, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('table', 'trilha_migration', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'event_log', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'event_log', 'writer', 'INSERT', 'event_id,tipo,versao_schema,timestamp,origem,correlacao_id,payload,criado_em'),
@@ -3366,6 +3450,28 @@ CREATE TABLE core.kafka_inbox (
     colonia character varying(100) NOT NULL COLLATE pg_catalog."C",
     handled_at timestamp with time zone DEFAULT now() NOT NULL
 );
+CREATE TABLE core.kafka_partition (
+    topic text NOT NULL,
+    part bigint NOT NULL,
+    first_offset bigint NOT NULL,
+    end_offset bigint NOT NULL,
+    expiring_offset bigint NOT NULL,
+    code text,
+    reason text,
+    asked_at timestamp with time zone NOT NULL
+);
+CREATE TABLE core.kafka_pending (
+    colonia character varying(100) NOT NULL,
+    grupo character varying(100) NOT NULL,
+    topic text NOT NULL,
+    part bigint NOT NULL,
+    record_offset bigint NOT NULL,
+    record_us bigint NOT NULL,
+    key_hash bigint,
+    tipo text,
+    versao text,
+    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+);
 CREATE TABLE core.kafka_set_aside (
     colonia character varying(100) NOT NULL,
     topic text NOT NULL,
@@ -3522,6 +3628,10 @@ ALTER TABLE ONLY core.kafka_handled
     ADD CONSTRAINT kafka_handled_pkey PRIMARY KEY (colonia, grupo, last_sequence, first_sequence, id);
 ALTER TABLE ONLY core.kafka_inbox
     ADD CONSTRAINT kafka_inbox_pkey PRIMARY KEY (event_id, colonia);
+ALTER TABLE ONLY core.kafka_partition
+    ADD CONSTRAINT kafka_partition_pkey PRIMARY KEY (topic, part);
+ALTER TABLE ONLY core.kafka_pending
+    ADD CONSTRAINT kafka_pending_pkey PRIMARY KEY (colonia, grupo, topic, part, record_offset, record_us);
 ALTER TABLE ONLY core.kafka_position
     ADD CONSTRAINT kafka_position_pkey PRIMARY KEY (colonia, grupo, topic, part);
 ALTER TABLE ONLY core.kafka_set_aside
@@ -3570,6 +3680,7 @@ CREATE INDEX event_log_tipo_sequence_idx ON core.event_log USING btree (tipo, se
 CREATE INDEX event_log_tipo_timestamp_idx ON core.event_log USING btree (tipo, "timestamp");
 CREATE INDEX kafka_handled_at_idx ON core.kafka_handled USING btree (colonia, handled_at);
 CREATE INDEX kafka_inbox_handled_idx ON core.kafka_inbox USING btree (handled_at);
+CREATE INDEX kafka_pending_key_idx ON core.kafka_pending USING btree (key_hash, colonia, grupo, topic, part, record_offset);
 CREATE INDEX kafka_set_aside_at_idx ON core.kafka_set_aside USING btree (at);
 CREATE INDEX reprocess_request_request_idx ON core.reprocess_request USING btree (request);
 CREATE INDEX reprocess_request_unfinished_idx ON core.reprocess_request USING btree (colonia, grupo) WHERE ((status)::text = ANY ((ARRAY['open'::character varying, 'taken'::character varying])::text[]));
@@ -3774,11 +3885,19 @@ REVOKE ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic te
 GRANT ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_confirm(p_receipt jsonb) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_inbox_name(p_colonia text, p_grupo text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_operator;
 GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_note_survey(p_survey jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_note_survey(p_survey jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.kafka_note_survey(p_survey jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_purge(p_colonia text, p_inbox_s bigint, p_set_aside_s bigint, p_limit bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_purge_groups(p_colonia text, p_inbox_s bigint, p_limit bigint) FROM PUBLIC;
@@ -3791,6 +3910,9 @@ REVOKE ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[
 GRANT ALL ON FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_set_record_aside(p_colonia text, p_topic text, p_part bigint, p_offset bigint, p_code text, p_reason text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_settle_set_aside(p_colonia text, p_code text, p_topic text, p_part bigint, p_offset bigint, p_discard boolean, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb, OUT records bigint, OUT gone bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_settle_set_aside(p_colonia text, p_code text, p_topic text, p_part bigint, p_offset bigint, p_discard boolean, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb, OUT records bigint, OUT gone bigint) TO trilha_operator;
+GRANT ALL ON FUNCTION core.kafka_settle_set_aside(p_colonia text, p_code text, p_topic text, p_part bigint, p_offset bigint, p_discard boolean, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb, OUT records bigint, OUT gone bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_attempt bigint, p_reset bigint, p_replay_until bigint, p_lost bigint, p_anchors bigint[], p_cluster text, p_problem text, p_types text[], p_offsets bigint[]) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_attempt bigint, p_reset bigint, p_replay_until bigint, p_lost bigint, p_anchors bigint[], p_cluster text, p_problem text, p_types text[], p_offsets bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_step(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_from bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_anchors bigint[], p_ids uuid[], p_sequences bigint[], p_strict boolean) FROM PUBLIC;
@@ -3992,6 +4114,12 @@ GRANT SELECT ON TABLE core.kafka_handled TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_inbox TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_inbox TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_inbox TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_partition TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_partition TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_partition TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_pending TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_pending TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_pending TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_writer;

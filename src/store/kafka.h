@@ -96,17 +96,6 @@ typedef struct trilha_kafka_start_at {
   trilha_text problem; /* absent: none */
 } trilha_kafka_start_at;
 
-typedef struct trilha_kafka_position {
-  trilha_kafka_partition partition;
-  int64_t next_offset, end_offset;
-  int64_t behind_since_us; /* INT64_MIN: it is not behind */
-  int64_t updated_at_us;
-  trilha_text holder;     /* absent: nobody with a live lease */
-  trilha_running running; /* the holder's handler call, which delays all its partitions */
-} trilha_kafka_position;
-typedef trilha_status (*trilha_kafka_position_visit)(void *user, const trilha_kafka_position *position,
-                                                     trilha_error *err);
-
 /* Each call waits for at most the store's lock timeout. */
 typedef struct trilha_kafka_operations {
   /* Gives the group the positions and types that it lacks. *ret_fresh: it had no position in the topic. */
@@ -138,17 +127,9 @@ typedef struct trilha_kafka_operations {
   trilha_status (*seen)(trilha_store *store, const trilha_kafka_partition *group, const trilha_kafka_ids *ids,
                         bool *ret_seen, trilha_error *err);
   trilha_status (*set_aside)(trilha_store *store, const trilha_kafka_set_aside *record, trilha_error *err);
-  trilha_status (*set_aside_list)(trilha_store *store, trilha_text colonia, int64_t limit,
-                                  trilha_kafka_set_aside_visit visit, void *user, trilha_error *err);
-  /* Raises the partition's end for every group. */
-  trilha_status (*note_end)(trilha_store *store, trilha_text topic, int64_t partition, int64_t end_offset,
-                            trilha_error *err);
   /* Deletes up to `limit` of the colony's ids, and of all set-aside records, that are older than these ages. */
   trilha_status (*purge)(trilha_store *store, trilha_text colonia, int64_t inbox_s, int64_t set_aside_s, int64_t limit,
                          int64_t *ret_deleted, trilha_error *err);
-  /* By colony, group, topic and partition; `colonia` absent: all. The visitor must not call the store. */
-  trilha_status (*positions)(trilha_store *store, trilha_text colonia, trilha_kafka_position_visit visit, void *user,
-                             trilha_error *err);
 } trilha_kafka_operations;
 
 #endif

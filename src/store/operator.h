@@ -61,6 +61,15 @@
   X(inbox_position, false, "n") /* tenant, consumer, aggregate type, key */ \
   X(inbox_history, false, "wnw") /* no parameters */ \
   X(log_history, false, "wnw") /* on the log */ \
+  /* Kafka consumers, on the log, in queries/kafka_operator.sql. `partition` stands for colony, group, topic and number. */ \
+  X(kafka_partitions, false, "tttnnnnntnntnnnnnnttnnnt") /* colony or NULL, survey as JSON or NULL */ \
+  X(kafka_note_survey, true, "") /* survey as JSON */ \
+  X(kafka_move, true, "n") /* partition, offset, end, audit: the previous offset */ \
+  X(kafka_note_pending, true, "") /* partition, records as JSON */ \
+  X(kafka_pending_keys, false, "nn") /* partition, keys as JSON: each one's lowest offset; NULLs: the partition has any */ \
+  X(kafka_pending_due, false, "tnnn") /* colony, group, member, types as JSON, limit */ \
+  X(kafka_set_aside_list, false, "ttnnttwn") /* colony, code, topic, number, offset, with waiting ones, limit */ \
+  X(kafka_settle_set_aside, true, "nn") /* colony, code, topic, number, offset, discard, audit */ \
   /* Copies of a database, in queries/copy.sql. */ \
   X(log_activity, false, "n") \
   X(log_written, false, "n") \
@@ -74,7 +83,7 @@
 #define TRILHA_STATEMENT_NUMBER(name, writes, columns) TRILHA_STATEMENT_##name,
 typedef enum trilha_statement { TRILHA_STATEMENTS(TRILHA_STATEMENT_NUMBER) } trilha_statement;
 
-enum { TRILHA_STATEMENT_COLUMNS = 13, TRILHA_STATEMENT_MS = 30000 };
+enum { TRILHA_STATEMENT_COLUMNS = 24, TRILHA_STATEMENT_MS = 30000 };
 
 typedef enum trilha_value_kind { TRILHA_VALUE_TEXT, TRILHA_VALUE_NUMBER, TRILHA_VALUE_TIME } trilha_value_kind;
 /* A parameter. An absent text is NULL of any type. A time is in microseconds, a multiple of 1/100 s. */

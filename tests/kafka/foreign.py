@@ -66,3 +66,19 @@ def test_data_of_any_content_type_and_no_data_become_a_payload():
             {"data_base64": "//79AA==", "datacontenttype": "application/avro"}, {"pedido": "A"}, {"pedido": "capitals"}, {"pedido": "no header"}], payloads
         aside = s.rows("kafka", "set-aside")
         assert sorted(row["code"] for row in aside) == ["JSON_SYNTAX", "KAFKA_RECORD_INVALID"] and "segredo" not in json.dumps(aside)
+
+
+def test_two_sources_with_one_id_are_two_events_also_as_dead_letters_and_a_repeat_is_still_dropped():
+    for postgres in (False, True):
+        topic, shared, failing = Topic(1), str(uuid.uuid4()), str(uuid.uuid4())
+        with Service(topic.settings(consume={}), postgres, ANY) as s:
+            events = [{"id": given, "source": source, "data": {"pedido": name + source}}
+                      for given, name in ((shared, "uuid"), ("1", "text"), (failing, "FAIL")) for source in ("/a", "/b")]
+            for _ in range(2):
+                structured(topic, events * 2)
+                s.ok(*ONCE)
+                assert s.orders() == [event["data"]["pedido"] for event in events]
+            assert [event["event_id"] for event in s.handled()[:2]] == [shared, shared]
+            s.write("fixed", "")
+            s.ok("dlq", "reprocess", "--colony", "stock", "--exec", *ONCE[ONCE.index("--exec") + 1:])
+            assert sorted(s.orders()[6:]) == ["FAIL/a", "FAIL/b"]

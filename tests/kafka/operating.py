@@ -93,7 +93,7 @@ def test_a_paused_colony_leaves_its_group_and_resumes_where_it_was():
         s.stop(consumer)
 
 
-def test_the_console_shows_each_partitions_lag():
+def test_the_console_shows_each_partitions_lag_and_loss_and_moves_its_position():
     if not shutil.which("node") or not (ROOT / "tools/node/node_modules/playwright-core").exists():
         tap.skip("needs node and playwright-core (tools/install-tools test)")
     topic = Topic(3)
@@ -102,12 +102,16 @@ def test_the_console_shows_each_partitions_lag():
         s.ok(*consume("--from", "start", "--once"))
         for partition in (1, 2, 2):
             topic.write({"pedido": "waits"}, partition=partition)
+        topic.write({"pedido": "lost"})
+        topic.delete_before(1)
         s.ok("kafka", "lag")
         link = read_lines(s.spawn("console"), 1)[0].decode()
-        shown = subprocess.run(["node", ROOT / "tests/kafka/console.mjs", link], capture_output=True, text=True, timeout=3 * TIMEOUT_S, check=False)
+        shown = subprocess.run(["node", ROOT / "tests/kafka/console.mjs", link, "start"], capture_output=True, text=True,
+                               timeout=3 * TIMEOUT_S, check=False)
         assert shown.returncode == 0, shown.stderr
         headings, *rows = parsed(shown.stdout)
         rows = [dict(zip((heading.strip().lower() for heading in headings), row, strict=True)) for row in rows]
         assert [[row[name].split()[0] for name in ("colony", "type", "cursor", "lag")] for row in rows] == \
-            [["stock", f"kafka:{topic.name}/{number}", cursor, lag] for number, cursor, lag in ((0, "0", "0"), (1, "1", "1"), (2, "0", "2"))], shown.stdout
-        assert "Pause" in shown.stdout and "Move cursor" not in shown.stdout
+            [["stock", f"kafka:{topic.name}/{number}", cursor, lag] for number, cursor, lag in ((0, "0", "1"), (1, "1", "1"), (2, "0", "2"))], shown.stdout
+        assert "Records lost" in shown.stdout and "1 lost" in shown.stdout
+        assert [(row["offset"], row["lost_records"]) for row in s.rows("kafka", "lag")][0] == ("1", 0)

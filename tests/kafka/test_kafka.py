@@ -20,7 +20,8 @@ GROUPS = {
     "receiving": ["receiving"],
     "positions": ["positions"],
     "feeds": ["feeds", "retrying", "sealing"],
-    "operating": ["operating"],
+    "operating": ["operating", "watching"],
+    "acting": ["moving", "pending"],
     "tokens": ["tokens", "foreign"],
 }
 

@@ -4,6 +4,7 @@
 #include "addon.h"
 #include "trilha/kafka.h"
 #include "trilha/subject.h"
+#include "view/kafka.h"
 #include "view/log.h"
 
 /* A replay is sent in parts, so that JavaScript parses one while the next is read. */
@@ -224,8 +225,7 @@ static trilha_status list_consumers(node_job *job, trilha_error *error) {
   trilha_status status = trilha_consumers_list(job->handle, node_text(&job->arguments, "colonia"), &states, error);
   if (status != TRILHA_OK) return status;
   trilha_buffer_add_char(&job->out, '[');
-  for (size_t i = 0; i < states->count; i++)
-    TRILHA_VIEW_OBJECT(&job->out, trilha_view_consumer, &states->items[i], trilha_consumer_details_at(states, i));
+  for (size_t i = 0; i < states->count; i++) TRILHA_VIEW_OBJECT(&job->out, trilha_view_consumer_at, states, i);
   trilha_buffer_add_char(&job->out, ']');
   trilha_consumer_states_free(states);
   return TRILHA_OK;

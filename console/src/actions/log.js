@@ -90,11 +90,18 @@ export const logActions = {
     fields: [
       {
         name: 'after',
-        label: t('Continue after sequence', 'Continuar após a sequência'),
-        hint: t(
-          'A number, start or end. Pause the colony first if the exact position matters.',
-          'Um número, start ou end. Pause a colônia antes se a posição exata importar.',
-        ),
+        label: v.tipo.startsWith('kafka:')
+          ? t('Continue at offset or time', 'Continuar no offset ou instante')
+          : t('Continue after sequence', 'Continuar após a sequência'),
+        hint: v.tipo.startsWith('kafka:')
+          ? t(
+              'An offset, start, end, a time such as 2026-06-15T10:30:00Z, or 2h for so long ago.',
+              'Um offset, start, end, um instante como 2026-06-15T10:30:00Z, ou 2h para esse tempo atrás.',
+            )
+          : t(
+              'A number, start or end. Pause the colony first if the exact position matters.',
+              'Um número, start ou end. Pause a colônia antes se a posição exata importar.',
+            ),
       },
     ],
     confirm: t('Move', 'Mover'),
@@ -102,7 +109,12 @@ export const logActions = {
     previewsFields: true,
     async preview() {
       /** @type {CursorMoved} */
-      const moved = await post(consumer(v, 'cursor'), { tipo: v.tipo, after: v.after.trim(), ...DRY_RUN });
+      const moved = await post(consumer(v, 'cursor'), {
+        tipo: v.tipo,
+        grupo: v.grupo,
+        after: v.after.trim(),
+        ...DRY_RUN,
+      });
       v.position = moved.last_sequence; // "end" means the end that the user saw
       return {
         possible: true,
@@ -114,8 +126,12 @@ export const logActions = {
       };
     },
     run: () =>
-      post(consumer(v, 'cursor'), { tipo: v.tipo, after: v.position, reason: v.reason, dry_run: false }).then(() =>
-        t('Cursor moved.', 'Cursor movido.'),
-      ),
+      post(consumer(v, 'cursor'), {
+        tipo: v.tipo,
+        grupo: v.grupo,
+        after: v.position,
+        reason: v.reason,
+        dry_run: false,
+      }).then(() => t('Cursor moved.', 'Cursor movido.')),
   }),
 };

@@ -12,13 +12,26 @@ import { scope } from './messages.js';
 const isPartition = (tipo) => tipo.startsWith('kafka:');
 
 /** @param {Consumer} row */
-const consumerButtons = ({ colonia, tipo, state }) =>
+const consumerButtons = ({ colonia, grupo, tipo, state }) =>
   state !== 'subscription' && [
     state === 'paused' || state === 'pausing'
       ? actionButton(t('Resume', 'Retomar'), 'resumeConsumer', { colonia }, 'primary')
       : actionButton(t('Pause', 'Pausar'), 'pauseConsumer', { colonia }),
-    !isPartition(tipo) && actionButton(t('Move cursor', 'Mover cursor'), 'moveCursor', { colonia, tipo }),
+    actionButton(t('Move cursor', 'Mover cursor'), 'moveCursor', {
+      colonia,
+      tipo,
+      ...(isPartition(tipo) && grupo ? { grupo } : {}),
+    }),
   ];
+
+/** What is wrong with a Kafka partition. @param {Consumer} row */
+const partitionNotes = ({ lost_records: lost, expiring_records: expiring, waiting_records: waiting, ...row }) => [
+  row.state === 'blocked' && note(code(row.problem)),
+  Boolean(lost) && note(`${number(lost)} ${t('lost', 'perdidos')}`),
+  Boolean(expiring) && note(`${number(expiring)} ${t('will soon be deleted', 'logo serão apagados')}`),
+  Boolean(waiting) && note([`${number(waiting)} ${t('waiting', 'em espera')} `, code(row.waiting_for)]),
+  row.check_code && note([t('Kafka did not answer: ', 'O Kafka não respondeu: '), code(row.check_code)]),
+];
 
 export function consumers() {
   /** @type {Resource<Page<Consumer>>} */
@@ -54,6 +67,7 @@ export function consumers() {
                 row.retry_sequence &&
                   `#${row.retry_sequence}: ${t('failures', 'falhas')} ${row.retry_failures}, ${duration(row.retry_seconds)}`,
               ),
+              partitionNotes(row),
             ],
           },
           { title: 'Cursor', kind: 'number', value: (row) => row.last_sequence, show: (row) => row.last_sequence },
@@ -68,7 +82,7 @@ export function consumers() {
           { title: '', kind: 'actions', show: consumerButtons },
         ],
         t('No consumer has started yet.', 'Nenhum consumidor foi iniciado ainda.'),
-        (row) => `${row.colonia} ${row.tipo}`,
+        (row) => `${row.colonia} ${row.grupo} ${row.tipo}`,
       ),
     ),
   ];

@@ -93,14 +93,6 @@ SELECT EXISTS (SELECT 1 FROM core_kafka_inbox WHERE event_id = ?5
 INSERT INTO core_kafka_set_aside (colonia, topic, part, record_offset, code, reason, at_us) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
 ON CONFLICT DO UPDATE SET code = excluded.code, reason = excluded.reason, at_us = excluded.at_us;
 
--- name: set_aside_list
--- Index: core_kafka_set_aside_at_idx, backwards.
-SELECT colonia, topic, part, record_offset, code, reason, at_us FROM core_kafka_set_aside WHERE ?1 IS NULL OR colonia = ?1 ORDER BY at_us DESC LIMIT ?2;
-
--- name: note_end
--- Needs the write transaction. Reads all of core_kafka_position, which has one row for each consumed partition.
-UPDATE core_kafka_position SET end_offset = ?3, behind_since_us = coalesce(behind_since_us, ?4) WHERE topic = ?1 AND part = ?2 AND end_offset < ?3;
-
 -- name: purge_inbox
 -- Needs the write transaction. Index: core_kafka_inbox_handled_idx.
 DELETE FROM core_kafka_inbox WHERE (event_id, colonia) IN
@@ -109,10 +101,3 @@ DELETE FROM core_kafka_inbox WHERE (event_id, colonia) IN
 -- name: purge_set_aside
 -- Needs the write transaction. Index: core_kafka_set_aside_at_idx.
 DELETE FROM core_kafka_set_aside WHERE rowid IN (SELECT rowid FROM core_kafka_set_aside WHERE at_us < ?1 ORDER BY at_us LIMIT ?2);
-
--- name: positions
--- Reads all of core_kafka_position. Index: core_consumer_lease's own. ?2, ?3: this boot of the machine and the time since.
-SELECT p.colonia, p.grupo, p.topic, p.part, p.next_offset, p.end_offset, p.behind_since_us, p.updated_us,
-    l.holder, l.running_sequence, (?3 - l.running_since_us) / 1000
-FROM core_kafka_position p LEFT JOIN core_consumer_lease l ON l.colonia = p.colonia AND l.grupo = p.member AND l.boot_id IS ?2 AND l.boot_us > ?3
-WHERE (?1 IS NULL OR p.colonia = ?1) AND p.next_offset >= 0 ORDER BY p.colonia, p.grupo, p.topic, p.part;

@@ -19,11 +19,12 @@ struct trilha {
   trilha_diagnostics diagnostics;
   trilha_sealer *sealer;
   trilha_bus *bus;
-  char *user;                  /* NULL: unknown */
-  trilha_service *service;     /* answers requests for the subscriptions made here */
-  trilha_telemetry *telemetry; /* NULL: nothing is measured */
-  char *kafka;                 /* its settings as JSON; NULL: none */
-  trilha_otlp *otlp;           /* sends what telemetry holds */
+  char *user;                                   /* NULL: unknown */
+  trilha_service *service;                      /* answers requests for the subscriptions made here */
+  trilha_telemetry *telemetry;                  /* NULL: nothing is measured */
+  char *kafka;                                  /* its settings as JSON; NULL: none */
+  struct trilha_kafka_settings *kafka_settings; /* the same, parsed; they keep the token between operators' calls */
+  trilha_otlp *otlp;                            /* sends what telemetry holds */
 };
 
 /* Nothing without an endpoint. */
@@ -36,6 +37,9 @@ trilha_status trilha_handle_open(const trilha_options *options, trilha_text keys
 /* Feeds a new consumer from Kafka if the settings say so; frees it after an error. */
 trilha_status trilha_handle_feed(trilha *handle, trilha_consumer *take_consumer, trilha_consumer **ret_consumer,
                                  trilha_error *err) TRILHA_MUST_USE;
+/* As trilha_handle_check(), and USAGE (KAFKA_NOT_CONFIGURED) without settings. */
+trilha_status trilha_handle_check_kafka(const trilha *handle, trilha_error *err) TRILHA_MUST_USE;
+void trilha_handle_free_kafka(trilha *handle);
 /* Takes the Kafka settings from TRILHA_KAFKA. */
 trilha_status trilha_handle_default_kafka(trilha *handle, trilha_variable_lookup lookup, void *user,
                                           trilha_error *err) TRILHA_MUST_USE;

@@ -1,25 +1,30 @@
-/* lib/kafka: the public calls of trilha/kafka.h that work on a handle. */
+/* lib/kafka: the public calls of trilha/kafka.h that give a handle its settings and its consumers. */
 #include "consumer/kafka.h"
 
 #include <stdlib.h>
 
 #include "base/error.h"
 #include "lib/handle.h"
-#include "store/kafka.h"
+#include "trilha/kafka.h"
 
-enum { SET_ASIDE_ROWS_MOST = 10000 };
+void trilha_handle_free_kafka(trilha *handle) {
+  free(handle->kafka);
+  trilha_kafka_settings_free(handle->kafka_settings);
+}
 
 trilha_status trilha_set_kafka(trilha *handle, trilha_text settings, trilha_error *error) {
   trilha_kafka_settings *parsed = NULL;
   trilha_status status = trilha_handle_check(handle, error);
   if (status == TRILHA_OK && settings.data != NULL) status = trilha_kafka_settings_parse(settings, &parsed, error);
-  trilha_kafka_settings_free(parsed);
   if (status != TRILHA_OK) return status;
   char *copy = NULL;
-  if (settings.data != NULL && (copy = strndup(settings.data, settings.size)) == NULL)
+  if (settings.data != NULL && (copy = strndup(settings.data, settings.size)) == NULL) {
+    trilha_kafka_settings_free(parsed);
     return trilha_error_no_memory(error);
-  free(handle->kafka);
+  }
+  trilha_handle_free_kafka(handle);
   handle->kafka = copy;
+  handle->kafka_settings = parsed;
   return TRILHA_OK;
 }
 
@@ -44,16 +49,11 @@ trilha_status trilha_handle_feed(trilha *handle, trilha_consumer *take_consumer,
 }
 
 bool trilha_kafka_feeds(const trilha *handle, trilha_text colonia, trilha_text tipo) {
-  trilha_kafka_settings *parsed = NULL;
-  if (handle == NULL || handle->kafka == NULL || colonia.data == NULL || tipo.data == NULL ||
-      trilha_kafka_settings_parse(trilha_text_of(handle->kafka), &parsed, NULL) != TRILHA_OK)
-    return false;
-  const bool feeds = trilha_kafka_settings_feed(parsed, colonia, tipo);
-  trilha_kafka_settings_free(parsed);
-  return feeds;
+  return handle != NULL && handle->kafka != NULL && colonia.data != NULL && tipo.data != NULL &&
+         trilha_kafka_settings_feed(handle->kafka_settings, colonia, tipo);
 }
 
-static trilha_status check_configured(const trilha *handle, trilha_error *err) {
+trilha_status trilha_handle_check_kafka(const trilha *handle, trilha_error *err) {
   const trilha_status status = trilha_handle_check(handle, err);
   if (status != TRILHA_OK || handle->kafka != NULL) return status;
   return trilha_error_set(err, TRILHA_USAGE, "KAFKA_NOT_CONFIGURED",
@@ -62,7 +62,7 @@ static trilha_status check_configured(const trilha *handle, trilha_error *err) {
 
 trilha_status trilha_kafka_forwarder_new(trilha *handle, bool once, trilha_consumer **ret_consumer,
                                          trilha_error *error) {
-  const trilha_status status = check_configured(handle, error);
+  const trilha_status status = trilha_handle_check_kafka(handle, error);
   if (status != TRILHA_OK) return status;
   if (ret_consumer == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "ret_consumer is NULL");
   const trilha_reprocessor parts = {handle->bus, handle->store, handle->deadletter, &handle->diagnostics};
@@ -75,19 +75,4 @@ trilha_status trilha_kafka_forward_holds(trilha *handle, trilha_kafka_forward_ho
   if (status != TRILHA_OK) return status;
   if (visit == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "visit is NULL");
   return trilha_kafka_holds_list(handle->store, visit, user, error);
-}
-
-trilha_status trilha_kafka_refresh_lag(trilha *handle, trilha_error *error) {
-  const trilha_status status = check_configured(handle, error);
-  return status == TRILHA_OK ? trilha_kafka_store_ends(handle->store, trilha_text_of(handle->kafka), error) : status;
-}
-
-trilha_status trilha_kafka_set_aside_list(trilha *handle, trilha_text colonia, int64_t limit,
-                                          trilha_kafka_set_aside_visit visit, void *user, trilha_error *error) {
-  const trilha_status status = trilha_handle_check(handle, error);
-  if (status != TRILHA_OK) return status;
-  if (visit == NULL || limit < 1 || limit > SET_ASIDE_ROWS_MOST)
-    return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING",
-                            "a visitor and a limit of 1 to 10,000 are required");
-  return handle->store->delivery->kafka->set_aside_list(handle->store, colonia, limit, visit, user, error);
 }

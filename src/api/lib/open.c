@@ -170,7 +170,7 @@ void trilha_close(trilha *handle) {
   trilha_registry_free(handle->registry);
   trilha_keyring_free(handle->keyring);
   if (handle->store != NULL) handle->store->op->close(handle->store);
-  free(handle->kafka);
+  trilha_handle_free_kafka(handle);
   free(handle->user);
   free(handle);
 }

@@ -1,7 +1,11 @@
 /* view/kafka: JSON members of a topic, a consumed partition and a set-aside record. */
 #include "view/kafka.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+
+#include "view/log.h"
+#include "view/operator.h"
 
 static void number_or_null(trilha_buffer *out, const char *name, int64_t number) {
   if (number == 0)
@@ -30,6 +34,37 @@ void trilha_view_kafka_set_aside(trilha_buffer *out, const trilha_kafka_set_asid
   trilha_view_text(out, "code", record->code);
   trilha_view_text(out, "reason", record->reason);
   trilha_view_text(out, "at", record->at);
+  trilha_view_bool(out, "gone", record->gone);
+}
+
+void trilha_view_kafka_settled(trilha_buffer *out, bool retry, int64_t records, int64_t gone) {
+  trilha_view_number(out, retry ? "requested" : "discarded", records);
+  if (retry) trilha_view_number(out, "gone", gone);
+}
+
+void trilha_view_kafka_moved(trilha_buffer *out, trilha_text colonia, const trilha_kafka_moved *moved, bool dry_run) {
+  const trilha_cursor_preview preview = {
+      .previous_sequence = moved->previous_offset, .skipped = moved->skipped, .repeated = moved->repeated};
+  char tipo[300];
+  (void)snprintf(tipo, sizeof tipo, "kafka:%s/%lld", moved->topic, (long long)moved->partition);
+  trilha_view_cursor_move(out, colonia, trilha_text_of(tipo), moved->offset, &preview, dry_run);
+  trilha_view_string(out, "grupo", moved->grupo);
+}
+
+static void view_health(trilha_buffer *out, const trilha_kafka_health *health) {
+  trilha_view_string(out, "problem", health->problem);
+  trilha_view_number(out, "lost_records", health->lost_records);
+  trilha_view_number(out, "expiring_records", health->expiring_records);
+  trilha_view_number(out, "waiting_records", health->waiting_records);
+  trilha_view_string(out, "waiting_for", health->waiting_for);
+  trilha_view_lag(out, "checked_seconds", health->checked_seconds);
+  trilha_view_string(out, "check_code", health->check_code);
+}
+
+void trilha_view_consumer_at(trilha_buffer *out, const trilha_consumer_states *states, size_t index) {
+  const trilha_kafka_health *health = trilha_kafka_health_at(states, index);
+  trilha_view_consumer(out, &states->items[index], trilha_consumer_details_at(states, index));
+  if (health != NULL) view_health(out, health);
 }
 
 bool trilha_view_kafka_split(const trilha_consumer_state *state, trilha_text *ret_topic, int64_t *ret_partition) {
@@ -42,7 +77,8 @@ bool trilha_view_kafka_split(const trilha_consumer_state *state, trilha_text *re
   return true;
 }
 
-void trilha_view_kafka_partition(trilha_buffer *out, const trilha_consumer_state *state) {
+void trilha_view_kafka_partition(trilha_buffer *out, const trilha_consumer_state *state,
+                                 const trilha_kafka_health *health) {
   trilha_text topic = {0};
   int64_t partition = 0;
   trilha_view_kafka_split(state, &topic, &partition);
@@ -55,4 +91,5 @@ void trilha_view_kafka_partition(trilha_buffer *out, const trilha_consumer_state
   trilha_view_number(out, "lag_seconds", state->lag_seconds);
   trilha_view_string(out, "state", state->state);
   trilha_view_string(out, "holder", state->holder);
+  view_health(out, health);
 }

@@ -10,6 +10,7 @@
 #include "base/uuid.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/kafka/kafka_internal.h"
+#include "consumer/kafka/operate.h"
 #include "consumer/operate.h"
 #include "store/guarantee.h"
 
@@ -150,6 +151,8 @@ typedef struct gathered {
   trilha_arena arena;
   trilha_consumer_state *items;
   trilha_consumer_details *details; /* one for each item */
+  trilha_kafka_health *healths;     /* one for each partition; they are the last items */
+  size_t partitions;
   size_t count;
 } gathered;
 
@@ -216,8 +219,24 @@ static trilha_status gather(void *user, const trilha_consumer_row *row, trilha_e
   return ok ? TRILHA_OK : trilha_error_no_memory(err);
 }
 
-trilha_status trilha_consumer_states_list(trilha_store *store, trilha_text colonia, trilha_consumer_states **ret_states,
-                                          trilha_error *err) {
+static trilha_status gather_partition(void *user, const trilha_kafka_listed *listed, trilha_error *err) {
+  gathered *g = user;
+  trilha_kafka_health *healths = realloc(g->healths, (g->partitions + 1) * sizeof *healths);
+  if (healths == NULL) return trilha_error_no_memory(err);
+  g->healths = healths;
+  const trilha_status status = gather(g, &listed->row, err);
+  if (status != TRILHA_OK) return status;
+  if (listed->state != NULL) g->items[g->count - 1].state = listed->state;
+  trilha_kafka_health *health = &healths[g->partitions++];
+  *health = listed->health;
+  const char **texts[] = {&health->problem, &health->waiting_for, &health->check_code, &health->check_error};
+  bool ok = true;
+  for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) *texts[i] = copy(g, trilha_text_of(*texts[i]), &ok);
+  return ok ? TRILHA_OK : trilha_error_no_memory(err);
+}
+
+static trilha_status list_states(trilha_store *store, trilha_text colonia, bool with_cursors, trilha_text survey,
+                                 trilha_consumer_states **ret_states, trilha_error *err) {
   gathered *g = calloc(1, sizeof *g);
   trilha_consumer_states *states = calloc(1, sizeof *states);
   if (g == NULL || states == NULL) {
@@ -226,9 +245,10 @@ trilha_status trilha_consumer_states_list(trilha_store *store, trilha_text colon
     return trilha_error_no_memory(err);
   }
   states->memory = g;
+  const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);
   trilha_status status =
-      store->delivery->consumers_list(store, colonia, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), gather, g, err);
-  if (status == TRILHA_OK) status = trilha_kafka_list_positions(store, colonia, gather, g, err);
+      with_cursors ? store->delivery->consumers_list(store, colonia, deadline, gather, g, err) : TRILHA_OK;
+  if (status == TRILHA_OK) status = trilha_kafka_list_positions(store, colonia, survey, gather_partition, g, err);
   if (status == TRILHA_OK) status = trilha_retry_describe(store, colonia, g->items, g->details, g->count, err);
   if (status == TRILHA_OK)
     status = trilha_pause_describe(store, colonia, &g->arena, g->items, g->details, g->count, err);
@@ -243,6 +263,22 @@ trilha_status trilha_consumer_states_list(trilha_store *store, trilha_text colon
   return TRILHA_OK;
 }
 
+trilha_status trilha_consumer_states_list(trilha_store *store, trilha_text colonia, trilha_consumer_states **ret_states,
+                                          trilha_error *err) {
+  return list_states(store, colonia, true, (trilha_text){0}, ret_states, err);
+}
+
+trilha_status trilha_consumer_states_of_kafka(trilha_store *store, trilha_text colonia, trilha_text survey,
+                                              trilha_consumer_states **ret_states, trilha_error *err) {
+  return list_states(store, colonia, false, survey, ret_states, err);
+}
+
+const trilha_kafka_health *trilha_consumer_states_health(const trilha_consumer_states *states, size_t index) {
+  const gathered *g = states == NULL ? NULL : states->memory;
+  if (g == NULL || index >= g->count || index < g->count - g->partitions) return NULL;
+  return &g->healths[index - (g->count - g->partitions)];
+}
+
 const trilha_consumer_details *trilha_consumer_states_details(const trilha_consumer_states *states, size_t index) {
   return states == NULL || index >= states->count ? NULL : &((const gathered *)states->memory)->details[index];
 }
@@ -253,6 +289,7 @@ void trilha_consumer_states_release(trilha_consumer_states *states) {
   trilha_arena_done(&g->arena);
   free(g->items);
   free(g->details);
+  free(g->healths);
   free(g);
   free(states);
 }

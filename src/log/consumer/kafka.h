@@ -19,7 +19,4 @@ trilha_status trilha_kafka_forwarder_create(const trilha_reprocessor *parts, tri
 trilha_status trilha_kafka_holds_list(trilha_store *store, trilha_kafka_forward_hold_visit visit, void *user,
                                       trilha_error *err) TRILHA_MUST_USE;
 
-/* As trilha_kafka_refresh_lag(). */
-trilha_status trilha_kafka_store_ends(trilha_store *store, trilha_text settings, trilha_error *err) TRILHA_MUST_USE;
-
 #endif

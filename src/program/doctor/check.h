@@ -3,6 +3,7 @@
 #define TRILHA_DOCTOR_CHECK_H
 
 #include "doctor/doctor.h"
+#include "trilha/delivery.h"
 
 enum { TRILHA_DOCTOR_LOCK_TIMEOUT_MS = 5000 };
 
@@ -29,6 +30,8 @@ void trilha_doctor_fix(trilha_doctor *d, const char *subcommand);
 void trilha_doctor_fix_option(trilha_doctor *d, const char *option, trilha_text value);
 /* Sets the fix to a command that takes the configuration and no store, such as `trilha serve`. */
 void trilha_doctor_fix_configured(trilha_doctor *d, const char *subcommand);
+/* Sets the fix to the command that runs this consumer. */
+void trilha_doctor_fix_by_starting(trilha_doctor *d, const trilha_consumer_state *consumer);
 /* Adds a statement of sql/postgres/queries/fixes.sql to the fix, as a psql command. `argument` may be NULL. */
 void trilha_doctor_fix_sql(trilha_doctor *d, const char *statement, const char *argument);
 
@@ -43,8 +46,10 @@ bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_e
 /* partitions.c */
 void trilha_doctor_partitions(trilha_doctor *d);
 
-/* kafka.c: of the installation, and of the log. */
+/* kafka.c: of the installation. */
 void trilha_doctor_kafka(trilha_doctor *d);
+/* kafka_consumers.c: of the log. */
+void trilha_doctor_kafka_consumers(trilha_doctor *d);
 void trilha_doctor_set_aside(trilha_doctor *d);
 
 /* kafka_sending.c. They add to other checks: the first to a log's cursors, the second to an outbox's lanes. */

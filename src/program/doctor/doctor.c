@@ -23,6 +23,7 @@ static const check log_checks[] = {
     {"rights", trilha_doctor_rights},
     {"restore", trilha_doctor_restore},
     {"counters", trilha_doctor_counters},
+    {"kafka consumers", trilha_doctor_kafka_consumers}, /* before the cursors: it refreshes their lag */
     {"cursors", trilha_doctor_cursors},
     {"dead letters", trilha_doctor_dead_letters},
     {"set aside", trilha_doctor_set_aside},

@@ -1,4 +1,4 @@
-/* doctor/kafka: checks the configured topics on the cluster, and looks for set-aside records. */
+/* doctor/kafka: checks the configured topics on the cluster. */
 #include "config/kafka.h"
 
 #include "doctor/check.h"
@@ -85,20 +85,4 @@ void trilha_doctor_kafka(trilha_doctor *d) {
   if (status == TRILHA_OK) return;
   trilha_doctor_fix_configured(d, "kafka topics");
   trilha_doctor_report_error(d, &error);
-}
-
-static trilha_status report_set_aside(void *user, const trilha_kafka_set_aside *record) {
-  trilha_doctor *d = user;
-  trilha_doctor_fix(d, "kafka set-aside");
-  trilha_doctor_report(d, TRILHA_FINDING_WARNING, "records that are not valid events were set aside, the last at %.*s",
-                       "registros que não são eventos válidos foram postos de lado, o último em %.*s",
-                       (int)record->at.size, record->at.data);
-  return TRILHA_OK;
-}
-
-void trilha_doctor_set_aside(trilha_doctor *d) {
-  trilha_error error = {0};
-  if (trilha_kafka_set_aside_list(d->log, (trilha_text){0}, 1, report_set_aside, d, &error) != TRILHA_OK)
-    trilha_doctor_report_error(d, &error);
-  d->reported++; /* most installations have no Kafka, so finding none is not reported */
 }

@@ -1,11 +1,11 @@
 /* doctor/log: the checks of the log's consumers and dead letters. */
 #include "config/declared.h"
 #include "doctor/check.h"
-#include "trilha/delivery.h"
+#include "trilha/kafka.h"
 
 enum { LATE_S = 300, STUCK_S = 60 };
 
-static void fix_by_starting(trilha_doctor *d, const trilha_consumer_state *c) {
+void trilha_doctor_fix_by_starting(trilha_doctor *d, const trilha_consumer_state *c) {
   size_t count = 0;
   const trilha_config_consumer *declared = trilha_config_consumers(d->options->config, &count);
   trilha_doctor_fix_configured(d, "serve");
@@ -14,6 +14,8 @@ static void fix_by_starting(trilha_doctor *d, const trilha_consumer_state *c) {
     if (strcmp(declared[i].colony, c->colonia) == 0) return;
   trilha_doctor_fix(d, "consume");
   trilha_doctor_fix_option(d, "colony", trilha_text_of(c->colonia));
+  if (strncmp(c->tipo, "kafka:", 6) == 0 && c->grupo[0] != '\0')
+    trilha_doctor_fix_option(d, "group", trilha_text_of(c->grupo));
   trilha_doctor_fix_option(d, "type", trilha_text_of(strncmp(c->tipo, "kafka:", 6) == 0 ? "TYPE" : c->tipo));
   trilha_buffer_add_string(&d->fix, " --exec PROGRAM");
 }
@@ -52,7 +54,7 @@ static void check_cursor(trilha_doctor *d, const trilha_consumer_state *c, const
                          "%s está pausado; eventos de %s esperando: %lld", c->colonia, c->tipo,
                          (long long)c->lag_events);
   } else if (c->holder == NULL && c->lag_events > 0) {
-    fix_by_starting(d, c);
+    trilha_doctor_fix_by_starting(d, c);
     trilha_doctor_report(d, c->lag_seconds >= LATE_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
                          "no process consumes %s for %s; events waiting: %lld, the oldest for %lld s. Start the "
                          "consumer: it resumes at its cursor",
@@ -77,6 +79,8 @@ void trilha_doctor_cursors(trilha_doctor *d) {
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *c = &states->items[i];
     const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
+    const trilha_kafka_health *health = trilha_kafka_health_at(states, i);
+    if (health != NULL && health->problem != NULL) continue; /* reported with its cause */
     const int64_t held_by = details->running_seconds >= STUCK_S ? details->running_sequence : details->retry_sequence;
     if (stuck_on == 0 || stuck_on != held_by || strcmp(c->colonia, c[-1].colonia) != 0) check_cursor(d, c, details);
     stuck_on = held_by;

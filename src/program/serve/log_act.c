@@ -2,9 +2,10 @@
  * in the transaction of its change. */
 #include "base/error.h"
 #include "serve/console_routes.h"
+#include "view/kafka.h"
 #include "view/operator.h"
 
-enum { COLONY_CHARS = 100, TYPE_CHARS = 255, GROUP_ERROR_CHARS = 200, NUMBER_DIGITS = 18 };
+enum { COLONY_CHARS = 100, TYPE_CHARS = 300, POSITION_CHARS = 40, GROUP_ERROR_CHARS = 200, NUMBER_DIGITS = 18 };
 
 typedef trilha_status (*log_work)(trilha_call *call, const trilha_member *members, trilha_error *error);
 
@@ -119,7 +120,7 @@ void trilha_api_consumer_resume(trilha_call *call) {
   act(call, &reason, 1, resume_colony);
 }
 
-enum { MOVE_TYPE, MOVE_AFTER, MOVE_REASON, MOVE_DRY_RUN, MOVE_MEMBERS };
+enum { MOVE_TYPE, MOVE_AFTER, MOVE_REASON, MOVE_DRY_RUN, MOVE_GROUP, MOVE_MEMBERS };
 
 static trilha_status read_position(trilha *handle, trilha_text text, int64_t *ret_after, trilha_error *error) {
   if (trilha_text_is(text, "end")) return trilha_last_sequence(handle, ret_after, error);
@@ -128,9 +129,38 @@ static trilha_status read_position(trilha *handle, trilha_text text, int64_t *re
                           "after must be a sequence in a string, start or end");
 }
 
+typedef struct partition_move {
+  trilha_call *call;
+  bool dry_run;
+} partition_move;
+
+static trilha_status answer_moved(void *user, const trilha_kafka_moved *moved) {
+  const partition_move *m = user;
+  TRILHA_VIEW_OBJECT(&m->call->answer->body, trilha_view_kafka_moved, m->call->operands[0], moved, m->dry_run);
+  return TRILHA_OK;
+}
+
+static trilha_status move_partition(trilha_call *call, const trilha_member *m, trilha_error *error) {
+  partition_move move = {call, is_dry_run(&m[MOVE_DRY_RUN])};
+  const trilha_kafka_move_options options = {.size = sizeof options,
+                                             .colonia = call->operands[0],
+                                             .grupo = m[MOVE_GROUP].text,
+                                             .tipo = m[MOVE_TYPE].text,
+                                             .to = m[MOVE_AFTER].text,
+                                             .user = subject_of(call),
+                                             .reason = m[MOVE_REASON].text,
+                                             .dry_run = move.dry_run};
+  if (trilha_text_find(options.tipo, '/') == NULL)
+    return trilha_error_set(error, TRILHA_INVALID, "REQUEST_INVALID",
+                            "tipo must name one partition: kafka:TOPIC/PARTITION");
+  return trilha_kafka_move_position(call->serve->handle, &options, answer_moved, &move, error);
+}
+
 static trilha_status move_cursor(trilha_call *call, const trilha_member *m, trilha_error *error) {
   trilha *handle = call->serve->handle;
   const trilha_text colony = call->operands[0], type = m[MOVE_TYPE].text;
+  if (type.size >= strlen("kafka:") && memcmp(type.data, "kafka:", strlen("kafka:")) == 0)
+    return move_partition(call, m, error);
   const bool dry_run = is_dry_run(&m[MOVE_DRY_RUN]);
   trilha_cursor_preview preview = {.size = sizeof preview};
   int64_t after = 0;
@@ -145,7 +175,8 @@ static trilha_status move_cursor(trilha_call *call, const trilha_member *m, tril
 
 void trilha_api_consumer_cursor(trilha_call *call) {
   trilha_member m[MOVE_MEMBERS] = {[MOVE_TYPE] = {.name = "tipo", .needed = true, .chars_max = TYPE_CHARS},
-                                   [MOVE_AFTER] = {.name = "after", .needed = true, .chars_max = NUMBER_DIGITS},
+                                   [MOVE_AFTER] = {.name = "after", .needed = true, .chars_max = POSITION_CHARS},
+                                   [MOVE_GROUP] = {.name = "grupo", .chars_max = COLONY_CHARS},
                                    [MOVE_REASON] = {.name = "reason", .needed = true},
                                    [MOVE_DRY_RUN] = {.name = "dry_run", .kind = TRILHA_MEMBER_BOOLEAN}};
   act(call, m, MOVE_MEMBERS, move_cursor);

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "serve/archive.h"
 #include "serve/serve_internal.h"
+#include "trilha/kafka.h"
 
 static const unsigned STATUSES[TRILHA_SERVE_STATUSES] = {200, 400, 401, 403, 404, 405, 409, 415, 422, 429, 500, 503};
 static const int64_t BOUNDS_US[TRILHA_SERVE_BUCKETS] = {500,   1000,   2500,   5000,    10000,
@@ -215,6 +216,18 @@ static int64_t retry_failures(const trilha_consumer_states *states, size_t i) {
   return trilha_consumer_details_at(states, i)->retry_failures;
 }
 
+#define OF_PARTITION(name, value)                                       \
+  static int64_t name(const trilha_consumer_states *states, size_t i) { \
+    const trilha_kafka_health *h = trilha_kafka_health_at(states, i);   \
+    return h == NULL ? -1 : (value);                                    \
+  }
+OF_PARTITION(kafka_readable, h->problem == NULL)
+OF_PARTITION(kafka_lost, h->lost_records)
+OF_PARTITION(kafka_expiring, h->expiring_records)
+OF_PARTITION(kafka_waiting, h->waiting_records)
+OF_PARTITION(kafka_checked,
+             h->check_code == NULL && h->checked_seconds >= 0 && h->checked_seconds < TRILHA_KAFKA_CHECK_VALID_S)
+
 static void write_consumers(const trilha_consumer_states *states, const char *name, const char *help, of_consumer value,
                             trilha_buffer *out) {
   trilha_metrics_head(out, name, "gauge", help);
@@ -229,6 +242,19 @@ static void write_consumers(const trilha_consumer_states *states, const char *na
     trilha_metrics_label(out, "tipo", state->tipo);
     trilha_buffer_add_format(out, "} %lld\n", (long long)value(states, i));
   }
+}
+
+static void write_partitions(const trilha_consumer_states *states, trilha_buffer *out) {
+  write_consumers(states, "trilha_kafka_partition_readable",
+                  "Whether the position fits the partition, and it was ever read.", kafka_readable, out);
+  write_consumers(states, "trilha_kafka_partition_checked", "Whether the brokers answered about it in the last minute.",
+                  kafka_checked, out);
+  write_consumers(states, "trilha_kafka_lost_records", "Records that were deleted before they were read.", kafka_lost,
+                  out);
+  write_consumers(states, "trilha_kafka_expiring_records", "Unhandled records that retention will soon delete.",
+                  kafka_expiring, out);
+  write_consumers(states, "trilha_kafka_waiting_records",
+                  "Records that wait for a version or a retry, counted up to 10000.", kafka_waiting, out);
 }
 
 /* An unreachable store has no numbers: a gauge that says 0 then would hide what waits. */
@@ -265,6 +291,7 @@ static void write_store(trilha_serve *serve, trilha_buffer *out) {
                     "Failed calls for the event that is being retried in place.", retry_failures, out);
     write_consumers(sample->consumers, "trilha_consumer_retry_seconds", "How long that event has been retried.",
                     retry_seconds, out);
+    write_partitions(sample->consumers, out);
   }
   pthread_mutex_unlock(&sample->mutex);
 }

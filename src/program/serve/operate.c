@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "serve/serve_internal.h"
 #include "trilha/audit.h"
+#include "view/kafka.h"
 #include "view/log.h"
 #include "view/types.h"
 
@@ -169,8 +170,7 @@ void trilha_api_consumers(trilha_call *call) {
   }
   trilha_buffer *out = &call->answer->body;
   trilha_buffer_add_string(out, "{\"linhas\":[");
-  for (size_t i = 0; i < states->count; i++)
-    TRILHA_VIEW_OBJECT(out, trilha_view_consumer, &states->items[i], trilha_consumer_details_at(states, i));
+  for (size_t i = 0; i < states->count; i++) TRILHA_VIEW_OBJECT(out, trilha_view_consumer_at, states, i);
   trilha_buffer_add_string(out, "]}");
   trilha_answer_json(call);
   trilha_consumer_states_free(states);

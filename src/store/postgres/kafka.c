@@ -230,41 +230,6 @@ static trilha_status set_aside(trilha_store *store, const trilha_kafka_set_aside
   return write_one(store, trilha_sql_postgres_kafka_set_aside, &p, &r, err);
 }
 
-static trilha_status set_aside_list(trilha_store *store, trilha_text colonia, int64_t limit,
-                                    trilha_kafka_set_aside_visit visit, void *user, trilha_error *err) {
-  TRILHA_PG_RESULT_SCOPED *r = NULL;
-  TRILHA_PG_PARAMETERS_SCOPED p;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_text(&p, colonia);
-  trilha_pg_add_i64(&p, limit);
-  trilha_status status = read_one(store, trilha_sql_postgres_kafka_set_aside_list, &p, &r, err);
-  for (int i = 0; status == TRILHA_OK && i < PQntuples(r); i++) {
-    char at[TRILHA_TIMESTAMP_SIZE];
-    trilha_timestamp_format(trilha_pg_get_time(r, i, 6), at);
-    const trilha_kafka_set_aside record = {.size = sizeof record,
-                                           .colonia = trilha_pg_get_text(r, i, 0),
-                                           .topic = trilha_pg_get_text(r, i, 1),
-                                           .partition = trilha_pg_get_i64(r, i, 2),
-                                           .offset = trilha_pg_get_i64(r, i, 3),
-                                           .code = trilha_pg_get_text(r, i, 4),
-                                           .reason = trilha_pg_get_text(r, i, 5),
-                                           .at = trilha_text_of(at)};
-    status = visit(user, &record);
-  }
-  return status;
-}
-
-static trilha_status note_end(trilha_store *store, trilha_text topic, int64_t partition, int64_t end_offset,
-                              trilha_error *err) {
-  TRILHA_PG_RESULT_SCOPED *r = NULL;
-  TRILHA_PG_PARAMETERS_SCOPED p;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_text(&p, topic);
-  trilha_pg_add_i64(&p, partition);
-  trilha_pg_add_i64(&p, end_offset);
-  return write_one(store, trilha_sql_postgres_kafka_note_end, &p, &r, err);
-}
-
 static trilha_status purge(trilha_store *store, trilha_text colonia, int64_t inbox_s, int64_t set_aside_s,
                            int64_t limit, int64_t *ret_deleted, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
@@ -276,28 +241,6 @@ static trilha_status purge(trilha_store *store, trilha_text colonia, int64_t inb
   trilha_pg_add_i64(&p, limit);
   const trilha_status status = write_one(store, trilha_sql_postgres_kafka_purge, &p, &r, err);
   if (status == TRILHA_OK) *ret_deleted = trilha_pg_get_i64(r, 0, 0);
-  return status;
-}
-
-static trilha_status positions(trilha_store *store, trilha_text colonia, trilha_kafka_position_visit visit, void *user,
-                               trilha_error *err) {
-  TRILHA_PG_RESULT_SCOPED *r = NULL;
-  TRILHA_PG_PARAMETERS_SCOPED p;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_text(&p, colonia);
-  trilha_status status = read_one(store, trilha_sql_postgres_kafka_positions, &p, &r, err);
-  for (int i = 0; status == TRILHA_OK && i < PQntuples(r); i++) {
-    const trilha_kafka_position position = {
-        .partition = {trilha_pg_get_text(r, i, 0), trilha_pg_get_text(r, i, 1), trilha_pg_get_text(r, i, 2),
-                      trilha_pg_get_i64(r, i, 3)},
-        .next_offset = trilha_pg_get_i64(r, i, 4),
-        .end_offset = trilha_pg_get_i64(r, i, 5),
-        .behind_since_us = PQgetisnull(r, i, 6) ? INT64_MIN : trilha_pg_get_time(r, i, 6),
-        .updated_at_us = trilha_pg_get_time(r, i, 7),
-        .holder = trilha_pg_get_text(r, i, 8),
-        .running = {trilha_pg_get_i64(r, i, 9), trilha_pg_get_i64(r, i, 10)}};
-    status = visit(user, &position, err);
-  }
   return status;
 }
 
@@ -313,8 +256,5 @@ const trilha_kafka_operations trilha_postgres_kafka = {
     .note_problem = note_problem,
     .seen = seen,
     .set_aside = set_aside,
-    .set_aside_list = set_aside_list,
-    .note_end = note_end,
     .purge = purge,
-    .positions = positions,
 };

@@ -48,6 +48,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227050000_archive_identity.sql',
     '../../../sql/postgres/migrations/20261227060000_archive_summary.sql',
     '../../../sql/postgres/migrations/20261227080000_kafka_identity.sql',
+    '../../../sql/postgres/migrations/20261227090000_kafka_operations.sql',
     '../../../sql/postgres/migrations/20261227100000_forward_holds.sql',
     '../../../sql/postgres/migrations/20261227110000_erasure_time.sql',
     '../../../sql/postgres/migrations/20261227130000_key_format.sql',
@@ -138,7 +139,8 @@ postgres_search_queries = custom_target('postgres_search_queries', output : ['po
   command : [tool_embed_sql, 'queries', 'postgres_search', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_operator_queries = custom_target('postgres_operator_queries', output : ['postgres_operator_queries.c', 'postgres_operator_queries.h'],
-  input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql'),
+  input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/kafka_operator.sql',
+    '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_unit_queries = custom_target('postgres_unit_queries', output : ['postgres_unit_queries.c', 'postgres_unit_queries.h'],

@@ -313,62 +313,6 @@ static trilha_status note_problem(trilha_store *store, const trilha_kafka_partit
   return trilha_sqlite_write_end(trilha_sqlite_of(store), status, err);
 }
 
-static trilha_status raise_end(trilha_sqlite_connection *c, trilha_text topic, int64_t partition, int64_t end_offset,
-                               trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *update = NULL;
-  const trilha_status status = prepare(c, trilha_sql_sqlite_kafka_note_end, &update, err);
-  if (status != TRILHA_OK) return status;
-  trilha_sqlite_bind(update, 1, topic);
-  sqlite3_bind_int64(update, 2, partition);
-  sqlite3_bind_int64(update, 3, end_offset);
-  sqlite3_bind_int64(update, 4, trilha_clock_wall_us());
-  return trilha_sqlite_execute(c, update, err);
-}
-
-static trilha_status note_end(trilha_store *store, trilha_text topic, int64_t partition, int64_t end_offset,
-                              trilha_error *err) {
-  trilha_sqlite_connection *c = NULL;
-  const trilha_status status = begin_writing(store, &c, err);
-  if (status != TRILHA_OK) return status;
-  return trilha_sqlite_write_end(trilha_sqlite_of(store), raise_end(c, topic, partition, end_offset, err), err);
-}
-
-static trilha_status visit_positions(trilha_sqlite_connection *c, trilha_text colonia,
-                                     trilha_kafka_position_visit visit, void *user, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *list = NULL;
-  trilha_sqlite_moment now;
-  bool row = false;
-  trilha_status status = prepare(c, trilha_sql_sqlite_kafka_positions, &list, err);
-  if (status != TRILHA_OK) return status;
-  trilha_sqlite_moment_now(&now);
-  trilha_sqlite_bind(list, 1, colonia);
-  trilha_sqlite_bind(list, 2, trilha_text_of(now.boot_id));
-  sqlite3_bind_int64(list, 3, now.boot_us);
-  while (status == TRILHA_OK && (status = trilha_sqlite_step(c, list, &row, err)) == TRILHA_OK && row) {
-    const trilha_kafka_position position = {
-        .partition = {trilha_sqlite_borrow(list, 0), trilha_sqlite_borrow(list, 1), trilha_sqlite_borrow(list, 2),
-                      sqlite3_column_int64(list, 3)},
-        .next_offset = sqlite3_column_int64(list, 4),
-        .end_offset = sqlite3_column_int64(list, 5),
-        .behind_since_us = sqlite3_column_type(list, 6) == SQLITE_NULL ? INT64_MIN : sqlite3_column_int64(list, 6),
-        .updated_at_us = trilha_timestamp_clamp(sqlite3_column_int64(list, 7)),
-        .holder = trilha_sqlite_borrow(list, 8),
-        .running = {sqlite3_column_int64(list, 9), sqlite3_column_int64(list, 10)}};
-    status = visit(user, &position, err);
-  }
-  return status;
-}
-
-static trilha_status positions(trilha_store *store, trilha_text colonia, trilha_kafka_position_visit visit, void *user,
-                               trilha_error *err) {
-  trilha_sqlite_connection *c = NULL;
-  trilha_status status = begin_reading(store, &c, err);
-  if (status != TRILHA_OK) return status;
-  status = visit_positions(c, colonia, visit, user, err);
-  trilha_sqlite_read_end(trilha_sqlite_of(store), c);
-  return status;
-}
-
 /* --- handled ids and set-aside records -------------------------------------------------------------------------- */
 
 static trilha_status look_up(trilha_sqlite_connection *c, const trilha_kafka_partition *group,
@@ -420,39 +364,6 @@ static trilha_status set_aside(trilha_store *store, const trilha_kafka_set_aside
   return trilha_sqlite_write_end(trilha_sqlite_of(store), insert_set_aside(c, record, err), err);
 }
 
-static trilha_status visit_set_aside(trilha_sqlite_connection *c, trilha_text colonia, int64_t limit,
-                                     trilha_kafka_set_aside_visit visit, void *user, trilha_error *err) {
-  TRILHA_SQLITE_SCOPED *list = NULL;
-  bool row = false;
-  trilha_status status = prepare(c, trilha_sql_sqlite_kafka_set_aside_list, &list, err);
-  if (status != TRILHA_OK) return status;
-  trilha_sqlite_bind(list, 1, colonia);
-  sqlite3_bind_int64(list, 2, limit);
-  while (status == TRILHA_OK && (status = trilha_sqlite_step(c, list, &row, err)) == TRILHA_OK && row) {
-    char at[TRILHA_TIMESTAMP_SIZE];
-    const trilha_kafka_set_aside record = {.size = sizeof record,
-                                           .colonia = trilha_sqlite_borrow(list, 0),
-                                           .topic = trilha_sqlite_borrow(list, 1),
-                                           .partition = sqlite3_column_int64(list, 2),
-                                           .offset = sqlite3_column_int64(list, 3),
-                                           .code = trilha_sqlite_borrow(list, 4),
-                                           .reason = trilha_sqlite_borrow(list, 5),
-                                           .at = trilha_sqlite_time_text(list, 6, at)};
-    status = visit(user, &record);
-  }
-  return status;
-}
-
-static trilha_status set_aside_list(trilha_store *store, trilha_text colonia, int64_t limit,
-                                    trilha_kafka_set_aside_visit visit, void *user, trilha_error *err) {
-  trilha_sqlite_connection *c = NULL;
-  trilha_status status = begin_reading(store, &c, err);
-  if (status != TRILHA_OK) return status;
-  status = visit_set_aside(c, colonia, limit, visit, user, err);
-  trilha_sqlite_read_end(trilha_sqlite_of(store), c);
-  return status;
-}
-
 static trilha_status delete_older(trilha_sqlite_connection *c, const char *sql, trilha_text colonia, int64_t age_s,
                                   int64_t limit, int64_t *deleted, trilha_error *err) {
   TRILHA_SQLITE_SCOPED *statement = NULL;
@@ -492,8 +403,5 @@ const trilha_kafka_operations trilha_sqlite_kafka = {
     .note_problem = note_problem,
     .seen = seen,
     .set_aside = set_aside,
-    .set_aside_list = set_aside_list,
-    .note_end = note_end,
     .purge = purge,
-    .positions = positions,
 };

@@ -47,6 +47,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227050000_archive_identity.sql',
     '../../../sql/sqlite/migrations/20261227060000_archive_summary.sql',
     '../../../sql/sqlite/migrations/20261227080000_kafka_identity.sql',
+    '../../../sql/sqlite/migrations/20261227090000_kafka_operations.sql',
     '../../../sql/sqlite/migrations/20261227100000_forward_holds.sql',
     '../../../sql/sqlite/migrations/20261227110000_erasure_time.sql',
     '../../../sql/sqlite/migrations/20261227130000_key_format.sql',
@@ -124,7 +125,8 @@ sqlite_search_queries = custom_target('sqlite_search_queries', output : ['sqlite
   command : [tool_embed_sql, 'queries', 'sqlite_search', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
-  input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql'),
+  input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
+    '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_unit_queries = custom_target('sqlite_unit_queries', output : ['sqlite_unit_queries.c', 'sqlite_unit_queries.h'],

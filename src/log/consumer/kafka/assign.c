@@ -63,6 +63,7 @@ void trilha_kafka_give_up(trilha_kafka_feed *f) {
     if (f->assigned[i].at.next_offset >= 0) trilha_kafka_store(f, &f->assigned[i], &error);
   }
   if (f->client.failure.status == TRILHA_OK) trilha_kafka_commit(f, false);
+  trilha_kafka_forget_due(f);
   free(f->assigned);
   f->assigned = NULL;
   f->held_count = f->assigned_count = f->ahead->count = 0;

@@ -148,19 +148,35 @@ static trilha_status succeed(const trilha_call *call, trilha_error *err) {
   return store ? trilha_kafka_store(d->feed, d->from, err) : TRILHA_OK;
 }
 
-/* A dead letter refers to an event of this log, so the event is copied there first. No subscription is called. */
-static trilha_status dead_letter(const dispatch *d, trilha_event_row row, trilha_failed_delivery failed,
+static trilha_status append_copy(const dispatch *d, trilha_event_row row, trilha_append_result *ret_copy,
                                  trilha_error *err) {
-  trilha_consumer *c = d->feed->consumer;
+  trilha_store *store = d->feed->consumer->store;
   char mark[TRILHA_IMPORT_MARK_SIZE];
-  trilha_append_result copy;
   int64_t revision = 0;
   row.digest = trilha_import_mark(row.sequence_number, mark);
   row.sequence_number = 0;
-  trilha_status status = c->store->op->append(c->store, &row, 1, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS),
-                                              &d->feed->arena, &copy, &revision, err);
-  if (status != TRILHA_OK) return status;
+  return store->op->append(store, &row, 1, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), &d->feed->arena, ret_copy,
+                           &revision, err);
+}
+
+/* A dead letter refers to an event of this log, so the event is copied there first. No subscription is called. If the
+ * log has another source's event under that id, the copy gets its identity as its id. */
+static trilha_status dead_letter(const dispatch *d, const trilha_kafka_item *item, trilha_failed_delivery failed,
+                                 trilha_error *err) {
+  trilha_consumer *c = d->feed->consumer;
+  trilha_event_row row = item->row;
   trilha_event event = *failed.event;
+  trilha_append_result copy;
+  char id[TRILHA_UUID_TEXT_SIZE];
+  trilha_status status = append_copy(d, row, &copy, err);
+  if (status == TRILHA_OK &&
+      !(trilha_text_equal(copy.row.origem, row.origem) && trilha_text_equal(copy.row.tipo, row.tipo))) {
+    memcpy(row.event_id, item->identity, sizeof row.event_id);
+    trilha_uuid_format(row.event_id, id);
+    event.event_id = id;
+    status = append_copy(d, row, &copy, err);
+  }
+  if (status != TRILHA_OK) return status;
   event.sequence_number = copy.row.sequence_number;
   failed.event = &event;
   for (int64_t i = 0; status == TRILHA_OK && i < d->failures; i++)
@@ -173,7 +189,7 @@ static trilha_status fail(const trilha_call *call, trilha_failed_delivery failed
   bool elsewhere = false; /* a copy in another partition succeeded meanwhile */
   trilha_status status =
       trilha_kafka_has_id(d->feed, d->from, item_of(call, 0)) ? is_recorded(call, &elsewhere, err) : TRILHA_OK;
-  if (status == TRILHA_OK && !elsewhere) status = dead_letter(d, item_of(call, 0)->row, failed, err);
+  if (status == TRILHA_OK && !elsewhere) status = dead_letter(d, item_of(call, 0), failed, err);
   if (status != TRILHA_OK) return status;
   note_settled(call);
   return trilha_kafka_store(d->feed, d->from, err);

@@ -47,6 +47,7 @@ typedef struct trilha_kafka_assigned {
   size_t suspects;                             /* so many of the next events may have been in flight when it died */
   int64_t suspects_end;                        /* none from this offset on was */
   bool reached_end;
+  bool none_pending; /* it is known to have no record that others of its key must wait for */
 } trilha_kafka_assigned;
 
 typedef struct trilha_kafka_held {
@@ -70,7 +71,9 @@ typedef struct trilha_kafka_item {
   unsigned char identity[16];        /* equal for repeats only; differs from the event id of some foreign events */
   int64_t log_sequence;              /* of a forwarded event; else 0 */
   bool again;                        /* it is behind the position, which stays; only its id shows that it was handled */
-  const rd_kafka_message_t *message; /* NULL: the end of the partition, or `again` */
+  int64_t pending_us;                /* with `again`: the record_us of its pending row */
+  bool waits;                        /* it is passed because it was stored as pending */
+  const rd_kafka_message_t *message; /* NULL: the end of the partition, or a pending record that is gone */
   const trilha_kafka_headers *headers;
 } trilha_kafka_item;
 
@@ -81,6 +84,20 @@ typedef struct trilha_kafka_run {
   trilha_kafka_item items[TRILHA_KAFKA_RUN_RECORDS];
   size_t count;
 } trilha_kafka_run;
+
+/* A pending record that can be delivered now. */
+typedef struct trilha_kafka_due {
+  trilha_kafka_assigned *from;
+  int64_t offset, record_us;
+} trilha_kafka_due;
+
+typedef struct trilha_kafka_pending {
+  trilha_buffer due; /* of trilha_kafka_due, by partition and offset */
+  size_t done;       /* of those */
+  bool progressed;   /* a row was removed since they were looked up, so more may be due */
+  bool retrying;     /* the consumer's retry in place is for the next of them, so no held record is delivered */
+  trilha_deadline poll_at;
+} trilha_kafka_pending;
 
 typedef struct trilha_kafka_feed {
   trilha_consumer *consumer;
@@ -102,11 +119,12 @@ typedef struct trilha_kafka_feed {
   bool has_assignment;
   bool must_retake;     /* a partition changed: all are released, and claimed and checked again */
   trilha_error stopped; /* why the first stopped partition is */
-  bool paused; /* its partitions, while a record is retried */
+  bool paused;          /* its partitions, while a record is retried */
   trilha_kafka_assigned *assigned;
   size_t assigned_count;
   trilha_kafka_held held[TRILHA_KAFKA_HELD_RECORDS + 1]; /* polled and not yet passed, oldest first */
   size_t held_count;
+  trilha_kafka_pending pending;
 
   trilha_kafka_run runs[2];
   trilha_kafka_run *run;   /* is being delivered */
@@ -151,6 +169,10 @@ trilha_status trilha_kafka_probe_open(trilha_kafka_feed *f, trilha_error *err);
 void trilha_kafka_probe_close(trilha_kafka_feed *f);
 trilha_status trilha_kafka_probe_record(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t offset,
                                         int timeout_ms, trilha_kafka_probed *ret_probed, trilha_error *err);
+/* Reads the first of `wanted` records of one partition, and as many more as come quickly. The caller frees `held`, also
+ * after an error. An item without a message is a record that the broker no longer has. */
+trilha_status trilha_kafka_probe_fetch(trilha_kafka_feed *f, const trilha_kafka_due *due, size_t wanted,
+                                       trilha_kafka_held *held, size_t *ret_count, trilha_error *err);
 /* Sets f->cluster. */
 trilha_status trilha_kafka_probe_cluster(trilha_kafka_feed *f, trilha_error *err);
 /* The members of the group; 0 also if the cluster does not answer. */
@@ -209,6 +231,20 @@ trilha_status trilha_kafka_read_run(trilha_kafka_feed *f, trilha_error *err);
 void trilha_kafka_read_ahead_begin(trilha_kafka_feed *f);
 void trilha_kafka_read_ahead_end(trilha_kafka_feed *f, size_t passed);
 void trilha_kafka_held_done(trilha_kafka_held *held);
+/* Adds the record to the run, which must have its partition. `scratch` holds no error before and after. */
+trilha_status trilha_kafka_read_item(const trilha_kafka_feed *f, trilha_kafka_held *held, bool again,
+                                     trilha_kafka_run *run, trilha_error *scratch, trilha_error *err);
+/* The record's timestamp; 0: it has none. */
+int64_t trilha_kafka_written_us(const rd_kafka_message_t *message);
+
+/* pending.c */
+/* Stores the run's events that must wait, and marks them as items to pass. */
+trilha_status trilha_kafka_hold_back(trilha_kafka_feed *f, trilha_kafka_run *run, trilha_error *err);
+/* Delivers due records for a short time. It looks for them about once a second, or `now`. *ret_idle: it has looked, and
+ * none is left. Call it between runs. */
+trilha_status trilha_kafka_deliver_pending(trilha_kafka_feed *f, bool now, bool *ret_idle, trilha_error *err);
+/* Call it before the partitions are given up. */
+void trilha_kafka_forget_due(trilha_kafka_feed *f);
 
 /* dispatch.c: delivers the run's first items, at least one and for a short time, and stores the position. */
 trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned *a, size_t *ret_passed,
@@ -223,9 +259,5 @@ void trilha_kafka_end_retry(trilha_kafka_feed *f);
 /* forward.c: one turn of a forwarder that holds its lease. */
 trilha_status trilha_kafka_forward(trilha_consumer *c, trilha_error *err);
 void trilha_kafka_forwarder_free(struct trilha_kafka_forwarder *take_forwarder);
-
-/* lag.c: visits each partition as a cursor of the type "kafka:TOPIC/PARTITION". */
-trilha_status trilha_kafka_list_positions(trilha_store *store, trilha_text colonia, trilha_consumer_visit visit,
-                                          void *user, trilha_error *err);
 
 #endif

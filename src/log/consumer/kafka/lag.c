@@ -1,87 +1,83 @@
-/* consumer/kafka/lag: lists the partitions' positions beside the cursors, and keeps their ends current. */
+/* consumer/kafka/lag: lists the partitions beside the cursors, each compared with what the brokers last reported. */
 #include <stdio.h>
 
-#include "base/error.h"
-#include "consumer/kafka/kafka_internal.h"
+#include "consumer/kafka/operate.h"
+#include "store/operator.h"
+
+/* clang-format off */
+enum { COLONIA, GRUPO, TOPIC, PART, NEXT, END, BEHIND_SINCE_US, UPDATED_US, HOLDER, RUNNING_SEQUENCE, RUNNING_MS, PROBLEM, LOST,
+       FIRST_ASKED, END_ASKED, EXPIRING, ASKED_S, MOVED_SINCE, FAILURE, FAILURE_TEXT, FAILED_S, WAITING, LOWEST_WAITING, VERSION };
+/* clang-format on */
 
 typedef struct listing {
-  trilha_consumer_visit visit;
+  trilha_kafka_listed_visit visit;
   void *user;
 } listing;
 
-static trilha_status as_cursor(void *user, const trilha_kafka_position *position, trilha_error *err) {
+static int64_t larger(int64_t a, int64_t b) {
+  return a > b ? a : b;
+}
+
+static trilha_kafka_health health_of(const trilha_cell *c) {
+  trilha_kafka_health h = {.size = sizeof h,
+                           .problem = c[PROBLEM].text.data,
+                           .lost_records = c[LOST].number,
+                           .waiting_records = c[WAITING].number,
+                           .waiting_for = c[VERSION].text.data,
+                           .checked_seconds = c[ASKED_S].is_null ? -1 : larger(c[ASKED_S].number, 0)};
+  const int64_t next = c[NEXT].number, first = c[FIRST_ASKED].number;
+  /* A position that has moved since the brokers were asked may count in a recreated topic. */
+  const bool comparable = c[MOVED_SINCE].number == 0;
+  if (comparable && first > next && (h.problem == NULL || strcmp(h.problem, "KAFKA_OFFSET_LOST") == 0)) {
+    h.problem = "KAFKA_OFFSET_LOST";
+    h.lost_records = first - next;
+  }
+  if (comparable || h.checked_seconds < TRILHA_KAFKA_CHECK_VALID_S) {
+    const bool waiting_expires = !c[LOWEST_WAITING].is_null && c[LOWEST_WAITING].number < c[EXPIRING].number;
+    h.expiring_records = larger(c[EXPIRING].number - larger(next, first), waiting_expires);
+  }
+  if (h.problem == NULL && c[NEXT].is_null && c[END_ASKED].number > 0) h.problem = "KAFKA_PARTITION_UNREAD";
+  if (!c[FAILURE].is_null && c[FAILED_S].number < TRILHA_KAFKA_CHECK_VALID_S) {
+    h.check_code = c[FAILURE].text.data;
+    h.check_error = c[FAILURE_TEXT].text.data;
+    h.checked_seconds = larger(c[FAILED_S].number, 0);
+  }
+  return h;
+}
+
+static const char *state_of(const trilha_kafka_health *h, bool held) {
+  if (h->problem == NULL) return h->check_code != NULL && held ? "unknown" : NULL;
+  if (strcmp(h->problem, "KAFKA_OFFSET_LOST") == 0) return "records-lost";
+  return strcmp(h->problem, "KAFKA_PARTITION_UNREAD") == 0 ? "unread" : "blocked";
+}
+
+static trilha_status visit_row(void *user, const trilha_cell *c, trilha_error *err) {
   const listing *l = user;
-  const trilha_kafka_partition *p = &position->partition;
   char name[300];
-  (void)snprintf(name, sizeof name, "kafka:%.*s/%lld", (int)p->topic.size, p->topic.data, (long long)p->number);
-  const trilha_consumer_row row = {.colonia = p->colonia,
-                                   .grupo = p->grupo,
-                                   .holder = position->holder,
-                                   .live = position->holder.data != NULL,
-                                   .running = position->running,
-                                   .tipo = trilha_text_of(name),
-                                   .last_sequence = position->next_offset,
-                                   .updated_at_us = position->updated_at_us,
-                                   .lag_events = position->end_offset - position->next_offset,
-                                   .oldest_lag_us = position->behind_since_us};
-  return l->visit(l->user, &row, err);
+  (void)snprintf(name, sizeof name, "kafka:%s/%lld", c[TOPIC].text.data, (long long)c[PART].number);
+  const int64_t end = larger(c[END].number, c[MOVED_SINCE].number == 0 ? c[END_ASKED].number : 0);
+  trilha_kafka_listed listed = {
+      .row = {.colonia = c[COLONIA].text,
+              .grupo = c[GRUPO].text,
+              .holder = c[HOLDER].text,
+              .live = !c[HOLDER].is_null,
+              .running = {c[RUNNING_SEQUENCE].number, c[RUNNING_MS].number},
+              .tipo = trilha_text_of(name),
+              .last_sequence = c[NEXT].number,
+              .updated_at_us = c[UPDATED_US].number,
+              .lag_events = larger(end - c[NEXT].number, 0),
+              .oldest_lag_us = c[BEHIND_SINCE_US].is_null ? INT64_MIN : c[BEHIND_SINCE_US].number},
+      .health = health_of(c),
+      .topic = c[TOPIC].text,
+      .partition = c[PART].number};
+  listed.state = state_of(&listed.health, listed.row.live);
+  return l->visit(l->user, &listed, err);
 }
 
-trilha_status trilha_kafka_list_positions(trilha_store *store, trilha_text colonia, trilha_consumer_visit visit,
-                                          void *user, trilha_error *err) {
+trilha_status trilha_kafka_list_positions(trilha_store *store, trilha_text colonia, trilha_text survey,
+                                          trilha_kafka_listed_visit visit, void *user, trilha_error *err) {
   listing l = {visit, user};
-  return store->delivery->kafka->positions(store, colonia, as_cursor, &l, err);
-}
-
-typedef struct survey {
-  const trilha_kafka_settings *settings;
-  rd_kafka_topic_partition_list_t *list; /* each partition once */
-  trilha_buffer ends;                    /* for each, the lowest stored end, as an int64_t */
-} survey;
-
-static trilha_status add_partition(void *user, const trilha_kafka_position *position, trilha_error *err) {
-  survey *s = user;
-  const trilha_kafka_partition *p = &position->partition;
-  for (int i = 0; i < s->list->cnt; i++) {
-    if (s->list->elems[i].partition != p->number || !trilha_text_is(p->topic, s->list->elems[i].topic)) continue;
-    int64_t *end = (int64_t *)(void *)s->ends.data + i;
-    if (position->end_offset < *end) *end = position->end_offset;
-    return TRILHA_OK;
-  }
-  for (size_t i = 0; i < s->settings->topic_count; i++) {
-    if (!trilha_text_is(p->topic, s->settings->topics[i].name)) continue;
-    rd_kafka_topic_partition_list_add(s->list, s->settings->topics[i].name, (int32_t)p->number);
-    trilha_buffer_append(&s->ends, &position->end_offset, sizeof position->end_offset);
-  }
-  return trilha_buffer_check(&s->ends, err);
-}
-
-static trilha_status refresh(trilha_store *store, survey *s, trilha_error *err) {
-  const trilha_kafka_operations *op = store->delivery->kafka;
-  trilha_kafka_client admin = {.settings = s->settings};
-  trilha_status status = op->positions(store, (trilha_text){0}, add_partition, s, err);
-  if (status != TRILHA_OK || s->list->cnt == 0) return status;
-  status = trilha_kafka_admin_open(&admin, err);
-  if (status == TRILHA_OK)
-    status = trilha_kafka_watermarks(&admin, s->list, RD_KAFKA_OFFSET_END, TRILHA_KAFKA_REQUEST_MS, err);
-  for (int i = 0; status == TRILHA_OK && i < s->list->cnt; i++) {
-    const rd_kafka_topic_partition_t *found = &s->list->elems[i];
-    if (found->offset > ((const int64_t *)(void *)s->ends.data)[i])
-      status = op->note_end(store, trilha_text_of(found->topic), found->partition, found->offset, err);
-  }
-  trilha_kafka_client_close(&admin);
-  return status;
-}
-
-trilha_status trilha_kafka_store_ends(trilha_store *store, trilha_text json, trilha_error *err) {
-  trilha_kafka_settings *settings = NULL;
-  trilha_status status = trilha_rdkafka_load(err);
-  if (status == TRILHA_OK) status = trilha_kafka_settings_parse(json, &settings, err);
-  if (status != TRILHA_OK) return status;
-  survey s = {.settings = settings, .list = rd_kafka_topic_partition_list_new(1)};
-  status = refresh(store, &s, err);
-  rd_kafka_topic_partition_list_destroy(s.list);
-  trilha_buffer_done(&s.ends);
-  trilha_kafka_settings_free(settings);
-  return status;
+  const trilha_value values[] = {trilha_value_text(colonia), trilha_value_text(survey)};
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_partitions, values, 2, visit_row, &l};
+  return trilha_statement_on_log(store, &call, err);
 }

@@ -232,14 +232,16 @@ static bool is_caught_up(const trilha_kafka_feed *f) {
 static trilha_status follow(trilha_kafka_feed *f, trilha_error *err) {
   timers t = {0};
   trilha_status status = join(f, err);
-  while (status == TRILHA_OK && !trilha_consumer_must_end(f->consumer) &&
-         !(f->consumer->options.once && is_caught_up(f))) {
+  for (bool done = false; status == TRILHA_OK && !done && !trilha_consumer_must_end(f->consumer);) {
     status = do_periodic_work(f, &t, err);
     if (status == TRILHA_OK && f->must_retake) status = trilha_kafka_retake(f, err);
     if (status == TRILHA_OK) status = trilha_kafka_wait_to_retry(f, err);
     if (status == TRILHA_OK) status = poll_records(f, err);
     if (trilha_consumer_retry_wait_ms(f->consumer, 1) > 0) continue;
-    if (status == TRILHA_OK && f->held_count > 0) status = deliver_run(f, err);
+    if (status == TRILHA_OK && f->held_count > 0 && !f->pending.retrying) status = deliver_run(f, err);
+    const bool ending = f->consumer->options.once && is_caught_up(f);
+    if (status == TRILHA_OK) status = trilha_kafka_deliver_pending(f, ending, &done, err);
+    done &= ending;
   }
   if (status == TRILHA_OK && f->consumer->options.once) status = trilha_error_copy(err, &f->stopped);
   leave(f);

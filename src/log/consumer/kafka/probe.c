@@ -71,20 +71,76 @@ static trilha_status describe_message(rd_kafka_message_t *message, int64_t offse
   return TRILHA_OK;
 }
 
+/* NULL: no memory. */
+static rd_kafka_topic_t *topic_of(trilha_kafka_feed *f, const trilha_kafka_assigned *a) {
+  rd_kafka_topic_t **topic = &f->probed_topics[a->topic];
+  if (*topic == NULL) *topic = rd_kafka_topic_new(f->probe.rk, a->at.partition.topic.data, NULL);
+  return *topic;
+}
+
 trilha_status trilha_kafka_probe_record(trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t offset,
                                         int timeout_ms, trilha_kafka_probed *ret_probed, trilha_error *err) {
   const int32_t partition = (int32_t)a->at.partition.number;
-  rd_kafka_topic_t **topic = &f->probed_topics[a->topic];
+  rd_kafka_topic_t *topic = topic_of(f, a);
   *ret_probed = (trilha_kafka_probed){0};
-  if (*topic == NULL && (*topic = rd_kafka_topic_new(f->probe.rk, a->at.partition.topic.data, NULL)) == NULL)
-    return trilha_error_no_memory(err);
-  if (rd_kafka_consume_start(*topic, partition, offset) != 0)
+  if (topic == NULL) return trilha_error_no_memory(err);
+  if (rd_kafka_consume_start(topic, partition, offset) != 0)
     return trilha_kafka_fail(RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION, "checking a record", err);
-  rd_kafka_message_t *message = rd_kafka_consume(*topic, partition, timeout_ms);
-  rd_kafka_consume_stop(*topic, partition);
+  rd_kafka_message_t *message = rd_kafka_consume(topic, partition, timeout_ms);
+  rd_kafka_consume_stop(topic, partition);
   if (message == NULL) return trilha_kafka_fail(RD_KAFKA_RESP_ERR__TIMED_OUT, "checking a record", err);
   const trilha_status status = describe_message(message, offset, ret_probed, err);
   rd_kafka_message_destroy(message);
+  return status;
+}
+
+/* Sets *ret_message to the first record from `offset` on, or to NULL if there is none. */
+static trilha_status next_record(rd_kafka_topic_t *topic, int32_t partition, int64_t offset,
+                                 rd_kafka_message_t **ret_message, trilha_error *err) {
+  for (*ret_message = NULL;;) {
+    rd_kafka_message_t *message = rd_kafka_consume(topic, partition, TRILHA_KAFKA_REQUEST_MS);
+    const rd_kafka_resp_err_t code = message == NULL ? RD_KAFKA_RESP_ERR__TIMED_OUT : message->err;
+    if (code == RD_KAFKA_RESP_ERR_NO_ERROR && message->offset >= offset) {
+      *ret_message = message;
+      return TRILHA_OK;
+    }
+    if (message != NULL) rd_kafka_message_destroy(message);
+    if (code == RD_KAFKA_RESP_ERR__PARTITION_EOF || trilha_kafka_is_out_of_range(code)) return TRILHA_OK;
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR) return trilha_kafka_fail(code, "reading a record again", err);
+  }
+}
+
+/* Reads on over short gaps, and seeks over long ones. Only the first answer after a seek can show that a record is
+ * gone: a later "out of range" may concern a record in the gap. */
+trilha_status trilha_kafka_probe_fetch(trilha_kafka_feed *f, const trilha_kafka_due *due, size_t wanted,
+                                       trilha_kafka_held *held, size_t *ret_count, trilha_error *err) {
+  enum { GAP_MOST = 500, FETCH_MS = 500, BYTES_MOST = 8 << 20 };
+  const trilha_deadline end = trilha_deadline_in_ms(FETCH_MS);
+  const int32_t partition = (int32_t)due->from->at.partition.number;
+  rd_kafka_topic_t *topic = topic_of(f, due->from);
+  if (topic == NULL) return trilha_error_no_memory(err);
+  trilha_status status = TRILHA_OK;
+  size_t count = 0, bytes = 0;
+  bool started = false;
+  while (status == TRILHA_OK && count < wanted && bytes < BYTES_MOST && (count == 0 || !trilha_deadline_passed(end))) {
+    const int64_t offset = due[count].offset;
+    const bool sought = !started;
+    if (!started && rd_kafka_consume_start(topic, partition, offset) != 0) {
+      status = trilha_kafka_fail(RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION, "reading a record again", err);
+      break;
+    }
+    rd_kafka_message_t *message = NULL;
+    status = next_record(topic, partition, offset, &message, err);
+    const bool found = message != NULL && message->offset == offset;
+    if (message != NULL && !found) rd_kafka_message_destroy(message);
+    if (found) bytes += message->len;
+    if (status == TRILHA_OK && (found || sought))
+      held[count++] = (trilha_kafka_held){found ? message : NULL, due->from, NULL};
+    started = found && count < wanted && due[count].offset > offset && due[count].offset - offset <= GAP_MOST;
+    if (!started) rd_kafka_consume_stop(topic, partition);
+  }
+  if (started) rd_kafka_consume_stop(topic, partition);
+  *ret_count = count;
   return status;
 }
 

@@ -45,16 +45,20 @@ static bool is_before_start(const trilha_consumer *c, const trilha_kafka_record 
   return sequence != 0 && sequence < c->options.from_sequence;
 }
 
-/* `scratch` holds no error before and after. */
-static trilha_status read_item(const trilha_kafka_feed *f, trilha_kafka_held *held, trilha_kafka_run *run,
-                               trilha_error *scratch, trilha_error *err) {
+int64_t trilha_kafka_written_us(const rd_kafka_message_t *message) {
+  const int64_t ms = rd_kafka_message_timestamp(message, NULL);
+  return ms > 0 && ms < INT64_C(1) << 47 ? ms * 1000 : 0;
+}
+
+trilha_status trilha_kafka_read_item(const trilha_kafka_feed *f, trilha_kafka_held *held, bool again,
+                                     trilha_kafka_run *run, trilha_error *scratch, trilha_error *err) {
   const rd_kafka_message_t *message = held->message;
   trilha_kafka_item *item = &run->items[run->count++];
   const bool is_record = message->err == RD_KAFKA_RESP_ERR_NO_ERROR;
-  const int64_t written_ms = is_record ? rd_kafka_message_timestamp(message, NULL) : 0;
   *item = (trilha_kafka_item){.offset = message->offset,
                               .next_offset = message->offset + is_record,
-                              .record_us = written_ms > 0 && written_ms < INT64_C(1) << 47 ? written_ms * 1000 : 0};
+                              .record_us = is_record ? trilha_kafka_written_us(message) : 0,
+                              .again = again};
   if (!is_record) return TRILHA_OK;
   if (held->headers == NULL) held->headers = trilha_kafka_detach_headers(held->message);
   if (held->headers == NULL) return trilha_error_no_memory(err);
@@ -64,7 +68,7 @@ static trilha_status read_item(const trilha_kafka_feed *f, trilha_kafka_held *he
   const trilha_text value = {message->payload, message->len};
   trilha_status status = trilha_kafka_read(value, held->headers->fields, &run->arena, &event, scratch);
   const trilha_text type = event.record.fields[TRILHA_CE_TYPE];
-  if ((type.size == 0 || trilha_kafka_is_due(f, run->from, type, item->offset)) &&
+  if ((type.size == 0 || trilha_kafka_is_due(f, run->from, type, again ? INT64_MAX : item->offset)) &&
       !is_before_start(f->consumer, &event.record)) {
     if (status == TRILHA_OK) status = to_row(f, &run->arena, &event, item, scratch);
     item->kind = status == TRILHA_OK ? TRILHA_KAFKA_EVENT : TRILHA_KAFKA_INVALID;
@@ -91,7 +95,7 @@ static trilha_status fill(trilha_kafka_feed *f, trilha_kafka_run *run, size_t mo
     trilha_kafka_held *held = &f->held[i];
     if (before != NULL && held->from == before->from && skipped++ < before->count) continue;
     if (run->from == NULL) run->from = held->from;
-    if (held->from == run->from) status = read_item(f, held, run, &scratch, err);
+    if (held->from == run->from) status = trilha_kafka_read_item(f, held, false, run, &scratch, err);
   }
   return status == TRILHA_OK ? trilha_kafka_drop_repeats(f, run, before, err) : status;
 }
@@ -105,7 +109,8 @@ trilha_status trilha_kafka_read_run(trilha_kafka_feed *f, trilha_error *err) {
   }
   f->ahead->count = 0;
   trilha_arena_reset(&f->arena);
-  return ready ? TRILHA_OK : fill(f, f->run, f->run_size, NULL, err);
+  const trilha_status status = ready ? TRILHA_OK : fill(f, f->run, f->run_size, NULL, err);
+  return status == TRILHA_OK ? trilha_kafka_hold_back(f, f->run, err) : status;
 }
 
 /* After an error the run is read again in its turn, which reports the error if it lasts. */

@@ -24,7 +24,7 @@ static trilha_status set_paused(trilha_kafka_feed *f, bool paused, trilha_error 
 trilha_status trilha_kafka_wait_to_retry(trilha_kafka_feed *f, trilha_error *err) {
   enum { SLICE_MS = 100 };
   trilha_consumer *c = f->consumer;
-  if (f->held_count == 0) trilha_consumer_end_retry(c);
+  if (f->held_count == 0 && !f->pending.retrying) trilha_consumer_end_retry(c);
   const trilha_status status = set_paused(f, trilha_consumer_is_retrying(c), err);
   if (status == TRILHA_OK && f->paused) trilha_consumer_pause(c, trilha_consumer_retry_wait_ms(c, SLICE_MS));
   return status;

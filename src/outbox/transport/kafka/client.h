@@ -46,5 +46,9 @@ trilha_status trilha_kafka_require_topics(const trilha_kafka_settings *settings,
  * its last record (RD_KAFKA_OFFSET_END). */
 trilha_status trilha_kafka_watermarks(trilha_kafka_client *client, rd_kafka_topic_partition_list_t *list, int64_t which,
                                       int timeout_ms, trilha_error *err) TRILHA_MUST_USE;
+/* The same for each partition of a described topic. `which` may also be a time in milliseconds: the first record at or
+ * after it, or else the end. UNAVAILABLE (KAFKA_TOPIC_MISSING). */
+trilha_status trilha_kafka_topic_offsets(trilha_kafka_client *client, const trilha_kafka_topic *topic, int64_t which,
+                                         int64_t *offsets, trilha_error *err) TRILHA_MUST_USE;
 
 #endif

@@ -12,6 +12,7 @@
 #include "cli/core/stop.h"
 #include "cli/kafka/settings.h"
 #include "trilha/subject.h"
+#include "view/kafka.h"
 #include "view/log.h"
 
 enum { LEASE_S_MAX = 3600, BATCH_MAX = 1000, RETRY_ATTEMPTS_MAX = 1000000000, RETRY_MS_MAX = 86400000 };
@@ -166,6 +167,10 @@ static trilha_cli_words state_words(const char *state) {
                {"retrying", {"retrying", "tentando de novo"}},
                {"pausing", {"pausing", "pausando"}},
                {"paused", {"paused", "pausado"}},
+               {"records-lost", {"records-lost", "registros-perdidos"}},
+               {"unread", {"unread", "nunca-lida"}},
+               {"blocked", {"blocked", "bloqueado"}},
+               {"unknown", {"unknown", "desconhecido"}},
                {"cursor-lost", {SAY_STATE_LOST}},
                {"cursor-ahead", {SAY_STATE_AHEAD}},
                {"cursor-diverged", {SAY_STATE_DIVERGED}},
@@ -227,8 +232,7 @@ static int trilha_cli_run_consumers_list(trilha_cli *cli, const trilha_cli_args 
   if (trilha_consumers_list(handle, trilha_cli_text(args, "colony"), &states, &error) != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else if (cli->json) {
-    for (size_t i = 0; i < states->count; i++)
-      TRILHA_CLI_PUT_RECORD(cli, trilha_view_consumer, &states->items[i], trilha_consumer_details_at(states, i));
+    for (size_t i = 0; i < states->count; i++) TRILHA_CLI_PUT_RECORD(cli, trilha_view_consumer_at, states, i);
   } else if (states->count == 0) {
     trilha_cli_tell(cli, SAY_NO_CONSUMERS);
     trilha_cli_puts(&cli->out, "\n");

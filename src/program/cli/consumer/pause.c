@@ -2,6 +2,7 @@
 #include "cli/consumer/delivery_messages.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
+#include "cli/kafka/settings.h"
 #include "view/operator.h"
 
 /* clang-format off */
@@ -72,6 +73,11 @@ static int run_move(trilha_cli *cli, const trilha_cli_args *args) {
   static const char *const required[] = {"colony", "type", "after", "reason"};
   for (size_t i = 0; i < sizeof required / sizeof required[0] - cli->dry_run; i++)
     if (trilha_cli_text(args, required[i]).size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, required[i]);
+  if (strncmp(trilha_cli_value(args, "type"), "kafka:", strlen("kafka:")) == 0)
+    return trilha_cli_move_partitions(cli, args);
+  if (trilha_cli_has(args, "group"))
+    return trilha_cli_usage(cli, "--group applies only to a type of the form kafka:TOPIC/PARTITION",
+                            "--group vale só para um tipo da forma kafka:TÓPICO/PARTIÇÃO");
   const char *position = trilha_cli_value(args, "after");
   const bool to_end = strcmp(position, "end") == 0;
   int64_t after = 0;
@@ -122,8 +128,9 @@ const trilha_cli_verb trilha_cli_verb_consumers_resume =
 
 static const trilha_cli_option move_options[] = {
     COLONY_AND_REASON,
-    {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"the type whose cursor to move (required)", "o tipo cujo cursor mover (obrigatório)"}},
-    {"after", 'a', TRILHA_CLI_TEXT, false, 0, "SEQUENCE|start|end", {"resume after this event (required)", "retomar após este evento (obrigatório)"}},
+    {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"the type whose cursor to move, or kafka:TOPIC[/PARTITION] (required)", "o tipo cujo cursor mover, ou kafka:TÓPICO[/PARTIÇÃO] (obrigatório)"}},
+    {"group", 0, TRILHA_CLI_TEXT, false, 0, "GROUP", {"in Kafka, the colony's group, if it has several", "no Kafka, o grupo da colônia, se ela tiver vários"}},
+    {"after", 'a', TRILHA_CLI_TEXT, false, 0, "SEQUENCE|start|end", {"resume after this event; in Kafka, at this offset or time (required)", "retomar após este evento; no Kafka, neste offset ou instante (obrigatório)"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_consumers_move =
@@ -137,6 +144,7 @@ const trilha_cli_verb trilha_cli_verb_consumers_move =
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = move_options,
-   .examples = {{"trilha consumers move --colony D-4 --type demanda.recebida --after end --dry-run", {"count what would be skipped", "contar o que seria pulado"}}},
+   .examples = {{"trilha consumers move --colony D-4 --type demanda.recebida --after end --dry-run", {"count what would be skipped", "contar o que seria pulado"}},
+                {"trilha consumers move --colony D-4 --type kafka:demandas --after 2h --reason replay", {"read the last two hours again", "ler as duas últimas horas de novo"}}},
    .run = run_move};
 /* clang-format on */

@@ -1,4 +1,4 @@
-/* cli/kafka/kafka: `trilha kafka topics|forward|lag|set-aside`. */
+/* cli/kafka/kafka: `trilha kafka topics|forward|lag`. */
 #include "view/kafka.h"
 
 #include "cli/core/record.h"
@@ -70,13 +70,13 @@ static int run_forward(trilha_cli *cli, const trilha_cli_args *args) {
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
 }
 
-static void put_partition(trilha_cli_rows *r, const trilha_consumer_state *state) {
+static void put_partition(trilha_cli_rows *r, const trilha_consumer_state *state, const trilha_kafka_health *health) {
   trilha_text topic;
   int64_t partition = 0;
   if (!trilha_view_kafka_split(state, &topic, &partition)) return;
   r->count++;
   if (r->cli->json) {
-    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_kafka_partition, state);
+    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_kafka_partition, state, health);
     return;
   }
   const int64_t numbers[] = {partition, state->last_sequence, state->lag_events, state->lag_seconds};
@@ -85,59 +85,36 @@ static void put_partition(trilha_cli_rows *r, const trilha_consumer_state *state
   trilha_cli_table_add(&r->table, topic);
   for (size_t i = 0; i < COUNT(numbers); i++) trilha_cli_table_add_number(&r->table, numbers[i]);
   trilha_cli_table_add(&r->table, trilha_text_of(state->holder));
+  trilha_cli_table_add(&r->table, trilha_text_of(state->state));
+  trilha_cli_table_add_number(&r->table, health->lost_records);
+  trilha_cli_table_add_number(&r->table, health->waiting_records);
 }
 
 static int run_lag(trilha_cli *cli, const trilha_cli_args *args) {
-  static const char *const headings[] = {"COLONIA", "GRUPO", "TOPIC", "PARTITION", "OFFSET", "LAG", "LAG_S", "HOLDER"};
+  static const char *const headings[] = {"COLONIA", "GRUPO",  "TOPIC", "PARTITION", "OFFSET", "LAG",
+                                         "LAG_S",   "HOLDER", "STATE", "LOST",      "WAITING"};
   trilha *handle = NULL;
   trilha_consumer_states *states = NULL;
-  trilha_error error = {0}, stale = {0};
+  trilha_error error = {0};
+  const char *stale = NULL;
   trilha_cli_rows r;
   const int code = trilha_cli_open_with_kafka(cli, true, &handle);
   if (code != TRILHA_EXIT_OK) return code;
-  if (trilha_kafka_refresh_lag(handle, &stale) != TRILHA_OK)
-    trilha_cli_say(cli, "showing the lag as it was last stored: %s", "mostrando o último atraso gravado: %s",
-                   stale.text);
   trilha_cli_rows_begin(&r, cli, headings, COUNT(headings));
   r.table.right[3] = r.table.right[4] = r.table.right[5] = r.table.right[6] = true;
-  const trilha_status status = trilha_consumers_list(handle, trilha_cli_text(args, "colony"), &states, &error);
-  for (size_t i = 0; status == TRILHA_OK && i < states->count; i++) put_partition(&r, &states->items[i]);
+  r.table.right[9] = r.table.right[10] = true;
+  const trilha_status status = trilha_kafka_partitions(handle, trilha_cli_text(args, "colony"), 0, &states, &error);
+  for (size_t i = 0; status == TRILHA_OK && i < states->count; i++) {
+    const trilha_kafka_health *health = trilha_kafka_health_at(states, i);
+    put_partition(&r, &states->items[i], health);
+    if (stale == NULL) stale = health->check_error;
+  }
+  if (stale != NULL)
+    trilha_cli_say(cli, "showing the lag as it was last stored: %s", "mostrando o último atraso gravado: %s", stale);
   trilha_cli_rows_end(&r, status,
                       (trilha_cli_words){"no colony of this store reads from Kafka yet",
                                          "nenhuma colônia deste armazenamento lê do Kafka ainda"});
   trilha_consumer_states_free(states);
-  trilha_close(handle);
-  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
-}
-
-static trilha_status put_set_aside(void *user, const trilha_kafka_set_aside *record) {
-  trilha_cli_rows *r = user;
-  r->count++;
-  if (r->cli->json) {
-    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_kafka_set_aside, record);
-    return TRILHA_OK;
-  }
-  trilha_cli_table_add(&r->table, record->colonia);
-  trilha_cli_table_add(&r->table, record->topic);
-  trilha_cli_table_add_number(&r->table, record->partition);
-  trilha_cli_table_add_number(&r->table, record->offset);
-  trilha_cli_table_add(&r->table, record->code);
-  trilha_cli_table_add(&r->table, record->reason);
-  return TRILHA_OK;
-}
-
-static int run_set_aside(trilha_cli *cli, const trilha_cli_args *args) {
-  static const char *const headings[] = {"COLONIA", "TOPIC", "PARTITION", "OFFSET", "CODE", "REASON"};
-  trilha *handle = NULL;
-  trilha_error error = {0};
-  trilha_cli_rows r;
-  const int code = trilha_cli_open(cli, &handle);
-  if (code != TRILHA_EXIT_OK) return code;
-  trilha_cli_rows_begin(&r, cli, headings, COUNT(headings));
-  r.table.right[2] = r.table.right[3] = r.table.firm[4] = true;
-  const trilha_status status = trilha_kafka_set_aside_list(
-      handle, trilha_cli_text(args, "colony"), trilha_cli_number(args, "limit", 100), put_set_aside, &r, &error);
-  trilha_cli_rows_end(&r, status, (trilha_cli_words){"no record was set aside", "nenhum registro foi posto de lado"});
   trilha_close(handle);
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
 }
@@ -192,21 +169,4 @@ const trilha_cli_verb trilha_cli_verb_kafka_lag =
    .options = lag_options,
    .examples = {{"trilha kafka lag --colony D-4", {"one colony's partitions", "as partições de uma colônia"}}},
    .run = run_lag};
-
-static const trilha_cli_option set_aside_options[] = {
-    COLONY,
-    {"limit", 0, TRILHA_CLI_NUMBER, false, 1, "N", {"most rows; default 100, at most 10000", "máximo de linhas; padrão 100, no máximo 10000"}},
-    TRILHA_CLI_OPTIONS_END};
-
-const trilha_cli_verb trilha_cli_verb_kafka_set_aside =
-  {.noun = "kafka",
-   .name = "set-aside",
-   .summary = {"list records that were not valid events", "listar registros que não eram eventos válidos"},
-   .explains = {"Lists the records that consumers passed in the last 30 days because they were not valid events, newest first, with the reason. Their content is not stored: read it from the topic at the offset shown.",
-                "Lista os registros que os consumidores pularam nos últimos 30 dias por não serem eventos válidos, o mais novo primeiro, com o motivo. O conteúdo não é gravado: leia-o do tópico no offset mostrado."},
-   .operands = "",
-   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
-   .options = set_aside_options,
-   .examples = {{"trilha kafka set-aside", {"the newest 100", "os 100 mais novos"}}},
-   .run = run_set_aside};
 /* clang-format on */

@@ -17,4 +17,7 @@ int trilha_cli_open_with_kafka(trilha_cli *cli, bool required, trilha **ret_hand
 /* Gives the handle the settings of a loaded configuration. */
 trilha_status trilha_cli_use_kafka(trilha *handle, const trilha_config *config, trilha_error *error) TRILHA_MUST_USE;
 
+/* move.c: `trilha consumers move` for a type that begins with "kafka:". Returns an exit status. */
+int trilha_cli_move_partitions(trilha_cli *cli, const trilha_cli_args *args);
+
 #endif

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "cli/kafka/settings.h"
 #include "cli/serve/serve_internal.h"
 #include "config/declared.h"
 #include "console/console.h"
@@ -96,6 +97,7 @@ static int serve_console(trilha_cli *cli, const trilha_cli_args *args, trilha_co
   options.store_url = trilha_config_text(config, TRILHA_SETTING_STORE).data;
   if (options.keyring == NULL) options.keyring = trilha_config_text(config, TRILHA_SETTING_KEYRING).data;
   trilha_status status = trilha_open(&options, &serving.handle, &error);
+  if (status == TRILHA_OK) status = trilha_cli_use_kafka(serving.handle, config, &error);
   if (status == TRILHA_OK) status = find_sources(config, &error);
   serving.config = config;
   if (status == TRILHA_OK) status = trilha_serve_start(&serving, &server, &error);

@@ -7,6 +7,7 @@
 
 #include "base/diagnostics.h"
 #include "base/error.h"
+#include "cli/kafka/settings.h"
 
 static void write_metrics(void *user, trilha_buffer *out) {
   trilha_service *service = user;
@@ -56,6 +57,7 @@ static trilha_status open_log(trilha_service *service, bool is_first_try, trilha
   trilha_error own = {0};
   trilha_status status = migrates ? trilha_migrate(&options, false, NULL, NULL, &own) : TRILHA_OK;
   if (status == TRILHA_OK) status = trilha_open(&options, &service->handle, &own);
+  if (status == TRILHA_OK) status = trilha_cli_use_kafka(service->handle, service->config, &own);
   if (status == TRILHA_OK) status = trilha_archive_apply_settings(service->handle, service->config, NULL, &own);
   if (status == TRILHA_OK) return TRILHA_OK;
   if (!service->declares_parts || (status != TRILHA_UNAVAILABLE && status != TRILHA_TIMEOUT))

@@ -1,0 +1,73 @@
+-- Kafka consumers as operators see them, and their pending records. The functions' migration describes their arguments.
+
+-- name: kafka_partitions
+-- No locks. Reads all of core.kafka_position and core.kafka_partition. Index: consumer_lease_pkey, kafka_pending_pkey.
+-- $2, unless it is NULL, stands in for core.kafka_partition. A partition without a position was added after its group began, so it begins at 0.
+WITH survey AS (
+    SELECT k.topic, k.part, k.first_offset, k.end_offset, k.expiring_offset, k.code, k.reason, k.asked_at FROM core.kafka_partition k WHERE $2::text IS NULL
+    UNION ALL SELECT k.topic, k.part, k.first_offset, k.end_offset, k.expiring_offset, k.code, k.reason, pg_catalog.clock_timestamp()
+    FROM pg_catalog.jsonb_populate_recordset(NULL::core.kafka_partition, $2::text::jsonb) k),
+placed AS (SELECT * FROM core.kafka_position p WHERE ($1::text IS NULL OR p.colonia = $1) AND p.next_offset >= 0),
+listed AS (SELECT p.colonia, p.grupo, p.topic, p.part FROM placed p
+    UNION SELECT p.colonia, p.grupo, p.topic, s.part FROM (SELECT DISTINCT colonia, grupo, topic FROM placed) p JOIN survey s USING (topic) WHERE s.part >= 0)
+SELECT x.colonia::text, x.grupo::text, x.topic, x.part, p.next_offset, p.end_offset, (extract(epoch FROM p.behind_since) * 1e6)::int8,
+    (extract(epoch FROM coalesce(p.updated_at, s.asked_at)) * 1e6)::int8, l.holder, l.running_sequence,
+    (extract(epoch FROM pg_catalog.clock_timestamp() - l.running_since) * 1000)::int8, p.problem, p.lost_records,
+    s.first_offset, s.end_offset, s.expiring_offset, pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - s.asked_at))::int8,
+    (p.updated_at > s.asked_at)::int::int8, f.code, f.reason, pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - f.asked_at))::int8,
+    w.records, w.lowest, w.version[2]
+FROM listed x LEFT JOIN placed p USING (colonia, grupo, topic, part) LEFT JOIN survey s ON (s.topic, s.part) = (x.topic, x.part)
+LEFT JOIN survey f ON (f.topic, f.part) = (x.topic, -1)
+LEFT JOIN core.consumer_lease l ON l.colonia = p.colonia AND l.grupo = p.member AND l.expires_at > pg_catalog.clock_timestamp()
+CROSS JOIN LATERAL (SELECT pg_catalog.count(*) AS records, pg_catalog.min(k.record_offset) AS lowest,
+        pg_catalog.min(ARRAY[pg_catalog.lpad(k.record_offset::text, 19, '0'), k.tipo || '@' || k.versao]) FILTER (WHERE k.versao IS NOT NULL AND v.tipo IS NULL) AS version
+    FROM (SELECT * FROM core.kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (x.colonia, x.grupo, x.topic, x.part) ORDER BY k.record_offset LIMIT 10000) k
+    LEFT JOIN core.event_type_version v ON v.tipo = k.tipo AND v.versao = k.versao AND v.schema IS NOT NULL) w
+ORDER BY x.colonia COLLATE "C", x.grupo COLLATE "C", x.topic COLLATE "C", x.part;
+
+-- name: kafka_note_survey
+-- Locks the topics' rows of core.kafka_partition in key order, and skips locked positions. Reads both tables whole.
+/* acknowledges nothing */
+SELECT core.kafka_note_survey($1::text::jsonb);
+
+-- name: kafka_move
+-- Locks the position's row. Index: kafka_position_pkey.
+SELECT core.kafka_move($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::int8, $7::text, $8::text, $9::text, $10::text, $11::text, $12::text::jsonb);
+
+-- name: kafka_note_pending
+-- Locks the rows that it removes. Index: kafka_pending_pkey, kafka_set_aside_pkey.
+SELECT core.kafka_note_pending($1::text, $2::text, $3::text, $4::int8, $5::text::jsonb);
+
+-- name: kafka_pending_keys
+-- No locks. Index: kafka_pending_key_idx, one descent for each key; kafka_pending_pkey.
+SELECT g.hash::int8, k.record_offset FROM pg_catalog.jsonb_array_elements_text($5::text::jsonb) g (hash), LATERAL (SELECT k.record_offset FROM core.kafka_pending k
+    WHERE (k.key_hash, k.colonia, k.grupo, k.topic, k.part) = (g.hash::int8, $1::text, $2::text, $3::text, $4::int8) ORDER BY k.record_offset LIMIT 1) k
+UNION ALL SELECT NULL, NULL WHERE EXISTS (SELECT FROM core.kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = ($1, $2, $3, $4));
+
+-- name: kafka_pending_due
+-- No locks. Reads the group's rows of core.kafka_pending. Index: kafka_pending_pkey.
+WITH own AS MATERIALIZED (SELECT k.* FROM core.kafka_pending k JOIN core.kafka_position p USING (colonia, grupo, topic, part)
+        WHERE (k.colonia, k.grupo, p.member) = ($1::text, $2::text, $3::text) AND p.problem IS NULL AND k.record_offset < p.next_offset
+            AND (k.tipo IS NULL OR k.tipo IN (SELECT pg_catalog.jsonb_array_elements_text($4::text::jsonb))))
+SELECT d.topic, d.part, d.record_offset, d.record_us FROM (
+    SELECT k.*, pg_catalog.bool_or(k.versao IS NOT NULL AND v.tipo IS NULL) OVER (PARTITION BY k.topic, k.part, k.key_hash ORDER BY k.record_offset) AS waits
+    FROM own k LEFT JOIN core.event_type_version v ON v.tipo = k.tipo AND v.versao = k.versao AND v.schema IS NOT NULL) d
+WHERE NOT d.waits ORDER BY d.topic, d.part, d.record_offset LIMIT $5::int8;
+
+-- name: kafka_set_aside_list
+-- No locks. Index: kafka_set_aside_at_idx, backwards; with $6 it reads all of core.kafka_pending.
+SELECT a.colonia::text, a.topic, a.part, a.record_offset, a.code, a.reason, a.at,
+    (a.code = 'KAFKA_RECORD_GONE' OR a.record_offset < coalesce(s.first_offset, 0))::int::int8
+FROM (SELECT a.colonia, a.topic, a.part, a.record_offset, a.code, a.reason, a.at FROM core.kafka_set_aside a
+    UNION ALL SELECT k.colonia, k.topic, k.part, k.record_offset, CASE WHEN k.versao IS NULL THEN 'KAFKA_KEY_WAITING' ELSE 'KAFKA_VERSION_WAITING' END,
+        coalesce('it waits for ' || k.tipo || '@' || k.versao || ' to be registered', 'it waits for an earlier record of its key'), k.at
+    FROM core.kafka_pending k WHERE $6::int8 <> 0 AND k.key_hash IS NOT NULL) a
+LEFT JOIN core.kafka_partition s ON (s.topic, s.part) = (a.topic, a.part)
+WHERE ($1::text IS NULL OR a.colonia = $1) AND ($2::text IS NULL OR a.code = $2) AND ($3::text IS NULL OR a.topic = $3) AND $4::int8 IN (-1, a.part)
+    AND $5::int8 IN (-1, a.record_offset)
+ORDER BY a.at DESC, a.record_offset DESC LIMIT $7::int8;
+
+-- name: kafka_settle_set_aside
+-- Locks the rows that it removes. Reads both tables whole.
+SELECT f.records, f.gone FROM core.kafka_settle_set_aside($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::int8 <> 0, $7::text, $8::text, $9::text, $10::text,
+    $11::text, $12::text::jsonb) f;

@@ -1,0 +1,104 @@
+-- Kafka consumers as operators see them, and their pending records. PostgreSQL's migration of the same tables describes the arguments.
+-- ?20 is now; ?21 and ?22 are this boot of the machine and the time since.
+
+-- name: kafka_partitions
+-- No locks. Reads all of core_kafka_position and core_kafka_partition. Index: the primary keys of leases and pending records.
+-- ?2, unless it is NULL, stands in for core_kafka_partition. A partition without a position was added after its group began, so it begins at 0.
+WITH survey AS MATERIALIZED (
+    SELECT topic, part, first_offset, end_offset, expiring_offset, code, reason, asked_us FROM core_kafka_partition WHERE ?2 IS NULL
+    UNION ALL SELECT json_extract(value, '$.topic'), json_extract(value, '$.part'), json_extract(value, '$.first_offset'), json_extract(value, '$.end_offset'), json_extract(value, '$.expiring_offset'), json_extract(value, '$.code'),
+        json_extract(value, '$.reason'), ?20 FROM json_each(?2)),
+placed AS NOT MATERIALIZED (SELECT * FROM core_kafka_position WHERE (?1 IS NULL OR colonia = ?1) AND next_offset >= 0),
+listed AS (SELECT colonia, grupo, topic, part FROM placed
+    UNION SELECT p.colonia, p.grupo, p.topic, s.part FROM (SELECT DISTINCT colonia, grupo, topic FROM placed) p JOIN survey s USING (topic) WHERE s.part >= 0)
+SELECT x.colonia, x.grupo, x.topic, x.part, p.next_offset, p.end_offset, p.behind_since_us, coalesce(p.updated_us, s.asked_us), l.holder, l.running_sequence,
+    (?22 - l.running_since_us) / 1000, p.problem, p.lost_records, s.first_offset, s.end_offset, s.expiring_offset, (?20 - s.asked_us) / 1000000,
+    p.updated_us > s.asked_us, f.code, f.reason, (?20 - f.asked_us) / 1000000,
+    (SELECT count(*) FROM (SELECT 1 FROM core_kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (x.colonia, x.grupo, x.topic, x.part) LIMIT 10000)),
+    (SELECT min(k.record_offset) FROM core_kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (x.colonia, x.grupo, x.topic, x.part)),
+    (SELECT k.tipo || '@' || k.versao FROM core_kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (x.colonia, x.grupo, x.topic, x.part)
+        AND k.versao IS NOT NULL AND NOT EXISTS (SELECT 1 FROM core_event_type_version v WHERE v.tipo = k.tipo AND v.versao = k.versao AND v.schema IS NOT NULL)
+        ORDER BY k.record_offset LIMIT 1)
+FROM listed x LEFT JOIN placed p ON (p.colonia, p.grupo, p.topic, p.part) = (x.colonia, x.grupo, x.topic, x.part)
+LEFT JOIN survey s ON s.topic = x.topic AND s.part = x.part LEFT JOIN survey f ON f.topic = x.topic AND f.part = -1
+LEFT JOIN core_consumer_lease l ON l.colonia = p.colonia AND l.grupo = p.member AND l.boot_id IS ?21 AND l.boot_us > ?22
+ORDER BY x.colonia, x.grupo, x.topic, x.part;
+
+-- name: kafka_note_survey
+-- Needs the write transaction. Reads all of core_kafka_position. Index: core_kafka_partition's own.
+DELETE FROM core_kafka_partition WHERE topic IN (SELECT json_extract(value, '$.topic') FROM json_each(?1) WHERE json_extract(value, '$.part') = 0);
+INSERT OR REPLACE INTO core_kafka_partition SELECT json_extract(value, '$.topic'), json_extract(value, '$.part'), json_extract(value, '$.first_offset'), json_extract(value, '$.end_offset'), json_extract(value, '$.expiring_offset'),
+    json_extract(value, '$.code'), json_extract(value, '$.reason'), ?20 FROM json_each(?1);
+UPDATE core_kafka_position AS p SET end_offset = json_extract(j.value, '$.end_offset'), behind_since_us = coalesce(p.behind_since_us, ?20) FROM json_each(?1) j
+WHERE p.topic = json_extract(j.value, '$.topic') AND p.part = json_extract(j.value, '$.part') AND p.end_offset < json_extract(j.value, '$.end_offset');
+
+-- name: kafka_move
+-- Needs the write transaction. Index: core_kafka_position's own.
+INSERT OR IGNORE INTO core_kafka_position (colonia, grupo, topic, part, next_offset, updated_us) VALUES (?1, ?2, ?3, ?4, 0, ?20);
+INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata)
+SELECT ?7, ?8, ?9, ?10, ?11, json_set(?12, '$.previous_sequence', CAST(max(next_offset, 0) AS TEXT))
+FROM core_kafka_position WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
+SELECT max(next_offset, 0) FROM core_kafka_position WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
+UPDATE core_kafka_position SET moved_from = coalesce(moved_from, max(next_offset, 0)), next_offset = ?5, end_offset = ?6, token = token + 1, attempt = 0,
+    problem = NULL, lost_records = 0, behind_since_us = iif(?6 > ?5, ?20, NULL), updated_us = ?20 WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
+
+-- name: kafka_note_pending
+-- Needs the write transaction. Index: core_kafka_pending's own, core_kafka_set_aside's unique one.
+DELETE FROM core_kafka_pending WHERE (colonia, grupo, topic, part, record_offset, record_us) IN
+    (SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.was') FROM json_each(?5) WHERE json_extract(value, '$.was') IS NOT NULL);
+INSERT OR IGNORE INTO core_kafka_pending SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.record_us'), json_extract(value, '$.key_hash'), json_extract(value, '$.tipo'),
+    json_extract(value, '$.versao'), ?20 FROM json_each(?5) WHERE json_extract(value, '$.key_hash') IS NOT NULL;
+DELETE FROM core_kafka_set_aside WHERE colonia = ?1 AND topic = ?3 AND part = ?4
+    AND record_offset IN (SELECT json_extract(value, '$.record_offset') FROM json_each(?5) WHERE json_extract(value, '$.settled'));
+
+-- name: kafka_pending_keys
+-- No locks. Index: core_kafka_pending_key_idx, one descent for each key; core_kafka_pending's own.
+SELECT * FROM (SELECT j.value, (SELECT min(k.record_offset) FROM core_kafka_pending k INDEXED BY core_kafka_pending_key_idx
+    WHERE k.key_hash = j.value AND k.colonia = ?1 AND k.grupo = ?2 AND k.topic = ?3 AND k.part = ?4) AS lowest FROM json_each(?5) j) WHERE lowest IS NOT NULL
+UNION ALL SELECT NULL, NULL WHERE EXISTS (SELECT 1 FROM core_kafka_pending WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4));
+
+-- name: kafka_pending_due
+-- No locks. Reads the group's rows of core_kafka_pending. Index: its own.
+SELECT topic, part, record_offset, record_us FROM (
+    SELECT k.*, max(k.versao IS NOT NULL AND v.tipo IS NULL) OVER (PARTITION BY k.topic, k.part, k.key_hash ORDER BY k.record_offset) AS waits
+    FROM core_kafka_position p JOIN core_kafka_pending k USING (colonia, grupo, topic, part)
+    LEFT JOIN core_event_type_version v ON v.tipo = k.tipo AND v.versao = k.versao AND v.schema IS NOT NULL
+    WHERE p.colonia = ?1 AND p.grupo = ?2 AND p.member = ?3 AND p.problem IS NULL AND k.record_offset < p.next_offset
+        AND (k.tipo IS NULL OR k.tipo IN (SELECT value FROM json_each(?4))))
+WHERE NOT waits ORDER BY topic, part, record_offset LIMIT ?5;
+
+-- name: kafka_set_aside_list
+-- No locks. Reads all of core_kafka_set_aside, and with ?6 all of core_kafka_pending.
+SELECT a.colonia, a.topic, a.part, a.record_offset, a.code, a.reason, a.at_us, a.code = 'KAFKA_RECORD_GONE' OR a.record_offset < coalesce(s.first_offset, 0)
+FROM (SELECT colonia, topic, part, record_offset, code, reason, at_us FROM core_kafka_set_aside
+    UNION ALL SELECT colonia, topic, part, record_offset, iif(versao IS NULL, 'KAFKA_KEY_WAITING', 'KAFKA_VERSION_WAITING'),
+        coalesce('it waits for ' || tipo || '@' || versao || ' to be registered', 'it waits for an earlier record of its key'), at_us
+    FROM core_kafka_pending WHERE ?6 AND key_hash IS NOT NULL) a
+LEFT JOIN core_kafka_partition s ON s.topic = a.topic AND s.part = a.part
+WHERE (?1 IS NULL OR a.colonia = ?1) AND (?2 IS NULL OR a.code = ?2) AND (?3 IS NULL OR a.topic = ?3) AND ?4 IN (-1, a.part) AND ?5 IN (-1, a.record_offset)
+ORDER BY a.at_us DESC, a.record_offset DESC LIMIT ?7;
+
+-- name: kafka_settle_set_aside
+-- Needs the write transaction. Reads both tables whole. Index: core_kafka_position's own.
+CREATE TEMP TABLE trilha_chosen AS
+SELECT a.colonia, NULL AS grupo, a.topic, a.part, a.record_offset, -a.at_us AS record_us,
+    NOT ?6 AND (a.code = 'KAFKA_RECORD_GONE' OR a.record_offset < coalesce(s.first_offset, 0)) AS is_gone
+FROM core_kafka_set_aside a LEFT JOIN core_kafka_partition s ON s.topic = a.topic AND s.part = a.part
+WHERE (?1 IS NULL OR a.colonia = ?1) AND (?2 IS NULL OR a.code = ?2) AND (?3 IS NULL OR a.topic = ?3) AND ?4 IN (-1, a.part) AND ?5 IN (-1, a.record_offset)
+    AND (?6 OR EXISTS (SELECT 1 FROM core_kafka_position p WHERE (p.colonia, p.topic, p.part) = (a.colonia, a.topic, a.part)))
+UNION ALL SELECT k.colonia, k.grupo, k.topic, k.part, k.record_offset, k.record_us, 0 FROM core_kafka_pending k
+WHERE ?6 AND (?1 IS NULL OR k.colonia = ?1) AND (?3 IS NULL OR k.topic = ?3) AND ?4 IN (-1, k.part) AND ?5 IN (-1, k.record_offset) AND k.key_hash IS NOT NULL
+    AND CASE WHEN ?2 IS NULL THEN ?5 >= 0 WHEN k.versao IS NULL THEN ?2 = 'KAFKA_KEY_WAITING' AND ?5 >= 0
+        ELSE ?2 = 'KAFKA_VERSION_WAITING' AND (?5 >= 0 OR NOT EXISTS (SELECT 1 FROM core_event_type_version v
+            WHERE v.tipo = k.tipo AND v.versao = k.versao AND v.schema IS NOT NULL)) END;
+DELETE FROM core_kafka_set_aside WHERE ?6
+    AND (colonia, topic, part, record_offset) IN (SELECT colonia, topic, part, record_offset FROM temp.trilha_chosen WHERE grupo IS NULL);
+DELETE FROM core_kafka_pending WHERE ?6
+    AND (colonia, grupo, topic, part, record_offset, record_us) IN (SELECT colonia, grupo, topic, part, record_offset, record_us FROM temp.trilha_chosen);
+INSERT OR IGNORE INTO core_kafka_pending (colonia, grupo, topic, part, record_offset, record_us, at_us)
+SELECT c.colonia, p.grupo, c.topic, c.part, c.record_offset, c.record_us, ?20 FROM temp.trilha_chosen c JOIN core_kafka_position p USING (colonia, topic, part)
+WHERE NOT ?6 AND NOT c.is_gone;
+INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata)
+SELECT ?7, ?8, ?9, ?10, ?11, json_set(?12, '$.records', n) FROM (SELECT count(*) AS n FROM temp.trilha_chosen WHERE NOT is_gone) WHERE n > 0;
+SELECT count(*) FILTER (WHERE NOT is_gone), count(*) FILTER (WHERE is_gone) FROM temp.trilha_chosen;
+DROP TABLE temp.trilha_chosen;

@@ -1,0 +1,43 @@
+/* consumer/kafka/operate: what operators see of Kafka consumers, and do to them. Module: consumer. Thread-safe. */
+#ifndef TRILHA_CONSUMER_KAFKA_OPERATE_H
+#define TRILHA_CONSUMER_KAFKA_OPERATE_H
+
+#include "consumer/consumer.h"
+#include "transport/kafka/settings.h"
+#include "trilha/kafka.h"
+
+/* lag.c */
+typedef struct trilha_kafka_listed {
+  trilha_consumer_row row; /* as a cursor of the type "kafka:TOPIC/PARTITION" */
+  trilha_kafka_health health;
+  const char *state; /* NULL: as for a cursor of the log */
+  trilha_text topic;
+  int64_t partition;
+} trilha_kafka_listed;
+typedef trilha_status (*trilha_kafka_listed_visit)(void *user, const trilha_kafka_listed *partition, trilha_error *err);
+/* Visits by colony, group, topic and partition. `survey` absent: the stored one. The visitor must not call the store.
+ */
+trilha_status trilha_kafka_list_positions(trilha_store *store, trilha_text colonia, trilha_text survey,
+                                          trilha_kafka_listed_visit visit, void *user,
+                                          trilha_error *err) TRILHA_MUST_USE;
+
+/* survey.c: asks the brokers about the topics that this store consumes, and stores the result, also a failure. */
+/* As trilha_kafka_refresh_lag(). */
+trilha_status trilha_kafka_refresh(trilha_store *store, const trilha_kafka_settings *settings,
+                                   trilha_error *err) TRILHA_MUST_USE;
+/* As trilha_kafka_partitions(). `settings` may be NULL. */
+trilha_status trilha_kafka_inspect(trilha_store *store, const trilha_kafka_settings *settings, trilha_text colonia,
+                                   int64_t max_age_s, trilha_consumer_states **ret_states,
+                                   trilha_error *err) TRILHA_MUST_USE;
+
+/* move.c: as trilha_kafka_move_position(), with valid arguments. */
+trilha_status trilha_kafka_reposition(trilha_store *store, const trilha_kafka_settings *settings,
+                                      const trilha_kafka_move_options *options, const trilha_audit_row *audit,
+                                      trilha_kafka_moved_visit visit, void *user, trilha_error *err) TRILHA_MUST_USE;
+
+/* ../consumer.c: the list of consumers with only the partitions. */
+trilha_status trilha_consumer_states_of_kafka(trilha_store *store, trilha_text colonia, trilha_text survey,
+                                              trilha_consumer_states **ret_states, trilha_error *err) TRILHA_MUST_USE;
+const trilha_kafka_health *trilha_consumer_states_health(const trilha_consumer_states *states, size_t index);
+
+#endif

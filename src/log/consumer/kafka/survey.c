@@ -1,0 +1,110 @@
+/* consumer/kafka/survey: asks the brokers where each consumed partition begins and ends, and what expires soon. */
+#include "base/error.h"
+#include "consumer/kafka/operate.h"
+#include "json/json.h"
+#include "store/operator.h"
+#include "transport/kafka/client.h"
+
+typedef struct survey {
+  const trilha_kafka_settings *settings;
+  int64_t max_age_s;
+  uint64_t topics;      /* one bit for each topic of the settings that must be asked about */
+  trilha_buffer json;   /* an array of rows of kafka_partition */
+  trilha_error failure; /* the first */
+} survey;
+
+static trilha_status note_topic(void *user, const trilha_kafka_listed *listed, trilha_error *err) {
+  survey *s = user;
+  if (listed->health.checked_seconds >= 0 && listed->health.checked_seconds < s->max_age_s) return TRILHA_OK;
+  for (size_t i = 0; i < s->settings->topic_count; i++)
+    if (trilha_text_is(listed->topic, s->settings->topics[i].name)) s->topics |= (uint64_t)1 << i;
+  return TRILHA_OK;
+}
+
+static void begin_row(survey *s, const char *topic, int64_t part, int64_t first, int64_t end, int64_t expiring) {
+  trilha_buffer_add_format(&s->json,
+                           "%c{\"topic\":\"%s\",\"part\":%lld,\"first_offset\":%lld,\"end_offset\":%lld,"
+                           "\"expiring_offset\":%lld",
+                           s->json.size == 0 ? '[' : ',', topic, (long long)part, (long long)first, (long long)end,
+                           (long long)expiring);
+}
+
+static void add_failure(survey *s, const char *topic, const trilha_error *error) {
+  const trilha_text text = trilha_text_of(error->text);
+  trilha_error_copy(&s->failure, error);
+  begin_row(s, topic, -1, 0, 0, 0);
+  trilha_buffer_add_format(&s->json, ",\"code\":\"%s\",\"reason\":", error->code);
+  trilha_json_write_string(&s->json, trilha_utf8_valid(text.data, text.size) ? text : trilha_text_of(error->code));
+  trilha_buffer_add_char(&s->json, '}');
+}
+
+/* A record expires soon in the last quarter of retention.ms. Where size limits the topic, or the login may not read
+ * its configuration, that is the oldest quarter of a partition from which records have been deleted. */
+static trilha_status add_topic(survey *s, trilha_kafka_client *admin, const trilha_kafka_topic *t, trilha_error *err) {
+  TRILHA_ARENA_SCOPED arena = {0};
+  int64_t *first = trilha_arena_array(&arena, 3 * (size_t)t->partitions, sizeof *first);
+  if (first == NULL) return trilha_error_no_memory(err);
+  int64_t *end = first + t->partitions, *aged = end + t->partitions;
+  const int64_t aged_ms = trilha_clock_wall_us() / 1000 - t->retention_ms / 4 * 3;
+  trilha_status status = trilha_kafka_topic_offsets(admin, t, RD_KAFKA_OFFSET_BEGINNING, first, err);
+  if (status == TRILHA_OK && t->retention_ms > 0 && aged_ms > 0)
+    status = trilha_kafka_topic_offsets(admin, t, aged_ms, aged, err);
+  if (status == TRILHA_OK) status = trilha_kafka_topic_offsets(admin, t, RD_KAFKA_OFFSET_END, end, err);
+  for (int64_t i = 0; status == TRILHA_OK && i < t->partitions; i++) {
+    const int64_t by_size = t->retention_bytes >= 0 && first[i] > 0 ? first[i] + (end[i] - first[i]) / 4 : 0;
+    begin_row(s, t->name, i, first[i], end[i], aged[i] > by_size ? aged[i] : by_size);
+    trilha_buffer_add_char(&s->json, '}');
+  }
+  return status;
+}
+
+/* Leaves s->json empty if there is nothing to ask. A failure of the brokers is a result, and no error. */
+static trilha_status ask(trilha_store *store, survey *s, trilha_text colonia, trilha_error *err) {
+  const trilha_status status = trilha_kafka_list_positions(store, colonia, (trilha_text){0}, note_topic, s, err);
+  if (status != TRILHA_OK || s->topics == 0) return status;
+  trilha_kafka_topic topics[TRILHA_KAFKA_TOPICS_MAX] = {0};
+  trilha_kafka_client admin = {.settings = s->settings};
+  trilha_error of_all = {0};
+  if (trilha_kafka_admin_open(&admin, &of_all) == TRILHA_OK) (void)!trilha_kafka_describe(&admin, topics, &of_all);
+  for (size_t i = 0; i < s->settings->topic_count; i++) {
+    trilha_error error = of_all;
+    if ((s->topics >> i & 1) == 0) continue;
+    if (error.status != TRILHA_OK || add_topic(s, &admin, &topics[i], &error) != TRILHA_OK)
+      add_failure(s, s->settings->topics[i].name, &error);
+  }
+  trilha_kafka_client_close(&admin);
+  trilha_buffer_add_char(&s->json, ']');
+  return trilha_buffer_check(&s->json, err);
+}
+
+static trilha_status ignore(void *user, const trilha_cell *row, trilha_error *err) {
+  return TRILHA_OK;
+}
+
+static trilha_status save(trilha_store *store, const survey *s, trilha_error *err) {
+  const trilha_value value = trilha_value_text(trilha_buffer_text(&s->json));
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_note_survey, &value, 1, ignore, NULL};
+  return s->json.size == 0 ? TRILHA_OK : trilha_statement_on_log(store, &call, err);
+}
+
+trilha_status trilha_kafka_refresh(trilha_store *store, const trilha_kafka_settings *settings, trilha_error *err) {
+  survey s = {.settings = settings};
+  trilha_status status = ask(store, &s, (trilha_text){0}, err);
+  if (status == TRILHA_OK) status = save(store, &s, err);
+  trilha_buffer_done(&s.json);
+  return status == TRILHA_OK ? trilha_error_copy(err, &s.failure) : status;
+}
+
+/* A role that may only read, or a read replica, cannot store the survey and compares with it all the same. */
+trilha_status trilha_kafka_inspect(trilha_store *store, const trilha_kafka_settings *settings, trilha_text colonia,
+                                   int64_t max_age_s, trilha_consumer_states **ret_states, trilha_error *err) {
+  survey s = {.settings = settings, .max_age_s = max_age_s};
+  trilha_error unsaved = {0};
+  trilha_status status = settings == NULL ? TRILHA_OK : ask(store, &s, colonia, err);
+  if (status == TRILHA_OK) {
+    const trilha_text own = save(store, &s, &unsaved) == TRILHA_OK ? (trilha_text){0} : trilha_buffer_text(&s.json);
+    status = trilha_consumer_states_of_kafka(store, colonia, own, ret_states, err);
+  }
+  trilha_buffer_done(&s.json);
+  return status;
+}
