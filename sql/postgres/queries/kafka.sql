@@ -54,9 +54,9 @@ FROM core.kafka_position p WHERE p.colonia = $1::text AND p.grupo = $2::text AND
 SELECT core.kafka_note_problem($1::text, $2::text, $3::text);
 
 -- name: seen
--- No locks. Returns positions in $3, from 1. Index: kafka_handled_pkey, one range for each 1,024 sequence numbers; kafka_inbox_pkey and
+-- No locks. Index: kafka_handled_pkey, one range for each 1,024 sequence numbers; kafka_inbox_pkey and
 -- dead_letter_queue_event_id_colonia_key, one descent for each id unless there are no such rows at all.
-SELECT n FROM core.kafka_seen($1::text, $2::text, $3::uuid[], $4::int8[]) n;
+SELECT s.ordinal, s.block FROM core.kafka_seen($1::text, $2::text, $3::uuid[], $4::int8[]) s;
 
 -- name: set_aside
 -- Index: kafka_set_aside_pkey.

@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <sys/random.h>
 
+/* A table, because branches on random digits are mispredicted. */
 static int hex_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
+  static const unsigned char value_plus_one[256] = {
+      ['0'] = 1,  2,  3,  4,  5,  6,  7, 8, 9, 10, ['a'] = 11, 12, 13, 14, 15, 16, ['A'] = 11, 12, 13, 14, 15, 16};
+  return value_plus_one[(unsigned char)c] - 1;
 }
 
 static bool dash_at(size_t i) {

@@ -205,6 +205,32 @@ static trilha_status note_problem(trilha_store *store, const trilha_kafka_partit
   return write_one(store, trilha_sql_postgres_kafka_note_problem, &p, &r, err);
 }
 
+enum { ID_SLOTS = 8191, ID_BYTES = 16 };
+
+/* The slot that has the id's index plus 1, or else the free one for it. */
+static size_t slot_of(const uint16_t slots[ID_SLOTS], const trilha_kafka_ids *ids, const unsigned char *id) {
+  uint64_t halves[2];
+  memcpy(halves, id, ID_BYTES);
+  size_t at = (halves[0] ^ halves[1]) % ID_SLOTS;
+  while (slots[at] != 0 && memcmp(ids->ids[slots[at] - 1], id, ID_BYTES) != 0) at = (at + 1) % ID_SLOTS;
+  return at;
+}
+
+static void mark_seen(const PGresult *r, const trilha_kafka_ids *ids, bool *ret_seen) {
+  uint16_t slots[ID_SLOTS] = {0};
+  TRILHA_ASSERT(ids->count < ID_SLOTS / 2);
+  for (size_t i = 0; i < ids->count; i++) slots[slot_of(slots, ids, ids->ids[i])] = (uint16_t)(i + 1);
+  for (int row = 0; row < PQntuples(r); row++) {
+    size_t count = 0;
+    const unsigned char *block = trilha_pg_get_array(r, row, 1, &count);
+    if (!PQgetisnull(r, row, 0)) ret_seen[trilha_pg_get_i64(r, row, 0) - 1] = true;
+    for (size_t i = 0; i < count; i++) {
+      const uint16_t found = slots[slot_of(slots, ids, block + i * (4 + ID_BYTES) + 4)];
+      if (found != 0) ret_seen[found - 1] = true;
+    }
+  }
+}
+
 static trilha_status seen(trilha_store *store, const trilha_kafka_partition *group, const trilha_kafka_ids *ids,
                           bool *ret_seen, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
@@ -213,7 +239,7 @@ static trilha_status seen(trilha_store *store, const trilha_kafka_partition *gro
   add_ids(&p, ids);
   memset(ret_seen, 0, ids->count * sizeof *ret_seen);
   const trilha_status status = read_one(store, trilha_sql_postgres_kafka_seen, &p, &r, err);
-  for (int i = 0; status == TRILHA_OK && i < PQntuples(r); i++) ret_seen[trilha_pg_get_i64(r, i, 0) - 1] = true;
+  if (status == TRILHA_OK && PQntuples(r) > 0) mark_seen(r, ids, ret_seen);
   return status;
 }
 
