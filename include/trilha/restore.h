@@ -70,9 +70,9 @@ typedef struct trilha_restore_options {
    * the database's time in microseconds since 1970, which is above every number that was given out. */
   int64_t next_sequence;
   trilha_restore_grants grants; /**< finish only */
-  /** Go on although the erasure ledger is missing, foreign or incomplete. People who were erased after the backup are
-   * then readable again. Audited. */
-  bool accept_ledger_loss;
+  /** Not 0: go on although the erasure ledger is missing, foreign or incomplete. People who were erased after the
+   * backup are then readable again. Audited. */
+  int64_t accept_ledger_loss;
 } trilha_restore_options;
 
 /** Begins a restore. Call it before the application, workers and consumers start on the restored database.

@@ -29,6 +29,7 @@ REASON = ("--reason", "ticket 7")
 # tests/seal covers the actions on sealed fields.
 SEALED = {"trilha.sealed.granted", "trilha.sealed.revoked", "trilha.sealed.replayed", "trilha.subject.reported", "trilha.subject.exported",
           "trilha.subject.erased", "trilha.erasure.requested", "trilha.erasure.reapplied", "trilha.rotation.started"}
+SEALED |= {"trilha.ledger.rebuilt", "trilha.ledger.loss-accepted"}
 ELSEWHERE = SEALED | {"trilha.audit-log.promoted", "trilha.event.redelivered", "trilha.audit-log.restored", "trilha.audit-log.probed"}
 ELSEWHERE |= {"trilha.archive.moved", "trilha.archive.restored"}  # tests/archive/test_faults.py
 ELSEWHERE |= {f"trilha.archive.{action}" for action in ("created", "adopted", "relocated", "recovered", "taken-over")}  # tests/archive/test_place.py

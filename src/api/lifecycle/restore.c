@@ -87,7 +87,7 @@ static trilha_status read_options(const trilha_restore_options *given, trilha_re
   step->user = options.user;
   step->reason = options.reason;
   step->next_sequence = options.next_sequence;
-  step->accept_ledger_loss = options.accept_ledger_loss;
+  step->accept_ledger_loss = options.accept_ledger_loss != 0;
   if (strcmp(step->action, "finished") == 0) step->grants = trilha_text_of(grants[options.grants]);
   return check_step(step, options.next_sequence, err);
 }
