@@ -46,7 +46,7 @@ def test_a_failure_is_a_dead_letter_that_is_reprocessed_and_never_forwarded_back
         with Service(topic.settings(consume={}, **FORWARD), postgres, SCHEMA) as s:
             failing = topic.write({"pedido": "FAIL", "cliente": "Zeferina"}, payloadstate=None, logsequence=77)
             topic.write({"pedido": "B"})
-            topic.write({"pedido": "FAIL"}, id=failing)
+            topic.write({"pedido": "FAIL"}, id=failing, payloadstate=None)
             consumer = s.spawn(*consume("--from", "start"))
             until(lambda: topic.committed() == 3, s.log)  # noqa: B023
             assert s.orders() == ["FAIL", "B"] and [row[:2] for row in letters(s)] == [("pendente", "1")]

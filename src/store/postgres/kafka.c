@@ -1,6 +1,7 @@
 /* store/postgres/kafka: positions, handled ids and set-aside records, through the schema's functions. */
 #include "store/postgres/kafka.h"
 
+#include "base/assert.h"
 #include "postgres_kafka_queries.h"
 #include "store/postgres/delivery.h"
 #include "store/restore.h"
