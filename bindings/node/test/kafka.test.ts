@@ -4,7 +4,14 @@ import { test } from 'node:test';
 import { Injectable, Module, type OnModuleInit } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import type { KafkaSettings } from 'trilha';
-import { EventBusModule, EventBusService } from 'trilha/nestjs';
+import {
+  Consume,
+  type Delivery,
+  EventBusModule,
+  EventBusService,
+  type EventoConsultado,
+  Subscribe,
+} from 'trilha/nestjs';
 import { freshBus, freshOptions, publish, settled, sql, until, withClient } from './fixture.js';
 
 const shared = JSON.parse(process.env.TRILHA_TEST_KAFKA_SETTINGS as string) as KafkaSettings;
@@ -114,4 +121,29 @@ test('a subscription and a consumer of one colony each get every event', async (
   for (let n = 0; n < 5; n++) await publish(bus, 'a', n);
   await until(() => subscribed.length === 5);
   assert.deepEqual(subscribed.sort(), consumed.sort());
+});
+
+test('decorated methods of a colony that reads from Kafka get its events, and are retried', async (t) => {
+  const seen: string[] = [];
+  const retry = { delayMs: 1 };
+  @Injectable()
+  class Colony {
+    @Consume('a', 'D-8', { retry })
+    @Subscribe('b', 'D-8', { retry })
+    handle({ tipo }: EventoConsultado, { attempt, tenant_id }: Delivery): void {
+      if (tenant_id !== 'acme') return;
+      assert.equal(attempt, 2);
+      seen.push(tipo);
+    }
+  }
+  const { options } = await freshOptions({ kafka: { ...consuming('D-8'), ...forwarding.kafka } });
+  @Module({ imports: [EventBusModule.forRoot(options)], providers: [Colony] })
+  class Service {}
+  const app = await NestFactory.createApplicationContext(Service, { logger: false, abortOnError: false });
+  t.after(() => app.close());
+  const bus = app.get(EventBusService);
+  await settled(bus);
+  for (const tipo of ['a', 'b']) await bus.publish({ tipo, origem: 'D-1', tenant_id: 'acme', payload: { n: 1 } });
+  await until(() => seen.length === 2);
+  assert.deepEqual([seen.sort(), await bus.listDeadLetters()], [['a', 'b'], []]);
 });

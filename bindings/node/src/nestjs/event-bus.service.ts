@@ -5,7 +5,7 @@ import {
   type OnApplicationShutdown,
   type OnModuleDestroy,
 } from '@nestjs/common';
-import type { ModulesContainer } from '@nestjs/core';
+import { ModulesContainer } from '@nestjs/core';
 import { EventBus } from '../bus.js';
 import type { ConsumerOptions } from '../consumer.js';
 import { type TrilhaError, invalidArgument } from '../errors.js';
@@ -33,7 +33,7 @@ export class EventBusService
   #firstSequence: bigint | undefined;
 
   /** @internal */
-  static async open(options: BusOptions, modules: ModulesContainer): Promise<EventBusService> {
+  static async open(options: BusOptions, modules = new ModulesContainer()): Promise<EventBusService> {
     if (typeof options !== 'object' || options === null)
       throw invalidArgument('EventBusModule needs an object of options, from forRoot() or from its factory');
     const nest = new Logger('EventBus');
