@@ -1383,6 +1383,15 @@ CREATE FUNCTION core.kafka_confirm(p_receipt jsonb) RETURNS boolean
     FROM jsonb_to_record(p_receipt) r (colonia text, grupo text, topic text, part bigint, token bigint, from_offset bigint, next_offset bigint, end_offset bigint,
         record_us bigint, in_kafka boolean, anchors bigint[], events uuid[], sequences bigint[])
 $$;
+CREATE FUNCTION core.kafka_forward_holds_store(p_holds jsonb) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    DELETE FROM core.kafka_forward_hold h WHERE h.topic NOT IN (SELECT j ->> 0 FROM jsonb_array_elements(p_holds) j);
+    INSERT INTO core.kafka_forward_hold (topic, sequence_number, code, reason)
+    SELECT j ->> 0, (j ->> 1)::bigint, j ->> 2, j ->> 3 FROM jsonb_array_elements(p_holds) j
+    ON CONFLICT (topic) DO UPDATE SET sequence_number = excluded.sequence_number, code = excluded.code, reason = excluded.reason;
+$$;
 CREATE FUNCTION core.kafka_inbox_name(p_colonia text, p_grupo text) RETURNS text
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1515,7 +1524,7 @@ BEGIN
     RETURN fresh;
 END
 $$;
-CREATE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) RETURNS SETOF bigint
+CREATE FUNCTION core.kafka_seen(p_colonia text, p_grupo text, p_ids uuid[], p_sequences bigint[]) RETURNS TABLE(ordinal bigint, block uuid[])
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_generic_plan'
@@ -1526,19 +1535,19 @@ DECLARE
     inbox text;
 BEGIN
     IF 0 < ANY (p_sequences) THEN
-        RETURN QUERY WITH near AS MATERIALIZED (SELECT unnest(h.event_ids) AS id
-            FROM (SELECT min(n) AS low, max(n) AS high FROM (SELECT unnest(p_sequences)) s (n) WHERE n > 0 GROUP BY n / 1024) r,
-                LATERAL (SELECT h.event_ids FROM core.kafka_handled h WHERE h.colonia = p_colonia COLLATE "C" AND h.grupo = p_grupo COLLATE "C"
-                    AND h.last_sequence BETWEEN r.low AND r.high | 1023 AND h.first_sequence <= r.high OFFSET 0) h)
-        SELECT i.n FROM unnest(p_ids) WITH ORDINALITY i (id, n) WHERE EXISTS (SELECT FROM near) AND (i.id IN (SELECT id FROM near)) IS TRUE;
+        RETURN QUERY SELECT NULL::bigint, h.event_ids
+        FROM (SELECT min(n) AS low, max(n) AS high FROM (SELECT unnest(p_sequences)) s (n) WHERE n > 0 GROUP BY n / 1024) r,
+            LATERAL (SELECT h.event_ids FROM core.kafka_handled h WHERE h.colonia = p_colonia COLLATE "C" AND h.grupo = p_grupo COLLATE "C"
+                AND h.last_sequence BETWEEN r.low AND r.high | 1023 AND h.first_sequence <= r.high OFFSET 0) h;
     END IF;
     IF (SELECT max(k.handled_at) FROM core.kafka_inbox k) IS NOT NULL THEN
         inbox := core.kafka_inbox_name(p_colonia, p_grupo);
-        RETURN QUERY SELECT i.n FROM unnest(p_ids) WITH ORDINALITY i (id, n) WHERE (SELECT true FROM core.kafka_inbox k WHERE k.event_id = i.id AND k.colonia = inbox);
+        RETURN QUERY SELECT i.n, NULL::uuid[] FROM unnest(p_ids) WITH ORDINALITY i (id, n)
+        WHERE (SELECT true FROM core.kafka_inbox k WHERE k.event_id = i.id AND k.colonia = inbox);
     END IF;
     IF EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.colonia = p_colonia)
         AND NOT EXISTS (SELECT FROM core.kafka_position p WHERE p.colonia = p_colonia AND p.grupo <> p_grupo) THEN
-        RETURN QUERY SELECT i.n FROM unnest(p_ids) WITH ORDINALITY i (id, n)
+        RETURN QUERY SELECT i.n, NULL::uuid[] FROM unnest(p_ids) WITH ORDINALITY i (id, n)
         WHERE (SELECT true FROM core.dead_letter_queue d WHERE d.event_id = i.id AND d.colonia = p_colonia);
     END IF;
 END
@@ -1620,7 +1629,8 @@ BEGIN
     IF NOT FOUND THEN RETURN false; END IF;
     IF 0 < ANY (p_sequences) THEN
         INSERT INTO core.kafka_handled (colonia, grupo, first_sequence, last_sequence, event_ids)
-        SELECT p_colonia, p_grupo, min(i.n), max(i.n), array_agg(i.id) FROM (SELECT unnest(p_ids), unnest(p_sequences)) i (id, n) WHERE i.n > 0 GROUP BY i.n / 1024;
+        SELECT p_colonia, p_grupo, min(i.n), max(i.n), array_agg(i.id) FROM (SELECT unnest(p_ids), unnest(p_sequences)) i (id, n)
+        WHERE i.n > 0 AND i.id IS NOT NULL GROUP BY i.n / 1024;
         IF 0 < ALL (p_sequences) THEN RETURN true; END IF;
         p_ids := ARRAY(SELECT i.id FROM unnest(p_ids, p_sequences) i (id, n) WHERE i.n <= 0);
     END IF;
@@ -3013,6 +3023,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'resealed_value', 'writer,operator', 'SELECT', ''),
     ('table', 'resealed_value', 'operator', 'INSERT', 'subject_id,key_id,event_id,under_key,ciphertext'),
     ('table', 'resealed_value', 'operator', 'DELETE', ''),
+    ('table', 'kafka_forward_hold', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'kafka_forward_holds_store(jsonb)', 'writer', 'EXECUTE', ''),
     ('table', 'kafka_position', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_inbox', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_set_aside', 'reader,writer,operator', 'SELECT', ''),
@@ -3427,6 +3439,13 @@ CREATE TABLE core.kafka_earlier_type (
     group_mark text NOT NULL,
     tipo text NOT NULL
 );
+CREATE TABLE core.kafka_forward_hold (
+    topic text NOT NULL,
+    sequence_number bigint NOT NULL,
+    code text NOT NULL,
+    reason text NOT NULL,
+    since timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+);
 CREATE TABLE core.kafka_handled (
     colonia character varying(100) NOT NULL COLLATE pg_catalog."C",
     grupo character varying(100) NOT NULL COLLATE pg_catalog."C",
@@ -3624,6 +3643,8 @@ ALTER TABLE ONLY core.kafka_colony
     ADD CONSTRAINT kafka_colony_pkey PRIMARY KEY (colonia);
 ALTER TABLE ONLY core.kafka_earlier_type
     ADD CONSTRAINT kafka_earlier_type_pkey PRIMARY KEY (colonia, group_mark, tipo);
+ALTER TABLE ONLY core.kafka_forward_hold
+    ADD CONSTRAINT kafka_forward_hold_pkey PRIMARY KEY (topic);
 ALTER TABLE ONLY core.kafka_handled
     ADD CONSTRAINT kafka_handled_pkey PRIMARY KEY (colonia, grupo, last_sequence, first_sequence, id);
 ALTER TABLE ONLY core.kafka_inbox
@@ -3884,6 +3905,8 @@ GRANT SELECT ON TABLE core.kafka_position TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_confirm(p_receipt jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.kafka_forward_holds_store(p_holds jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_forward_holds_store(p_holds jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_inbox_name(p_colonia text, p_grupo text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
@@ -4108,6 +4131,9 @@ GRANT USAGE ON SEQUENCE core.event_type_version_seq_seq TO trilha_writer;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_operator;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_reader;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_handled TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_handled TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_handled TO trilha_writer;
