@@ -770,6 +770,73 @@ paths:
         '422': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/SearchRefused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/subjects/report:
+    post:
+      operationId: reportSubject
+      summary: Lists what is held about a person, without their values
+      description: >-
+        It is a POST so that no URL names the person. It needs the role operator, reads the whole log and every outbox, and is audited.
+        A token for some tenants reaches only those. If something could not be searched, the answer is 503 SUBJECT_INCOMPLETE with the result.
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/SubjectReportRequest'}}
+      responses:
+        '200':
+          description: The records
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/SubjectResult'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/subjects/export:
+    post:
+      operationId: exportSubject
+      summary: The report with the person's values
+      description: >-
+        Works like the report. It holds no sealed value of another person.
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/SubjectExportRequest'}}
+      responses:
+        '200':
+          description: The records
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/SubjectResult'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/subjects/erase:
+    post:
+      operationId: eraseSubject
+      summary: Erases a person's data, which cannot be undone
+      description: >-
+        Works like the report, and returns counts. Nothing changes unless dry_run is false. After a failure, repeat the request.
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/SubjectEraseRequest'}}
+      responses:
+        '200':
+          description: The records
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/SubjectResult'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/handlers:
     get:
       operationId: listHandlers
@@ -1916,6 +1983,7 @@ components:
         status: {type: integer, minimum: 400, maximum: 599}
         code: {type: string, pattern: '^[A-Z][A-Z0-9_]+$'}
         detail: {type: string}
+        result: {$ref: '#/components/schemas/SubjectResult'}
         tally:
           type: object
           description: A bulk operation that failed partway. Completed changes stay and are audited; repeat the request for the rest
@@ -1980,6 +2048,77 @@ components:
         linhas: {type: array, items: {$ref: '#/components/schemas/Event'}}
         proximo: {$ref: '#/components/schemas/Next'}
         last_sequence: {$ref: '#/components/schemas/Sequence', description: 'the end of the log when the search began'}
+    SubjectReportRequest:
+      type: object
+      required: [subject]
+      additionalProperties: false
+      properties:
+        subject: {type: string, minLength: 1, maxLength: 2000, description: The value at the rule's titular}
+        tenant: {type: string, minLength: 1, maxLength: 255, description: "Default: the token's only tenant, or else events without a tenant"}
+        kind: {type: string, pattern: '^[a-z0-9._-]{1,40}$', description: The categoria of the subject's rules}
+        reason: {type: string, minLength: 1, maxLength: 1000}
+    SubjectExportRequest:
+      type: object
+      required: [subject, reason]
+      additionalProperties: false
+      properties:
+        subject: {type: string, minLength: 1, maxLength: 2000, description: The value at the rule's titular}
+        tenant: {type: string, minLength: 1, maxLength: 255, description: "Default: the token's only tenant, or else events without a tenant"}
+        kind: {type: string, pattern: '^[a-z0-9._-]{1,40}$', description: The categoria of the subject's rules}
+        reason: {type: string, minLength: 1, maxLength: 1000}
+    SubjectEraseRequest:
+      type: object
+      required: [subject, reason]
+      additionalProperties: false
+      properties:
+        subject: {type: string, minLength: 1, maxLength: 2000, description: The value at the rule's titular}
+        tenant: {type: string, minLength: 1, maxLength: 255, description: "Default: the token's only tenant, or else events without a tenant"}
+        kind: {type: string, pattern: '^[a-z0-9._-]{1,40}$', description: The categoria of the subject's rules}
+        reason: {type: string, minLength: 1, maxLength: 1000}
+        dry_run: {type: boolean, default: true}
+        mentions: {type: boolean, default: false, description: Also empty the payloads of the messages in the state mentioned}
+    SubjectResult:
+      type: object
+      required: [complete, records]
+      additionalProperties: false
+      properties:
+        titular_id: {type: string, description: Of an erasure}
+        already_erased: {type: boolean}
+        dry_run: {type: boolean}
+        complete: {type: boolean}
+        records: {type: array, items: {$ref: '#/components/schemas/SubjectRecord'}}
+    SubjectRecord:
+      type: object
+      description: One thing that is held about a person; of an erasure, a count of such things. Its kind decides which members it has
+      required: [kind, state]
+      additionalProperties: false
+      properties:
+        kind: {enum: [event, dead_letter, message, revision, attempt, receipt, inbox, copy, log, outbox, set_aside, tenants]}
+        state: {enum: [readable, sealed, expired, erased, unreadable, tombstone, mentioned, not_covered, unreached]}
+        fields: {type: array, items: {type: string}, description: The pointers of the person's values}
+        event: {type: object}
+        revision: {type: integer, minimum: 1}
+        destinations: {type: object, additionalProperties: {type: string}}
+        payload: {description: Of a message that is only about this person}
+        values: {type: object, description: The person's values in a message about several people}
+        count: {type: integer, minimum: 1}
+        source: {type: string}
+        tipo: {type: string}
+        id: {type: string}
+        event_id: {type: string}
+        colonia: {type: string}
+        status: {type: string}
+        message_id: {type: string}
+        enqueued_at: {type: string}
+        destination: {type: string}
+        consumer: {type: string}
+        mensagem_erro: {type: string}
+        pilha_erro: {type: string}
+        text: {type: string}
+        result: {type: string}
+        tenant_id: {type: string}
+        code: {type: string}
+        detail: {type: string}
     PayloadSearchRequest:
       type: object
       required: [where]

@@ -70,6 +70,19 @@
   X(kafka_pending_due, false, "tnnn") /* colony, group, member, types as JSON, limit */ \
   X(kafka_set_aside_list, false, "ttnnttwn") /* colony, code, topic, number, offset, with waiting ones, limit */ \
   X(kafka_settle_set_aside, true, "nn") /* colony, code, topic, number, offset, discard, audit */ \
+  /* A person's data, in queries/person.sql. The first five run on the log or the key store. */ \
+  X(person_facts, false, "nnn") /* whether it has tenants, set-aside records, whether an outbox relayed to it */ \
+  X(person_letters, false, "tutttt") /* JSON array of [event id] */ \
+  X(person_erasures, false, "tt") /* after this subject, limit: subject and time of its last erasure */ \
+  X(person_clear_letters, false, "nn") /* after this id, limit: id and sequence of those with a text that is not sealed */ \
+  X(person_remove_texts, true, "") /* JSON array of event ids, the new text */ \
+  X(person_begin, true, "n") /* search id, subject, user, reason: whether it has messages; -1: it has this search */ \
+  X(person_page, false, "nnutttttnntt") /* search id, tenant, after this aggregate and sequence, limit */ \
+  X(person_message, false, "ttt") /* search id, message: kind, destination, status or text */ \
+  X(person_erase, true, "t") /* message, revision, payload, diff, user, reason, now */ \
+  X(person_inbox, true, "utt") /* search id, tenant, JSON array of [id, digest, erase]: message, consumer, result */ \
+  X(person_pending, false, "n") /* JSON array of [subject, time] */ \
+  X(person_applied, true, "") /* the same */ \
   /* Copies of a database, in queries/copy.sql. */ \
   X(log_activity, false, "n") \
   X(log_written, false, "n") \

@@ -258,6 +258,7 @@ node_job_run node_job_find(trilha_text name) {
       {"searchEvents", node_job_search},
       {"getEvent", get_event},
       {"replay", replay_events},
+      {"subject", node_job_subject},
       {"subjectId", subject_id},
       {"lastSequence", last_sequence},
       {"isKnownType", is_known_type},

@@ -26,6 +26,15 @@ import { type InstallOutboxOptions, type Relay, type RelayOptions, RunningRelay,
 import { type SearchOptions, type SearchPage, searchEvents } from './search.js';
 import { type RetryOptions, retryArguments, retryOf } from './retry.js';
 import { Session } from './session.js';
+import {
+  type EraseSubjectOptions,
+  type ExportSubjectOptions,
+  type SubjectErasure,
+  type SubjectOptions,
+  type SubjectReport,
+  eraseSubject,
+  searchSubject,
+} from './subjects.js';
 import { now, sleep, within } from './timers.js';
 import { typeArguments } from './type-files.js';
 import { RunningWorker, type Worker } from './worker.js';
@@ -335,6 +344,24 @@ export class EventBus {
   /** Returns the `titular_id` by which a tombstone names this data subject. */
   async subjectId(subject: string, tenantId?: string): Promise<string> {
     return (await this.#session.job('subjectId', { subject, tenantId })) as string;
+  }
+
+  /**
+   * Lists what Trilha holds about a person: events, dead letters, outbox messages and inbox results. It shows no sealed
+   * value, reads the whole log, and is audited. Rejects with SUBJECT_NOT_FOUND, or with a SubjectIncompleteError.
+   */
+  reportSubject(options: SubjectOptions): Promise<SubjectReport> {
+    return searchSubject(this.#session, options, false);
+  }
+
+  /** Works like reportSubject(), and includes the person's values. */
+  exportSubject(options: ExportSubjectOptions): Promise<SubjectReport> {
+    return searchSubject(this.#session, options, true);
+  }
+
+  /** Erases a person's data. It cannot be undone, and takes at least a second. After a failure, call it again. */
+  eraseSubject(options: EraseSubjectOptions): Promise<SubjectErasure> {
+    return eraseSubject(this.#session, options);
   }
 
   /** Returns 0n for an empty log. */

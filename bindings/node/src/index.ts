@@ -44,4 +44,16 @@ export type {
   RelayOptions,
 } from './relay.js';
 export type { SearchOptions, SearchPage, SearchValue } from './search.js';
+export { SubjectIncompleteError } from './subjects.js';
+export type {
+  EraseSubjectOptions,
+  ExportSubjectOptions,
+  SubjectErasure,
+  SubjectOptions,
+  SubjectRecord,
+  SubjectRecordKind,
+  SubjectRecordState,
+  SubjectReport,
+  SubjectSource,
+} from './subjects.js';
 export type { Worker } from './worker.js';

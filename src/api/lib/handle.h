@@ -19,6 +19,7 @@ struct trilha {
   trilha_diagnostics diagnostics;
   trilha_sealer *sealer;
   trilha_bus *bus;
+  char *store_url;
   char *user;                                   /* NULL: unknown */
   trilha_service *service;                      /* answers requests for the subscriptions made here */
   trilha_telemetry *telemetry;                  /* NULL: nothing is measured */
@@ -43,6 +44,10 @@ void trilha_handle_free_kafka(trilha *handle);
 /* Takes the Kafka settings from TRILHA_KAFKA. */
 trilha_status trilha_handle_default_kafka(trilha *handle, trilha_variable_lookup lookup, void *user,
                                           trilha_error *err) TRILHA_MUST_USE;
+
+/* Checks a request about one subject, and copies it with a user. */
+trilha_status trilha_handle_subject_request(const trilha *handle, const trilha_subject_request *request, bool erases,
+                                            trilha_subject_request *ret_own, trilha_error *err) TRILHA_MUST_USE;
 
 /* USAGE when the handle is NULL or belongs to the parent process. */
 trilha_status trilha_handle_check(const trilha *handle, trilha_error *err) TRILHA_MUST_USE;

@@ -31,9 +31,13 @@ const trilha_adapter *trilha_adapter_find(trilha_text url_or_kind) {
   return NULL;
 }
 
+static const char *store_url_of(const trilha_options *options) {
+  return options->store_url == NULL ? "sqlite:trilha.db" : options->store_url;
+}
+
 static trilha_status open_store(const trilha_options *options, bool unmigrated, trilha_store **ret_store,
                                 trilha_error *err) {
-  trilha_text url = trilha_text_of(options->store_url == NULL ? "sqlite:trilha.db" : options->store_url);
+  trilha_text url = trilha_text_of(store_url_of(options));
   const trilha_adapter *adapter = trilha_adapter_find(trilha_text_of(trilha_store_url_kind_name(url)));
   if (adapter == NULL) return trilha_store_url_refuse(url, "the store", err);
   trilha_store_options store_options = {.url = url,
@@ -102,6 +106,7 @@ static trilha_status assemble(const trilha_options *options, trilha_variable_loo
   int64_t lock_timeout_ms = options->lock_timeout_ms == 0 ? LOCK_TIMEOUT_MS : options->lock_timeout_ms;
   const trilha_diagnostics *sink = &options->diagnostics;
   if (options->user != NULL && (handle->user = strdup(options->user)) == NULL) return trilha_error_no_memory(err);
+  if ((handle->store_url = strdup(store_url_of(options))) == NULL) return trilha_error_no_memory(err);
   trilha_status status = open_store(options, false, &handle->store, err);
   if (status == TRILHA_OK) status = attach_archive(handle->store, err);
   if (status == TRILHA_OK && options->keyring != NULL)
@@ -171,6 +176,7 @@ void trilha_close(trilha *handle) {
   trilha_keyring_free(handle->keyring);
   if (handle->store != NULL) handle->store->op->close(handle->store);
   trilha_handle_free_kafka(handle);
+  free(handle->store_url);
   free(handle->user);
   free(handle);
 }

@@ -3,6 +3,7 @@
 #include "base/sized.h"
 #include "lib/handle.h"
 #include "redaction/subjects.h"
+#include "seal/find.h"
 
 enum { REASON_CHARS_MAX = 1000 };
 
@@ -178,6 +179,7 @@ trilha_status trilha_subject_erase(trilha *handle, const trilha_subject_request 
   if (status == TRILHA_OK && ret_erasure != NULL)
     status = trilha_sized_write(ret_erasure, &erasure, sizeof erasure, "trilha_erasure", error);
   if (status == TRILHA_OK) status = trilha_sealer_erase(handle->sealer, &own, &erasure, error);
+  if (status == TRILHA_OK && !own.dry_run) status = trilha_sealer_remove_clear_texts(handle->sealer, error);
   if (status != TRILHA_OK || ret_erasure == NULL) return status;
   return trilha_sized_write(ret_erasure, &erasure, sizeof erasure, "trilha_erasure", error);
 }
@@ -200,12 +202,21 @@ trilha_status trilha_erasure_ledger_rebuild(trilha *handle, trilha_text user, tr
                                       ret_count == NULL ? &unused : ret_count, error);
 }
 
+trilha_status trilha_handle_subject_request(const trilha *handle, const trilha_subject_request *request, bool erases,
+                                            trilha_subject_request *ret_own, trilha_error *err) {
+  trilha_status status = read_request(handle, request, false, ret_own, err);
+  if (status == TRILHA_OK && (ret_own->whole_tenant || ret_own->subject_count != 0))
+    return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING",
+                            "this call takes one subject, not a list or a tenant");
+  if (status != TRILHA_OK || (!erases && !ret_own->with_values && ret_own->reason.size == 0)) return status;
+  return check_reason(ret_own->reason, err);
+}
+
 trilha_status trilha_subject_report(trilha *handle, const trilha_subject_request *request,
                                     trilha_subject_event_visit visit, void *user, trilha_error *error) {
   trilha_subject_request own;
-  trilha_status status = read_request(handle, request, false, &own, error);
+  trilha_status status = trilha_handle_subject_request(handle, request, false, &own, error);
   if (status == TRILHA_OK) status = check(handle, visit != NULL, "visit", error);
-  if (status == TRILHA_OK && (own.with_values || own.reason.size != 0)) status = check_reason(own.reason, error);
   return status == TRILHA_OK ? trilha_sealer_report(handle->sealer, &own, visit, user, error) : status;
 }
 

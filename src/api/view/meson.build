@@ -14,6 +14,7 @@ lib_view = static_library('trilha_view',
     'restore.c',
     'search.c',
     'subject.c',
+    'subject_result.c',
   ),
   include_directories : [include_public, include_modules], dependencies : view_rooms)
 dep_view = declare_dependency(link_with : lib_view, include_directories : [include_public, include_modules],

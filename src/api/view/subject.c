@@ -22,15 +22,6 @@ void trilha_view_erasures(trilha_buffer *out, const trilha_erasure *erasure, boo
   trilha_view_bool(out, "dry_run", dry_run);
 }
 
-void trilha_view_subject_event(trilha_buffer *out, const trilha_subject_event *found, trilha_text event_json) {
-  trilha_view_string(out, "state", found->state);
-  trilha_view_name(out, "fields");
-  trilha_buffer_add_char(out, '[');
-  for (size_t i = 0; i < found->pointer_count; i++) trilha_view_item(out, trilha_text_of(found->pointers[i]));
-  trilha_buffer_add_char(out, ']');
-  trilha_view_json(out, "event", event_json);
-}
-
 void trilha_view_subject_keys(trilha_buffer *out, const trilha_subject_keys_state *state) {
   trilha_view_number(out, "live", state->live);
   trilha_view_number(out, "erased", state->erased);

@@ -74,6 +74,7 @@ typedef struct trilha_preparation {
   trilha_origin origin;             /* of the row: that span, or what was given */
   trilha_sealing *sealing;          /* NULL: its type has no sealed fields or salted hashes */
   bool lossless;                    /* the stored payload and the sealed values are the whole payload */
+  bool erased_form;                 /* the payload is one: see erased.h */
   bool dry_run;                     /* no subject key may be created */
 } trilha_preparation;
 
@@ -83,6 +84,10 @@ void trilha_workbenches_free(trilha_bus *bus);
 
 /* Steps 1 to 6 for one publication. On OK the item's row is ready. */
 trilha_status trilha_prepare(trilha_bus *bus, trilha_workbench *bench, trilha_preparation *p, trilha_error *err);
+
+/* erased.c. If the payload is an authentic erased form, completes the row from it and sets p->erased_form. */
+trilha_status trilha_prepare_erased(const trilha_bus *bus, trilha_preparation *p, const trilha_json_value *root,
+                                    trilha_error *err);
 
 /* sealed.c. Sets p->sealing unless it is set. */
 trilha_status trilha_begin_sealing(const trilha_bus *bus, trilha_workbench *bench, trilha_preparation *p,

@@ -69,7 +69,7 @@ static trilha_text kid_of(trilha_text digest) {
 
 trilha_content trilha_compare_content(trilha_bus *bus, const trilha_preparation *p) {
   trilha_text stored = p->item->got.digest, sent = p->item->row.digest;
-  if (stored.data == NULL || bus->keyring == NULL) return TRILHA_CONTENT_UNKNOWN;
+  if (stored.data == NULL || bus->keyring == NULL || p->erased_form) return TRILHA_CONTENT_UNKNOWN;
   if (trilha_text_equal(stored, sent)) return TRILHA_CONTENT_SAME;
   if (p->sealing != NULL && trilha_sealing_key_changed(p->sealing, p->item->got.sealed)) return TRILHA_CONTENT_UNKNOWN;
   trilha_text kid = kid_of(stored);

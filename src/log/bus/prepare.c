@@ -175,6 +175,8 @@ trilha_status trilha_prepare(trilha_bus *bus, trilha_workbench *bench, trilha_pr
   if (status != TRILHA_OK) return status;
   if (formats != TRILHA_OK) return trilha_error_copy(err, &format_error);
   if (found != TRILHA_OK) return trilha_error_copy(err, &registry_error);
+  if (p->type->needs_key) status = trilha_prepare_erased(bus, p, document->values, err);
+  if (status != TRILHA_OK || p->erased_form) return status;
   status = validate(bench, p, document, err);
   if (status == TRILHA_OK) status = redact(bus, bench, p, document, err);
   if (status != TRILHA_OK) return status;

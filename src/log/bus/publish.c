@@ -124,7 +124,7 @@ static trilha_status answer(trilha_bus *bus, trilha_preparation *p) {
   }
   trilha_result_memory *memory = result->memory;
   trilha_payload_state state = TRILHA_PAYLOAD_REDIGIDO;
-  if (item->stored && p->sealing != NULL && trilha_sealing_erased(p->sealing)) {
+  if (item->stored && (p->erased_form || (p->sealing != NULL && trilha_sealing_erased(p->sealing)))) {
     state = TRILHA_PAYLOAD_APAGADO;
   } else if (item->stored) {
     item->got.payload = p->publication->payload;

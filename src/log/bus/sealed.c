@@ -32,6 +32,7 @@ void trilha_seal_prepared(trilha_preparation *waiting, size_t count) {
   const trilha_status fetched = batch == NULL ? TRILHA_OK : trilha_sealing_fetch_keys(batch, &error);
   for (size_t i = 0; i < count; i++) {
     trilha_append_item *item = waiting[i].item;
+    if (waiting[i].erased_form && item->owner != NULL) ((trilha_live_owner *)item->owner)->erased = true;
     if (waiting[i].sealing == NULL) continue;
     item->status = fetched != TRILHA_OK
                        ? trilha_error_copy(&item->error, &error)

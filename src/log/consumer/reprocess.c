@@ -13,6 +13,7 @@
 #include "bus/import.h"
 #include "consumer/consumer_internal.h"
 #include "consumer/operate.h"
+#include "seal/find.h"
 
 enum { TAKE_LEASE_MS = 30000, POLL_MS = 50, WAIT_DEFAULT_MS = 30000, SLOW_FAILURE_MS = 2000 };
 
@@ -131,8 +132,10 @@ static trilha_status settle(const trilha_call *call, const trilha_failed_deliver
     trilha_deadletter_say_gauge(t->r->deadletter);
   else
     status = trilha_deadletter_settle(t->r->deadletter, t->id, t->token, failed, err);
-  t->done->reprocessados += status == TRILHA_OK && failed == NULL;
-  t->done->failed += status == TRILHA_OK && failed != NULL;
+  /* The store resolves a dead letter that an erasure keeps from ever being delivered. */
+  const bool resolved = failed == NULL || trilha_text_is(failed->message, TRILHA_ERASED_REFUSAL " [SUBJECT_ERASED]");
+  t->done->reprocessados += status == TRILHA_OK && resolved;
+  t->done->failed += status == TRILHA_OK && !resolved;
   return status;
 }
 

@@ -106,3 +106,50 @@ static trilha_status add_kind(void *kinds, trilha_text pointer, const trilha_sub
 trilha_status trilha_subject_kinds_add(trilha_buffer *kinds, trilha_text schema, trilha_error *err) {
   return trilha_subject_rules_each(schema, add_kind, kinds, err);
 }
+
+/* --- subjects of a payload that may be invalid -------------------------------------------------------------- */
+
+static trilha_text salt_pointer(const trilha_json_value *schema) {
+  trilha_type_options options = {0};
+  (void)trilha_type_options_read(schema, &options, NULL);
+  return options.salt_subject;
+}
+
+bool trilha_redaction_has_subjects(const trilha_json_value *schema) {
+  return trilha_redaction_seals(schema) || salt_pointer(schema).data != NULL;
+}
+
+/* Recurses once for each "*" of the pointer that meets an array. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static trilha_status visit_at(trilha_subject_ref subject, trilha_text pointer, trilha_subject_visit visit, void *user,
+                              trilha_error *err) {
+  while (subject.value != NULL && pointer.size != 0) {
+    const trilha_json_value *value = subject.value;
+    trilha_text step = {pointer.data, 1};
+    while (step.size < pointer.size && pointer.data[step.size] != '/') step.size++;
+    pointer = (trilha_text){pointer.data + step.size, pointer.size - step.size};
+    if (value->type == TRILHA_JSON_ARRAY && trilha_text_is(step, "/*")) {
+      trilha_status status = TRILHA_OK;
+      for (subject.value = value + 1; status == TRILHA_OK && subject.value < trilha_json_next(value);
+           subject.value = trilha_json_next(subject.value))
+        status = visit_at(subject, pointer, visit, user, err);
+      return status;
+    }
+    subject.value = trilha_json_pointer_find(value, step);
+  }
+  const trilha_json_value *value = subject.value;
+  if (value == NULL || (value->type != TRILHA_JSON_STRING && value->type != TRILHA_JSON_NUMBER)) return TRILHA_OK;
+  return visit(user, &subject, err);
+}
+
+trilha_status trilha_redaction_named_subjects(const trilha_json_value *schema, const trilha_json_value *payload,
+                                              trilha_subject_visit visit, void *user, trilha_error *err) {
+  trilha_text salt = salt_pointer(schema);
+  for (const trilha_json_value *rule = NULL; (rule = trilha_rule_next_seal(schema, rule)) != NULL;) {
+    const trilha_text pointer = trilha_rule_subject(rule);
+    const trilha_status status = visit_at(trilha_rule_subject_ref(rule, payload), pointer, visit, user, err);
+    if (status != TRILHA_OK) return status;
+    if (trilha_text_equal(pointer, salt)) salt = (trilha_text){0};
+  }
+  return salt.data == NULL ? TRILHA_OK : visit_at((trilha_subject_ref){.value = payload}, salt, visit, user, err);
+}

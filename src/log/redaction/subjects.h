@@ -42,5 +42,12 @@ unsigned trilha_subject_kinds_forms(const trilha_buffer *kinds, trilha_text kind
 
 /* Whether some rule in the schema seals. */
 bool trilha_redaction_seals(const trilha_json_value *schema);
+/* Whether it seals, or salts hashes by subject. */
+bool trilha_redaction_has_subjects(const trilha_json_value *schema);
+typedef trilha_status (*trilha_subject_visit)(void *user, const trilha_subject_ref *subject, trilha_error *err);
+/* Visits what a payload has at the subject pointers of a schema, whether or not it is valid. May repeat a subject. */
+trilha_status trilha_redaction_named_subjects(const trilha_json_value *schema, const trilha_json_value *payload,
+                                              trilha_subject_visit visit, void *user,
+                                              trilha_error *err) TRILHA_MUST_USE;
 
 #endif

@@ -1,4 +1,5 @@
 /* seal/open: decides what a colony receives of a stored event, and replays the log for a colony. */
+#include "seal/find.h"
 #include "seal/seal_internal.h"
 
 bool trilha_is_event_fault(const trilha_error *error) {
@@ -69,9 +70,7 @@ static trilha_status refuse_partial(shortfall why, trilha_error *err) {
     return trilha_error_set(err, TRILHA_DENIED, "SEALED_GRANT_MISSING",
                             "the handler requires the full payload, and its colony has no grant for this type: run "
                             "`trilha subject grant`");
-  if (why == ERASED)
-    return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_ERASED",
-                            "the handler requires the full payload, and a data subject of this event was erased");
+  if (why == ERASED) return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_ERASED", TRILHA_ERASED_REFUSAL);
   if (why == LOST)
     return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_KEY_ABANDONED",
                             "the handler requires the full payload, and a key of this event was lost with its keyring");

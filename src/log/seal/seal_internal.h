@@ -267,14 +267,6 @@ trilha_status trilha_subject_names_rows(trilha_sealer *sealer, const trilha_subj
 /* Replaces the content of `kinds` with the trilha_subject_kind items of the registered rules. */
 trilha_status trilha_sealer_kinds(trilha_sealer *sealer, trilha_buffer *kinds, trilha_error *err) TRILHA_MUST_USE;
 
-/* subject.c: finds a request's subject and the key rows of all its names. NOT_FOUND (SUBJECT_NOT_FOUND) when it has
- * none. */
-trilha_status trilha_subject_find(trilha_sealer *sealer, const trilha_subject_request *request,
-                                  trilha_key_name *ret_subject, trilha_buffer *rows, trilha_error *err) TRILHA_MUST_USE;
-trilha_status trilha_subject_audit(trilha_sealer *sealer, const trilha_subject_request *request,
-                                   const trilha_key_name *subject, const char *change_type, const char *action,
-                                   trilha_error *err) TRILHA_MUST_USE;
-
 /* reapply.c: fills in the members about the ledger. */
 trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_state *state,
                                     trilha_error *err) TRILHA_MUST_USE;
@@ -282,6 +274,10 @@ trilha_status trilha_erasures_count(trilha_sealer *sealer, trilha_subject_keys_s
 void trilha_ledger_start(trilha_sealer *sealer, const trilha_key_row *index);
 /* lost_keys.c. Counts events whose key the key store lacks, without reading the whole log. */
 trilha_status trilha_lost_keys_count(trilha_sealer *sealer, int64_t *ret_events, trilha_error *err) TRILHA_MUST_USE;
+
+/* payload_subjects.c. Appends a trilha_payload_subject, with its pointers copied into `arena`. */
+trilha_status trilha_payload_subjects_add(trilha_buffer *subjects, const trilha_key_name *name, trilha_text pointers,
+                                          bool erased, trilha_arena *arena, trilha_error *err) TRILHA_MUST_USE;
 
 /* grants.c. An absent type asks for any grant of the colony. */
 trilha_status trilha_grants_allow(trilha_sealer *sealer, trilha_text colonia, trilha_text tipo, bool *ret_allowed,

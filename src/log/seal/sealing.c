@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/uuid.h"
+#include "seal/find.h"
 #include "seal/seal_internal.h"
 
 typedef struct group {
@@ -167,6 +168,18 @@ trilha_status trilha_sealing_salt(trilha_sealing *sealing, const trilha_subject_
   }
   trilha_key_derive(key, TRILHA_USE_SALT, NULL, ret_salt);
   return TRILHA_OK;
+}
+
+trilha_status trilha_sealing_subjects(const trilha_sealing *sealing, trilha_arena *arena, trilha_buffer *subjects,
+                                      trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (const group *g = sealing->groups; status == TRILHA_OK && g != NULL; g = g->next) {
+    trilha_key_name name;
+    status = trilha_keys_subject(sealing->setup.sealer, g->spelled, false, &name, err);
+    if (status == TRILHA_OK)
+      status = trilha_payload_subjects_add(subjects, &name, trilha_buffer_text(&g->pointers), false, arena, err);
+  }
+  return status;
 }
 
 /* --- keys -------------------------------------------------------------------------------------------------- */

@@ -1,43 +1,19 @@
-/* seal/subject: finds a data subject, and reports the events that are about it. */
+/* seal/subject: reports the events that are about data subjects. */
+#include "seal/find.h"
 #include "seal/seal_internal.h"
 
-trilha_status trilha_subject_find(trilha_sealer *sealer, const trilha_subject_request *request,
-                                  trilha_key_name *ret_subject, trilha_buffer *rows, trilha_error *err) {
-  trilha_subject_names names;
-  trilha_status status = trilha_subject_names_of(sealer, request, false, &names, err);
-  if (status == TRILHA_OK) status = trilha_subject_names_rows(sealer, &names, rows, err);
-  if (status == TRILHA_OK) *ret_subject = rows->size == 0 ? names.names[0] : TRILHA_ITEMS(trilha_key_row, rows)->name;
-  if (status != TRILHA_OK || rows->size != 0) return status;
+trilha_status trilha_subject_not_found(const trilha_subject_request *request, trilha_error *err) {
   return trilha_error_set(err, TRILHA_NOT_FOUND, "SUBJECT_NOT_FOUND",
                           "nothing was sealed for this subject %s: spell it as in the payloads, and give the tenant of "
                           "its events and the kind (categoria) of its rules",
                           request->tenant_id.data == NULL ? "without a tenant" : "in this tenant");
 }
 
-trilha_status trilha_subject_audit(trilha_sealer *sealer, const trilha_subject_request *request,
-                                   const trilha_key_name *subject, const char *change_type, const char *action,
-                                   trilha_error *err) {
-  const trilha_key_name_text name = trilha_key_name_format(subject);
-  const trilha_audit_pair pairs[] = {{"reason", request->reason}, {"tenant_id", request->tenant_id}};
-  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("subject"),
-                                    .entity_id = trilha_text_of(name.subject),
-                                    .change_type = trilha_text_of(change_type),
-                                    .action = trilha_text_of(action),
-                                    .user = request->user,
-                                    .pairs = pairs,
-                                    .pair_count = sizeof pairs / sizeof pairs[0]};
-  return trilha_sealer_audit(sealer, &entry, err);
-}
-
 /* --- the report -------------------------------------------------------------------------------------------- */
 
 typedef struct report {
   trilha_sealer *sealer;
-  trilha_key_name subject;
-  trilha_key_name_text name;
-  bool with_values;
-  trilha_subject_event_visit visit;
-  void *user;
+  trilha_event_search *search;
   trilha_sealed_page page;
   trilha_seal_scratch scratch;
   trilha_buffer pointers;
@@ -55,7 +31,7 @@ static trilha_status report_section(report *r, const trilha_envelope_cursor *cur
   trilha_error own = {0};
   trilha_buffer_clear(&r->scratch.values);
   trilha_status status = trilha_section_open(r->sealer, cursor, stored, section, NULL, &state, &own);
-  if (status == TRILHA_OK && r->with_values && r->scratch.values.size != 0) {
+  if (status == TRILHA_OK && r->search->with_values && r->scratch.values.size != 0) {
     status = trilha_sealed_merge(&r->scratch, (trilha_text){stored->payload, stored->payload_size}, &own);
     if (status == TRILHA_OK) {
       event.payload = r->scratch.text.data;
@@ -77,40 +53,88 @@ static trilha_status report_section(report *r, const trilha_envelope_cursor *cur
                                       .state = status == TRILHA_OK ? names[state] : "unreadable",
                                       .pointers = (const char *const *)(void *)r->pointers.data,
                                       .pointer_count = r->pointers.size / sizeof(const char *)};
-  return r->visit(r->user, &found);
+  return r->search->visit(r->search->user, &found, cursor->count > 1, err);
+}
+
+static bool is_tombstone_of(const trilha_targets *targets, const trilha_event *event) {
+  if (targets->subject_id[0] == '\0' || strcmp(event->tipo, TRILHA_TOMBSTONE_TYPE) != 0) return false;
+  for (size_t i = 0; i < TRILHA_ITEM_COUNT(trilha_target, &targets->items); i++) {
+    char id[TRILHA_SUBJECT_ID_SIZE];
+    trilha_hex(TRILHA_ITEMS(const trilha_target, &targets->items)[i].id, TRILHA_SUBJECT_ID_BYTES, id);
+    if (strstr(event->payload, id) != NULL) return true;
+  }
+  return false;
 }
 
 static trilha_status report_event(void *user, const trilha_event *event, trilha_error *err) {
   report *r = user;
+  trilha_event_search *search = r->search;
   trilha_envelope_cursor cursor;
   trilha_section section;
+  search->saw_tenant |= event->tenant_id != NULL;
   if (r->page.current.data == NULL) return TRILHA_OK;
-  if (strcmp(event->tipo, TRILHA_TOMBSTONE_TYPE) == 0 && strstr(event->payload, r->name.subject) != NULL)
-    return r->visit(
-        r->user, &(trilha_subject_event){.size = sizeof(trilha_subject_event), .event = event, .state = "tombstone"});
+  if (is_tombstone_of(search->targets, event)) {
+    const trilha_subject_event found = {.size = sizeof found, .event = event, .state = "tombstone"};
+    return search->visit(search->user, &found, false, err);
+  }
   trilha_status status = trilha_sealed_read_begin(&r->scratch, r->page.current, &cursor, NULL);
   while (status == TRILHA_OK && cursor.done < cursor.count) {
     status = trilha_sealed_read(&cursor, &section, NULL);
-    if (status == TRILHA_OK && memcmp(section.key.subject, r->subject.subject, sizeof r->subject.subject) == 0)
-      return report_section(r, &cursor, event, &section, err);
+    if (status != TRILHA_OK || trilha_targets_find(search->targets, section.key.subject) == NULL) continue;
+    status = report_section(r, &cursor, event, &section, err);
+    if (status != TRILHA_OK) return status;
   }
   /* A malformed envelope names no subject, and must not block everybody's report. */
   return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
-trilha_status trilha_sealer_report(trilha_sealer *sealer, const trilha_subject_request *request,
-                                   trilha_subject_event_visit visit, void *user, trilha_error *err) {
-  TRILHA_BUFFER_SCOPED rows = {0};
+trilha_status trilha_sealer_search(trilha_sealer *sealer, trilha_event_search *search, trilha_error *err) {
   const trilha_stream_options everything = {0};
-  report r = {.sealer = sealer, .with_values = request->with_values, .visit = visit, .user = user};
-  trilha_status status = trilha_subject_find(sealer, request, &r.subject, &rows, err);
-  if (status != TRILHA_OK) return status;
-  r.name = trilha_key_name_format(&r.subject);
-  status = trilha_subject_audit(sealer, request, &r.subject, "Accessed",
-                                r.with_values ? "trilha.subject.exported" : "trilha.subject.reported", err);
-  if (status == TRILHA_OK)
-    status = trilha_eventlog_stream_sealed(sealer->parts.eventlog, &everything, report_event, &r, &r.page, NULL, err);
+  report r = {.sealer = sealer, .search = search};
+  const trilha_status status =
+      trilha_eventlog_stream_sealed(sealer->parts.eventlog, &everything, report_event, &r, &r.page, NULL, err);
   trilha_seal_scratch_done(&r.scratch);
   trilha_buffer_done(&r.pointers);
   return status;
+}
+
+trilha_status trilha_targets_audit(trilha_sealer *sealer, const trilha_subject_request *request,
+                                   const trilha_targets *targets, trilha_error *err) {
+  const trilha_audit_pair pairs[] = {{"reason", request->reason}, {"tenant_id", request->tenant_id}};
+  const trilha_audit_entry entry = {
+      .entity = TRILHA_TEXT("subject"),
+      .entity_id = trilha_text_of(targets->subject_id),
+      .change_type = TRILHA_TEXT("Accessed"),
+      .action = trilha_text_of(request->with_values ? "trilha.subject.exported" : "trilha.subject.reported"),
+      .user = request->user,
+      .pairs = pairs,
+      .pair_count = sizeof pairs / sizeof pairs[0]};
+  return trilha_sealer_audit(sealer, &entry, err);
+}
+
+typedef struct public_visitor {
+  trilha_subject_event_visit visit;
+  void *user;
+  bool called;
+} public_visitor;
+
+static trilha_status call_visitor(void *user, const trilha_subject_event *found, bool shared, trilha_error *err) {
+  public_visitor *v = user;
+  (void)shared, (void)err;
+  v->called = true;
+  return v->visit(v->user, found);
+}
+
+/* A subject without a key row may still have events: a restore of the key store can lose its key. */
+trilha_status trilha_sealer_report(trilha_sealer *sealer, const trilha_subject_request *request,
+                                   trilha_subject_event_visit visit, void *user, trilha_error *err) {
+  trilha_targets targets = {0};
+  public_visitor v = {.visit = visit, .user = user};
+  trilha_event_search search = {
+      .targets = &targets, .with_values = request->with_values, .visit = call_visitor, .user = &v};
+  trilha_status status = trilha_targets_of(sealer, request, false, &targets, err);
+  if (status == TRILHA_OK) status = trilha_targets_audit(sealer, request, &targets, err);
+  if (status == TRILHA_OK) status = trilha_sealer_search(sealer, &search, err);
+  trilha_buffer_done(&targets.items);
+  return status != TRILHA_OK || targets.has_keys || v.called ? status : trilha_subject_not_found(request, err);
 }

@@ -1,6 +1,6 @@
 /* doctor/subjects: the keys of data subjects, and the erasure ledger. */
 #include "doctor/check.h"
-#include "trilha/subject.h"
+#include "sources/subject_sources.h"
 
 #define REBUILD "subject ledger --rebuild --reason REASON"
 
@@ -75,6 +75,27 @@ static void check_key_copies(trilha_doctor *d, const trilha_subject_keys_state *
                        "versão estiver rodando");
 }
 
+/* The checks of an outbox report one that cannot be read. */
+static trilha_status report_outbox(void *user, const trilha_subject_record *record) {
+  if (record->code != NULL) return TRILHA_OK;
+  trilha_doctor_fix(user, "subject reapply");
+  trilha_doctor_report(
+      user, TRILHA_FINDING_WARNING,
+      "the outbox %s may still hold payloads of erased people; erasures that are not applied there: %lld",
+      "o outbox %s ainda pode ter payloads de pessoas apagadas; apagamentos não aplicados nele: %lld", record->source,
+      (long long)record->count);
+  return TRILHA_OK;
+}
+
+static void check_outboxes(trilha_doctor *d, trilha *log) {
+  trilha_subject_sources sources;
+  trilha_error error = {0};
+  trilha_subject_sources_init(&sources, d->options->config, report_outbox, d);
+  if (trilha_erasures_sweep(log, &sources.scope, true, NULL, &error) != TRILHA_OK &&
+      strcmp(error.code, "SUBJECT_INCOMPLETE") != 0)
+    trilha_doctor_report_error(d, &error);
+}
+
 void trilha_doctor_subject_keys(trilha_doctor *d) {
   trilha_subject_keys_state s = {.size = sizeof s};
   trilha_options options = {.store_url = d->options->store_url, .keyring = d->options->keyring};
@@ -106,6 +127,7 @@ void trilha_doctor_subject_keys(trilha_doctor *d) {
     check_key_copies(d, &s);
     check_lost_keys(d, &s);
     check_ledger(d, &s);
+    if (s.erased != 0) check_outboxes(d, log);
   }
   trilha_close(log);
 }

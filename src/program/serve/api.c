@@ -12,8 +12,9 @@ typedef struct route {
   void (*run)(trilha_call *call);
 } route;
 
-#define OUTBOX  "/api/v1/outbox/*"
-#define MESSAGE OUTBOX "/messages/*"
+#define SUBJECTS "/api/v1/subjects/"
+#define OUTBOX   "/api/v1/outbox/*"
+#define MESSAGE  OUTBOX "/messages/*"
 
 /* A path without '*' before one that takes it, too. */
 static const route ROUTES[] = {
@@ -27,6 +28,9 @@ static const route ROUTES[] = {
     {"/api/v1/gauges", "GET", TRILHA_ROUTE_GAUGES, trilha_api_gauges},
     {"/api/v1/events", "GET", TRILHA_ROUTE_EVENTS_SEARCH, trilha_api_events_search},
     {"/api/v1/events/search", "POST", TRILHA_ROUTE_PAYLOAD_SEARCH, trilha_api_payload_search},
+    {SUBJECTS "report", "POST", TRILHA_ROUTE_SUBJECT_REPORT, trilha_api_subject_report},
+    {SUBJECTS "export", "POST", TRILHA_ROUTE_SUBJECT_EXPORT, trilha_api_subject_export},
+    {SUBJECTS "erase", "POST", TRILHA_ROUTE_SUBJECT_ERASE, trilha_api_subject_erase},
     {"/api/v1/handlers", "GET", TRILHA_ROUTE_HANDLERS, trilha_api_handlers},
     {"/api/v1/audit-logs/search", "GET", TRILHA_ROUTE_AUDIT_SEARCH, trilha_api_audit_search},
     {"/api/v1/dead-letters/search", "GET", TRILHA_ROUTE_LETTERS_SEARCH, trilha_api_letters_search},
@@ -132,11 +136,11 @@ bool trilha_operands_decode(trilha_text operands[TRILHA_OPERANDS_MAX], trilha_bu
 }
 
 /* The log holds what outboxes of all tenants relayed into it, and neither it nor its dead letters, consumers and trail
- * are asked by tenant (ruling R36). The routes of outboxes judge for themselves. */
+ * are asked by tenant (ruling R36). The routes of outboxes and subjects check the tenant themselves. */
 static bool concerns_all_tenants(const route *r) {
   static const char outboxes[] = "/api/v1/outbox/";
   return r->route != TRILHA_ROUTE_TYPES && r->route != TRILHA_ROUTE_ME && r->route != TRILHA_ROUTE_ERROR_CODES &&
-         strncmp(r->path, outboxes, sizeof outboxes - 1) != 0;
+         strncmp(r->path, outboxes, sizeof outboxes - 1) != 0 && strncmp(r->path, SUBJECTS, strlen(SUBJECTS)) != 0;
 }
 
 /* A slow archive can hold a request for an hour, so readers of events leave one worker to the other routes. */

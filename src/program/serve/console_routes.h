@@ -18,6 +18,9 @@ void trilha_api_handlers(trilha_call *call);
 
 /* search.c */
 void trilha_api_payload_search(trilha_call *call);
+void trilha_api_subject_report(trilha_call *call);
+void trilha_api_subject_export(trilha_call *call);
+void trilha_api_subject_erase(trilha_call *call);
 
 /* log_act.c */
 void trilha_api_letters_retry(trilha_call *call);

@@ -33,6 +33,7 @@ lib_serve = static_library('trilha_serve',
     'serve.c',
     'sources.c',
     'status.c',
+    'subjects.c',
     'trail.c',
   ),
   include_directories : [include_public, include_modules], dependencies : serve_rooms)

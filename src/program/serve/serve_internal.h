@@ -234,6 +234,9 @@ typedef enum trilha_route {
   TRILHA_ROUTE_GAUGES,
   TRILHA_ROUTE_EVENTS_SEARCH,
   TRILHA_ROUTE_PAYLOAD_SEARCH,
+  TRILHA_ROUTE_SUBJECT_REPORT,
+  TRILHA_ROUTE_SUBJECT_EXPORT,
+  TRILHA_ROUTE_SUBJECT_ERASE,
   TRILHA_ROUTE_HANDLERS,
   TRILHA_ROUTE_AUDIT_SEARCH,
   TRILHA_ROUTE_LETTERS_SEARCH,
@@ -286,7 +289,7 @@ struct trilha_serve {
   int64_t started_us, stop_ms, alert_at;
   unsigned reprocess_wait_ms, reprocess_most, readers_most;
   const trilha_serve_local *local; /* NULL: a service */
-  atomic_uint findings_running, readers;
+  atomic_uint findings_running, readers, subject_requests;
   atomic_uint reprocesses; /* running now */
 };
 

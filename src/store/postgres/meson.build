@@ -51,6 +51,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227090000_kafka_operations.sql',
     '../../../sql/postgres/migrations/20261227100000_forward_holds.sql',
     '../../../sql/postgres/migrations/20261227110000_erasure_time.sql',
+    '../../../sql/postgres/migrations/20261227120000_erased_letters.sql',
     '../../../sql/postgres/migrations/20261227130000_key_format.sql',
     '../../../sql/postgres/migrations/20261227140000_consumer_standby.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
@@ -115,6 +116,7 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261227030200_outbox_purge_keeps_lost.sql',
     '../../../sql/postgres/outbox/20261227070000_outbox_wake_one.sql',
     '../../../sql/postgres/outbox/20261227100100_outbox_deferred.sql',
+    '../../../sql/postgres/outbox/20261227120000_outbox_subjects.sql',
     '../../../sql/postgres/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -140,7 +142,7 @@ postgres_search_queries = custom_target('postgres_search_queries', output : ['po
 
 postgres_operator_queries = custom_target('postgres_operator_queries', output : ['postgres_operator_queries.c', 'postgres_operator_queries.h'],
   input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/kafka_operator.sql',
-    '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql'),
+    '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql', '../../../sql/postgres/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_unit_queries = custom_target('postgres_unit_queries', output : ['postgres_unit_queries.c', 'postgres_unit_queries.h'],

@@ -50,6 +50,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227090000_kafka_operations.sql',
     '../../../sql/sqlite/migrations/20261227100000_forward_holds.sql',
     '../../../sql/sqlite/migrations/20261227110000_erasure_time.sql',
+    '../../../sql/sqlite/migrations/20261227120000_erased_letters.sql',
     '../../../sql/sqlite/migrations/20261227130000_key_format.sql',
     '../../../sql/sqlite/migrations/20261227140000_consumer_standby.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
@@ -97,6 +98,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261227020100_outbox_numbering.sql',
     '../../../sql/sqlite/outbox/20261227020200_inbox_renumbered.sql',
     '../../../sql/sqlite/outbox/20261227030000_outbox_resend.sql',
+    '../../../sql/sqlite/outbox/20261227120000_outbox_subjects.sql',
     '../../../sql/sqlite/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -126,7 +128,7 @@ sqlite_search_queries = custom_target('sqlite_search_queries', output : ['sqlite
 
 sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
   input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
-    '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql'),
+    '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql', '../../../sql/sqlite/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_unit_queries = custom_target('sqlite_unit_queries', output : ['sqlite_unit_queries.c', 'sqlite_unit_queries.h'],

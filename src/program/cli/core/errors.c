@@ -171,6 +171,7 @@ static const explained explanations[] = {
     {"LEASE_HELD", "outro processo detém o lease", {NULL, NULL}},
     {"YAML_SYNTAX", "o texto não é YAML", {NULL, NULL}},
     {"YAML_UTF8", "o texto não é UTF-8 válido", {NULL, NULL}},
+    {"SUBJECT_INCOMPLETE", "nem tudo foi alcançado; corrija a causa e repita o comando", {NULL, NULL}},
     {"SEARCH_TIMEOUT", "a busca atingiu o limite de tempo", {NULL, NULL}},
     {"SEARCH_RATE_LIMITED", "buscas demais em campos com hash; aguarde um minuto", {NULL, NULL}},
     {"SEARCH_KEYRING_MISSING", "buscar um campo com hash exige o arquivo de chaves", {NULL, NULL}},

@@ -9,6 +9,7 @@
 #include "cli/outbox/outbox_options.h"
 #include "cli/restore/parts.h"
 #include "cli/restore/receiver.h"
+#include "cli/subject/records.h"
 #include "cli/subject/subject.h"
 #include "trilha/delivery.h"
 
@@ -179,6 +180,11 @@ static trilha_status finish(trilha_cli *cli, const trilha_cli_part *part, void *
   if (part->log != NULL)
     status = trilha_cli_review_sealed_grants(cli, part->log, r->options.reason,
                                              r->options.grants == TRILHA_RESTORE_GRANTS_REVOKE, error);
+  /* Dispatch is still held, so no payload of an erased person is sent. */
+  const trilha_subject_source outbox = {part->schema == NULL ? "default" : part->schema,
+                                        cli->store_url == NULL ? "sqlite:trilha.db" : cli->store_url, part->schema};
+  if (status == TRILHA_OK && !refused)
+    status = trilha_cli_subject_sweep_restored(cli, part->log != NULL ? NULL : &outbox, error);
   if (status == TRILHA_OK) status = trilha_restore_finish(part->restore, &r->options, error);
   return after_step(cli, part, status, error);
 }

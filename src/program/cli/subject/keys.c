@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "cli/subject/records.h"
 #include "cli/subject/settings.h"
 #include "cli/subject/subject.h"
 
@@ -97,7 +98,7 @@ static trilha_status reapply(trilha_cli *cli, const trilha_cli_args *args, trilh
   if (status != TRILHA_OK) return status;
   trilha_cli_tell(cli, SAY_REAPPLIED, (long long)count);
   trilha_cli_puts(&cli->out, "\n");
-  return TRILHA_OK;
+  return trilha_cli_subject_sweep(cli, handle, error);
 }
 
 static int run_reapply(trilha_cli *cli, const trilha_cli_args *args) {
@@ -221,8 +222,8 @@ const trilha_cli_verb trilha_cli_verb_subject_reapply =
   {.noun = "subject",
    .name = "reapply",
    .summary = {"complete the erasures that a restore or a crash undid", "completar os apagamentos que uma restauração ou queda desfez"},
-   .explains = {"Destroys each key that the ledger lists and appends each missing tombstone. 'trilha restore begin' does the same. Audited.",
-                "Destrói cada chave listada no livro e acrescenta cada aviso de apagamento que falta. 'trilha restore begin' faz o mesmo. Auditado."},
+   .explains = {"Destroys each key that the ledger lists and appends each missing tombstone, as 'trilha restore begin' does. Then it applies the erasures to outboxes that lack them. Audited.",
+                "Destrói cada chave listada no livro e acrescenta cada aviso de apagamento que falta, como 'trilha restore begin'. Depois aplica os apagamentos aos outboxes em que faltam. Auditado."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
    .run = run_reapply};

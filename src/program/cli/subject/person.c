@@ -1,5 +1,6 @@
 /* cli/subject/person: `trilha subject id`, `report`, `export` and `erase`. */
 #include "base/error.h"
+#include "cli/subject/records.h"
 #include "cli/subject/subject.h"
 
 /* clang-format off */
@@ -7,10 +8,12 @@
 #define SAY_SUBJECT_ALREADY "subject %s was erased before; nothing was sealed since\n", "o titular %s já foi apagado; nada foi selado desde então\n"
 #define SAY_SUBJECT_WOULD   "would erase subject %s; this cannot be undone. Nothing changed: repeat with --yes\n", \
                             "apagaria o titular %s; isso não pode ser desfeito. Nada mudou: repita com --yes\n"
-#define SAY_SUBJECT_LEFT    "erasure does not reach kept fields, unsalted hashes, unpurged outbox payloads, consumers' copies or old backups of the keys", \
-                            "o apagamento não alcança campos mantidos, hashes sem sal, payloads ainda no outbox, cópias dos consumidores nem backups antigos das chaves"
+#define SAY_SUBJECT_LEFT    "erasure does not reach kept fields, unsalted hashes, consumers' copies or old backups of the keys", \
+                            "o apagamento não alcança campos mantidos, hashes sem sal, cópias dos consumidores nem backups antigos das chaves"
+#define SAY_SUBJECT_NO_EVENTS "nothing is held about this subject", "nada está guardado sobre este titular"
+#define SAY_MENTIONED       "messages that mention the subject, but that no rule attributes to it alone, are not erased: check them with `trilha subject report`, and add --mentions to empty them", \
+                            "mensagens que citam o titular, mas que nenhuma regra atribui só a ele, não são apagadas: confira com `trilha subject report` e use --mentions para esvaziá-las"
 #define SAY_ERASE_WHOM      "give exactly one of SUBJECT, --list and --all", "informe exatamente um entre SUBJECT, --list e --all"
-#define SAY_SUBJECT_NO_EVENTS "the log has no event about this subject", "o log não tem eventos sobre este titular"
 /* clang-format on */
 
 static const char *const reason_required[] = {"reason", NULL};
@@ -38,24 +41,60 @@ static int run_id(trilha_cli *cli, const trilha_cli_args *args) {
   return trilha_cli_subject_run(cli, args, NULL, print_id);
 }
 
+typedef struct listing {
+  trilha_cli_rows rows;
+  trilha_text tenant_id;
+  bool mentioned;
+} listing;
+
+static trilha_status add_count(void *user, const trilha_subject_record *r) {
+  listing *l = user;
+  trilha_cli_table *table = &l->rows.table;
+  if (trilha_cli_subject_notice(l->rows.cli, r)) return TRILHA_OK;
+  l->rows.count++;
+  l->mentioned |= strcmp(r->state, "mentioned") == 0;
+  const char *const texts[] = {r->kind, r->state, r->source, r->tipo == NULL ? r->id : r->tipo};
+  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) trilha_cli_table_add(table, trilha_text_of(texts[i]));
+  trilha_cli_table_add(table, l->tenant_id);
+  trilha_cli_table_add_number(table, r->count);
+  return TRILHA_OK;
+}
+
+static trilha_status erase_as_json(trilha_cli *cli, const trilha_view_subject_call *call, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED json = {0};
+  const trilha_status status = trilha_view_subject_result(&json, call, error);
+  if (json.size != 0) trilha_cli_put_record(cli, &json);
+  return status;
+}
+
 static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
+  static const char *const headings[] = {"KIND", "STATE", "SOURCE", "TIPO/DESTINATION", "TENANT", "COUNT"};
+  TRILHA_CLI_SUBJECT_SCOPE_SCOPED scope = {0};
   trilha_subject_request request = request_of(args);
   trilha_erasure erasure = {.size = sizeof erasure};
+  listing l = {.tenant_id = request.tenant_id};
   request.dry_run = cli->dry_run || !trilha_cli_has(args, "yes");
   request.force = trilha_cli_has(args, "force");
-  trilha_status status = trilha_subject_erase(handle, &request, &erasure, error);
+  trilha_status status = trilha_cli_subject_sources(cli, add_count, &l, &scope, error);
   if (status != TRILHA_OK) return status;
+  scope.sources.scope.erase_mentions = trilha_cli_has(args, "mentions");
   if (cli->json)
-    TRILHA_CLI_PUT_RECORD(cli, trilha_view_erasure, &erasure, request.dry_run);
-  else if (erasure.already_erased)
+    return erase_as_json(cli, &(trilha_view_subject_call){handle, request, scope.sources.scope, true}, error);
+  trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
+  status = trilha_subject_erase_all(handle, &request, &scope.sources.scope, &erasure, error);
+  if (status == TRILHA_OK && erasure.already_erased)
     trilha_cli_tell(cli, SAY_SUBJECT_ALREADY, erasure.subject_id);
-  else if (request.dry_run)
+  else if (status == TRILHA_OK && request.dry_run)
     trilha_cli_tell(cli, SAY_SUBJECT_WOULD, erasure.subject_id);
-  else
+  else if (status == TRILHA_OK)
     trilha_cli_tell(cli, SAY_SUBJECT_ERASED, erasure.subject_id);
+  /* With a status other than OK nothing is printed, which suits an empty table; the rows of a failure are shown. */
+  trilha_cli_rows_end(&l.rows, l.rows.count == 0 ? TRILHA_NOT_FOUND : TRILHA_OK,
+                      (trilha_cli_words){SAY_SUBJECT_NO_EVENTS});
   trilha_cli_flush(&cli->out);
-  if (!cli->json && !request.dry_run) trilha_cli_hint(cli, SAY_SUBJECT_LEFT);
-  return TRILHA_OK;
+  if (l.mentioned && !scope.sources.scope.erase_mentions) trilha_cli_hint(cli, SAY_MENTIONED);
+  if (status == TRILHA_OK && !request.dry_run) trilha_cli_hint(cli, SAY_SUBJECT_LEFT);
+  return status;
 }
 
 static int run_erase(trilha_cli *cli, const trilha_cli_args *args) {
@@ -68,44 +107,33 @@ static int run_erase(trilha_cli *cli, const trilha_cli_args *args) {
 
 /* --- report and export ------------------------------------------------------------------------------------- */
 
-typedef struct listing {
-  trilha_cli_rows rows;
-  trilha_error *error;
-} listing;
-
-static trilha_status add_table_row(trilha_cli_table *table, const trilha_subject_event *found, trilha_error *error) {
-  TRILHA_BUFFER_SCOPED fields = {0};
-  for (size_t i = 0; i < found->pointer_count; i++)
-    trilha_buffer_add_format(&fields, "%s%s", i == 0 ? "" : " ", found->pointers[i]);
-  trilha_cli_table_add_number(table, found->event->sequence_number);
-  trilha_cli_table_add(table, trilha_text_of(found->event->timestamp));
-  trilha_cli_table_add(table, trilha_text_of(found->event->tipo));
-  trilha_cli_table_add(table, trilha_text_of(found->state));
-  trilha_cli_table_add(table, trilha_text_of(fields.data));
-  trilha_cli_table_add(table, trilha_text_of(found->event->payload));
-  return trilha_buffer_check(&fields, error);
-}
-
-static trilha_status add_event(void *user, const trilha_subject_event *found) {
+static trilha_status add_record(void *user, const trilha_subject_record *r) {
   listing *l = user;
   trilha_cli *cli = l->rows.cli;
-  char *json = NULL;
-  l->rows.count++;
-  if (!cli->json) return add_table_row(&l->rows.table, found, l->error);
-  trilha_status status = trilha_event_to_json(found->event, &json, NULL, l->error);
-  if (status == TRILHA_OK) TRILHA_CLI_PUT_RECORD(cli, trilha_view_subject_event, found, trilha_text_of(json));
-  trilha_free(json);
-  return status == TRILHA_OK && cli->out.os_errno != 0 ? TRILHA_CANCELLED : status;
+  if (cli->json) {
+    l->rows.count++;
+    trilha_cli_put_json(&cli->out, r->json);
+    trilha_cli_puts(&cli->out, "\n");
+  } else if (!trilha_cli_subject_notice(cli, r)) {
+    const char *const texts[] = {r->kind, r->source, r->id, r->timestamp, r->tipo, r->state, r->fields, r->detail};
+    l->rows.count++;
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+      trilha_cli_table_add(&l->rows.table, trilha_text_of(texts[i]));
+  }
+  return cli->out.os_errno != 0 ? TRILHA_CANCELLED : TRILHA_OK;
 }
 
 static trilha_status report(trilha_cli *cli, const trilha_cli_args *args, trilha *handle, trilha_error *error) {
-  static const char *const headings[] = {"SEQ", "TIMESTAMP", "TIPO", "STATE", "FIELDS", "READABLE"};
+  static const char *const headings[] = {"KIND", "SOURCE", "ID", "TIMESTAMP", "TIPO", "STATE", "FIELDS", "DETAIL"};
+  TRILHA_CLI_SUBJECT_SCOPE_SCOPED scope = {0};
   trilha_subject_request request = request_of(args);
-  listing l = {.error = error};
+  listing l = {0};
   request.with_values = strcmp(cli->verb->name, "export") == 0;
+  trilha_status status = trilha_cli_subject_sources(cli, add_record, &l, &scope, error);
+  if (status != TRILHA_OK) return status;
   trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
-  trilha_status status = trilha_subject_report(handle, &request, add_event, &l, error);
-  trilha_cli_rows_end(&l.rows, status, (trilha_cli_words){SAY_SUBJECT_NO_EVENTS});
+  status = trilha_subject_search(handle, &request, &scope.sources.scope, error);
+  trilha_cli_rows_end(&l.rows, l.rows.count == 0 ? status : TRILHA_OK, (trilha_cli_words){SAY_SUBJECT_NO_EVENTS});
   return status;
 }
 
@@ -142,12 +170,11 @@ static const trilha_cli_option report_options[] = {TENANT, KIND, SUBJECT_REASON(
 const trilha_cli_verb trilha_cli_verb_subject_report =
   {.noun = "subject",
    .name = "report",
-   .summary = {"list the events about a person", "listar os eventos sobre uma pessoa"},
-   .explains = {"Lists every event with sealed fields or salted hashes of the subject: which fields, whether they are sealed, expired or erased, and the "
-                "payload that stays readable. Shows no sealed value. Reads the whole log. Audited.",
-                "Lista cada evento com campos selados ou hashes com sal do titular: quais campos, se estão "
-                "selados, expirados ou apagados, e o payload que continua legível. Não mostra nenhum valor "
-                "selado. Lê o log inteiro. Auditado."},
+   .summary = {"list what is held about a person", "listar o que está guardado sobre uma pessoa"},
+   .explains = {"Lists the subject's events and dead letters, and its messages, error texts and inbox results in the outboxes of this database and of "
+                "the configuration. Shows no sealed value. Reads the whole log and every outbox, and fails if one could not be searched. Audited.",
+                "Lista os eventos e as cartas mortas do titular, e suas mensagens, textos de erro e resultados de inbox nos outboxes deste banco e da "
+                "configuração. Não mostra nenhum valor selado. Lê o log inteiro e cada outbox, e falha se algum não pôde ser lido. Auditado."},
    ONE_SUBJECT,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = report_options,
@@ -159,7 +186,7 @@ static const trilha_cli_option export_options[] = {TENANT, KIND, SUBJECT_REASON_
 const trilha_cli_verb trilha_cli_verb_subject_export =
   {.noun = "subject",
    .name = "export",
-   .summary = {"write a person's events with their sealed values", "escrever os eventos de uma pessoa com seus valores selados"},
+   .summary = {"write what is held about a person, with the values", "escrever o que está guardado sobre uma pessoa, com os valores"},
    .explains = {"Writes the report as JSON lines, with this subject's sealed values opened. Those of other subjects stay sealed. Audited.",
                 "Escreve o relatório em linhas JSON, com os valores selados deste titular abertos. Os de outros titulares continuam selados. Auditado."},
    ONE_SUBJECT,
@@ -176,6 +203,8 @@ static const trilha_cli_option erase_options[] = {
     {"all", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"erase every subject of --tenant; reads the whole log", "apagar todos os titulares de --tenant; lê o log inteiro"}},
     {"force", 0, TRILHA_CLI_FLAG, false, 0, NULL,
      {"although nothing was sealed yet, so that waiting messages arrive erased", "mesmo que nada tenha sido selado, para que mensagens pendentes cheguem apagadas"}},
+    {"mentions", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"also empty the outbox payloads that the report lists as mentioned", "esvaziar também os payloads de outbox que o relatório lista como mentioned"}},
     {"yes", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"erase; without it nothing changes", "apagar; sem esta opção nada muda"}},
     TRILHA_CLI_OPTIONS_END};
 
@@ -184,9 +213,11 @@ const trilha_cli_verb trilha_cli_verb_subject_erase =
    .name = "erase",
    .summary = {"make a person's sealed data unreadable for good", "tornar os dados selados de uma pessoa ilegíveis para sempre"},
    .explains = {"Records the erasure in the ledger, destroys the subject's key, waits a second for running processes, and appends the event "
-                "trilha.titular_apagado. After a failure, run it again. The ledger is the setting erasure_ledger, or the keyring's file name with '.erasures'. Audited.",
+                "trilha.titular_apagado. Then it removes the subject's data from outboxes and inboxes. "
+                "After a failure, run it again. The ledger is the setting erasure_ledger, or the keyring's file name with '.erasures'. Audited.",
                 "Anota o apagamento no livro, destrói a chave do titular, espera um segundo pelos processos em execução e acrescenta o evento "
-                "trilha.titular_apagado. Após uma falha, execute de novo. O livro é o ajuste erasure_ledger, ou o nome do arquivo de chaves com '.erasures'. Auditado."},
+                "trilha.titular_apagado. Depois remove os dados do titular dos outboxes e inboxes. "
+                "Após uma falha, execute de novo. O livro é o ajuste erasure_ledger, ou o nome do arquivo de chaves com '.erasures'. Auditado."},
    .operands = "[SUBJECT]", .operand_kind = TRILHA_CLI_TEXT, .operands_max = 1,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = erase_options,

@@ -1,5 +1,6 @@
 /* cli/subject/several: `trilha subject erase` for a list of subjects or a whole tenant. */
 #include "base/error.h"
+#include "cli/subject/records.h"
 #include "cli/subject/subject.h"
 
 /* clang-format off */
@@ -41,6 +42,7 @@ trilha_status trilha_cli_erase_several(trilha_cli *cli, const trilha_cli_args *a
   request.subjects = (const trilha_text *)(void *)subjects.data;
   request.subject_count = subjects.size / sizeof(trilha_text);
   if (status == TRILHA_OK) status = trilha_subject_erase(handle, &request, &erasure, error);
+  if (status == TRILHA_OK && !request.dry_run) status = trilha_cli_subject_sweep(cli, handle, error);
   if (status != TRILHA_OK) return status;
   if (cli->json)
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_erasures, &erasure, request.dry_run);

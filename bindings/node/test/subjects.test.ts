@@ -1,0 +1,50 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { SubjectIncompleteError } from 'trilha';
+import { freshBus } from './fixture.js';
+
+const sealed = { 'x-redacao': { selar: { titular: '/who' } } };
+const schema = { type: 'object', properties: { who: sealed, text: sealed, topic: { 'x-redacao': 'manter' } } };
+
+test('an application reports, exports and erases a person', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'trilha-subjects-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, 'keys'), `one:${Buffer.alloc(32, 7).toString('base64')}\n`, { mode: 0o600 });
+  const { bus, logged } = await freshBus(t, {
+    keyring: `file:${join(folder, 'keys')}`,
+    types: [{ tipo: 'a', versao: '1.0.0', schema }],
+  });
+  const payload = { who: 4711, text: 'a secret', topic: 'road' };
+  await bus.publicar({ tipo: 'a', origem: 'D-1', tenant_id: 'acme', payload });
+  const person = { subject: 4711, tenantId: 'acme', reason: 'request 7' };
+
+  const report = await bus.reportSubject(person);
+  assert.deepEqual(
+    report.records.map((record) => [record.kind, record.state, record.event?.sequence_number, record.event?.payload]),
+    [['event', 'sealed', 1n, { topic: 'road' }]],
+  );
+  assert.deepEqual((await bus.exportSubject(person)).records[0].event?.payload, payload);
+  await assert.rejects(bus.exportSubject({ ...person, reason: '' }), { code: 'REASON_MISSING' });
+  await assert.rejects(bus.reportSubject({ ...person, subject: 'nobody' }), { code: 'SUBJECT_NOT_FOUND' });
+  await assert.rejects(bus.eraseSubject({ ...person, dryRun: 'yes' as never }), /dryRun must be a boolean/);
+  await assert.rejects(bus.eraseSubject({ ...person, dry_run: true } as never), /dry_run/);
+  const preview = await bus.eraseSubject({ ...person, dryRun: true });
+  assert.deepEqual(preview.records, [{ kind: 'event', state: 'sealed', tipo: 'a', tenant_id: 'acme', count: 1 }]);
+
+  const sources = [{ name: 'billing', store: `sqlite:${join(folder, 'missing.db')}` }];
+  await assert.rejects(bus.eraseSubject({ ...person, sources }), (error) => {
+    assert.ok(error instanceof SubjectIncompleteError);
+    const unreached = error.result.records.filter((record) => record.state === 'unreached');
+    assert.deepEqual([error.code, unreached.map((record) => record.source)], ['SUBJECT_INCOMPLETE', ['billing']]);
+    return true;
+  });
+  assert.equal((await bus.eraseSubject(person)).titular_id, await bus.subjectId('4711', 'acme'));
+  assert.deepEqual(
+    (await bus.exportSubject(person)).records.map((record) => record.state),
+    ['erased', 'tombstone'],
+  );
+  assert.doesNotMatch(JSON.stringify(logged), /a secret/);
+});

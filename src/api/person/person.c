@@ -1,0 +1,266 @@
+/* person: the order of a report, an erasure and a sweep.
+ *
+ * An erasure destroys the key first, so that nothing that fails later leaves the events readable. Each later step finds
+ * its work by reading what is stored, so running it again finishes it. An outbox records the erasure last. */
+#include "person/person_internal.h"
+
+static void person_done(trilha_person *p) {
+  trilha_arena_done(&p->arena);
+  trilha_buffer *const buffers[] = {&p->ids, &p->origins, &p->rules, &p->tallies, &p->json};
+  for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++) trilha_buffer_done(buffers[i]);
+}
+#define PERSON_SCOPED __attribute__((cleanup(person_done))) trilha_person
+
+static void targets_done(trilha_targets *targets) {
+  trilha_buffer_done(&targets->items);
+}
+#define TARGETS_SCOPED __attribute__((cleanup(targets_done))) trilha_targets
+
+typedef trilha_status (*source_step)(trilha_person *p, const trilha_person_source *source, trilha_error *err);
+
+/* A source that fails is named, and left out of the later steps. */
+static trilha_status each_source(trilha_person *p, source_step step, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < p->parts->source_count; i++) {
+    trilha_person_source *source = &p->parts->sources[i];
+    trilha_error own = source->error;
+    if (!source->active || (source->outbox != NULL && step(p, source, &own) == TRILHA_OK)) continue;
+    source->active = false;
+    if (own.status == TRILHA_DENIED && source->may_be_denied) continue;
+    status = trilha_person_unreached(p, (trilha_subject_record){.kind = "outbox", .source = source->name}, &own, err);
+  }
+  return status;
+}
+
+static void activate(const trilha_person_parts *parts) {
+  for (size_t i = 0; i < parts->source_count; i++) parts->sources[i].active = true;
+}
+
+static trilha_status search_outbox(trilha_person *p, const trilha_person_source *source, trilha_error *err) {
+  const trilha_subject_request *request = p->request;
+  int64_t has_messages = 0;
+  const trilha_value values[] = {
+      trilha_person_string(p->search_id),
+      trilha_person_string(request->subject.data == NULL ? NULL : p->targets->subject_id),
+      trilha_value_text(request->user),
+      trilha_value_text(request->reason.size == 0 ? TRILHA_TEXT("subject report") : request->reason)};
+  const trilha_status status = trilha_statement_on_outbox(
+      source->outbox->store, TRILHA_PERSON_CALL(person_begin, values, trilha_cells_first_number, &has_messages), err);
+  if (status != TRILHA_OK) return status;
+  /* It has this search already, so it is an earlier source under another URL. */
+  if (has_messages < 0) p->parts->sources[source - p->parts->sources].active = false;
+  if (has_messages <= 0) return TRILHA_OK;
+  p->saw_tenant = true; /* every message has one */
+  if (request->subject.data != NULL && request->tenant_id.data == NULL) return TRILHA_OK;
+  return trilha_person_messages(p, source, err);
+}
+
+/* --- erasures in outboxes ---------------------------------------------------------------------------------- */
+
+/* Runs person_pending or person_applied for the erased targets, and adds up the results. */
+static trilha_status send_erasures(const trilha_person *p, const trilha_person_source *source,
+                                   trilha_statement statement, int64_t *sum, trilha_error *err) {
+  const trilha_target *all = TRILHA_PERSON_ITEMS(const trilha_target, &p->targets->items);
+  const size_t count = TRILHA_PERSON_COUNT(trilha_target, &p->targets->items);
+  trilha_status status = TRILHA_OK;
+  for (size_t from = 0; status == TRILHA_OK && from < count; from += TRILHA_PERSON_BATCH) {
+    TRILHA_BUFFER_SCOPED json = {0};
+    int64_t number = 0;
+    trilha_buffer_add_char(&json, '[');
+    for (size_t i = from; i < count && i < from + TRILHA_PERSON_BATCH; i++) {
+      char id[TRILHA_SUBJECT_ID_SIZE];
+      trilha_hex(all[i].id, sizeof all[i].id, id);
+      if (all[i].covers_us != 0)
+        trilha_buffer_add_format(&json, "%s[\"%s\",%lld]", json.size == 1 ? "" : ",", id, (long long)all[i].covers_us);
+    }
+    trilha_buffer_add_char(&json, ']');
+    const trilha_value value = trilha_value_text(trilha_buffer_text(&json));
+    const trilha_statement_call call = {statement, &value, 1, trilha_cells_first_number, &number};
+    status = trilha_buffer_check(&json, err);
+    if (status == TRILHA_OK) status = trilha_statement_on_outbox(source->outbox->store, &call, err);
+    *sum += number;
+  }
+  return status;
+}
+
+static trilha_status record_applied(trilha_person *p, const trilha_person_source *source, trilha_error *err) {
+  int64_t unused = 0;
+  return send_erasures(p, source, TRILHA_STATEMENT_person_applied, &unused, err);
+}
+
+/* --- what is not covered ----------------------------------------------------------------------------------- */
+
+typedef struct facts {
+  int64_t has_tenants, set_aside, has_relayed;
+} facts;
+
+static trilha_status keep_facts(void *user, const trilha_cell *row, trilha_error *err) {
+  (void)err;
+  *(facts *)user = (facts){row[0].number, row[1].number, row[2].number};
+  return TRILHA_OK;
+}
+
+static trilha_status notice(trilha_person *p, const char *kind, const char *source, const char *detail,
+                            trilha_error *err) {
+  return trilha_person_emit(
+      p, (trilha_subject_record){.kind = kind, .state = "not_covered", .source = source, .detail = detail}, err);
+}
+
+/* Aggregates are never purged, so an outbox that lacks the aggregate is not where the event came from. */
+static trilha_status name_unknown_outbox(trilha_person *p, const trilha_person_origin *origin, trilha_error *err) {
+  const trilha_value values[] = {trilha_person_string(origin->tenant_id), trilha_person_string(origin->aggregate_type),
+                                 trilha_person_string(origin->aggregate_key)};
+  int64_t aggregate = 0;
+  for (size_t i = 0; aggregate == 0 && i < p->parts->source_count; i++) {
+    const trilha_person_source *source = &p->parts->sources[i];
+    if (!source->active) continue;
+    const trilha_status status = trilha_statement_on_outbox(
+        source->outbox->store, TRILHA_PERSON_CALL(aggregate_id, values, trilha_cells_first_number, &aggregate), err);
+    if (status != TRILHA_OK) return status;
+  }
+  if (aggregate != 0) return TRILHA_OK;
+  return notice(p, "outbox", origin->origem,
+                "events of this origin came from an outbox that was not searched: add it to `sources`", err);
+}
+
+static trilha_status name_the_rest(trilha_person *p, const facts *f, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(trilha_person_origin, &p->origins); i++)
+    status = name_unknown_outbox(p, &TRILHA_PERSON_ITEMS(const trilha_person_origin, &p->origins)[i], err);
+  if (status == TRILHA_OK && f->set_aside != 0)
+    status =
+        notice(p, "set_aside", NULL,
+               "Kafka records were set aside unread, so their subjects are unknown; only Kafka has their content", err);
+  if (status == TRILHA_OK && p->request->tenant_id.data == NULL && (p->saw_tenant || f->has_tenants != 0))
+    status = notice(p, "tenants", NULL,
+                    "the log or an outbox has tenants, which a request without a tenant does not cover: repeat it for "
+                    "each tenant of this person",
+                    err);
+  return status;
+}
+
+/* --- a pass ------------------------------------------------------------------------------------------------ */
+
+static trilha_status search_log(trilha_person *p, trilha_error *err) {
+  trilha_error own = {0};
+  if (trilha_person_events(p, &own) == TRILHA_OK) return TRILHA_OK;
+  return trilha_person_unreached(p, (trilha_subject_record){.kind = "log"}, &own, err);
+}
+
+static trilha_status remove_clear_texts(trilha_person *p, trilha_error *err) {
+  trilha_error own = {0};
+  if (trilha_sealer_remove_clear_texts(trilha_bus_sealer(p->parts->bus), &own) == TRILHA_OK) return TRILHA_OK;
+  return trilha_person_unreached(p, (trilha_subject_record){.kind = "dead_letter"}, &own, err);
+}
+
+static trilha_status run(trilha_person *p, trilha_error *err) {
+  const bool sweeps = p->request->subject.data == NULL;
+  unsigned char id[16];
+  facts f = {0};
+  if (!trilha_uuid_v4(id))
+    return trilha_error_set(err, TRILHA_IO, "RANDOM_UNAVAILABLE", "the system's random source failed");
+  trilha_uuid_format(id, p->search_id);
+  activate(p->parts);
+  const trilha_statement_call probe = {.statement = TRILHA_STATEMENT_person_facts, .visit = keep_facts, .user = &f};
+  trilha_status status = sweeps ? TRILHA_OK : trilha_statement_on_log(p->parts->log, &probe, err);
+  /* Without outboxes, destroying the key was all of an erasure, and its time does not depend on the log's size. */
+  const bool reads_log = !p->erases || p->parts->source_count != 0 || f.has_relayed != 0;
+  if (status == TRILHA_OK && !p->erases) status = search_log(p, err);
+  if (status == TRILHA_OK && p->parts->source_count != 0) status = trilha_person_load_rules(p, err);
+  if (status == TRILHA_OK) status = each_source(p, search_outbox, err);
+  /* Waiting messages are more urgent than the log, which an erasure only reads. */
+  if (status == TRILHA_OK && p->erases && reads_log) status = search_log(p, err);
+  if (status == TRILHA_OK && p->erases) status = remove_clear_texts(p, err);
+  if (status == TRILHA_OK) status = trilha_person_sort_ids(p, err);
+  if (status == TRILHA_OK && !sweeps) status = trilha_person_letters(p, err);
+  if (status == TRILHA_OK) status = each_source(p, trilha_person_inbox, err);
+  if (status == TRILHA_OK && p->erases && p->unreached == 0) status = each_source(p, record_applied, err);
+  if (status == TRILHA_OK) status = trilha_person_emit_counts(p, err);
+  return status == TRILHA_OK && !sweeps ? name_the_rest(p, &f, err) : status;
+}
+
+static trilha_status check_complete(const trilha_person *p, trilha_error *err) {
+  if (p->unreached == 0) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_UNAVAILABLE, "SUBJECT_INCOMPLETE", "%s; fix this and run it again: %s",
+                          p->erases ? "the events are erased, but not everything else" : "not everything was searched",
+                          p->first_unreached.text);
+}
+
+/* A person may have only waiting messages, in an installation that has sealed nothing yet. */
+static trilha_status find_targets(const trilha_person_parts *parts, const trilha_subject_request *request,
+                                  trilha_targets *targets, trilha_error *err) {
+  const bool create = parts->source_count != 0 && request->tenant_id.data != NULL;
+  return trilha_targets_of(trilha_bus_sealer(parts->bus), request, create, targets, err);
+}
+
+trilha_status trilha_person_search(const trilha_person_parts *parts, const trilha_subject_request *request,
+                                   trilha_error *err) {
+  TARGETS_SCOPED targets = {0};
+  PERSON_SCOPED p = {.parts = parts, .request = request, .targets = &targets};
+  trilha_status status = find_targets(parts, request, &targets, err);
+  if (status == TRILHA_OK) status = trilha_targets_audit(trilha_bus_sealer(parts->bus), request, &targets, err);
+  if (status == TRILHA_OK) status = run(&p, err);
+  if (status == TRILHA_OK) status = check_complete(&p, err);
+  if (status != TRILHA_OK || targets.has_keys || p.found + p.mentioned != 0) return status;
+  return trilha_subject_not_found(request, err);
+}
+
+/* Counts what an erasure would find. A subject without a key is erased only if there is something. */
+static trilha_status preview(const trilha_person_parts *parts, trilha_subject_request *request,
+                             const trilha_targets *targets, trilha_error *err) {
+  PERSON_SCOPED p = {.parts = parts, .request = request, .targets = targets, .counts = true};
+  trilha_status status = run(&p, err);
+  request->force |= p.found != 0 || (p.mentioned != 0 && parts->scope.erase_mentions);
+  return status == TRILHA_OK && (request->dry_run || !request->force) ? check_complete(&p, err) : status;
+}
+
+trilha_status trilha_person_erase(const trilha_person_parts *parts, const trilha_subject_request *given,
+                                  trilha_erasure *ret_erasure, trilha_error *err) {
+  TARGETS_SCOPED targets = {0};
+  trilha_sealer *sealer = trilha_bus_sealer(parts->bus);
+  trilha_subject_request request = *given;
+  request.with_values = false;
+  trilha_status status = request.force ? trilha_targets_of(sealer, &request, true, &targets, err)
+                                       : find_targets(parts, &request, &targets, err);
+  if (status != TRILHA_OK) return status;
+  memcpy(ret_erasure->subject_id, targets.subject_id, sizeof targets.subject_id);
+  trilha_person_parts silent = *parts;
+  silent.scope.visit = NULL;
+  if (request.dry_run || (!targets.has_keys && !request.force))
+    status = preview(request.dry_run ? parts : &silent, &request, &targets, err);
+  if (status == TRILHA_OK) status = trilha_sealer_erase(sealer, &request, ret_erasure, err);
+  if (status != TRILHA_OK || request.dry_run) return status;
+  PERSON_SCOPED p = {.parts = parts, .request = &request, .targets = &targets, .counts = true, .erases = true};
+  status = trilha_targets_of(sealer, &request, false, &targets, err);
+  if (status == TRILHA_OK) status = run(&p, err);
+  ret_erasure->already_erased &= p.changed == 0 && p.unreached == 0;
+  return status == TRILHA_OK ? check_complete(&p, err) : status;
+}
+
+static trilha_status count_pending(trilha_person *p, const trilha_person_source *source, trilha_error *err) {
+  trilha_subject_record record = {.kind = "outbox", .state = "readable", .source = source->name};
+  const trilha_status status = send_erasures(p, source, TRILHA_STATEMENT_person_pending, &record.count, err);
+  p->pending += record.count;
+  if (status != TRILHA_OK || record.count == 0) return status;
+  trilha_buffer_add_format(&p->json, ",\"count\":%lld", (long long)record.count);
+  return trilha_person_emit(p, record, err);
+}
+
+trilha_status trilha_person_sweep(const trilha_person_parts *parts, trilha_text user, bool dry_run,
+                                  int64_t *ret_pending, trilha_error *err) {
+  TARGETS_SCOPED targets = {0};
+  const trilha_subject_request request = {.user = user, .reason = TRILHA_TEXT("erasure applied again")};
+  trilha_person_parts counting = *parts;
+  if (!dry_run) counting.scope.visit = NULL;
+  PERSON_SCOPED count = {.parts = &counting, .request = &request, .targets = &targets};
+  trilha_status status = trilha_targets_erased(trilha_bus_sealer(parts->bus), &targets, err);
+  if (status != TRILHA_OK || targets.items.size == 0) return status;
+  activate(parts);
+  status = each_source(&count, count_pending, err);
+  *ret_pending = count.pending;
+  if (status != TRILHA_OK || dry_run) return status == TRILHA_OK ? check_complete(&count, err) : status;
+  PERSON_SCOPED p = {.parts = parts, .request = &request, .targets = &targets, .counts = true, .erases = true};
+  /* A pass also names the sources that could not be counted. */
+  status = count.pending + count.unreached != 0 ? run(&p, err) : remove_clear_texts(&p, err);
+  return status == TRILHA_OK ? check_complete(&p, err) : status;
+}

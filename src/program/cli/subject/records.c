@@ -1,0 +1,124 @@
+/* cli/subject/records: prints what a search or an erasure found, and applies recorded erasures to outboxes. */
+#include "cli/subject/records.h"
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "cli/archive/settings.h"
+#include "cli/serve/serve_internal.h"
+#include "cli/subject/settings.h"
+
+/* clang-format off */
+#define SAY_SWEPT        "erasures applied to outboxes: %lld", "apagamentos aplicados a outboxes: %lld"
+#define SAY_NO_LOG       "erasures could not be checked against the log: if people were ever erased, run `trilha subject reapply` before the workers start", \
+                         "os apagamentos não puderam ser conferidos com o log: se alguém já foi apagado, execute `trilha subject reapply` antes dos workers"
+/* clang-format on */
+
+trilha_status trilha_cli_subject_sources(trilha_cli *cli, trilha_subject_record_visit visit, void *user,
+                                         trilha_cli_subject_scope *ret, trilha_error *error) {
+  ret->config = NULL;
+  /* A file that cannot be read may name outboxes, so it is no warning here. */
+  if (cli->config_path != NULL && trilha_cli_load_section(cli, "sources", &ret->config) != TRILHA_EXIT_OK)
+    return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID",
+                            "the outboxes to search are unknown: correct the section `sources`");
+  trilha_subject_sources_init(&ret->sources, ret->config, visit, user);
+  return TRILHA_OK;
+}
+
+void trilha_cli_subject_scope_done(trilha_cli_subject_scope *scope) {
+  trilha_config_free(scope->config);
+}
+
+bool trilha_cli_subject_notice(trilha_cli *cli, const trilha_subject_record *r) {
+  TRILHA_BUFFER_SCOPED line = {0}, safe = {0};
+  if (r->detail == NULL || (r->code == NULL && strcmp(r->state, "not_covered") != 0)) return false;
+  trilha_buffer_add_string(&line, r->kind);
+  if (r->source != NULL) trilha_buffer_add_format(&line, " %s", r->source);
+  if (r->id != NULL) trilha_buffer_add_format(&line, " %s", r->id);
+  trilha_buffer_add_format(&line, ": %s", r->detail);
+  trilha_cli_escape(&safe, trilha_buffer_text(&line));
+  if (safe.failed != TRILHA_OK || safe.size == 0) return true;
+  if (r->code != NULL)
+    trilha_cli_say(cli, "not reached: %s [%s]", "não alcançado: %s [%s]", safe.data, r->code);
+  else
+    trilha_cli_say(cli, "not covered: %s", "não coberto: %s", safe.data);
+  return true;
+}
+
+typedef struct sweep {
+  trilha_cli *cli;
+  const char *restored; /* the source that a restore is about, or NULL */
+  bool blocked;         /* something of it was not reached */
+} sweep;
+
+static trilha_status on_swept(void *user, const trilha_subject_record *r) {
+  sweep *s = user;
+  if (trilha_cli_subject_notice(s->cli, r) && s->restored != NULL && r->source != NULL)
+    s->blocked |= strcmp(r->source, s->restored) == 0;
+  return TRILHA_OK;
+}
+
+static trilha_status run_sweep(trilha_cli *cli, trilha *log, const trilha_subject_scope *scope, trilha_error *error) {
+  int64_t pending = 0;
+  const trilha_status status = trilha_erasures_sweep(log, scope, false, &pending, error);
+  if (status == TRILHA_OK && pending != 0) trilha_cli_say(cli, SAY_SWEPT, (long long)pending);
+  return status;
+}
+
+trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, trilha_error *error) {
+  TRILHA_CLI_SUBJECT_SCOPE_SCOPED scope = {0};
+  sweep s = {.cli = cli};
+  const trilha_status status = trilha_cli_subject_sources(cli, on_swept, &s, &scope, error);
+  return status == TRILHA_OK ? run_sweep(cli, log, &scope.sources.scope, error) : status;
+}
+
+/* TRILHA_STORE names the restored database here, and must not hide the file's store. */
+static char *variable_except_store(const char *name) {
+  return strcmp(name, "TRILHA_STORE") == 0 ? NULL : getenv(name);
+}
+
+static trilha_config *load_store(const trilha_cli *cli) {
+  enum { FILE_MAX = 1 << 20 };
+  TRILHA_BUFFER_SCOPED yaml = {0};
+  trilha_config *config = NULL;
+  if (cli->config_path == NULL || trilha_cli_read_file(cli->config_path, FILE_MAX, &yaml, NULL) != TRILHA_OK)
+    return NULL;
+  const trilha_config_sources sources = {.yaml = trilha_buffer_text(&yaml),
+                                         .path = cli->config_path,
+                                         .environment = variable_except_store,
+                                         .part = "store"};
+  return trilha_config_load(&sources, &config, NULL) == TRILHA_OK ? config : NULL;
+}
+
+/* The log is in the restored database, or else it is the configuration's store. */
+static trilha *find_log(trilha_cli *cli) {
+  trilha_options options = trilha_cli_options(cli);
+  trilha_config *config = load_store(cli);
+  trilha *log = NULL;
+  const char *keyring = options.keyring;
+  const char *const urls[] = {options.store_url,
+                              config == NULL ? NULL : trilha_config_text(config, TRILHA_SETTING_STORE).data};
+  /* Counting needs no keyring, so one that cannot be loaded matters only if there is work. */
+  for (size_t i = 0; log == NULL && i < 4; i++) {
+    options.store_url = urls[i / 2];
+    options.keyring = i % 2 == 0 ? keyring : NULL;
+    if ((i < 2 || options.store_url != NULL) && trilha_open(&options, &log, NULL) != TRILHA_OK) log = NULL;
+  }
+  trilha_config_free(config);
+  return log;
+}
+
+trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,
+                                                trilha_error *error) {
+  sweep s = {.cli = cli, .restored = outbox == NULL ? NULL : outbox->name};
+  const trilha_subject_scope scope = {
+      .size = sizeof scope, .sources = outbox, .source_count = outbox != NULL, .visit = on_swept, .user = &s};
+  trilha_error own = {0};
+  trilha *log = find_log(cli);
+  if (log != NULL) trilha_cli_archive_offer(cli, log);
+  trilha_status status = log == NULL ? TRILHA_NOT_FOUND : trilha_cli_load_sealing(cli, log, &own);
+  if (status == TRILHA_OK) status = run_sweep(cli, log, &scope, &own);
+  trilha_close(log);
+  if (s.blocked) return trilha_error_copy(error, &own);
+  if (status != TRILHA_OK) trilha_cli_hint(cli, SAY_NO_LOG);
+  return TRILHA_OK;
+}

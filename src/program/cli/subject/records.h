@@ -1,0 +1,29 @@
+/* cli/records: the outboxes that `trilha subject` works on, and what it could not reach. Private header. */
+#ifndef TRILHA_CLI_SUBJECT_RECORDS_H
+#define TRILHA_CLI_SUBJECT_RECORDS_H
+
+#include "cli/core/cli_internal.h"
+#include "sources/subject_sources.h"
+
+typedef struct trilha_cli_subject_scope {
+  trilha_config *config;
+  trilha_subject_sources sources;
+} trilha_cli_subject_scope;
+
+/* Reads the section `sources` of the configuration, if there is one. */
+trilha_status trilha_cli_subject_sources(trilha_cli *cli, trilha_subject_record_visit visit, void *user,
+                                         trilha_cli_subject_scope *ret, trilha_error *error);
+void trilha_cli_subject_scope_done(trilha_cli_subject_scope *scope);
+#define TRILHA_CLI_SUBJECT_SCOPE_SCOPED __attribute__((cleanup(trilha_cli_subject_scope_done))) trilha_cli_subject_scope
+
+/* Prints a record about something that was not searched on standard error. False: it is another record. */
+bool trilha_cli_subject_notice(trilha_cli *cli, const trilha_subject_record *record);
+
+/* Applies the recorded erasures to the outboxes of the configuration and of the log's database. */
+trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, trilha_error *error);
+/* The same for a restored outbox, or with NULL for a restored log. It fails only if that outbox has an erasure that
+ * could not be applied. */
+trilha_status trilha_cli_subject_sweep_restored(trilha_cli *cli, const trilha_subject_source *outbox,
+                                                trilha_error *error);
+
+#endif

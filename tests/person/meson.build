@@ -1,0 +1,6 @@
+foreach store : stores_of_tests
+  test('person-' + store, python, args : [files('test_subject_data.py'), exe_trilha], protocol : 'tap', suite : 'seal', depends : exe_trilha,
+    env : ['TRILHA_TEST_STORE=' + store], timeout : 600, priority : 1)
+endforeach
+test('person-api', python, args : [files('test_subject_api.py'), exe_trilha], protocol : 'tap', suite : 'seal', depends : exe_trilha,
+  env : ['TRILHA_TEST_STORE=sqlite'], timeout : 600)
