@@ -499,6 +499,41 @@ BEGIN
     RETURN true;
 END
 $_$;
+CREATE FUNCTION core.cursor_step_at(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_last_anchor tid, p_anchor tid, p_cursor tid, p_lock_timeout_ms bigint, OUT moved boolean, OUT anchor_at tid, OUT cursor_at tid) RETURNS record
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $_$
+DECLARE
+    home text;
+BEGIN
+    IF p_lock_timeout_ms IS NOT NULL THEN
+        home := set_config('synchronous_commit', 'off', true) || set_config('lock_timeout', p_lock_timeout_ms::text, true);
+    END IF;
+    -- The usual case in one statement: the database has the holder's last write, and the event has no dead letter.
+    UPDATE core.cursor_anchor a SET last_sequence = p_sequence, event_id = p_event_id, recorded_at = clock_timestamp(), token = p_token, writes = p_writes + 1
+    WHERE a.ctid = p_anchor AND a.colonia || '' = p_colonia AND a.tipo || '' = p_tipo
+        AND (a.token = p_token AND a.writes = p_writes OR EXISTS (SELECT FROM core.cursor_anchor b
+            WHERE b.ctid = p_last_anchor AND b.colonia || '' = p_colonia AND b.token = p_token AND b.writes = p_writes))
+        AND EXISTS (SELECT FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo = p_grupo AND l.token = p_token FOR KEY SHARE)
+        AND (SELECT e.event_id FROM core.event_log e WHERE e.sequence_number = p_sequence) = p_event_id
+        AND NOT EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.event_id = p_event_id AND d.colonia = p_colonia)
+    RETURNING a.ctid, (SELECT s.schema_name FROM core.colony_schema s WHERE s.colonia = p_colonia) INTO anchor_at, home;
+    moved := FOUND;
+    IF moved THEN
+        EXECUTE format('UPDATE %I.consumer_offset SET last_sequence = $2, updated_at = clock_timestamp() '
+            'WHERE ctid = $3 AND tipo_evento || '''' = $1 AND last_sequence < $2 RETURNING ctid', home) INTO cursor_at USING p_tipo, p_sequence, p_cursor;
+        IF cursor_at IS NOT NULL THEN RETURN; END IF;
+        EXECUTE format('UPDATE %I.consumer_offset SET last_sequence = $2, updated_at = clock_timestamp() '
+            'WHERE tipo_evento = $1 AND last_sequence < $2 RETURNING ctid', home) INTO cursor_at USING p_tipo, p_sequence;
+        RETURN;
+    END IF;
+    moved := core.cursors_advance(p_colonia, p_grupo, p_token, ARRAY[p_tipo], ARRAY[p_sequence, p_writes], ARRAY[p_event_id]);
+    IF moved THEN SELECT a.ctid INTO anchor_at FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.tipo = p_tipo; END IF;
+END
+$_$;
 CREATE FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2984,6 +3019,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'consumers_status(text)', 'reader,writer,operator', 'EXECUTE', ''),
     ('function', 'dead_letter_last_attempt(bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('function', 'cursor_step(text, text, bigint, bigint, text, bigint, uuid, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'cursor_step_at(text, text, bigint, bigint, text, bigint, uuid, tid, tid, tid, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'dead_letter_queue', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'colony_schema', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'consumer_lease', 'reader,writer,operator', 'SELECT', ''),
@@ -3784,6 +3820,8 @@ GRANT ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bi
 GRANT ALL ON FUNCTION core.cursor_set(p_colonia text, p_tipo text, p_sequence bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursor_step(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_lock_timeout_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursor_step(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_lock_timeout_ms bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.cursor_step_at(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_last_anchor tid, p_anchor tid, p_cursor tid, p_lock_timeout_ms bigint, OUT moved boolean, OUT anchor_at tid, OUT cursor_at tid) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.cursor_step_at(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_last_anchor tid, p_anchor tid, p_cursor tid, p_lock_timeout_ms bigint, OUT moved boolean, OUT anchor_at tid, OUT cursor_at tid) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursors_advance(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_resolved uuid[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.cursors_check(p_colonia text, p_types text[]) FROM PUBLIC;

@@ -86,6 +86,21 @@ typedef struct trilha_cursor { /* <colony>.consumer_offset */
   int64_t resume_after;          /* with a problem: the newest event that the consumer can have seen */
 } trilha_cursor;
 
+enum { TRILHA_ROW_ADDRESS_SIZE = 24 };
+/* Where the store last wrote a cursor's rows. Only a shortcut: it may be empty or stale. */
+typedef struct trilha_cursor_hint {
+  char anchor[TRILHA_ROW_ADDRESS_SIZE], cursor[TRILHA_ROW_ADDRESS_SIZE];
+} trilha_cursor_hint;
+
+/* A cursor move for one event. */
+typedef struct trilha_cursor_step {
+  const trilha_cursor *cursor;
+  const unsigned char (*event_id)[16];
+  bool flush;
+  trilha_cursor_hint *hint;           /* of this cursor; the store updates it */
+  const trilha_cursor_hint *previous; /* of the cursor that the holder moved last; may be `hint` */
+} trilha_cursor_step;
+
 typedef struct trilha_due_row { /* an event that a consumer has still to see, and what its colony's dead letter says */
   const trilha_event_row *event;
   bool closed;      /* the letter is `resolved` or `failed_permanent` */
@@ -223,10 +238,10 @@ typedef struct trilha_delivery_operations {
   trilha_status (*cursors_advance)(trilha_store *store, const trilha_lease *lease, const trilha_cursor *cursors,
                                    size_t count, const unsigned char (*resolved_event_ids)[16], size_t resolved_count,
                                    trilha_deadline deadline, trilha_error *err);
-  /* cursors_advance for one event, without waiting for the disk. The move survives the death of this process. A crash
-   * of the database may lose it, until the next ordinary write. */
-  trilha_status (*cursor_step)(trilha_store *store, const trilha_lease *lease, const trilha_cursor *cursor,
-                               const unsigned char event_id[16], trilha_deadline deadline, trilha_error *err);
+  /* cursors_advance for one event. Without `flush` the move survives the death of this process, but a crash of the
+   * database may lose it, until the next ordinary write. */
+  trilha_status (*cursor_step)(trilha_store *store, const trilha_lease *lease, const trilha_cursor_step *step,
+                               trilha_deadline deadline, trilha_error *err);
   /* Up to `limit` rows, merged by sequence, of each cursor's type beyond its own last_sequence. ret_scanned_to: one per
    * cursor: no further row of that type up to there. Begins with log_verify, in the same snapshot. */
   trilha_status (*events_due)(trilha_store *store, trilha_text colonia, const trilha_cursor *cursors, size_t count,

@@ -13,6 +13,7 @@ import older_readers
 import same_types
 import scenario
 import sealed_data
+import standby
 from deployment import OUTBOX, TIMEOUT_S, Deployment, Server, records, tap, until
 from previous import Previous
 from scenario import CONSUME, worker_for
@@ -177,6 +178,12 @@ def test_released_processes_survive_an_upgrade_on_sqlite():
 
 def test_released_processes_survive_an_upgrade_on_postgresql():
     roll("postgresql")
+
+
+@tap.only_if(RELEASE == "0.2.0")
+def test_a_standby_that_adds_a_type_follows_a_released_lease_holder():
+    for store in ("sqlite", "postgresql"):
+        standby.roll(store, PROGRAM, previous().program)
 
 
 @tap.only_if(RELEASE == "0.2.0")

@@ -79,8 +79,10 @@ static trilha_status allocate(trilha_consumer *c, const trilha_consumer_options 
   c->positions = trilha_arena_array(&c->arena, n, sizeof *c->positions);
   c->moves = trilha_arena_array(&c->arena, n, sizeof *c->moves);
   c->everything = trilha_arena_array(&c->arena, n, sizeof *c->everything);
+  c->hints = trilha_arena_array(&c->arena, n, sizeof *c->hints);
   c->resolved = trilha_arena_array(&c->arena, c->options.batch_max, sizeof *c->resolved);
-  if (c->types == NULL || c->positions == NULL || c->moves == NULL || c->everything == NULL || c->resolved == NULL)
+  if (c->types == NULL || c->positions == NULL || c->moves == NULL || c->everything == NULL || c->hints == NULL ||
+      c->resolved == NULL)
     return trilha_error_no_memory(err);
   for (size_t i = 0; i < n; i++) c->types[i] = keep(c, o->types[i], &ok);
   c->options.types = c->types;

@@ -82,6 +82,8 @@ struct trilha_consumer {
   unsigned char (*resolved)[16]; /* their ids: dead letters to resolve */
   bool closes_letters;           /* among the successes is one that had failed before: the gauge changes */
   trilha_deadline flush_at;      /* the first move from then on is flushed */
+  trilha_cursor_hint *hints;     /* per type */
+  size_t stepped_type;           /* of the last move for one event */
   bool gave_receipt;             /* a handler can move the cursor by itself, until this consumer's next write */
 };
 

@@ -44,11 +44,16 @@ static void say_closed_letters(trilha_consumer *c) {
  */
 static trilha_status write_moves(trilha_consumer *c, const trilha_cursor *moves, size_t n, trilha_error *err) {
   const trilha_delivery_operations *op = c->store->delivery;
-  if (c->options.batch_max == 1 && c->move_count == 1 && !c->closes_letters && !trilha_deadline_passed(c->flush_at))
-    return op->cursor_step(c->store, &c->lease, moves, c->resolved[0], soon(), err);
-  const trilha_status status = op->cursors_advance(c->store, &c->lease, moves, n,
-                                                   (const unsigned char(*)[16])c->resolved, c->move_count, soon(), err);
-  if (status == TRILHA_OK) c->flush_at = trilha_deadline_in_ms(TRILHA_CURSOR_FLUSH_MS);
+  const unsigned char(*ids)[16] = (const unsigned char(*)[16])c->resolved;
+  const bool steps = c->options.batch_max == 1 && c->move_count == 1;
+  const bool flush = !steps || c->closes_letters || trilha_deadline_passed(c->flush_at);
+  const size_t type = trilha_consumer_type(c, moves->tipo.data);
+  const trilha_cursor_step step = {moves, ids, flush, &c->hints[type], &c->hints[c->stepped_type]};
+  const trilha_status status =
+      steps ? op->cursor_step(c->store, &c->lease, &step, soon(), err)
+            : op->cursors_advance(c->store, &c->lease, moves, n, ids, c->move_count, soon(), err);
+  c->stepped_type = type;
+  if (status == TRILHA_OK && flush) c->flush_at = trilha_deadline_in_ms(TRILHA_CURSOR_FLUSH_MS);
   return status;
 }
 

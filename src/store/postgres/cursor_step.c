@@ -1,22 +1,15 @@
-/* store/postgres/cursor_step: a cursor move that does not wait for the WAL flush. A consumer makes one for each event,
- * so the function sets its own options, in place of the two statements that other writes begin with. */
+/* store/postgres/cursor_step: the cursor move that a consumer makes for each event. An unflushed one sets its own
+ * options, in place of the two statements that other writes begin with. */
+#include <stdio.h>
+
 #include "base/error.h"
 #include "delivery.h"
 
-trilha_status trilha_pg_cursor_step(trilha_store *store, const trilha_lease *lease, const trilha_cursor *cursor,
-                                    const unsigned char event_id[16], trilha_deadline deadline, trilha_error *err) {
+static trilha_status write_unflushed(trilha_pg_store *s, const trilha_pg_parameters *p, trilha_deadline deadline,
+                                     PGresult **ret_result, trilha_error *err) {
   enum { STEPS = 3 };
-  trilha_pg_store *s = trilha_pg_of(store);
-  TRILHA_PG_PARAMETERS_SCOPED p;
-  trilha_pg_parameters_init(&p);
-  trilha_pg_add_lease(&p, lease);
-  trilha_pg_add_i64(&p, lease->writes);
-  trilha_pg_add_text(&p, cursor->tipo);
-  trilha_pg_add_i64(&p, cursor->last_sequence);
-  trilha_pg_add_uuid(&p, event_id);
-  trilha_pg_add_i64(&p, trilha_deadline_left_ms(deadline, s->lock_timeout_ms));
   const trilha_pg_step steps[STEPS] = {{.sql = trilha_sql_postgres_transaction_begin_write},
-                                       {.sql = trilha_sql_postgres_cursor_step, .parameters = &p},
+                                       {.sql = trilha_sql_postgres_cursor_step, .parameters = p},
                                        {.sql = trilha_sql_postgres_transaction_commit}};
   PGresult *results[STEPS] = {NULL};
   trilha_pg_connection *c = NULL;
@@ -25,8 +18,38 @@ trilha_status trilha_pg_cursor_step(trilha_store *store, const trilha_lease *lea
   if (status != TRILHA_OK) return status;
   status = trilha_pg_run(c, steps, STEPS, deadline, results, &reach, err);
   trilha_pg_give_back(s, c);
-  status = trilha_pg_after_commit(status, reach, err);
-  if (status == TRILHA_OK && !trilha_pg_get_bool(results[1], 0, 0)) status = trilha_pg_lease_lost(err);
-  for (size_t i = 0; i < STEPS; i++) trilha_pg_clear(&results[i]);
-  return status;
+  trilha_pg_clear(&results[0]);
+  trilha_pg_clear(&results[2]);
+  *ret_result = results[1];
+  return trilha_pg_after_commit(status, reach, err);
+}
+
+static void keep_address(char out[TRILHA_ROW_ADDRESS_SIZE], trilha_text ctid) {
+  (void)snprintf(out, TRILHA_ROW_ADDRESS_SIZE, "%.*s", (int)ctid.size, ctid.data == NULL ? "" : ctid.data);
+}
+
+trilha_status trilha_pg_cursor_step(trilha_store *store, const trilha_lease *lease, const trilha_cursor_step *step,
+                                    trilha_deadline deadline, trilha_error *err) {
+  trilha_pg_store *s = trilha_pg_of(store);
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  TRILHA_PG_RESULT_SCOPED *result = NULL;
+  const int64_t lock_timeout_ms = trilha_deadline_left_ms(deadline, s->lock_timeout_ms);
+  trilha_pg_parameters_init(&p);
+  trilha_pg_add_lease(&p, lease);
+  trilha_pg_add_i64(&p, lease->writes);
+  trilha_pg_add_text(&p, step->cursor->tipo);
+  trilha_pg_add_i64(&p, step->cursor->last_sequence);
+  trilha_pg_add_uuid(&p, *step->event_id);
+  trilha_pg_add_text(&p, trilha_text_of(step->previous->anchor));
+  trilha_pg_add_text(&p, trilha_text_of(step->hint->anchor));
+  trilha_pg_add_text(&p, trilha_text_of(step->hint->cursor));
+  trilha_pg_add_i64(&p, step->flush ? 0 : lock_timeout_ms);
+  const trilha_status status = step->flush
+                                   ? trilha_pg_write_one(s, trilha_sql_postgres_cursor_step, &p, deadline, &result, err)
+                                   : write_unflushed(s, &p, deadline, &result, err);
+  if (status != TRILHA_OK) return status;
+  if (!trilha_pg_get_bool(result, 0, 0)) return trilha_pg_lease_lost(err);
+  keep_address(step->hint->anchor, trilha_pg_get_text(result, 0, 1));
+  keep_address(step->hint->cursor, trilha_pg_get_text(result, 0, 2));
+  return TRILHA_OK;
 }

@@ -50,8 +50,8 @@ trilha_status trilha_pg_write_under_token(trilha_store *store, const char *sql, 
 /* The same inside the transaction that is open on a connection of the caller's (PGconn *). */
 trilha_status trilha_pg_take_part(void *connection, const char *sql, trilha_pg_parameters *parameters,
                                   trilha_error *err);
-trilha_status trilha_pg_cursor_step(trilha_store *store, const trilha_lease *lease, const trilha_cursor *cursor,
-                                    const unsigned char event_id[16], trilha_deadline deadline, trilha_error *err);
+trilha_status trilha_pg_cursor_step(trilha_store *store, const trilha_lease *lease, const trilha_cursor_step *step,
+                                    trilha_deadline deadline, trilha_error *err);
 trilha_status trilha_pg_cursors_advance_in(trilha_store *store, void *connection, const trilha_lease *lease,
                                            const trilha_cursor *cursors, size_t count,
                                            const unsigned char (*resolved_event_ids)[16], size_t resolved_count,

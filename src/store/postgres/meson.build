@@ -54,6 +54,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227120000_erased_letters.sql',
     '../../../sql/postgres/migrations/20261227130000_key_format.sql',
     '../../../sql/postgres/migrations/20261227140000_consumer_standby.sql',
+    '../../../sql/postgres/migrations/20261227140100_cursor_step_at.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

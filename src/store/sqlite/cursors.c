@@ -182,17 +182,16 @@ trilha_status trilha_sqlite_cursors_advance(trilha_store *store, const trilha_le
   return trilha_sqlite_write_end(s, status, err);
 }
 
-trilha_status trilha_sqlite_cursor_step(trilha_store *store, const trilha_lease *lease, const trilha_cursor *cursor,
-                                        const unsigned char event_id[16], trilha_deadline deadline, trilha_error *err) {
+trilha_status trilha_sqlite_cursor_step(trilha_store *store, const trilha_lease *lease, const trilha_cursor_step *step,
+                                        trilha_deadline deadline, trilha_error *err) {
   trilha_sqlite_store *s = trilha_sqlite_of(store);
   trilha_sqlite_connection *c = NULL;
   char schema[TRILHA_COLONY_SCHEMA_SIZE];
   trilha_status status = trilha_colony_schema_name(lease->colonia, schema, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_write_begin_unsynced(s, deadline, &c, err);
+  if (status == TRILHA_OK)
+    status = (step->flush ? trilha_sqlite_write_begin : trilha_sqlite_write_begin_unsynced)(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
-  unsigned char ids[1][16];
-  memcpy(ids[0], event_id, sizeof ids[0]);
-  status = advance(c, lease, schema, cursor, 1, (const unsigned char(*)[16])ids, 1, err);
+  status = advance(c, lease, schema, step->cursor, 1, step->event_id, 1, err);
   return trilha_sqlite_write_end(s, status, err);
 }
 

@@ -1,0 +1,35 @@
+# release: a consumer of a release holds the lease, and its successor of this version adds a type.
+import json
+import signal
+
+import scenario
+from deployment import TIMEOUT_S, Deployment, records, until
+
+HANDLER = ("--lease", "3", "--each", "--shell", "cat >>handled")
+
+
+def roll(store, program, previous):
+    with Deployment(store, program) as site:
+        site.run("init", program=previous)
+        site.grant_log_roles()
+        for tipo in ("order.placed", "order.billed"):
+            site.write("type.json", json.dumps({**scenario.order_type("1.0.0"), "tipo": tipo, "schema": {"type": "object", "x-redacao": "manter"}}))
+            site.run("registry", "apply", "type.json", program=previous)
+
+        def publish(tipo):
+            site.run("publish", "--type", tipo, "--origin", "shop", stdin="{}", role="writer", program=site.program)
+
+        def await_events(*types):
+            until(lambda: [event["tipo"] for event in records(site.read("handled"))] == list(types), f"{types} are handled")
+
+        old = site.start("old", *scenario.CONSUME, *HANDLER, role="writer", program=previous)
+        until(lambda: '"live"' in site.run("consumers", "list", "--json", program=previous).stdout, "the release holds the lease")
+        site.run("init")
+        site.start("new", *scenario.CONSUME, "--type", "order.billed", *HANDLER, role="writer")
+        until(lambda: "consumer.standing_by" in site.read("new.err"), "the successor stands by")
+        publish("order.billed")
+        publish("order.placed")
+        await_events("order.placed")
+        old.send_signal(signal.SIGTERM)
+        assert old.wait(TIMEOUT_S) == 0, site.read("old.err")
+        await_events("order.placed", "order.billed")
