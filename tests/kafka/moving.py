@@ -57,3 +57,16 @@ def test_a_move_that_names_no_single_position_is_refused_and_changes_nothing():
             assert refused.status != 0 and words in refused.err, refused
         s.ok(*move(topic, "/0", "--after", "start", "--reason", "test", "--group", "two"))
         assert [(row["grupo"], row["offset"]) for row in s.rows("kafka", "lag")] == [("one", "1"), ("two", "0")]
+
+
+def test_a_partition_that_was_never_read_can_be_moved():
+    for postgres in (False, True):
+        topic = Topic(1)
+        with Service(topic.settings(consume={}), postgres) as s:
+            s.ok(*ONCE)
+            topic.grow(2)
+            for name in ("skipped", "A"):
+                topic.write({"pedido": name}, partition=1)
+            s.ok(*move(topic, "/1", "--after", "1", "--reason", "skip"))
+            s.ok(*ONCE)
+            assert s.orders() == ["A"]

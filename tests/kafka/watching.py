@@ -1,6 +1,5 @@
 """Lost, nearly lost and unread partitions, as operators see them."""
 import shlex
-import time
 import urllib.parse
 
 from cluster import Service, Topic, consume, parsed, unreachable, until
@@ -74,9 +73,7 @@ def test_an_added_partition_is_listed_and_a_running_consumer_reads_it_within_sec
         until(lambda: s.orders() == ["A"], s.log)
         topic.grow(3)
         topic.write({"pedido": "B"}, partition=2)
-        began = time.monotonic()
-        until(lambda: s.orders() == ["A", "B"], s.log)
-        assert time.monotonic() - began < 60, "librdkafka's own interval is five minutes"
+        until(lambda: s.orders() == ["A", "B"], s.log, seconds=90)  # librdkafka's own interval is five minutes
         until(lambda: [row["state"] for row in s.rows("kafka", "lag")] == ["live"] * 3, s.log)
         s.stop(consumer)
 

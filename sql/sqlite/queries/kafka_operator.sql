@@ -35,6 +35,8 @@ WHERE p.topic = json_extract(j.value, '$.topic') AND p.part = json_extract(j.val
 -- name: kafka_move
 -- Needs the write transaction. Index: core_kafka_position's own.
 INSERT OR IGNORE INTO core_kafka_position (colonia, grupo, topic, part, next_offset, updated_us) VALUES (?1, ?2, ?3, ?4, 0, ?20);
+INSERT OR IGNORE INTO core_kafka_type (colonia, grupo, topic, part, tipo, next_offset, active)
+SELECT ?1, ?2, ?3, ?4, tipo, ?5, max(active) FROM core_kafka_type WHERE (colonia, grupo, topic) = (?1, ?2, ?3) GROUP BY tipo;
 INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata)
 SELECT ?7, ?8, ?9, ?10, ?11, json_set(?12, '$.previous_sequence', CAST(max(next_offset, 0) AS TEXT))
 FROM core_kafka_position WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);

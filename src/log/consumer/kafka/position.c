@@ -221,7 +221,8 @@ static trilha_status read_types(resumption *r, trilha_text types[TRILHA_CONSUMER
   }
   /* A move goes back for all types, and a replay that is under way continues. */
   const bool replays = r->stored->moved_from >= 0 || r->stored->next_offset < r->stored->replay_until;
-  if (replays && r->stored->next_offset < at->next_offset) at->next_offset = r->stored->next_offset;
+  const bool has_offset = r->stored->next_offset >= 0; /* not a partition that was added under this member */
+  if (replays && has_offset && r->stored->next_offset < at->next_offset) at->next_offset = r->stored->next_offset;
   return status;
 }
 
