@@ -2104,21 +2104,28 @@ components:
         count: {type: integer, minimum: 1}
         source: {type: string}
         tipo: {type: string}
-        id: {type: string}
-        event_id: {type: string}
-        colonia: {type: string}
-        status: {type: string}
         message_id: {type: string}
         enqueued_at: {type: string}
         destination: {type: string}
         consumer: {type: string}
-        mensagem_erro: {type: string}
-        pilha_erro: {type: string}
         text: {type: string}
         result: {type: string}
         tenant_id: {type: string}
         code: {type: string}
         detail: {type: string}
+        dead_letters:
+          type: array
+          items:
+            type: object
+            required: [state, id, colonia, status]
+            additionalProperties: false
+            properties:
+              state: {enum: [readable, sealed, erased]}
+              id: {type: string}
+              colonia: {type: string}
+              status: {type: string}
+              mensagem_erro: {type: string}
+              pilha_erro: {type: string}
     PayloadSearchRequest:
       type: object
       required: [where]

@@ -36,7 +36,7 @@ typedef struct trilha_subject_record {
   const char *detail;    /**< an event's readable payload, or a short description; or NULL */
   const char *code;      /**< of the error, if it is "unreached"; else NULL */
   int64_t count;         /**< of an erasure's records: how many there are of this kind; else 1 */
-  trilha_text json;      /**< the whole record as an object */
+  trilha_text json;      /**< the whole record as an object; absent for a dead letter, which is in its event's */
 } trilha_subject_record;
 /** Any status but OK ends the call and is returned. */
 typedef trilha_status (*trilha_subject_record_visit)(void *user, const trilha_subject_record *record);

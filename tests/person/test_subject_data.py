@@ -170,7 +170,7 @@ def test_another_database_is_searched_if_registered_and_named_if_not_and_its_res
         enqueue(shop, ANA)
         enqueue(shop, {"customer": "ana", "street": "Rua Bromelia"}, key="43", tipo="unregistered")
         shop.run(*WORKER, "bus", "--bus", "--log", log.db.url, **log.env)
-        assert [(r["state"], r["source"]) for r in report(log) if r["kind"] == "outbox"] == [("not_covered", "billing")]
+        assert "not covered: outbox billing" in log.run("subject", "report", "ana", *ACME, "--json").err
 
         def register(url):
             log.folder.write("trilha.yaml", json.dumps({"store": log.db.url, "sources": [{"name": "shop", "store": url, "schema": "billing"}]}))
@@ -211,12 +211,12 @@ def test_dead_letters_lose_their_texts_and_raise_no_standing_alarm():
         log = Log(scene)
         log.publish(ANA, fields={"tenant_id": "acme"})
         log.consume("open", "--require-full", shell="cat >/dev/null; echo no 52998224725 >&2; exit 1")
-        [letter] = [r for r in report(log, verb="export") if r["kind"] == "dead_letter"]
+        [letter] = report(log, verb="export")[0]["dead_letters"]
         assert letter["state"] == "sealed" and "52998224725" in json.dumps(letter)
         log.db.sql(f"UPDATE {{core}}dead_letter_queue SET mensagem_erro = 'as release 0.2.0: {SECRET}', pilha_erro = '{SECRET}'")
-        assert ("dead_letter", "readable") in states(report(log))
+        assert re.search(r"dead_letter .* readable .* open: pendente", log.run("subject", "report", "ana", *ACME).out)
         log.erase("ana", *ACME)
-        assert SECRET not in str(log.db.sql("SELECT * FROM {core}dead_letter_queue")) and ("dead_letter", "erased") in states(report(log))
+        assert SECRET not in str(log.db.sql("SELECT * FROM {core}dead_letter_queue")) and report(log)[0]["dead_letters"][0]["state"] == "erased"
         assert "trilha dlq" in doctor(log)
         log.run("dlq", "reprocess", "--colony", "open", "--require-full", "--each", "--shell", "exit 1")
         log.grant("rebuilt")

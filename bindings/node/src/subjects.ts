@@ -55,6 +55,17 @@ export type SubjectRecordKind =
 export type SubjectRecordState =
   'readable' | 'sealed' | 'expired' | 'erased' | 'unreadable' | 'tombstone' | 'mentioned' | 'not_covered' | 'unreached';
 
+export interface SubjectDeadLetter {
+  id: string;
+  colonia: string;
+  status: string;
+  /** Of its error text. */
+  state: 'readable' | 'sealed' | 'erased';
+  /** In an export, unless they may quote another person's values. */
+  mensagem_erro?: string;
+  pilha_erro?: string;
+}
+
 /** One thing that is held about a person; of an erasure, a count of such things. Its kind decides which members it has. */
 export interface SubjectRecord {
   kind: SubjectRecordKind;
@@ -64,11 +75,8 @@ export interface SubjectRecord {
   /** The pointers of the person's values. */
   fields?: string[];
   event?: EventoConsultado;
-  /** Of a dead letter. */
-  id?: string;
-  event_id?: string;
-  colonia?: string;
-  status?: string;
+  /** Of an event that has some. */
+  dead_letters?: SubjectDeadLetter[];
   message_id?: string;
   enqueued_at?: string;
   revision?: number;
@@ -80,8 +88,6 @@ export interface SubjectRecord {
   payload?: unknown;
   values?: Record<string, unknown>;
   /** In an export, unless they may quote another person's values. */
-  mensagem_erro?: string;
-  pilha_erro?: string;
   text?: string;
   result?: string;
   /** Of an erasure. */

@@ -35,7 +35,8 @@ static trilha_status deliver(trilha_person *p, trilha_subject_record record, tri
   if (status != TRILHA_OK || p->parts->scope.visit == NULL) return status;
   record.size = sizeof record;
   record.count = record.count == 0 ? 1 : record.count;
-  record.json = trilha_buffer_text(&json);
+  const bool nested = !p->counts && record.code == NULL && strcmp(record.kind, "dead_letter") == 0;
+  if (!nested) record.json = trilha_buffer_text(&json);
   return p->stopped = p->parts->scope.visit(p->parts->scope.user, &record);
 }
 

@@ -17,7 +17,7 @@ static trilha_status add_record(void *user, const trilha_subject_record *record)
     trilha_view_string(out, "kind", record->kind);
     if (record->source != NULL) trilha_view_string(out, "source", record->source);
     trilha_view_close(out);
-  } else {
+  } else if (record->json.data != NULL) {
     if (out->size > 1) trilha_buffer_add_char(out, ',');
     trilha_buffer_add_text(out, record->json);
   }

@@ -110,6 +110,9 @@ static int run_erase(trilha_cli *cli, const trilha_cli_args *args) {
 static trilha_status add_record(void *user, const trilha_subject_record *r) {
   listing *l = user;
   trilha_cli *cli = l->rows.cli;
+  /* Standard output has what is held, and in JSON also what makes the command fail. */
+  if (r->code == NULL && trilha_cli_subject_notice(cli, r)) return TRILHA_OK;
+  if (cli->json && r->json.data == NULL) return TRILHA_OK;
   if (cli->json) {
     l->rows.count++;
     trilha_cli_put_json(&cli->out, r->json);
