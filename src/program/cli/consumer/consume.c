@@ -11,6 +11,8 @@
 #include "cli/core/record.h"
 #include "cli/core/stop.h"
 #include "cli/kafka/settings.h"
+#include "cli/service/consumer_part.h"
+#include "cli/service/supervisor.h"
 #include "trilha/subject.h"
 #include "view/kafka.h"
 #include "view/log.h"
@@ -65,41 +67,6 @@ static int take_retry(trilha_cli *cli, const trilha_cli_args *args, trilha_handl
 
 /* --- running ---------------------------------------------------------------------------------------------------- */
 
-static void stop_consumer(void *user) {
-  trilha_consumer_stop(user);
-}
-
-static int run_consumer(trilha_cli *cli, trilha *handle, const trilha_consumer_options *options,
-                        const trilha_handler_options *more, trilha_cli_exec *exec) {
-  trilha_consumer *consumer = NULL;
-  trilha_cli_stop stop = {.signals = -1, .wake = -1};
-  trilha_error error = {0};
-  trilha_status status = trilha_consumer_new_with(handle, options, more, &consumer, &error);
-  if (status == TRILHA_OK) status = trilha_cli_stop_watch(&stop, stop_consumer, consumer, &error);
-  if (status == TRILHA_OK) {
-    exec->give_up = stop_consumer;
-    exec->give_up_user = consumer;
-    status = trilha_consumer_run(consumer, &error);
-  }
-  trilha_cli_stop_done(&stop);
-  trilha_consumer_free(consumer);
-  if (status == TRILHA_OK && exec->broken) status = trilha_error_copy(&error, &exec->error);
-  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
-}
-
-/* A type that is not registered may be registered later; one that is misspelt never gets an event, silently. */
-static void tell_unknown_types(trilha_cli *cli, trilha *handle, const trilha_consumer_options *options) {
-  for (size_t i = 0; i < options->type_count; i++) {
-    trilha_registered_types *found = NULL;
-    if (trilha_registry_list(handle, options->types[i], &found, NULL) != TRILHA_OK) return; /* what follows tells */
-    if (found->count == 0 && !trilha_text_is(options->types[i], TRILHA_TOMBSTONE_TYPE) &&
-        !trilha_kafka_feeds(handle, options->colonia, options->types[i])) {
-      trilha_cli_say(cli, SAY_CONSUMED_UNKNOWN, (int)options->types[i].size, options->types[i].data);
-    }
-    trilha_registered_types_free(found);
-  }
-}
-
 /* Only on a terminal: a service passes --from at every start. */
 static void hint_at_existing_cursor(trilha_cli *cli, trilha *handle, const trilha_consumer_options *options) {
   trilha_consumer_states *states = NULL;
@@ -116,38 +83,35 @@ static void hint_at_existing_cursor(trilha_cli *cli, trilha *handle, const trilh
                     "--from só posiciona um cursor novo, e esta colônia já tem um; `trilha consumers move` o move");
 }
 
-static int consume(trilha_cli *cli, const trilha_cli_args *args, trilha_consumer_options *options,
-                   trilha_cli_exec *exec) {
-  trilha *handle = NULL;
-  trilha_handler_options more;
-  int status = take_retry(cli, args, &more);
-  if (status == TRILHA_EXIT_OK) status = trilha_cli_open_with_kafka(cli, false, &handle);
+static int consume(trilha_cli *cli, const trilha_cli_args *args, const trilha_consumer_job *job) {
+  trilha_foreground foreground = {0};
+  trilha_plan plan = {.cli = cli, .foreground = &foreground, .kind = &trilha_part_kind_consumer};
   trilha_error error = {0};
-  if (status == TRILHA_EXIT_OK && trilha_cli_has(args, "require-full") &&
-      trilha_require_full_payload(handle, options->colonia, (trilha_text){0}, &error) != TRILHA_OK)
-    status = trilha_cli_fail(cli, &error);
-  if (status == TRILHA_EXIT_OK) status = trilha_cli_exec_begin(exec);
-  options->handler = trilha_cli_exec_handle;
-  options->user = exec;
-  options->handler_nome = trilha_text_of(exec->name);
-  if (status == TRILHA_EXIT_OK) tell_unknown_types(cli, handle, options);
-  if (status == TRILHA_EXIT_OK) hint_at_existing_cursor(cli, handle, options);
-  if (status == TRILHA_EXIT_OK) status = run_consumer(cli, handle, options, &more, exec);
-  trilha_close(handle);
-  return status;
+  const int code = trilha_cli_open_with_kafka(cli, false, &foreground.log);
+  if (code != TRILHA_EXIT_OK) return code;
+  trilha_status status = TRILHA_OK;
+  if (trilha_cli_has(args, "require-full"))
+    status = trilha_require_full_payload(foreground.log, job->options.colonia, (trilha_text){0}, &error);
+  if (status == TRILHA_OK) hint_at_existing_cursor(cli, foreground.log, &job->options);
+  if (status == TRILHA_OK) status = trilha_plan_add(&plan, &(trilha_part_spec){.item = job}, &error);
+  if (status == TRILHA_OK) status = trilha_supervisor_run(&plan, &error);
+  trilha_plan_done(&plan);
+  trilha_close(foreground.log);
+  return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
 }
 
 static int trilha_cli_run_consume(trilha_cli *cli, const trilha_cli_args *args) {
-  trilha_consumer_options options;
   trilha_cli_exec exec;
-  int status = take_options(cli, args, &options);
+  trilha_consumer_job job = {.exec = &exec};
+  int status = take_options(cli, args, &job.options);
+  if (status == TRILHA_EXIT_OK) status = take_retry(cli, args, &job.more);
   if (status != TRILHA_EXIT_OK) return status;
   trilha_cli_stop_hold();
   status = trilha_cli_exec_init(&exec, cli, args);
   if (status == TRILHA_EXIT_OK && exec.argv == NULL) status = trilha_cli_usage(cli, SAY_COMMAND_MISSING);
-  trilha_text *types = trilha_cli_values(args, "type", &options.type_count);
-  options.types = types;
-  if (status == TRILHA_EXIT_OK) status = consume(cli, args, &options, &exec);
+  trilha_text *types = trilha_cli_values(args, "type", &job.options.type_count);
+  job.options.types = types;
+  if (status == TRILHA_EXIT_OK) status = consume(cli, args, &job);
   trilha_cli_exec_done(&exec);
   free(types);
   return status;

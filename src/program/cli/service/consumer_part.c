@@ -1,19 +1,23 @@
 /* cli/service/consumer_part: a durable consumer whose handler is a program. */
+#include "cli/service/consumer_part.h"
+
 #include <stdatomic.h>
 #include <stdlib.h>
 
 #include "base/diagnostics.h"
 #include "base/error.h"
-#include "cli/consumer/exec.h"
+#include "cli/consumer/delivery_messages.h"
 #include "cli/service/part.h"
 #include "trilha/kafka.h"
 #include "trilha/subject.h"
 
 typedef struct consumer {
+  trilha_consumer_job job;
+  _Atomic(trilha_consumer *) running;
+  /* The job of a declared consumer points to these. */
   trilha_cli cli; /* its own, because the handler may print a warning */
   trilha_cli_exec exec;
   trilha_text *types;
-  _Atomic(trilha_consumer *) running;
 } consumer;
 
 static trilha_status plan_consumers(trilha_plan *plan, const trilha_config *config, trilha_error *error) {
@@ -34,75 +38,87 @@ static void give_up(void *user) {
   if (running != NULL) trilha_consumer_stop(running);
 }
 
-static trilha_status open_consumer(trilha_part *part, trilha_error *error) {
-  const trilha_config_consumer *declared = part->spec.item;
-  if (declared->retry_attempts == 0 && (declared->retry_delay_ms != 0 || declared->retry_max_delay_ms != 0))
-    return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID",
-                            "a retry delay has no effect alone: set the consumer's retry_attempts too");
-  consumer *c = part->state = calloc(1, sizeof *c);
-  if (c == NULL) return trilha_error_no_memory(error);
+static trilha_status read_declared(consumer *c, const trilha_config_consumer *declared, trilha_error *error) {
   const char *slash = strrchr(declared->command[0], '/');
   trilha_cli_init(&c->cli);
   c->exec = (trilha_cli_exec){.cli = &c->cli,
                               .argv = trilha_cli_exec_argv(declared->command),
                               .name = slash == NULL ? declared->command[0] : slash + 1,
                               .each = declared->each,
-                              .timeout_ms = declared->timeout_ms,
-                              .give_up = give_up,
-                              .give_up_user = c};
+                              .timeout_ms = declared->timeout_ms};
   trilha_cli_child_init(&c->exec.child, c->cli.err.fd);
   c->types = calloc(declared->type_count, sizeof *c->types);
+  c->job = (trilha_consumer_job){.options = {.colonia = trilha_text_of(declared->colony),
+                                             .grupo = trilha_text_of(declared->group),
+                                             .types = c->types,
+                                             .type_count = declared->type_count,
+                                             .from = declared->from_start ? TRILHA_FROM_START : TRILHA_FROM_NOW,
+                                             .lease_ms = (unsigned)declared->lease_ms,
+                                             .batch_max = (unsigned)declared->batch},
+                                 .more = {.size = sizeof c->job.more,
+                                          .retry_attempts = (unsigned)declared->retry_attempts,
+                                          .retry_delay_ms = (unsigned)declared->retry_delay_ms,
+                                          .retry_max_delay_ms = (unsigned)declared->retry_max_delay_ms},
+                                 .exec = &c->exec};
   if (c->types == NULL || c->exec.argv == NULL) return trilha_error_no_memory(error);
   for (size_t i = 0; i < declared->type_count; i++) c->types[i] = trilha_text_of(declared->types[i]);
-  return trilha_cli_exec_find(declared->command[0], error);
+  if (declared->retry_attempts != 0 || (declared->retry_delay_ms == 0 && declared->retry_max_delay_ms == 0))
+    return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID",
+                          "a retry delay has no effect alone: set the consumer's retry_attempts too");
+}
+
+static trilha_status open_consumer(trilha_part *part, trilha_error *error) {
+  consumer *c = part->state = calloc(1, sizeof *c);
+  if (c == NULL) return trilha_error_no_memory(error);
+  if (part->foreground != NULL) c->job = *(const trilha_consumer_job *)part->spec.item;
+  const trilha_status status = part->foreground != NULL ? TRILHA_OK : read_declared(c, part->spec.item, error);
+  trilha_cli_exec *exec = c->job.exec;
+  exec->give_up = give_up;
+  exec->give_up_user = c;
+  c->job.options.handler = trilha_cli_exec_handle;
+  c->job.options.handler_nome = trilha_text_of(exec->name);
+  c->job.options.user = exec;
+  return status == TRILHA_OK ? trilha_cli_exec_find(exec->argv[0], error) : status;
 }
 
 /* A type may be registered later, but a misspelt one would never get an event. */
-static void warn_of_unknown_types(const trilha_part *part, const consumer *c, size_t count) {
-  for (size_t i = 0; i < count; i++) {
+static void warn_of_unknown_types(const trilha_part *part, const trilha_consumer_job *job) {
+  for (size_t i = 0; i < job->options.type_count; i++) {
+    const trilha_text type = job->options.types[i];
     trilha_registered_types *found = NULL;
-    if (trilha_registry_list(part->log, c->types[i], &found, NULL) != TRILHA_OK) return;
+    if (trilha_registry_list(part->log, type, &found, NULL) != TRILHA_OK) return;
+    const bool unknown = found->count == 0 && !trilha_text_is(type, TRILHA_TOMBSTONE_TYPE) &&
+                         !trilha_kafka_feeds(part->log, job->options.colonia, type);
+    trilha_registered_types_free(found);
     trilha_fields fields = {0};
-    trilha_fields_text(&fields, "tipo", c->types[i]);
-    if (found->count == 0 && !trilha_text_is(c->types[i], TRILHA_TOMBSTONE_TYPE) &&
-        !trilha_kafka_feeds(part->log, trilha_text_of(part->spec.name), c->types[i]))
+    trilha_fields_text(&fields, "tipo", type);
+    if (unknown && part->foreground != NULL)
+      trilha_cli_say(job->exec->cli, SAY_CONSUMED_UNKNOWN, (int)type.size, type.data);
+    else if (unknown)
       trilha_emit(&part->diagnostics, TRILHA_WARNING, "serve.type_unknown",
                   "a consumed type is not registered: check its spelling, or run `trilha registry apply`", &fields);
-    trilha_registered_types_free(found);
   }
 }
 
 static trilha_status run_consumer(trilha_part *part, trilha_error *error) {
-  const trilha_config_consumer *declared = part->spec.item;
   consumer *c = part->state;
-  const trilha_consumer_options options = {.colonia = trilha_text_of(declared->colony),
-                                           .grupo = trilha_text_of(declared->group),
-                                           .types = c->types,
-                                           .type_count = declared->type_count,
-                                           .handler = trilha_cli_exec_handle,
-                                           .handler_nome = trilha_text_of(c->exec.name),
-                                           .user = &c->exec,
-                                           .from = declared->from_start ? TRILHA_FROM_START : TRILHA_FROM_NOW,
-                                           .lease_ms = (unsigned)declared->lease_ms,
-                                           .batch_max = (unsigned)declared->batch};
-  const trilha_handler_options more = {.size = sizeof more,
-                                       .retry_attempts = (unsigned)declared->retry_attempts,
-                                       .retry_delay_ms = (unsigned)declared->retry_delay_ms,
-                                       .retry_max_delay_ms = (unsigned)declared->retry_max_delay_ms};
+  trilha_cli_exec *exec = c->job.exec;
   trilha_consumer *running = NULL;
   trilha_status status = trilha_part_open_log(part, error);
-  if (status == TRILHA_OK) status = trilha_consumer_new_with(part->log, &options, &more, &running, error);
+  if (status == TRILHA_OK) status = trilha_consumer_new_with(part->log, &c->job.options, &c->job.more, &running, error);
   if (status != TRILHA_OK) return status;
   atomic_store(&c->running, running);
   if (trilha_part_stopping(part)) return TRILHA_OK; /* stop_consumer() may have found nothing to stop */
-  status = trilha_consumer_prepare(running, error);
+  /* Only the service reports that it is ready. The run does the same, and outlasts an outage of the store. */
+  if (part->foreground == NULL) status = trilha_consumer_prepare(running, error);
   if (status != TRILHA_OK) return status;
   atomic_store(&part->is_ready, true);
-  warn_of_unknown_types(part, c, declared->type_count);
+  warn_of_unknown_types(part, &c->job);
   /* A program that cannot start must fail the part, not the first event. */
-  if (!declared->each) status = trilha_cli_child_start(&c->exec.child, c->exec.argv, true, error);
+  if (!exec->each) status = trilha_cli_child_start(&exec->child, exec->argv, true, error);
   if (status == TRILHA_OK) status = trilha_consumer_run(running, error);
-  return status == TRILHA_OK && c->exec.broken ? trilha_error_copy(error, &c->exec.error) : status;
+  return status == TRILHA_OK && exec->broken ? trilha_error_copy(error, &exec->error) : status;
 }
 
 static void stop_consumer(trilha_part *part) {
@@ -112,8 +128,10 @@ static void stop_consumer(trilha_part *part) {
 static void close_consumer(trilha_part *part) {
   consumer *c = part->state;
   trilha_consumer_free(atomic_load(&c->running));
-  trilha_cli_exec_done(&c->exec);
-  trilha_cli_done(&c->cli, TRILHA_EXIT_OK);
+  if (part->foreground == NULL) {
+    trilha_cli_exec_done(&c->exec);
+    trilha_cli_done(&c->cli, TRILHA_EXIT_OK);
+  }
   free(c->types);
   free(c);
 }
