@@ -164,6 +164,24 @@ def test_a_silent_cluster_is_announced_as_recovered_only_after_an_acknowledgemen
         assert "kafka.connected" in s.log() and set(sequences(topic)) == {1, 2, 3}, s.log()
 
 
+def test_a_silent_topic_beside_one_that_answers_holds_only_its_own_lanes():
+    orders, notes = Topic(1), Topic(1)
+    with ProduceProxy(lambda produce: SILENCE if produce.topic == notes.name else None) as proxy, \
+            Service(two_topics(orders, notes, brokers=proxy.brokers)) as s:
+        s.install_outbox()
+        s.enqueue([("note", {})] * 3, kind=NOTE)
+        worker = s.spawn(*WORKER, "--timeout", "2", "--backoff", "1", "--attempts", "100")
+
+        def deferred():
+            s.enqueue([("k", {})])
+            return "kafka.topic_held" in s.log()
+        until(deferred, s.log)
+        s.enqueue([("k", {})])
+        until(lambda: [notes.name in (lane["error_text"] or "") for lane in s.lanes()] == [True], s.lanes)
+        s.stop(worker)
+        assert s.lanes()[0]["error_code"] == "KAFKA_TIMEOUT" and not notes.records() and in_order(("k", n) for n in sequences(orders))
+
+
 def test_a_compacted_topic_accepts_events_without_an_aggregate():
     topic = Topic(1)
     with Service(topic.settings(forward={"types": [TYPE]}), schema=SCHEMA) as s:
