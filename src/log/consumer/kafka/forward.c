@@ -133,7 +133,7 @@ static void take_rows(forwarder *w, page *p) {
   for (; p->taken < p->read.count && w->alone == NULL; p->taken++) {
     const trilha_kafka_log_row *row = &p->read.rows[p->taken];
     ticket *t = &p->tickets[p->taken];
-    *t = (ticket){.run = {.count = 1, .deadline = TRILHA_NO_DEADLINE}, .row = row};
+    *t = (ticket){.run = {.count = 1}, .row = row};
     if (w->held[row->type] || trilha_is_imported(&row->event)) {
       t->state = w->held[row->type] ? ROW_FAILED : ROW_ACCEPTED;
       continue;

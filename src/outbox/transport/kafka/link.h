@@ -17,7 +17,7 @@
 /* Consecutive records of one key and topic. The owner keeps it in place until its report. */
 typedef struct trilha_kafka_link_run {
   size_t count;             /* set by the owner */
-  trilha_deadline deadline; /* set by the owner: the report comes soon after it at the latest */
+  trilha_deadline deadline; /* set by the owner, unless `gapless`: the report comes soon after it at the latest */
   size_t accepted;          /* its first records, which the broker has acknowledged */
   size_t in_flight;         /* the records after those that are in the partition's open batch */
   struct trilha_kafka_link_run *next;

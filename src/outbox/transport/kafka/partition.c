@@ -49,6 +49,7 @@ void trilha_kafka_partition_fail(trilha_kafka_link *link, trilha_kafka_link_part
 
 bool trilha_kafka_partition_expire(trilha_kafka_link *link, trilha_kafka_link_partition *p, int64_t now_ns) {
   trilha_kafka_link_run *before = NULL;
+  if (link->gapless) return false; /* a run cannot leave the middle of its queue */
   for (trilha_kafka_link_run *run = p->head, *next = NULL; run != NULL; run = next) {
     next = run->next;
     if (run->deadline.monotonic_ns > now_ns) {
