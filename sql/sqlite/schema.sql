@@ -210,6 +210,17 @@ CREATE INDEX core_dead_letter_queue_status_colonia_idx ON core_dead_letter_queue
 
 CREATE INDEX core_dead_letter_queue_status_idx         ON core_dead_letter_queue (status);
 
+CREATE TRIGGER core_dead_letter_queue_insert_erased AFTER INSERT ON core_dead_letter_queue WHEN NEW.mensagem_erro GLOB '*SUBJECT_ERASED]'
+BEGIN
+    UPDATE core_dead_letter_queue SET status = status WHERE id = NEW.id;
+END;
+
+CREATE TRIGGER core_dead_letter_queue_resolve_erased AFTER UPDATE ON core_dead_letter_queue
+WHEN NEW.status IN ('pendente', 'failed_permanent') AND NEW.mensagem_erro = 'the handler requires the full payload, and a data subject of this event was erased [SUBJECT_ERASED]'
+BEGIN
+    UPDATE core_dead_letter_queue SET status = 'resolved', resolvido_em = substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z' WHERE id = NEW.id;
+END;
+
 CREATE TABLE core_erasure_ledger (
     line_number INTEGER PRIMARY KEY,
     line        TEXT NOT NULL -- as in a ledger file
@@ -349,6 +360,14 @@ CREATE TABLE core_kafka_earlier_type (
     group_mark TEXT NOT NULL,
     tipo       TEXT NOT NULL,
     PRIMARY KEY (colonia, group_mark, tipo)
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE core_kafka_forward_hold (
+    topic           TEXT NOT NULL PRIMARY KEY, -- '': the whole cluster
+    sequence_number INTEGER NOT NULL,          -- of the event that waits; 0: not known
+    code            TEXT NOT NULL,
+    reason          TEXT NOT NULL,             -- holds nothing of an event
+    since           TEXT NOT NULL DEFAULT (substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z')
 ) STRICT, WITHOUT ROWID;
 
 CREATE TABLE core_kafka_inbox (
