@@ -173,6 +173,17 @@ export interface ConsumerState {
   retry_sequence?: bigint;
   retry_failures?: number;
   retry_seconds?: number;
+  /** Present for a Kafka partition: the code of why it is not read, or null. */
+  problem?: string | null;
+  /** Its records that were deleted unread, that retention will soon delete, and that wait for a version or a retry. */
+  lost_records?: number;
+  expiring_records?: number;
+  waiting_records?: number;
+  /** The TYPE@VERSION that is not registered. */
+  waiting_for?: string | null;
+  /** Since the brokers were asked (null: never), and the code of their failure. */
+  checked_seconds?: number | null;
+  check_code?: string | null;
 }
 
 /** One version of an event type, as in a type file. */

@@ -301,6 +301,10 @@ trilha_status trilha_consumer_set_cursor(trilha *handle, trilha_text colonia, tr
   if (status == TRILHA_OK && reason.size == 0)
     status =
         trilha_error_set(error, TRILHA_USAGE, "REASON_MISSING", "a reason is required; it goes to the audit trail");
+  if (status == TRILHA_OK && tipo.size > strlen("kafka:") && memcmp(tipo.data, "kafka:", strlen("kafka:")) == 0)
+    status = trilha_error_set(error, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND",
+                              "a Kafka partition has no cursor in the log; move it with 'trilha consumers move' or "
+                              "trilha_kafka_move_position()");
   if (status == TRILHA_OK) status = trilha_last_sequence(handle, &log_end, error);
   if (status == TRILHA_OK && (after < 0 || after > log_end))
     status = trilha_error_set(error, TRILHA_INVALID, "CURSOR_AHEAD",

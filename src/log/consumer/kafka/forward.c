@@ -344,7 +344,7 @@ trilha_status trilha_kafka_forwarder_create(const trilha_reprocessor *parts, tri
   }
   for (size_t i = 0; i < w->c->options.type_count; i++)
     w->topic_of[i] = &w->topics[topic_index(w->settings, w->c->types[i])];
-  w->link.diagnostics = &w->c->diagnostics;
+  w->link.diagnostics = w->link.client.diagnostics = &w->c->diagnostics;
   w->c->forwarder = w;
   *ret_consumer = w->c;
   return TRILHA_OK;

@@ -285,6 +285,7 @@ static void release(trilha_kafka_producer *p) {
 static trilha_status start(trilha_kafka_producer *p, trilha_error *err) {
   trilha_error first = {0};
   p->link = (trilha_kafka_link){.client.settings = p->settings,
+                                .client.diagnostics = &p->diagnostics,
                                 .diagnostics = &p->diagnostics,
                                 .needed = UINT64_MAX,
                                 .describe = describe,
