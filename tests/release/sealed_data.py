@@ -28,11 +28,16 @@ def roll(store, program, old):
         payloads = [{"who": UPPER, "text": "old"}, {"who": MIXED}, {"who": LOWER, "text": True}, {"who": "bia", "text": None}, {"who": "bia"}]
 
         def handled(count):
-            until(lambda: len(site.read("handled").splitlines()) == count or site.query("SELECT id FROM {core}dead_letter_queue"), "it is handled")
+            refused = "SELECT id FROM {core}dead_letter_queue WHERE colonia = 'open'"
+            until(lambda: len(site.read("handled").splitlines()) == count or site.query(refused), "it is handled")
             assert [event["payload"] for event in records(site.read("handled"))] == payloads[:count]
 
         publisher.stdin.write((line(payloads[0], **first) + line(payloads[1])).encode())
         handled(2)
+        site.run("consume", "--colony", "failing", "--type", "demand", "--from", "start", "--once", "--each",
+                 "--shell", "echo HIV >&2; exit 1", program=old)
+        texts = "SELECT mensagem_erro, pilha_erro FROM {core}dead_letter_queue"
+        assert str(site.query(texts)).count("HIV") == 4
         if site.postgres:
             site.execute("ANALYZE core.subject_key")
         site.run("init")
@@ -51,3 +56,4 @@ def roll(store, program, old):
             site.run("subject", "erase", subject, "--reason", "test", "--yes")
         replayed = records(site.run("events", "replay", "--type", "demand", "--colony", "open").stdout)
         assert [event["payload_estado"] for event in replayed] == 3 * ["apagado"] + 2 * ["completo"]
+        assert "HIV" not in str(site.query(texts))

@@ -79,7 +79,8 @@ static trilha_status move_last(trilha_buffer *content, trilha_text kid, const ch
     const char *line = content->data + at;
     while (*line == ' ' || *line == '\t') line++;
     end = (size_t)((const char *)memchr(content->data + at, '\n', content->size - at) - content->data) + 1;
-    if (line + kid.size >= content->data + end || memcmp(line, kid.data, kid.size) != 0 || line[kid.size] != ':') continue;
+    if (line + kid.size >= content->data + end || memcmp(line, kid.data, kid.size) != 0 || line[kid.size] != ':')
+      continue;
     swap_parts(content, at, end);
     return TRILHA_OK;
   }

@@ -67,7 +67,7 @@ void trilha_sqlite_wal_keep_small(trilha_sqlite_store *s, bool locked) {
   if (s->empty_wal && (rc & 0xff) == SQLITE_BUSY)
     trilha_emit(
         &s->diagnostics, TRILHA_WARNING, "sqlite.wal_keeps_key",
-        "a reader keeps the destroyed key in the database's files: run PRAGMA wal_checkpoint(TRUNCATE) after it ends",
+        "a reader keeps the destroyed key in the database's files: checkpoint and truncate the WAL after it ends",
         &(trilha_fields){0});
   s->empty_wal = false;
   say_checkpoint(s, rc, in_log, copied);
