@@ -17,10 +17,9 @@ def start(store, log, *words):
     return store.start(*CONSUME, *words, "--lease", "3", "--exec", PYTHON, "handler.py", stderr=log)
 
 
-def stand_by(store, log, *words):
-    process = start(store, log, *words)
+def stand_by(store, running, log, *words):
+    running.append(start(store, log, *words))
     wait_until(lambda: (store.path / log).exists() and "holds this colony's lease" in (store.path / log).read_text(), "it stands by")
-    return process
 
 
 def stop(process):
@@ -43,16 +42,16 @@ def test_a_release_that_adds_a_type_and_its_rollback_lose_no_event():
         running = [start(store, "1.log")]
         try:
             wait_until(lambda store=store: "live" in states(store).values(), "the first release runs")
-            running.append(stand_by(store, "2.log", "--type", BILLED))
+            stand_by(store, running, "2.log", "--type", BILLED)
             bill(store)
             stop(running[0])
             wait_until(lambda store=store: sequences(store) == [1], "the new type's event arrives after the handover")
-            running.append(stand_by(store, "3.log"))
+            stand_by(store, running, "3.log")
             stop(running[1])
             bill(store)
             fill(store, "a")
             wait_until(lambda store=store: sequences(store) == [1, 3], "the old release runs again")
-            running.append(stand_by(store, "4.log", "--type", BILLED))
+            stand_by(store, running, "4.log", "--type", BILLED)
             stop(running[2])
             wait_until(lambda store=store: sequences(store) == [1, 3, 2], "the new release catches up")
             assert not letters(store)

@@ -42,11 +42,17 @@ static bool is_about(const trilha_cell *row, const trilha_consumer_state *item, 
          (trilha_text_is(row[TIPO].text, item->tipo) || strncmp(item->tipo, "kafka:", 6) == 0);
 }
 
+/* Any other state, such as that of a stopped partition, is more urgent. */
+static bool is_consuming(const char *state) {
+  return strcmp(state, "live") == 0 || strcmp(state, "catching-up") == 0 || strcmp(state, "behind") == 0;
+}
+
 static trilha_status describe(void *user, const trilha_cell *row, trilha_error *err) {
   const consumer_list *list = user;
   for (size_t i = 0; i < list->count; i++) {
     trilha_consumer_details *details = &list->details[i];
-    if (details->needs_repair || !is_about(row, &list->items[i], details->is_subscription)) continue;
+    if (!details->is_subscription && !is_consuming(list->items[i].state)) continue;
+    if (!is_about(row, &list->items[i], details->is_subscription)) continue;
     details->retry_sequence = row[SEQUENCE].number;
     details->retry_failures = row[FAILURES].number;
     details->retry_seconds = row[SECONDS].number;
