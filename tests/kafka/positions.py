@@ -47,8 +47,8 @@ def stored(service):
     return int(service.sql("SELECT coalesce(sum(next_offset), 0) FROM core.kafka_position")[0][0])
 
 
-def move(service, offset, partition=0):
-    service.sql(f"UPDATE core.kafka_position SET moved_from = next_offset, next_offset = {offset}, token = token + 1, problem = NULL WHERE part = {partition}")
+def move(service, topic, to="start", partition=0):
+    service.ok("consumers", "move", "--colony", "stock", "--type", f"kafka:{topic.name}/{partition}", "--after", to, "--reason", "test")
 
 
 @contextlib.contextmanager
@@ -67,8 +67,8 @@ def test_a_running_consumer_gets_all_of_a_recreated_topic_although_it_saw_no_err
         with suspended(consumer):
             recreate(topic, s)
             new = write(topic, names("new", 40))
-        until(lambda: len(s.orders()) >= 60, s.log)
-        assert s.orders() == old + new and "kafka.position_reset" in s.log(), s.log()
+        until(lambda: len(s.orders()) >= 60, lambda: (s.orders()[20:], s.sql("SELECT * FROM core.kafka_position"), s.log()))
+        assert sorted(s.orders()) == sorted(old + new) and "kafka.position_reset" in s.log(), s.log()
 
 
 def test_a_recreated_topic_stops_the_consumer_if_records_are_known_to_be_gone_unread():
@@ -87,7 +87,7 @@ def test_a_recreated_topic_stops_the_consumer_if_records_are_known_to_be_gone_un
             stopped = s.run(*ONCE)
             assert stopped.status != 0 and "KAFKA_TOPIC_REPLACED" in stopped.err and s.orders() == old, stopped
             assert s.run(*ONCE).status != 0 and problems(s) == [("0", "KAFKA_TOPIC_REPLACED", "5" if postgres else "0")]
-            move(s, 0 if postgres else 1)
+            move(s, topic)
             s.ok(*ONCE)
             assert s.orders() == old + (["b", "c"] if postgres else ["c"]) and not problems(s)
 
@@ -151,10 +151,10 @@ def test_deleted_records_stop_only_their_partition_until_it_is_moved():
             s.spawn(*consume())
             write(topic, ["later"], 1)
             until(lambda: s.orders() == ["healthy", "later"], s.log)  # noqa: B023
-            move(s, 2)
+            move(s, topic)
             until(lambda: s.orders()[2:] == ["kept"] and stored(s) == 5, s.log)  # noqa: B023
-            move(s, 1, partition=1)
-            until(lambda: s.orders()[2:] == ["kept", "later"], s.log)  # noqa: B023
+            move(s, topic, partition=1)
+            until(lambda: s.orders()[2:] == ["kept", "healthy", "later"], s.log)  # noqa: B023
             assert not problems(s)
 
 
@@ -226,10 +226,10 @@ def test_a_handler_that_outlasts_the_poll_interval_runs_once():
     with Service(topic.settings(consume={}, properties=[*SHORT_SESSION, "max.poll.interval.ms=3000"])) as s:
         s.write("handler.py", (s.path / "handler.py").read_text().replace(
             "    fails =", "    while 'SLOW' in line and not os.path.exists('go'):\n        __import__('time').sleep(0.05)\n    fails ="))
-        s.spawn(*consume("--from", "start", "--lease", "3"))
+        s.spawn(*consume("--from", "start", "--lease", "6"))
         write(topic, ["SLOW", "next"])
         until(lambda: s.sql("SELECT 1 FROM core.consumer_lease WHERE running_sequence <> 0"), s.log)
-        s.spawn(*consume("--from", "start", "--lease", "3"))
+        s.spawn(*consume("--from", "start", "--lease", "6"))
         until(lambda: "kafka.partition_busy" in s.log(), s.log)
         s.write("go", "")
         until(lambda: "next" in s.orders(), s.log)

@@ -6,8 +6,8 @@
 
 /* A table, because branches on random digits are mispredicted. */
 static int hex_value(char c) {
-  static const unsigned char value_plus_one[256] = {
-      ['0'] = 1,  2,  3,  4,  5,  6,  7, 8, 9, 10, ['a'] = 11, 12, 13, 14, 15, 16, ['A'] = 11, 12, 13, 14, 15, 16};
+  static const unsigned char value_plus_one[256] = {['0'] = 1, 2,  3,  4,  5,  6,          7,  8,  9,  10, ['a'] = 11,
+                                                    12,        13, 14, 15, 16, ['A'] = 11, 12, 13, 14, 15, 16};
   return value_plus_one[(unsigned char)c] - 1;
 }
 

@@ -33,6 +33,7 @@ static void pass(trilha_kafka_move *at, const trilha_kafka_item *item) {
   if (item->record_us != 0) at->record_us = item->record_us;
   if (item->message != NULL && item->offset > at->anchors.last.offset)
     at->anchors.last = (trilha_kafka_anchor){item->offset, trilha_kafka_record_hash(item->message, item->headers)};
+  if (at->anchors.checked.offset < 0) at->anchors.checked = at->anchors.last; /* the first record is its own check */
 }
 
 static void pass_item(dispatch *d, const trilha_kafka_item *item) {

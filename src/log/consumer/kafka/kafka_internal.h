@@ -103,7 +103,7 @@ typedef struct trilha_kafka_feed {
   trilha_consumer *consumer;
   trilha_kafka_settings *settings;
   const trilha_kafka_operations *op;
-  uint64_t topics; /* one bit for each topic of the settings that it reads */
+  uint64_t topics;    /* one bit for each topic of the settings that it reads */
   int64_t created_ms; /* what "from now" means, however long the first start takes */
   char group[TRILHA_KAFKA_GROUP_SIZE];
   char lease_name[TRILHA_COLONIA_CHARS_MAX + 1];
@@ -111,7 +111,7 @@ typedef struct trilha_kafka_feed {
   trilha_kafka_client client;
   trilha_kafka_client probe;
   rd_kafka_topic_t *probed_topics[TRILHA_KAFKA_TOPICS_MAX];
-  trilha_deadline probe_at; /* after a check without an answer, there is none until then */
+  trilha_deadline probe_at; /* after a periodic check without an answer, there is none until then */
   size_t next_checked;      /* the partition at which the periodic checks go on */
   char cluster[TRILHA_KAFKA_CLUSTER_SIZE];
   uint64_t compacted; /* one bit for each such topic */

@@ -65,19 +65,23 @@ void trilha_kafka_note_delivery(trilha_kafka_assigned *a) {
   a->silent_at = trilha_deadline_in_ms(SILENCE_MS);
 }
 
-/* A check that gets no answer holds nothing up: `checked` stays, so a later one still notices a change. */
+/* Without an answer nothing is delivered: the partition is claimed again, which repeats the check or reports the error.
+ * A periodic check only tries later, so that one unreachable leader does not hold up the other partitions. */
 void trilha_kafka_check(trilha_kafka_feed *f, trilha_kafka_assigned *a, bool before_delivery) {
   evidence checked = UNKNOWN, last = UNKNOWN;
   trilha_error error = {0};
-  if (!trilha_deadline_passed(before_delivery ? a->silent_at : a->check_at) || !trilha_deadline_passed(f->probe_at))
-    return;
+  const bool is_due = before_delivery ? trilha_deadline_passed(a->silent_at)
+                                      : trilha_deadline_passed(a->check_at) && trilha_deadline_passed(f->probe_at);
+  if (!is_due) return;
   a->check_at = trilha_deadline_in_ms(CHECK_EVERY_MS);
-  if (compare_both(f, a, CHECK_TIMEOUT_MS, &checked, &last, &error) != TRILHA_OK)
-    f->probe_at = trilha_deadline_in_ms(CHECK_TIMEOUT_MS);
-  else if (checked == DIFFERENT || last == DIFFERENT)
+  const bool answered = compare_both(f, a, before_delivery ? TRILHA_KAFKA_REQUEST_MS : CHECK_TIMEOUT_MS, &checked,
+                                     &last, &error) == TRILHA_OK;
+  if (answered && checked != DIFFERENT && last != DIFFERENT)
+    note_checked(a);
+  else if (answered || before_delivery)
     f->must_retake = true;
   else
-    note_checked(a);
+    f->probe_at = trilha_deadline_in_ms(CHECK_TIMEOUT_MS);
 }
 
 /* --- resuming --------------------------------------------------------------------------------------------------- */
