@@ -808,6 +808,14 @@ CREATE FUNCTION core.dead_letters_recover() RETURNS bigint
         resolvido_em = CASE WHEN a.last_attempt THEN clock_timestamp() END FROM abandoned a WHERE d.id = a.id RETURNING 1)
     SELECT count(*) FROM back
 $$;
+CREATE FUNCTION core.dead_letters_remove_texts(p_events jsonb, p_text text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $_$
+    UPDATE core.dead_letter_queue d SET mensagem_erro = p_text, pilha_erro = NULL
+    WHERE d.event_id = ANY (ARRAY(SELECT e::uuid FROM jsonb_array_elements_text(p_events) e))
+        AND d.mensagem_erro !~ '\[ERROR_TEXT_(SEALED|REMOVED)\]$|^the handler requires the full payload, '
+$_$;
 CREATE FUNCTION core.dead_letters_request(p_colonia text, p_ids jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS TABLE(request bigint, listening boolean)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2027,6 +2035,12 @@ CREATE FUNCTION core.log_emptied_partition() RETURNS regclass
     SELECT core.partition_table(p.id) FROM core.event_log_partition p WHERE core.partition_table(p.id) IS NOT NULL
         AND p.end_sequence <= (SELECT min(e.sequence_number) FROM core.event_log e) AND EXISTS (SELECT FROM core.archive_part) ORDER BY p.id LIMIT 1
 $$;
+CREATE FUNCTION core.log_has_relayed() RETURNS boolean
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    SELECT EXISTS (SELECT FROM core.outbox_progress)
+$$;
 CREATE FUNCTION core.log_publications(p_table oid) RETURNS TABLE(publication oid, filter text, whole boolean)
     LANGUAGE sql STABLE
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2797,6 +2811,16 @@ BEGIN
         USING ERRCODE = 'foreign_key_violation', SCHEMA = 'core', TABLE = 'dead_letter_queue', CONSTRAINT = 'dead_letter_queue_event_id_fkey';
 END
 $$;
+CREATE FUNCTION core.resolve_erased_letter() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    NEW.status := 'resolved';
+    NEW.resolvido_em := clock_timestamp();
+    RETURN NEW;
+END
+$$;
 CREATE FUNCTION core.restore_apply(p_action text, p_user text, p_reason text, p_next bigint) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3195,7 +3219,10 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'sealed_grant', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'sealed_grant', 'operator', 'INSERT', 'colonia,tipo,granted_by,reason'),
     ('table', 'sealed_grant', 'operator', 'UPDATE', 'granted_by,reason,granted_at'),
-    ('table', 'sealed_grant', 'operator', 'DELETE', '')),
+    ('table', 'sealed_grant', 'operator', 'DELETE', ''),
+    ('function', 'resolve_erased_letter()', '', 'EXECUTE', ''),
+    ('function', 'dead_letters_remove_texts(jsonb, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'log_has_relayed()', 'writer,operator', 'EXECUTE', '')),
 home AS (SELECT n.oid, n.nspowner, n.nspacl, coalesce(b.relowner, quote_ident(current_user)::regrole::oid) AS owner,
         true AND b.oid IS NOT NULL AND obj_description(b.oid, 'pg_class') IS NULL AS created_by_trilha
     FROM pg_namespace n LEFT JOIN pg_class b ON b.relnamespace = n.oid AND b.relname = 'trilha_migration' WHERE n.nspname = 'core'),
@@ -3766,6 +3793,7 @@ ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_turn;
 CREATE TRIGGER event_type_version_date_deprecation BEFORE UPDATE OF status ON core.event_type_version FOR EACH ROW WHEN (((old.status)::text <> (new.status)::text)) EXECUTE FUNCTION core.date_deprecation();
 CREATE TRIGGER event_type_version_sequence BEFORE INSERT ON core.event_type_version FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('seq');
 CREATE TRIGGER reprocess_request_sequence BEFORE INSERT ON core.reprocess_request FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
+CREATE TRIGGER resolve_erased_letter BEFORE INSERT OR UPDATE ON core.dead_letter_queue FOR EACH ROW WHEN ((((new.status)::text = ANY ((ARRAY['pendente'::character varying, 'failed_permanent'::character varying])::text[])) AND (new.mensagem_erro = 'the handler requires the full payload, and a data subject of this event was erased [SUBJECT_ERASED]'::text))) EXECUTE FUNCTION core.resolve_erased_letter();
 CREATE TRIGGER restore_step_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.restore_step FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.restore_step ENABLE ALWAYS TRIGGER restore_step_append_only;
 ALTER TABLE ONLY core.dead_letter_lease
@@ -3856,6 +3884,8 @@ REVOKE ALL ON FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, p_fa
 GRANT ALL ON FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, p_failed boolean, p_handler text, p_message text, p_stack text, p_max bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letters_recover() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letters_recover() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.dead_letters_remove_texts(p_events jsonb, p_text text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.dead_letters_remove_texts(p_events jsonb, p_text text) TO trilha_operator;
 REVOKE ALL ON FUNCTION core.dead_letters_request(p_colonia text, p_ids jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letters_request(p_colonia text, p_ids jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.dead_letters_request(p_colonia text, p_ids jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
@@ -4007,6 +4037,9 @@ REVOKE ALL ON FUNCTION core.log_emptied_partition() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.log_emptied_partition() TO trilha_operator;
 GRANT ALL ON FUNCTION core.log_emptied_partition() TO trilha_reader;
 GRANT ALL ON FUNCTION core.log_emptied_partition() TO trilha_writer;
+REVOKE ALL ON FUNCTION core.log_has_relayed() FROM PUBLIC;
+GRANT ALL ON FUNCTION core.log_has_relayed() TO trilha_operator;
+GRANT ALL ON FUNCTION core.log_has_relayed() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.log_publications(p_table oid) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.log_publications(p_table oid) TO trilha_operator;
 GRANT ALL ON FUNCTION core.log_publications(p_table oid) TO trilha_reader;
@@ -4098,6 +4131,7 @@ REVOKE ALL ON FUNCTION core.request_withdraw(p_request bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.request_withdraw(p_request bigint) TO trilha_operator;
 GRANT ALL ON FUNCTION core.request_withdraw(p_request bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.require_dead_letter_event() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.resolve_erased_letter() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.restore_apply(p_action text, p_user text, p_reason text, p_next bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.restore_identity() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.restore_sequences(p_move boolean) FROM PUBLIC;

@@ -4,9 +4,11 @@ import json
 import pathlib
 import re
 import sys
+import urllib.parse
 import uuid
 
 sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "seal"))
+from test_places import KIND, logins  # noqa: E402
 from test_sealed import ANA, BIA, BOTH, KEEP, Log, Scene, parsed, schema, tap, wait_until  # noqa: E402
 
 BILLING, ACME = ("--schema", "billing"), ("--tenant", "acme")
@@ -194,6 +196,23 @@ def test_another_database_is_searched_if_registered_and_named_if_not_and_its_res
         assert "SUBJECT_INCOMPLETE" in backup.run("restore", "finish", "--reason", "test", status=4).err, "it needs the keyring"
         backup.run("restore", "finish", "--reason", "test", **log.env)
         assert holding(backup) == []
+
+
+@tap.only_if(KIND == "postgresql")
+def test_an_outbox_needs_the_duty_operator_and_nothing_else():
+    with Scene() as scene:
+        log, db = Log(scene, STRICT), scene.app
+        db.install()
+        enqueue(db, ANA)
+        log.publish(ANA, fields={"tenant_id": "acme"})
+        with logins(db) as roles:
+            log.db = roles["both"]
+            failed = log.erase("ana", *ACME, status=4)
+            assert "not reached: outbox billing" in failed.err and holding(db) == ["outbox_message"], failed
+            db.run("outbox", "grant", urllib.parse.unquote(urllib.parse.urlsplit(log.db.url).username), *BILLING, "--duty", "operator")
+            assert [r["payload"] for r in report(log, verb="export") if r["kind"] == "message"] == [ANA]
+            log.erase("ana", *ACME)
+            assert holding(db) == []
 
 
 def test_a_request_without_a_tenant_names_the_tenants_that_it_does_not_cover():

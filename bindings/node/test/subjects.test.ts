@@ -14,6 +14,7 @@ test('an application reports, exports and erases a person', async (t) => {
   t.after(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, 'keys'), `one:${Buffer.alloc(32, 7).toString('base64')}\n`, { mode: 0o600 });
   const { bus, logged } = await freshBus(t, {
+    keys: undefined,
     keyring: `file:${join(folder, 'keys')}`,
     types: [{ tipo: 'a', versao: '1.0.0', schema }],
   });
