@@ -50,7 +50,6 @@ trilha_status node_job_subject(node_job *job, trilha_error *error) {
   status = trilha_view_subject_result(&job->out, &call, error);
   if (status != TRILHA_OK && strcmp(error->code, "SUBJECT_INCOMPLETE") != 0) return status;
   if (status != TRILHA_OK) {
-    trilha_buffer_add_char(&job->out, ',');
     node_write_error(&job->out, error, NULL);
     trilha_error_clear(error);
   }
