@@ -198,8 +198,8 @@ def help_of(words):
 
 
 def command_of(span):
-    """The command's words: letters only, as far as there is such a command."""
-    words = re.match(r"trilha((?: [a-z]+)*)", span).group(1).split()[:2]
+    """The command's words: letters and hyphens, as far as there is such a command."""
+    words = re.match(r"trilha((?: [a-z][a-z-]*)*)", span).group(1).split()[:2]
     return next((tuple(words[:n]) for n in (2, 1) if len(words) >= n and help_of(tuple(words[:n]))), ())
 
 
