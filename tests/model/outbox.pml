@@ -133,7 +133,7 @@ inline release() {
   head = next;
   if
   :: failed -> attempts++
-  :: failed -> failed = false              /* the breaker is open: the failure uses no attempt */
+  :: failed -> failed = false              /* the breaker is open, or the lane is deferred: the failure uses no attempt */
   :: else
   fi;
   if
@@ -142,21 +142,31 @@ inline release() {
   fi
 }
 
-/* One message to the destination, which answers or does not. */
-inline send(s) {
+/* One message reaches the destination. The consumer has its effect and its inbox in one transaction. */
+inline arrive(s) {
   assert(stored[s]);                       /* never what no commit made */
   assert(s <= reached + 1);                /* never past one that is not yet through */
+#ifdef MUTANT_NO_INBOX
+  effects[s]++;
+#else
+  if :: !inbox[s] -> inbox[s] = true; effects[s]++ :: else fi;
+#endif
+  assert(effects[s] == 1);
+  if :: s > reached -> reached = s :: else fi
+}
+
+/* One sending. An extended one has the lane's next messages too; what is stored and acknowledged of it is a prefix, as a row of sends gives. */
+inline send(s) {
+  assert(stored[s] && s <= reached + 1);
   if
   :: failures < FAILURES -> failures++; failed = true
-  :: true ->                               /* the consumer: effect and inbox in one transaction */
-#ifdef MUTANT_NO_INBOX
-     effects[s]++;
-#else
-     if :: !inbox[s] -> inbox[s] = true; effects[s]++ :: else fi;
+  :: failures < FAILURES && s + 1 < upto -> /* a batch whose acknowledgement is lost */
+     failures++; failed = true;
+#ifndef MUTANT_SPLIT_BATCH
+     arrive(s);
 #endif
-     assert(effects[s] == 1);
-     if :: s > reached -> reached = s :: else fi;
-     next++
+     arrive(s + 1)
+  :: true -> arrive(s); next++
   fi
 }
 

@@ -29,6 +29,7 @@ MUTANTS = {
     "NO_SCAN": STUCK,                # only a wake-up wakes, and it may be lost
     "NO_TOKEN": BROKEN,              # a late relay settles the lease of another one
     "NO_INBOX": BROKEN,              # what is sent again happens again
+    "SPLIT_BATCH": BROKEN,           # the second part of a batch is stored although the first was refused
     "GO_ON_AFTER_FAILURE": BROKEN,   # the run goes on behind a message that failed
 }
 
