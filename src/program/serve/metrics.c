@@ -219,17 +219,27 @@ static int64_t retry_failures(const trilha_consumer_states *states, size_t i) {
   return trilha_consumer_details_at(states, i)->retry_failures;
 }
 
-#define OF_PARTITION(name, value)                                       \
-  static int64_t name(const trilha_consumer_states *states, size_t i) { \
-    const trilha_kafka_health *h = trilha_kafka_health_at(states, i);   \
-    return h == NULL ? -1 : (value);                                    \
-  }
-OF_PARTITION(kafka_readable, h->problem == NULL)
-OF_PARTITION(kafka_lost, h->lost_records)
-OF_PARTITION(kafka_expiring, h->expiring_records)
-OF_PARTITION(kafka_waiting, h->waiting_records)
-OF_PARTITION(kafka_checked,
-             h->check_code == NULL && h->checked_seconds >= 0 && h->checked_seconds < TRILHA_KAFKA_CHECK_VALID_S)
+static int64_t kafka_readable(const trilha_consumer_states *states, size_t i) {
+  const trilha_kafka_health *h = trilha_kafka_health_at(states, i);
+  return h == NULL ? -1 : h->problem == NULL;
+}
+static int64_t kafka_lost(const trilha_consumer_states *states, size_t i) {
+  const trilha_kafka_health *h = trilha_kafka_health_at(states, i);
+  return h == NULL ? -1 : h->lost_records;
+}
+static int64_t kafka_expiring(const trilha_consumer_states *states, size_t i) {
+  const trilha_kafka_health *h = trilha_kafka_health_at(states, i);
+  return h == NULL ? -1 : h->expiring_records;
+}
+static int64_t kafka_waiting(const trilha_consumer_states *states, size_t i) {
+  const trilha_kafka_health *h = trilha_kafka_health_at(states, i);
+  return h == NULL ? -1 : h->waiting_records;
+}
+static int64_t kafka_checked(const trilha_consumer_states *states, size_t i) {
+  const trilha_kafka_health *h = trilha_kafka_health_at(states, i);
+  if (h == NULL) return -1;
+  return h->check_code == NULL && h->checked_seconds >= 0 && h->checked_seconds < TRILHA_KAFKA_CHECK_VALID_S;
+}
 
 static void write_consumers(const trilha_consumer_states *states, const char *name, const char *help, of_consumer value,
                             trilha_buffer *out) {

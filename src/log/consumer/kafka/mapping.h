@@ -1,4 +1,4 @@
-/* consumer/kafka/mapping: a CloudEvent as a publication. Module: consumer. */
+/* consumer/mapping: a CloudEvent as a publication. */
 #ifndef TRILHA_CONSUMER_KAFKA_MAPPING_H
 #define TRILHA_CONSUMER_KAFKA_MAPPING_H
 

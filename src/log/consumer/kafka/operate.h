@@ -1,4 +1,4 @@
-/* consumer/kafka/operate: what operators see of Kafka consumers, and do to them. Module: consumer. Thread-safe. */
+/* consumer/operate: what operators see of Kafka consumers, and do to them. Thread-safe. */
 #ifndef TRILHA_CONSUMER_KAFKA_OPERATE_H
 #define TRILHA_CONSUMER_KAFKA_OPERATE_H
 

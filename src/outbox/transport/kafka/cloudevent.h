@@ -1,4 +1,4 @@
-/* transport/kafka/cloudevent: reads a record as a CloudEvent. Module: transport/kafka. No error quotes the record. */
+/* transport/kafka/cloudevent: reads a record as a CloudEvent. No error quotes the record. */
 #ifndef TRILHA_TRANSPORT_KAFKA_CLOUDEVENT_H
 #define TRILHA_TRANSPORT_KAFKA_CLOUDEVENT_H
 

@@ -1,4 +1,4 @@
-/* transport/kafka/token: the OAUTHBEARER token, from a file or a program. Module: transport/kafka.
+/* transport/kafka/token: the OAUTHBEARER token, from a file or a program.
  *
  * No error or diagnostic quotes the token, or anything else that its program wrote. */
 #ifndef TRILHA_TRANSPORT_KAFKA_TOKEN_H
