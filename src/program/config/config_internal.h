@@ -27,7 +27,7 @@ typedef struct trilha_config_value {
 
 struct trilha_config {
   trilha_arena arena;
-  size_t more_owners;
+  _Atomic size_t more_owners;
   trilha_config_value values[TRILHA_SETTING_COUNT];
   trilha_config_source *sources;
   size_t source_count;

@@ -17,7 +17,7 @@ struct trilha_config_node {
   const char *opens;        /* the schema's "opens": "file", "secret" or "program"; NULL: names no file */
 };
 
-/* Adds an owner, who must call trilha_config_free() too. All owners must be on one thread. */
+/* Adds an owner, who must call trilha_config_free() too. Thread-safe. */
 trilha_config *trilha_config_retain(trilha_config *config);
 
 /* The whole file; NULL: there is none. */
