@@ -29,12 +29,13 @@ REASON = ("--reason", "ticket 7")
 # tests/seal covers the actions on sealed fields.
 SEALED = {"trilha.sealed.granted", "trilha.sealed.revoked", "trilha.sealed.replayed", "trilha.subject.reported", "trilha.subject.exported",
           "trilha.subject.erased", "trilha.erasure.requested", "trilha.erasure.reapplied", "trilha.rotation.started"}
-SEALED |= {"trilha.ledger.rebuilt", "trilha.ledger.loss-accepted"}
+SEALED |= {"trilha.ledger.rebuilt", "trilha.ledger.loss-accepted", "trilha.keys.abandoned", "trilha.dead-letter.revealed"}
 ELSEWHERE = SEALED | {"trilha.audit-log.promoted", "trilha.event.redelivered", "trilha.audit-log.restored", "trilha.audit-log.probed"}
 ELSEWHERE |= {"trilha.archive.moved", "trilha.archive.restored"}  # tests/archive/test_faults.py
 ELSEWHERE |= {f"trilha.archive.{action}" for action in ("created", "adopted", "relocated", "recovered", "taken-over")}  # tests/archive/test_place.py
 ELSEWHERE |= {"trilha.outbox-message.resent", "trilha.outbox-message.abandoned", "trilha.restore.detached"}  # tests/lifecycle
 ELSEWHERE |= {"trilha.hashed-field.searched"}  # tests/search/test_api.py
+ELSEWHERE |= {"trilha.set-aside.retried", "trilha.set-aside.discarded"}  # tests/kafka/pending.py
 ELSEWHERE |= {"trilha.partition.started", "trilha.partition.converted", "trilha.partition.opened"}  # tests/partition/test_partition.py
 
 
