@@ -130,10 +130,17 @@ static void put_end(trilha_buffer *out, int status) {
     trilha_buffer_add_string(out, "the command ended");
 }
 
+/* A long-lived child may still be writing about an earlier event's sealed values. This event's dead letter would keep
+ * that in the clear, where no erasure finds it. */
+static bool may_quote_earlier(const trilha_cli_exec *exec, const trilha_delivery *delivery) {
+  return exec->had_sealed && !trilha_delivery_has_sealed_values(delivery);
+}
+
 /* The message is the reason, or what the command itself said; the end of its standard error is kept as the stack. */
 static trilha_status fail(trilha_cli_exec *exec, trilha_delivery *delivery, trilha_text message) {
   trilha_text said = trimmed(trilha_buffer_text(&exec->child.tail));
-  return trilha_delivery_fail_with_stack(delivery, message, said.size == 0 ? (trilha_text){0} : said);
+  if (said.size == 0 || may_quote_earlier(exec, delivery)) said = (trilha_text){0};
+  return trilha_delivery_fail_with_stack(delivery, message, said);
 }
 
 /* The child broke the protocol, ended or was late: it is ended and the event fails. */
@@ -152,6 +159,7 @@ static void put_late(const trilha_cli_exec *exec, trilha_buffer *reason) {
 /* Nothing that comes next could be run either: the run ends instead of failing every event. */
 static trilha_status start(trilha_cli_exec *exec, bool answers, trilha_delivery *delivery) {
   trilha_error error = {0};
+  exec->had_sealed = false;
   if (trilha_cli_child_start(&exec->child, exec->argv, answers, &error) == TRILHA_OK) return TRILHA_OK;
   exec->broken = true;
   exec->error = error;
@@ -233,7 +241,7 @@ static trilha_status judge(trilha_cli_exec *exec, int64_t sequence, trilha_deliv
                              (long long)sequence, (long long)sequence);
   }
   if (line.size > QUOTED_MAX) line.size = trilha_utf8_boundary(line.data, QUOTED_MAX);
-  trilha_buffer_add_text(&reason, line);
+  trilha_buffer_add_text(&reason, may_quote_earlier(exec, delivery) ? TRILHA_TEXT("…") : line);
   trilha_buffer_add_string(&reason, "\"");
   return fail_and_end(exec, delivery, &reason, false);
 }
@@ -259,6 +267,7 @@ static trilha_status handle_line(trilha_cli_exec *exec, trilha_text line, int64_
     trilha_status status = ready(exec, delivery);
     if (status != TRILHA_OK) return status;
     trilha_buffer_clear(&exec->child.tail);
+    exec->had_sealed |= trilha_delivery_has_sealed_values(delivery);
     news = trilha_cli_child_ask(&exec->child, line, trilha_deadline_in_ms(exec->timeout_ms), &written);
     unread =
         (news == TRILHA_CHILD_CLOSED || news == TRILHA_CHILD_ENDED) && written <= trilha_cli_child_unread(&exec->child);

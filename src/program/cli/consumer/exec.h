@@ -13,6 +13,7 @@ typedef struct trilha_cli_exec {
   bool each;
   int64_t timeout_ms;
   trilha_cli_child child;
+  bool had_sealed;             /* the long-lived child has got sealed values */
   bool broken;                 /* the command cannot be run at all: what comes next would fail in the same way */
   trilha_error error;          /* why */
   void (*give_up)(void *user); /* called when broken */
