@@ -34,7 +34,9 @@ def test_two_kinds_with_one_id_are_two_people():
         exported = log.run("subject", "export", "17", "--kind", "employee", "--reason", "request").out
         assert '"employee":17' in exported and '"customer":17' not in exported
         assert "SUBJECT_NOT_FOUND" in log.erase("17", status=1).err
-        log.erase("17", "--kind", "customer")
+        left = log.erase("17", "--kind", "customer").err
+        assert "not covered: categoria employee" in left and "categoria customer" not in left, left
+        assert "not covered" not in log.run("subject", "report", "17", "--kind", "employee").err
         assert states(log) == ["apagado", "completo"]
         assert log.tombstones() == [log.run("subject", "id", "17", "--kind", "customer").out.strip()]
         assert "SUBJECT_KIND_UNKNOWN" in log.run("subject", "id", "17", "--kind", "custumer", status=1).err
@@ -188,6 +190,16 @@ def test_an_error_text_is_sealed_under_every_subject_and_goes_with_any():
         assert "handled" in log.run("dlq", "reprocess", "--colony", "open", "--each", "--shell", "echo handled >&2").err
 
 
+def test_what_a_long_lived_handler_writes_after_its_answer_is_not_kept_with_a_plain_event():
+    with Scene() as scene:
+        log = Log(scene)
+        log.publish(ANA, {"kind": "nobody"}, BIA, {"kind": "nobody"})
+        late = 'read a; echo ok 1; read b; echo "$a" >&2; echo error 2 refused; read a; echo ok 3; read b; echo "${a#*payload}"; read a'
+        log.run("consume", "--colony", "open", "--type", "demand", "--from", "start", "--once", "--shell", late)
+        stored = str(log.db.sql("SELECT mensagem_erro, pilha_erro FROM {core}dead_letter_queue"))
+        assert "refused" in stored and "neither" in stored and "Azaleia" not in stored and "light" not in stored, stored
+
+
 def test_a_restored_backup_does_not_reveal_an_erased_persons_error_text():
     with Scene() as scene:
         log = Log(scene)
@@ -263,6 +275,54 @@ def test_abandoning_one_root_key_keeps_the_other_keys_and_the_subject_ids():
         assert "keys abandoned: 1" in log.run("subject", "rotate", "--abandon-lost", "--reason", "test", "--yes").out
         log.publish(BIA)
         assert states(log) == ["redigido", "completo", "completo"] and log.run("subject", "id", "bia").out.strip() == bia
+
+
+def test_the_ledger_follows_a_rotation_so_that_an_early_backup_needs_no_destroyed_root_key():
+    with Scene() as scene:
+        log = Log(scene)
+        keys, unsealed = log.folder.path / "keys", scene.backup()
+        log.publish(ANA)
+        log.erase("ana")
+        old = keys.read_text()
+        log.run("keyring", "add", "keys", "--kid", "two")
+        log.run("subject", "rotate")
+        keys.write_text(keys.read_text().replace(old, ""))
+        log.db = unsealed
+        assert "applied again: 1" in log.run("restore", "begin", "--reason", "test").err
+
+
+def test_a_backup_from_before_a_lost_keyring_gets_the_subject_ids_that_later_erasures_used():
+    with Scene() as scene:
+        log = Log(scene)
+        log.publish(BIA)
+        backup = scene.backup()
+        (log.folder.path / "keys").unlink()
+        log.run("keyring", "add", "keys", "--kid", "two")
+        abandon = ("subject", "rotate", "--abandon-lost", "--reason", "test", "--yes")
+        assert "new id" in log.run(*abandon).out
+        log.erase("ana", "--force")
+        erased = log.tombstones()
+        log.db = backup
+        assert "new id" not in log.run(*abandon).out
+        log.run("restore", "begin", "--reason", "test")
+        assert log.tombstones() == erased == [log.run("subject", "id", "ana").out.strip()]
+
+
+def test_a_resealed_value_under_an_abandoned_key_does_not_end_a_replay():
+    with Scene() as scene:
+        log = Log(scene)
+        keys = log.folder.path / "keys"
+        log.publish(ANA)
+        backup = scene.backup()
+        log.erase("ana")
+        log.db = backup
+        log.publish(ANA, TRILHA_KEYRING="env:KEYS", KEYS=keys.read_text())
+        log.run("subject", "reapply")
+        assert states(log) == ["apagado", "completo"]
+        keys.unlink()
+        log.run("keyring", "add", "keys", "--kid", "two")
+        log.run("subject", "rotate", "--abandon-lost", "--reason", "test", "--yes")
+        assert states(log) == ["apagado", "redigido"]
 
 
 if __name__ == "__main__":

@@ -50,6 +50,7 @@ export type SubjectRecordKind =
   | 'log'
   | 'outbox'
   | 'set_aside'
+  | 'categoria'
   | 'tenants';
 
 export type SubjectRecordState =

@@ -123,8 +123,25 @@ static trilha_status name_unknown_outbox(trilha_person *p, const trilha_person_o
                 "events of this origin came from an outbox that was not searched: add it to `sources`", err);
 }
 
+static trilha_status name_other_kinds(trilha_person *p, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED kinds = {0};
+  trilha_status status = trilha_subject_other_kinds(trilha_bus_sealer(p->parts->bus), p->request, &kinds, err);
+  for (size_t at = 0; status == TRILHA_OK && at < kinds.size; at += strlen(kinds.data + at) + 1)
+    if (kinds.data[at] == '\0')
+      status = notice(p, "categoria", NULL,
+                      "this value is also a subject without a kind: if it is the same person, repeat the request "
+                      "without a kind",
+                      err);
+    else
+      status = notice(p, "categoria", kinds.data + at,
+                      "this value is also a subject of this kind: if it is the same person, repeat the request with "
+                      "this kind",
+                      err);
+  return status;
+}
+
 static trilha_status name_the_rest(trilha_person *p, const facts *f, trilha_error *err) {
-  trilha_status status = TRILHA_OK;
+  trilha_status status = name_other_kinds(p, err);
   for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(trilha_person_origin, &p->origins); i++)
     status = name_unknown_outbox(p, &TRILHA_PERSON_ITEMS(const trilha_person_origin, &p->origins)[i], err);
   if (status == TRILHA_OK && f->set_aside != 0)

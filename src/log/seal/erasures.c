@@ -64,6 +64,7 @@ static trilha_status take_entry(void *user, const trilha_ledger_entry *entry, tr
   const bool own = strcmp(entry->key_store, list->store.id) == 0; /* installations may share a ledger */
   list->has_foreign |= !own;
   list->has_header |= own && entry->is_header;
+  if (own && entry->is_header) list->header_is_current = trilha_text_is(entry->wrapped, list->index.wrapped);
   return own && !entry->is_header ? trilha_erasures_add(list, entry, err) : TRILHA_OK;
 }
 

@@ -25,6 +25,9 @@ typedef struct trilha_targets {
 /* Sets the ids of a request's subject. Without `create`: NOT_FOUND (SUBJECT_NOT_FOUND) when nothing was ever sealed. */
 trilha_status trilha_targets_of(trilha_sealer *sealer, const trilha_subject_request *request, bool create,
                                 trilha_targets *targets, trilha_error *err) TRILHA_MUST_USE;
+/* Appends each other kind under which the request's value has a live key, and U+0000. No kind is an empty text. */
+trilha_status trilha_subject_other_kinds(trilha_sealer *sealer, const trilha_subject_request *request,
+                                         trilha_buffer *out, trilha_error *err) TRILHA_MUST_USE;
 /* Sets every erased subject. Needs no keyring. */
 trilha_status trilha_targets_erased(trilha_sealer *sealer, trilha_targets *targets, trilha_error *err) TRILHA_MUST_USE;
 const trilha_target *trilha_targets_find(const trilha_targets *targets, const unsigned char *id);

@@ -84,6 +84,7 @@ typedef struct trilha_erasures {
   /* What loading found. */
   trilha_ledger_reading reading;
   bool has_header, has_foreign;
+  bool header_is_current; /* the last one has `index` as it is wrapped now */
 } trilha_erasures;
 
 void trilha_erasures_done(trilha_erasures *list);
@@ -144,6 +145,11 @@ trilha_status trilha_ledger_adopt(trilha_sealer *sealer, trilha_text user, trilh
 trilha_status trilha_log_since(trilha_store *log, char out[TRILHA_TIMESTAMP_SIZE], trilha_error *err) TRILHA_MUST_USE;
 /* Gives a key store that has no key of subject ids the one in the ledger's header for this log, if there is one. */
 trilha_status trilha_ledger_recover_index(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+/* After a rotation: appends a header with the key of subject ids as it is now. A missing ledger stays missing. */
+void trilha_ledger_renew_header(trilha_sealer *sealer);
+/* Makes `index`, which could not be unwrapped, live if the keyring can unwrap its copy in a header. */
+trilha_status trilha_ledger_find_index(trilha_sealer *sealer, trilha_subject_key *index,
+                                       trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_ledger_audit(trilha_sealer *sealer, const char *action, trilha_text user, trilha_text reason,
                                   int64_t erasures, trilha_error *err) TRILHA_MUST_USE;
 

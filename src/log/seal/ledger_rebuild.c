@@ -64,6 +64,53 @@ void trilha_ledger_start(trilha_sealer *sealer, const trilha_key_row *index) {
               "this process cannot create the erasure ledger; run `trilha subject ledger --rebuild` once", &fields);
 }
 
+void trilha_ledger_renew_header(trilha_sealer *sealer) {
+  TRILHA_ERASURES_SCOPED ledger = {0};
+  TRILHA_BUFFER_SCOPED line = {0};
+  trilha_error error = {0};
+  if (sealer->ledger == NULL) return;
+  trilha_status status = trilha_erasures_open(&ledger, sealer, &error);
+  if (status == TRILHA_OK) status = trilha_erasures_load(&ledger, (trilha_ledger_mark){0}, &error);
+  if (status == TRILHA_OK && ledger.has_header && !ledger.header_is_current)
+    status = add_header(sealer, &ledger.index, &line, &error);
+  if (status == TRILHA_OK && trilha_ledger_append(sealer, &line, &error) == TRILHA_OK) return;
+  trilha_fields fields = {0};
+  trilha_fields_error(&fields, &error);
+  trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, "seal.ledger_not_rotated",
+              "the erasure ledger still needs the old root key; run `trilha subject rotate` where it can be written",
+              &fields);
+}
+
+static void copy_wrapped(const trilha_ledger_entry *header, trilha_key_row *row) {
+  (void)snprintf(row->kid, sizeof row->kid, "%.*s", (int)header->kid.size, header->kid.data);
+  (void)snprintf(row->wrapped, sizeof row->wrapped, "%.*s", (int)header->wrapped.size, header->wrapped.data);
+}
+
+typedef struct index_search {
+  const trilha_keyring *keyring;
+  trilha_subject_key *index;
+} index_search;
+
+/* A wrapped key is bound to its name, so the header of another key store does not unwrap. */
+static trilha_status try_header(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
+  TRILHA_AEAD_SCOPED aead = {0};
+  const index_search *s = user;
+  trilha_key_row row = {.name = s->index->name};
+  trilha_subject_key key;
+  if (!entry->is_header || entry->kid.size == 0 || entry->wrapped.size == 0) return TRILHA_OK;
+  copy_wrapped(entry, &row);
+  const trilha_status status = trilha_key_unwrap(s->keyring, &aead, &row, &key, err);
+  if (status == TRILHA_OK && key.state == TRILHA_KEY_LIVE) *s->index = key;
+  explicit_bzero(&key, sizeof key);
+  return status;
+}
+
+trilha_status trilha_ledger_find_index(trilha_sealer *sealer, trilha_subject_key *index, trilha_error *err) {
+  index_search s = {sealer->parts.keyring, index};
+  trilha_ledger_reading reading = {.visit = try_header, .user = &s};
+  return sealer->ledger == NULL ? TRILHA_OK : trilha_ledger_read(sealer, &reading, err);
+}
+
 typedef struct recovery {
   char since[TRILHA_TIMESTAMP_SIZE];
   trilha_key_row header, erasing; /* the latest header of this log; and the latest that has an erasure */
@@ -78,8 +125,7 @@ static trilha_status find_header(void *user, const trilha_ledger_entry *entry, t
   if (!entry->is_header || !trilha_text_is(entry->log_since, r->since) || entry->kid.size == 0 ||
       entry->wrapped.size == 0)
     return TRILHA_OK;
-  (void)snprintf(row.kid, sizeof row.kid, "%.*s", (int)entry->kid.size, entry->kid.data);
-  (void)snprintf(row.wrapped, sizeof row.wrapped, "%.*s", (int)entry->wrapped.size, entry->wrapped.data);
+  copy_wrapped(entry, &row);
   r->header = row;
   if (trilha_key_name_equal(&row.name, &r->erasing.name)) r->erasing = row;
   return TRILHA_OK;
@@ -185,7 +231,7 @@ static trilha_status rebuild(const trilha_erasures *ledger, trilha_text user, tr
   const bool absent = !ledger->has_header && ledger->items.size == 0;
   if (status == TRILHA_OK && reason.data == NULL && (absent || *ret_count != 0))
     status = require_no_restore(sealer, err);
-  if (status == TRILHA_OK && !ledger->has_header) status = add_header(sealer, &ledger->index, &lines, err);
+  if (status == TRILHA_OK && !ledger->header_is_current) status = add_header(sealer, &ledger->index, &lines, err);
   for (size_t i = 0; i < trilha_erasures_size(&lacking); i++)
     trilha_ledger_format(&lines, &trilha_erasures_at(&lacking, i)->entry);
   if (status == TRILHA_OK && (reason.data != NULL || *ret_count != 0))

@@ -3,6 +3,7 @@
  * A publish applies the form of its own rule. A request names no rule, so it tries each form that the registry has for
  * its kind. It also tries the value as given and a UUID in upper case, which release 0.2.0 hashed unchanged. */
 #include "base/uuid.h"
+#include "seal/find.h"
 #include "seal/seal_internal.h"
 
 static trilha_status spell(trilha_text tenant_id, const trilha_subject_ref *subject, bool canonical, trilha_buffer *out,
@@ -143,6 +144,26 @@ trilha_status trilha_subject_names_rows(trilha_sealer *sealer, const trilha_subj
     trilha_buffer_add_text(rows, trilha_buffer_text(&own));
   }
   return status == TRILHA_OK ? trilha_buffer_check(rows, err) : status;
+}
+
+trilha_status trilha_subject_other_kinds(trilha_sealer *sealer, const trilha_subject_request *request,
+                                         trilha_buffer *out, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED kinds = {0}, rows = {0};
+  trilha_status status = trilha_sealer_kinds(sealer, &kinds, err);
+  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_ITEM_COUNT(trilha_subject_kind, &kinds); i++) {
+    const trilha_subject_kind *kind = &TRILHA_ITEMS(const trilha_subject_kind, &kinds)[i];
+    trilha_subject_request other = *request;
+    trilha_subject_names names;
+    bool live = false;
+    other.kind = trilha_text_of(kind->name);
+    if (request->kind.size == 0 ? other.kind.size == 0 : trilha_text_is(request->kind, kind->name)) continue;
+    status = trilha_subject_names_in(sealer, &other, kind->forms, false, &names, err);
+    if (status == TRILHA_OK) status = trilha_subject_names_rows(sealer, &names, &rows, err);
+    for (size_t k = 0; status == TRILHA_OK && k < TRILHA_ITEM_COUNT(trilha_key_row, &rows); k++)
+      live |= TRILHA_ITEMS(const trilha_key_row, &rows)[k].erased_at[0] == '\0';
+    if (live) trilha_buffer_append(out, kind->name, other.kind.size + 1);
+  }
+  return status == TRILHA_OK ? trilha_buffer_check(out, err) : status;
 }
 
 /* A projection calls this for each event, so it uses the cached kinds. */

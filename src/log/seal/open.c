@@ -30,12 +30,7 @@ static trilha_status decrypt(trilha_sealer *sealer, const trilha_envelope_cursor
   const bool gone = key->state == TRILHA_KEY_ERASED || key->state == TRILHA_KEY_MISSING;
   if (key->erased_ms != 0 && (gone || key->unapplied) && !trilha_event_is_after(event, key->erased_ms))
     return TRILHA_OK;
-  if (key->state == TRILHA_KEY_ERASED) {
-    bool opened = false;
-    const trilha_status status = trilha_resealed_open(sealer, cursor, event, section, &opened, err);
-    if (opened) *state = TRILHA_SECTION_OPEN;
-    return status;
-  }
+  if (key->state == TRILHA_KEY_ERASED) return trilha_resealed_open(sealer, cursor, event, section, state, err);
   /* A message from before an erasure carries the name of that erasure's key, even while the key store lacks it. */
   const bool may_be_shredded = key->erased_ms != 0 && memcmp(key->name.id, key->erased_id, sizeof key->erased_id) == 0;
   if (key->state != TRILHA_KEY_LIVE) return may_be_shredded ? TRILHA_OK : trilha_key_refuse(key, err);

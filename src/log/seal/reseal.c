@@ -100,7 +100,8 @@ static trilha_status open_with_kept_key(trilha_sealer *sealer, const trilha_enve
 }
 
 static trilha_status open_copy(trilha_sealer *sealer, trilha_aead *aead, const trilha_event *event,
-                               const trilha_section *section, const found *f, bool *ret_opened, trilha_error *err) {
+                               const trilha_section *section, const found *f, trilha_section_state *state,
+                               trilha_error *err) {
   TRILHA_BUFFER_SCOPED bytes = {0};
   trilha_subject_key next = {0};
   const trilha_text text = trilha_buffer_text(&f->ciphertext);
@@ -116,22 +117,29 @@ static trilha_status open_copy(trilha_sealer *sealer, trilha_aead *aead, const t
   if (status != TRILHA_OK || next.state == TRILHA_KEY_ERASED) return status;
   if (next.state != TRILHA_KEY_LIVE) return trilha_key_refuse(&next, err);
   status = transform(aead, &next, event, section, &bytes, false);
+  const bool abandoned = status == TRILHA_CORRUPT && next.format == TRILHA_KEY_REPLACED;
   explicit_bzero(&next, sizeof next);
+  if (abandoned) {
+    *state = TRILHA_SECTION_LOST;
+    return TRILHA_OK;
+  }
   if (status != TRILHA_OK) return status == TRILHA_CORRUPT ? trilha_sealed_invalid(err) : trilha_error_no_memory(err);
   memcpy(section->data, bytes.data + TRILHA_AEAD_NONCE_SIZE, section->size);
-  *ret_opened = true;
+  *state = TRILHA_SECTION_OPEN;
   return TRILHA_OK;
 }
 
 trilha_status trilha_resealed_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
-                                   const trilha_event *event, const trilha_section *section, bool *ret_opened,
-                                   trilha_error *err) {
+                                   const trilha_event *event, const trilha_section *section,
+                                   trilha_section_state *state, trilha_error *err) {
   FOUND_SCOPED f = {0};
-  *ret_opened = false;
-  const trilha_status status = find(sealer, event, section, &f, err);
+  bool opened = false;
+  trilha_status status = find(sealer, event, section, &f, err);
   if (status != TRILHA_OK || !f.any) return status;
-  if (f.is_key) return open_with_kept_key(sealer, cursor, event, section, &f, ret_opened, err);
-  return open_copy(sealer, &cursor->scratch->aead, event, section, &f, ret_opened, err);
+  if (!f.is_key) return open_copy(sealer, &cursor->scratch->aead, event, section, &f, state, err);
+  status = open_with_kept_key(sealer, cursor, event, section, &f, &opened, err);
+  if (opened) *state = TRILHA_SECTION_OPEN;
+  return status;
 }
 
 /* --- copying ----------------------------------------------------------------------------------------------- */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/fault.h"
-#include "seal/seal_internal.h"
+#include "seal/ledger.h"
 
 #define ROTATE_BATCH "500" /* keys of one transaction */
 
@@ -78,10 +78,14 @@ static trilha_status rotate_row(rotation *r, const trilha_key_row *row, trilha_b
   trilha_subject_key key;
   trilha_wrapping wrapping = r->wrapping;
   trilha_status status = trilha_key_unwrap(r->sealer->parts.keyring, &r->aead, row, &key, err);
+  const bool is_index = memcmp(row->name.subject, nobody.subject, sizeof nobody.subject) == 0;
+  const bool lost = key.state != TRILHA_KEY_LIVE;
+  if (status == TRILHA_OK && lost && is_index && r->options->abandon_lost)
+    status = trilha_ledger_find_index(r->sealer, &key, err);
   if (status != TRILHA_OK) return status;
   if (key.format > wrapping.format) wrapping.format = key.format;
   if (key.state == TRILHA_KEY_LIVE) {
-    const bool stale = strcmp(row->kid, wrapping.kid) != 0 || key.format != wrapping.format;
+    const bool stale = lost || strcmp(row->kid, wrapping.kid) != 0 || key.format != wrapping.format;
     if (stale) status = trilha_key_batch_add(batch, &wrapping, &r->aead, &key, err);
     counts->wrapped += stale;
   } else if (r->options->abandon_lost) {
@@ -89,7 +93,7 @@ static trilha_status rotate_row(rotation *r, const trilha_key_row *row, trilha_b
     status = trilha_seal_random(key.secret, sizeof key.secret, err);
     if (status == TRILHA_OK) status = trilha_key_batch_add(batch, &wrapping, &r->aead, &key, err);
     counts->abandoned++;
-    counts->ids_changed |= memcmp(row->name.subject, nobody.subject, sizeof nobody.subject) == 0;
+    counts->ids_changed |= is_index;
   } else {
     r->stuck = key;
   }
@@ -175,6 +179,13 @@ static trilha_status rotate(rotation *r, const trilha_key_row *index, trilha_err
   return status == TRILHA_OK && r->stuck.state != TRILHA_KEY_MISSING ? trilha_key_refuse(&r->stuck, err) : status;
 }
 
+/* The old root key is deleted after this answer, so a standby must have what this call or an earlier one did. */
+static trilha_status finish(const rotation *r, trilha_error *err) {
+  const trilha_status status = trilha_store_confirm(r->store, TRILHA_NO_DEADLINE, err);
+  if (status == TRILHA_OK && !r->options->dry_run) trilha_ledger_renew_header(r->sealer);
+  return status;
+}
+
 trilha_status trilha_sealer_rotate(trilha_sealer *sealer, const trilha_rotation_options *options,
                                    trilha_rotation *ret_rotation, trilha_error *err) {
   const trilha_keyring *keyring = sealer->parts.keyring;
@@ -190,14 +201,12 @@ trilha_status trilha_sealer_rotate(trilha_sealer *sealer, const trilha_rotation_
   if (status == TRILHA_OK) status = count_keys(sealer, &index, &state, err);
   if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &r.store, err);
   if (status != TRILHA_OK) return status;
-  /* The old root key is deleted after this answer, so a standby must have what an earlier call did. */
-  if (!state.in_use || (!r.every_key && state.old_root + state.missing_root == 0))
-    return trilha_store_confirm(r.store, TRILHA_NO_DEADLINE, err);
+  if (!state.in_use || (!r.every_key && state.old_root + state.missing_root == 0)) return finish(&r, err);
   r.wrapping = trilha_wrapping_of(keyring, trilha_keyring_newest_kid(keyring),
                                   state.old_format && !r.every_key ? TRILHA_KEY_FORMAT_1 : TRILHA_KEY_FORMAT_2);
   r.total = r.every_key ? state.live + 1 : state.old_root;
   if (r.total != 0 && !options->dry_run) status = audit_rotation(&r, err);
   if (status == TRILHA_OK) status = rotate(&r, &index, err);
   trilha_aead_done(&r.aead);
-  return status == TRILHA_OK ? trilha_store_confirm(r.store, TRILHA_NO_DEADLINE, err) : status;
+  return status == TRILHA_OK ? finish(&r, err) : status;
 }

@@ -360,10 +360,10 @@ trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_c
                                   trilha_section_state *ret_state, trilha_error *err) TRILHA_MUST_USE;
 /* reseal.c. Whether an event's values reached Trilha after an erasure at that time. */
 bool trilha_event_is_after(const trilha_event *event, int64_t erased_ms);
-/* Decrypts, in place, a section from after the erasure of its key. *ret_opened is false when no copy of it is kept. */
+/* Decrypts, in place, a section from after the erasure of its key. *state stays as it is when no copy of it is kept. */
 trilha_status trilha_resealed_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
-                                   const trilha_event *event, const trilha_section *section, bool *ret_opened,
-                                   trilha_error *err) TRILHA_MUST_USE;
+                                   const trilha_event *event, const trilha_section *section,
+                                   trilha_section_state *state, trilha_error *err) TRILHA_MUST_USE;
 /* Whether an error of opening concerns one event, and not the process. */
 bool trilha_is_event_fault(const trilha_error *error);
 

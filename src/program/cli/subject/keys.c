@@ -20,8 +20,8 @@
 #define SAY_WOULD_ABANDON  "keys that this keyring cannot unwrap: %lld; what they sealed would be lost for good. Nothing changed: repeat with --yes\n", \
                            "chaves que este arquivo de chaves não abre: %lld; o que elas selaram seria perdido para sempre. Nada mudou: repita com --yes\n"
 #define SAY_ABANDONED      "keys abandoned: %lld\n", "chaves abandonadas: %lld\n"
-#define SAY_IDS_CHANGE     "the key of subject ids is among them: every subject gets a new id, and reports do not find earlier events\n", \
-                           "a chave dos ids de titulares está entre elas: cada titular ganha um novo id, e os relatórios não encontram eventos anteriores\n"
+#define SAY_IDS_CHANGE     "the key of subject ids is among them: every subject gets a new id, and reports and erasures do not find earlier events, even if their keys survive\n", \
+                           "a chave dos ids de titulares está entre elas: cada titular ganha um novo id, e relatórios e apagamentos não encontram eventos anteriores, mesmo que suas chaves sobrevivam\n"
 #define SAY_REWRAP_SO_FAR  "%lld of %lld keys", "%lld de %lld chaves"
 #define SAY_REAPPLIED      "erasures applied again: %lld", "apagamentos reaplicados: %lld"
 #define SAY_GRANT_RESTORED "restored grant: colony %.*s may open the sealed fields of %.*s", \
