@@ -1,5 +1,6 @@
 # seal: an erasure is a subject and a time, whatever is restored or relayed; the ledger; erasing many subjects.
 import json
+import uuid
 
 from test_sealed import TOMBSTONE, Log, Scene, parsed, tap
 
@@ -33,12 +34,13 @@ class Site(Log):
     def send(self, *payloads, tenant="acme", **more):
         return self.publish(*payloads, fields={"tenant_id": tenant}, **more)
 
-    def enqueue(self, payload, occurred_at=None):
+    def enqueue(self, payload, occurred_at=None, message_id=None):
         values = {"tenant_id": "acme", "aggregate_type": "case", "aggregate_key": "1", "message_type": "demand", "version": "1.0.0",
                   "payload": json.dumps(payload), "origin": "app", "correlation_id": CORRELATION}
-        named = "" if occurred_at is None else f", occurred_at => '{occurred_at}'"
-        if KIND == "sqlite" and occurred_at is not None:
-            values["occurred_at"] = occurred_at
+        optional = {name: value for name, value in (("occurred_at", occurred_at), ("message_id", message_id)) if value is not None}
+        named = "".join(f", {name} => '{value}'" for name, value in optional.items())
+        if KIND == "sqlite":
+            values |= optional
         quoted = ", ".join(f"'{value}'" for value in values.values())
         self.db.sql(f"INSERT INTO {{p}}outbox_enqueue ({', '.join(values)}) VALUES ({quoted})" if KIND == "sqlite"
                     else f"SELECT {{p}}outbox_enqueue({quoted}{named})")
@@ -116,14 +118,14 @@ def test_an_erasure_that_is_applied_late_destroys_only_what_came_before_it():
     with Scene() as scene:
         site = Site(scene)
         site.send(person("ana", "before"))
-        site.enqueue(person("ana", "waiting"))
+        site.enqueue(person("ana", "waiting"), "2099-01-01T00:00:00Z", uuid.uuid4())
         site.enqueue(person("bia", "waiting"))
         snapshot, old_keys = scene.snapshot(), site.wrapped_keys()
         site.relay()
         site.folder.write("people", "ana\nbia\n")
         site.forget("--list", "people")
         site.db = snapshot
-        site.enqueue(person("bia", "after"))
+        site.enqueue(person("bia", "after"), "2001-01-01T00:00:00Z", uuid.uuid4())
         site.relay(**site.no_ledger)
         site.send(person("ana", "no ledger"), **site.no_ledger)
         site.send(person("ana", "with ledger"))
@@ -142,6 +144,22 @@ def test_an_erasure_that_is_applied_late_destroys_only_what_came_before_it():
         assert stored[0][:-1] < until[:-1] < stored[3][:-1], "the tombstones come last, and their time separates the events"
         site.forget("ana", TRILHA_KEYRING="file:keys")
         assert site.opened() == [ERASED, ERASED, ERASED, whole("bia", "after"), ERASED, ERASED]
+
+
+def test_a_tenants_erasure_that_is_applied_late_covers_people_whom_the_log_did_not_know():
+    with Scene() as scene:
+        site = Site(scene)
+        site.send(person("ana", "before"))
+        site.enqueue(person("unseen", "waiting"))
+        snapshot = scene.snapshot()
+        site.forget("--all")
+        site.db = snapshot
+        site.enqueue(person("unseen", "after"))
+        site.enqueue(person("new", "after"))
+        site.relay(**site.no_ledger)
+        site.run("subject", "reapply")
+        assert site.opened() == [ERASED, ERASED, whole("unseen", "after"), whole("new", "after")]
+        assert len(site.tombstones()) == 3 and site.keys()["ledger_state"] == "ok"
 
 
 def test_a_restore_stops_without_the_right_ledger_until_the_loss_is_accepted():

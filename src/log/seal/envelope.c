@@ -2,12 +2,14 @@
  *
  * The text is "s1." or "s2.", and base64url of the bytes below. Numbers are big-endian.
  *
- *   envelope: flags (1; bit 0: lossless), section count (2), sections
+ *   envelope: flags (1; bit 0: lossless; bit 1, from version 2: timed), section count (2), if timed when the message
+ *             was enqueued, in Unix milliseconds (8), sections
  *   section:  subject id (16), key id (8), expiry in Unix seconds (8), size of the pointers (4), size of the
  *             ciphertext (4), pointers, nonce (12), ciphertext, tag (16)
  *
  * A section is one AES-256-GCM message. Its associated data is the event's id, type and tenant, the envelope's first
- * three bytes, the section's index, and the section up to its nonce. Zeros may follow its last value as padding.
+ * three bytes, the section's index, that time if any, and the section up to its nonce. Zeros may follow its last value
+ * as padding.
  *
  * Version 1 encrypts with the subject's key itself, and version 2 with the key derived for this use. */
 #include "seal/seal_internal.h"
@@ -15,6 +17,8 @@
 enum {
   PREFIX_SIZE = 3,
   LOSSLESS = 1,
+  TIMED = 2,
+  TIME_SIZE = 8,
   ENVELOPE_HEAD = 3,
   EXPIRY_AT = sizeof(trilha_key_name),
   POINTERS_SIZE_AT = EXPIRY_AT + 8,
@@ -54,6 +58,7 @@ static trilha_status transform(const trilha_envelope_cursor *cursor, const trilh
   memcpy(position, scratch->bytes.data, ENVELOPE_HEAD);
   put_number(position + ENVELOPE_HEAD, cursor->done, 2);
   trilha_buffer_append(associated, position, sizeof position);
+  if ((position[0] & TIMED) != 0) trilha_buffer_append(associated, scratch->bytes.data + ENVELOPE_HEAD, TIME_SIZE);
   trilha_buffer_add_text(associated, section->header);
   if (associated->failed != TRILHA_OK) return trilha_buffer_check(associated, err);
   const trilha_aead_message message = {.key = cursor->derived ? key->cipher : key->secret,
@@ -81,6 +86,15 @@ trilha_envelope_cursor trilha_sealed_write_begin(trilha_seal_scratch *scratch, b
   trilha_buffer_clear(&scratch->bytes);
   trilha_buffer_append(&scratch->bytes, head, sizeof head);
   return (trilha_envelope_cursor){.scratch = scratch, .lossless = lossless, .count = count};
+}
+
+void trilha_sealed_write_enqueued(const trilha_envelope_cursor *cursor, int64_t enqueued_us) {
+  trilha_buffer *bytes = &cursor->scratch->bytes;
+  unsigned char time[TIME_SIZE];
+  if (!cursor->derived || enqueued_us < 1000 || bytes->failed != TRILHA_OK) return;
+  bytes->data[0] |= TIMED;
+  put_number(time, (uint64_t)(enqueued_us / 1000), sizeof time);
+  trilha_buffer_append(bytes, time, sizeof time);
 }
 
 trilha_status trilha_sealed_write(trilha_envelope_cursor *cursor, const trilha_binding *binding,
@@ -157,9 +171,14 @@ trilha_status trilha_sealed_read_begin(trilha_seal_scratch *scratch, trilha_text
   unsigned char *at = (unsigned char *)bytes->data;
   if (!trilha_seal_decode((const unsigned char *)sealed.data + PREFIX_SIZE, sealed.size - PREFIX_SIZE, at,
                           &bytes->size) ||
-      bytes->size < ENVELOPE_HEAD || at[0] > LOSSLESS)
+      bytes->size < ENVELOPE_HEAD || at[0] > (ret_cursor->derived ? LOSSLESS | TIMED : LOSSLESS))
     return trilha_sealed_invalid(err);
-  ret_cursor->lossless = at[0] == LOSSLESS;
+  if ((at[0] & TIMED) != 0) {
+    ret_cursor->offset += TIME_SIZE;
+    if (bytes->size < ret_cursor->offset) return trilha_sealed_invalid(err);
+    ret_cursor->enqueued_ms = (int64_t)get_number(at + ENVELOPE_HEAD, TIME_SIZE);
+  }
+  ret_cursor->lossless = (at[0] & LOSSLESS) != 0;
   ret_cursor->count = (size_t)get_number(at + 1, 2);
   return ret_cursor->count == 0 && bytes->size != ENVELOPE_HEAD ? trilha_sealed_invalid(err) : TRILHA_OK;
 }

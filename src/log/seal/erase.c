@@ -204,7 +204,7 @@ static trilha_status add_erasure(erasing *e, const target *t, const trilha_buffe
   if (row == NULL && !t->in_use) return TRILHA_OK;
   if (row == NULL || row->erased_at[0] != '\0') trilha_buffer_append(&e->keyless, t, sizeof *t);
   /* The id of a key that never existed is the same each time, so that a repeated call leaves one tombstone. */
-  if (row == NULL) memset(entry.name.id, 0xFF, sizeof entry.name.id);
+  if (row == NULL) memset(entry.name.id, TRILHA_NO_KEY_BYTE, sizeof entry.name.id);
   const trilha_status status = trilha_erasures_add(&e->list, &entry, err);
   if (status != TRILHA_OK) return status;
   trilha_erasure_item *item = trilha_erasures_at(&e->list, trilha_erasures_size(&e->list) - 1);

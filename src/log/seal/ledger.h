@@ -8,6 +8,7 @@
 #include "seal/seal_internal.h"
 
 enum { TRILHA_ERASURE_BATCH = 500 }; /* erasures of one statement */
+enum { TRILHA_NO_KEY_BYTE = 0xFF };  /* fills the id of a key that never existed */
 
 /* An erasure, or the header that a key store writes before its first one. Texts may be absent. */
 typedef struct trilha_ledger_entry {
@@ -134,9 +135,16 @@ trilha_status trilha_erasures_check_rights(const trilha_erasures *list, trilha_e
 trilha_status trilha_erasures_catch_up(trilha_sealer *sealer, trilha_text user, trilha_error *err) TRILHA_MUST_USE;
 /* reseal.c. Copies the values from after the list's erasures out of the kept keys, which it then destroys. */
 trilha_status trilha_erasures_reseal(const trilha_erasures *list, trilha_error *err) TRILHA_MUST_USE;
+/* Visits the events that were stored after that time. */
+trilha_status trilha_events_since(trilha_sealer *sealer, int64_t since_ms, trilha_event_handler handler, void *user,
+                                  trilha_sealed_page *page, trilha_error *err) TRILHA_MUST_USE;
 /* A publisher without the ledger cannot notice a restored key. In a separate key database it registers its log, so that
  * such a key is kept until this log's values are copied too. */
 trilha_status trilha_reseal_register(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
+/* tenant_keys.c. Adds a ledger line for each key that no item of an examined list names, and that seals a message from
+ * before the erasure of its tenant. */
+trilha_status trilha_erasures_tenant_keys(const trilha_erasures *list, trilha_buffer *lines,
+                                          trilha_error *err) TRILHA_MUST_USE;
 /* lost_keys.c. If a separate key database was restored or moved, records where the log's first lost key is. */
 trilha_status trilha_lost_keys_locate(trilha_sealer *sealer, trilha_error *err) TRILHA_MUST_USE;
 /* ledger_rebuild.c. Before an erasure: rebuilds a ledger that the databases have not applied before. */

@@ -28,7 +28,7 @@ static trilha_status decrypt(trilha_sealer *sealer, const trilha_envelope_cursor
   const trilha_binding binding = {trilha_text_of(event->event_id), trilha_text_of(event->tipo),
                                   trilha_text_of(event->tenant_id)};
   const bool gone = key->state == TRILHA_KEY_ERASED || key->state == TRILHA_KEY_MISSING;
-  if (key->erased_ms != 0 && (gone || key->unapplied) && !trilha_event_is_after(event, key->erased_ms))
+  if (key->erased_ms != 0 && (gone || key->unapplied) && !trilha_event_is_after(event, cursor, key->erased_ms))
     return TRILHA_OK;
   if (key->state == TRILHA_KEY_ERASED) return trilha_resealed_open(sealer, cursor, event, section, state, err);
   /* A message from before an erasure carries the name of that erasure's key, even while the key store lacks it. */

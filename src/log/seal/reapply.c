@@ -21,10 +21,11 @@ static trilha_status complete(const trilha_erasures *list, trilha_text user, tri
 }
 
 /* While the key store lacked an erasure, a process without the ledger may have sealed an older message under another
- * key of the subject. That key goes into the ledger too. */
+ * key of the subject or of the tenant. That key goes into the ledger too. */
 static trilha_status examine_with_other_keys(trilha_erasures *list, trilha_error *err) {
   TRILHA_BUFFER_SCOPED lines = {0};
   trilha_status status = trilha_erasures_examine(list, &lines, err);
+  if (status == TRILHA_OK) status = trilha_erasures_tenant_keys(list, &lines, err);
   if (status != TRILHA_OK || (lines.size == 0 && lines.failed == TRILHA_OK)) return status;
   status = trilha_erasures_check_rights(list, err);
   if (status == TRILHA_OK) status = trilha_ledger_append(list->sealer, &lines, err);

@@ -14,12 +14,13 @@
 enum { PREFIX_SIZE = sizeof PREFIX - 1, OVERHEAD = TRILHA_AEAD_NONCE_SIZE + TRILHA_AEAD_TAG_SIZE };
 enum { LOG_NAME_SIZE = TRILHA_TIMESTAMP_SIZE + 4 };
 
-/* The log does not store when a message was enqueued. The default id of a message holds that time; with another id,
- * only the producer's occurred_at is left. */
-bool trilha_event_is_after(const trilha_event *event, int64_t erased_ms) {
+/* An envelope of version 1 does not have the time of the enqueue. The default id of a message holds that time; with
+ * another id, only the producer's occurred_at is left. */
+bool trilha_event_is_after(const trilha_event *event, const trilha_envelope_cursor *cursor, int64_t erased_ms) {
   unsigned char id[16];
   if (trilha_seal_time_ms(trilha_text_of(event->criado_em)) <= erased_ms + TRILHA_ERASURE_BOUND_MS) return false;
-  if (event->aggregate_sequence == 0) return true;
+  if (cursor->enqueued_ms != 0) return cursor->enqueued_ms > erased_ms + TRILHA_ERASURE_SKEW_MS;
+  if (cursor->derived || event->aggregate_sequence == 0) return true;
   int64_t enqueued_ms = trilha_seal_time_ms(trilha_text_of(event->timestamp));
   if (trilha_uuid_parse(trilha_text_of(event->event_id), id) && id[6] >> 4 == 7) {
     enqueued_ms = 0;
@@ -182,7 +183,7 @@ static trilha_status reseal_section(resealing *r, const trilha_envelope_cursor *
                                     const trilha_section *section, trilha_error *err) {
   trilha_sealer *sealer = r->list->sealer;
   const trilha_erasure_item *item = trilha_erasures_find(r->list, &section->key);
-  if (item == NULL || !trilha_event_is_after(event, item->entry.erased_ms)) return TRILHA_OK;
+  if (item == NULL || !trilha_event_is_after(event, cursor, item->entry.erased_ms)) return TRILHA_OK;
   FOUND_SCOPED f = {0};
   trilha_subject_key erased = {.name = section->key};
   bool opened = false;
@@ -190,7 +191,7 @@ static trilha_status reseal_section(resealing *r, const trilha_envelope_cursor *
   if (status != TRILHA_OK || !f.is_key) return status;
   status = trilha_keys_get(sealer, &r->scratch.aead, NULL, &erased, err);
   if (status != TRILHA_OK) trilha_error_while(err, "keeping events readable that were published after an erasure");
-  if (status != TRILHA_OK || !trilha_event_is_after(event, erased.erased_ms)) return status;
+  if (status != TRILHA_OK || !trilha_event_is_after(event, cursor, erased.erased_ms)) return status;
   status = open_with_kept_key(sealer, cursor, event, section, &f, &opened, err);
   return status == TRILHA_OK && opened ? store_copy(r, event, section, err) : status;
 }
@@ -207,18 +208,22 @@ static trilha_status reseal_event(void *user, const trilha_event *event, trilha_
   return read == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : status;
 }
 
-static trilha_status reseal_since(const trilha_erasures *list, int64_t since_ms, trilha_error *err) {
+trilha_status trilha_events_since(trilha_sealer *sealer, int64_t since_ms, trilha_event_handler handler, void *user,
+                                  trilha_sealed_page *page, trilha_error *err) {
   TRILHA_BUFFER_SCOPED sequence = {0};
-  resealing r = {.list = list};
   char since[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(since_ms * 1000, since);
   const trilha_subject_call call = {
       .query = TRILHA_LOG_SEQUENCE_AT, .parameters = {trilha_text_of(since)}, .parameter_count = 1};
-  trilha_status status = trilha_seal_query_text(list->sealer->parts.log, call, &sequence, err);
+  const trilha_status status = trilha_seal_query_text(sealer->parts.log, call, &sequence, err);
+  if (status != TRILHA_OK) return status;
   const trilha_stream_options options = {.after = sequence.size == 0 ? 0 : strtoll(sequence.data, NULL, 10)};
-  if (status == TRILHA_OK)
-    status =
-        trilha_eventlog_stream_sealed(list->sealer->parts.eventlog, &options, reseal_event, &r, &r.page, NULL, err);
+  return trilha_eventlog_stream_sealed(sealer->parts.eventlog, &options, handler, user, page, NULL, err);
+}
+
+static trilha_status reseal_since(const trilha_erasures *list, int64_t since_ms, trilha_error *err) {
+  resealing r = {.list = list};
+  const trilha_status status = trilha_events_since(list->sealer, since_ms, reseal_event, &r, &r.page, err);
   trilha_seal_scratch_done(&r.scratch);
   return status;
 }

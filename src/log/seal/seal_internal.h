@@ -315,11 +315,14 @@ typedef struct trilha_envelope_cursor {
   bool lossless;
   bool derived;               /* version 2; a writer sets it before the first section */
   size_t count, done, offset; /* sections in all, and so far */
+  int64_t enqueued_ms;        /* when read: the time of the enqueue; 0: the envelope has none */
 } trilha_envelope_cursor;
 
 /* Rounds a size up to a multiple of TRILHA_SEALED_PAD; a large one by at most an eighth. */
 size_t trilha_sealed_padded(size_t size);
 trilha_envelope_cursor trilha_sealed_write_begin(trilha_seal_scratch *scratch, bool lossless, size_t count);
+/* Before the first section. Version 1 cannot hold the time. */
+void trilha_sealed_write_enqueued(const trilha_envelope_cursor *cursor, int64_t enqueued_us);
 trilha_status trilha_sealed_write(trilha_envelope_cursor *cursor, const trilha_binding *binding,
                                   const trilha_section *section, const trilha_subject_key *key,
                                   trilha_error *err) TRILHA_MUST_USE;
@@ -359,7 +362,7 @@ trilha_status trilha_section_open(trilha_sealer *sealer, const trilha_envelope_c
                                   const trilha_event *event, const trilha_section *section, trilha_sealed_page *page,
                                   trilha_section_state *ret_state, trilha_error *err) TRILHA_MUST_USE;
 /* reseal.c. Whether an event's values reached Trilha after an erasure at that time. */
-bool trilha_event_is_after(const trilha_event *event, int64_t erased_ms);
+bool trilha_event_is_after(const trilha_event *event, const trilha_envelope_cursor *cursor, int64_t erased_ms);
 /* Decrypts, in place, a section from after the erasure of its key. *state stays as it is when no copy of it is kept. */
 trilha_status trilha_resealed_open(trilha_sealer *sealer, const trilha_envelope_cursor *cursor,
                                    const trilha_event *event, const trilha_section *section,
