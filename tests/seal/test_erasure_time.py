@@ -213,6 +213,41 @@ def test_the_ledger_is_rebuilt_from_the_database_and_that_of_0_2_0_is_read():
         assert site.opened() == [ERASED, whole("bia", "before")]
 
 
+def test_a_ledger_that_was_copied_badly_or_lies_on_another_machine_is_noticed():
+    with Scene() as scene:
+        site = Site(scene)
+        site.send(person("ana", "before"))
+        backup = scene.backup()
+        assert "was created" in site.forget("ana", TRILHA_ERASURE_LEDGER="laptop").err
+        assert "another ledger" in site.send(person("bia", "x")).err
+        assert "another ledger" not in site.send(person("bia", "x"), TRILHA_ERASURE_LEDGER="laptop").err
+        text = (site.folder.path / "laptop").read_text()
+        site.db = backup
+        for joined in (text.replace("\n", "\r"), text.splitlines(True)[0] + text.replace("\n", "")):
+            site.ledger.write_bytes(joined.encode())
+            assert "ERASURE_LEDGER_INVALID" in site.restore("begin", status=1).err
+        site.ledger.write_text(text[:-30])
+        assert "copy it again" in site.restore("begin").err
+        site.ledger.write_bytes(2 * text.replace("\n", "\r\n").encode("utf-8-sig"))
+        site.run("subject", "reapply")
+        assert site.opened() == [ERASED]
+
+
+def test_a_detached_copy_does_not_erase_in_the_ledger_of_its_original():
+    with Scene() as scene:
+        site = Site(scene)
+        site.send(person("ana", "stays"), person("bia", "stays"))
+        site.db = scene.backup()
+        address = site.run("restore", "detach").out.splitlines()[0].removeprefix("dry run on ")
+        site.restore("detach", "--confirm", address)
+        assert "detached copy" in site.forget("ana", status=1).err
+        for who in ("ana", "bia"):
+            site.forget(who, TRILHA_ERASURE_LEDGER="staging")
+        assert "detached copy" in site.run("subject", "ledger", "--rebuild", *WHY, status=1).err
+        site.db = scene.app
+        assert site.opened() == [whole("ana", "stays"), whole("bia", "stays")]
+
+
 def test_the_ledger_can_live_in_a_database_of_its_own():
     with Scene() as scene:
         home = scene.database("ledger")

@@ -52,6 +52,15 @@ static trilha_status check_ledger(trilha_sealer *sealer, check *c, trilha_error 
     trilha_buffer_clear(&c->tail);
     reading.after = c->applied;
     status = trilha_ledger_read(sealer, &reading, err);
+    if (status == TRILHA_OK && c->applied.digest != 0 && !reading.continued &&
+        !atomic_exchange(&sealer->ledger_differs, true)) {
+      trilha_fields fields = {0};
+      trilha_fields_string(&fields, "ledger", trilha_ledger_name(sealer));
+      trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, "seal.ledger_differs",
+                  "erasures are written to another ledger than this process has, so it would not notice one "
+                  "that a failover loses: give it the same erasure_ledger",
+                  &fields);
+    }
   }
   trilha_items_sort(&c->tail, sizeof(tail_entry));
   c->to = reading.last;

@@ -30,7 +30,10 @@ static bool copy_id(trilha_text id, char out[17]) {
 }
 
 trilha_status trilha_ledger_parse(trilha_json_reader *reader, trilha_text line, trilha_ledger_entry *ret_entry) {
+  static const char bom[] = "\xEF\xBB\xBF";
   const trilha_json_document *document = NULL;
+  if (line.size >= strlen(bom) && memcmp(line.data, bom, strlen(bom)) == 0)
+    line = (trilha_text){line.data + strlen(bom), line.size - strlen(bom)};
   const trilha_status status = trilha_json_read(reader, line, &TRILHA_JSON_LIMITS, NULL, &document, NULL, NULL);
   if (status != TRILHA_OK) return status == TRILHA_NO_MEMORY ? status : TRILHA_INVALID;
   const trilha_json_value *object = document->values;
@@ -40,7 +43,8 @@ trilha_status trilha_ledger_parse(trilha_json_reader *reader, trilha_text line, 
                                      .is_header = format.data != NULL,
                                      .kid = trilha_json_member_string(object, "kid"),
                                      .wrapped = trilha_json_member_string(object, "wrapped"),
-                                     .log_since = trilha_json_member_string(object, "log_since")};
+                                     .log_since = trilha_json_member_string(object, "log_since"),
+                                     .of_copy = trilha_json_member_string(object, "copy").data != NULL};
   if (ret_entry->is_header)
     return trilha_text_is(format, FORMAT) && copy_id(trilha_json_member_string(object, "of"), ret_entry->key_store)
                ? TRILHA_OK
@@ -68,6 +72,7 @@ void trilha_ledger_format(trilha_buffer *lines, const trilha_ledger_entry *entry
                            erased_at, name.subject, name.id, entry->is_header ? "none" : entry->key_store);
   add_member(lines, "tenant_id", entry->tenant_id);
   add_member(lines, "log_since", entry->log_since);
+  add_member(lines, "copy", trilha_text_of(entry->of_copy ? "detached" : NULL));
   add_member(lines, "kid", entry->kid);
   add_member(lines, "wrapped", entry->wrapped);
   trilha_buffer_add_string(lines, "}\n");
@@ -208,6 +213,12 @@ static bool is_blank(trilha_text line) {
   return true;
 }
 
+/* Lines that were joined are not the remains of one write. */
+static bool has_several_entries(trilha_text line) {
+  const char *end = trilha_text_find(line, '}');
+  return end != NULL && memmem(end, line.size - (size_t)(end - line.data), "\"erased_at\":", 12) != NULL;
+}
+
 static trilha_status visit_line(void *user, int64_t position, trilha_text line, bool whole, trilha_error *err) {
   scan *s = user;
   trilha_ledger_reading *r = s->reading;
@@ -223,12 +234,13 @@ static trilha_status visit_line(void *user, int64_t position, trilha_text line, 
   trilha_status status = s->reader != NULL ? TRILHA_OK : trilha_json_reader_new(&s->reader, NULL);
   if (status == TRILHA_OK) status = trilha_ledger_parse(s->reader, line, &entry);
   if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
-  if (status != TRILHA_OK && !whole) return TRILHA_OK; /* a crash cut it short, or it is being written */
+  r->cut = status != TRILHA_OK && !whole && !has_several_entries(line); /* by a crash, or it is being written */
+  if (r->cut) return TRILHA_OK;
   if (status != TRILHA_OK)
     return trilha_error_set(err, TRILHA_CORRUPT, "ERASURE_LEDGER_INVALID",
                             "the line at %s %" PRId64
                             " of the erasure ledger %s is damaged or from a newer release: "
-                            "repair it from a copy, or upgrade",
+                            "repair it from a copy, or upgrade. A ledger is UTF-8, with one entry on each line",
                             is_database(s->sealer) ? "number" : "byte", position, trilha_ledger_name(s->sealer));
   r->last = mark_of(position, line);
   return r->visit(r->user, &entry, err);
@@ -243,7 +255,7 @@ static trilha_status read_from(scan *s, int64_t position, trilha_error *err) {
 
 trilha_status trilha_ledger_read(trilha_sealer *sealer, trilha_ledger_reading *reading, trilha_error *err) {
   scan s = {.sealer = sealer, .reading = reading, .seeks_mark = reading->after.digest != 0};
-  reading->continued = false;
+  reading->continued = reading->cut = false;
   reading->last = (trilha_ledger_mark){0};
   trilha_status status = read_from(&s, reading->after.position, err);
   if (s.seeks_mark && reading->exists && (status == TRILHA_OK || status == TRILHA_CANCELLED)) {

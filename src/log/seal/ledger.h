@@ -20,6 +20,7 @@ typedef struct trilha_ledger_entry {
   /* Of a header: the wrapped key of subject ids, which a backup from before the first sealed event lacks, and when the
    * log's first type was registered, which identifies that backup. */
   trilha_text kid, wrapped, log_since;
+  bool of_copy; /* of a header: a detached copy of the database wrote it */
 } trilha_ledger_entry;
 
 /* The entry is borrowed for the call. */
@@ -31,6 +32,7 @@ typedef struct trilha_ledger_reading {
   void *user;
   bool exists, continued;  /* out: there is a file or a database; it has the line `after` */
   trilha_ledger_mark last; /* out */
+  bool cut;                /* out: it ends in part of a line, which was skipped */
 } trilha_ledger_reading;
 
 /* --- ledger.c ---------------------------------------------------------------------------------------------- */

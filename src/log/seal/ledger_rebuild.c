@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "seal/ledger.h"
+#include "store/operator.h"
 #include "store/restore.h"
 
 #define ERASED_PAGE "5000"
@@ -38,15 +39,24 @@ trilha_status trilha_log_since(trilha_store *log, char out[TRILHA_TIMESTAMP_SIZE
   return status;
 }
 
+static trilha_status is_detached(trilha_store *log, bool *ret_detached, trilha_error *err) {
+  int64_t inherited = 0;
+  const trilha_statement_call call = {TRILHA_STATEMENT_log_inherited, NULL, 0, trilha_cells_first_number, &inherited};
+  const trilha_status status = trilha_statement_on_log(log, &call, err);
+  *ret_detached = inherited != 0;
+  return status;
+}
+
 static trilha_status add_header(trilha_sealer *sealer, const trilha_key_row *index, trilha_buffer *lines,
                                 trilha_error *err) {
   char since[TRILHA_TIMESTAMP_SIZE];
-  const trilha_status status = trilha_log_since(sealer->parts.log, since, err);
+  trilha_status status = trilha_log_since(sealer->parts.log, since, err);
   trilha_ledger_entry header = {.is_header = true,
                                 .erased_ms = trilha_clock_wall_us() / 1000,
                                 .kid = trilha_text_of(index->kid),
                                 .wrapped = trilha_text_of(index->wrapped),
                                 .log_since = trilha_text_of(since)};
+  if (status == TRILHA_OK) status = is_detached(sealer->parts.log, &header.of_copy, err);
   memcpy(header.key_store, trilha_key_name_format(&index->name).id, sizeof header.key_store);
   trilha_ledger_format(lines, &header);
   return status;
@@ -220,6 +230,26 @@ static trilha_status require_no_restore(trilha_sealer *sealer, trilha_error *err
                           trilha_ledger_name(sealer));
 }
 
+/* The key store's first line shows who began the ledger. */
+static trilha_status refuse_original(void *user, const trilha_ledger_entry *entry, trilha_error *err) {
+  const trilha_erasures *ledger = user;
+  if (strcmp(entry->key_store, ledger->store.id) != 0) return TRILHA_OK;
+  if (entry->of_copy) return TRILHA_CANCELLED;
+  return trilha_error_set(err, TRILHA_CONFLICT, "ERASURE_LEDGER_FOREIGN",
+                          "this database is a detached copy, and the erasure ledger %s is that of its original, where "
+                          "the same people would be erased: set erasure_ledger (TRILHA_ERASURE_LEDGER) to a new file",
+                          trilha_ledger_name(ledger->sealer));
+}
+
+/* A copy has its original's keys, so the original would apply what the copy writes into their common ledger. */
+static trilha_status require_own_ledger(trilha_erasures *ledger, trilha_error *err) {
+  trilha_ledger_reading reading = {.visit = refuse_original, .user = ledger};
+  bool detached = false;
+  trilha_status status = is_detached(ledger->sealer->parts.log, &detached, err);
+  if (status == TRILHA_OK && detached) status = trilha_ledger_read(ledger->sealer, &reading, err);
+  return status == TRILHA_CANCELLED ? TRILHA_OK : status;
+}
+
 /* `ledger` was loaded from its beginning. Without a reason, nobody asked for the rebuild. */
 static trilha_status rebuild(const trilha_erasures *ledger, trilha_text user, trilha_text reason, int64_t *ret_count,
                              trilha_error *err) {
@@ -236,13 +266,23 @@ static trilha_status rebuild(const trilha_erasures *ledger, trilha_text user, tr
     trilha_ledger_format(&lines, &trilha_erasures_at(&lacking, i)->entry);
   if (status == TRILHA_OK && (reason.data != NULL || *ret_count != 0))
     status = trilha_ledger_audit(sealer, "trilha.ledger.rebuilt", user, reason, *ret_count, err);
-  return status == TRILHA_OK ? trilha_ledger_append(sealer, &lines, err) : status;
+  if (status == TRILHA_OK) status = trilha_ledger_append(sealer, &lines, err);
+  if (status == TRILHA_OK && reason.data == NULL && absent) {
+    trilha_fields fields = {0};
+    trilha_fields_string(&fields, "ledger", trilha_ledger_name(sealer));
+    trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, "seal.ledger_created",
+                "the erasure ledger did not exist and was created. Keep it, and use it for every restore: one "
+                "on another machine lacks this erasure",
+                &fields);
+  }
+  return status;
 }
 
 trilha_status trilha_ledger_adopt(trilha_sealer *sealer, trilha_text user, trilha_error *err) {
   TRILHA_ERASURES_SCOPED ledger = {0};
   int64_t count = 0;
   trilha_status status = trilha_erasures_open(&ledger, sealer, err);
+  if (status == TRILHA_OK) status = require_own_ledger(&ledger, err);
   if (status == TRILHA_OK) status = trilha_erasures_load_tail(&ledger, err);
   if (status != TRILHA_OK || ledger.reading.continued) return status;
   return rebuild(&ledger, user, (trilha_text){0}, &count, err);
@@ -255,6 +295,7 @@ trilha_status trilha_sealer_rebuild_ledger(trilha_sealer *sealer, trilha_text us
   trilha_status status = trilha_ledger_need(sealer, err);
   if (status == TRILHA_OK) status = trilha_erasures_open(&ledger, sealer, err);
   if (status != TRILHA_OK || ledger.index.wrapped[0] == '\0') return status;
-  status = trilha_erasures_load(&ledger, (trilha_ledger_mark){0}, err);
+  status = require_own_ledger(&ledger, err);
+  if (status == TRILHA_OK) status = trilha_erasures_load(&ledger, (trilha_ledger_mark){0}, err);
   return status == TRILHA_OK ? rebuild(&ledger, user, reason, ret_count, err) : status;
 }

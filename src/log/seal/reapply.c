@@ -131,6 +131,14 @@ trilha_status trilha_sealer_reapply(trilha_sealer *sealer, trilha_text user, int
   status = trilha_ledger_need(sealer, err);
   if (status == TRILHA_OK) status = trilha_erasures_load(&list, (trilha_ledger_mark){0}, err);
   if (status == TRILHA_OK) status = require_present(&list, err);
+  if (status == TRILHA_OK && list.reading.cut) {
+    trilha_fields fields = {0};
+    trilha_fields_string(&fields, "ledger", trilha_ledger_name(sealer));
+    trilha_emit(&sealer->parts.store_options.diagnostics, TRILHA_WARNING, "seal.ledger_cut",
+                "the erasure ledger ends in part of a line: if it is a copy, it is incomplete, so copy it again "
+                "and run `trilha subject reapply`",
+                &fields);
+  }
   if (status == TRILHA_OK) status = examine_with_other_keys(&list, err);
   if (status != TRILHA_OK) return status;
   trilha_erasures_keep_pending(&list);

@@ -171,7 +171,7 @@ typedef struct trilha_ledger_mark {
 struct trilha_sealer {
   trilha_sealer_parts parts;
   char *key_database, *ledger; /* NULL: none; unchanged once `in_use` is set */
-  atomic_bool in_use, has_requirements, ledger_is_separate;
+  atomic_bool in_use, has_requirements, ledger_is_separate, ledger_differs;
   atomic_bool registered;             /* trilha_reseal_register() has run since the key store last changed */
   trilha_store *_Atomic key_store;    /* of a separate key database, once it is open */
   trilha_store *_Atomic ledger_store; /* of a ledger in a database, likewise */
