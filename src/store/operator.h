@@ -66,6 +66,10 @@
   X(kafka_note_survey, true, "") /* survey as JSON */ \
   X(kafka_move, true, "n") /* partition, offset, end, audit: the previous offset */ \
   X(kafka_note_pending, true, "") /* partition, records as JSON */ \
+  X(kafka_lose_pending, true, "") /* partition */ \
+  X(kafka_forget, true, "") /* partition, audit */ \
+  X(kafka_note_failure, true, "") /* colony, group, event id or NULL, step */ \
+  X(kafka_may_reprocess, false, "n") /* colony, group, event id */ \
   X(kafka_pending_keys, false, "nn") /* partition, keys as JSON: each one's lowest offset; NULLs: the partition has any */ \
   X(kafka_pending_due, false, "tnnn") /* colony, group, member, types as JSON, limit */ \
   X(kafka_set_aside_list, false, "ttnnttwn") /* colony, code, topic, number, offset, with waiting ones, limit */ \

@@ -3,6 +3,7 @@ import json
 import sys
 
 from cluster import SCHEMA, TIMEOUT_S, TYPE, Service, Topic, consume, until
+from positions import recreate
 from watching import findings, follow, problems_in_status
 
 ONCE = consume("--from", "start", "--once")
@@ -115,3 +116,18 @@ def test_a_record_that_waited_is_retried_in_place_before_the_next_of_its_key():
         register(s, "1.1.0")
         s.ok(*consume("--once", "--retry-attempts", "3", "--retry-delay-ms", "20"))
         assert s.orders() == ["FAIL"] * 3 + ["a2"] and len(s.rows("dlq", "list")) == 1 and not listed(s)
+
+
+def test_records_that_waited_in_a_recreated_topic_are_reported_as_lost_and_hold_no_new_ones():
+    for postgres in STORES:
+        topic = Topic(1)
+        with Service(topic.settings(consume={}), postgres, SCHEMA) as s:
+            send(topic, ("a", "1.1.0", "old1"), ("a", "1.0.0", "old2"))
+            s.ok(*ONCE)
+            recreate(topic, s)
+            send(topic, ("b", "1.1.0", "b1"), ("a", "1.0.0", "a1"))
+            s.ok(*ONCE)
+            assert s.orders() == ["a1"]
+            register(s, "1.1.0")
+            s.ok(*ONCE)
+            assert s.orders() == ["a1", "b1"] and listed(s) == [(0, "KAFKA_RECORD_GONE", True), (1, "KAFKA_RECORD_GONE", True)]

@@ -250,6 +250,23 @@ def test_the_groups_of_a_colony_each_get_every_event_once():
             assert not s.sql("SELECT 1 FROM core.kafka_inbox")
 
 
+def test_a_dead_letter_is_reprocessed_by_each_group_that_failed_and_by_no_other():
+    for postgres in (False, True):
+        topic = Topic(1)
+        with Service(topic.settings(consume={}), postgres) as s:
+            write(topic, ["FAIL"])
+            for group in ("one", "two", "healthy"):
+                if group == "healthy":
+                    s.write("fixed", "")
+                s.ok(*consume("--from", "start", "--once", "--group", group))
+            for group, calls, status in (("healthy", 3, "pendente"), ("one", 4, "pendente"), ("two", 5, "resolved")):
+                consumer = s.spawn(*consume("--group", group))
+                until(lambda: s.sql("SELECT 1 FROM core.kafka_position WHERE member IS NOT NULL"), s.log)  # noqa: B023
+                s.run("dlq", "reprocess", "--colony", "stock")
+                s.stop(consumer)
+                assert (len(s.orders()), s.sql("SELECT status FROM core.dead_letter_queue")) == (calls, [(status,)]), group
+
+
 def test_forwarded_events_are_repeats_by_their_ids_and_not_by_their_numbers():
     topic = Topic(2)
     with Service(topic.settings(consume={}), postgres=True) as s:

@@ -4,6 +4,7 @@ import urllib.parse
 
 from cluster import Service, Topic, consume, parsed, unreachable, until
 from operating import free_port, get
+from positions import delete_topic, recreate, write
 
 ONCE = consume("--from", "start", "--once")
 
@@ -108,3 +109,28 @@ def test_a_role_that_may_only_read_still_sees_a_loss():
         finally:
             s.sql(f"DROP OWNED BY {role}; DROP ROLE {role}")
         assert [row["lost_records"] for row in rows] == [1] and s.sql("SELECT count(*) FROM core.kafka_partition") == [("0",)]
+
+
+def test_a_partition_that_vanished_unread_is_a_problem_and_a_retired_group_can_be_forgotten():
+    for postgres in (False, True):
+        topic = Topic(2)
+        with Service(topic.settings(consume={}), postgres) as s:
+            s.ok(*ONCE)
+            write(topic, ["unread"], 1)
+            s.ok("kafka", "lag")
+            topic.partitions = 1
+            s.configure(topics=topic.settings()["topics"])
+            recreate(topic, s)
+            lost, = findings(s)
+            assert lost["level"] == "problem" and "records skipped: 1" in follow(s, lost).out and not findings(s)
+            forget = ("consumers", "move", "--colony", "stock", "--type", f"kafka:{topic.name}", "--after", "forget", "--reason", "retired")
+            consumer = s.spawn(*consume())
+            until(lambda: s.rows("kafka", "lag")[0]["holder"], s.log)  # noqa: B023
+            assert "stop the group" in s.run(*forget).err
+            s.stop(consumer)
+            delete_topic(topic)
+            s.ok(*forget, "--dry-run")
+            assert findings(s)
+            s.ok(*forget)
+            assert not findings(s) and not s.rows("consumers", "list")
+            assert s.sql("SELECT count(*) FROM core.audit_log WHERE action = 'trilha.consumer.repositioned'") == [("2",)]

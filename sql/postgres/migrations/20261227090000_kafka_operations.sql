@@ -28,6 +28,16 @@ CREATE TABLE core.kafka_pending (
 );
 CREATE INDEX kafka_pending_key_idx ON core.kafka_pending (key_hash, colonia, grupo, topic, part, record_offset);
 
+-- A colony has one dead letter for an event. These are the groups that must still run it; without a row, any group may.
+CREATE TABLE core.kafka_failure (
+    colonia  VARCHAR(100) NOT NULL,
+    event_id UUID         NOT NULL,
+    grupo    VARCHAR(100) NOT NULL,
+    running  BOOLEAN      NOT NULL DEFAULT false,
+    CONSTRAINT kafka_failure_pkey PRIMARY KEY (colonia, event_id, grupo)
+);
+CREATE INDEX kafka_failure_running_idx ON core.kafka_failure (colonia) WHERE running;
+
 -- p_survey is an array of rows of core.kafka_partition. A topic whose request failed keeps its earlier rows.
 CREATE FUNCTION core.kafka_note_survey(p_survey jsonb) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
@@ -69,7 +79,7 @@ END
 $$;
 
 -- p_records is an array of objects. Each removes the pending row with its record_offset and `was` as record_us, if it has `was`; adds a pending row, if it
--- has a key_hash; and removes the set-aside row, if `settled` is true.
+-- has a key_hash; and removes the set-aside row, if `settled` is true. A row that reports a loss stays: it is about another record at that offset.
 CREATE FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) RETURNS void
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
     DELETE FROM core.kafka_pending k USING jsonb_to_recordset(p_records) r (record_offset bigint, was bigint)
@@ -78,7 +88,7 @@ CREATE FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic te
     SELECT p_colonia, p_grupo, p_topic, p_part, r.* FROM jsonb_to_recordset(p_records) r (record_offset bigint, record_us bigint, key_hash bigint, tipo text, versao text)
     WHERE r.key_hash IS NOT NULL ON CONFLICT DO NOTHING;
     DELETE FROM core.kafka_set_aside a USING jsonb_to_recordset(p_records) r (record_offset bigint, settled boolean)
-    WHERE r.settled AND (a.colonia, a.topic, a.part, a.record_offset) = (p_colonia, p_topic, p_part, r.record_offset);
+    WHERE r.settled AND a.code <> 'KAFKA_RECORD_GONE' AND (a.colonia, a.topic, a.part, a.record_offset) = (p_colonia, p_topic, p_part, r.record_offset);
 $$;
 
 -- Asks for the chosen set-aside records again, or discards them and the chosen pending ones. A NULL or -1 chooses any. Returns how many records that was,
@@ -111,4 +121,40 @@ BEGIN
     INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
     VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata || jsonb_build_object('records', records));
 END
+$$;
+
+-- Reports all pending records of a partition as lost, because its offsets now count other records.
+CREATE FUNCTION core.kafka_lose_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    WITH lost AS (DELETE FROM core.kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (p_colonia, p_grupo, p_topic, p_part) RETURNING k.record_offset)
+    INSERT INTO core.kafka_set_aside (colonia, topic, part, record_offset, code, reason)
+    SELECT DISTINCT p_colonia, p_topic, p_part, l.record_offset, 'KAFKA_RECORD_GONE', 'the topic was recreated or truncated while the record waited' FROM lost l
+    ON CONFLICT (colonia, topic, part, record_offset) DO UPDATE SET code = excluded.code, reason = excluded.reason, at = excluded.at
+$$;
+
+-- Removes a position with its types and pending records.
+CREATE FUNCTION core.kafka_forget(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_entity text, p_entity_id text, p_change text, p_action text,
+    p_user text, p_metadata jsonb) RETURNS void LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    WITH removed AS (DELETE FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part) RETURNING p.next_offset)
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    SELECT p_entity, p_entity_id, p_change, p_action, p_user, p_metadata || jsonb_build_object('previous_sequence', r.next_offset::text) FROM removed r;
+    DELETE FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic, t.part) = (p_colonia, p_grupo, p_topic, p_part);
+    DELETE FROM core.kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (p_colonia, p_grupo, p_topic, p_part);
+    DELETE FROM core.kafka_failure f WHERE (f.colonia, f.grupo) = (p_colonia, p_grupo)
+        AND NOT EXISTS (SELECT FROM core.kafka_position p WHERE (p.colonia, p.grupo) = (p_colonia, p_grupo));
+$$;
+
+-- p_step is 'failed' before a group stores a dead letter, 'running' after it has taken one, and 'finish' after any run or crash: then a dead letter that
+-- the running group resolved is pending again, if another group has failed too.
+CREATE FUNCTION core.kafka_note_failure(p_colonia text, p_grupo text, p_event_id text, p_step text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    INSERT INTO core.kafka_failure (colonia, event_id, grupo) SELECT p_colonia, p_event_id::uuid, p_grupo WHERE p_step = 'failed'
+    ON CONFLICT (colonia, event_id, grupo) DO UPDATE SET running = false;
+    UPDATE core.kafka_failure f SET running = (f.grupo = p_grupo) WHERE p_step = 'running' AND (f.colonia, f.event_id) = (p_colonia, p_event_id::uuid);
+    WITH done AS (DELETE FROM core.kafka_failure f USING core.dead_letter_queue d
+        WHERE p_step = 'finish' AND f.colonia = p_colonia AND f.running AND (d.event_id, d.colonia, d.status) = (f.event_id, f.colonia, 'resolved') RETURNING f.event_id)
+    UPDATE core.dead_letter_queue d SET status = 'pendente', resolvido_em = NULL FROM done WHERE (d.event_id, d.colonia) = (done.event_id, p_colonia)
+        AND EXISTS (SELECT FROM core.kafka_failure f WHERE (f.colonia, f.event_id) = (p_colonia, done.event_id) AND NOT f.running);
+    UPDATE core.kafka_failure f SET running = false WHERE p_step = 'finish' AND (f.colonia, f.grupo, f.event_id) = (p_colonia, p_grupo, p_event_id::uuid)
+        AND EXISTS (SELECT FROM core.dead_letter_queue d WHERE (d.event_id, d.colonia) = (f.event_id, f.colonia) AND d.status IN ('pendente', 'failed_permanent'));
 $$;

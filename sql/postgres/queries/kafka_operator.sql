@@ -3,6 +3,7 @@
 -- name: kafka_partitions
 -- No locks. Reads all of core.kafka_position and core.kafka_partition. Index: consumer_lease_pkey, kafka_pending_pkey.
 -- $2, unless it is NULL, stands in for core.kafka_partition. A partition without a position was added after its group began, so it begins at 0.
+-- z has a row for a partition with unread records that its recreated topic no longer has.
 WITH survey AS (
     SELECT k.topic, k.part, k.first_offset, k.end_offset, k.expiring_offset, k.code, k.reason, k.asked_at FROM core.kafka_partition k WHERE $2::text IS NULL
     UNION ALL SELECT k.topic, k.part, k.first_offset, k.end_offset, k.expiring_offset, k.code, k.reason, pg_catalog.clock_timestamp()
@@ -12,12 +13,15 @@ listed AS (SELECT p.colonia, p.grupo, p.topic, p.part FROM placed p
     UNION SELECT p.colonia, p.grupo, p.topic, s.part FROM (SELECT DISTINCT colonia, grupo, topic FROM placed) p JOIN survey s USING (topic) WHERE s.part >= 0)
 SELECT x.colonia::text, x.grupo::text, x.topic, x.part, p.next_offset, p.end_offset, (extract(epoch FROM p.behind_since) * 1e6)::int8,
     (extract(epoch FROM coalesce(p.updated_at, s.asked_at)) * 1e6)::int8, l.holder, l.running_sequence,
-    (extract(epoch FROM pg_catalog.clock_timestamp() - l.running_since) * 1000)::int8, p.problem, p.lost_records,
+    (extract(epoch FROM pg_catalog.clock_timestamp() - l.running_since) * 1000)::int8,
+    CASE WHEN z.part IS NULL THEN p.problem ELSE 'KAFKA_TOPIC_REPLACED' END, CASE WHEN z.part IS NULL THEN p.lost_records ELSE p.end_offset - p.next_offset END,
     s.first_offset, s.end_offset, s.expiring_offset, pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - s.asked_at))::int8,
     (p.updated_at > s.asked_at)::int::int8, f.code, f.reason, pg_catalog.floor(extract(epoch FROM pg_catalog.clock_timestamp() - f.asked_at))::int8,
     w.records, w.lowest, w.version[2]
 FROM listed x LEFT JOIN placed p USING (colonia, grupo, topic, part) LEFT JOIN survey s ON (s.topic, s.part) = (x.topic, x.part)
 LEFT JOIN survey f ON (f.topic, f.part) = (x.topic, -1)
+LEFT JOIN survey z ON (z.topic, z.part) = (x.topic, 0) AND s.part IS NULL AND z.asked_at > p.updated_at
+    AND (p.end_offset > p.next_offset OR p.problem IS NOT NULL)
 LEFT JOIN core.consumer_lease l ON l.colonia = p.colonia AND l.grupo = p.member AND l.expires_at > pg_catalog.clock_timestamp()
 CROSS JOIN LATERAL (SELECT pg_catalog.count(*) AS records, pg_catalog.min(k.record_offset) AS lowest,
         pg_catalog.min(ARRAY[pg_catalog.lpad(k.record_offset::text, 19, '0'), k.tipo || '@' || k.versao]) FILTER (WHERE k.versao IS NOT NULL AND v.tipo IS NULL) AS version
@@ -71,3 +75,19 @@ ORDER BY a.at DESC, a.record_offset DESC LIMIT $7::int8;
 -- Locks the rows that it removes. Reads both tables whole.
 SELECT f.records, f.gone FROM core.kafka_settle_set_aside($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::int8 <> 0, $7::text, $8::text, $9::text, $10::text,
     $11::text, $12::text::jsonb) f;
+
+-- name: kafka_lose_pending
+-- Locks the rows that it removes. Index: kafka_pending_pkey, kafka_set_aside_pkey.
+SELECT core.kafka_lose_pending($1::text, $2::text, $3::text, $4::int8);
+
+-- name: kafka_forget
+-- Locks the rows that it removes. Index: the primary keys.
+SELECT core.kafka_forget($1::text, $2::text, $3::text, $4::int8, $5::text, $6::text, $7::text, $8::text, $9::text, $10::text::jsonb);
+
+-- name: kafka_note_failure
+-- Locks the event's rows and its dead letter. Index: kafka_failure_pkey, kafka_failure_running_idx.
+SELECT core.kafka_note_failure($1::text, $2::text, $3::text, $4::text);
+
+-- name: kafka_may_reprocess
+-- No locks. Index: kafka_failure_pkey.
+SELECT coalesce(pg_catalog.bool_or(f.grupo = $2::text), true)::int::int8 FROM core.kafka_failure f WHERE f.colonia = $1::text AND f.event_id = $3::text::uuid;

@@ -27,3 +27,13 @@ CREATE TABLE core_kafka_pending (
     PRIMARY KEY (colonia, grupo, topic, part, record_offset, record_us)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX core_kafka_pending_key_idx ON core_kafka_pending (key_hash);
+
+-- A colony has one dead letter for an event. These are the groups that must still run it; without a row, any group may.
+CREATE TABLE core_kafka_failure (
+    colonia  TEXT NOT NULL,
+    event_id TEXT NOT NULL,
+    grupo    TEXT NOT NULL,
+    running  INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (colonia, event_id, grupo)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX core_kafka_failure_running_idx ON core_kafka_failure (colonia) WHERE running;

@@ -4,6 +4,7 @@
 -- name: kafka_partitions
 -- No locks. Reads all of core_kafka_position and core_kafka_partition. Index: the primary keys of leases and pending records.
 -- ?2, unless it is NULL, stands in for core_kafka_partition. A partition without a position was added after its group began, so it begins at 0.
+-- z has a row for a partition with unread records that its recreated topic no longer has.
 WITH survey AS MATERIALIZED (
     SELECT topic, part, first_offset, end_offset, expiring_offset, code, reason, asked_us FROM core_kafka_partition WHERE ?2 IS NULL
     UNION ALL SELECT json_extract(value, '$.topic'), json_extract(value, '$.part'), json_extract(value, '$.first_offset'), json_extract(value, '$.end_offset'), json_extract(value, '$.expiring_offset'), json_extract(value, '$.code'),
@@ -12,7 +13,8 @@ placed AS NOT MATERIALIZED (SELECT * FROM core_kafka_position WHERE (?1 IS NULL 
 listed AS (SELECT colonia, grupo, topic, part FROM placed
     UNION SELECT p.colonia, p.grupo, p.topic, s.part FROM (SELECT DISTINCT colonia, grupo, topic FROM placed) p JOIN survey s USING (topic) WHERE s.part >= 0)
 SELECT x.colonia, x.grupo, x.topic, x.part, p.next_offset, p.end_offset, p.behind_since_us, coalesce(p.updated_us, s.asked_us), l.holder, l.running_sequence,
-    (?22 - l.running_since_us) / 1000, p.problem, p.lost_records, s.first_offset, s.end_offset, s.expiring_offset, (?20 - s.asked_us) / 1000000,
+    (?22 - l.running_since_us) / 1000, iif(z.part IS NULL, p.problem, 'KAFKA_TOPIC_REPLACED'), iif(z.part IS NULL, p.lost_records, p.end_offset - p.next_offset),
+    s.first_offset, s.end_offset, s.expiring_offset, (?20 - s.asked_us) / 1000000,
     p.updated_us > s.asked_us, f.code, f.reason, (?20 - f.asked_us) / 1000000,
     (SELECT count(*) FROM (SELECT 1 FROM core_kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (x.colonia, x.grupo, x.topic, x.part) LIMIT 10000)),
     (SELECT min(k.record_offset) FROM core_kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (x.colonia, x.grupo, x.topic, x.part)),
@@ -21,6 +23,7 @@ SELECT x.colonia, x.grupo, x.topic, x.part, p.next_offset, p.end_offset, p.behin
         ORDER BY k.record_offset LIMIT 1)
 FROM listed x LEFT JOIN placed p ON (p.colonia, p.grupo, p.topic, p.part) = (x.colonia, x.grupo, x.topic, x.part)
 LEFT JOIN survey s ON s.topic = x.topic AND s.part = x.part LEFT JOIN survey f ON f.topic = x.topic AND f.part = -1
+LEFT JOIN survey z ON z.topic = x.topic AND z.part = 0 AND s.part IS NULL AND z.asked_us > p.updated_us AND (p.end_offset > p.next_offset OR p.problem IS NOT NULL)
 LEFT JOIN core_consumer_lease l ON l.colonia = p.colonia AND l.grupo = p.member AND l.boot_id IS ?21 AND l.boot_us > ?22
 ORDER BY x.colonia, x.grupo, x.topic, x.part;
 
@@ -50,7 +53,7 @@ DELETE FROM core_kafka_pending WHERE (colonia, grupo, topic, part, record_offset
     (SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.was') FROM json_each(?5) WHERE json_extract(value, '$.was') IS NOT NULL);
 INSERT OR IGNORE INTO core_kafka_pending SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.record_us'), json_extract(value, '$.key_hash'), json_extract(value, '$.tipo'),
     json_extract(value, '$.versao'), ?20 FROM json_each(?5) WHERE json_extract(value, '$.key_hash') IS NOT NULL;
-DELETE FROM core_kafka_set_aside WHERE colonia = ?1 AND topic = ?3 AND part = ?4
+DELETE FROM core_kafka_set_aside WHERE colonia = ?1 AND topic = ?3 AND part = ?4 AND code <> 'KAFKA_RECORD_GONE'
     AND record_offset IN (SELECT json_extract(value, '$.record_offset') FROM json_each(?5) WHERE json_extract(value, '$.settled'));
 
 -- name: kafka_pending_keys
@@ -104,3 +107,34 @@ INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, m
 SELECT ?7, ?8, ?9, ?10, ?11, json_set(?12, '$.records', n) FROM (SELECT count(*) AS n FROM temp.trilha_chosen WHERE NOT is_gone) WHERE n > 0;
 SELECT count(*) FILTER (WHERE NOT is_gone), count(*) FILTER (WHERE is_gone) FROM temp.trilha_chosen;
 DROP TABLE temp.trilha_chosen;
+
+-- name: kafka_lose_pending
+-- Needs the write transaction. Index: core_kafka_pending's own, core_kafka_set_aside's unique one.
+INSERT OR REPLACE INTO core_kafka_set_aside (colonia, topic, part, record_offset, code, reason, at_us)
+SELECT colonia, topic, part, record_offset, 'KAFKA_RECORD_GONE', 'the topic was recreated or truncated while the record waited', ?20
+FROM core_kafka_pending WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
+DELETE FROM core_kafka_pending WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
+
+-- name: kafka_forget
+-- Needs the write transaction. Index: the tables' own.
+INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata)
+SELECT ?5, ?6, ?7, ?8, ?9, json_set(?10, '$.previous_sequence', CAST(next_offset AS TEXT)) FROM core_kafka_position WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
+DELETE FROM core_kafka_position WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
+DELETE FROM core_kafka_type WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
+DELETE FROM core_kafka_pending WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4);
+DELETE FROM core_kafka_failure WHERE (colonia, grupo) = (?1, ?2) AND NOT EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo) = (?1, ?2));
+
+-- name: kafka_note_failure
+-- Needs the write transaction. Index: core_kafka_failure's own, core_kafka_failure_running_idx.
+-- The steps are those of core.kafka_note_failure on PostgreSQL. running is 2 between two of these statements, for a run that succeeded.
+INSERT OR REPLACE INTO core_kafka_failure (colonia, event_id, grupo) SELECT ?1, ?3, ?2 WHERE ?4 = 'failed';
+UPDATE core_kafka_failure SET running = (grupo = ?2) WHERE ?4 = 'running' AND colonia = ?1 AND event_id = ?3;
+UPDATE core_kafka_failure AS f SET running = coalesce((SELECT CASE d.status WHEN 'resolved' THEN 2 WHEN 'retrying' THEN 1 END FROM core_dead_letter_queue d
+    WHERE d.event_id = f.event_id AND d.colonia = ?1), 0) WHERE ?4 = 'finish' AND colonia = ?1 AND running;
+UPDATE core_dead_letter_queue SET status = 'pendente', resolvido_em = NULL WHERE colonia = ?1 AND event_id IN (SELECT f.event_id FROM core_kafka_failure f
+    WHERE f.colonia = ?1 AND f.running AND f.running = 2 AND EXISTS (SELECT 1 FROM core_kafka_failure o WHERE o.colonia = ?1 AND o.event_id = f.event_id AND NOT o.running));
+DELETE FROM core_kafka_failure WHERE colonia = ?1 AND running AND running = 2;
+
+-- name: kafka_may_reprocess
+-- No locks. Index: core_kafka_failure's own.
+SELECT coalesce(max(grupo = ?2), 1) FROM core_kafka_failure WHERE colonia = ?1 AND event_id = ?3;

@@ -12,6 +12,7 @@
 #include "bus/deferred.h"
 #include "bus/import.h"
 #include "consumer/consumer_internal.h"
+#include "consumer/kafka/kafka_internal.h"
 #include "consumer/operate.h"
 #include "seal/find.h"
 
@@ -226,14 +227,19 @@ static trilha_status run_id(retry *t, holding *held, int64_t id, const trilha_au
   const trilha_reprocessor *r = t->r;
   const trilha_reprocess_how *how = t->how;
   trilha_error own = {0};
-  trilha_status status = r->store->delivery->dead_letters_take(r->store, how->colonia, how->types, how->type_count, &id,
-                                                               1, 1, TRILHA_TEXT("reprocess"), t->lease_ms, *audit,
-                                                               soon(), take_row, t, &t->token, err);
+  const trilha_kafka_feed *kafka = how->consumer == NULL ? NULL : how->consumer->feed;
+  trilha_status status = trilha_kafka_may_reprocess(kafka, t->event.event_id, &t->wanted, err);
+  if (status != TRILHA_OK || !t->wanted) return status;
+  status = r->store->delivery->dead_letters_take(r->store, how->colonia, how->types, how->type_count, &id, 1, 1,
+                                                 TRILHA_TEXT("reprocess"), t->lease_ms, *audit, soon(), take_row, t,
+                                                 &t->token, err);
   if (status != TRILHA_OK || t->id == 0) return status;
   *audit = NULL;
   hold(held, t->id, t->token);
-  status = run_row(how, t, &own);
+  status = trilha_kafka_begin_reprocess(kafka, t->event.event_id, &own);
+  if (status == TRILHA_OK) status = run_row(how, t, &own);
   hold(held, 0, 0);
+  if (status == TRILHA_OK) status = trilha_kafka_end_reprocess(kafka, t->event.event_id, &own);
   if (status != TRILHA_CONFLICT) return trilha_error_copy(err, &own);
   say_overtaken(r, t, &own); /* the lease expired, and another process has the row */
   return TRILHA_OK;

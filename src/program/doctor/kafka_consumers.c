@@ -17,9 +17,11 @@ static void check_position(trilha_doctor *d, const trilha_consumer_state *c, con
     fix_by_moving(d, c);
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "%lld records of %s were deleted before %s read them, so it does not read this partition "
-                         "(KAFKA_OFFSET_LOST). Accept the loss, and have their producer send them again",
+                         "(KAFKA_OFFSET_LOST). Accept the loss, and have their producer send them again. If the group "
+                         "no longer runs, use --after forget",
                          "%lld registros de %s foram apagados antes que %s os lesse, e a partição não é lida "
-                         "(KAFKA_OFFSET_LOST). Aceite a perda, e peça ao produtor que os envie de novo",
+                         "(KAFKA_OFFSET_LOST). Aceite a perda, e peça ao produtor que os envie de novo. Se o grupo não "
+                         "roda mais, use --after forget",
                          (long long)h->lost_records, c->tipo, c->colonia);
   } else if (strcmp(h->problem, "KAFKA_PARTITION_UNREAD") == 0) {
     trilha_doctor_fix_by_starting(d, c);

@@ -180,6 +180,7 @@ static trilha_status dead_letter(const dispatch *d, const trilha_kafka_item *ite
   if (status != TRILHA_OK) return status;
   event.sequence_number = copy.row.sequence_number;
   failed.event = &event;
+  status = trilha_kafka_note_failure(d->feed, event.event_id, err);
   for (int64_t i = 0; status == TRILHA_OK && i < d->failures; i++)
     status = trilha_deadletter_record(c->deadletter, &failed, err);
   return status;

@@ -245,6 +245,18 @@ trilha_status trilha_kafka_hold_back(trilha_kafka_feed *f, trilha_kafka_run *run
 trilha_status trilha_kafka_deliver_pending(trilha_kafka_feed *f, bool now, bool *ret_idle, trilha_error *err);
 /* Call it before the partitions are given up. */
 void trilha_kafka_forget_due(trilha_kafka_feed *f);
+/* Reports the partition's pending records as lost. Call it before its offsets start to count other records. */
+trilha_status trilha_kafka_lose_pending(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_error *err);
+
+/* failures.c: the event id is text. A NULL `f` is a consumer of the log, for which these do nothing. */
+/* Call it before the dead letter is stored. */
+trilha_status trilha_kafka_note_failure(const trilha_kafka_feed *f, const char *event_id, trilha_error *err);
+/* Clears *wanted if only other groups failed on the event. */
+trilha_status trilha_kafka_may_reprocess(const trilha_kafka_feed *f, const char *event_id, bool *wanted,
+                                         trilha_error *err);
+/* Call them around the run of a dead letter that is taken. Ending without an id completes runs that a crash cut off. */
+trilha_status trilha_kafka_begin_reprocess(const trilha_kafka_feed *f, const char *event_id, trilha_error *err);
+trilha_status trilha_kafka_end_reprocess(const trilha_kafka_feed *f, const char *event_id, trilha_error *err);
 
 /* dispatch.c: delivers the run's first items, at least one and for a short time, and stores the position. */
 trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned *a, size_t *ret_passed,

@@ -215,6 +215,7 @@ static trilha_status do_periodic_work(trilha_kafka_feed *f, timers *t, trilha_er
   if (status == TRILHA_OK && is_due(&t->report, REPORT_MS)) status = report(f, err);
   if (status != TRILHA_OK || !is_due(&t->maintain, MAINTAIN_MS)) return status;
   status = c->store->delivery->dead_letters_recover(c->store, soon(), &recovered, err);
+  if (status == TRILHA_OK) status = trilha_kafka_end_reprocess(f, NULL, err);
   /* With deduplication off, the id of a record that is delivered again is still read back right after its commit. */
   const int64_t keep_s = f->settings->deduplicate_s == 0 ? MAINTAIN_MS / 1000 : f->settings->deduplicate_s;
   if (status == TRILHA_OK)

@@ -1,4 +1,4 @@
-/* consumer/kafka/move: moves a group's position in one partition, or in all partitions of a topic. */
+/* consumer/kafka/move: moves a group's position in one partition, or in all partitions of a topic, or removes it. */
 #include "base/error.h"
 #include "base/moment.h"
 #include "consumer/kafka/operate.h"
@@ -16,6 +16,8 @@ typedef struct move {
   int64_t which;     /* as for trilha_kafka_topic_offsets() */
   trilha_text grupo;
   bool ambiguous;
+  bool forgets;        /* the positions are removed */
+  trilha_buffer found; /* with `forgets`: of trilha_kafka_moved */
   trilha_kafka_topic topic;
   int64_t *previous, *first, *end, *next; /* by partition */
 } move;
@@ -42,11 +44,12 @@ static trilha_status parse(move *m, trilha_error *err) {
   if (m->offset >= 0 && m->partition < 0)
     return trilha_error_set(err, TRILHA_INVALID, "KAFKA_POSITION_INVALID",
                             "an offset belongs to one partition: give the type as kafka:TOPIC/PARTITION");
-  if (m->offset >= 0 || trilha_text_is(to, "start") || trilha_text_is(to, "end")) return TRILHA_OK;
+  m->forgets = trilha_text_is(to, "forget");
+  if (m->offset >= 0 || m->forgets || trilha_text_is(to, "start") || trilha_text_is(to, "end")) return TRILHA_OK;
   int64_t us = 0;
   if (!trilha_moment_parse(to, trilha_clock_wall_us(), &us))
     return trilha_error_set(err, TRILHA_INVALID, "KAFKA_POSITION_INVALID",
-                            "the position must be start, end, an offset, or %s", trilha_moment_expected(to));
+                            "the position must be start, end, forget, an offset, or %s", trilha_moment_expected(to));
   m->which = us > 0 ? (us + 999) / 1000 : RD_KAFKA_OFFSET_BEGINNING;
   return TRILHA_OK;
 }
@@ -107,15 +110,17 @@ static trilha_status ask(trilha_kafka_client *admin, move *m, trilha_error *err)
   if (status == TRILHA_OK) status = trilha_kafka_topic_offsets(admin, &m->topic, m->which, m->next, err);
   if (status == TRILHA_OK) status = trilha_kafka_topic_offsets(admin, &m->topic, RD_KAFKA_OFFSET_END, m->end, err);
   if (status != TRILHA_OK) return status;
-  if (m->partition >= m->topic.partitions)
-    return trilha_error_set(err, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND", "%s has only the partitions 0 to %lld",
-                            m->topic.name, (long long)m->topic.partitions - 1);
-  if (m->offset < 0) return TRILHA_OK;
+  m->forgets = m->partition >= m->topic.partitions; /* a topic that was recreated with fewer has nowhere to move to */
+  if (m->offset < 0 || m->forgets) return TRILHA_OK;
   m->next[m->partition] = m->offset;
   if (m->offset >= m->first[m->partition] && m->offset <= m->end[m->partition]) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_INVALID, "KAFKA_POSITION_INVALID",
                           "the partition has no offset %lld: choose one from %lld to %lld, or start or end",
                           (long long)m->offset, (long long)m->first[m->partition], (long long)m->end[m->partition]);
+}
+
+static trilha_status ignore(void *user, const trilha_cell *row, trilha_error *err) {
+  return TRILHA_OK;
 }
 
 /* Adds the partition to the audit row's metadata, which is a JSON object with members. The store adds the previous
@@ -135,12 +140,52 @@ static trilha_status store_one(trilha_store *store, const move *m, trilha_audit_
                                  trilha_value_text(trilha_text_of(moved->topic)),
                                  trilha_value_number(moved->partition),
                                  trilha_value_number(moved->offset),
-                                 trilha_value_number(m->end[moved->partition])};
-  trilha_values_of_audit(&audit, values + AUDIT);
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_move, values, VALUES, trilha_cells_first_number,
+                                 trilha_value_number(m->forgets ? 0 : m->end[moved->partition])};
+  const size_t omitted = m->forgets ? 2 : 0; /* the offset and the end */
+  trilha_values_of_audit(&audit, values + AUDIT - omitted);
+  const trilha_statement_call call = {m->forgets ? TRILHA_STATEMENT_kafka_forget : TRILHA_STATEMENT_kafka_move, values,
+                                      VALUES - omitted, m->forgets ? ignore : trilha_cells_first_number,
                                       &moved->previous_offset};
   const trilha_status status = trilha_buffer_check(&metadata, err);
   return status == TRILHA_OK ? trilha_statement_on_log(store, &call, err) : status;
+}
+
+static trilha_status note_forgotten(void *user, const trilha_kafka_listed *listed, trilha_error *err) {
+  move *m = user;
+  if (!trilha_text_equal(listed->topic, m->topic_name) || !trilha_text_equal(listed->row.grupo, m->grupo) ||
+      (m->partition >= 0 && m->partition != listed->partition))
+    return TRILHA_OK;
+  if (listed->row.live)
+    return trilha_error_set(err, TRILHA_INVALID, "KAFKA_POSITION_INVALID",
+                            "a consumer holds partition %lld; stop the group before you remove its position",
+                            (long long)listed->partition);
+  const trilha_kafka_moved moved = {.size = sizeof moved,
+                                    .grupo = m->grupo.data,
+                                    .topic = trilha_arena_copy(&m->arena, m->topic_name),
+                                    .partition = listed->partition,
+                                    .previous_offset = listed->row.last_sequence,
+                                    .offset = -1,
+                                    .skipped = listed->row.lag_events + listed->health.waiting_records};
+  trilha_buffer_append(&m->found, &moved, sizeof moved);
+  return moved.topic == NULL ? trilha_error_no_memory(err) : trilha_buffer_check(&m->found, err);
+}
+
+/* Does not need the brokers, which may no longer have the topic. */
+static trilha_status forget(trilha_store *store, move *m, const trilha_audit_row *audit, trilha_kafka_moved_visit visit,
+                            void *user, trilha_error *err) {
+  trilha_status status =
+      trilha_kafka_list_positions(store, m->options->colonia, (trilha_text){0}, note_forgotten, m, err);
+  if (status == TRILHA_OK && m->found.size == 0)
+    status = trilha_error_set(err, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND",
+                              "the topic has no partition %lld; 'trilha kafka lag' shows the positions",
+                              (long long)m->partition);
+  trilha_kafka_moved *moved = (trilha_kafka_moved *)(void *)m->found.data;
+  for (size_t i = 0; status == TRILHA_OK && i < m->found.size / sizeof *moved; i++) {
+    if (!m->options->dry_run) status = store_one(store, m, *audit, &moved[i], err);
+    if (status == TRILHA_OK && visit != NULL) status = visit(user, &moved[i]);
+  }
+  trilha_buffer_done(&m->found);
+  return status;
 }
 
 trilha_status trilha_kafka_reposition(trilha_store *store, const trilha_kafka_settings *settings,
@@ -150,11 +195,12 @@ trilha_status trilha_kafka_reposition(trilha_store *store, const trilha_kafka_se
   trilha_kafka_client admin = {.settings = settings};
   trilha_status status = parse(&m, err);
   if (status == TRILHA_OK) status = find_group(store, &m, err);
-  if (status == TRILHA_OK) status = ask(&admin, &m, err);
+  if (status == TRILHA_OK && !m.forgets) status = ask(&admin, &m, err);
   trilha_kafka_client_close(&admin);
   if (status == TRILHA_OK)
-    status = trilha_kafka_list_positions(store, options->colonia, (trilha_text){0}, note_previous, &m, err);
-  for (int64_t i = 0; status == TRILHA_OK && i < m.topic.partitions; i++) {
+    status = m.forgets ? forget(store, &m, audit, visit, user, err)
+                       : trilha_kafka_list_positions(store, options->colonia, (trilha_text){0}, note_previous, &m, err);
+  for (int64_t i = 0; status == TRILHA_OK && !m.forgets && i < m.topic.partitions; i++) {
     if (m.partition >= 0 && m.partition != i) continue;
     trilha_kafka_moved moved = {.size = sizeof moved,
                                 .grupo = m.grupo.data,

@@ -134,6 +134,14 @@ trilha_status trilha_kafka_hold_back(trilha_kafka_feed *f, trilha_kafka_run *run
   return rows.size == 0 ? TRILHA_OK : on_partition(f, TRILHA_STATEMENT_kafka_note_pending, a, &rows, ignore, NULL, err);
 }
 
+trilha_status trilha_kafka_lose_pending(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_error *err) {
+  const trilha_kafka_partition *p = &a->at.partition;
+  const trilha_value values[] = {trilha_value_text(p->colonia), trilha_value_text(p->grupo),
+                                 trilha_value_text(p->topic), trilha_value_number(p->number)};
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_lose_pending, values, 4, ignore, NULL};
+  return trilha_statement_on_log(f->consumer->store, &call, err);
+}
+
 /* --- delivering ------------------------------------------------------------------------------------------------- */
 
 static trilha_status take_due(void *user, const trilha_cell *row, trilha_error *err) {

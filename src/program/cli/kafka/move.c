@@ -15,6 +15,14 @@ static trilha_status put_moved(void *user, const trilha_kafka_moved *moved) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_kafka_moved, m->colony, moved, cli->dry_run);
     return TRILHA_OK;
   }
+  if (moved->offset < 0) {
+    const trilha_cli_words removals[] = {{"removed", "removida"}, {"would remove", "seria removida"}};
+    trilha_cli_tell(cli, "kafka:%s/%lld: %s the position at offset %lld; records skipped: %lld\n",
+                    "kafka:%s/%lld: %s a posição no offset %lld; registros pulados: %lld\n", moved->topic,
+                    (long long)moved->partition, trilha_cli_choose(cli, removals[cli->dry_run]),
+                    (long long)moved->previous_offset, (long long)moved->skipped);
+    return TRILHA_OK;
+  }
   const trilha_cli_words verbs[] = {{"moved", "movido"}, {"would move", "seria movido"}};
   trilha_cli_tell(cli, "kafka:%s/%lld: %s from offset %lld to %lld; records skipped: %lld, read again: %lld\n",
                   "kafka:%s/%lld: %s do offset %lld para %lld; registros pulados: %lld, lidos de novo: %lld\n",
