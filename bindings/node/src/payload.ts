@@ -1,4 +1,4 @@
-// Copies a payload as JSON would have it, and refuses what JSON would lose. C decides whether it matches its schema.
+// Copies a payload as JSON would have it, and refuses or reports what JSON would lose. C decides whether it matches its schema.
 import { types } from 'node:util';
 import { TrilhaError } from './errors.js';
 
@@ -6,6 +6,7 @@ import { TrilhaError } from './errors.js';
 const BYTES_MAX = 1_048_576;
 const DEPTH_MAX = 1000;
 const PATH_SHOWN = 12;
+const WARNINGS_MAX = 100;
 
 type Members = Record<string, unknown>;
 const isRawJson = (JSON as { isRawJSON?: (value: unknown) => boolean }).isRawJSON;
@@ -28,19 +29,20 @@ function hasHiddenState(instance: object): boolean {
   return false;
 }
 
-/** For an object that is neither plain nor an array. */
-function refuseLoss(value: object): void {
+/** For an object that is neither plain nor an array. Returns a loss that may be intended, and throws for the others. */
+function lossOf(value: object): string | undefined {
   if (types.isMap(value) || types.isSet(value))
     throw new Refusal('is a Map or a Set; convert it to an object or an array');
   if (types.isPromise(value)) throw new Refusal('is a promise; await it');
   if (types.isNativeError(value) || value instanceof Error)
-    throw new Refusal('is an Error, whose message JSON drops; copy the members that you need');
-  if (ArrayBuffer.isView(value) && !types.isDataView(value)) return;
-  if (Object.keys(value).length > 0) return;
+    return 'is an Error, whose message JSON drops; copy the members that you need';
+  if (ArrayBuffer.isView(value) && !types.isDataView(value)) return undefined;
+  if (Object.keys(value).length > 0) return undefined;
   const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
-  if (tag !== 'Object') throw new Refusal(`is of type ${tag}, which JSON turns into {}; convert it to text`);
+  if (tag !== 'Object') return `is of type ${tag}, which JSON turns into {}; convert it to text`;
   if (hasHiddenState(value))
-    throw new Refusal('has only private state or getters, which JSON turns into {}; give its class a toJSON()');
+    return 'has only private state or getters, which JSON turns into {}; give its class a toJSON()';
+  return undefined;
 }
 
 /** One copy. After a throw, `path` leads to the value at fault. */
@@ -48,6 +50,8 @@ class Copier {
   readonly path: (string | number)[] = [];
   /** The copy has a JSON.rawJSON() in it, so it differs from its parsed text. */
   raw = false;
+  /** The first value that was copied incompletely. */
+  loss: string | undefined;
   readonly #ancestors: unknown[] = [];
   /** Less a lower bound of the JSON's size so far. */
   #bytesLeft: number;
@@ -105,7 +109,10 @@ class Copier {
         return value;
       }
       if (types.isTypedArray(value)) this.#require(value.length * '"0":0'.length);
-      refuseLoss(value);
+      const loss = lossOf(value);
+      // Without indexes, so that the warning is the same for each item.
+      if (loss !== undefined)
+        this.loss ??= `${describePath(this.path.map((key) => (typeof key === 'number' ? '*' : key)))} ${loss}`;
     }
     if (this.#ancestors.includes(given)) throw new Refusal('is circular: it refers to an object that contains it');
     if (this.#ancestors.push(given) > DEPTH_MAX) throw new Refusal('is nested too deeply; flatten it', 'JSON_DEPTH');
@@ -150,16 +157,26 @@ function describePath(path: (string | number)[]): string {
   return `'/${shown.join('/')}${path.length > PATH_SHOWN ? '/…' : ''}'`;
 }
 
+const warned = new Set<string>();
+
+/** For an outbox or inbox, which has no logger. */
+function warnProcess(message: string): void {
+  if (warned.has(message) || warned.size >= WARNINGS_MAX) return;
+  warned.add(message);
+  process.emitWarning(message, { code: 'TRILHA_PAYLOAD_VALUE_LOST' });
+}
+
 /** Returns a payload's JSON, and the value that parsing this JSON would give. `what` names the type for an error. */
 export function snapshotPayload(
   payload: unknown,
   what: () => string,
-  bytesMax = BYTES_MAX,
+  { bytesMax = BYTES_MAX, warn = warnProcess }: { bytesMax?: number; warn?: (message: string) => void } = {},
 ): { json: string; value: unknown } {
   const copier = new Copier(bytesMax);
   try {
     const value = copier.copy(payload) ?? null;
     const json = JSON.stringify(value);
+    if (copier.loss !== undefined) warn(`${what()} loses data: ${copier.loss}`);
     return { json, value: copier.raw ? JSON.parse(json) : value };
   } catch (cause) {
     const refused = cause instanceof Refusal;

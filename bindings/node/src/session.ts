@@ -117,6 +117,7 @@ export class Session implements Acknowledger {
   readonly aroundDelivery: AroundDelivery | undefined;
   readonly test: TestSettings;
   readonly #warned = new Set<string>();
+  readonly #payloadOptions = { warn: (message: string): void => this.warnOnce('payload.value_lost', message) };
   readonly #releaseStore: (() => void) | undefined;
   readonly #store: string;
   readonly #kafka: string | undefined;
@@ -292,7 +293,11 @@ export class Session implements Acknowledger {
       this.warnOfUnknownMembers('publicar', dto, EVENT_MEMBERS);
       const tipo = optionalText('tipo', dto.tipo);
       const version = optionalText('versao_schema', dto.versao_schema);
-      const { json, value: payload } = snapshotPayload(dto.payload, () => `${tipo}@${version ?? '1.0.0'}`);
+      const { json, value: payload } = snapshotPayload(
+        dto.payload,
+        () => `${tipo}@${version ?? '1.0.0'}`,
+        this.#payloadOptions,
+      );
       // Made here and not in C, so that a refusal can name it.
       const eventId = optionalText('event_id', dto.event_id) ?? randomUUID();
       const id = ++this.#lastToken;

@@ -37,8 +37,8 @@ test('an unknown member, an unregistered type and an undefined url are each logg
   assert.equal(named(logged, 'outbox.url_undefined').length, 1);
 });
 
-test('a payload that JSON would empty, or that cannot fit, is refused with its path', async (t) => {
-  const { bus } = await freshBus(t);
+test('a payload that JSON would empty is reported with its path, and one that cannot fit is refused', async (t) => {
+  const { bus, logged } = await freshBus(t);
   class Money {
     #cents = 5;
     format = undefined;
@@ -52,10 +52,6 @@ test('a payload that JSON would empty, or that cannot fit, is refused with its p
   cycle.list.push(cycle);
   const huge = Object.defineProperty(Buffer.alloc(10_000_000), 'toJSON', { value: () => assert.fail('converted') });
   const cases: [unknown, string, RegExp][] = [
-    [new Error('lost'), 'PAYLOAD_NOT_JSON', /'\/secret' is an Error/],
-    [new ArrayBuffer(4), 'PAYLOAD_NOT_JSON', /'\/secret' is of type ArrayBuffer/],
-    [{ 'ana@example.com': /x/ }, 'PAYLOAD_NOT_JSON', /'\/secret\/\*' is of type RegExp/],
-    [[hidden], 'PAYLOAD_NOT_JSON', /'\/secret\/0' has only private state/],
     [cycle, 'PAYLOAD_NOT_JSON', /'\/secret\/list\/0' is circular/],
     [range(5000).reduce((inner) => ({ inner }), {}), 'JSON_DEPTH', /'\/secret\/inner\/.*…' is nested too deeply/],
     [{ note: null, attachment: huge }, 'PAYLOAD_TOO_LARGE', /'\/secret\/attachment' exceeds/],
@@ -63,6 +59,17 @@ test('a payload that JSON would empty, or that cannot fit, is refused with its p
   ];
   const send = (secret: unknown) => bus.publicar({ tipo: 'a', origem: 'D-1', payload: { n: 1, secret } });
   for (const [secret, code, message] of cases) await assert.rejects(send(secret), { code, message });
+  // Release 0.2.0 accepted these.
+  const incomplete: [unknown, RegExp][] = [
+    [Object.assign(new Error('lost'), { code: 'DECLINED' }), /'\/secret' is an Error/],
+    [new ArrayBuffer(4), /'\/secret' is of type ArrayBuffer/],
+    [{ 'ana@example.com': /x/ }, /'\/secret\/\*' is of type RegExp/],
+    [[hidden], /'\/secret\/\*' has only private state/],
+  ];
+  for (const [secret, message] of incomplete) {
+    assert.deepEqual((await send(secret)).payload.secret, JSON.parse(JSON.stringify(secret)));
+    assert.match(logged.findLast(({ name }) => name === 'payload.value_lost')?.message ?? '', message);
+  }
   const throwing = {
     get total() {
       throw cause;
