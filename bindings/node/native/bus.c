@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "addon.h"
+#include "consumer/consumer.h"
 #include "trilha/kafka.h"
 #include "trilha/timeout.h"
 
@@ -142,6 +143,9 @@ static trilha_status consume(trilha_async *async, node_arguments *arguments, uin
   } else if (from.data != NULL && !trilha_text_is(from, "now")) {
     options.from = TRILHA_FROM_SEQUENCE;
     options.from_sequence = node_integer(arguments, "from");
+  } else if (from.data == NULL && node_text(arguments, "startupSequence").data != NULL) {
+    options.from = TRILHA_FROM_STARTUP;
+    options.from_sequence = node_integer(arguments, "startupSequence");
   }
   trilha_text *types = node_list(arguments, "tipos", &options.type_count);
   options.types = types;

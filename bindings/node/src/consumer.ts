@@ -62,6 +62,9 @@ const CONSUMER_OPTIONS: OptionNames<ConsumerOptions> = {
   once: true,
 };
 
+/** @internal A member of the options: where a new cursor without `from` starts. Unlike `from`, it never replaces a lost cursor. */
+export const STARTUP_SEQUENCE = Symbol('startup sequence');
+
 const HANDLER_NAME_MAX = 255;
 const POLL_MAX_MS = 250;
 const SLOW_START_MS = 5000;
@@ -87,12 +90,19 @@ export class RunningConsumer extends RunningWorker {
     }
     if (!Array.isArray(options.tipos)) throw invalidArgument('tipos must be an array of event types');
     const batches = batchHandler !== undefined;
+    const startupSequence = (options as { [STARTUP_SEQUENCE]?: bigint })[STARTUP_SEQUENCE];
     const progress: { delivered: bigint; eventId?: string } = { delivered: 0n };
     super(
       session,
       'consume',
       `the consumer of ${options.colonia}`,
-      { ...rest, ...retryArguments(retry, session.test.retryDelayMs), batches, name: handlerName(handler) },
+      {
+        ...rest,
+        ...retryArguments(retry, session.test.retryDelayMs),
+        batches,
+        startupSequence,
+        name: handlerName(handler),
+      },
       (parsed) => {
         const events = (parsed as unknown[]).map(reviveEvent);
         const last = events[events.length - 1];

@@ -4,7 +4,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Body, Controller, Global, Inject, Injectable, Module, type ModuleMetadata, Post, Scope } from '@nestjs/common';
-import { APP_FILTER, NestFactory, REQUEST } from '@nestjs/core';
+import { APP_FILTER, LazyModuleLoader, NestFactory, REQUEST } from '@nestjs/core';
+import Database from 'libsql';
 import { defer } from 'rxjs';
 import {
   type BusOptions,
@@ -172,6 +173,39 @@ test('handlers start after every bootstrap hook, and get all that was published 
   const { bus } = await start(t, { imports: [ReceiverModule], providers: [Seeder, factory] }, { store });
   await settled(bus);
   assert.deepEqual(seen, { durable: [0, 1, 2], live: [0, 1, 2], manual: [0, 1, 2] });
+});
+
+test('a deleted cursor stops its consumer, and is not created again behind unseen events', async (t) => {
+  class Billing {
+    @Consume('a', 'billing')
+    bill() {}
+  }
+  const { app, store } = await start(t, { providers: [Billing] });
+  await app.close();
+  await publish((await freshBus(t, { store })).bus, 'a', 1);
+  const db = new Database(store.slice('sqlite:'.length));
+  db.exec('DELETE FROM billing_consumer_offset');
+  db.close();
+  const { AppModule, warnings } = await moduleOf({ providers: [Billing] }, { store });
+  const next = await NestFactory.create(AppModule, QUIET);
+  t.after(() => next.close());
+  // The consumer can stop before or after the start has ended.
+  await next.init().catch((error) => assert.equal(error.code, 'CURSOR_LOST'));
+  await until(() => warnings('consumer.cursor_invalid').length + warnings('consumer.cursor_reseeded').length > 0);
+  assert.deepEqual(warnings('consumer.cursor_reseeded'), []);
+});
+
+test('a decorator in a lazily loaded module is reported', async (t) => {
+  class Late {
+    @Consume('a', 'billing')
+    bill() {}
+  }
+  @Module({ providers: [Late] })
+  class LazyModule {}
+  const { app, warnings } = await start(t, {});
+  await app.get(LazyModuleLoader).load(() => LazyModule);
+  await until(() => warnings('handler.unreachable').length > 0);
+  assert.match(warnings('handler.unreachable')[0], /^Late.bill is never called: .* lazily/);
 });
 
 test("requests in flight at a shutdown are delivered before a global module's pool closes", async (t) => {

@@ -7,6 +7,10 @@ static trilha_deadline soon(void) {
   return trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS);
 }
 
+static bool has_explicit_start(const trilha_consumer *c) {
+  return c->options.from == TRILHA_FROM_START || c->options.from == TRILHA_FROM_SEQUENCE;
+}
+
 static trilha_status read_cursors(trilha_consumer *c, trilha_cursor *cursors, trilha_error *err) {
   for (size_t i = 0; i < c->options.type_count; i++) cursors[i] = (trilha_cursor){.tipo = c->types[i]};
   return c->store->delivery->cursors_read(c->store, c->options.colonia, cursors, c->options.type_count, soon(), err);
@@ -52,7 +56,7 @@ trilha_status trilha_consumer_check_cursors(trilha_consumer *c, trilha_error *er
 
 /* Deleting a cursor and starting with an explicit position is how an operator consumes a type again. */
 static bool may_seed_again(const trilha_consumer *c, const trilha_cursor *cursor) {
-  return cursor->problem == TRILHA_CURSOR_LOST && c->options.from != TRILHA_FROM_NOW && !c->has_begun;
+  return cursor->problem == TRILHA_CURSOR_LOST && has_explicit_start(c) && !c->has_begun;
 }
 
 /* --- seeding ---------------------------------------------------------------------------------------------------- */
@@ -82,8 +86,8 @@ static trilha_status store_seeds(trilha_consumer *c, const trilha_lease *lease, 
                                   .metadata = trilha_buffer_text(&metadata)};
   trilha_status status = trilha_buffer_check(&metadata, err);
   if (status != TRILHA_OK) return status;
-  return c->store->delivery->cursors_seed(c->store, lease, cursors, count,
-                                          c->options.from == TRILHA_FROM_NOW ? NULL : &audit, soon(), err);
+  return c->store->delivery->cursors_seed(c->store, lease, cursors, count, has_explicit_start(c) ? &audit : NULL,
+                                          soon(), err);
 }
 
 /* In a detached copy of a database, production's configuration must not deliver production's events. */
@@ -112,6 +116,9 @@ static trilha_status seed(trilha_consumer *c, const trilha_lease *lease, trilha_
   const int64_t log_end = c->mark.sequence_number;
   int64_t sequence = c->options.from == TRILHA_FROM_NOW ? log_end : 0;
   if (c->options.from == TRILHA_FROM_SEQUENCE) sequence = c->options.from_sequence - 1;
+  /* A failover may have shortened the log since the startup. */
+  if (c->options.from == TRILHA_FROM_STARTUP)
+    sequence = c->options.from_sequence <= log_end ? c->options.from_sequence - 1 : log_end;
   trilha_cursor absent[TRILHA_CONSUMER_TYPES_MAX];
   size_t count = 0;
   for (size_t i = 0; i < c->options.type_count; i++)
@@ -157,8 +164,7 @@ trilha_status trilha_consumer_read_positions(trilha_consumer *c, trilha_error *e
     if (c->positions[i].problem != TRILHA_CURSOR_FITS && !may_seed_again(c, &c->positions[i]))
       status = report(c, &c->positions[i], err);
   const uint64_t seeded = absent_types(c) | c->seeded_early;
-  for (size_t i = 0; i < c->options.type_count; i++)
-    c->everything[i] = (seeded >> i & 1) != 0 && c->options.from != TRILHA_FROM_NOW;
+  for (size_t i = 0; i < c->options.type_count; i++) c->everything[i] = (seeded >> i & 1) != 0 && has_explicit_start(c);
   if (status == TRILHA_OK) status = seed(c, &c->lease, err);
   if (status == TRILHA_OK) c->seeded_early = 0;
   c->has_begun |= status == TRILHA_OK;

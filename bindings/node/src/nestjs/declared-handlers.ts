@@ -6,6 +6,7 @@ import type { ConsumerOptions } from '../consumer.js';
 import type { Handler } from '../dispatcher.js';
 import { invalidArgument } from '../errors.js';
 import { fanOut } from '../fan-out.js';
+import { clearInterval, setInterval } from '../timers.js';
 import {
   type DeclaredHandler,
   classOf,
@@ -14,6 +15,8 @@ import {
   ofKind,
   providersOf,
 } from './discovery.js';
+
+const LAZY_MODULES_POLL_MS = 500;
 
 /** A colony's types have one lease and one order, so all methods of a colony and group share a consumer. */
 function sharedConsumer(members: DeclaredHandler<'consumer'>[]): ConsumerOptions {
@@ -78,6 +81,7 @@ export class DeclaredHandlers {
   /** Until the application has started. Subscribers' deliveries wait for it. */
   #starting: Promise<void> | undefined;
   #hasValues = false;
+  #lazyModulesTimer: NodeJS.Timeout | undefined;
   #started!: () => void;
   #failed!: (error: Error) => void;
 
@@ -126,6 +130,7 @@ export class DeclaredHandlers {
     if (this.#starting === undefined) return []; // a hybrid application can run the hooks twice
     const consumers = consumersOf(ofKind('consumer', this.all));
     this.#warnOfMistakes();
+    this.#watchLazyModules();
     this.#started();
     this.#starting = undefined;
     return consumers;
@@ -133,7 +138,25 @@ export class DeclaredHandlers {
 
   /** After a failed start, the waiting deliveries become dead letters at once. */
   stop(): void {
+    clearInterval(this.#lazyModulesTimer);
     this.#failed(Object.assign(new Error('the application closed before it had started'), { permanent: true }));
+  }
+
+  /** Nest calls no hook for a module that is loaded after the start, and has no event for it. */
+  #watchLazyModules(): void {
+    const { session } = this.#bus;
+    const known = new Set(this.#modules.keys());
+    this.#lazyModulesTimer = setInterval(() => {
+      if (session.closing) clearInterval(this.#lazyModulesTimer);
+      if (this.#modules.size === known.size) return;
+      const added = new Map([...this.#modules].filter(([id]) => !known.has(id)));
+      for (const id of added.keys()) known.add(id);
+      for (const { declaration, handler } of handlersOfClasses(added as ModulesContainer)) {
+        if (this.all.some((other) => other.declaration === declaration)) continue;
+        const message = `${handler.name} is never called: its module was loaded lazily, so import that module at the start`;
+        session.warnOnce('handler.unreachable', message);
+      }
+    }, LAZY_MODULES_POLL_MS).unref();
   }
 
   #warnOfMistakes(): void {

@@ -7,7 +7,7 @@ import {
 } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
 import { EventBus } from '../bus.js';
-import type { ConsumerOptions } from '../consumer.js';
+import { type ConsumerOptions, STARTUP_SEQUENCE } from '../consumer.js';
 import { type TrilhaError, invalidArgument } from '../errors.js';
 import { type BusOptions, type Diagnostic, formatDiagnostic } from '../options.js';
 import { Session } from '../session.js';
@@ -70,14 +70,15 @@ export class EventBusService
   }
 
   #withDefaults<T extends string>(options: ConsumerOptions<T>): ConsumerOptions<T> {
-    const { colonia, tipos, from, retry } = options ?? {};
+    const { colonia, tipos, retry } = options ?? {};
     // consume() refuses what is wrong here.
     if (typeof colonia !== 'string' || typeof tipos?.[0] !== 'string' || this.session.closing) return options;
+    const startup = this.session.isFedFromKafka(colonia, tipos[0]) ? {} : { [STARTUP_SEQUENCE]: this.#firstSequence };
     return {
       ...options,
+      ...startup,
       // One attempt differs from no retries only in a shutdown, which then leaves a failing event to the next process.
       retry: retry === undefined || retry === false ? { attempts: 1 } : retry,
-      from: from ?? (this.session.isFedFromKafka(colonia, tipos[0]) ? undefined : this.#firstSequence),
     };
   }
 
