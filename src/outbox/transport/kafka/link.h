@@ -82,6 +82,7 @@ typedef struct trilha_kafka_link {
   trilha_kafka_link_partition *ready; /* those with queued records and no open batch */
   size_t runs, batches;               /* not reported yet; not answered yet */
   size_t batch_bytes, batch_records;  /* the most that librdkafka puts into one request */
+  int64_t stall_ms;                   /* a batch without an answer is given up after this time */
   int64_t answered_ns;                /* when a broker last answered a batch */
   bool reported;                      /* since the last poll */
   bool must_renew;                    /* the client is replaced at the next poll */
