@@ -97,8 +97,12 @@ static void count(trilha_stored_breaker *b, const trilha_failure *f, bool own) {
   if (f->kind != TRILHA_FAILURE_HOLD && (own || f->failed_before_us == 0)) b->lanes++;
 }
 
+void trilha_stored_breaker_reach(trilha_stored_breaker *b) {
+  if (b->retry_us <= b->now_us) b->probe_us = b->probes = 0;
+}
+
 static void refuse(trilha_stored_breaker *b, const trilha_failure *f) {
-  if (f->probe && b->retry_us <= b->now_us) b->probe_us = 0; /* the destination is up */
+  if (f->probe) trilha_stored_breaker_reach(b);
   if (b->probe_us == 0) b->probes = 0;
   /* Counted, a set of bad messages would open the breaker again each time that a good one closed it. */
   if (failed_while_others_passed(b, f)) return;

@@ -35,6 +35,8 @@ trilha_failure_kind trilha_failure_classify(trilha_status status, const trilha_s
 /* The destination accepted a message. Returns false if a Retry-After keeps the breaker open. */
 bool trilha_stored_breaker_pass(trilha_stored_breaker *b);
 void trilha_stored_breaker_fail(trilha_stored_breaker *b, const trilha_failure *f, const trilha_relay_options *options);
+/* A probe has reached the destination without being accepted. Ends the gate, unless a Retry-After forbids it. */
+void trilha_stored_breaker_reach(trilha_stored_breaker *b);
 /* Lets the next probe go now, unless a Retry-After forbids it. */
 void trilha_stored_breaker_hasten(trilha_stored_breaker *b);
 /* Whether refusals keep the breaker open. It then holds the refused heads, and lets all other lanes through. */

@@ -138,6 +138,7 @@ static replay replay_batch(trilha_relay_round *round, trilha_stored_breaker *b) 
   size_t position = 0;
   for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next, position++) {
     if (lane->failure.kind == TRILHA_FAILURE_NONE) {
+      if (lane->probe && lane->deferred) trilha_stored_breaker_reach(b);
       if (lane->probe) trilha_stored_breaker_hasten(b); /* it found out nothing, or it passed */
       continue;
     }
