@@ -75,6 +75,20 @@ def test_a_destination_that_is_down_is_shown_and_alerts_until_it_accepts_a_probe
         server.until(lambda: told(server)[1:] == ["outbox_outage resolved 0 1"], seconds=60)
 
 
+def test_a_lane_that_has_long_waited_for_a_kafka_topic_alerts_although_no_breaker_is_open():
+    with Server(alerts=SAY) as server:
+        outbox = Outbox(server)
+        outbox.say("acme", "waits")
+        trigger, age, failure = (("never_changed ON {p}outbox_message", "created_at = created_at - interval '1 hour'", "failed_at = now()")
+                                 if KIND == "postgresql" else ("no_update", "created_us = created_us - 3600000000", "failed_us = 1"))
+        outbox.ask("DROP TRIGGER " + ("" if KIND == "postgresql" else "{p}") + "outbox_message_" + trigger)
+        outbox.ask("UPDATE {p}outbox_message SET " + age)
+        outbox.ask("UPDATE {p}outbox_lane SET error_code = 'KAFKA_TOPIC_MISSING', " + failure)
+        server.until(lambda: told(server) == ["outbox_outage firing 1 1"], seconds=60)
+        outbox.work()
+        server.until(lambda: told(server)[1:] == ["outbox_outage resolved 0 1"], seconds=60)
+
+
 def test_a_dead_letter_of_an_outbox_is_told_until_somebody_mends_it():
     with Server(alerts=SAY) as server:
         outbox = Outbox(server)

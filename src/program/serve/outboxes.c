@@ -11,9 +11,11 @@
 #include "base/wait.h"
 #include "json/json.h"
 #include "serve/serve_internal.h"
+#include "trilha/outbox_browse.h"
 #include "view/object.h"
 
 enum { LOOK_MS = 5000, STALE_MS = 60000, REST = 20, GAUGES_MAX = 2000, LOOKS_AWAY = 3 };
+enum { TOPIC_OUTAGE_MS = 60000 };
 
 typedef struct gauge {
   char *name, *label, *tenant; /* label and tenant may be NULL */
@@ -23,6 +25,8 @@ typedef struct gauge {
 typedef struct look {
   gauge *gauges;
   size_t count, room;
+  bool overdue;      /* a head is older than TOPIC_OUTAGE_MS */
+  bool topic_failed; /* and a lane waits for a Kafka topic */
 } look;
 
 typedef struct watched {
@@ -30,8 +34,9 @@ typedef struct watched {
   trilha_outbox *outbox;     /* the thread's own; NULL: not open */
   look last;                 /* under the mutex, as what follows */
   bool up;
-  int64_t looked_ns; /* 0: never yet */
-  int failed_looks;  /* one after the other, up to LOOKS_AWAY */
+  int64_t looked_ns;                  /* 0: never yet */
+  trilha_deadline topic_outage_until; /* a lane that is being tried shows no failure, so one sample ends nothing */
+  int failed_looks;                   /* one after the other, up to LOOKS_AWAY */
   char code[TRILHA_ERROR_CODE_MAX];
   trilha_history history;
 } watched;
@@ -63,6 +68,7 @@ static char *copy(trilha_text text) {
 
 static trilha_status keep(void *user, const trilha_outbox_gauge *g) {
   look *l = user;
+  l->overdue |= trilha_text_is(g->name, "head_age_us") && g->value > TOPIC_OUTAGE_MS * INT64_C(1000);
   if (l->count == GAUGES_MAX) return TRILHA_OK;
   if (l->count == l->room) {
     size_t room = l->room == 0 ? 64 : 2 * l->room;
@@ -78,11 +84,24 @@ static trilha_status keep(void *user, const trilha_outbox_gauge *g) {
   return failed ? TRILHA_NO_MEMORY : TRILHA_OK;
 }
 
+/* A failing topic opens no breaker, because the destination's other topics go on. */
+static trilha_status find_failed_topic(void *user, const trilha_outbox_blocked_group *group) {
+  static const char prefix[] = "KAFKA_";
+  look *l = user;
+  l->topic_failed |= trilha_text_is(group->state, "failing") && group->code.size >= sizeof prefix &&
+                     memcmp(group->code.data, prefix, sizeof prefix - 1) == 0;
+  return TRILHA_OK;
+}
+
 static trilha_status look_at(watched *w, look *l, trilha_error *err) {
   const trilha_outbox_options where = {.url = w->url, .schema = w->schema, .lock_timeout_ms = LOOK_MS};
   trilha_status status = w->outbox == NULL ? trilha_outbox_open(&where, &w->outbox, err) : TRILHA_OK;
   if (status == TRILHA_OK) status = trilha_serve_restore_gauges(w->outbox, keep, l, err);
-  return status == TRILHA_OK ? trilha_outbox_gauges(w->outbox, keep, l, err) : status;
+  if (status == TRILHA_OK) status = trilha_outbox_gauges(w->outbox, keep, l, err);
+  /* A login that may read only the gauges keeps them. */
+  if (status == TRILHA_OK && l->overdue)
+    (void)!trilha_outbox_blocked(w->outbox, (trilha_text){0}, find_failed_topic, l, NULL);
+  return status;
 }
 
 static void add_to_history(watched *w) {
@@ -106,6 +125,8 @@ static void look_once(trilha_outboxes *all, watched *w) {
   w->looked_ns = trilha_clock_monotonic_ns();
   w->failed_looks = w->up ? 0 : w->failed_looks < LOOKS_AWAY ? w->failed_looks + 1 : LOOKS_AWAY;
   memcpy(w->code, error.code, sizeof w->code);
+  if (w->up && (fresh.topic_failed || !fresh.overdue))
+    w->topic_outage_until = trilha_deadline_in_ms(fresh.topic_failed ? TOPIC_OUTAGE_MS : 0);
   look old = w->last;
   w->last = fresh;
   add_to_history(w);
@@ -262,7 +283,8 @@ trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *all) {
     if (!up) continue;
     standing.restoring = standing.restoring || sum_of(w, "restore_in_progress") > 0;
     standing.dead += sum_of(w, "dead");
-    standing.outages += count_outages(&w->last);
+    const int64_t outages = count_outages(&w->last);
+    standing.outages += outages > 0 ? outages : !trilha_deadline_passed(w->topic_outage_until);
     standing.at_quota += sum_of(w, "tenants_at_quota");
   }
   pthread_mutex_unlock(&all->mutex);

@@ -147,7 +147,7 @@ typedef struct trilha_outboxes_standing {
   int64_t away;     /* outboxes that did not answer at three looks */
   int64_t dead;     /* lanes that a dead letter blocks */
   int64_t at_quota; /* tenants that hold all they may have of a destination while more of theirs is due */
-  int64_t outages;  /* destinations whose breaker is open while messages wait */
+  int64_t outages;  /* destinations whose breaker is open while messages wait, or whose topic fails */
   bool restoring;   /* one is between restore begin and finish */
 } trilha_outboxes_standing;
 /* Any thread; NULL: none is registered. */
