@@ -68,7 +68,7 @@ def test_a_programs_token_is_renewed_before_it_expires_and_its_failure_is_report
 def test_a_token_file_serves_the_forwarder_the_consumer_and_admin_calls_and_each_fault_is_named():
     topic = Topic(1)
     with Service(topic.settings(consume={}, forward={"types": [TYPE]}), schema=SCHEMA) as s:
-        s.write("token", jwt(600, sub="s") + "\r\n")
+        s.write("token", "\ufeff" + jwt(600, sub="s") + "\r\n")
         s.configure(**login(mechanism="OAUTHBEARER", token_file="token"))
         s.publish(["A"])
         s.ok("kafka", "forward", "--once")

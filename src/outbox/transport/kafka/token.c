@@ -151,6 +151,8 @@ static bool is_visible(char c) {
 
 /* Takes the token alone, or the JSON response of an OAuth token endpoint. */
 static trilha_status interpret(const trilha_kafka_settings *s, trilha_text given, token *t, trilha_error *err) {
+  if (given.size >= 3 && memcmp(given.data, "\xEF\xBB\xBF", 3) == 0) /* a byte order mark */
+    given = (trilha_text){given.data + 3, given.size - 3};
   while (given.size > 0 && strchr(" \t\r\n", given.data[given.size - 1]) != NULL) given.size--;
   while (given.size > 0 && strchr(" \t\r\n", given.data[0]) != NULL)
     given = (trilha_text){given.data + 1, given.size - 1};
