@@ -65,7 +65,8 @@ typedef struct trilha_kafka_forward_hold {
   trilha_text since; /**< RFC 3339, UTC */
 } trilha_kafka_forward_hold;
 typedef trilha_status (*trilha_kafka_forward_hold_visit)(void *user, const trilha_kafka_forward_hold *hold);
-/** Visits what the forwarder of this store last recorded, whether or not it still runs. Needs no Kafka settings. */
+/** Visits what the forwarder of this store last recorded, running or not, unless it is paused. Needs no Kafka settings.
+ */
 TRILHA_API trilha_status trilha_kafka_forward_holds(trilha *handle, trilha_kafka_forward_hold_visit visit, void *user,
                                                     trilha_error *error) TRILHA_MUST_USE;
 

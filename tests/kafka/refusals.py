@@ -182,6 +182,22 @@ def test_a_silent_topic_beside_one_that_answers_holds_only_its_own_lanes():
         assert s.lanes()[0]["error_code"] == "KAFKA_TIMEOUT" and not notes.records() and in_order(("k", n) for n in sequences(orders))
 
 
+def test_after_an_outage_the_lanes_of_a_failing_topic_do_not_keep_the_others_behind_probes():
+    orders, notes = Topic(1), Topic(1)
+    with ProduceProxy(lambda produce: SILENCE) as proxy, Service(two_topics(orders, notes, brokers=proxy.brokers)) as s:
+        def breaker():
+            return [(row["state"] == "closed", row["probe_at"] is None) for row in s.rows("outbox", "breakers", "--schema", "billing")]
+        s.install_outbox()
+        s.enqueue(((f"n{n}", {}) for n in range(10)), kind=NOTE)
+        worker = s.spawn(*WORKER, "--timeout", "1", "--backoff", "1")
+        until(lambda: breaker() == [(False, False)], breaker)
+        proxy.rule = lambda produce: NOT_ENOUGH_REPLICAS if produce.topic == notes.name else None
+        until(lambda: breaker() == [(False, True)], breaker)
+        s.enqueue([("k", {})])
+        until(lambda: breaker() == [(True, True)] and sequences(orders), s.log)
+        s.stop(worker)
+
+
 def test_a_compacted_topic_accepts_events_without_an_aggregate():
     topic = Topic(1)
     with Service(topic.settings(forward={"types": [TYPE]}), schema=SCHEMA) as s:
@@ -242,6 +258,31 @@ def test_the_forwarder_holds_only_the_types_of_a_topic_that_fails():
             until(lambda name=name: cursors(s) == {TYPE: 208, NOTE: 3} and name not in problems(s), s.log)
             s.stop(forwarder)
             assert name in s.log() and (len(orders.records()), len(notes.records())) == (205, 3), s.log()
+
+
+def test_the_forwarder_goes_on_beside_a_silent_topic():
+    orders, notes = Topic(1), Topic(1)
+    with ProduceProxy(lambda produce: SILENCE if produce.topic == notes.name else None) as proxy, \
+            Service(two_topics(orders, notes, brokers=proxy.brokers, forward={"types": [TYPE, NOTE]},
+                               properties=["request.timeout.ms=2000"]), schema=SCHEMA) as s:
+        register(s, NOTE)
+        s.publish(range(3), tipo=NOTE, aggregate_sequence=None)
+        s.publish(range(20))
+        forwarder = s.spawn("kafka", "forward")
+        until(lambda: cursors(s) == {TYPE: 23, NOTE: 0} and f"{notes.name} did not acknowledge" in problems(s), s.log)
+        s.stop(forwarder)
+
+
+def test_a_refused_event_can_be_given_up_and_a_paused_forwarder_has_no_hold():
+    for postgres in (False, True):
+        topic = Topic(1)
+        with ProduceProxy(poison(INVALID_RECORD)) as proxy, Service(topic.settings(brokers=proxy.brokers, forward={"types": [TYPE]}), postgres, SCHEMA) as s:
+            s.publish(["a", "POISON", "b", "POISON"])
+            assert "event 2" in s.run("kafka", "forward", "--once").err
+            s.ok("consumers", "move", "--colony", "kafka-forwarder", "--type", TYPE, "--after", "2", "--reason", "invalid")
+            assert "event 4" in s.run("kafka", "forward", "--once").err and "event 4" in problems(s) and len(topic.records()) == 2
+            s.ok("consumers", "pause", "--colony", "kafka-forwarder", "--reason", "retired")
+            assert not problems(s)
 
 
 def test_the_forwarder_reads_dense_and_sparse_stretches_of_the_log_from_each_types_cursor():

@@ -45,7 +45,8 @@ SELECT e.correlacao_id FROM core.event_log e WHERE e.correlacao_id BETWEEN $1::u
 
 -- name: forward_holds
 -- No locks. Reads the table, which has at most one row for each topic.
-SELECT h.topic, h.sequence_number, h.code, h.reason, h.since FROM core.kafka_forward_hold h ORDER BY h.topic;
+SELECT h.topic, h.sequence_number, h.code, h.reason, h.since FROM core.kafka_forward_hold h
+WHERE NOT EXISTS (SELECT FROM core.consumer_pause p WHERE p.colonia = 'kafka-forwarder') ORDER BY h.topic;
 
 -- name: forward_holds_store
 -- Locks the table's rows.

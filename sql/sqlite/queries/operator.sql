@@ -46,7 +46,8 @@ SELECT e.correlacao_id FROM core_event_log e WHERE e.correlacao_id BETWEEN ?1 AN
 
 -- name: forward_holds
 -- No locks. Reads the table, which has at most one row for each topic.
-SELECT h.topic, h.sequence_number, h.code, h.reason, h.since FROM core_kafka_forward_hold h ORDER BY h.topic;
+SELECT h.topic, h.sequence_number, h.code, h.reason, h.since FROM core_kafka_forward_hold h
+WHERE NOT EXISTS (SELECT 1 FROM core_consumer_pause p WHERE p.colonia = 'kafka-forwarder') ORDER BY h.topic;
 
 -- name: forward_holds_store
 -- Needs the write transaction. A topic that stays held keeps its time.
