@@ -255,6 +255,7 @@ def test_sealing_goes_on_after_a_lost_keyring_is_abandoned():
         log.publish(BIA)
         (log.folder.path / "keys").unlink()
         log.run("keyring", "add", "keys", "--kid", "one")  # the same name, and another key
+        assert "--abandon-lost" in log.run("doctor", status=1).out and "ROOT_KEY_MISSING" in log.run("subject", "rotate", status=1).err
         abandon = ("subject", "rotate", "--abandon-lost", "--reason", "disk failure")
         assert ": 2;" in log.run(*abandon).out and "--abandon-lost" in log.publish(ANA, status=1).out
         assert "keys abandoned: 2" in log.run(*abandon, "--yes").out and "keys abandoned: 0" in log.run(*abandon, "--yes").out

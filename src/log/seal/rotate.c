@@ -10,10 +10,11 @@
 typedef struct census {
   const trilha_keyring *keyring;
   trilha_subject_keys_state *state;
+  const char *wrong_kid; /* the keyring has another key under this name; or NULL */
 } census;
 
 static void count_by_root(const census *c, trilha_text kid, int64_t count) {
-  if (!trilha_keyring_has(c->keyring, kid))
+  if (!trilha_keyring_has(c->keyring, kid) || (c->wrong_kid != NULL && trilha_text_is(kid, c->wrong_kid)))
     c->state->missing_root += count;
   else if (!trilha_text_equal(kid, trilha_keyring_newest_kid(c->keyring)))
     c->state->old_root += count;
@@ -33,9 +34,19 @@ static trilha_status note_logged(void *user, const trilha_text *columns, trilha_
   return TRILHA_OK;
 }
 
+/* A keyring that was made again after a loss, or that is another installation's, may have the right name. */
+static trilha_status try_root(census *c, const trilha_key_row *index, trilha_error *err) {
+  TRILHA_AEAD_SCOPED aead = {0};
+  trilha_subject_key key;
+  const trilha_status status = trilha_key_unwrap(c->keyring, &aead, index, &key, err);
+  if (key.state == TRILHA_KEY_DAMAGED) c->wrong_kid = index->kid;
+  explicit_bzero(&key, sizeof key);
+  return status;
+}
+
 static trilha_status count_keys(trilha_sealer *sealer, trilha_key_row *ret_index, trilha_subject_keys_state *state,
                                 trilha_error *err) {
-  census c = {sealer->parts.keyring, state};
+  census c = {.keyring = sealer->parts.keyring, .state = state};
   const trilha_subject_call call = {.query = TRILHA_KEYS_COUNT, .visit = count_row, .user = &c};
   const trilha_subject_call logged = {.query = TRILHA_KEYS_LOGGED, .visit = note_logged, .user = state};
   trilha_store *store = NULL;
@@ -43,8 +54,9 @@ static trilha_status count_keys(trilha_sealer *sealer, trilha_key_row *ret_index
   if (status != TRILHA_OK || ret_index->wrapped[0] == '\0') return status;
   state->in_use = true;
   state->old_format = trilha_key_format_of(ret_index) == TRILHA_KEY_FORMAT_1;
+  status = try_root(&c, ret_index, err);
   count_by_root(&c, trilha_text_of(ret_index->kid), 1);
-  status = trilha_sealer_key_store(sealer, &store, err);
+  if (status == TRILHA_OK) status = trilha_sealer_key_store(sealer, &store, err);
   if (status == TRILHA_OK) status = store->op->subjects(store, &logged, err);
   return status == TRILHA_OK ? store->op->subjects(store, &call, err) : status;
 }

@@ -117,8 +117,12 @@ void trilha_doctor_subject_keys(trilha_doctor *d) {
     d->reported++;
   } else {
     if (s.missing_root != 0)
-      trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "subject keys under a root key that the keyring lacks: %lld",
-                           "chaves de titulares sob uma chave raiz que falta: %lld", (long long)s.missing_root);
+      trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                           "subject keys under a root key that the keyring lacks: %lld; use the complete keyring or, "
+                           "if it is lost, `trilha subject rotate --abandon-lost`",
+                           "chaves de titulares sob uma chave raiz que falta: %lld; use o arquivo de chaves completo "
+                           "ou, se ele se perdeu, `trilha subject rotate --abandon-lost`",
+                           (long long)s.missing_root);
     if (s.old_root != 0) {
       trilha_doctor_fix(d, "subject rotate");
       trilha_doctor_report(d, TRILHA_FINDING_WARNING, "subject keys under an older root key: %lld",
