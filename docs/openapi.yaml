@@ -2085,7 +2085,7 @@ components:
         titular_id: {type: string, description: Of an erasure}
         already_erased: {type: boolean}
         dry_run: {type: boolean}
-        complete: {type: boolean}
+        complete: {type: boolean, description: False if something failed or an outbox was not searched}
         records: {type: array, items: {$ref: '#/components/schemas/SubjectRecord'}}
     SubjectRecord:
       type: object

@@ -49,6 +49,9 @@ typedef struct trilha_subject_scope {
   bool erase_mentions;               /**< also remove the whole payload of each message that is "mentioned" */
   trilha_subject_record_visit visit; /**< may be NULL */
   void *user;
+  /** An outbox that is not in `sources`, and that denies this role or is not upgraded, is "not_covered" instead of
+   * "unreached", so the call succeeds. */
+  bool skip_inaccessible;
 } trilha_subject_scope;
 
 /** Calls `visit` for each record about the subject. With request->with_values it is an export. Audited.

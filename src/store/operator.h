@@ -80,7 +80,7 @@
   X(person_erasures, false, "tt") /* after this subject, limit: subject and time of its last erasure */ \
   X(person_clear_letters, false, "nn") /* after this id, limit: id and sequence of those with a text that is not sealed */ \
   X(person_remove_texts, true, "") /* JSON array of event ids, the new text */ \
-  X(person_begin, true, "n") /* search id, subject, user, reason: whether it has messages; -1: it has this search */ \
+  X(person_begin, true, "n") /* search id, subject, user, reason: whether it has messages; below 0: it has this search */ \
   X(person_page, false, "nnutttttnntt") /* search id, tenant, after this aggregate and sequence, limit */ \
   X(person_message, false, "ttt") /* search id, message: kind, destination, status or text */ \
   X(person_erase, true, "t") /* message, revision, payload, diff, user, reason, now */ \

@@ -72,3 +72,19 @@ def test_a_message_from_before_an_erasure_is_erased_on_arrival_whenever_it_was_s
             producer.enqueue([("k", ORDERS[0])])
             producer.ok("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka", "--once")
         assert read_as(s, "delivery", env) == [("apagado", {"pedido": "A"}), ("completo", ORDERS[1]), ("completo", ORDERS[0])]
+
+
+def test_an_erased_outbox_payload_arrives_erased_although_it_no_longer_fits_its_schema():
+    topic = Topic(1)
+    with Service(topic.settings(consume={"colonies": ["*"]})) as s:
+        env = {"TRILHA_KEYRING": f"file:{s.path}/sealing-keys"}
+        s.ok("keyring", "add", f"{s.path}/sealing-keys")
+        s.write("type.json", json.dumps({"tipo": TYPE, "versao": "1.0.0", "schema": {**SCHEMA, "required": ["cliente"]}}))
+        s.ok("registry", "apply", "type.json", **env)
+        s.ok("subject", "grant", "delivery", "--type", TYPE, "--reason", "test", **env)
+        s.install_outbox()
+        s.enqueue([("k", ORDERS[0]), ("k", ORDERS[1])])
+        s.ok("subject", "erase", ORDERS[0]["cliente"], "--tenant", "acme", "--reason", "test", "--yes", **env)
+        s.ok("worker", "run", "--schema", "billing", "--destination", "kafka", "--kafka", "--once")
+        assert ORDERS[0]["endereco"] not in json.dumps(topic.records())
+        assert read_as(s, "delivery", env) == [("apagado", {"pedido": "A"}), ("completo", ORDERS[1])]

@@ -3,6 +3,7 @@ import hashlib
 import json
 import pathlib
 import re
+import subprocess
 import sys
 import urllib.parse
 import uuid
@@ -86,6 +87,8 @@ def test_delivered_payloads_are_reported_exported_and_erased_and_a_resend_sends_
         assert log.opened() == before and db.number("SELECT count(*) FROM {p}outbox_lane") == 0
         log.erase("bia", *ACME)
         assert holding(db, "second") == holding(db, "no light") == []
+        removed = log.run("outbox", "show", *BILLING, shared["message_id"], "--reveal", "--revision", "2", "--reason", "test")
+        assert json.loads(removed.out) == {"trilha_apagado": {}}
         assert not db.is_sqlite or (db.sql("PRAGMA wal_checkpoint(TRUNCATE)") and SECRET.encode() not in db.path.read_bytes())
 
 
@@ -132,9 +135,13 @@ def test_error_texts_answers_revisions_and_inbox_results_go_with_the_payload():
                  f"VALUES ('acme', '{consumer}', '{message}', '{'0' * 64}', '{result}', {at[1]})"
                  for consumer, message, result in (("a", dead, SECRET), ("b", dead, SECRET), ("b", uuid.uuid4(), "kept"))))
         assert set(holding(db)) >= set(TABLES) - {"outbox_revision", "outbox_breaker"}
+        if not db.is_sqlite:
+            db.sql("ANALYZE")
+            assert SECRET not in str(db.sql("SELECT s::text FROM pg_stats s WHERE schemaname = 'billing'"))
         exported = report(log, verb="export")
         assert {kind for kind, _ in states(exported)} == {"message", "revision", "attempt", "receipt", "inbox"}
         assert {r.get("text") or r.get("result") for r in exported} >= {f"refused {SECRET}", f"no {SECRET}", SECRET}
+        assert all((r["event"]["tipo"], r["event"]["payload"]) == (f"trilha.subject.{r['kind']}", {}) and "fields" in r for r in exported)
         assert SECRET not in json.dumps(report(log)) and "no light" not in json.dumps(exported)
 
         log.erase("ana", *ACME, status=4, TRILHA_FAULT="person.erase.before_message=fail:2")
@@ -163,6 +170,39 @@ def test_an_erasure_waits_for_the_worker_that_is_sending_the_message():
             worker.communicate()
         erasure.communicate()
         assert erasure.returncode == 0 and holding(db) == []
+
+
+@tap.only_if(KIND == "postgresql")
+def test_an_erasure_waits_for_a_transaction_that_enqueued_before_it():
+    with Scene() as scene:
+        log, db = Log(scene, STRICT), scene.app
+        db.install()
+        log.publish(ANA, fields={"tenant_id": "acme"})
+        values = f"'acme', 'order', '1', 'demand', '1.0.0', '{json.dumps(ANA)}', 'billing', '{uuid.uuid4()}'"
+        asks_again = ("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid() "
+                      "AND query LIKE '%outbox_subject_begin%' AND query_start > (SELECT min(at) FROM {p}outbox_subject_search)")
+        with subprocess.Popen(["psql", "-XqAt", db.url], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as producer:
+            print(f"BEGIN; SELECT billing.outbox_enqueue({values});", file=producer.stdin, flush=True)
+            producer.stdout.readline()
+            erasure = db.start("subject", "erase", "ana", *ACME, "--reason", "request", "--yes", **log.env)
+            wait_until(lambda: erasure.poll() is not None or db.number(asks_again), "the erasure waits")
+            producer.communicate("COMMIT;")
+        erasure.communicate()
+        assert erasure.returncode == 0
+        assert db.number("SELECT count(*) FROM {p}outbox_message") == 1 and holding(db) == []
+
+
+def test_a_large_message_about_two_people_still_reaches_the_log_for_the_other():
+    with Scene() as scene:
+        log, db = Log(scene, STRICT), scene.app
+        db.install("bus")
+        other = {"id": "bia", "note": "x" * 700_000}
+        enqueue(db, {"people": [{"id": "ana", "note": SECRET}, other]})
+        log.erase("ana", *ACME)
+        log.run(*WORKER, "bus", "--bus")
+        assert holding(db) == [] and log.opened() == [("apagado", {"people": [{}, other]})]
+        forged = json.dumps({**BIA, "text": "x" * 1_100_000, "trilha_apagado": {}})
+        assert "PAYLOAD_TOO_LARGE" in log.run("publish", "--type", "demand", "--origin", "test", stdin=forged, status=3).err
 
 
 def test_another_database_is_searched_if_registered_and_named_if_not_and_its_restore_is_erased_again():
@@ -207,8 +247,13 @@ def test_an_outbox_needs_the_duty_operator_and_nothing_else():
         log.publish(ANA, fields={"tenant_id": "acme"})
         with logins(db) as roles:
             log.db = roles["both"]
-            failed = log.erase("ana", *ACME, status=4)
-            assert "not reached: outbox billing" in failed.err and holding(db) == ["outbox_message"], failed
+            exported = log.run("subject", "export", "ana", *ACME, "--reason", "request")
+            assert [line["event"]["payload"] for line in parsed(exported.out)] == [ANA] and "not covered: outbox billing" in exported.err
+            assert not json.loads(log.erase("ana", *ACME, "--json").out)["complete"] and holding(db) == ["outbox_message"]
+            assert "not covered: outbox billing" in log.run("subject", "reapply").err
+            assert "leaving out an outbox" in log.erase("nobody", *ACME, status=1).err
+            log.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "shop", "store": log.db.url, "schema": "billing"}]}))
+            assert "not reached: outbox shop" in log.erase("ana", *ACME, status=4).err, "a registered outbox is required"
             db.run("outbox", "grant", urllib.parse.unquote(urllib.parse.urlsplit(log.db.url).username), *BILLING, "--duty", "operator")
             assert [r["payload"] for r in report(log, verb="export") if r["kind"] == "message"] == [ANA]
             log.erase("ana", *ACME)

@@ -100,7 +100,7 @@ export interface SubjectRecord {
 }
 
 export interface SubjectReport {
-  /** False only on a SubjectIncompleteError. */
+  /** False on a SubjectIncompleteError, and if events came from an outbox that is not in `sources`. */
   complete: boolean;
   records: SubjectRecord[];
 }

@@ -22,8 +22,41 @@ CREATE TABLE {{p}}outbox_subject_erasure (
     CONSTRAINT outbox_subject_erasure_pkey PRIMARY KEY (subject_id)
 );
 
--- Three columns may change to the one value that removes their content.
 DROP TRIGGER outbox_message_never_changed ON {{p}}outbox_message;
+
+-- ANALYZE copies sample values into pg_statistic, where an erased payload or text would stay. No query needs statistics of these columns. Setting a column's
+-- type again rewrites nothing, and drops those that exist; it also resets the storage and compression.
+DO $$
+DECLARE
+    c record;
+    alteration text;
+BEGIN
+    FOR c IN SELECT a.*, EXISTS (SELECT FROM pg_catalog.pg_stats s WHERE ARRAY[s.schemaname, s.tablename]::text[] = pg_catalog.parse_ident(x.relation)
+            AND s.attname = a.attname) AS sampled
+        FROM (VALUES ('{{p}}outbox_message', 'payload'), ('{{p}}outbox_revision', 'payload'), ('{{p}}outbox_attempt', 'error_text'),
+            ('{{p}}outbox_lane', 'error_text'), ('{{p}}outbox_breaker', 'error_text'), ('{{p}}outbox_receipt', 'note'),
+            ('{{p}}outbox_operation', 'reconciliation'), ('{{p}}inbox_message', 'result')) x (relation, name)
+        JOIN pg_catalog.pg_attribute a ON a.attrelid = x.relation::regclass AND a.attname = x.name
+    LOOP
+        alteration := pg_catalog.format('ALTER TABLE %s ALTER COLUMN %I ', c.attrelid::regclass, c.attname);
+        EXECUTE alteration || 'SET STATISTICS 0';
+        CONTINUE WHEN NOT c.sampled;
+        BEGIN
+            -- Waiting could deadlock with a transaction of the application.
+            EXECUTE pg_catalog.format('LOCK TABLE %s NOWAIT', c.attrelid::regclass);
+            EXECUTE alteration || 'TYPE text COLLATE ' || c.attcollation::regcollation;
+            EXECUTE alteration || 'SET STORAGE ' || CASE c.attstorage WHEN 'p' THEN 'PLAIN' WHEN 'e' THEN 'EXTERNAL' WHEN 'm' THEN 'MAIN' ELSE 'EXTENDED' END;
+            EXECUTE alteration || 'SET COMPRESSION ' || CASE c.attcompression WHEN 'l' THEN 'lz4' WHEN 'p' THEN 'pglz' ELSE 'default' END;
+        EXCEPTION WHEN feature_not_supported OR lock_not_available THEN
+            -- The table is in use, or a view, trigger or publication depends on the column. The next ANALYZE then replaces the sample instead.
+            EXECUTE alteration || 'SET STATISTICS 1';
+            RAISE WARNING 'cannot drop the statistics of %.%, which keep sample values: %', c.attrelid::regclass, c.attname, SQLERRM;
+        END;
+    END LOOP;
+END
+$$;
+
+-- Three columns may change to the one value that removes their content.
 CREATE TRIGGER outbox_message_never_changed BEFORE UPDATE OF aggregate_id, aggregate_sequence, created_at, message_id, tenant_id, company_id, aggregate_type,
     aggregate_key, message_type, version, origin, correlation_id, causation_id, traceparent, occurred_at ON {{p}}outbox_message
     FOR EACH STATEMENT EXECUTE FUNCTION {{p}}outbox_refuse_change();
@@ -63,12 +96,18 @@ $$;
 CREATE TRIGGER outbox_message_takes_answers AFTER DELETE ON {{p}}outbox_message REFERENCING OLD TABLE AS gone
     FOR EACH STATEMENT EXECUTE FUNCTION {{p}}outbox_answers_purge();
 
--- Starts a search. Returns 1 if the outbox has messages, else 0; or -1 if it has this search already. No locks.
+-- Starts a search. Returns 1 if the outbox has messages, else 0. If it has this search already, returns -2 while a transaction that wrote messages
+-- before the search began is open, else -1. No locks.
 CREATE FUNCTION {{p}}outbox_subject_begin(p_search uuid, p_subject text, p_user text, p_reason text) RETURNS integer
     LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
     WITH added AS (INSERT INTO {{p}}outbox_subject_search (id, subject_id, user_name, reason) VALUES (p_search, p_subject, p_user, p_reason)
         ON CONFLICT (id) DO NOTHING RETURNING id)
-    SELECT CASE WHEN EXISTS (SELECT FROM added) THEN EXISTS (SELECT FROM {{p}}outbox_message)::integer ELSE -1 END
+    SELECT CASE WHEN EXISTS (SELECT FROM added) THEN EXISTS (SELECT FROM {{p}}outbox_message)::integer
+        WHEN EXISTS (WITH held AS MATERIALIZED (SELECT * FROM pg_locks l WHERE l.granted)
+            SELECT FROM held w JOIN held x USING (virtualtransaction), {{p}}outbox_subject_search s
+            WHERE w.database = (SELECT d.oid FROM pg_database d WHERE d.datname = current_database()) AND w.relation = '{{p}}outbox_message'::regclass
+                AND w.mode = 'RowExclusiveLock' AND x.mode = 'ExclusiveLock' AND s.id = p_search AND age(x.transactionid) > age(s.xmin)) THEN -2
+        ELSE -1 END
 $$;
 
 CREATE FUNCTION {{p}}outbox_subject_check(p_search uuid) RETURNS void LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$

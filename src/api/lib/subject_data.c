@@ -23,10 +23,9 @@ static void opened_done(opened *o) {
 #define OPENED_SCOPED __attribute__((cleanup(opened_done))) opened
 
 /* An outbox that cannot be opened is added with its error, so that the caller learns of it. */
-static trilha_status add_source(opened *o, const trilha_subject_source *given, bool may_be_denied) {
+static trilha_status add_source(opened *o, const trilha_subject_source *given, trilha_person_source source) {
   const trilha_outbox_options options = {.url = given->url, .schema = given->schema};
-  trilha_person_source source = {.name = trilha_arena_copy(&o->names, trilha_text_of(given->name)),
-                                 .may_be_denied = may_be_denied};
+  source.name = trilha_arena_copy(&o->names, trilha_text_of(given->name));
   if (source.name == NULL || !trilha_buffer_reserve(&o->sources, sizeof source)) return TRILHA_NO_MEMORY;
   if (trilha_outbox_open(&options, &source.outbox, &source.error) != TRILHA_OK) source.outbox = NULL;
   trilha_buffer_append(&o->sources, &source, sizeof source);
@@ -44,7 +43,7 @@ static trilha_status add_found(void *user, bool is_log, const char *schema) {
     if (strcmp(s->url, found.url) == 0) return TRILHA_OK;
     same_schema = true;
   }
-  return add_source(o, &found, same_schema);
+  return add_source(o, &found, (trilha_person_source){.may_be_denied = same_schema, .unregistered = true});
 }
 
 static trilha_status open_sources(trilha *handle, const trilha_subject_scope *given, opened *o, trilha_error *err) {
@@ -55,7 +54,7 @@ static trilha_status open_sources(trilha *handle, const trilha_subject_scope *gi
   for (size_t i = 0; status == TRILHA_OK && i < scope->source_count; i++) {
     if (scope->sources == NULL || scope->sources[i].name == NULL || scope->sources[i].url == NULL)
       return trilha_error_set(err, TRILHA_USAGE, "ARGUMENT_MISSING", "each source needs a name and a URL");
-    status = add_source(o, &scope->sources[i], false);
+    status = add_source(o, &scope->sources[i], (trilha_person_source){0});
   }
   if (status == TRILHA_OK) status = trilha_restore_parts(handle->store_url, add_found, o, err);
   o->parts.log = handle->store;

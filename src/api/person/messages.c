@@ -172,6 +172,14 @@ static trilha_status keep_outcome(void *user, const trilha_cell *row, trilha_err
   return TRILHA_OK;
 }
 
+bool trilha_person_wait(trilha_person *p) {
+  if (!p->has_waited) p->lease_wait = trilha_deadline_in_ms(TRILHA_PERSON_LEASE_WAIT_MS);
+  p->has_waited = true;
+  if (trilha_deadline_passed(p->lease_wait)) return false;
+  trilha_clock_sleep_ms(LEASE_POLL_MS);
+  return true;
+}
+
 /* Waits while a worker has the message under its lease. */
 static trilha_status store_form(work *w, trilha_error *err) {
   trilha_person *p = w->p;
@@ -189,12 +197,9 @@ static trilha_status store_form(work *w, trilha_error *err) {
     if (status != TRILHA_OK || strcmp(result.text, "erased") == 0 || strcmp(result.text, "gone") == 0) return status;
     if (strcmp(result.text, "leased") != 0)
       return trilha_error_set(err, TRILHA_CONFLICT, "MESSAGE_NOT_ERASED", "the message was corrected meanwhile");
-    if (!p->has_waited) p->lease_wait = trilha_deadline_in_ms(TRILHA_PERSON_LEASE_WAIT_MS);
-    p->has_waited = true;
-    if (trilha_deadline_passed(p->lease_wait))
+    if (!trilha_person_wait(p))
       return trilha_error_set(err, TRILHA_CONFLICT, "MESSAGE_NOT_ERASED",
                               "a worker has the message under its lease: wait, or pause its destination");
-    trilha_clock_sleep_ms(LEASE_POLL_MS);
   }
 }
 

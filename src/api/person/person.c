@@ -18,6 +18,25 @@ static void targets_done(trilha_targets *targets) {
 
 typedef trilha_status (*source_step)(trilha_person *p, const trilha_person_source *source, trilha_error *err);
 
+static trilha_status notice(trilha_person *p, const char *kind, const char *source, const char *detail,
+                            trilha_error *err) {
+  return trilha_person_emit(
+      p, (trilha_subject_record){.kind = kind, .state = "not_covered", .source = source, .detail = detail}, err);
+}
+
+/* Release 0.2.0 did not search outboxes, so its scripts run where one is closed to them. NULL: it is a failure. */
+static const char *reason_to_skip(const trilha_person *p, const trilha_person_source *source,
+                                  const trilha_error *cause) {
+  if (!source->unregistered || !p->parts->scope.skip_inaccessible) return NULL;
+  if (cause->status == TRILHA_DENIED)
+    return "it may still hold personal data, but this role may not search it: grant the duty operator with `trilha "
+           "outbox grant`, and run this again";
+  if (strcmp(cause->code, "OUTBOX_NOT_INSTALLED") == 0)
+    return "it may still hold personal data, but is of an older release: upgrade it with `trilha outbox install`, and "
+           "run this again";
+  return NULL;
+}
+
 /* A source that fails is named, and left out of the later steps. */
 static trilha_status each_source(trilha_person *p, source_step step, trilha_error *err) {
   trilha_status status = TRILHA_OK;
@@ -27,7 +46,11 @@ static trilha_status each_source(trilha_person *p, source_step step, trilha_erro
     if (!source->active || (source->outbox != NULL && step(p, source, &own) == TRILHA_OK)) continue;
     source->active = false;
     if (own.status == TRILHA_DENIED && source->may_be_denied) continue;
-    status = trilha_person_unreached(p, (trilha_subject_record){.kind = "outbox", .source = source->name}, &own, err);
+    const trilha_subject_record record = {.kind = "outbox", .source = source->name};
+    const char *reason = reason_to_skip(p, source, &own);
+    p->skipped += reason != NULL;
+    status =
+        reason != NULL ? notice(p, "outbox", source->name, reason, err) : trilha_person_unreached(p, record, &own, err);
   }
   return status;
 }
@@ -36,23 +59,46 @@ static void activate(const trilha_person_parts *parts) {
   for (size_t i = 0; i < parts->source_count; i++) parts->sources[i].active = true;
 }
 
-static trilha_status search_outbox(trilha_person *p, const trilha_person_source *source, trilha_error *err) {
+/* The results of the statement person_begin. */
+enum { BEGUN_WITH_WRITERS = -2, BEGUN_BEFORE = -1, HAS_NO_MESSAGES = 0 };
+
+static trilha_status begin_search(const trilha_person *p, const trilha_person_source *source, int64_t *ret_result,
+                                  trilha_error *err) {
   const trilha_subject_request *request = p->request;
-  int64_t has_messages = 0;
   const trilha_value values[] = {
       trilha_person_string(p->search_id),
       trilha_person_string(request->subject.data == NULL ? NULL : p->targets->subject_id),
       trilha_value_text(request->user),
       trilha_value_text(request->reason.size == 0 ? TRILHA_TEXT("subject report") : request->reason)};
-  const trilha_status status = trilha_statement_on_outbox(
-      source->outbox->store, TRILHA_PERSON_CALL(person_begin, values, trilha_cells_first_number, &has_messages), err);
+  return trilha_statement_on_outbox(
+      source->outbox->store, TRILHA_PERSON_CALL(person_begin, values, trilha_cells_first_number, ret_result), err);
+}
+
+/* A transaction that is still open may have enqueued a message that the erasure covers. */
+static trilha_status erase_messages(trilha_person *p, const trilha_person_source *source, trilha_error *err) {
+  int64_t result = 0;
+  trilha_status status;
+  do status = begin_search(p, source, &result, err);
+  while (status == TRILHA_OK && result == BEGUN_WITH_WRITERS && trilha_person_wait(p));
+  if (status == TRILHA_OK) status = trilha_person_messages(p, source, err);
+  if (status != TRILHA_OK || result != BEGUN_WITH_WRITERS) return status;
+  trilha_error cause = {0};
+  trilha_error_set(&cause, TRILHA_CONFLICT, "MESSAGE_NOT_ERASED",
+                   "a transaction that enqueued messages before the erasure is still open: wait for it to end");
+  return trilha_person_unreached(p, (trilha_subject_record){.kind = "message", .source = source->name}, &cause, err);
+}
+
+static trilha_status search_outbox(trilha_person *p, const trilha_person_source *source, trilha_error *err) {
+  int64_t result = 0;
+  const trilha_status status = begin_search(p, source, &result, err);
   if (status != TRILHA_OK) return status;
-  /* It has this search already, so it is an earlier source under another URL. */
-  if (has_messages < 0) p->parts->sources[source - p->parts->sources].active = false;
-  if (has_messages <= 0) return TRILHA_OK;
-  p->saw_tenant = true; /* every message has one */
-  if (request->subject.data != NULL && request->tenant_id.data == NULL) return TRILHA_OK;
-  return trilha_person_messages(p, source, err);
+  if (result <= BEGUN_BEFORE) { /* it is an earlier source under another URL */
+    p->parts->sources[source - p->parts->sources].active = false;
+    return TRILHA_OK;
+  }
+  p->saw_tenant |= result != HAS_NO_MESSAGES; /* every message has one */
+  if (p->request->subject.data != NULL && p->request->tenant_id.data == NULL) return TRILHA_OK;
+  return p->erases ? erase_messages(p, source, err) : trilha_person_messages(p, source, err);
 }
 
 /* --- erasures in outboxes ---------------------------------------------------------------------------------- */
@@ -100,12 +146,6 @@ static trilha_status keep_facts(void *user, const trilha_cell *row, trilha_error
   return TRILHA_OK;
 }
 
-static trilha_status notice(trilha_person *p, const char *kind, const char *source, const char *detail,
-                            trilha_error *err) {
-  return trilha_person_emit(
-      p, (trilha_subject_record){.kind = kind, .state = "not_covered", .source = source, .detail = detail}, err);
-}
-
 /* Aggregates are never purged, so an outbox that lacks the aggregate is not where the event came from. */
 static trilha_status name_unknown_outbox(trilha_person *p, const trilha_person_origin *origin, trilha_error *err) {
   const trilha_value values[] = {trilha_person_string(origin->tenant_id), trilha_person_string(origin->aggregate_type),
@@ -142,7 +182,9 @@ static trilha_status name_other_kinds(trilha_person *p, trilha_error *err) {
 
 static trilha_status name_the_rest(trilha_person *p, const facts *f, trilha_error *err) {
   trilha_status status = name_other_kinds(p, err);
-  for (size_t i = 0; status == TRILHA_OK && i < TRILHA_PERSON_COUNT(trilha_person_origin, &p->origins); i++)
+  /* An outbox that could not be searched is named already, and may be where the events came from. */
+  const size_t origins = p->unreached + p->skipped != 0 ? 0 : TRILHA_PERSON_COUNT(trilha_person_origin, &p->origins);
+  for (size_t i = 0; status == TRILHA_OK && i < origins; i++)
     status = name_unknown_outbox(p, &TRILHA_PERSON_ITEMS(const trilha_person_origin, &p->origins)[i], err);
   if (status == TRILHA_OK && f->set_aside != 0)
     status =
@@ -224,9 +266,10 @@ trilha_status trilha_person_search(const trilha_person_parts *parts, const trilh
 
 /* Counts what an erasure would find. A subject without a key is erased only if there is something. */
 static trilha_status preview(const trilha_person_parts *parts, trilha_subject_request *request,
-                             const trilha_targets *targets, trilha_error *err) {
+                             const trilha_targets *targets, bool *ret_skipped, trilha_error *err) {
   PERSON_SCOPED p = {.parts = parts, .request = request, .targets = targets, .counts = true};
   trilha_status status = run(&p, err);
+  *ret_skipped = p.skipped != 0;
   request->force |= p.found != 0 || (p.mentioned != 0 && parts->scope.erase_mentions);
   return status == TRILHA_OK && (request->dry_run || !request->force) ? check_complete(&p, err) : status;
 }
@@ -243,9 +286,12 @@ trilha_status trilha_person_erase(const trilha_person_parts *parts, const trilha
   memcpy(ret_erasure->subject_id, targets.subject_id, sizeof targets.subject_id);
   trilha_person_parts silent = *parts;
   silent.scope.visit = NULL;
+  bool skipped = false;
   if (request.dry_run || (!targets.has_keys && !request.force))
-    status = preview(request.dry_run ? parts : &silent, &request, &targets, err);
+    status = preview(request.dry_run ? parts : &silent, &request, &targets, &skipped, err);
   if (status == TRILHA_OK) status = trilha_sealer_erase(sealer, &request, ret_erasure, err);
+  if (status == TRILHA_NOT_FOUND && skipped)
+    trilha_error_while(err, "leaving out an outbox that `trilha subject report` names");
   if (status != TRILHA_OK || request.dry_run) return status;
   PERSON_SCOPED p = {.parts = parts, .request = &request, .targets = &targets, .counts = true, .erases = true};
   status = trilha_targets_of(sealer, &request, false, &targets, err);
@@ -279,5 +325,9 @@ trilha_status trilha_person_sweep(const trilha_person_parts *parts, trilha_text 
   PERSON_SCOPED p = {.parts = parts, .request = &request, .targets = &targets, .counts = true, .erases = true};
   /* A pass also names the sources that could not be counted. */
   status = count.pending + count.unreached != 0 ? run(&p, err) : remove_clear_texts(&p, err);
+  if (status == TRILHA_OK && count.pending + count.unreached == 0 && count.skipped != 0) {
+    activate(parts);
+    status = each_source(&p, count_pending, err);
+  }
   return status == TRILHA_OK ? check_complete(&p, err) : status;
 }

@@ -11,6 +11,7 @@ typedef struct trilha_person_source {
   trilha_outbox *outbox; /* NULL: it could not be opened */
   trilha_error error;    /* why not */
   bool may_be_denied;    /* another source has its schema, and probably is the same outbox under another role */
+  bool unregistered;     /* it was found in the log's database */
   bool active;           /* for the module's use */
 } trilha_person_source;
 

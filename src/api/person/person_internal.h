@@ -13,7 +13,7 @@
 enum {
   TRILHA_PERSON_PAGE = 100,            /* messages read by one statement */
   TRILHA_PERSON_BATCH = 1000,          /* ids or erasures given to one statement */
-  TRILHA_PERSON_LEASE_WAIT_MS = 15000, /* for leases to end, in all of one erasure */
+  TRILHA_PERSON_LEASE_WAIT_MS = 15000, /* for leases and transactions to end, in all of one erasure */
 };
 
 #define TRILHA_PERSON_ITEMS(type, buffer) ((type *)(void *)(buffer)->data)
@@ -44,7 +44,7 @@ typedef struct trilha_person {
   trilha_buffer ids, origins, rules, tallies, json;
   bool has_waited;
   trilha_deadline lease_wait; /* set by the first wait */
-  int64_t found, mentioned, changed, unreached, pending;
+  int64_t found, mentioned, changed, unreached, skipped, pending;
   bool saw_tenant;
   trilha_error first_unreached;
   trilha_status stopped; /* what the visitor returned */
@@ -74,6 +74,8 @@ trilha_status trilha_person_attribute(const trilha_person *p, const trilha_enque
 bool trilha_person_is_mentioned(const trilha_person *p, const trilha_json_value *root);
 
 /* messages.c */
+/* Sleeps for a moment. False: the erasure has used up its time for waiting. */
+bool trilha_person_wait(trilha_person *p);
 trilha_status trilha_person_messages(trilha_person *p, const trilha_person_source *source,
                                      trilha_error *err) TRILHA_MUST_USE;
 

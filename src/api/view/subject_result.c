@@ -4,11 +4,13 @@
 typedef struct collection {
   trilha_buffer records;
   bool hides_causes;
+  bool lacks_outbox; /* one was not searched */
 } collection;
 
 static trilha_status add_record(void *user, const trilha_subject_record *record) {
   collection *c = user;
   trilha_buffer *out = &c->records;
+  c->lacks_outbox |= strcmp(record->kind, "outbox") == 0;
   if (c->hides_causes && record->code != NULL) {
     trilha_view_open(out);
     trilha_view_string(out, "state", record->state);
@@ -40,7 +42,7 @@ trilha_status trilha_view_subject_result(trilha_buffer *out, const trilha_view_s
   } else if (status == TRILHA_OK || strcmp(error->code, "SUBJECT_INCOMPLETE") == 0) {
     trilha_view_open(out);
     if (call->erases) trilha_view_erasure(out, &erasure, call->request.dry_run);
-    trilha_view_bool(out, "complete", status == TRILHA_OK);
+    trilha_view_bool(out, "complete", status == TRILHA_OK && !c.lacks_outbox);
     trilha_view_json(out, "records", trilha_buffer_text(&c.records));
     trilha_view_close(out);
   }

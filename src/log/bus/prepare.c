@@ -6,6 +6,7 @@
  */
 #include "base/error.h"
 #include "bus/bus_internal.h"
+#include "trilha/subject_data.h"
 
 enum { REGISTRY_TIMEOUT_MS = 30000 };
 
@@ -18,16 +19,27 @@ static trilha_status refuse_json(const trilha_json_fault *fault, trilha_error *e
                           where, fault->masked_pointer, fault->text);
 }
 
+static trilha_status refuse_size(trilha_text payload, trilha_error *err) {
+  return trilha_error_set(err, TRILHA_INVALID, "PAYLOAD_TOO_LARGE",
+                          "the payload has %zu bytes; at most %zu are accepted. Send large content as a URL",
+                          payload.size, TRILHA_PAYLOAD_BYTES_MAX);
+}
+
+/* An erased form has the other subjects' values both sealed and open, so it can be larger than its message was. */
+static size_t bytes_most(trilha_text payload) {
+  static const char member[] = "\"" TRILHA_ERASED_MEMBER "\"";
+  const bool marked = payload.size > TRILHA_PAYLOAD_BYTES_MAX && payload.size <= TRILHA_REDACTED_BYTES_MAX &&
+                      memmem(payload.data, payload.size, member, sizeof member - 1) != NULL;
+  return marked ? TRILHA_REDACTED_BYTES_MAX : TRILHA_PAYLOAD_BYTES_MAX;
+}
+
 static trilha_status read_payload(trilha_workbench *bench, trilha_text payload, const trilha_json_keys *keys,
                                   const trilha_json_document **ret_document, trilha_error *err) {
   static const trilha_text null_text = {"null", 4};
   if (payload.data == NULL) payload = null_text;
-  if (payload.size > TRILHA_PAYLOAD_BYTES_MAX)
-    return trilha_error_set(err, TRILHA_INVALID, "PAYLOAD_TOO_LARGE",
-                            "the payload has %zu bytes; at most %zu are accepted. Send large content as a URL",
-                            payload.size, TRILHA_PAYLOAD_BYTES_MAX);
   trilha_json_limits limits = TRILHA_JSON_LIMITS;
-  limits.bytes_max = TRILHA_PAYLOAD_BYTES_MAX;
+  limits.bytes_max = bytes_most(payload);
+  if (payload.size > limits.bytes_max) return refuse_size(payload, err);
   trilha_json_fault fault = {0};
   trilha_error own = {0};
   trilha_status status = trilha_json_read(bench->reader, payload, &limits, keys, ret_document, &fault, &own);
@@ -177,6 +189,7 @@ trilha_status trilha_prepare(trilha_bus *bus, trilha_workbench *bench, trilha_pr
   if (found != TRILHA_OK) return trilha_error_copy(err, &registry_error);
   if (p->type->needs_key) status = trilha_prepare_erased(bus, p, document->values, err);
   if (status != TRILHA_OK || p->erased_form) return status;
+  if (publication->payload.size > TRILHA_PAYLOAD_BYTES_MAX) return refuse_size(publication->payload, err);
   status = validate(bench, p, document, err);
   if (status == TRILHA_OK) status = redact(bus, bench, p, document, err);
   if (status != TRILHA_OK) return status;

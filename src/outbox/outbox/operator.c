@@ -100,6 +100,9 @@ trilha_status trilha_outbox_reveal(trilha_outbox *outbox, trilha_text message_id
   if (status == TRILHA_OK) status = trilha_outbox_read_id(message_id, id, error);
   if (status == TRILHA_OK)
     status = outbox->store->op->reveal(outbox->store, id, revision, user, reason, ret_payload, &shown, error);
+  /* An erasure removed this revision's content. It is shown as the first revision then is. */
+  if (status == TRILHA_OK && *ret_payload == NULL && (*ret_payload = strdup("{\"trilha_apagado\":{}}")) == NULL)
+    status = trilha_error_no_memory(error);
   if (status == TRILHA_OK && ret_revision != NULL) *ret_revision = shown;
   return status;
 }

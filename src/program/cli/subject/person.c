@@ -107,6 +107,30 @@ static int run_erase(trilha_cli *cli, const trilha_cli_args *args) {
 
 /* --- report and export ------------------------------------------------------------------------------------- */
 
+/* Programs read `fields` and `event` of every line, so a record that is no event gets an empty one of its own type. */
+static trilha_status put_line(trilha_cli *cli, const trilha_subject_record *r) {
+  TRILHA_BUFFER_SCOPED line = {0};
+  char now[TRILHA_TIMESTAMP_SIZE];
+  if (strcmp(r->kind, "event") == 0) {
+    trilha_buffer_add_text(&line, r->json);
+  } else {
+    trilha_timestamp_format(trilha_clock_wall_us(), now);
+    const char *at = r->timestamp == NULL ? now : r->timestamp;
+    const bool has_fields = r->code == NULL && (strcmp(r->kind, "message") == 0 || strcmp(r->kind, "revision") == 0);
+    trilha_buffer_append(&line, r->json.data, r->json.size - 1);
+    trilha_buffer_add_format(
+        &line,
+        "%s,\"event\":{\"sequence_number\":\"0\",\"event_id\":\"00000000-0000-0000-0000-000000000000\","
+        "\"tipo\":\"trilha.subject.%s\",\"versao_schema\":\"1.0.0\",\"timestamp\":\"%s\",\"origem\":\"trilha\","
+        "\"correlacao_id\":null,\"payload\":{},\"criado_em\":\"%s\",\"payload_estado\":\"%s\"}}",
+        has_fields ? "" : ",\"fields\":[]", r->kind, at, at, strcmp(r->state, "erased") == 0 ? "apagado" : "redigido");
+  }
+  if (line.failed != TRILHA_OK) return line.failed;
+  trilha_cli_put_json(&cli->out, trilha_buffer_text(&line));
+  trilha_cli_puts(&cli->out, "\n");
+  return TRILHA_OK;
+}
+
 static trilha_status add_record(void *user, const trilha_subject_record *r) {
   listing *l = user;
   trilha_cli *cli = l->rows.cli;
@@ -115,8 +139,8 @@ static trilha_status add_record(void *user, const trilha_subject_record *r) {
   if (cli->json && r->json.data == NULL) return TRILHA_OK;
   if (cli->json) {
     l->rows.count++;
-    trilha_cli_put_json(&cli->out, r->json);
-    trilha_cli_puts(&cli->out, "\n");
+    const trilha_status status = put_line(cli, r);
+    if (status != TRILHA_OK) return status;
   } else if (!trilha_cli_subject_notice(cli, r)) {
     const char *const texts[] = {r->kind, r->source, r->id, r->timestamp, r->tipo, r->state, r->fields, r->detail};
     l->rows.count++;

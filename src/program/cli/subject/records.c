@@ -21,6 +21,7 @@ trilha_status trilha_cli_subject_sources(trilha_cli *cli, trilha_subject_record_
     return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID",
                             "the outboxes to search are unknown: correct the section `sources`");
   trilha_subject_sources_init(&ret->sources, ret->config, visit, user);
+  ret->sources.scope.skip_inaccessible = true;
   return TRILHA_OK;
 }
 
