@@ -1426,6 +1426,18 @@ CREATE FUNCTION core.kafka_confirm(p_receipt jsonb) RETURNS boolean
     FROM jsonb_to_record(p_receipt) r (colonia text, grupo text, topic text, part bigint, token bigint, from_offset bigint, next_offset bigint, end_offset bigint,
         record_us bigint, in_kafka boolean, anchors bigint[], events uuid[], sequences bigint[])
 $$;
+CREATE FUNCTION core.kafka_forget(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    WITH removed AS (DELETE FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic, p.part) = (p_colonia, p_grupo, p_topic, p_part) RETURNING p.next_offset)
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    SELECT p_entity, p_entity_id, p_change, p_action, p_user, p_metadata || jsonb_build_object('previous_sequence', r.next_offset::text) FROM removed r;
+    DELETE FROM core.kafka_type t WHERE (t.colonia, t.grupo, t.topic, t.part) = (p_colonia, p_grupo, p_topic, p_part);
+    DELETE FROM core.kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (p_colonia, p_grupo, p_topic, p_part);
+    DELETE FROM core.kafka_failure f WHERE (f.colonia, f.grupo) = (p_colonia, p_grupo)
+        AND NOT EXISTS (SELECT FROM core.kafka_position p WHERE (p.colonia, p.grupo) = (p_colonia, p_grupo));
+$$;
 CREATE FUNCTION core.kafka_forward_holds_store(p_holds jsonb) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1443,6 +1455,15 @@ BEGIN
     RETURN CASE WHEN EXISTS (SELECT FROM core.kafka_colony c WHERE c.colonia = p_colonia AND c.inbox_grupo = p_grupo) THEN p_colonia
         ELSE encode(sha256(convert_to(length(p_colonia) || ' ' || p_colonia || p_grupo, 'UTF8')), 'base64') END;
 END
+$$;
+CREATE FUNCTION core.kafka_lose_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    WITH lost AS (DELETE FROM core.kafka_pending k WHERE (k.colonia, k.grupo, k.topic, k.part) = (p_colonia, p_grupo, p_topic, p_part) RETURNING k.record_offset)
+    INSERT INTO core.kafka_set_aside (colonia, topic, part, record_offset, code, reason)
+    SELECT DISTINCT p_colonia, p_topic, p_part, l.record_offset, 'KAFKA_RECORD_GONE', 'the topic was recreated or truncated while the record waited' FROM lost l
+    ON CONFLICT (colonia, topic, part, record_offset) DO UPDATE SET code = excluded.code, reason = excluded.reason, at = excluded.at
 $$;
 CREATE FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -1474,6 +1495,20 @@ CREATE FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) R
     WHERE (p.colonia, p.grupo, p.topic, p.part) IN (SELECT x.colonia, x.grupo, x.topic, x.part FROM core.kafka_position x
         WHERE x.topic = p_topic AND x.part = p_part AND x.end_offset < p_end FOR UPDATE SKIP LOCKED)
 $$;
+CREATE FUNCTION core.kafka_note_failure(p_colonia text, p_grupo text, p_event_id text, p_step text) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    INSERT INTO core.kafka_failure (colonia, event_id, grupo) SELECT p_colonia, p_event_id::uuid, p_grupo WHERE p_step = 'failed'
+    ON CONFLICT (colonia, event_id, grupo) DO UPDATE SET running = false;
+    UPDATE core.kafka_failure f SET running = (f.grupo = p_grupo) WHERE p_step = 'running' AND (f.colonia, f.event_id) = (p_colonia, p_event_id::uuid);
+    WITH done AS (DELETE FROM core.kafka_failure f USING core.dead_letter_queue d
+        WHERE p_step = 'finish' AND f.colonia = p_colonia AND f.running AND (d.event_id, d.colonia, d.status) = (f.event_id, f.colonia, 'resolved') RETURNING f.event_id)
+    UPDATE core.dead_letter_queue d SET status = 'pendente', resolvido_em = NULL FROM done WHERE (d.event_id, d.colonia) = (done.event_id, p_colonia)
+        AND EXISTS (SELECT FROM core.kafka_failure f WHERE (f.colonia, f.event_id) = (p_colonia, done.event_id) AND NOT f.running);
+    UPDATE core.kafka_failure f SET running = false WHERE p_step = 'finish' AND (f.colonia, f.grupo, f.event_id) = (p_colonia, p_grupo, p_event_id::uuid)
+        AND EXISTS (SELECT FROM core.dead_letter_queue d WHERE (d.event_id, d.colonia) = (f.event_id, f.colonia) AND d.status IN ('pendente', 'failed_permanent'));
+$$;
 CREATE FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) RETURNS void
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1484,7 +1519,7 @@ CREATE FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic te
     SELECT p_colonia, p_grupo, p_topic, p_part, r.* FROM jsonb_to_recordset(p_records) r (record_offset bigint, record_us bigint, key_hash bigint, tipo text, versao text)
     WHERE r.key_hash IS NOT NULL ON CONFLICT DO NOTHING;
     DELETE FROM core.kafka_set_aside a USING jsonb_to_recordset(p_records) r (record_offset bigint, settled boolean)
-    WHERE r.settled AND (a.colonia, a.topic, a.part, a.record_offset) = (p_colonia, p_topic, p_part, r.record_offset);
+    WHERE r.settled AND a.code <> 'KAFKA_RECORD_GONE' AND (a.colonia, a.topic, a.part, a.record_offset) = (p_colonia, p_topic, p_part, r.record_offset);
 $$;
 CREATE FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) RETURNS void
     LANGUAGE sql SECURITY DEFINER
@@ -3112,6 +3147,10 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'kafka_purge_groups(text, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'kafka_partition', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_pending', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'kafka_failure', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'kafka_lose_pending(text, text, text, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_forget(text, text, text, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'kafka_note_failure(text, text, text, text)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_note_survey(jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'kafka_move(text, text, text, bigint, bigint, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'kafka_note_pending(text, text, text, bigint, jsonb)', 'writer', 'EXECUTE', ''),
@@ -3506,6 +3545,12 @@ CREATE TABLE core.kafka_earlier_type (
     group_mark text NOT NULL,
     tipo text NOT NULL
 );
+CREATE TABLE core.kafka_failure (
+    colonia character varying(100) NOT NULL,
+    event_id uuid NOT NULL,
+    grupo character varying(100) NOT NULL,
+    running boolean DEFAULT false NOT NULL
+);
 CREATE TABLE core.kafka_forward_hold (
     topic text NOT NULL,
     sequence_number bigint NOT NULL,
@@ -3710,6 +3755,8 @@ ALTER TABLE ONLY core.kafka_colony
     ADD CONSTRAINT kafka_colony_pkey PRIMARY KEY (colonia);
 ALTER TABLE ONLY core.kafka_earlier_type
     ADD CONSTRAINT kafka_earlier_type_pkey PRIMARY KEY (colonia, group_mark, tipo);
+ALTER TABLE ONLY core.kafka_failure
+    ADD CONSTRAINT kafka_failure_pkey PRIMARY KEY (colonia, event_id, grupo);
 ALTER TABLE ONLY core.kafka_forward_hold
     ADD CONSTRAINT kafka_forward_hold_pkey PRIMARY KEY (topic);
 ALTER TABLE ONLY core.kafka_handled
@@ -3766,6 +3813,7 @@ CREATE INDEX event_log_timestamp_idx ON core.event_log USING btree ("timestamp")
 CREATE INDEX event_log_tipo_idx ON core.event_log USING btree (tipo);
 CREATE INDEX event_log_tipo_sequence_idx ON core.event_log USING btree (tipo, sequence_number);
 CREATE INDEX event_log_tipo_timestamp_idx ON core.event_log USING btree (tipo, "timestamp");
+CREATE INDEX kafka_failure_running_idx ON core.kafka_failure USING btree (colonia) WHERE running;
 CREATE INDEX kafka_handled_at_idx ON core.kafka_handled USING btree (colonia, handled_at);
 CREATE INDEX kafka_inbox_handled_idx ON core.kafka_inbox USING btree (handled_at);
 CREATE INDEX kafka_pending_key_idx ON core.kafka_pending USING btree (key_hash, colonia, grupo, topic, part, record_offset);
@@ -3977,15 +4025,22 @@ GRANT SELECT ON TABLE core.kafka_position TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_confirm(p_receipt jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.kafka_forget(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_forget(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.kafka_forget(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_forward_holds_store(p_holds jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_forward_holds_store(p_holds jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_inbox_name(p_colonia text, p_grupo text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.kafka_lose_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_lose_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.kafka_move(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_next bigint, p_end bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_operator;
 GRANT ALL ON FUNCTION core.kafka_note_end(p_topic text, p_part bigint, p_end bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_note_failure(p_colonia text, p_grupo text, p_event_id text, p_step text) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_note_failure(p_colonia text, p_grupo text, p_event_id text, p_step text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_records jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_note_problem(p_colonia text, p_grupo text, p_problem text) FROM PUBLIC;
@@ -4207,6 +4262,9 @@ GRANT USAGE ON SEQUENCE core.event_type_version_seq_seq TO trilha_writer;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_operator;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_reader;
 GRANT SELECT ON TABLE core.handler_guarantee TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_failure TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_failure TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_failure TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_forward_hold TO trilha_writer;

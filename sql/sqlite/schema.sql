@@ -362,6 +362,16 @@ CREATE TABLE core_kafka_earlier_type (
     PRIMARY KEY (colonia, group_mark, tipo)
 ) STRICT, WITHOUT ROWID;
 
+CREATE TABLE core_kafka_failure (
+    colonia  TEXT NOT NULL,
+    event_id TEXT NOT NULL,
+    grupo    TEXT NOT NULL,
+    running  INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (colonia, event_id, grupo)
+) STRICT, WITHOUT ROWID;
+
+CREATE INDEX core_kafka_failure_running_idx ON core_kafka_failure (colonia) WHERE running;
+
 CREATE TABLE core_kafka_forward_hold (
     topic           TEXT NOT NULL PRIMARY KEY, -- '': the whole cluster
     sequence_number INTEGER NOT NULL,          -- of the event that waits; 0: not known

@@ -71,7 +71,7 @@
   X(kafka_note_failure, true, "") /* colony, group, event id or NULL, step */ \
   X(kafka_may_reprocess, false, "n") /* colony, group, event id */ \
   X(kafka_pending_keys, false, "nn") /* partition, keys as JSON: each one's lowest offset; NULLs: the partition has any */ \
-  X(kafka_pending_due, false, "tnnn") /* colony, group, member, types as JSON, limit */ \
+  X(kafka_pending_due, false, "tnnnn") /* colony, group, member, types as JSON, limit */ \
   X(kafka_set_aside_list, false, "ttnnttwn") /* colony, code, topic, number, offset, with waiting ones, limit */ \
   X(kafka_settle_set_aside, true, "nn") /* colony, code, topic, number, offset, discard, audit */ \
   /* A person's data, in queries/person.sql. The first five run on the log or the key store. */ \

@@ -131,3 +131,30 @@ def test_records_that_waited_in_a_recreated_topic_are_reported_as_lost_and_hold_
             register(s, "1.1.0")
             s.ok(*ONCE)
             assert s.orders() == ["a1", "b1"] and listed(s) == [(0, "KAFKA_RECORD_GONE", True), (1, "KAFKA_RECORD_GONE", True)]
+
+
+def test_discarding_a_record_that_is_retried_in_place_ends_its_retries():
+    topic = Topic(1)
+    with Service(topic.settings(consume={}), schema=SCHEMA) as s:
+        send(topic, ("a", "1.1.0", "FAIL"), ("a", "1.0.0", "a2"))
+        s.ok(*ONCE)
+        register(s, "1.1.0")
+        s.spawn(*consume("--retry-attempts", "1000", "--retry-delay-ms", "200"))
+        until(s.orders, s.log)
+        s.ok("kafka", "set-aside", "--discard", "--topic", topic.name, "--partition", "0", "--offset", "0", "--reason", "junk")
+        until(lambda: "a2" in s.orders(), s.log)
+        assert not s.rows("dlq", "list")
+
+
+def test_a_record_that_waited_and_ends_the_process_becomes_a_dead_letter():
+    for postgres in STORES:
+        topic = Topic(1)
+        with Service(topic.settings(consume={}, properties=["session.timeout.ms=1000", "heartbeat.interval.ms=200"]), postgres, SCHEMA) as s:
+            send(topic, ("a", "1.1.0", "a1"), ("a", "1.0.0", "CRASH"), ("a", "1.0.0", "a3"))
+            s.ok(*ONCE)
+            register(s, "1.1.0")
+            for status in (-9, -9, 0):
+                assert s.spawn(*consume("--once")).wait(TIMEOUT_S) == status, s.log()
+                s.sql("UPDATE core.consumer_lease SET " + ("expires_at = '-infinity'" if postgres else "boot_us = 0"))
+                s.sql("UPDATE core.kafka_pending SET attempt = 5 WHERE attempt = 2 AND record_offset = 1")  # saves three restarts
+            assert s.orders() == ["a1", "CRASH", "CRASH", "a3"] and "HANDLER_CRASHED" in str(s.rows("dlq", "list")) and not listed(s)

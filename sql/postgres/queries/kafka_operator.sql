@@ -53,7 +53,7 @@ UNION ALL SELECT NULL, NULL WHERE EXISTS (SELECT FROM core.kafka_pending k WHERE
 WITH own AS MATERIALIZED (SELECT k.* FROM core.kafka_pending k JOIN core.kafka_position p USING (colonia, grupo, topic, part)
         WHERE (k.colonia, k.grupo, p.member) = ($1::text, $2::text, $3::text) AND p.problem IS NULL AND k.record_offset < p.next_offset
             AND (k.tipo IS NULL OR k.tipo IN (SELECT pg_catalog.jsonb_array_elements_text($4::text::jsonb))))
-SELECT d.topic, d.part, d.record_offset, d.record_us FROM (
+SELECT d.topic, d.part, d.record_offset, d.record_us, d.attempt FROM (
     SELECT k.*, pg_catalog.bool_or(k.versao IS NOT NULL AND v.tipo IS NULL) OVER (PARTITION BY k.topic, k.part, k.key_hash ORDER BY k.record_offset) AS waits
     FROM own k LEFT JOIN core.event_type_version v ON v.tipo = k.tipo AND v.versao = k.versao AND v.schema IS NOT NULL) d
 WHERE NOT d.waits ORDER BY d.topic, d.part, d.record_offset LIMIT $5::int8;

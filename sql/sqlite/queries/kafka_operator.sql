@@ -52,7 +52,9 @@ UPDATE core_kafka_position SET moved_from = coalesce(moved_from, max(next_offset
 DELETE FROM core_kafka_pending WHERE (colonia, grupo, topic, part, record_offset, record_us) IN
     (SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.was') FROM json_each(?5) WHERE json_extract(value, '$.was') IS NOT NULL);
 INSERT OR IGNORE INTO core_kafka_pending SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.record_us'), json_extract(value, '$.key_hash'), json_extract(value, '$.tipo'),
-    json_extract(value, '$.versao'), ?20 FROM json_each(?5) WHERE json_extract(value, '$.key_hash') IS NOT NULL;
+    json_extract(value, '$.versao'), ?20, 0 FROM json_each(?5) WHERE json_extract(value, '$.key_hash') IS NOT NULL;
+UPDATE core_kafka_pending SET attempt = json_extract(?5, '$[0].attempt') WHERE json_extract(?5, '$[0].attempt') IS NOT NULL
+    AND (colonia, grupo, topic, part, record_offset) = (?1, ?2, ?3, ?4, json_extract(?5, '$[0].record_offset'));
 DELETE FROM core_kafka_set_aside WHERE colonia = ?1 AND topic = ?3 AND part = ?4 AND code <> 'KAFKA_RECORD_GONE'
     AND record_offset IN (SELECT json_extract(value, '$.record_offset') FROM json_each(?5) WHERE json_extract(value, '$.settled'));
 
@@ -64,7 +66,7 @@ UNION ALL SELECT NULL, NULL WHERE EXISTS (SELECT 1 FROM core_kafka_pending WHERE
 
 -- name: kafka_pending_due
 -- No locks. Reads the group's rows of core_kafka_pending. Index: its own.
-SELECT topic, part, record_offset, record_us FROM (
+SELECT topic, part, record_offset, record_us, attempt FROM (
     SELECT k.*, max(k.versao IS NOT NULL AND v.tipo IS NULL) OVER (PARTITION BY k.topic, k.part, k.key_hash ORDER BY k.record_offset) AS waits
     FROM core_kafka_position p JOIN core_kafka_pending k USING (colonia, grupo, topic, part)
     LEFT JOIN core_event_type_version v ON v.tipo = k.tipo AND v.versao = k.versao AND v.schema IS NOT NULL

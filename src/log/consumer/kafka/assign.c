@@ -122,7 +122,7 @@ static trilha_status claim(trilha_kafka_feed *f, trilha_kafka_assigned *a, trilh
                               .in_kafka = found->in_kafka};
   a->stored_next = found->next_offset;
   a->crashed_attempt = found->attempt;
-  a->suspects = found->unreleased ? c->options.batch_max : 0;
+  a->suspects = a->pending_suspects = found->unreleased ? c->options.batch_max : 0;
   return TRILHA_OK;
 }
 

@@ -197,11 +197,20 @@ static trilha_status fail(const trilha_call *call, trilha_failed_delivery failed
   return trilha_kafka_store(d->feed, d->from, err);
 }
 
+/* The position has the attempt of its next record, and a pending record has its own. */
+static trilha_status store_attempt(const trilha_call *call, int64_t attempt, trilha_error *err) {
+  const dispatch *d = call->feed;
+  const trilha_kafka_item *item = item_of(call, 0);
+  if (item->again) return trilha_kafka_store_pending_attempt(d->feed, d->from, item->offset, attempt, err);
+  d->from->at.attempt = attempt;
+  return trilha_kafka_store(d->feed, d->from, err);
+}
+
 static trilha_status postpone(const trilha_call *call, trilha_error *err) {
   const dispatch *d = call->feed;
   if (call->attempt == 0) return TRILHA_OK;
-  d->from->at.attempt = d->from->crashed_attempt = call->attempt - 1;
-  return trilha_kafka_store(d->feed, d->from, err);
+  if (!item_of(call, 0)->again) d->from->crashed_attempt = call->attempt - 1;
+  return store_attempt(call, call->attempt - 1, err);
 }
 
 static const trilha_feed_operations kafka_feed = {confirm, is_committed, fence, succeed, fail, false, postpone};
@@ -210,15 +219,17 @@ static const trilha_feed_operations kafka_feed = {confirm, is_committed, fence, 
  * attempts are used up it becomes a dead letter without another call. */
 static trilha_status deliver_suspect(dispatch *d, trilha_call *call, trilha_error *err) {
   trilha_consumer *c = d->feed->consumer;
-  const int64_t crashed = d->from->crashed_attempt;
-  d->from->crashed_attempt = 0;
-  if (d->from->suspects > 0) d->from->suspects--;
+  const trilha_kafka_item *item = item_of(call, 0);
+  const int64_t crashed = item->again ? item->pending_attempt : d->from->crashed_attempt;
+  size_t *suspects = item->again ? &d->from->pending_suspects : &d->from->suspects;
+  if (!item->again) d->from->crashed_attempt = 0;
+  if (*suspects > 0) --*suspects;
   if (crashed >= trilha_deadletter_max_attempts(c->deadletter, c->options.max_attempts)) {
     d->failures = crashed;
     return fail(call, trilha_call_crashed(&c->caller, call->events), err);
   }
-  d->from->at.attempt = call->attempt = crashed == 0 ? 2 : crashed + 1;
-  const trilha_status status = trilha_kafka_store(d->feed, d->from, err);
+  call->attempt = crashed == 0 ? 2 : crashed + 1;
+  const trilha_status status = store_attempt(call, call->attempt, err);
   return status == TRILHA_OK ? trilha_call_deliver(&c->caller, call, err) : status;
 }
 
@@ -273,8 +284,9 @@ static trilha_status step(dispatch *d, trilha_error *err) {
     if (from->at.attempt == 0) from->crashed_attempt = 0;
     return TRILHA_OK;
   }
-  const bool suspect =
-      !item->again && (from->crashed_attempt != 0 || (from->suspects > 0 && item->offset < from->suspects_end));
+  const bool suspect = item->again
+                           ? item->pending_attempt != 0 || from->pending_suspects > 0
+                           : from->crashed_attempt != 0 || (from->suspects > 0 && item->offset < from->suspects_end);
   trilha_call call = {.op = &kafka_feed, .feed = d, .due = d->due};
   d->failures = 1;
   const trilha_status status =

@@ -46,6 +46,7 @@ typedef struct trilha_kafka_assigned {
   int64_t crashed_attempt;                     /* in which the previous holder died, on the first record; 0: none */
   size_t suspects;                             /* so many of the next events may have been in flight when it died */
   int64_t suspects_end;                        /* none from this offset on was */
+  size_t pending_suspects;                     /* as `suspects`, of its pending records */
   bool reached_end;
   bool none_pending; /* it is known to have no record that others of its key must wait for */
 } trilha_kafka_assigned;
@@ -72,6 +73,7 @@ typedef struct trilha_kafka_item {
   int64_t log_sequence;              /* of a forwarded event; else 0 */
   bool again;                        /* it is behind the position, which stays; only its id shows that it was handled */
   int64_t pending_us;                /* with `again`: the record_us of its pending row */
+  int64_t pending_attempt;           /* with `again`: in which a holder died on it; 0: none */
   bool waits;                        /* it is passed because it was stored as pending */
   const rd_kafka_message_t *message; /* NULL: the end of the partition, or a pending record that is gone */
   const trilha_kafka_headers *headers;
@@ -88,7 +90,7 @@ typedef struct trilha_kafka_run {
 /* A pending record that can be delivered now. */
 typedef struct trilha_kafka_due {
   trilha_kafka_assigned *from;
-  int64_t offset, record_us;
+  int64_t offset, record_us, attempt;
 } trilha_kafka_due;
 
 typedef struct trilha_kafka_pending {
@@ -245,6 +247,8 @@ trilha_status trilha_kafka_hold_back(trilha_kafka_feed *f, trilha_kafka_run *run
 trilha_status trilha_kafka_deliver_pending(trilha_kafka_feed *f, bool now, bool *ret_idle, trilha_error *err);
 /* Call it before the partitions are given up. */
 void trilha_kafka_forget_due(trilha_kafka_feed *f);
+trilha_status trilha_kafka_store_pending_attempt(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
+                                                 int64_t offset, int64_t attempt, trilha_error *err);
 /* Reports the partition's pending records as lost. Call it before its offsets start to count other records. */
 trilha_status trilha_kafka_lose_pending(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_error *err);
 

@@ -175,9 +175,12 @@ static trilha_status forget(trilha_store *store, move *m, const trilha_audit_row
                             void *user, trilha_error *err) {
   trilha_status status =
       trilha_kafka_list_positions(store, m->options->colonia, (trilha_text){0}, note_forgotten, m, err);
-  if (status == TRILHA_OK && m->found.size == 0)
+  if (status == TRILHA_OK && m->found.size == 0 && m->topic.partitions > 0)
+    status = trilha_error_set(err, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND", "%s has only the partitions 0 to %lld",
+                              m->topic.name, (long long)m->topic.partitions - 1);
+  else if (status == TRILHA_OK && m->found.size == 0)
     status = trilha_error_set(err, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND",
-                              "the topic has no partition %lld; 'trilha kafka lag' shows the positions",
+                              "the group has no position in partition %lld; 'trilha kafka lag' shows the positions",
                               (long long)m->partition);
   trilha_kafka_moved *moved = (trilha_kafka_moved *)(void *)m->found.data;
   for (size_t i = 0; status == TRILHA_OK && i < m->found.size / sizeof *moved; i++) {

@@ -134,6 +134,13 @@ trilha_status trilha_kafka_hold_back(trilha_kafka_feed *f, trilha_kafka_run *run
   return rows.size == 0 ? TRILHA_OK : on_partition(f, TRILHA_STATEMENT_kafka_note_pending, a, &rows, ignore, NULL, err);
 }
 
+trilha_status trilha_kafka_store_pending_attempt(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
+                                                 int64_t offset, int64_t attempt, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED rows = {0};
+  trilha_buffer_add_format(&rows, "[{\"record_offset\":%lld,\"attempt\":%lld}", (long long)offset, (long long)attempt);
+  return on_partition(f, TRILHA_STATEMENT_kafka_note_pending, a, &rows, ignore, NULL, err);
+}
+
 trilha_status trilha_kafka_lose_pending(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_error *err) {
   const trilha_kafka_partition *p = &a->at.partition;
   const trilha_value values[] = {trilha_value_text(p->colonia), trilha_value_text(p->grupo),
@@ -151,7 +158,7 @@ static trilha_status take_due(void *user, const trilha_cell *row, trilha_error *
     if (a->state != TRILHA_KAFKA_READING || a->at.partition.number != row[1].number ||
         !trilha_text_equal(a->at.partition.topic, row[0].text))
       continue;
-    const trilha_kafka_due due = {a, row[2].number, row[3].number};
+    const trilha_kafka_due due = {a, row[2].number, row[3].number, row[4].number};
     trilha_buffer_append(&f->pending.due, &due, sizeof due);
   }
   return trilha_buffer_check(&f->pending.due, err);
@@ -181,6 +188,7 @@ static trilha_status find_due(trilha_kafka_feed *f, trilha_error *err) {
   trilha_kafka_forget_due(f);
   if (status == TRILHA_OK) status = trilha_buffer_check(&types, err);
   if (status == TRILHA_OK) status = trilha_statement_on_log(f->consumer->store, &call, err);
+  for (size_t i = 0; f->pending.due.size == 0 && i < f->assigned_count; i++) f->assigned[i].pending_suspects = 0;
   const int64_t pause_ms = (trilha_clock_monotonic_ns() - began_ns) / 1000000 * POLL_SHARE;
   f->pending.poll_at = trilha_deadline_in_ms(pause_ms > POLL_MS ? pause_ms : POLL_MS);
   return status;
@@ -217,6 +225,7 @@ static trilha_status read_due(trilha_kafka_feed *f, const trilha_kafka_due *due,
           .code = "KAFKA_RECORD_GONE",
           .reason = "Kafka no longer has the record: retention removed it, or the topic was recreated"};
     run->items[i].pending_us = due[i].record_us;
+    run->items[i].pending_attempt = due[i].attempt;
     is_event[i] = run->items[i].kind == TRILHA_KAFKA_EVENT;
   }
   if (status == TRILHA_OK) status = trilha_kafka_drop_repeats(f, run, NULL, err);
@@ -261,6 +270,17 @@ static trilha_status deliver_some(trilha_kafka_feed *f, trilha_error *err) {
   return status;
 }
 
+/* An operator may have discarded the record since its last attempt. */
+static trilha_status find_retried(trilha_kafka_feed *f, trilha_error *err) {
+  trilha_kafka_pending *p = &f->pending;
+  const trilha_kafka_due retried = ((const trilha_kafka_due *)(void *)p->due.data)[p->done];
+  const trilha_status status = find_due(f, err);
+  const trilha_kafka_due *next = (const trilha_kafka_due *)(void *)p->due.data;
+  p->retrying = p->due.size > 0 && next->from == retried.from && next->offset == retried.offset;
+  if (!p->retrying) trilha_consumer_end_retry(f->consumer);
+  return status;
+}
+
 trilha_status trilha_kafka_deliver_pending(trilha_kafka_feed *f, bool now, bool *ret_idle, trilha_error *err) {
   const trilha_deadline end = trilha_deadline_in_ms(SLICE_MS);
   trilha_kafka_pending *p = &f->pending;
@@ -269,6 +289,7 @@ trilha_status trilha_kafka_deliver_pending(trilha_kafka_feed *f, bool now, bool 
   *ret_idle = false;
   if (!f->has_assignment || f->must_retake || (trilha_consumer_is_retrying(f->consumer) && !p->retrying))
     return TRILHA_OK;
+  if (p->retrying && p->done * sizeof(trilha_kafka_due) < p->due.size) status = find_retried(f, err);
   while (status == TRILHA_OK && !trilha_deadline_passed(end) && !trilha_consumer_must_end(f->consumer)) {
     if (p->done * sizeof(trilha_kafka_due) < p->due.size) {
       status = deliver_some(f, err);
