@@ -234,9 +234,17 @@ def test_a_restored_log_numbers_above_every_cursor_and_holds_its_consumers():
         [number] = first.publish(1)
         assert [int(event["sequence_number"]) for event in parsed(first.run("events", "replay", "--after", str(cursor)).out)] == [number]
         assert (scene.folder.path / "seen").read_text().count("\n") == 2
+        newer = first.start("consume", "--colony", "D-5", "--type", "pedido.criado", "--from", "start", "--each", "--shell", "cat >>newer", "--once",
+                            stderr="newer.log")  # the backup has no lease of it
+        scene.callback(newer.communicate)
+        scene.callback(newer.kill)
+        delivered = scene.folder.path / "newer"
+        wait_until(lambda: delivered.exists() or "trilha restore finish" in (scene.folder.path / "newer.log").read_text(), "the newer consumer starts")
+        assert not delivered.exists()
         first.restore("acknowledge", status=1)
         first.restore("finish")
         assert first.run("consumers", "list").err == ""
+        wait_until(lambda: delivered.exists() and str(number) in delivered.read_text(), "the newer consumer goes on")
         wait_until(lambda: str(number) in (scene.folder.path / "seen").read_text(), "the consumer goes on")
         trail = parsed(first.run("audit", "list", "--entity", "restore", "--json").out)
         assert [(row["action"], row["metadata"]["reason"]) for row in trail] == [("trilha.restore.started", "test"), ("trilha.restore.finished", "test")]

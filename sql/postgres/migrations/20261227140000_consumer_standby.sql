@@ -17,6 +17,11 @@ BEGIN
         SELECT l.holder INTO held_by FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.expires_at > clock_timestamp()
             AND CASE WHEN l.grupo = p_grupo THEN l.holder <> p_holder ELSE l.grupo NOT LIKE 'live %' AND l.types && p_types END LIMIT 1;
         IF FOUND THEN RETURN; END IF;
+        -- A restore takes the leases that exist. A consumer that is newer than the backup has none.
+        IF (SELECT s.action FROM core.restore_step s WHERE s.action IN ('started', 'finished') ORDER BY s.id DESC LIMIT 1) = 'started' THEN
+            held_by := 'trilha restore';
+            RETURN;
+        END IF;
     END IF;
     INSERT INTO core.consumer_lease AS l (colonia, grupo, holder, token, expires_at, types)
     VALUES (p_colonia, p_grupo, p_holder, core.fencing_token_next(), clock_timestamp() + p_lease_ms * interval '1 millisecond', p_types)

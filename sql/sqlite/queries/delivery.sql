@@ -206,10 +206,13 @@ DELETE FROM core_consumer_lease WHERE colonia = ?1 AND grupo >= 'live ' AND grup
 
 -- name: lease_rival
 -- Index: core_consumer_lease's own. A live lease of another group of the colony that shares a type with ?5, a JSON array; plain subscriptions
--- hold no cursor.
-SELECT l.holder FROM core_consumer_lease l
+-- hold no cursor. A restore in progress is a rival too, because a consumer that is newer than the backup had no lease for it to take.
+SELECT l.holder, l.grupo FROM core_consumer_lease l
 WHERE l.colonia = ?1 AND l.grupo <> ?2 AND substr(l.grupo, 1, 5) <> 'live ' AND l.boot_id IS ?3 AND l.boot_us > ?4
-  AND EXISTS (SELECT 1 FROM json_each(l.types) t WHERE t.value IN (SELECT m.value FROM json_each(?5) m)) ORDER BY l.grupo LIMIT 1;
+  AND EXISTS (SELECT 1 FROM json_each(l.types) t WHERE t.value IN (SELECT m.value FROM json_each(?5) m))
+UNION ALL
+SELECT 'trilha restore', '' WHERE (SELECT action FROM core_restore_step WHERE action IN ('started', 'finished') ORDER BY id DESC LIMIT 1) = 'started'
+ORDER BY 2 LIMIT 1;
 
 -- name: lease_of_type
 -- Index: core_consumer_lease's own. Who has the cursor of a type, or had it last.
