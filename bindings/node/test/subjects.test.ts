@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -48,4 +48,33 @@ test('an application reports, exports and erases a person', async (t) => {
     ['erased', 'tombstone'],
   );
   assert.doesNotMatch(JSON.stringify(logged), /a secret/);
+});
+
+test('an erasure that the database lost delays no publish', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'trilha-subjects-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, 'keys'), `one:${Buffer.alloc(32, 7).toString('base64')}\n`, { mode: 0o600 });
+  const open = async (file: string) => {
+    const { bus } = await freshBus(t, {
+      store: `sqlite:${join(folder, file)}`,
+      migrate: true,
+      keys: undefined,
+      keyring: `file:${join(folder, 'keys')}`,
+      types: [{ tipo: 'a', versao: '1.0.0', schema }],
+    });
+    return bus;
+  };
+  const event = (who: string) => ({ tipo: 'a', origem: 'D-1', payload: { who, text: 'a secret' } });
+  const first = await open('app.db');
+  await first.publicar(event('ana'));
+  await first.close(0);
+  copyFileSync(join(folder, 'app.db'), join(folder, 'restored.db'));
+  await (await open('app.db')).eraseSubject({ subject: 'ana', reason: 'request 8' });
+
+  const bus = await open('restored.db');
+  await Promise.all(['ana', 'bia', 'cid', 'dan'].map((who) => bus.publicar(event(who))));
+  assert.deepEqual(
+    (await bus.reportSubject({ subject: 'ana' })).records.map((record) => record.state),
+    ['erased', 'sealed'],
+  );
 });
