@@ -3072,7 +3072,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'archive_require_whole(core.archive_part)', '', 'EXECUTE', ''),
     ('function', 'archive_guard_boundary()', '', 'EXECUTE', ''),
     ('function', 'lease_set_retry(text, text, bigint, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
-    ('table', 'copy_detached', 'writer', 'SELECT', ''),
+    ('table', 'copy_detached', 'writer,operator', 'SELECT', ''),
     ('function', 'copy_detach(boolean, text, text, bigint)', '', 'EXECUTE', ''),
     ('function', 'receiver_history()', 'reader,writer,operator', 'EXECUTE', ''),
     ('table', 'cursor_anchor', 'reader,writer,operator', 'SELECT', ''),
@@ -4233,6 +4233,7 @@ GRANT SELECT ON TABLE core.consumer_lease TO trilha_writer;
 GRANT SELECT ON TABLE core.consumer_pause TO trilha_operator;
 GRANT SELECT ON TABLE core.consumer_pause TO trilha_reader;
 GRANT SELECT ON TABLE core.consumer_pause TO trilha_writer;
+GRANT SELECT ON TABLE core.copy_detached TO trilha_operator;
 GRANT SELECT ON TABLE core.copy_detached TO trilha_writer;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_operator;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_reader;
