@@ -1518,6 +1518,8 @@ CREATE FUNCTION core.kafka_note_pending(p_colonia text, p_grupo text, p_topic te
     INSERT INTO core.kafka_pending (colonia, grupo, topic, part, record_offset, record_us, key_hash, tipo, versao)
     SELECT p_colonia, p_grupo, p_topic, p_part, r.* FROM jsonb_to_recordset(p_records) r (record_offset bigint, record_us bigint, key_hash bigint, tipo text, versao text)
     WHERE r.key_hash IS NOT NULL ON CONFLICT DO NOTHING;
+    UPDATE core.kafka_pending k SET attempt = r.attempt FROM jsonb_to_recordset(p_records) r (record_offset bigint, attempt bigint)
+    WHERE r.attempt IS NOT NULL AND (k.colonia, k.grupo, k.topic, k.part, k.record_offset) = (p_colonia, p_grupo, p_topic, p_part, r.record_offset);
     DELETE FROM core.kafka_set_aside a USING jsonb_to_recordset(p_records) r (record_offset bigint, settled boolean)
     WHERE r.settled AND a.code <> 'KAFKA_RECORD_GONE' AND (a.colonia, a.topic, a.part, a.record_offset) = (p_colonia, p_topic, p_part, r.record_offset);
 $$;
@@ -3606,7 +3608,8 @@ CREATE TABLE core.kafka_pending (
     key_hash bigint,
     tipo text,
     versao text,
-    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+    at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    attempt bigint DEFAULT 0 NOT NULL
 );
 CREATE TABLE core.kafka_set_aside (
     colonia character varying(100) NOT NULL,

@@ -412,6 +412,7 @@ CREATE TABLE core_kafka_pending (
     tipo          TEXT,
     versao        TEXT,             -- the version that was not registered; NULL: it waits only for an earlier record of its key
     at_us         INTEGER NOT NULL,
+    attempt       INTEGER NOT NULL DEFAULT 0, -- stored before a call that may end the process
     PRIMARY KEY (colonia, grupo, topic, part, record_offset, record_us)
 ) STRICT, WITHOUT ROWID;
 
