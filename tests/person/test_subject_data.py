@@ -260,6 +260,16 @@ def test_an_outbox_needs_the_duty_operator_and_nothing_else():
             assert holding(db) == []
 
 
+def test_sources_that_cannot_be_read_are_named_and_do_not_stop_an_erasure():
+    with Scene() as scene:
+        log = Log(scene)
+        log.publish(ANA, fields={"tenant_id": "acme"})
+        log.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "shop", "store": "${TRILHA_TEST_NOT_SET}"}]}))
+        erased = log.erase("ana", *ACME, "--json")
+        assert not json.loads(erased.out)["complete"] and "not covered: the outboxes of the section" in erased.err, erased
+        assert [record["state"] for record in report(log)] == ["erased", "tombstone"]
+
+
 def test_a_request_without_a_tenant_names_the_tenants_that_it_does_not_cover():
     with Scene() as scene:
         log = Log(scene)

@@ -16,6 +16,7 @@ typedef struct trilha_view_subject_call {
   trilha_subject_scope scope; /* its visitor is not used */
   bool erases;
   bool hides_causes; /* an unreached record gets its code without its text, which may name hosts and paths */
+  bool lacks_outbox; /* the scope leaves one out, so the result is not complete */
 } trilha_view_subject_call;
 /* Runs the search or erasure, and writes one whole object: after OK, and also after SUBJECT_INCOMPLETE. `error` must
  * not be NULL. */

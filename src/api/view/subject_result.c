@@ -28,7 +28,7 @@ static trilha_status add_record(void *user, const trilha_subject_record *record)
 
 trilha_status trilha_view_subject_result(trilha_buffer *out, const trilha_view_subject_call *call,
                                          trilha_error *error) {
-  collection c = {.hides_causes = call->hides_causes};
+  collection c = {.hides_causes = call->hides_causes, .lacks_outbox = call->lacks_outbox};
   trilha_erasure erasure = {.size = sizeof erasure};
   trilha_subject_scope scope = call->scope;
   scope.visit = add_record;

@@ -75,13 +75,15 @@ static trilha_status erase(trilha_cli *cli, const trilha_cli_args *args, trilha 
   listing l = {.tenant_id = request.tenant_id};
   request.dry_run = cli->dry_run || !trilha_cli_has(args, "yes");
   request.force = trilha_cli_has(args, "force");
-  trilha_status status = trilha_cli_subject_sources(cli, add_count, &l, &scope, error);
-  if (status != TRILHA_OK) return status;
+  trilha_cli_subject_sources(cli, add_count, &l, &scope);
   scope.sources.scope.erase_mentions = trilha_cli_has(args, "mentions");
   if (cli->json)
-    return erase_as_json(cli, &(trilha_view_subject_call){handle, request, scope.sources.scope, true}, error);
+    return erase_as_json(
+        cli,
+        &(trilha_view_subject_call){handle, request, scope.sources.scope, true, .lacks_outbox = scope.lacks_sources},
+        error);
   trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
-  status = trilha_subject_erase_all(handle, &request, &scope.sources.scope, &erasure, error);
+  const trilha_status status = trilha_subject_erase_all(handle, &request, &scope.sources.scope, &erasure, error);
   if (status == TRILHA_OK && erasure.already_erased)
     trilha_cli_tell(cli, SAY_SUBJECT_ALREADY, erasure.subject_id);
   else if (status == TRILHA_OK && request.dry_run)
@@ -156,10 +158,9 @@ static trilha_status report(trilha_cli *cli, const trilha_cli_args *args, trilha
   trilha_subject_request request = request_of(args);
   listing l = {0};
   request.with_values = strcmp(cli->verb->name, "export") == 0;
-  trilha_status status = trilha_cli_subject_sources(cli, add_record, &l, &scope, error);
-  if (status != TRILHA_OK) return status;
+  trilha_cli_subject_sources(cli, add_record, &l, &scope);
   trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
-  status = trilha_subject_search(handle, &request, &scope.sources.scope, error);
+  const trilha_status status = trilha_subject_search(handle, &request, &scope.sources.scope, error);
   trilha_cli_rows_end(&l.rows, l.rows.count == 0 ? status : TRILHA_OK, (trilha_cli_words){SAY_SUBJECT_NO_EVENTS});
   return status;
 }

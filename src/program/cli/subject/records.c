@@ -9,20 +9,21 @@
 
 /* clang-format off */
 #define SAY_SWEPT        "erasures applied to outboxes: %lld", "apagamentos aplicados a outboxes: %lld"
+#define SAY_NO_SOURCES_READ "not covered: the outboxes of the section `sources`; correct it, and run this again", \
+                         "não coberto: os outboxes da seção `sources`; corrija-a e execute de novo"
 #define SAY_NO_LOG       "erasures could not be checked against the log: if people were ever erased, run `trilha subject reapply` before the workers start", \
                          "os apagamentos não puderam ser conferidos com o log: se alguém já foi apagado, execute `trilha subject reapply` antes dos workers"
 /* clang-format on */
 
-trilha_status trilha_cli_subject_sources(trilha_cli *cli, trilha_subject_record_visit visit, void *user,
-                                         trilha_cli_subject_scope *ret, trilha_error *error) {
+void trilha_cli_subject_sources(trilha_cli *cli, trilha_subject_record_visit visit, void *user,
+                                trilha_cli_subject_scope *ret) {
   ret->config = NULL;
-  /* A file that cannot be read may name outboxes, so it is no warning here. */
-  if (cli->config_path != NULL && trilha_cli_load_section(cli, "sources", &ret->config) != TRILHA_EXIT_OK)
-    return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID",
-                            "the outboxes to search are unknown: correct the section `sources`");
+  /* Release 0.2.0 did not read this section, so its scripts run without the variables that it uses. */
+  ret->lacks_sources =
+      cli->config_path != NULL && trilha_cli_load_section(cli, "sources", &ret->config) != TRILHA_EXIT_OK;
+  if (ret->lacks_sources) trilha_cli_say(cli, SAY_NO_SOURCES_READ);
   trilha_subject_sources_init(&ret->sources, ret->config, visit, user);
   ret->sources.scope.skip_inaccessible = true;
-  return TRILHA_OK;
 }
 
 void trilha_cli_subject_scope_done(trilha_cli_subject_scope *scope) {
@@ -68,8 +69,8 @@ static trilha_status run_sweep(trilha_cli *cli, trilha *log, const trilha_subjec
 trilha_status trilha_cli_subject_sweep(trilha_cli *cli, trilha *log, trilha_error *error) {
   TRILHA_CLI_SUBJECT_SCOPE_SCOPED scope = {0};
   sweep s = {.cli = cli};
-  const trilha_status status = trilha_cli_subject_sources(cli, on_swept, &s, &scope, error);
-  return status == TRILHA_OK ? run_sweep(cli, log, &scope.sources.scope, error) : status;
+  trilha_cli_subject_sources(cli, on_swept, &s, &scope);
+  return run_sweep(cli, log, &scope.sources.scope, error);
 }
 
 /* TRILHA_STORE names the restored database here, and must not hide the file's store. */

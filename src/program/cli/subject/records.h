@@ -8,11 +8,12 @@
 typedef struct trilha_cli_subject_scope {
   trilha_config *config;
   trilha_subject_sources sources;
+  bool lacks_sources; /* the section is invalid, which was reported */
 } trilha_cli_subject_scope;
 
 /* Reads the section `sources` of the configuration, if there is one. */
-trilha_status trilha_cli_subject_sources(trilha_cli *cli, trilha_subject_record_visit visit, void *user,
-                                         trilha_cli_subject_scope *ret, trilha_error *error);
+void trilha_cli_subject_sources(trilha_cli *cli, trilha_subject_record_visit visit, void *user,
+                                trilha_cli_subject_scope *ret);
 void trilha_cli_subject_scope_done(trilha_cli_subject_scope *scope);
 #define TRILHA_CLI_SUBJECT_SCOPE_SCOPED __attribute__((cleanup(trilha_cli_subject_scope_done))) trilha_cli_subject_scope
 
