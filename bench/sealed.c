@@ -164,8 +164,12 @@ static void compare_replays(bench *b) {
 
 /* Returns the milliseconds beyond the erasure's wait. */
 static double erase(bench *b, const char *subject, const trilha_text *list, size_t count) {
-  const trilha_subject_request request = {.size = sizeof request, .subject = trilha_text_of(subject), .reason = trilha_text_of("benchmark"),
-                                          .force = true, .subjects = list, .subject_count = count};
+  const trilha_subject_request request = {.size = sizeof request,
+                                          .subject = trilha_text_of(subject),
+                                          .reason = trilha_text_of("benchmark"),
+                                          .force = true,
+                                          .subjects = list,
+                                          .subject_count = count};
   const int64_t began_ns = trilha_clock_monotonic_ns();
   must(b, trilha_subject_erase(b->handle, &request, NULL, &b->error));
   return trilha_judge_seconds_since(began_ns) * 1000 - TRILHA_ERASURE_BOUND_MS;
@@ -210,11 +214,11 @@ static void compare_ledger_sizes(bench *b, costs small, size_t erasures) {
   free(list);
   free(names);
   const costs large = measure_costs(b);
-  trilha_judge_figure(&b->missed, named(b, "erasure, ms more after many erasures"), large.erasure - small.erasure, 20, true,
-                      "beyond the wait: %.1f ms after %zu erasures, whose list took %.0f ms; %.1f ms before",
+  trilha_judge_figure(&b->missed, named(b, "erasure, ms more after many erasures"), large.erasure - small.erasure, 20,
+                      true, "beyond the wait: %.1f ms after %zu erasures, whose list took %.0f ms; %.1f ms before",
                       large.erasure, erasures, list_ms, small.erasure);
-  trilha_judge_figure(&b->missed, named(b, "first publish, ms more after many erasures"), large.start - small.start, 5, true,
-                      "%.1f ms against %.1f ms", large.start, small.start);
+  trilha_judge_figure(&b->missed, named(b, "first publish, ms more after many erasures"), large.start - small.start, 5,
+                      true, "%.1f ms against %.1f ms", large.start, small.start);
 }
 
 static double peak_mib(void) {
@@ -278,7 +282,8 @@ static bool run(const char *url, long subjects, long events, long erasures) {
 }
 
 int main(int argc, char **argv) {
-  static const struct option options[] = {{"subjects", 1, NULL, 's'}, {"events", 1, NULL, 'e'}, {"erasures", 1, NULL, 'r'}, {0}};
+  static const struct option options[] = {
+      {"subjects", 1, NULL, 's'}, {"events", 1, NULL, 'e'}, {"erasures", 1, NULL, 'r'}, {0}};
   static const char *const files[] = {"trilha.db", "trilha.db-wal", "trilha.db-shm", "trilha.db.lock", "ledger"};
   char folder[] = "sealed-XXXXXX";
   long subjects = 1000000, events = 200000, erasures = 100000;

@@ -49,7 +49,8 @@ typedef struct trilha_restore_operations {
 
 /* Whether a database is in a restore, or has a change of identity that nobody has answered. */
 static inline bool trilha_restore_is_open(const trilha_restore_state *state) {
-  return state->in_progress || (state->recorded_identity[0] != '\0' && strcmp(state->recorded_identity, state->current_identity) != 0);
+  return state->in_progress ||
+         (state->recorded_identity[0] != '\0' && strcmp(state->recorded_identity, state->current_identity) != 0);
 }
 
 /* Copies as many whole characters as fit, and a terminator. */

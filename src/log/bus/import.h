@@ -9,7 +9,8 @@
 
 /* Validates an event and fills its row, without storing it. A payload that is `redacted` already is only checked to be
  * a storable JSON object; any other is validated and redacted as a publish would. Texts are borrowed from the
- * publication or live in the arena. An erasure covers the payload if it is later than `recorded_at_us`. INVALID, NOT_FOUND, LIMIT: the event is at fault. */
+ * publication or live in the arena. An erasure covers the payload if it is later than `recorded_at_us`. INVALID,
+ * NOT_FOUND, LIMIT: the event is at fault. */
 trilha_status trilha_bus_import(trilha_bus *bus, const trilha_publication *publication, bool redacted,
                                 int64_t recorded_at_us, trilha_arena *arena, trilha_event_row *row,
                                 trilha_error *err) TRILHA_MUST_USE;

@@ -73,7 +73,8 @@ static trilha_status note_uses(void *user, const trilha_event *event, trilha_err
 static trilha_status search_range(trilha_sealer *sealer, int64_t first, int64_t until, search *s, trilha_error *err) {
   const trilha_stream_options options = {.after = first - 1, .until = until};
   trilha_status status = trilha_sealer_key_store(sealer, &s->keys, err);
-  if (status == TRILHA_OK) status = trilha_eventlog_stream_sealed(sealer->parts.eventlog, &options, note_uses, s, &s->page, NULL, err);
+  if (status == TRILHA_OK)
+    status = trilha_eventlog_stream_sealed(sealer->parts.eventlog, &options, note_uses, s, &s->page, NULL, err);
   if (status == TRILHA_OK) status = check_uses(s, err);
   trilha_seal_scratch_done(&s->scratch);
   trilha_buffer_done(&s->uses);
@@ -81,7 +82,8 @@ static trilha_status search_range(trilha_sealer *sealer, int64_t first, int64_t 
 }
 
 /* *ret_number is 0 without a row. */
-static trilha_status read_number(trilha_store *log, trilha_subject_query query, const char *parameter, int64_t *ret_number, trilha_error *err) {
+static trilha_status read_number(trilha_store *log, trilha_subject_query query, const char *parameter,
+                                 int64_t *ret_number, trilha_error *err) {
   TRILHA_BUFFER_SCOPED text = {0};
   const trilha_subject_call call = {.query = query, .parameters = {trilha_text_of(parameter)}, .parameter_count = 1};
   const trilha_status status = trilha_seal_query_text(log, call, &text, err);
@@ -121,6 +123,7 @@ trilha_status trilha_lost_keys_locate(trilha_sealer *sealer, trilha_error *err) 
   status = first_sealed(log, INT64_MAX, &first, err);
   if (status == TRILHA_OK && first != 0) status = search_range(sealer, first, 0, &all, err);
   (void)snprintf(loss, sizeof loss, "%lld", (long long)all.first_sequence);
-  const trilha_subject_call call = {.query = TRILHA_STATE_PUT, .parameters = {TRILHA_TEXT(FIRST_LOSS), trilha_text_of(loss)}, .parameter_count = 2};
+  const trilha_subject_call call = {
+      .query = TRILHA_STATE_PUT, .parameters = {TRILHA_TEXT(FIRST_LOSS), trilha_text_of(loss)}, .parameter_count = 2};
   return status == TRILHA_OK ? log->op->subjects(log, &call, err) : status;
 }
