@@ -1,4 +1,4 @@
-/* view/quota_holders: the tenants that hold their quota of a destination (ruling R35), as the API and the program
+/* view/quota_holders: the tenants that hold their quota of a destination, as the API and the program
  * tell them beside how the destination stands. */
 #ifndef TRILHA_VIEW_QUOTA_HOLDERS_H
 #define TRILHA_VIEW_QUOTA_HOLDERS_H

@@ -75,7 +75,7 @@ struct trilha_consumer {
   trilha_log_mark mark; /* the log's end at the last read */
 
   trilha_cursor *positions; /* per type: up to where the log has been looked at in this run */
-  bool *everything;      /* per type: seeded by --from in this run, so closed dead letters do not count (ruling R15) */
+  bool *everything;      /* per type: seeded by --from in this run, so closed dead letters do not count */
   uint64_t seeded_early; /* one bit per type: seeded without the lease, since the last turn */
   trilha_cursor *moves;  /* successes whose cursor move is not stored yet; tipo absent: none */
   size_t move_count;     /* events in them */

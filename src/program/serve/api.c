@@ -136,7 +136,7 @@ bool trilha_operands_decode(trilha_text operands[TRILHA_OPERANDS_MAX], trilha_bu
 }
 
 /* The log holds what outboxes of all tenants relayed into it, and neither it nor its dead letters, consumers and trail
- * are asked by tenant (ruling R36). The routes of outboxes and subjects check the tenant themselves. */
+ * are asked by tenant. The routes of outboxes and subjects check the tenant themselves. */
 static bool concerns_all_tenants(const route *r) {
   static const char outboxes[] = "/api/v1/outbox/";
   return r->route != TRILHA_ROUTE_TYPES && r->route != TRILHA_ROUTE_ME && r->route != TRILHA_ROUTE_ERROR_CODES &&
