@@ -792,6 +792,7 @@ paths:
         '404': {$ref: '#/components/responses/Missing'}
         '415': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '500': {$ref: '#/components/responses/Misconfigured'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/subjects/export:
     post:
@@ -814,6 +815,7 @@ paths:
         '404': {$ref: '#/components/responses/Missing'}
         '415': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '500': {$ref: '#/components/responses/Misconfigured'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/subjects/erase:
     post:
@@ -836,6 +838,7 @@ paths:
         '404': {$ref: '#/components/responses/Missing'}
         '415': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
+        '500': {$ref: '#/components/responses/Misconfigured'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/handlers:
     get:
@@ -1315,6 +1318,10 @@ components:
       description: Unauthorized, forbidden or rate limited; no reason is given
       content:
         application/problem+json: {schema: {$ref: '#/components/schemas/Refusal'}}
+    Misconfigured:
+      description: The server cannot use its keyring, key database or erasure ledger
+      content:
+        application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}
     Unavailable:
       description: The store is unreachable or the server is overloaded
       content:
