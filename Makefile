@@ -82,8 +82,10 @@ THREADED = threads http eventlog registry redaction bus conformance
 # The thread sanitizer of clang 14 cannot place its shadow memory where the kernel randomizes with more bits than it knows.
 STEADY = $$(setarch -R true 2>/dev/null && echo setarch -R)
 
+# Up to LLVM 16 and GCC 13, the hook on __tls_get_addr misreads some blocks of thread-local storage, and the leak check then crashes.
 sanitize: ## run the tests under the address and undefined behaviour sanitizers
 	@UBSAN_OPTIONS=$${UBSAN_OPTIONS:-halt_on_error=1:abort_on_error=1:print_stacktrace=1} \
+	  ASAN_OPTIONS=$$ASAN_OPTIONS:intercept_tls_get_addr=0 \
 	  LSAN_OPTIONS=suppressions=$(CURDIR)/tests/support/leaks-of-libraries:print_suppressions=0 \
 	  $(call SANITIZED,$(ASAN_BUILD),$(ADDRESS)) --times=8 \
 	  $(or $(T),$(if $(SHARE),--share=address,--no-suite=tools --no-suite=processes --no-suite=plain))

@@ -791,6 +791,7 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
         '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
         '500': {$ref: '#/components/responses/Misconfigured'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -814,6 +815,7 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
         '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
         '500': {$ref: '#/components/responses/Misconfigured'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -837,6 +839,7 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
         '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
         '500': {$ref: '#/components/responses/Misconfigured'}
         '503': {$ref: '#/components/responses/Unavailable'}

@@ -74,10 +74,12 @@ def test_a_token_file_serves_the_forwarder_the_consumer_and_admin_calls_and_each
         s.ok("kafka", "forward", "--once")
         s.ok(*consume("--from", "start", "--once"))
         assert s.orders() == ["A"] and s.rows("kafka", "topics")[0]["exists"]
+        # librdkafka calls strndup on the broker's refusal, which has no terminator. That is valid, but a strict string check stops it.
+        lenient = os.environ.get("ASAN_OPTIONS", "") + ":strict_string_checks=0"
         for content, words in ((jwt(600), "KAFKA_DENIED"), (jwt(-5, sub="s"), "has expired"), ("", "gave no token"),
                                (f"Bearer {jwt(600, sub='s')}", "gave no token"), ('{"error": "invalid_client"}', "gave no token")):
             s.write("token", content)
-            refused = s.run("kafka", "topics")
+            refused = s.run("kafka", "topics", ASAN_OPTIONS=lenient)
             assert refused.status != 0 and words in refused.err and HEADER not in refused.err, (content, refused)
         for sasl, words in (({"token_file": "absent"}, "cannot be read"), ({"token_command": ["./absent"]}, "cannot run ./absent"),
                             ({"token_command": ["yes"]}, "wrote more than"), ({"mechanism": "OAUTHBEARER"}, "token_file or token_command")):

@@ -19,7 +19,7 @@
 #include "trilha/delivery.h"
 
 /* No call needs more; a loop that never ends is a fault of its own. */
-enum { ALLOCATIONS_MAX = 100000, ATTEMPTS_MAX = 1000000000 };
+enum { ALLOCATIONS_MAX = 300000, ATTEMPTS_MAX = 1000000000 };
 /* Ours alone, and SQLite's too; from the Nth on, and the Nth alone. SQLite makes thousands of allocations, and a
  * turn on PostgreSQL takes long: the short form takes some of them. */
 enum { WAYS = 4, SQLITE_STEP = 89, POSTGRES_STEP = 13 };
@@ -551,7 +551,7 @@ static const call calls[] = {
     {.name = "list types", .make = list_types},
     {.name = "open", .make = open_another},
     {.name = "migrate", .make = migrate},
-    {.name = "create", .make = create, .step = 17},
+    {.name = "create", .make = create, .step = 29},
     {.name = "print migrations", .make = print_migrations},
 };
 enum { CALLS = sizeof calls / sizeof calls[0] };

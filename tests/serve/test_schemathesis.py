@@ -35,6 +35,9 @@ def test_every_answer_to_generated_requests_is_one_that_the_document_tells():
         outbox.say("acme", "refused")
         outbox.work("--exec", "sh", "-c", "exit 65")
         outbox.say("acme", "1")
+        assert server.store.run("keyring", "add", "keys", "--kid", "one").status == 0
+        server.store.write("trilha.yaml", (server.store.path / "trilha.yaml").read_text() + "keyring: file:keys\n")
+        assert server.reload()
         done = subprocess.run(
             [tool, "--no-color", "run", program.ROOT / "docs/openapi.yaml", "--url", f"http://127.0.0.1:{server.api_port}",
              "--header", "Authorization: Bearer " + server.token, "--checks", CHECKS, "--phases", "examples,coverage,fuzzing",
