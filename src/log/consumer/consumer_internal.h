@@ -74,11 +74,11 @@ struct trilha_consumer {
   trilha_caller caller;
   trilha_log_mark mark; /* the log's end at the last read */
 
-  trilha_cursor *positions; /* per type: up to where the log has been looked at in this run */
-  bool *everything;      /* per type: seeded by --from in this run, so closed dead letters do not count */
-  uint64_t seeded_early; /* one bit per type: seeded without the lease, since the last turn */
-  trilha_cursor *moves;  /* successes whose cursor move is not stored yet; tipo absent: none */
-  size_t move_count;     /* events in them */
+  trilha_cursor *positions;      /* per type: up to where the log has been looked at in this run */
+  bool *everything;              /* per type: seeded by --from in this run, so closed dead letters do not count */
+  uint64_t seeded_early;         /* one bit per type: seeded without the lease, since the last turn */
+  trilha_cursor *moves;          /* successes whose cursor move is not stored yet; tipo absent: none */
+  size_t move_count;             /* events in them */
   unsigned char (*resolved)[16]; /* their ids: dead letters to resolve */
   bool closes_letters;           /* among the successes is one that had failed before: the gauge changes */
   trilha_deadline flush_at;      /* the first move from then on is flushed */
