@@ -551,7 +551,7 @@ static const call calls[] = {
     {.name = "list types", .make = list_types},
     {.name = "open", .make = open_another},
     {.name = "migrate", .make = migrate},
-    {.name = "create", .make = create, .step = 29},
+    {.name = "create", .make = create, .step = 17},
     {.name = "print migrations", .make = print_migrations},
 };
 enum { CALLS = sizeof calls / sizeof calls[0] };
