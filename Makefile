@@ -120,7 +120,7 @@ handover: ## a durable consumer from 260,000 events behind to live, killed at ra
 
 restore-drill: build ## back up under load, destroy, restore and reconcile on both stores; prints RPO, RTO and lost effects
 	@tools/install-deps build test
-	@for store in sqlite postgresql; do python3 tests/lifecycle/drill.py $(BUILD)/trilha --store $$store --messages 1000 --controls || exit 1; done
+	@for store in sqlite postgresql; do python3 tests/api/lifecycle/drill.py $(BUILD)/trilha --store $$store --messages 1000 --controls || exit 1; done
 
 memory: ## the Nth allocation fails, for every public call and every N, on both stores (half an hour)
 	@TRILHA_TEST_THOROUGH=1 tools/run-tests build-test --setup=-Dfault_points=true --postgres --times=10 memory-calls-sqlite memory-calls-postgresql

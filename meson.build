@@ -30,7 +30,7 @@ endif
 
 include_public = include_directories('include')
 include_modules = include_directories('src', 'src/foundation', 'src/net', 'src/log', 'src/outbox', 'src/api', 'src/program')
-include_tests = include_directories('tests')
+include_tests = include_directories('tests', 'tests/foundation', 'tests/net', 'tests/outbox', 'tests/api')
 python = find_program('python3')
 tool_embed_sql = find_program('tools/embed-sql')
 tool_embed_file = find_program('tools/embed-file')

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { findBrowser, show } from '../tests/console/site.mjs';
+import { findBrowser, show } from '../tests/program/console/site.mjs';
 
 const [link, ...routes] = process.argv.slice(2);
 const { chromium, executablePath, args } = findBrowser(), profile = mkdtempSync(join(tmpdir(), 'trilha-console-'));

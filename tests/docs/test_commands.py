@@ -11,7 +11,7 @@ import subprocess
 import sys
 import tempfile
 
-sys.path[:0] = [str(pathlib.Path(__file__).parent), str(pathlib.Path(__file__).parent.parent / "cli")]
+sys.path[:0] = [str(pathlib.Path(__file__).parent), str(pathlib.Path(__file__).parent.parent / "program/cli")]
 import pages  # pylint: disable=wrong-import-position
 import program  # pylint: disable=wrong-import-position
 from program import PROGRAM, tap  # pylint: disable=wrong-import-position
@@ -207,7 +207,7 @@ def test_every_command_and_option_in_prose_exists():
     wrong, count = [], 0
     for page in pages.names():
         if page.endswith(".1"):
-            continue  # mandoc's macros: tests/cli/test_manual.py
+            continue  # mandoc's macros: tests/program/cli/test_manual.py
         prose = re.sub(r"^```.*?^```", "", pages.read(page), flags=re.M | re.S)
         for span in re.findall(r"`(trilha [a-z][^`]*)`", prose):
             if span == "trilha digest v1":

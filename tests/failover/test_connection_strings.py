@@ -10,7 +10,7 @@ import sys
 import time
 import urllib.parse
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
 import program
 from program import Folder, tap
 from test_postgres import Database, PostgresStore

@@ -13,7 +13,7 @@ import time
 import urllib.error
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
 import program
 from forwarder import Forwarder
 from pair import CLEANUP, Pair, wait_until

@@ -7,7 +7,7 @@ import pathlib
 import secrets
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
 from program import tap  # isort: skip
 from pair import CLEANUP, ENQUEUE, Application
 from stores import order

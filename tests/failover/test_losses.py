@@ -8,7 +8,7 @@ import re
 import sys
 import urllib.request
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
 import program
 from forwarder import Forwarder
 from pair import CLEANUP, ENQUEUE, Application, Pair, wait_until

@@ -8,7 +8,7 @@ import subprocess
 import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
 import program
 from pair import CLEANUP, ENQUEUE, Application, Primary, wait_until
 from program import tap

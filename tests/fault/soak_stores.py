@@ -10,7 +10,7 @@ import tempfile
 import threading
 import types
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lifecycle"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "api/lifecycle"))
 from scene import Database, postgres, program
 
 NOW_US = "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER) * 1000"

@@ -6,7 +6,7 @@ import pathlib
 import sys
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(TESTS / "serve"), str(TESTS / "otlp")]
+sys.path[:0] = [str(TESTS / "program/serve"), str(TESTS / "net/otlp")]
 # pylint: disable=wrong-import-position
 from outboxes import Outbox
 from server import Server, tap

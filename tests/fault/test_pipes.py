@@ -12,7 +12,7 @@ import sys
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-sys.path.insert(0, str(ROOT / "tests/cli"))
+sys.path.insert(0, str(ROOT / "tests/program/cli"))
 import program  # pylint: disable=wrong-import-position
 from program import tap  # pylint: disable=wrong-import-position
 from stores import CORRELATION, Store, order, parsed  # pylint: disable=wrong-import-position

@@ -35,7 +35,7 @@ class PrivateServer:
 
 
 PRIVATE = PrivateServer() if KIND == "postgresql" else None
-sys.path.insert(0, str(ROOT / "tests/serve"))
+sys.path.insert(0, str(ROOT / "tests/program/serve"))
 from outboxes import CALLBACK, Outbox, callback_of, signed  # pylint: disable=wrong-import-position
 from server import Server, program, tap  # pylint: disable=wrong-import-position
 from stores import Producer, order  # pylint: disable=wrong-import-position

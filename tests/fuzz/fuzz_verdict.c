@@ -1,4 +1,4 @@
-/* fuzz: a schema and an instance drawn from the input (tests/schema/sketch.c): the passes of the engine never
+/* fuzz: a schema and an instance drawn from the input (tests/foundation/schema/sketch.c): the passes of the engine never
  * contradict the reference evaluator. */
 #include "fuzz/fuzz.h"
 #include "schema/reference.h"

@@ -13,7 +13,7 @@ import time
 import urllib.parse
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tests/cli")]
+sys.path[:0] = [str(ROOT / "tests/support"), str(ROOT / "tests/program/cli")]
 import postgres  # noqa: E402
 from program import TIMEOUT_S, Folder, tap  # noqa: E402
 from stores import ORDER_TYPE  # noqa: E402

@@ -18,7 +18,7 @@ import tempfile
 import time
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cli"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "program/cli"))
 from program import ROOT, TIMEOUT_S, Folder, environment, tap
 
 # isort: split

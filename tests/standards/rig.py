@@ -12,7 +12,7 @@ import threading
 import time
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path[1:1] = [str(TESTS / "cli"), str(TESTS / "serve"),
+sys.path[1:1] = [str(TESTS / "program/cli"), str(TESTS / "program/serve"),
                  str(TESTS.parent / "build-tools/test/lib/python{}.{}/site-packages".format(*sys.version_info))]
 program = importlib.import_module("program")
 tap = program.tap

@@ -101,7 +101,7 @@ def tests_touch_public_and_module_headers_of_modules_that_exist(tree):
         for line, name in source.includes():
             target = name[1:-1]
             if name[0] == '"' and "/" in target and not target.startswith("trilha/") and modules.included(target) is None \
-                    and not tree.has("tests/" + target):
+                    and not any(tree.has(f"tests/{group}{target}") for group in ("", "foundation/", "net/", "outbox/", "api/")):
                 yield source.path, line, f"{name} lies in no module"
 
 
@@ -126,8 +126,9 @@ def each_module_with_code_has_tests_in_its_mirrored_folder(tree):
     modules = Modules(tree)
     with_code = {modules.of(path) for path in tree.paths if path.startswith("src/") and path.endswith(".c")} - {None}
     for module in sorted(with_code):
-        if not tree.has(f"tests/{module}/meson.build"):
-            yield f"{modules.folders[module]}/meson.build", 1, f"module '{module}' has no tests/{module}/meson.build"
+        mirror = "tests" + modules.folders[module].removeprefix("src")
+        if not tree.has(f"{mirror}/meson.build"):
+            yield f"{modules.folders[module]}/meson.build", 1, f"module '{module}' has no {mirror}/meson.build"
 
 
 def first_lines_name_the_module(tree):

@@ -1,0 +1,77 @@
+# archive: `trilha serve` archives by itself; the API, the metrics and `trilha doctor` cover the archive.
+import shutil
+import sys
+import uuid
+
+from rig import Log, Scene, parsed, program, tap
+
+sys.path.insert(0, str(program.ROOT / "tests/program/serve"))
+from server import Server  # noqa: E402
+
+
+def findings(log, status):
+    return [(f["level"], f["text"], f["fix"]) for f in parsed(log.run("doctor", "--json", status=status).out) if f["check"] == "archive"]
+
+
+def test_the_service_archives_and_serves_archived_events():
+    with Server() as server:
+        folder = server.store
+        log = Log(folder, server.database.url if server.database else "sqlite:trilha.db")
+        log.fill((12, 8))
+        log.publish(2)
+        log.consume("billing", "--type", "pedido.criado", handler="false")
+        [(correlation,)] = log.sql("SELECT e.correlacao_id FROM {core}event_log e JOIN {core}dead_letter_queue d ON d.event_id = e.event_id "
+                                   "WHERE e.correlacao_id IS NOT NULL ORDER BY d.id LIMIT 1")
+        paths = ("/api/events", f"/api/events/{uuid.UUID(int=3)}", f"/api/events/trace/{correlation}", "/api/v1/events?tenant=acme", "/api/v1/dead-letters",
+                 "/api/v1/dead-letters/search", f"/api/v1/dead-letters/search?correlacao_id={correlation}")
+        before = [server.get(path) for path in paths]
+        assert all(answer.status == 200 and "pedido." in str(answer.json()) for answer in before), before
+        with open(folder.path / "trilha.yaml", "a", encoding="utf-8") as config:
+            config.write("archive: {to: cold, keep_months: 1}\n")
+        assert server.reload()
+        server.until(lambda: len(server.log("serve.archived")) == 2)
+        assert len(log.rows()) == 2 and [server.get(path).json() for path in paths] == [answer.json() for answer in before]
+        assert [(month["month"], month["events"]) for month in server.get("/api/v1/log").json()["months"]] == [("2024-01", 12), ("2024-02", 8)]
+        server.until(lambda: server.metric("trilha_archive_events") == 20)
+
+        shutil.rmtree(folder.path / "cold")
+        server.stop()
+        server.start()
+        assert server.get("/api/events").status >= 500
+
+
+def test_the_service_follows_a_move_and_outlives_a_refused_location():
+    with Server() as server:
+        folder = server.store
+        log = Log(folder, server.database.url if server.database else "sqlite:trilha.db")
+        log.fill((8200,))
+        log.publish(1)
+        log.archive()
+        assert server.get(f"/api/events/{uuid.UUID(int=1)}").status == 200
+        (folder.path / "cold").rename(folder.path / "moved")
+        log.run("archive", "adopt", "--to", "moved", "--yes")
+        assert server.get(f"/api/events/{uuid.UUID(int=8200)}").status == 200, "the second row group, by a footer that was read before the move"
+        with open(folder.path / "trilha.yaml", "a", encoding="utf-8") as config:
+            config.write("archive: {to: cold}\n")
+        assert server.reload()
+        server.until(lambda: "ARCHIVE_NOT_PROVEN" in str(server.log("serve.part_failed")))
+        assert server.get(f"/api/events/{uuid.UUID(int=2)}").status == 200 and not (folder.path / "cold").exists()
+
+
+def test_doctor_reports_late_unfinished_and_lost_parts():
+    with Scene((4,)) as s:
+        assert findings(s.log, 0) == []
+        s.folder.write("trilha.yaml", "archive: {to: cold}\n")
+        [(level, text, fix)] = findings(s.log, 0)
+        assert level == "warning" and "behind" in text and "archive run --yes" in fix
+        s.log.archive(status=1, TRILHA_FAULT="archive.move.confirmed=fail")
+        assert "unfinished" in findings(s.log, 0)[0][1]
+        s.log.archive()
+        assert [level for level, _, _ in findings(s.log, 0)] == ["ok"]
+        [file] = s.files()
+        file.unlink()
+        [(level, text, fix)] = findings(s.log, 1)
+        assert level == "problem" and str(file) in text and "archive verify" in fix
+
+
+tap.run(globals())

@@ -1,0 +1,456 @@
+// The console's pages in headless Chromium, on both stores: pages.mjs PROGRAM [POSTGRES_URL ADMIN_URL]. Prints TAP.
+// With TRILHA_SCREENSHOTS=FOLDER it also saves every screen: light, dark, on a phone, and in Portuguese.
+// With TRILHA_ALL_CASES=1 the cases that test the pages more than the store run on PostgreSQL too.
+import assert from 'node:assert/strict';
+import { readFileSync, readdirSync, rmSync } from 'node:fs';
+import { gzipSync } from 'node:zlib';
+import { CORRELATION, Site, TIMEOUT_MS, launchBrowser, psql, show, until } from './site.mjs';
+
+const [program, postgresUrl, adminUrl] = process.argv.slice(2);
+const HOSTILE = `=1+1<img src=x onerror=alert(1)>"'&#/?%\u202eé`, BIG = '12345678901234567891';
+const BULK_LANES = 1010, PAGE_AND_MORE = 55;
+const source = new URL('../../../console/src/', import.meta.url);
+const browser = await launchBrowser();
+
+const button = (scope, name) => scope.getByRole('button', { name, exact: true });
+const see = (scope, text) => scope.getByText(text).first().waitFor();
+const refresh = (page, text) => until(async () => {
+  if (await page.getByText(text).count()) return true;
+  await button(page, 'Refresh').click();
+  await page.getByText(text).first().waitFor({ timeout: 300 }).catch(() => {});
+});
+
+/** Submits the dialog, and waits for `result` in a notification that came since, or on the page. */
+async function confirm(page, label, reason, result) {
+  await page.getByLabel('Reason').fill(reason);
+  await page.evaluate(() => (globalThis.toasts = []));
+  await button(page.locator('dialog'), label).click();
+  await until(() => page.evaluate((text) => !document.querySelector('dialog [aria-busy=true]') &&
+    [...globalThis.toasts, ...[...document.querySelectorAll('main, dialog')].map((part) => part.textContent)].some((seen) => seen.includes(text)), result));
+}
+
+/** Script errors, policy violations, alerts and requests to other origins go to `site.offences`. */
+async function newPage(site) {
+  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: 'en' }), page = await context.newPage();
+  context.setDefaultTimeout(TIMEOUT_MS);
+  page.on('pageerror', (error) => site.offences.push(error.stack));
+  page.on('dialog', (dialog) => site.offences.push('alert') && dialog.dismiss());
+  page.on('console', (line) => /Content Security|Trusted/i.test(line.text()) && site.offences.push(line.text()));
+  page.on('request', (request) => [site.origin, site.issuer, site.localOrigin].includes(new URL(request.url()).origin) || site.offences.push(request.url()));
+  // A notification disappears by the clock, so a slow test could miss it.
+  await page.addInitScript(() => new MutationObserver((changes) => changes.some(({ target }) => (target.closest ? target : target.parentElement)?.closest('.toasts')) &&
+    globalThis.toasts?.push(document.querySelector('.toasts').textContent)).observe(document, { subtree: true, childList: true, characterData: true }));
+  return page;
+}
+
+async function logIn(site, name) {
+  const page = await newPage(site);
+  await page.goto(`${site.origin}/console/#/types`);
+  await page.locator('a.primary').click();
+  await page.getByLabel('login').fill(name);
+  await button(page, 'Log in').click();
+  await page.locator('main[data-route="#/types"], main.login .failure').waitFor();
+  return page;
+}
+
+const capture = (page, name) => process.env.TRILHA_SCREENSHOTS && page.screenshot({ path: `${process.env.TRILHA_SCREENSHOTS}/${name}.png` });
+
+/** Follows a link to another page of the list, and returns its rows without their times. */
+async function turnPage(page, label) {
+  const link = page.getByRole('link', { name: label, exact: true }), target = await link.getAttribute('href');
+  await link.click();
+  await page.locator(`main[aria-busy=false][data-route="${target}"]`).waitFor();
+  return page.locator('.card:has(footer) tbody tr').evaluateAll((rows) => rows.map((row) => row.textContent.replace(/\d+ (s|min)( ago)?/g, '')));
+}
+
+/** Fills every screen, with `text` wherever a user's text can go. Returns each route and whether it shows that text. */
+async function fill(site, page, text) {
+  const payload = `{"n": ${BIG}, "note": ${JSON.stringify(`refused ${text}`)}}`;
+  if (text === HOSTILE) site.write('error', text);
+  const id = site.enqueue(text, text, payload);
+  site.enqueue(text, text, '{"n": 2}');
+  const cause = site.publish('{"n": 1}', '--correlation-id', CORRELATION, '--timestamp', '3s');
+  const event = site.publish(payload, '--correlation-id', CORRELATION, '--causation-id', cause, '--tenant', text, '--aggregate-type', 'invoice', '--aggregate-key', text);
+  for (const digit of 'ab') site.accept(text, 'stock', id, digit.repeat(64));
+  await show(page, 'lanes');
+  await refresh(page, 'Retry all');
+  await show(page, `dead-letters`);
+  await refresh(page, 'Retry group');
+  const letter = (await page.getByRole('link', { name: /^#\d+$/ }).first().innerText()).slice(1), name = encodeURIComponent(text);
+  await show(page, `message?id=${id}`);
+  await button(page, 'Reconcile').click();
+  await page.getByRole('combobox', { name: 'At the destination' }).selectOption('Unknown');
+  await confirm(page, 'Record', text, 'Receipt recorded.');
+  await button(page, 'Reveal payload').click();
+  await confirm(page, 'Reveal', text, BIG);
+  await page.keyboard.press('Escape');
+  return { '': true, lanes: true, [`lane?tenant=${name}&aggregate_type=invoice&aggregate_key=${name}`]: true, messages: true, [`message?id=${id}`]: true, workers: false, tenants: true,
+    inbox: true, 'inbox?view=accepted': true, events: false, [`event?id=${event}`]: true, [`trace?id=${CORRELATION}`]: true, 'dead-letters': true, [`dead-letter?id=${letter}`]: true,
+    consumers: false, types: false, 'types?tipo=invoice.issued': false, audit: true, 'audit?view=log': false, [`find?id=${id}`]: false };
+}
+
+const cases = {
+  async a_blocked_lane_is_found_corrected_and_drains(site, page) {
+    await show(page, '');
+    await see(page, 'Nothing is stuck');
+    site.enqueue('acme', '42', `{"n":${BIG},"2":1.10,"1":1e2,"note":"refused"}`);
+    site.enqueue('acme', '42', '{"n":2}');
+    await refresh(page, '1 lane blocked: billing → erp');
+    await page.getByRole('link', { name: 'customer 4711 has no tax id' }).click();
+    await page.getByRole('link', { name: 'invoice / 42' }).click();
+    await see(page, '1 message');
+    await button(page, 'Correct').click();
+    await confirm(page, 'Open the editor', 'tax id added', 'keeps its id');
+    const editor = page.locator('textarea'), text = await editor.inputValue();
+    await editor.fill(text + ',');
+    await button(page, 'Preview').click();
+    await page.locator('dialog .failure').waitFor();
+    await editor.fill(text.replace('refused', 'fine'));
+    await button(page, 'Preview').click();
+    await page.locator('ins').waitFor();
+    assert.deepEqual(await page.locator('del, ins').allTextContents(), ['-   "note": "refused"', '+   "note": "fine"']);
+    await capture(page, 'correct');
+    await button(page, 'Save and send').click();
+    await see(page, 'Nothing is waiting');
+    const [first, second] = site.read('erp.got').split('\n');
+    assert.ok(first.includes(`{"n":${BIG},"2":1.10,"1":1e2,"note":"fine"}`) && second.includes('{"n":2}'), first + second);
+    await show(page, 'audit');
+    await page.getByRole('row', { name: /ana@example.com.*correct.*tax id added/ }).waitFor();
+  },
+
+  async a_dead_letter_is_retried_after_a_count(site, page) {
+    site.publish('{"n": 7, "note": "refused"}');
+    await show(page, 'dead-letters');
+    await refresh(page, 'Retry group');
+    await button(page, 'Retry group').click();
+    await see(page, 'This retries 1 dead letter.');
+    site.write('fixed', '');
+    await confirm(page, 'Retry', 'handler fixed', 'Resolved: 1.');
+    await see(page, 'No dead letters.');
+    assert.match(site.read('ledger.got'), /refused/);
+    rmSync(`${site.folder}/fixed`);
+  },
+
+  async bulk_actions_change_what_they_counted(site, page) {
+    for (const key of 'abc') site.enqueue(key === 'c' ? 'other' : 'acme', key, '{"note": "refused"}');
+    await show(page, 'lanes');
+    await until(async () => (await button(page, 'Refresh').click(), await page.locator('.badge.bad').count()) === 4);
+    await show(page, 'lanes?tenant=acme');
+    await button(page, 'Discard all').click();
+    await see(page, 'the head of 2 lanes');
+    await page.getByLabel('without checking').check();
+    await confirm(page, 'Discard', 'test data', 'Discarded: 2.');
+    await show(page, 'lanes');
+    await button(page, 'Retry all').click();
+    await see(page, 'the head of 1 lane');
+    site.write('fixed', '');
+    await confirm(page, 'Retry', 'receiver fixed', 'Retried: 1.');
+    await until(() => site.read('erp.got').includes('refused'));
+    rmSync(`${site.folder}/fixed`);
+  },
+
+  async destinations_and_consumers_pause_and_a_cursor_moves(site, page) {
+    await show(page, 'workers');
+    await button(page, 'Pause').click();
+    await confirm(page, 'Pause', 'maintenance', 'ana@example.com: maintenance');
+    await button(page, 'Resume').click();
+    await confirm(page, 'Resume', 'done', 'Destination resumed.');
+    await show(page, 'consumers');
+    await button(page, 'Pause').click();
+    await confirm(page, 'Pause', 'replay', 'ana@example.com: replay');
+    await button(page, 'Move cursor').click();
+    await page.getByLabel('Continue after').fill('end');
+    await confirm(page, 'Preview', 'replay', '→ 1');
+    await button(page, 'Move').click();
+    await see(page, 'Cursor moved.');
+    await button(page, 'Resume').click();
+    await confirm(page, 'Resume', 'done', 'Colony resumed.');
+  },
+
+  async the_keyboard_reaches_the_live_tail_and_an_event(site, page) {
+    await show(page, '');
+    for (const key of 'ge') await page.keyboard.press(key);
+    await see(page, '"n":7');
+    site.publish(`{"n": ${BIG}}`);
+    await see(page, `{"n":${BIG}}`);
+    for (const key of ['j', 'Enter']) await page.keyboard.press(key);
+    await see(page.locator('pre'), `"n": ${BIG}`);
+  },
+
+  async one_message_is_retried_or_discarded_and_one_dead_letter_is_retried(site, page) {
+    const dropped = site.enqueue('acme', 'one', '{"note": "refused, dropped"}');
+    site.enqueue('acme', 'one', '{"note": "refused, kept"}');
+    site.publish('{"n": 8, "note": "refused"}');
+    await show(page, `message?id=${dropped}`);
+    await refresh(page, /^Dead$/);
+    await button(page, 'Discard').click();
+    await page.getByLabel('What the destination has').fill('nothing');
+    await capture(page, 'discard');
+    await confirm(page, 'Discard', 'a duplicate', 'Message discarded.');
+    await page.getByRole('row', { name: /discarded.*a duplicate.*nothing/ }).waitFor();
+    await show(page, 'dead-letters');
+    await refresh(page, /^#2$/);
+    await show(page, 'lane?tenant=acme&aggregate_type=invoice&aggregate_key=one');
+    await refresh(page, /^Dead$/);
+    site.write('fixed', '');
+    await button(page, 'Retry').click();
+    await confirm(page, 'Retry', 'receiver fixed', 'Queued for delivery.');
+    await refresh(page, 'Nothing is waiting');
+    assert.ok(site.read('erp.got').includes('refused, kept') && !site.read('erp.got').includes('dropped'));
+    await show(page, 'dead-letter?id=2');
+    await button(page, 'Retry').click();
+    await confirm(page, 'Retry', 'handler fixed', 'Resolved: 1.');
+    await see(page.locator('.badge'), 'Resolved');
+    rmSync(`${site.folder}/fixed`);
+  },
+
+  async a_probe_asks_for_a_reason_and_is_audited(site, page) {
+    site.write('down', '');
+    for (const key of 'pqrst') site.enqueue('acme', key, '{}');
+    await show(page, 'workers');
+    await refresh(page, 'Breaker open');
+    await button(page, 'Probe now').click();
+    await capture(page, 'probe');
+    await confirm(page, 'Probe', 'is it back', 'Probe requested.');
+    await show(page, 'audit');
+    await page.getByRole('row', { name: /ana@example.com.*probed.*erp.*is it back/ }).waitFor();
+    rmSync(`${site.folder}/down`);
+    await until(() => site.run('outbox probe --destination erp'.split(' ')) && site.run('outbox lanes --json'.split(' ')) === '');
+  },
+
+  async hostile_text_stays_text_on_every_screen_and_in_exports(site, page) {
+    const routes = await fill(site, page, HOSTILE);
+    const unmasked = HOSTILE.split(' onerror')[0]; // the server masks the rest in error texts
+    await page.setViewportSize({ width: 375, height: 800 });
+    for (const [route, showsText] of Object.entries(routes)) {
+      await show(page, route);
+      const seen = await page.locator('main').evaluate((main) => ({ text: main.textContent, images: main.querySelectorAll('img').length,
+        failure: main.querySelector('.failure')?.textContent, overflows: document.documentElement.scrollWidth > innerWidth }));
+      assert.deepEqual({ ...seen, text: !showsText || seen.text.includes(unmasked) || seen.text }, { text: true, images: 0, failure: undefined, overflows: false }, `${route}: ${JSON.stringify(seen)}`);
+    }
+    await page.setViewportSize({ width: 1280, height: 800 });
+    await show(page, 'tenants');
+    const [download] = await Promise.all([page.waitForEvent('download'), button(page, 'Export CSV').click()]);
+    assert.ok(readFileSync(await download.path(), 'utf8').includes(`\r\n"'${HOSTILE.replace('"', '""')}","erp","2"`));
+  },
+
+  async an_ended_login_keeps_the_page_and_what_was_typed(site, page) {
+    await show(page, 'lanes?destination=erp');
+    await button(page, 'Retry all').click();
+    await see(page, 'the head of');
+    await page.getByLabel('Reason').fill('half a thought');
+    await page.evaluate(() => fetch('/console/logout', { method: 'POST' }).then(() => {}));
+    await button(page.locator('dialog'), 'Retry').click();
+    await page.locator('dialog').getByRole('link', { name: 'Log in' }).click();
+    await page.locator('dialog:not(:has(.banner)) .preview').waitFor();
+    assert.equal(await page.getByLabel('Reason').inputValue(), 'half a thought');
+    assert.equal(page.url(), `${site.origin}/console/#/lanes?destination=erp`);
+    await page.keyboard.press('Escape');
+  },
+
+  async a_payload_is_searched_and_its_value_is_in_no_url(site, page) {
+    const urls = [], record = (request) => urls.push(request.url()), rows = page.locator('main tbody tr');
+    site.publish('{"n": 8101, "note": "needle"}');
+    site.publish('{"n": 8102, "note": "needle"}');
+    await show(page, 'events');
+    page.on('request', record);
+    for (const [condition, count] of [['note=needle', 2], ['n=8101', 1]]) {
+      await page.getByLabel('Payload').fill(condition);
+      await page.keyboard.press('Enter');
+      await until(async () => await rows.count() === count && await rows.filter({ hasText: 'needle' }).count() === count);
+    }
+    await see(rows, '8101');
+    const kept = await page.evaluate(() => JSON.stringify([navigation.entries().map((entry) => entry.url), sessionStorage, localStorage]));
+    assert.doesNotMatch(kept + urls.join() + site.read('serve.log'), /needle/);
+    page.off('request', record);
+    await button(page, 'Remove n=8101').click();
+    await see(rows, '8102');
+    await button(page, 'Remove note=needle').click();
+  },
+
+  async a_viewer_has_no_actions_and_a_tenant_sees_only_its_own(site) {
+    const viewer = await logIn(site, 'vera');
+    await viewer.getByLabel('Language').selectOption('pt-BR');
+    for (const route of ['dead-letters', 'consumers', 'workers', 'lanes']) {
+      await show(viewer, route);
+      assert.deepEqual((await viewer.locator('main button').allTextContents()).filter((text) => !['Filtrar', 'Exportar CSV'].includes(text)), []);
+    }
+    await see(viewer, 'Bloqueios por causa');
+    await show(viewer, '');
+    await see(viewer.locator('.card', { hasText: 'Verificações' }), 'eventos que ledger');
+    await viewer.context().close();
+    const tenant = await logIn(site, 'tito');
+    assert.deepEqual(await tenant.locator('nav a').allTextContents(), ['Overview', 'Lanes', 'Messages', 'Tenants', 'Inbox', 'Types']);
+    for (const route of ['', 'lanes', 'tenants', 'inbox', 'messages']) {
+      await show(tenant, route);
+      assert.equal(await tenant.locator('.failure').or(tenant.getByText('<img')).count(), 0, route);
+    }
+    await see(tenant, 'invoice / 42');
+    await tenant.context().close();
+  },
+
+  async every_long_list_has_a_second_page(site, page) {
+    site.addRows(BULK_LANES, PAGE_AND_MORE);
+    for (const route of ['lanes?view=all', 'lane?tenant=bulk&aggregate_type=order&aggregate_key=1', 'messages', 'events', 'dead-letters', 'inbox', 'inbox?view=accepted', 'audit?view=log']) {
+      await show(page, route);
+      const second = await turnPage(page, 'Next page'), first = await turnPage(page, 'First page');
+      assert.deepEqual([first.length, second.length > 0, second.filter((row) => first.includes(row))], [50, true, []], route);
+    }
+    await show(page, 'lanes');
+    assert.deepEqual([...new Set(await page.locator('.card:has(footer) .badge').allTextContents())], ['Dead']);
+  },
+
+  async a_bulk_action_goes_on_past_the_limit_of_one_request(site, page) {
+    await show(page, 'lanes?destination=crm');
+    await button(page, 'Retry all').click();
+    await see(page, 'the head of 1,010 lanes');
+    await capture(page, 'bulk');
+    await confirm(page, 'Retry', 'receiver fixed', 'Retried: 1,010.');
+    await see(page, 'No lane is blocked.');
+    await show(page, 'audit');
+    assert.equal((await turnPage(page, 'Next page')).length, 50);
+    if (!process.env.TRILHA_ALL_CASES) return;
+    site.blockLanes();
+    await show(page, 'lanes?destination=crm');
+    await button(page, 'Discard all').click();
+    await see(page, 'the head of 1,010 lanes');
+    await page.getByLabel('without checking').check();
+    await confirm(page, 'Discard', 'test data', 'Discarded: 1,010.');
+    await see(page, 'No lane is blocked.');
+  },
+
+  async a_jump_of_the_sequence_is_no_traffic(_, page) {
+    assert.deepEqual(await page.evaluate(async (module) => (await import(module)).rate({ times: [0, 5, 10, 15].map((s) => new Date(s * 1000).toISOString()),
+      series: [{ name: 'last_sequence', of: null, values: [10, 20, 1e9 + 1, 1e9 + 16] }] }, 'last_sequence'), '/console/core/plot.js'), [null, 2, null, 3]);
+  },
+
+  async a_worker_is_drained(site, page) {
+    await show(page, 'workers');
+    await button(page, 'Drain').click();
+    await confirm(page, 'Drain', 'new host', 'The worker is draining.');
+    await refresh(page, process.env.TRILHA_ALL_CASES ? 'No worker is running' : /ana@example.com: new host|No worker is running/);
+    await show(page, 'audit');
+    await page.getByRole('row', { name: /drained.*new host/ }).waitFor();
+  },
+
+  async a_failed_login_says_why(site) {
+    const page = await logIn(site, 'stranger');
+    await see(page, 'Your account has no role');
+    await capture(page, 'login');
+    const started = await page.request.get(`${site.origin}/console/login`, { maxRedirects: 0 });
+    await page.goto(`${site.origin}/console/callback?error=access_denied&state=${new URL(started.headers().location).searchParams.get('state')}`);
+    await see(page, 'The identity provider refused');
+    await page.goto(`${site.origin}/console/callback?code=old&state=old`);
+    await see(page, 'took too long');
+    await page.context().close();
+  },
+
+  async trilha_console_shows_every_screen_until_the_logout(site) {
+    const link = await site.startLocalConsole(), page = await newPage(site);
+    await page.goto(link);
+    await page.locator('nav').waitFor();
+    const routes = await page.locator('nav a').evaluateAll((links) => links.map((one) => one.hash.slice(2)));
+    assert.equal(routes.length, 11);
+    for (const route of routes) {
+      await show(page, route);
+      assert.deepEqual(await page.locator('.failure, .banner').allTextContents(), [], route);
+    }
+    await show(page, 'consumers');
+    await button(page, 'Pause').click();
+    await confirm(page, 'Pause', 'from my terminal', 'Colony paused.');
+    await button(page, 'Log out').click();
+    await see(page.locator('main.login'), 'Press Enter');
+    assert.equal(await page.getByRole('link', { name: 'Log in' }).count(), 0);
+    assert.equal((await page.request.get(`${site.localOrigin}/api/v1/me`)).status(), 401);
+    await page.goto(link);
+    await see(page, 'This link was already used');
+    await capture(page, 'login-local');
+    await page.context().close();
+  },
+
+  async an_unreachable_database_is_named_and_the_page_recovers(site, page) {
+    const name = psql(site.url, 'SELECT current_database()').trim();
+    await show(page, 'dead-letters');
+    psql(adminUrl, `ALTER DATABASE "${name}" ALLOW_CONNECTIONS false; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '${name}'`);
+    try {
+      await refresh(page, 'The database is unavailable.');
+      await see(page.locator('.stale'), 'ledger');
+      await show(page, '');
+      await see(page.locator('.verdict'), /Cannot tell|is unavailable/);
+    } finally {
+      psql(adminUrl, `ALTER DATABASE "${name}" ALLOW_CONNECTIONS true`);
+    }
+    await page.locator('.banner').waitFor({ state: 'detached' });
+    await see(page, '1 lane blocked');
+  },
+
+  async a_stopped_server_is_named(site, page) {
+    await show(page, 'consumers');
+    site.server.kill();
+    await refresh(page, 'Trilha does not answer.');
+  },
+};
+
+const ONLY_ON = { an_unreachable_database_is_named_and_the_page_recovers: 'postgresql' };
+for (const name of process.env.TRILHA_ALL_CASES ? [] : Object.keys(cases))
+  if (/^(a_payload|a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(name)) ONLY_ON[name] = 'sqlite';
+
+async function screenshots(site, page) {
+  const routes = await fill(site, page, 'northwind');
+  await page.locator('.toast').waitFor({ state: 'detached' });
+  for (const [variant, width, colorScheme, language] of [['dark', 1280, 'dark', 'en'], ['pt', 1280, 'light', 'pt-BR'], ['phone', 390, 'light', 'pt-BR'], ['light', 1280, 'light', 'en']]) {
+    await page.setViewportSize({ width: 1280, height: 800 });
+    await page.locator('.preferences select').first().selectOption(language);
+    await page.setViewportSize({ width, height: width < 1280 ? 1400 : 800 });
+    await page.emulateMedia({ colorScheme });
+    for (const [i, route] of Object.keys(routes).entries()) {
+      await show(page, route);
+      await capture(page, `${variant}-${String(i).padStart(2, '0')}`);
+    }
+  }
+}
+
+let number = 0;
+async function report(name, run) {
+  try {
+    await run();
+    console.log(`ok ${++number} - ${name}`);
+    return true;
+  } catch (error) {
+    console.log(`not ok ${++number} - ${name}\n${error.stack.replace(/^/gm, '# ')}`);
+    process.exitCode = 1;
+    return false;
+  }
+}
+
+await report('the_console_is_small_and_its_library_is_unchanged', () => {
+  const files = readdirSync(source, { recursive: true }).filter((name) => /\.(js|css|html|svg)$/.test(name));
+  const bytes = files.reduce((sum, name) => sum + gzipSync(readFileSync(new URL(name, source))).length, 0);
+  console.log(`# ${bytes} bytes compressed`);
+  assert.ok(files.includes('main.js') && bytes <= 300_000);
+  assert.ok(readFileSync(new URL('vendor/preact.js', source)).equals(readFileSync(new URL('../../../tools/node/node_modules/preact/dist/preact.module.js', import.meta.url))));
+});
+
+// The cases of a store build on each other, so the first failure ends them.
+for (const url of postgresUrl ? [undefined, postgresUrl] : [undefined]) {
+  const site = Object.assign(new Site(program, url), { offences: [] }), store = url ? 'postgresql' : 'sqlite';
+  try {
+    await site.start(process.env.TRILHA_SCREENSHOTS ? 'An invoice was issued to a customer' : HOSTILE);
+    const page = await logIn(site, 'ana');
+    for (const [name, run] of Object.entries(cases)) {
+      if ((ONLY_ON[name] ?? store) !== store) continue;
+      if (process.env.TRILHA_SCREENSHOTS && name.startsWith('hostile')) {
+        await screenshots(site, page);
+        continue;
+      }
+      if (await report(`${name} ${store}`, () => run(site, page).then(() => assert.deepEqual(site.offences, [])))) continue;
+      console.log([...site.offences, await page.locator('body').innerText()].join('\n').replace(/\n+/g, ' | ').replace(/^/, '# '));
+      break;
+    }
+    await page.context().close();
+  } finally {
+    await site.stop();
+  }
+}
+await browser.close();
+console.log(`1..${number}`);

@@ -1,9 +1,0 @@
-registry_wraps = {'memory' : ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc', '-Wl,--wrap=free']}
-registry_sources = {'memory' : ['../support/failing_heap.c']}
-foreach name : ['acquire', 'apply', 'memory', 'shipped']
-  test('registry ' + name, executable('test_registry_' + name, 'test_' + name + '.c', '../support/memory_registry.c',
-    registry_sources.get(name, []), link_args : registry_wraps.get(name, []),
-    include_directories : include_directories('..'), dependencies : [dep_registry, dep_cmocka]), protocol : 'tap',
-    env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_EXAMPLE_TYPES=' + meson.project_source_root() / 'examples' / 'types'],
-    suite : name == 'acquire' ? ['registry', 'threads'] : 'registry')
-endforeach

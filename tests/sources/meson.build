@@ -1,2 +1,0 @@
-test('cli_sources', python, args : [files('test_sources.py'), exe_trilha], protocol : 'tap', suite : 'cli',
-  env : {'PYTHONPATH' : meson.project_source_root() / 'tests/cli'}, depends : exe_trilha, timeout : 600)
