@@ -5,7 +5,7 @@
 
 #include "cli/archive/newer.h"
 #include "cli/archive/partition.h"
-#include "cli/archive/settings.h"
+#include "cli/core/archive_settings.h"
 #include "cli/core/record.h"
 
 /* clang-format off */

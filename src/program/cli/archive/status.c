@@ -1,5 +1,5 @@
 /* cli/archive/status: `trilha log status`. */
-#include "cli/archive/settings.h"
+#include "cli/core/archive_settings.h"
 #include "cli/core/record.h"
 #include "view/archive.h"
 #include "view/partition.h"

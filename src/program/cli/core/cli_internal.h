@@ -171,9 +171,6 @@ struct trilha_cli_args {
 bool trilha_cli_parse(trilha_cli *cli, int argc, char **argv, trilha_cli_args *ret_args, int *ret_status);
 /* Rewrites each TIME option as an ISO 8601 timestamp (times.c). Returns the exit status. */
 int trilha_cli_resolve_times(trilha_cli *cli, trilha_cli_args *args);
-/* Takes the store and the keyring from the configuration file, unless a flag or variable gave them (serve/config.c).
- * Returns the exit status. */
-int trilha_cli_apply_config(trilha_cli *cli, const trilha_cli_args *args);
 void trilha_cli_args_done(trilha_cli_args *args);
 bool trilha_cli_has(const trilha_cli_args *args, const char *name);
 /* The (first) value, or NULL. */

@@ -5,7 +5,7 @@
 
 #include "base/error.h"
 #include "cli/core/messages.h"
-#include "cli/outbox/outbox_internal.h"
+#include "cli/core/outbox.h"
 #include "trilha/ids.h"
 
 #define SAY_ID_AMBIGUOUS                                       \

@@ -4,9 +4,7 @@
 
 #include "base/assert.h"
 #include "cli/core/cli_internal.h"
-#include "cli/core/ids.h"
 #include "cli/core/messages.h"
-#include "cli/outbox/source_option.h"
 
 typedef struct parse {
   trilha_cli *cli;
@@ -272,9 +270,6 @@ bool trilha_cli_parse(trilha_cli *cli, int argc, char **argv, trilha_cli_args *r
   if (*ret_status == TRILHA_EXIT_OK) *ret_status = check_operands(&p);
   settle_shared(&p);
   if (*ret_status == TRILHA_EXIT_OK) *ret_status = trilha_cli_resolve_times(cli, ret_args);
-  if (*ret_status == TRILHA_EXIT_OK) *ret_status = trilha_cli_apply_config(cli, ret_args);
-  if (*ret_status == TRILHA_EXIT_OK) *ret_status = trilha_cli_apply_source(cli, ret_args);
-  if (*ret_status == TRILHA_EXIT_OK) *ret_status = trilha_cli_resolve_ids(cli, ret_args);
   return *ret_status == TRILHA_EXIT_OK;
 }
 

@@ -5,12 +5,12 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "cli/archive/settings.h"
+#include "cli/core/archive_settings.h"
+#include "cli/core/config_file.h"
 #include "cli/core/messages.h"
 #include "cli/core/pem_files.h"
+#include "cli/core/sealing.h"
 #include "cli/core/telemetry.h"
-#include "cli/serve/serve_internal.h"
-#include "cli/subject/settings.h"
 #include "input/input.h"
 
 static void add_styled(trilha_buffer *line, const trilha_cli *cli, const char *code) {

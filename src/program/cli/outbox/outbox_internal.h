@@ -2,19 +2,8 @@
 #ifndef TRILHA_CLI_OUTBOX_OUTBOX_INTERNAL_H
 #define TRILHA_CLI_OUTBOX_OUTBOX_INTERNAL_H
 
-#include "cli/core/cli_internal.h"
-#include "trilha/outbox.h"
+#include "cli/core/outbox.h"
 #include "trilha/webhook.h"
-
-/* What --store and --schema name; the default store is not a producer's, so a missing --store is its default all the
- * same. */
-trilha_outbox_options trilha_cli_outbox_options(trilha_cli *cli, const trilha_cli_args *args);
-
-/* Each verb's own work, on the open outbox. */
-typedef trilha_status (*trilha_cli_outbox_work)(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
-                                                trilha_error *error);
-/* Opens the outbox, does the work, and gives the exit status. */
-int trilha_cli_with_outbox(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_outbox_work work);
 
 /* outbox_ask.c: the command of --exec says what the destination knows of the messages. */
 trilha_status trilha_cli_outbox_ask(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,

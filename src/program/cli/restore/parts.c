@@ -2,7 +2,7 @@
 #include "cli/restore/parts.h"
 
 #include <stdio.h>
-#include "cli/archive/settings.h"
+#include "cli/core/archive_settings.h"
 
 #include "base/error.h"
 #include "cli/outbox/outbox_internal.h"

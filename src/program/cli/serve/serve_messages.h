@@ -2,10 +2,8 @@
 #ifndef TRILHA_CLI_SERVE_SERVE_MESSAGES_H
 #define TRILHA_CLI_SERVE_SERVE_MESSAGES_H
 
-#define SAY_CONFIG_PROBLEM_LINE "%s:%u:%u: %s %s", "%s:%u:%u: %s %s"
-#define SAY_CONFIG_PROBLEM      "%s: %s %s", "%s: %s %s"
-#define SAY_AUDIT_MORE          "next page: --after %lld", "próxima página: --after %lld"
-#define SAY_CONFIG_FINE         "the configuration is fine", "a configuração está correta"
+#define SAY_AUDIT_MORE  "next page: --after %lld", "próxima página: --after %lld"
+#define SAY_CONFIG_FINE "the configuration is fine", "a configuração está correta"
 #define SAY_SERVING \
   "API on %s port %u, health and metrics on %s port %u", "API em %s porta %u, saúde e métricas em %s porta %u"
 #define SAY_SERVING_WITHOUT_API "no API; health and metrics on %s port %u", "sem API; saúde e métricas em %s porta %u"

@@ -1,6 +1,6 @@
 /* cli/service/archive_part: archives closed months at the configured interval. */
 #include "base/diagnostics.h"
-#include "cli/archive/settings.h"
+#include "cli/core/archive_settings.h"
 #include "cli/service/part.h"
 
 static trilha_status plan_archive(trilha_plan *plan, const trilha_config *config, trilha_error *error) {

@@ -7,10 +7,10 @@
 
 #include "access/token.h"
 #include "base/error.h"
-#include "cli/archive/settings.h"
+#include "cli/core/archive_settings.h"
+#include "cli/core/sealing.h"
 #include "cli/core/telemetry.h"
 #include "cli/kafka/settings.h"
-#include "cli/subject/settings.h"
 
 enum { FIELDS_MAX = 32 };
 

@@ -1,6 +1,6 @@
 /* cli/service/service: the order in which the service starts, reloads and stops. */
 #include "cli/service/service.h"
-#include "cli/archive/settings.h"
+#include "cli/core/archive_settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "base/error.h"
+#include "cli/core/sealing.h"
 #include "cli/subject/records.h"
-#include "cli/subject/settings.h"
 #include "cli/subject/subject.h"
 
 /* clang-format off */

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "base/error.h"
-#include "cli/archive/settings.h"
+#include "cli/core/archive_settings.h"
+#include "cli/core/sealing.h"
 #include "cli/serve/serve_internal.h"
-#include "cli/subject/settings.h"
 
 /* clang-format off */
 #define SAY_SWEPT        "erasures applied to outboxes: %lld", "apagamentos aplicados a outboxes: %lld"

@@ -1,5 +1,5 @@
-/* cli/archive/settings: see settings.h. */
-#include "cli/archive/settings.h"
+/* cli/core/archive_settings: see archive_settings.h. */
+#include "cli/core/archive_settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* cli/subject/settings: see settings.h. */
-#include "cli/subject/settings.h"
+/* cli/core/sealing: see sealing.h. */
+#include "cli/core/sealing.h"
 
 #include <stdlib.h>
 

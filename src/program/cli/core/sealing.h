@@ -1,6 +1,6 @@
-/* cli/settings: gives a handle the configured key database and erasure ledger. Room: cli. */
-#ifndef TRILHA_CLI_SUBJECT_SETTINGS_H
-#define TRILHA_CLI_SUBJECT_SETTINGS_H
+/* cli/sealing: gives a handle the configured key database and erasure ledger. */
+#ifndef TRILHA_CLI_CORE_SEALING_H
+#define TRILHA_CLI_CORE_SEALING_H
 
 #include "cli/core/cli_internal.h"
 #include "config/config.h"

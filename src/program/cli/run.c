@@ -1,4 +1,4 @@
-/* cli/core/run: from argv to an exit status. */
+/* cli/run: from argv to an exit status. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -9,8 +9,11 @@
 
 #include "cli/cli.h"
 #include "cli/core/cli_internal.h"
+#include "cli/core/config_file.h"
+#include "cli/core/ids.h"
 #include "cli/core/messages.h"
 #include "cli/core/process_one.h"
+#include "cli/outbox/source_option.h"
 
 enum { WIDTH_DEFAULT = 80, WIDTH_LEAST = 40, WIDTH_MOST = 1000 };
 
@@ -65,6 +68,14 @@ static void fill_standard_streams(void) {
   }
 }
 
+/* Completes the parsed arguments from the configuration and the store, and runs the subcommand. */
+static int run_subcommand(trilha_cli *cli, trilha_cli_args *args) {
+  int status = trilha_cli_apply_config(cli, args);
+  if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_source(cli, args);
+  if (status == TRILHA_EXIT_OK) status = trilha_cli_resolve_ids(cli, args);
+  return status == TRILHA_EXIT_OK ? cli->verb->run(cli, args) : status;
+}
+
 int trilha_cli_main(int argc, char **argv) {
   trilha_cli cli;
   trilha_cli_args args;
@@ -75,7 +86,7 @@ int trilha_cli_main(int argc, char **argv) {
   trilha_cli_leave_process_one();
   signal(SIGXFSZ, SIG_IGN); /* a file that may not grow is an error of write(), not a silent end */
   trilha_cli_init(&cli);
-  if (trilha_cli_parse(&cli, argc, argv, &args, &status)) status = cli.verb->run(&cli, &args);
+  if (trilha_cli_parse(&cli, argc, argv, &args, &status)) status = run_subcommand(&cli, &args);
   trilha_cli_args_done(&args);
   return trilha_cli_done(&cli, status);
 }

@@ -1,6 +1,6 @@
-/* cli/settings: the section `archive` of trilha.yaml. Room: cli. */
-#ifndef TRILHA_CLI_ARCHIVE_SETTINGS_H
-#define TRILHA_CLI_ARCHIVE_SETTINGS_H
+/* cli/archive_settings: the section `archive` of trilha.yaml. */
+#ifndef TRILHA_CLI_CORE_ARCHIVE_SETTINGS_H
+#define TRILHA_CLI_CORE_ARCHIVE_SETTINGS_H
 
 #include "cli/core/cli_internal.h"
 #include "sources/archive_settings.h"

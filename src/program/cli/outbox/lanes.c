@@ -1,0 +1,141 @@
+/* cli/outbox/lanes: `trilha outbox lanes`. */
+#include "cli/core/messages.h"
+#include "cli/core/record.h"
+#include "cli/outbox/lanes_table.h"
+#include "cli/outbox/outbox_internal.h"
+#include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/outbox_options.h"
+#include "cli/restore/notice.h"
+#include "view/outbox.h"
+
+enum { LANES_DEFAULT = 100 };
+
+/* The rows of a list of lanes, where it ends, and which holds were among them. */
+typedef struct lane_rows {
+  trilha_cli_rows rows;
+  trilha_cli_table *narrow; /* NULL: the rows have all columns */
+  int64_t last;
+  bool path, gone, open, route, restore, paused, other;
+} lane_rows;
+
+static void note_hold(lane_rows *l, trilha_text held) {
+  if (held.data == NULL) return;
+  bool *seen = trilha_text_is(held, "PATH_HELD")            ? &l->path
+               : trilha_text_is(held, "ENDPOINT_GONE")      ? &l->gone
+               : trilha_text_is(held, "BREAKER_OPEN")       ? &l->open
+               : trilha_text_is(held, "ROUTE_REMOVED")      ? &l->route
+               : trilha_text_is(held, "DISPATCH_HELD")      ? &l->restore
+               : trilha_text_is(held, "DESTINATION_PAUSED") ? &l->paused
+                                                            : &l->other;
+  *seen = true;
+}
+
+/* Why held lanes are, and what ends it. */
+static void tell_holds(trilha_cli *cli, trilha_outbox *outbox, const lane_rows *l) {
+  if (l->paused)
+    trilha_cli_hint(cli, "an operator paused the destination: `trilha outbox resume` ends that",
+                    "um operador pausou o destino: `trilha outbox resume` encerra a pausa");
+  if (l->path) trilha_cli_hint(cli, SAY_HELD_PATH);
+  if (l->gone) trilha_cli_hint(cli, SAY_HELD_GONE);
+  if (l->open) trilha_cli_hint(cli, SAY_HELD_OPEN);
+  if (l->open) trilha_cli_hint_refusals(cli, outbox);
+  if (l->open) trilha_cli_hint_losses(cli, outbox);
+  if (l->restore) trilha_cli_hint(cli, SAY_HELD_RESTORE);
+  if (l->route) trilha_cli_hint(cli, SAY_HELD_ROUTE);
+  if (l->other) trilha_cli_hint(cli, SAY_HELD_OTHER);
+}
+
+static trilha_status put_lane(void *user, const trilha_outbox_lane *lane) {
+  lane_rows *l = user;
+  trilha_cli_rows *r = &l->rows;
+  r->count++;
+  l->last = lane->place;
+  note_hold(l, lane->held);
+  if (r->cli->json) {
+    TRILHA_CLI_PUT_RECORD(r->cli, trilha_view_lane, lane);
+    return TRILHA_OK;
+  }
+  if (l->narrow != NULL) {
+    trilha_cli_lanes_table_add(l->narrow, lane);
+    return TRILHA_OK;
+  }
+  trilha_cli_table_add(&r->table, lane->status);
+  trilha_cli_table_add(&r->table, lane->destination);
+  trilha_cli_table_add(&r->table, lane->tenant_id);
+  trilha_cli_table_add(&r->table, lane->aggregate_type);
+  trilha_cli_table_add(&r->table, lane->aggregate_key);
+  trilha_cli_table_add_number(&r->table, lane->head_sequence);
+  trilha_cli_table_add_number(&r->table, lane->behind);
+  trilha_cli_table_add_number(&r->table, lane->attempts);
+  trilha_cli_table_add(&r->table, lane->message_id);
+  trilha_cli_table_add(&r->table, lane->held);
+  trilha_cli_table_add(&r->table, lane->error_code);
+  trilha_cli_table_add(&r->table, lane->error_text);
+  return TRILHA_OK;
+}
+
+static trilha_status lanes(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
+  static const char *const headings[] = {"STATUS", "DESTINATION", "TENANT",     "AGGREGATE", "KEY",  "HEAD",
+                                         "BEHIND", "ATTEMPTS",    "MESSAGE_ID", "HELD",      "CODE", "ERROR"};
+  const trilha_outbox_lanes_filter filter = {.tenant_id = trilha_cli_text(args, "tenant"),
+                                             .destination = trilha_cli_text(args, "destination"),
+                                             .status = trilha_cli_text(args, "status"),
+                                             .error_code = trilha_cli_text(args, "code"),
+                                             .limit = trilha_cli_number(args, "limit", LANES_DEFAULT),
+                                             .by_place = trilha_cli_has(args, "after"),
+                                             .after_place = trilha_cli_number(args, "after", 0)};
+  trilha_cli_table narrow;
+  trilha_cli_lanes_table_init(&narrow);
+  lane_rows l = {.narrow = cli->json || trilha_cli_has(args, "wide") ? NULL : &narrow};
+  trilha_cli_rows_begin(&l.rows, cli, headings, sizeof headings / sizeof headings[0]);
+  l.rows.table.right[5] = l.rows.table.right[6] = l.rows.table.right[7] = l.rows.table.firm[8] = true;
+  trilha_status status = trilha_outbox_lanes(outbox, &filter, put_lane, &l, error);
+  if (status == TRILHA_OK && l.narrow != NULL && l.rows.count > 0) {
+    trilha_cli_lanes_table_print(cli, outbox, &narrow);
+    trilha_cli_table_done(&l.rows.table);
+  } else {
+    trilha_cli_rows_end(&l.rows, status, (trilha_cli_words){SAY_NO_LANES});
+  }
+  trilha_cli_table_done(&narrow);
+  if (status != TRILHA_OK || cli->json) return status;
+  tell_holds(cli, outbox, &l);
+  int64_t most = filter.limit < TRILHA_OUTBOX_LANES_MAX ? filter.limit : TRILHA_OUTBOX_LANES_MAX;
+  if ((int64_t)l.rows.count >= most) trilha_cli_hint(cli, SAY_LANES_NEXT, (long long)(filter.by_place ? l.last : 0));
+  return status;
+}
+
+static int trilha_cli_run_outbox_lanes(trilha_cli *cli, const trilha_cli_args *args) {
+  return trilha_cli_with_outbox(cli, args, lanes);
+}
+
+/* clang-format off */
+static const trilha_cli_option outbox_lanes_options[] = {
+    SCHEMA,
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"only of this tenant", "só deste tenant"}},
+    DESTINATION("only to this destination", "só para este destino"),
+    {"status", 0, TRILHA_CLI_TEXT, false, 0, "STATUS",
+     {"only with a head that is Pending, Dispatching, Failed or DeadLettered", "só faixas cuja primeira mensagem está Pending, Dispatching, Failed ou DeadLettered"}},
+    {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE",
+     {"only lanes that failed or are held with this error code", "só faixas que falharam ou estão retidas com este código de erro"}},
+    {"wide", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one line for each lane, with all columns and whole ids", "uma linha por faixa, com todas as colunas e ids inteiros"}},
+    {"after", 0, TRILHA_CLI_NUMBER, false, 0, "PLACE",
+     {"paginate: pass 0, then the `place` of the last row, shown by --json", "paginar: informe 0 e depois o `place` da última linha, que --json mostra"}},
+    {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"maximum number of rows; default 100, at most 1000", "máximo de linhas; padrão 100, no máximo 1000"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_lanes =
+  {.noun = "outbox",
+   .name = "lanes",
+   .summary = {"list waiting lanes and their errors", "listar as faixas em espera e seus erros"},
+   .explains = {"Lists the lanes that have undelivered messages: dead ones first, then failing ones. A lane's first message, its head, blocks the rest. A dead head stays until you use `trilha outbox retry`, `correct` or `discard`. HELD gives the reason why a lane is paused, and the lines above the list say how to end each hold.",
+                "Lista as faixas com mensagens não entregues: primeiro as bloqueadas por dead letter, depois "
+                "as que estão falhando. A primeira mensagem de uma faixa (head) bloqueia as demais. Uma dead "
+                "letter fica ali até você usar `trilha outbox retry`, `correct` ou `discard`. HELD dá o "
+                "motivo de uma faixa estar retida, e as linhas acima da lista dizem como liberá-la."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = outbox_lanes_options,
+   .examples = {{"trilha outbox lanes --schema billing --status DeadLettered",
+                 {"what needs an operator", "o que precisa de um operador"}}},
+   .run = trilha_cli_run_outbox_lanes};
+/* clang-format on */
