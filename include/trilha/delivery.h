@@ -279,6 +279,13 @@ typedef struct trilha_consumer_details {
   int64_t retry_sequence;                           /**< the event that is being retried in place (trilha/retry.h) */
   int64_t retry_failures;                           /**< its failed calls so far; 0: nothing is being retried */
   int64_t retry_seconds;                            /**< since its first failure */
+  /* Of a running consumer with concurrency (trilha/retry.h), for all its types; else 0. Updated every second. */
+  int64_t concurrency, window;
+  int64_t in_flight;                 /**< handler calls under way */
+  int64_t window_used;               /**< events from the oldest unfinished one to the newest one read */
+  int64_t oldest_unfinished;         /**< its sequence number; 0: none */
+  int64_t oldest_unfinished_seconds; /**< since the consumer read it */
+  int64_t finished_ahead; /**< events of this type beyond the cursor that are recorded as finished; also when stopped */
 } trilha_consumer_details;
 /** Returns the details of states->items[index], borrowed from `states`; NULL when there is no such item. */
 TRILHA_API const trilha_consumer_details *trilha_consumer_details_at(const trilha_consumer_states *states,

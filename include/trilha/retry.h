@@ -1,8 +1,8 @@
-/* trilha/retry.h: calling a failing handler again, with backoff, before its event becomes a dead letter.
+/* trilha/retry.h: retries with backoff before a dead letter, and consumers that handle several events at once.
  *
- * The event is retried in place: the later events of the same consumer, or of the same colony's subscriptions, wait, so
- * their order holds. A call that passes its time limit counts as a failure. An event that already has a dead letter is
- * never retried in place. */
+ * An event is retried in place: the later events of the same consumer, or of the same colony's subscriptions, wait, so
+ * their order holds. With concurrency, only the later events of the same key wait. A call that passes its time limit
+ * counts as a failure. An event that already has a dead letter is never retried in place. */
 #ifndef TRILHA_RETRY_H
 #define TRILHA_RETRY_H
 
@@ -16,6 +16,8 @@ extern "C" {
 enum { TRILHA_RETRY_ATTEMPTS = 10, TRILHA_RETRY_DELAY_MS = 500, TRILHA_RETRY_MAX_DELAY_MS = 30000 };
 #define TRILHA_RETRY_FOREVER 0xffffffffU
 
+enum { TRILHA_CONCURRENCY_MAX = 1024, TRILHA_WINDOW_EVENTS = 10000, TRILHA_WINDOW_EVENTS_MAX = 100000 };
+
 /** More options of a consumer or subscription. Set `size` to sizeof(trilha_handler_options); zero is each default. */
 typedef struct trilha_handler_options {
   size_t size;
@@ -23,6 +25,17 @@ typedef struct trilha_handler_options {
   unsigned retry_delay_ms;     /**< the wait after the first failure; default 500. It doubles after each failure, and
                                   each wait is shortened at random by up to a quarter */
   unsigned retry_max_delay_ms; /**< the longest wait; default 30000, or retry_delay_ms if that is longer */
+  /** Calls of a durable consumer's handler at once, at most TRILHA_CONCURRENCY_MAX. 0 or 1: one at a time, in the order
+   * of the log. Above 1, the handler runs on threads of Trilha's and must be thread-safe; order holds per key, and
+   * batch_max has no effect. Not for a batch_handler or a subscription. */
+  unsigned concurrency;
+  /** With concurrency: the most events from the oldest unfinished one to the newest one read. A slow key holds up the
+   * others only when it is this far behind, and a crash repeats no more than this. Default TRILHA_WINDOW_EVENTS. */
+  unsigned window;
+  /** With concurrency: the key. "aggregate" (the default: the event's aggregate, else its correlacao_id),
+   * "correlacao_id", "tenant_id", "none" (no order), or a JSON Pointer into the stored payload, such as "/order/id".
+   * All events that lack the chosen value share one key. */
+  trilha_text order_by;
 } trilha_handler_options;
 
 /** trilha_consumer_new() with more options; `more` may be NULL.
@@ -32,7 +45,8 @@ typedef struct trilha_handler_options {
  * holds for a call that fails after trilha_consumer_stop(), even with retry_attempts 1. After a batch fails, its events
  * are retried one at a time.
  *
- * Errors: USAGE (CONSUMER_OPTION_INVALID: a delay without retry_attempts; STRUCT_SIZE_INVALID). */
+ * Errors: USAGE (CONSUMER_OPTION_INVALID: a delay without retry_attempts, a window or order_by without
+ * concurrency, a value out of range; STRUCT_SIZE_INVALID). */
 TRILHA_API trilha_status trilha_consumer_new_with(trilha *handle, const trilha_consumer_options *options,
                                                   const trilha_handler_options *more, trilha_consumer **ret_consumer,
                                                   trilha_error *error) TRILHA_MUST_USE;

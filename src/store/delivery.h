@@ -101,6 +101,15 @@ typedef struct trilha_cursor_step {
   const trilha_cursor_hint *previous; /* of the cursor that the holder moved last; may be `hint` */
 } trilha_cursor_step;
 
+/* One event that a concurrent consumer's handler finishes in its own transaction. */
+typedef struct trilha_finish {
+  trilha_text tipo;
+  int64_t sequence_number;
+  unsigned char event_id[16];
+  int64_t fences;      /* how often the holder has voided this event's earlier calls */
+  trilha_cursor after; /* an event that was finished in this way since the holder's last write; sequence 0: none */
+} trilha_finish;
+
 typedef struct trilha_due_row { /* an event that a consumer has still to see, and what its colony's dead letter says */
   const trilha_event_row *event;
   bool closed;      /* the letter is `resolved` or `failed_permanent` */
@@ -286,6 +295,10 @@ typedef struct trilha_delivery_operations {
                                       const trilha_cursor *cursors, size_t count,
                                       const unsigned char (*resolved_event_ids)[16], size_t resolved_count,
                                       trilha_error *err);
+  /* Records the event as finished and resolves its dead letter; the cursor stays. CONFLICT LEASE_LOST also when it is
+   * finished already, when the call was voided, and when the database lacks `after`. */
+  trilha_status (*event_finish_in)(trilha_store *store, void *connection, const trilha_lease *lease,
+                                   const trilha_finish *finish, trilha_error *err);
   /* The same of dead_letter_settle, after a success. */
   trilha_status (*dead_letter_resolve_in)(trilha_store *store, void *connection, int64_t id, int64_t token,
                                           trilha_error *err);
