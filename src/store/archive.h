@@ -1,41 +1,29 @@
-/* store/archive: what the archive needs of a database. Room: store (ports). Module header.
+/* store/archive: what the archive needs of a database.
  *
  * The rules are in src/log/archive and in each store's queries/archive.sql, whose statements have the same names,
- * parameters and results. An adapter runs them, and reports the archive's boundary as each read's snapshot has it. */
+ * parameters and results. An adapter reports the archive's boundary as each read's snapshot has it. */
 #ifndef TRILHA_STORE_ARCHIVE_H
 #define TRILHA_STORE_ARCHIVE_H
 
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "base/sql.h"
 #include "store/store.h"
 
-enum { TRILHA_ARCHIVE_COLUMNS_MAX = 16 }; /* of a statement's result */
-
-/* A parameter or a column. NULL is an absent text, and the number 0. */
-typedef struct trilha_archive_value {
-  bool is_text; /* of a parameter */
-  int64_t number;
-  trilha_text text;
-} trilha_archive_value;
-
-typedef enum trilha_archive_access {
-  TRILHA_ARCHIVE_READ,
-  TRILHA_ARCHIVE_WRITE,
-  TRILHA_ARCHIVE_WRITE_UNSYNCED, /* may be lost, as a whole, in a power failure */
-  TRILHA_ARCHIVE_ALTER           /* changes the schema */
-} trilha_archive_access;
-
-typedef struct trilha_archive_statement {
-  const char *name;
-  trilha_archive_access access;
-  const trilha_archive_value *parameters;
-  size_t parameter_count;
-  /* Called for each row; the texts live for the call, which must not use the store. May be NULL. */
-  trilha_status (*visit)(void *user, const trilha_archive_value *columns, trilha_error *err);
-  void *user;
-} trilha_archive_statement;
+/* X(name, access); see store/operator.h. The second list exists only on PostgreSQL. */
+/* clang-format off */
+#define TRILHA_ARCHIVE_STATEMENTS(X) \
+  X(parts, false) X(summaries, false) X(locate, false) X(next_of_types, false) X(count_of_type, false) \
+  X(oldest_of_type, false) X(newest_of_type, false) X(count_of_correlation, false) X(page_of_correlation, false) \
+  X(attachments, false) X(readable, false) X(blocker, false) X(any_removed, false) X(database_file, false) \
+  X(place, false) X(find_claim, false) X(count_lacking, false) X(log_sizes, false) X(log_partitions, false) \
+  X(partition_state, false) X(plan, true) X(confirm, true) X(restore_begin, true) X(restore_rows, true) \
+  X(restore_end, true) X(claim, true) X(confirm_claim, true) X(recover_begin, true) X(recover_rows, true) \
+  X(summarise, TRILHA_WRITES_UNSYNCED) X(remove, TRILHA_WRITES_UNSYNCED) X(prepare, TRILHA_ALTERS)
+#define TRILHA_POSTGRES_ARCHIVE_STATEMENTS(X) \
+  X(exclude_older, TRILHA_ALTERS) X(partition_obstacles, false) X(partition_kept, false) \
+  X(partition_estimate, false) X(partition_convert, TRILHA_ALTERS) X(partition_maintain, TRILHA_ALTERS)
+/* clang-format on */
 
 /* The boundary is the last sequence number that is read from the archive; 0 without one. */
 typedef struct trilha_archive_watch {
@@ -59,18 +47,8 @@ typedef struct trilha_archive_operations {
   int64_t remove_rows_beside_publishers;
   /* Called once, before the store is shared. `watch` outlives the store. */
   void (*watch)(trilha_store *store, trilha_archive_watch *watch);
-  /* One transaction. */
-  trilha_status (*run)(trilha_store *store, const trilha_archive_statement *statement, trilha_deadline deadline,
-                       trilha_error *err);
   /* After TRILHA_OK no running program of release 0.1.0, which would skip archived events, can read the log. */
   trilha_status (*exclude_older)(trilha_store *store, trilha_deadline deadline, trilha_error *err);
 } trilha_archive_operations;
-
-static inline const char *trilha_archive_statement_text(const trilha_sql_query *queries, size_t count,
-                                                        const char *name) {
-  for (size_t i = 0; i < count; i++)
-    if (strcmp(queries[i].name, name) == 0) return queries[i].sql;
-  return NULL;
-}
 
 #endif

@@ -16,7 +16,7 @@ static trilha_status check_texts(const trilha_statement_call *call, trilha_error
 
 trilha_status trilha_statement_on_log(trilha_store *store, const trilha_statement_call *call, trilha_error *err) {
   trilha_status status = check_texts(call, err);
-  return status == TRILHA_OK ? store->op->statements->on_log(store, call, err) : status;
+  return status == TRILHA_OK ? trilha_statement_run(store, call, err) : status;
 }
 
 trilha_status trilha_statement_on_outbox(trilha_outbox_store *store, const trilha_statement_call *call,

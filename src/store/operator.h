@@ -1,13 +1,23 @@
-/* store/operator: the statements behind the operators' searches, pauses and retries. Room: store (ports).
+/* store/operator: the statements that differ only in their SQL, so that one function of each adapter runs them all.
  *
- * They run seldom and differ only in their SQL, so one function per adapter runs them all. Each has a section of the
- * same name in sql/STORE/queries/operator.sql, with the same parameters and columns on both stores. */
+ * Each has a section of the same name in sql/STORE/queries/, with the same parameters and columns on both stores.
+ * This file lists those of the operators; store/archive.h and store/subjects.h list the others. */
 #ifndef TRILHA_STORE_OPERATOR_H
 #define TRILHA_STORE_OPERATOR_H
 
+#include "store/archive.h"
 #include "store/outbox.h"
+#include "store/subjects.h"
 
-/* X(name, writes, columns). Columns: n number, t text, u UUID, w time.
+/* A statement's access is false (it reads), true (it writes), or one of these, which all write. */
+enum {
+  TRILHA_WRITES_UNSYNCED = 2, /* may be lost, as a whole, in a power failure */
+  TRILHA_ALTERS,              /* changes the schema */
+  TRILHA_WRITES_KEYS,         /* its parameters must not reach the server's log */
+  TRILHA_ERASES               /* what it removes must not stay in a journal */
+};
+
+/* X(name, access, columns). Columns: n number, t text, u UUID, w time.
  *
  * A `top` statement takes an id and returns the largest one below it. A `page` statement takes a lower bound
  * (exclusive), an upper bound (inclusive), a limit and its filters, and returns rows by id descending, the id first.
@@ -98,7 +108,17 @@
 /* clang-format on */
 
 #define TRILHA_STATEMENT_NUMBER(name, writes, columns) TRILHA_STATEMENT_##name,
-typedef enum trilha_statement { TRILHA_STATEMENTS(TRILHA_STATEMENT_NUMBER) } trilha_statement;
+#define TRILHA_ARCHIVE_STATEMENT_NUMBER(name, access)  TRILHA_STATEMENT_archive_##name,
+#define TRILHA_SUBJECT_STATEMENT_NUMBER(name, access)  TRILHA_STATEMENT_##name,
+/* clang-format off */
+typedef enum trilha_statement {
+  TRILHA_STATEMENTS(TRILHA_STATEMENT_NUMBER)
+  TRILHA_ARCHIVE_STATEMENTS(TRILHA_ARCHIVE_STATEMENT_NUMBER)
+  TRILHA_POSTGRES_ARCHIVE_STATEMENTS(TRILHA_ARCHIVE_STATEMENT_NUMBER)
+  TRILHA_SUBJECT_STATEMENTS(TRILHA_SUBJECT_STATEMENT_NUMBER)
+  TRILHA_STATEMENT_COUNT
+} trilha_statement;
+/* clang-format on */
 
 enum { TRILHA_STATEMENT_COLUMNS = 24, TRILHA_STATEMENT_MS = 30000 };
 
@@ -117,7 +137,11 @@ static inline trilha_value trilha_value_number(int64_t number) {
   return (trilha_value){.kind = TRILHA_VALUE_NUMBER, .number = number};
 }
 
-/* One column of a row, valid during the visit. UUIDs and times come as text. Every text is terminated. */
+/* An array of parameters that lives to the end of the block. */
+#define TRILHA_VALUES(...) ((const trilha_value[]){__VA_ARGS__})
+
+/* One column of a row, valid during the visit. UUIDs and times come as text. Every text is terminated. A statement
+ * that declares no columns gives texts and numbers as the database types them. */
 typedef struct trilha_cell {
   bool is_null;
   int64_t number;
@@ -130,8 +154,11 @@ typedef struct trilha_statement_call {
   trilha_statement statement;
   const trilha_value *values;
   size_t value_count;
-  trilha_cells_visit visit; /* of a statement that writes, it may run before a commit that then fails */
+  /* May be NULL, and must not use the store. Of a statement that writes, it may run before a commit that then fails. */
+  trilha_cells_visit visit;
   void *user;
+  const trilha_audit_row *audit;   /* of a statement on the log that writes: stored in its transaction; may be NULL */
+  const trilha_deadline *deadline; /* NULL: the statement's default */
 } trilha_statement_call;
 
 typedef struct trilha_event_key {
@@ -148,7 +175,11 @@ typedef struct trilha_operator_operations {
                           void *user, trilha_error *err);
 } trilha_operator_operations;
 
-/* Both first check that every text is UTF-8 without U+0000: USAGE (FILTER_INVALID). */
+static inline trilha_status trilha_statement_run(trilha_store *store, const trilha_statement_call *call,
+                                                 trilha_error *err) {
+  return store->op->statements->on_log(store, call, err);
+}
+/* For texts that a user gave. Both first check that every text is UTF-8 without U+0000: USAGE (FILTER_INVALID). */
 trilha_status trilha_statement_on_log(trilha_store *store, const trilha_statement_call *call,
                                       trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_statement_on_outbox(trilha_outbox_store *store, const trilha_statement_call *call,

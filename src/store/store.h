@@ -109,7 +109,6 @@ typedef struct trilha_audit_query {
 /* --- the port ----------------------------------------------------------------------------------------- */
 
 struct trilha_restore_operations; /* store/restore.h */
-struct trilha_subject_call;       /* store/subjects.h */
 
 typedef struct trilha_sequence_range {
   int64_t first, last; /* 0: empty */
@@ -118,7 +117,6 @@ typedef struct trilha_sequence_range {
 typedef struct trilha_store_operations {
   const struct trilha_restore_operations *restore;
   const struct trilha_operator_operations *statements; /* store/operator.h */
-  trilha_status (*subjects)(trilha_store *store, const struct trilha_subject_call *call, trilha_error *err);
   void (*close)(trilha_store *store);
 
   /* Appends rows in their order in one transaction under the log's lock (architecture.md, invariants 2 and 3): lock as

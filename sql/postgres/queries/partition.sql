@@ -1,4 +1,4 @@
--- The statements of lib/partition.c. They run like those of archive.sql.
+-- The statements of store/archive.h that lib/partition.c runs.
 
 -- name: partition_state
 -- No locks.

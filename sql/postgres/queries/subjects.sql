@@ -94,17 +94,17 @@ SELECT s.value FROM core.subject_key_state s WHERE s.name = 'key_store';
 -- Locks the row that it inserts. Index: subject_key_state_pkey.
 INSERT INTO core.subject_key_state (name, value) VALUES ('key_store', $1::text) ON CONFLICT DO NOTHING;
 
--- name: sealed_grants_list
+-- name: grants_list
 -- No locks. Reads the whole table, which is small, without an index.
 SELECT g.colonia, g.tipo, g.granted_by, g.reason, pg_catalog.to_char(g.granted_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"')
 FROM core.sealed_grant g ORDER BY g.colonia COLLATE "C", g.tipo COLLATE "C";
 
--- name: sealed_grant_put
+-- name: grant_put
 -- Locks the grant's row. Index: sealed_grant_pkey.
 INSERT INTO core.sealed_grant (colonia, tipo, granted_by, reason) VALUES ($1::text, $2::text, $3::text, $4::text)
 ON CONFLICT (colonia, tipo) DO UPDATE SET granted_by = excluded.granted_by, reason = excluded.reason, granted_at = excluded.granted_at;
 
--- name: sealed_grant_delete
+-- name: grant_delete
 -- Locks the grant's row. Index: sealed_grant_pkey.
 DELETE FROM core.sealed_grant g WHERE g.colonia = $1::text AND g.tipo = $2::text;
 
@@ -115,11 +115,11 @@ SELECT k.subject_id, k.key_id, k.kid, k.wrapped, pg_catalog.to_char(k.created_at
 FROM core.subject_key k WHERE k.erased_at IS NOT NULL AND (k.subject_id, k.key_id) > ($1::text, $2::text)
 ORDER BY k.subject_id, k.key_id LIMIT $3::text::int8;
 
--- name: key_state_get
+-- name: state_get
 -- No locks. Index: subject_key_state_pkey.
 SELECT s.value FROM core.subject_key_state s WHERE s.name = $1::text;
 
--- name: key_state_put
+-- name: state_put
 -- Locks its row. Index: subject_key_state_pkey.
 INSERT INTO core.subject_key_state (name, value) VALUES ($1::text, $2::text) ON CONFLICT (name) DO UPDATE SET value = excluded.value;
 
@@ -191,6 +191,6 @@ WHERE v.subject_id = b.k ->> 0 AND v.key_id = b.k ->> 1 AND (v.event_id IN ('', 
 -- No locks. Reads the whole table, which is small, without an index.
 SELECT pg_catalog.count(*)::text FROM core.resealed_value v WHERE v.event_id = '';
 
--- name: key_state_add
+-- name: state_add
 -- Locks the row that it inserts. Index: subject_key_state_pkey.
 INSERT INTO core.subject_key_state (name, value) VALUES ($1::text, $2::text) ON CONFLICT DO NOTHING;

@@ -11,7 +11,7 @@
 
 enum { STATEMENT_MS = 60000, DEFAULT_BATCH = 10000, DEFAULT_WAIT_MS = 60000, RETRY_PAUSE_MS = 400, NAME_SIZE = 32 };
 
-static trilha_status read_rows(trilha *handle, const trilha_archive_statement *statement, trilha_error *err) {
+static trilha_status read_rows(trilha *handle, const trilha_statement_call *statement, trilha_error *err) {
   return trilha_archive_sql(trilha_archive_of(handle->store), statement, trilha_deadline_in_ms(STATEMENT_MS), err);
 }
 
@@ -24,7 +24,7 @@ typedef struct found_state {
   bool supported;
 } found_state;
 
-static trilha_status keep_state(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status keep_state(void *user, const trilha_cell *columns, trilha_error *err) {
   found_state *found = user;
   char layout[NAME_SIZE];
   (void)err;
@@ -40,7 +40,8 @@ static trilha_status keep_state(void *user, const trilha_archive_value *columns,
 }
 
 static trilha_status read_state(trilha *handle, found_state *found, trilha_error *err) {
-  const trilha_archive_statement statement = {"partition_state", .visit = keep_state, .user = found};
+  const trilha_statement_call statement = {TRILHA_STATEMENT_archive_partition_state, .visit = keep_state,
+                                           .user = found};
   *found = (found_state){.state.size = sizeof found->state};
   return read_rows(handle, &statement, err);
 }
@@ -81,7 +82,7 @@ static trilha_status report(const run *r, const char *name, trilha_text subject,
   return trilha_error_set(err, status, "PARTITION_STOPPED", "stopped; run the same command again to continue");
 }
 
-static trilha_status keep_step(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status keep_step(void *user, const trilha_cell *columns, trilha_error *err) {
   run *r = user;
   (void)err;
   copy_text(r->step, sizeof r->step, columns[0].text);
@@ -91,12 +92,12 @@ static trilha_status keep_step(void *user, const trilha_archive_value *columns, 
 }
 
 /* A step has no deadline, because checking a constraint reads a whole partition. */
-static trilha_status repeat_until_done(run *r, const char *name, trilha_error *err) {
-  const trilha_archive_value parameters[] = {
-      {.is_text = true, .text = trilha_text_of(r->handle->user == NULL ? "unknown" : r->handle->user)},
-      {.number = r->job.batch}};
-  const size_t count = strcmp(name, "partition_convert") == 0 ? 2 : 1;
-  const trilha_archive_statement statement = {name, TRILHA_ARCHIVE_ALTER, parameters, count, keep_step, r};
+static trilha_status repeat_until_done(run *r, trilha_statement name, trilha_error *err) {
+  const trilha_value parameters[] = {{.text = trilha_text_of(r->handle->user == NULL ? "unknown" : r->handle->user)},
+                                     trilha_value_number(r->job.batch)};
+  const size_t count = name == TRILHA_STATEMENT_archive_partition_convert ? 2 : 1;
+  const trilha_statement_call statement = {name, .values = parameters, .value_count = count, .visit = keep_step,
+                                           .user = r};
   trilha_deadline patience = trilha_deadline_in_ms(r->job.wait_ms);
   for (;;) {
     trilha_status status = trilha_archive_sql(trilha_archive_of(r->handle->store), &statement, TRILHA_NO_DEADLINE, err);
@@ -116,23 +117,23 @@ static trilha_status repeat_until_done(run *r, const char *name, trilha_error *e
   }
 }
 
-static trilha_status report_obstacle(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status report_obstacle(void *user, const trilha_cell *columns, trilha_error *err) {
   run *r = user;
   r->obstacles++;
   return report(r, "obstacle", columns[0].text, err);
 }
 
-static trilha_status report_kept(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status report_kept(void *user, const trilha_cell *columns, trilha_error *err) {
   return report(user, "kept", columns[0].text, err);
 }
 
 static trilha_status maintain(run *r, trilha_error *err) {
-  const trilha_archive_statement kept = {"partition_kept", .visit = report_kept, .user = r};
-  const trilha_status status = repeat_until_done(r, "partition_maintain", err);
+  const trilha_statement_call kept = {TRILHA_STATEMENT_archive_partition_kept, .visit = report_kept, .user = r};
+  const trilha_status status = repeat_until_done(r, TRILHA_STATEMENT_archive_partition_maintain, err);
   return status == TRILHA_OK ? read_rows(r->handle, &kept, err) : status;
 }
 
-static trilha_status keep_estimate(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status keep_estimate(void *user, const trilha_cell *columns, trilha_error *err) {
   (void)err;
   ((run *)user)->estimated = columns[0].number;
   return TRILHA_OK;
@@ -140,8 +141,10 @@ static trilha_status keep_estimate(void *user, const trilha_archive_value *colum
 
 trilha_status trilha_log_partition(trilha *handle, const trilha_partition_job *job, trilha_error *error) {
   run r = {.handle = handle};
-  const trilha_archive_statement obstacles = {"partition_obstacles", .visit = report_obstacle, .user = &r};
-  const trilha_archive_statement estimate = {"partition_estimate", .visit = keep_estimate, .user = &r};
+  const trilha_statement_call obstacles = {TRILHA_STATEMENT_archive_partition_obstacles, .visit = report_obstacle,
+                                           .user = &r};
+  const trilha_statement_call estimate = {TRILHA_STATEMENT_archive_partition_estimate, .visit = keep_estimate,
+                                          .user = &r};
   trilha_status status = begin(&r, job, error);
   if (status != TRILHA_OK) return status;
   if (!r.found.supported)
@@ -155,7 +158,7 @@ trilha_status trilha_log_partition(trilha *handle, const trilha_partition_job *j
                             (long long)r.obstacles);
   if (status != TRILHA_OK || r.job.dry_run) return status;
   status = read_rows(handle, &estimate, error);
-  if (status == TRILHA_OK) status = repeat_until_done(&r, "partition_convert", error);
+  if (status == TRILHA_OK) status = repeat_until_done(&r, TRILHA_STATEMENT_archive_partition_convert, error);
   return status == TRILHA_OK ? maintain(&r, error) : status;
 }
 

@@ -21,11 +21,9 @@ enum {
   TRILHA_ARCHIVE_TRANSFER_MS = 3600000 /* for a file or a query; a stalled transfer ends much earlier */
 };
 
-#define TRILHA_ARCHIVE_NUMBER(value) ((trilha_archive_value){.number = (value)})
-#define TRILHA_ARCHIVE_TEXT(value)   ((trilha_archive_value){.is_text = true, .text = (value)})
-#define TRILHA_ARCHIVE_STRING(value) TRILHA_ARCHIVE_TEXT(trilha_text_of(value))
-/* The two members of a trilha_archive_statement. */
-#define TRILHA_ARCHIVE_PARAMETERS(array) .parameters = (array), .parameter_count = sizeof(array) / sizeof *(array)
+#define TRILHA_ARCHIVE_STRING(value) trilha_value_text(trilha_text_of(value))
+/* The two members of a trilha_statement_call. */
+#define TRILHA_ARCHIVE_PARAMETERS(array) .values = (array), .value_count = sizeof(array) / sizeof *(array)
 
 typedef struct trilha_archive_credentials {
   char access_key_id[256], secret_access_key[256], session_token[8192];
@@ -88,8 +86,6 @@ typedef struct trilha_archive_records {
 /* The first `limit` parts that end at or after `from`. */
 trilha_status trilha_archive_read_parts(trilha_archive *a, int64_t from, int64_t limit, trilha_deadline deadline,
                                         trilha_archive_records *out, trilha_error *err) TRILHA_MUST_USE;
-/* A visitor that stores the first column in an int64_t. */
-trilha_status trilha_archive_keep_number(void *user, const trilha_archive_value *columns, trilha_error *err);
 /* Calls the job's visitor. */
 trilha_status trilha_archive_report(const trilha_archive_job *job, const trilha_archive_record *part,
                                     const trilha_error *problem, trilha_error *err) TRILHA_MUST_USE;

@@ -23,7 +23,7 @@ typedef struct findings {
   trilha_buffer texts; /* of the obstacles */
 } findings;
 
-static trilha_status add_finding(void *user, const trilha_archive_value *row, trilha_error *err) {
+static trilha_status add_finding(void *user, const trilha_cell *row, trilha_error *err) {
   findings *f = user;
   char kind[KIND_SIZE];
   const bool column = trilha_text_is(row[0].text, "column");
@@ -37,8 +37,9 @@ static trilha_status add_finding(void *user, const trilha_archive_value *row, tr
 }
 
 static trilha_status find(trilha_archive *a, const char *operation, findings *f, trilha_error *err) {
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_STRING(operation)};
-  const trilha_archive_statement list = {"attachments", TRILHA_ARCHIVE_PARAMETERS(p), .visit = add_finding, .user = f};
+  const trilha_value p[] = {TRILHA_ARCHIVE_STRING(operation)};
+  const trilha_statement_call list = {TRILHA_STATEMENT_archive_attachments, TRILHA_ARCHIVE_PARAMETERS(p),
+                                      .visit = add_finding, .user = f};
   const trilha_status status = trilha_archive_sql(a, &list, trilha_archive_soon(), err);
   return status == TRILHA_OK ? trilha_buffer_check(&f->texts, err) : status;
 }
@@ -76,7 +77,7 @@ typedef struct access {
   char month[TRILHA_ARCHIVE_MONTH_SIZE];
 } access;
 
-static trilha_status keep_access(void *user, const trilha_archive_value *row, trilha_error *err) {
+static trilha_status keep_access(void *user, const trilha_cell *row, trilha_error *err) {
   access *found = user;
   (void)err;
   *found = (access){row[0].number != 0, row[1].number, row[2].number, ""};
@@ -88,8 +89,9 @@ static trilha_status keep_access(void *user, const trilha_archive_value *row, tr
 trilha_status trilha_archive_require_readable(trilha_archive *a, int64_t sound_to, trilha_deadline deadline,
                                               trilha_error *err) {
   access found = {0};
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(sound_to)};
-  const trilha_archive_statement ask = {"readable", TRILHA_ARCHIVE_PARAMETERS(p), .visit = keep_access, .user = &found};
+  const trilha_value p[] = {trilha_value_number(sound_to)};
+  const trilha_statement_call ask = {TRILHA_STATEMENT_archive_readable, TRILHA_ARCHIVE_PARAMETERS(p),
+                                     .visit = keep_access, .user = &found};
   const trilha_status status = trilha_archive_sql(a, &ask, deadline, err);
   if (status != TRILHA_OK) return status;
   if (found.restricted)
@@ -116,7 +118,7 @@ trilha_status trilha_archive_admit(trilha_archive_reader *r) {
 
 /* --- an event that blocks ----------------------------------------------------------------------------------------- */
 
-static trilha_status report_blocker(void *user, const trilha_archive_value *row, trilha_error *err) {
+static trilha_status report_blocker(void *user, const trilha_cell *row, trilha_error *err) {
   const findings *f = user;
   TRILHA_BUFFER_SCOPED text = {0};
   trilha_buffer_add_format(&text,
@@ -134,9 +136,10 @@ trilha_status trilha_archive_name_blocker(trilha_archive *a, const trilha_archiv
   findings f = {.job = job};
   char before[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(trilha_timestamp_clamp(before_us), before);
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(after), TRILHA_ARCHIVE_STRING(before),
-                                    TRILHA_ARCHIVE_NUMBER(LOOK_AHEAD_EVENTS)};
-  const trilha_archive_statement ask = {"blocker", TRILHA_ARCHIVE_PARAMETERS(p), .visit = report_blocker, .user = &f};
+  const trilha_value p[] = {trilha_value_number(after), TRILHA_ARCHIVE_STRING(before),
+                            trilha_value_number(LOOK_AHEAD_EVENTS)};
+  const trilha_statement_call ask = {TRILHA_STATEMENT_archive_blocker, TRILHA_ARCHIVE_PARAMETERS(p),
+                                     .visit = report_blocker, .user = &f};
   return job->notice == NULL ? TRILHA_OK : trilha_archive_sql(a, &ask, trilha_archive_soon(), err);
 }
 

@@ -4,15 +4,11 @@
 
 #include "archive/archive_internal.h"
 
-trilha_status trilha_archive_sql(trilha_archive *a, const trilha_archive_statement *statement, trilha_deadline deadline,
+trilha_status trilha_archive_sql(trilha_archive *a, const trilha_statement_call *statement, trilha_deadline deadline,
                                  trilha_error *err) {
-  return a->port->run(a->store, statement, deadline, err);
-}
-
-trilha_status trilha_archive_keep_number(void *user, const trilha_archive_value *columns, trilha_error *err) {
-  (void)err;
-  *(int64_t *)user = columns[0].number;
-  return TRILHA_OK;
+  trilha_statement_call call = *statement;
+  call.deadline = &deadline;
+  return a->database->statements->on_log(a->store, &call, err);
 }
 
 static bool copy_text(char *out, size_t room, trilha_text text) {
@@ -23,7 +19,7 @@ static bool copy_text(char *out, size_t room, trilha_text text) {
 }
 #define COPY(member, column) copy_text(part->member, sizeof part->member, c[column].text)
 
-static trilha_status add_record(void *user, const trilha_archive_value *c, trilha_error *err) {
+static trilha_status add_record(void *user, const trilha_cell *c, trilha_error *err) {
   trilha_archive_records *all = user;
   if (all->count == all->capacity) {
     trilha_archive_record *more = realloc(all->parts, (all->capacity * 2 + 1) * sizeof *more);
@@ -49,8 +45,9 @@ static trilha_status add_record(void *user, const trilha_archive_value *c, trilh
 
 trilha_status trilha_archive_read_parts(trilha_archive *a, int64_t from, int64_t limit, trilha_deadline deadline,
                                         trilha_archive_records *out, trilha_error *err) {
-  const trilha_archive_value range[] = {TRILHA_ARCHIVE_NUMBER(from), TRILHA_ARCHIVE_NUMBER(limit)};
-  const trilha_archive_statement parts = {"parts", TRILHA_ARCHIVE_PARAMETERS(range), .visit = add_record, .user = out};
+  const trilha_value range[] = {trilha_value_number(from), trilha_value_number(limit)};
+  const trilha_statement_call parts = {TRILHA_STATEMENT_archive_parts, TRILHA_ARCHIVE_PARAMETERS(range),
+                                       .visit = add_record, .user = out};
   out->count = 0;
   return trilha_archive_sql(a, &parts, deadline, err);
 }
@@ -128,7 +125,7 @@ trilha_status trilha_archive_wait_turn(trilha_archive *a, trilha_archive_pace *p
 
 /* --- status ------------------------------------------------------------------------------------------------------- */
 
-static trilha_status keep_sizes(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status keep_sizes(void *user, const trilha_cell *columns, trilha_error *err) {
   trilha_log_status *out = user;
   (void)err;
   out->database_bytes = columns[0].number;
@@ -146,7 +143,7 @@ static trilha_status keep_oldest(void *user, const trilha_event_row *row, trilha
 }
 
 trilha_status trilha_archive_log_status(trilha_archive *a, trilha_log_status *out, trilha_error *err) {
-  const trilha_archive_statement sizes = {"log_sizes", .visit = keep_sizes, .user = out};
+  const trilha_statement_call sizes = {TRILHA_STATEMENT_archive_log_sizes, .visit = keep_sizes, .user = out};
   const trilha_deadline deadline = trilha_archive_soon();
   trilha_archive_records all = {0};
   trilha_status status = trilha_archive_read_parts(a, 0, INT64_MAX, deadline, &all, err);

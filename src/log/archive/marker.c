@@ -13,7 +13,7 @@ static const char marker_name[] = "_trilha-archive";
 
 #define COPY(out, value) snprintf(out, sizeof(out), "%.*s", (int)(value).size, (value).size == 0 ? "" : (value).data)
 
-static trilha_status keep_file(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status keep_file(void *user, const trilha_cell *columns, trilha_error *err) {
   trilha_archive_place *p = user;
   char path[4096];
   struct stat about;
@@ -26,7 +26,7 @@ static trilha_status keep_file(void *user, const trilha_archive_value *columns, 
   return TRILHA_OK;
 }
 
-static trilha_status keep_place(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status keep_place(void *user, const trilha_cell *columns, trilha_error *err) {
   trilha_archive_place *p = user;
   (void)err;
   COPY(p->log, columns[0].text);
@@ -43,10 +43,11 @@ trilha_status trilha_archive_read_record(trilha_archive *a, trilha_archive_place
                                          trilha_error *err) {
   char configured[TRILHA_ARCHIVE_LOCATION_MAX];
   trilha_archive_records own = {0}, *all = ret_parts == NULL ? &own : ret_parts;
-  const trilha_archive_statement file = {"database_file", .visit = keep_file, .user = p};
+  const trilha_statement_call file = {TRILHA_STATEMENT_archive_database_file, .visit = keep_file, .user = p};
   trilha_status status = trilha_archive_sql(a, &file, trilha_archive_soon(), err);
-  const trilha_archive_value inode[] = {TRILHA_ARCHIVE_NUMBER(p->inode)};
-  const trilha_archive_statement place = {"place", TRILHA_ARCHIVE_PARAMETERS(inode), .visit = keep_place, .user = p};
+  const trilha_value inode[] = {trilha_value_number(p->inode)};
+  const trilha_statement_call place = {TRILHA_STATEMENT_archive_place, TRILHA_ARCHIVE_PARAMETERS(inode),
+                                       .visit = keep_place, .user = p};
   if (status == TRILHA_OK) status = trilha_archive_read_parts(a, 0, INT64_MAX, trilha_archive_soon(), all, err);
   if (status == TRILHA_OK) status = trilha_archive_sql(a, &place, trilha_archive_soon(), err);
   for (size_t i = 0; status == TRILHA_OK && i < all->count; i++)
@@ -60,7 +61,7 @@ trilha_status trilha_archive_read_record(trilha_archive *a, trilha_archive_place
 
 /* --- reading ------------------------------------------------------------------------------------------------------ */
 
-static trilha_status keep_claim(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status keep_claim(void *user, const trilha_cell *columns, trilha_error *err) {
   trilha_archive_place *p = user;
   (void)err;
   p->marker = TRILHA_ARCHIVE_MARKER_KNOWN;
@@ -76,9 +77,9 @@ static trilha_status classify(trilha_archive *a, trilha_archive_place *p, trilha
   p->marker = TRILHA_ARCHIVE_MARKER_DAMAGED;
   if (status != TRILHA_OK) return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : TRILHA_OK;
   const trilha_text log = trilha_json_member_string(document->values, "log");
-  const trilha_archive_value token[] = {TRILHA_ARCHIVE_TEXT(trilha_json_member_string(document->values, "token"))};
-  const trilha_archive_statement find = {"find_claim", TRILHA_ARCHIVE_PARAMETERS(token), .visit = keep_claim,
-                                         .user = p};
+  const trilha_value token[] = {trilha_value_text(trilha_json_member_string(document->values, "token"))};
+  const trilha_statement_call find = {TRILHA_STATEMENT_archive_find_claim, TRILHA_ARCHIVE_PARAMETERS(token),
+                                      .visit = keep_claim, .user = p};
   if (log.data != NULL && trilha_uuid_parse(token->text, id)) {
     /* A marker that was written while the log was empty names no log. */
     const bool foreign = log.size > 0 && !trilha_text_is(log, p->log);
@@ -147,18 +148,17 @@ trilha_status trilha_archive_write_claim(trilha_archive *a, const trilha_archive
   if (!trilha_uuid_v4(id))
     return trilha_error_set(err, TRILHA_IO, "ARCHIVE_UNAVAILABLE", "no random bytes for a token");
   trilha_uuid_format(id, token);
-  const trilha_archive_value row[] = {
-      TRILHA_ARCHIVE_STRING(token), TRILHA_ARCHIVE_STRING(p->location),
-      TRILHA_ARCHIVE_NUMBER(claim->last > p->newest.last ? claim->last : p->newest.last),
-      TRILHA_ARCHIVE_NUMBER(p->inode)};
-  const trilha_archive_value change[] = {
+  const trilha_value row[] = {TRILHA_ARCHIVE_STRING(token), TRILHA_ARCHIVE_STRING(p->location),
+                              trilha_value_number(claim->last > p->newest.last ? claim->last : p->newest.last),
+                              trilha_value_number(p->inode)};
+  const trilha_value change[] = {
       TRILHA_ARCHIVE_STRING(token), TRILHA_ARCHIVE_STRING(p->recorded),
       TRILHA_ARCHIVE_STRING(claim->moved == NULL ? "[]" : claim->moved),
-      TRILHA_ARCHIVE_TEXT(claim->action == NULL ? (trilha_text){0} : trilha_text_of(claim->action)),
+      trilha_value_text(claim->action == NULL ? (trilha_text){0} : trilha_text_of(claim->action)),
       TRILHA_ARCHIVE_STRING(claim->user)};
-  const trilha_archive_statement insert = {"claim", TRILHA_ARCHIVE_WRITE, TRILHA_ARCHIVE_PARAMETERS(row)};
-  const trilha_archive_statement confirm = {"confirm_claim", TRILHA_ARCHIVE_WRITE, TRILHA_ARCHIVE_PARAMETERS(change),
-                                            trilha_archive_keep_number, &confirmed};
+  const trilha_statement_call insert = {TRILHA_STATEMENT_archive_claim, TRILHA_ARCHIVE_PARAMETERS(row)};
+  const trilha_statement_call confirm = {TRILHA_STATEMENT_archive_confirm_claim, TRILHA_ARCHIVE_PARAMETERS(change),
+                                         .visit = trilha_cells_first_number, .user = &confirmed};
   trilha_status status = trilha_archive_sql(a, &insert, trilha_archive_soon(), err);
   if (status != TRILHA_OK) trilha_error_while(err, "claiming the archive, which needs the log's owner");
   if (status == TRILHA_OK) status = write_marker(a, p, token, err);

@@ -102,7 +102,7 @@ static trilha_status build_part(run *r, int64_t after, build *b, trilha_error *e
 /* --- preparing the database --------------------------------------------------------------------------------------- */
 
 static trilha_status prepare(run *r, trilha_error *err) {
-  const trilha_archive_statement triggers = {"prepare", .access = TRILHA_ARCHIVE_ALTER};
+  const trilha_statement_call triggers = {TRILHA_STATEMENT_archive_prepare};
   trilha_status status = TRILHA_OK;
   for (int attempt = 1; status == TRILHA_OK && !r->prepared; attempt++) {
     trilha_error own = {0};
@@ -151,27 +151,27 @@ static trilha_status compare_group(void *user, const trilha_event_row *rows, siz
 }
 
 static trilha_status confirm(run *r, const trilha_archive_record *part, trilha_error *err) {
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(part->first),
-                                    TRILHA_ARCHIVE_NUMBER(part->last),
-                                    TRILHA_ARCHIVE_NUMBER(part->events),
-                                    TRILHA_ARCHIVE_NUMBER(part->min_timestamp_us),
-                                    TRILHA_ARCHIVE_NUMBER(part->max_timestamp_us),
-                                    TRILHA_ARCHIVE_STRING(part->location),
-                                    TRILHA_ARCHIVE_STRING(part->file),
-                                    TRILHA_ARCHIVE_NUMBER(part->bytes),
-                                    TRILHA_ARCHIVE_STRING(part->sha256),
-                                    TRILHA_ARCHIVE_NUMBER(part->footer_bytes),
-                                    TRILHA_ARCHIVE_STRING(part->footer_sha256),
-                                    TRILHA_ARCHIVE_NUMBER(trilha_clock_wall_us()),
-                                    TRILHA_ARCHIVE_STRING(r->user)};
-  const trilha_archive_statement statement = {"confirm", TRILHA_ARCHIVE_WRITE, TRILHA_ARCHIVE_PARAMETERS(p)};
+  const trilha_value p[] = {trilha_value_number(part->first),
+                            trilha_value_number(part->last),
+                            trilha_value_number(part->events),
+                            trilha_value_number(part->min_timestamp_us),
+                            trilha_value_number(part->max_timestamp_us),
+                            TRILHA_ARCHIVE_STRING(part->location),
+                            TRILHA_ARCHIVE_STRING(part->file),
+                            trilha_value_number(part->bytes),
+                            TRILHA_ARCHIVE_STRING(part->sha256),
+                            trilha_value_number(part->footer_bytes),
+                            TRILHA_ARCHIVE_STRING(part->footer_sha256),
+                            trilha_value_number(trilha_clock_wall_us()),
+                            TRILHA_ARCHIVE_STRING(r->user)};
+  const trilha_statement_call statement = {TRILHA_STATEMENT_archive_confirm, TRILHA_ARCHIVE_PARAMETERS(p)};
   return trilha_archive_sql(r->archive, &statement, trilha_archive_soon(), err);
 }
 
 static trilha_status summarise(run *r, const build *b, trilha_error *err) {
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(b->part.first), TRILHA_ARCHIVE_NUMBER(b->part.last),
-                                    TRILHA_ARCHIVE_TEXT(trilha_parquet_writer_summary(b->writer))};
-  const trilha_archive_statement statement = {"summarise", TRILHA_ARCHIVE_WRITE_UNSYNCED, TRILHA_ARCHIVE_PARAMETERS(p)};
+  const trilha_value p[] = {trilha_value_number(b->part.first), trilha_value_number(b->part.last),
+                            trilha_value_text(trilha_parquet_writer_summary(b->writer))};
+  const trilha_statement_call statement = {TRILHA_STATEMENT_archive_summarise, TRILHA_ARCHIVE_PARAMETERS(p)};
   return trilha_archive_sql(r->archive, &statement, trilha_archive_soon(), err);
 }
 
@@ -201,7 +201,7 @@ static trilha_status store_part(run *r, int64_t after, build *b, trilha_error *e
 
 /* --- removing ----------------------------------------------------------------------------------------------------- */
 
-static trilha_status keep_state(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status keep_state(void *user, const trilha_cell *columns, trilha_error *err) {
   trilha_archive_record *part = user;
   (void)err;
   snprintf(part->state, sizeof part->state, "%.*s", (int)columns[0].text.size,
@@ -211,9 +211,9 @@ static trilha_status keep_state(void *user, const trilha_archive_value *columns,
 
 static trilha_status remove_rows(run *r, trilha_archive_record *part, trilha_error *err) {
   const int64_t few = r->archive->port->remove_rows_beside_publishers;
-  trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(part->first), TRILHA_ARCHIVE_NUMBER(0)};
-  const trilha_archive_statement remove = {"remove", TRILHA_ARCHIVE_WRITE_UNSYNCED, TRILHA_ARCHIVE_PARAMETERS(p),
-                                           keep_state, part};
+  trilha_value p[] = {trilha_value_number(part->first), trilha_value_number(0)};
+  const trilha_statement_call remove = {TRILHA_STATEMENT_archive_remove, TRILHA_ARCHIVE_PARAMETERS(p),
+                                        .visit = keep_state, .user = part};
   trilha_status status = TRILHA_OK;
   while (status == TRILHA_OK && trilha_archive_is(part, "verified")) {
     *part->state = '\0';
@@ -256,9 +256,9 @@ static trilha_status add_part(run *r, progress *p, build *b, trilha_error *err) 
   const int64_t after = p->after;
   trilha_status status = build_part(r, after, b, err);
   if (status != TRILHA_OK || b->part.events == 0) return status;
-  const trilha_archive_value range[] = {TRILHA_ARCHIVE_NUMBER(after), TRILHA_ARCHIVE_NUMBER(b->part.first),
-                                        TRILHA_ARCHIVE_NUMBER(b->part.last), TRILHA_ARCHIVE_STRING(b->part.month)};
-  const trilha_archive_statement plan = {"plan", TRILHA_ARCHIVE_WRITE, TRILHA_ARCHIVE_PARAMETERS(range)};
+  const trilha_value range[] = {trilha_value_number(after), trilha_value_number(b->part.first),
+                                trilha_value_number(b->part.last), TRILHA_ARCHIVE_STRING(b->part.month)};
+  const trilha_statement_call plan = {TRILHA_STATEMENT_archive_plan, TRILHA_ARCHIVE_PARAMETERS(range)};
   if (b->planned && (b->part.first != p->open.first || b->part.last != p->open.last))
     return trilha_error_set(err, TRILHA_CORRUPT, "STORE_ROW_GONE",
                             "the log lacks events of the planned part %lld to %lld", (long long)p->open.first,

@@ -41,35 +41,36 @@ typedef struct page {
   int64_t first, last, limit, offset;
 } page;
 
-static trilha_status ask(const query *q, trilha_archive_statement statement, page wanted) {
+static trilha_status ask(const query *q, trilha_statement_call statement, page wanted) {
   char id[TRILHA_UUID_TEXT_SIZE];
   trilha_uuid_format(q->search->filter.correlacao_id, id);
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_TEXT(q->search->filter.tipo),
-                                    TRILHA_ARCHIVE_STRING(id),
-                                    TRILHA_ARCHIVE_NUMBER(wanted.first),
-                                    TRILHA_ARCHIVE_NUMBER(wanted.last),
-                                    TRILHA_ARCHIVE_NUMBER(wanted.limit),
-                                    TRILHA_ARCHIVE_NUMBER(wanted.offset),
-                                    TRILHA_ARCHIVE_NUMBER(q->search->descends ? -1 : 1)};
-  statement.parameters = p;
-  statement.parameter_count = sizeof p / sizeof *p;
+  const trilha_value p[] = {trilha_value_text(q->search->filter.tipo),
+                            TRILHA_ARCHIVE_STRING(id),
+                            trilha_value_number(wanted.first),
+                            trilha_value_number(wanted.last),
+                            trilha_value_number(wanted.limit),
+                            trilha_value_number(wanted.offset),
+                            trilha_value_number(q->search->descends ? -1 : 1)};
+  statement.values = p;
+  statement.value_count = sizeof p / sizeof *p;
   return trilha_archive_sql(q->reader->archive, &statement, q->reader->deadline, &q->reader->error);
 }
 
-static const char *page_statement(const query *q) {
-  if (q->search->filter.has_correlacao_id) return "page_of_correlation";
-  return q->search->descends ? "newest_of_type" : "oldest_of_type";
+static trilha_statement page_statement(const query *q) {
+  if (q->search->filter.has_correlacao_id) return TRILHA_STATEMENT_archive_page_of_correlation;
+  return q->search->descends ? TRILHA_STATEMENT_archive_newest_of_type : TRILHA_STATEMENT_archive_oldest_of_type;
 }
 
-static trilha_status add_number(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status add_number(void *user, const trilha_cell *columns, trilha_error *err) {
   trilha_buffer_append(user, &columns[0].number, sizeof columns[0].number);
   return trilha_buffer_check(user, err);
 }
 
 static trilha_status count_keys(const query *q, int64_t first, int64_t last, int64_t *ret_count) {
-  const trilha_archive_statement count = {
-      q->search->filter.has_correlacao_id ? "count_of_correlation" : "count_of_type",
-      .visit = trilha_archive_keep_number, .user = ret_count};
+  const trilha_statement_call count = {q->search->filter.has_correlacao_id
+                                           ? TRILHA_STATEMENT_archive_count_of_correlation
+                                           : TRILHA_STATEMENT_archive_count_of_type,
+                                       .visit = trilha_cells_first_number, .user = ret_count};
   return ask(q, count, (page){first > q->first ? first : q->first, last < q->last ? last : q->last, 0, 0});
 }
 
@@ -77,7 +78,7 @@ static trilha_status look_up(query *q) {
   TRILHA_BUFFER_SCOPED numbers = {0};
   int64_t matches = 0;
   const page wanted = {q->first, q->last, q->left, q->skip};
-  const trilha_archive_statement list = {page_statement(q), .visit = add_number, .user = &numbers};
+  const trilha_statement_call list = {page_statement(q), .visit = add_number, .user = &numbers};
   trilha_status status = q->left > 0 ? ask(q, list, wanted) : TRILHA_OK;
   if (numbers.size > 0) q->skip = 0;
   if (status == TRILHA_OK && (q->counts || q->skip > 0)) status = count_keys(q, q->first, q->last, &matches);
@@ -193,7 +194,7 @@ typedef struct candidates {
   trilha_buffer ranges;
 } candidates;
 
-static trilha_status add_candidate(void *user, const trilha_archive_value *c, trilha_error *err) {
+static trilha_status add_candidate(void *user, const trilha_cell *c, trilha_error *err) {
   candidates *files = user;
   const trilha_parquet_group file = {.first_sequence = c[0].number,
                                      .last_sequence = c[1].number,
@@ -214,9 +215,9 @@ static trilha_status query_archive(query *q) {
   const bool may_pause = q->until.monotonic_ns != TRILHA_NO_DEADLINE.monotonic_ns;
   if (is_in_database(trilha_archive_search_columns(q->search)) && !may_pause) return look_up(q);
   candidates files = {.query = q};
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(q->first), TRILHA_ARCHIVE_NUMBER(q->last)};
-  const trilha_archive_statement summaries = {"summaries", TRILHA_ARCHIVE_PARAMETERS(p), .visit = add_candidate,
-                                              .user = &files};
+  const trilha_value p[] = {trilha_value_number(q->first), trilha_value_number(q->last)};
+  const trilha_statement_call summaries = {TRILHA_STATEMENT_archive_summaries, TRILHA_ARCHIVE_PARAMETERS(p),
+                                           .visit = add_candidate, .user = &files};
   status = trilha_archive_sql(r->archive, &summaries, r->deadline, &r->error);
   const range *ranges = (const void *)files.ranges.data;
   const size_t count = files.ranges.size / sizeof *ranges;

@@ -31,7 +31,7 @@ typedef struct hits {
   int64_t count;
 } hits;
 
-static trilha_status add_hit(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status add_hit(void *user, const trilha_cell *columns, trilha_error *err) {
   hits *all = user;
   (void)err;
   all->items[all->count++] = (hit){columns[0].number, columns[2].number, columns[1].number != 0};
@@ -50,10 +50,10 @@ static trilha_status find_next(trilha_archive_reader *r, trilha_buffer *position
                                hits *out) {
   trilha_buffer_add_char(positions, '}');
   trilha_status status = trilha_buffer_check(positions, &r->error);
-  const trilha_archive_value p[] = {
-      TRILHA_ARCHIVE_TEXT(trilha_buffer_text(positions)), TRILHA_ARCHIVE_NUMBER(r->boundary),
-      TRILHA_ARCHIVE_NUMBER(limit < HITS_MAX ? limit : HITS_MAX), TRILHA_ARCHIVE_TEXT(colonia)};
-  const trilha_archive_statement next = {"next_of_types", TRILHA_ARCHIVE_PARAMETERS(p), .visit = add_hit, .user = out};
+  const trilha_value p[] = {trilha_value_text(trilha_buffer_text(positions)), trilha_value_number(r->boundary),
+                            trilha_value_number(limit < HITS_MAX ? limit : HITS_MAX), trilha_value_text(colonia)};
+  const trilha_statement_call next = {TRILHA_STATEMENT_archive_next_of_types, TRILHA_ARCHIVE_PARAMETERS(p),
+                                      .visit = add_hit, .user = out};
   out->count = 0;
   return status == TRILHA_OK ? trilha_archive_sql(r->archive, &next, r->deadline, &r->error) : status;
 }
@@ -205,9 +205,9 @@ static trilha_status locate(trilha_archive *a, const unsigned char event_id[16],
                             int64_t *ret_sequence, trilha_error *err) {
   char id[TRILHA_UUID_TEXT_SIZE];
   trilha_uuid_format(event_id, id);
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_STRING(id)};
-  const trilha_archive_statement statement = {"locate", TRILHA_ARCHIVE_PARAMETERS(p),
-                                              .visit = trilha_archive_keep_number, .user = ret_sequence};
+  const trilha_value p[] = {TRILHA_ARCHIVE_STRING(id)};
+  const trilha_statement_call statement = {TRILHA_STATEMENT_archive_locate, TRILHA_ARCHIVE_PARAMETERS(p),
+                                           .visit = trilha_cells_first_number, .user = ret_sequence};
   return trilha_archive_sql(a, &statement, deadline, err);
 }
 

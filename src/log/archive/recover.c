@@ -79,11 +79,11 @@ static int by_first(const void *left, const void *right) {
   return a->first == b->first ? strcmp(a->file, b->file) : a->first < b->first ? -1 : 1;
 }
 
-static trilha_status run_with_json(survey *s, trilha_archive_statement statement, trilha_error *err) {
+static trilha_status run_with_json(survey *s, trilha_statement_call statement, trilha_error *err) {
   trilha_buffer_add_char(&s->json, ']');
-  const trilha_archive_value json = TRILHA_ARCHIVE_TEXT(trilha_buffer_text(&s->json));
-  statement.parameters = &json;
-  statement.parameter_count = 1;
+  const trilha_value json = trilha_value_text(trilha_buffer_text(&s->json));
+  statement.values = &json;
+  statement.value_count = 1;
   trilha_status status = trilha_buffer_check(&s->json, err);
   if (status == TRILHA_OK) status = trilha_archive_sql(s->archive, &statement, trilha_archive_soon(), err);
   trilha_buffer_clear(&s->json);
@@ -98,8 +98,10 @@ static trilha_status count_lacking(void *user, const trilha_event_row *rows, siz
     trilha_uuid_format(rows[i].event_id, id);
     trilha_buffer_add_format(&s->json, "%c\"%s\"", i == 0 ? '[' : ',', id);
   }
-  trilha_status status = run_with_json(
-      s, (trilha_archive_statement){"count_lacking", .visit = trilha_archive_keep_number, .user = &lacking}, err);
+  trilha_status status = run_with_json(s,
+                                       (trilha_statement_call){TRILHA_STATEMENT_archive_count_lacking,
+                                                               .visit = trilha_cells_first_number, .user = &lacking},
+                                       err);
   s->current->lacking += lacking;
   return status == TRILHA_OK ? trilha_archive_go_on(s->job, err) : status;
 }
@@ -166,7 +168,7 @@ trilha_status trilha_archive_count_strays(trilha_archive *a, const trilha_archiv
 
 /* --- taking events back ------------------------------------------------------------------------------------------- */
 
-static trilha_status add_counts(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status add_counts(void *user, const trilha_cell *columns, trilha_error *err) {
   survey *s = user;
   (void)err;
   s->added += columns[0].number;
@@ -176,7 +178,7 @@ static trilha_status add_counts(void *user, const trilha_archive_value *columns,
 
 static trilha_status write_group(void *user, const trilha_event_row *rows, size_t count, trilha_error *err) {
   survey *s = user;
-  const trilha_archive_statement insert = {"recover_rows", TRILHA_ARCHIVE_WRITE, .visit = add_counts, .user = s};
+  const trilha_statement_call insert = {TRILHA_STATEMENT_archive_recover_rows, .visit = add_counts, .user = s};
   trilha_status status = TRILHA_OK;
   for (size_t done = 0; status == TRILHA_OK && done < count;) {
     trilha_archive_add_row(&s->json, &rows[done++]);
@@ -191,9 +193,9 @@ static trilha_status write_group(void *user, const trilha_event_row *rows, size_
 }
 
 static trilha_status take_back(survey *s, stray *f, const char *user, trilha_error *err) {
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_STRING(f->part.location), TRILHA_ARCHIVE_STRING(f->part.file),
-                                    TRILHA_ARCHIVE_NUMBER(f->lacking), TRILHA_ARCHIVE_STRING(user)};
-  const trilha_archive_statement audit = {"recover_begin", TRILHA_ARCHIVE_WRITE, TRILHA_ARCHIVE_PARAMETERS(p)};
+  const trilha_value p[] = {TRILHA_ARCHIVE_STRING(f->part.location), TRILHA_ARCHIVE_STRING(f->part.file),
+                            trilha_value_number(f->lacking), TRILHA_ARCHIVE_STRING(user)};
+  const trilha_statement_call audit = {TRILHA_STATEMENT_archive_recover_begin, TRILHA_ARCHIVE_PARAMETERS(p)};
   s->added = s->renumbered = 0;
   trilha_status status = trilha_archive_sql(s->archive, &audit, trilha_archive_soon(), err);
   if (status == TRILHA_OK) status = trilha_archive_read_found(s->archive, &f->part, write_group, s, err);

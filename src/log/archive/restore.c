@@ -58,9 +58,8 @@ void trilha_archive_add_row(trilha_buffer *out, const trilha_event_row *row) {
 static trilha_status write_batch(restore *r, const trilha_archive_record *part, trilha_error *err) {
   trilha_archive *a = r->reader.archive;
   trilha_buffer_add_char(&r->rows, ']');
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(part->first),
-                                    TRILHA_ARCHIVE_TEXT(trilha_buffer_text(&r->rows))};
-  const trilha_archive_statement insert = {"restore_rows", TRILHA_ARCHIVE_WRITE, TRILHA_ARCHIVE_PARAMETERS(p)};
+  const trilha_value p[] = {trilha_value_number(part->first), trilha_value_text(trilha_buffer_text(&r->rows))};
+  const trilha_statement_call insert = {TRILHA_STATEMENT_archive_restore_rows, TRILHA_ARCHIVE_PARAMETERS(p)};
   trilha_status status = trilha_buffer_check(&r->rows, err);
   if (status == TRILHA_OK) status = trilha_archive_wait_turn(a, &r->pace, r->job, err);
   if (status == TRILHA_OK) status = trilha_archive_sql(a, &insert, trilha_archive_soon(), err);
@@ -88,7 +87,7 @@ static trilha_status write_rows(restore *r, const trilha_archive_record *part) {
   return status;
 }
 
-static trilha_status note_begun(void *user, const trilha_archive_value *columns, trilha_error *err) {
+static trilha_status note_begun(void *user, const trilha_cell *columns, trilha_error *err) {
   (void)err;
   *(bool *)user = columns[0].text.data != NULL;
   return TRILHA_OK;
@@ -99,13 +98,15 @@ static trilha_status restore_part(restore *r, trilha_archive_record *part, trilh
   trilha_archive *a = r->reader.archive;
   bool begun = false;
   int64_t any = 0;
-  const trilha_archive_value p[] = {TRILHA_ARCHIVE_NUMBER(part->first), TRILHA_ARCHIVE_STRING(r->user)};
-  const trilha_archive_statement begin = {"restore_begin", TRILHA_ARCHIVE_WRITE, p, 1, note_begun, &begun};
-  const trilha_archive_statement end = {"restore_end", TRILHA_ARCHIVE_WRITE, TRILHA_ARCHIVE_PARAMETERS(p)};
+  const trilha_value p[] = {trilha_value_number(part->first), TRILHA_ARCHIVE_STRING(r->user)};
+  const trilha_statement_call begin = {TRILHA_STATEMENT_archive_restore_begin, .values = p, .value_count = 1,
+                                       .visit = note_begun, .user = &begun};
+  const trilha_statement_call end = {TRILHA_STATEMENT_archive_restore_end, TRILHA_ARCHIVE_PARAMETERS(p)};
   trilha_archive_reader_begin(&r->reader);
   trilha_status status = trilha_archive_sql(a, &begin, trilha_archive_soon(), &r->reader.error);
   /* A part whose rows are all in the database needs no file. */
-  const trilha_archive_statement removed = {"any_removed", TRILHA_ARCHIVE_READ, p, 1, trilha_archive_keep_number, &any};
+  const trilha_statement_call removed = {TRILHA_STATEMENT_archive_any_removed, .values = p, .value_count = 1,
+                                         .visit = trilha_cells_first_number, .user = &any};
   if (status == TRILHA_OK && begun) status = trilha_archive_sql(a, &removed, trilha_archive_soon(), &r->reader.error);
   if (status == TRILHA_OK && any != 0) status = write_rows(r, part);
   /* A moved boundary: another restore has finished this part. */

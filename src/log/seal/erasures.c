@@ -34,12 +34,15 @@ static size_t batch_end(const trilha_erasures *list, size_t first) {
 }
 
 /* Finishes a JSON array, and runs a call that takes it first. Does nothing for an empty buffer. */
-static trilha_status run_batch(trilha_store *store, trilha_subject_call call, trilha_buffer *array, trilha_error *err) {
+static trilha_status run_batch(trilha_store *store, trilha_statement_call call, trilha_buffer *array,
+                               trilha_error *err) {
   if (array->size == 0) return trilha_buffer_check(array, err);
   trilha_buffer_add_char(array, ']');
-  call.parameters[0] = trilha_buffer_text(array);
+  trilha_value values[4] = {trilha_value_text(trilha_buffer_text(array))};
+  for (size_t i = 1; i < call.value_count; i++) values[i] = call.values[i];
+  call.values = values;
   const trilha_status status = trilha_buffer_check(array, err);
-  return status == TRILHA_OK ? store->op->subjects(store, &call, err) : status;
+  return status == TRILHA_OK ? trilha_statement_run(store, &call, err) : status;
 }
 
 static char separator(const trilha_buffer *array) {
@@ -140,13 +143,13 @@ static trilha_erasure_item *labelled(const trilha_erasures *list, trilha_text la
   return trilha_erasures_at(list, index);
 }
 
-static trilha_status note_tombstone(void *user, const trilha_text *columns, trilha_error *err) {
-  labelled(user, columns[0])->tombstone_missing = false;
+static trilha_status note_tombstone(void *user, const trilha_cell *columns, trilha_error *err) {
+  labelled(user, columns[0].text)->tombstone_missing = false;
   return TRILHA_OK;
 }
 
-static trilha_status note_kept_key(void *user, const trilha_text *columns, trilha_error *err) {
-  labelled(user, columns[0])->key_kept = true;
+static trilha_status note_kept_key(void *user, const trilha_cell *columns, trilha_error *err) {
+  labelled(user, columns[0].text)->key_kept = true;
   return TRILHA_OK;
 }
 
@@ -179,10 +182,10 @@ static trilha_status examine_batch(trilha_erasures *list, size_t first, trilha_b
     trilha_buffer_add_format(&keys, "%c[\"%zu\",\"%s\",\"%s\"]", separator(&keys), i, name.subject, name.id);
   }
   trilha_items_sort(&names, sizeof(trilha_key_name));
-  const trilha_subject_call tombstones = {
-      .query = TRILHA_TOMBSTONES_PRESENT, .parameter_count = 1, .visit = note_tombstone, .user = list};
-  const trilha_subject_call kept = {
-      .query = TRILHA_RESEALED_KEYS, .parameter_count = 1, .visit = note_kept_key, .user = list};
+  const trilha_statement_call tombstones = {TRILHA_STATEMENT_tombstones_present, .value_count = 1,
+                                            .visit = note_tombstone, .user = list};
+  const trilha_statement_call kept = {TRILHA_STATEMENT_resealed_keys, .value_count = 1, .visit = note_kept_key,
+                                      .user = list};
   trilha_status status = trilha_buffer_check(&names, err);
   if (status == TRILHA_OK)
     status = trilha_key_rows_of_all(list->keys, TRILHA_ITEMS(trilha_key_name, &names), end - first, &rows, err);
@@ -214,13 +217,13 @@ void trilha_erasures_keep_pending(trilha_erasures *list) {
 trilha_status trilha_erasures_check_rights(const trilha_erasures *list, trilha_error *err) {
   TRILHA_BUFFER_SCOPED appendable = {0};
   const trilha_status status = trilha_seal_query_text(
-      list->sealer->parts.log, (trilha_subject_call){.query = TRILHA_LOG_APPENDABLE}, &appendable, err);
+      list->sealer->parts.log, (trilha_statement_call){TRILHA_STATEMENT_log_appendable}, &appendable, err);
   if (status != TRILHA_OK) return status;
   if (appendable.size == 0)
     return trilha_error_set(err, TRILHA_DENIED, "STORE_DENIED", "this role may not append events");
-  const trilha_subject_call nothing = {
-      .query = TRILHA_KEYS_REWRAP, .parameters = {TRILHA_TEXT("[]")}, .parameter_count = 1};
-  return list->keys->op->subjects(list->keys, &nothing, err);
+  const trilha_statement_call nothing = {TRILHA_STATEMENT_keys_rewrap,
+                                         .values = TRILHA_VALUES({.text = TRILHA_TEXT("[]")}), .value_count = 1};
+  return trilha_statement_run(list->keys, &nothing, err);
 }
 
 trilha_status trilha_erasures_destroy(const trilha_erasures *list, size_t first, bool keep, trilha_error *err) {
@@ -239,9 +242,10 @@ trilha_status trilha_erasures_destroy(const trilha_erasures *list, size_t first,
     }
     status = trilha_seal_random(random, sizeof random, err);
     trilha_hex(random, sizeof random, epoch);
-    const trilha_subject_call call = {.query = TRILHA_KEYS_ERASE,
-                                      .parameters = {{0}, trilha_text_of(epoch), trilha_text_of(keep ? "keep" : NULL)},
-                                      .parameter_count = 3};
+    const trilha_statement_call call = {
+        TRILHA_STATEMENT_keys_erase,
+        .values = TRILHA_VALUES({0}, {.text = trilha_text_of(epoch)}, {.text = trilha_text_of(keep ? "keep" : NULL)}),
+        .value_count = 3};
     if (status == TRILHA_OK) status = run_batch(list->keys, call, &array, err);
   }
   return status;
@@ -275,9 +279,10 @@ trilha_status trilha_erasures_audit(const trilha_erasures *list, size_t first, c
       trilha_json_write_string(&array, row.metadata);
       trilha_buffer_add_char(&array, ']');
     }
-    const trilha_subject_call call = {.query = TRILHA_ERASURES_AUDIT,
-                                      .parameters = {{0}, row.change_type, row.action, row.user},
-                                      .parameter_count = 4};
+    const trilha_statement_call call = {
+        TRILHA_STATEMENT_erasures_audit,
+        .values = TRILHA_VALUES({0}, {.text = row.change_type}, {.text = row.action}, {.text = row.user}),
+        .value_count = 4};
     if (status == TRILHA_OK) status = run_batch(list->sealer->parts.log, call, &array, err);
   }
   return status;

@@ -50,13 +50,13 @@ bool trilha_sealer_requires_full(trilha_sealer *sealer, trilha_text colonia, tri
 
 /* --- grants ------------------------------------------------------------------------------------------------ */
 
-static trilha_status list(trilha_sealer *sealer, trilha_subject_row_visit visit, void *user, trilha_error *err) {
-  const trilha_subject_call call = {.query = TRILHA_GRANTS_LIST, .visit = visit, .user = user};
-  return sealer->parts.log->op->subjects(sealer->parts.log, &call, err);
+static trilha_status list(trilha_sealer *sealer, trilha_cells_visit visit, void *user, trilha_error *err) {
+  const trilha_statement_call call = {TRILHA_STATEMENT_grants_list, .visit = visit, .user = user};
+  return trilha_statement_run(sealer->parts.log, &call, err);
 }
 
-static trilha_status keep_pair(void *user, const trilha_text *columns, trilha_error *err) {
-  add_pair(user, columns[0], columns[1]);
+static trilha_status keep_pair(void *user, const trilha_cell *columns, trilha_error *err) {
+  add_pair(user, columns[0].text, columns[1].text);
   return trilha_buffer_check(user, err);
 }
 
@@ -112,13 +112,13 @@ trilha_status trilha_sealer_grant(trilha_sealer *sealer, const trilha_sealed_gra
       .user = grant->user,
       .pairs = pairs,
       .pair_count = sizeof pairs / sizeof pairs[0]};
-  const trilha_subject_call call = {.query = revoke ? TRILHA_GRANT_DELETE : TRILHA_GRANT_PUT,
-                                    .parameters = {grant->colonia, grant->tipo, grant->user, grant->reason},
-                                    .parameter_count = revoke ? 2 : 4,
-                                    .audit = &row};
+  const trilha_statement_call call = {revoke ? TRILHA_STATEMENT_grant_delete : TRILHA_STATEMENT_grant_put,
+                                      .values = TRILHA_VALUES({.text = grant->colonia}, {.text = grant->tipo},
+                                                              {.text = grant->user}, {.text = grant->reason}),
+                                      .value_count = revoke ? 2 : 4, .audit = &row};
   trilha_status status = trilha_audit_row_build(&entry, &arena, &row, err);
   if (status == TRILHA_OK && revoke) status = check_granted(sealer, grant, err);
-  if (status == TRILHA_OK) status = sealer->parts.log->op->subjects(sealer->parts.log, &call, err);
+  if (status == TRILHA_OK) status = trilha_statement_run(sealer->parts.log, &call, err);
   if (status == TRILHA_DENIED) trilha_error_while(err, "changing a grant, which needs the duty operator");
   pthread_mutex_lock(&sealer->mutex);
   sealer->grants_checked_ns = 0; /* this handle sees its own change at once */
@@ -131,12 +131,12 @@ typedef struct listing {
   trilha_buffer grants;
 } listing;
 
-static trilha_status keep_grant(void *user, const trilha_text *columns, trilha_error *err) {
+static trilha_status keep_grant(void *user, const trilha_cell *columns, trilha_error *err) {
   listing *l = user;
   trilha_sealed_grant grant = {.size = sizeof grant};
   trilha_text *const members[] = {&grant.colonia, &grant.tipo, &grant.user, &grant.reason, &grant.granted_at};
   for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
-    *members[i] = (trilha_text){trilha_arena_copy(&l->arena, columns[i]), columns[i].size};
+    *members[i] = (trilha_text){trilha_arena_copy(&l->arena, columns[i].text), columns[i].text.size};
     if (members[i]->data == NULL) return trilha_error_no_memory(err);
   }
   trilha_buffer_append(&l->grants, &grant, sizeof grant);

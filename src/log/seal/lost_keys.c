@@ -82,10 +82,11 @@ static trilha_status search_range(trilha_sealer *sealer, int64_t first, int64_t 
 }
 
 /* *ret_number is 0 without a row. */
-static trilha_status read_number(trilha_store *log, trilha_subject_query query, const char *parameter,
-                                 int64_t *ret_number, trilha_error *err) {
+static trilha_status read_number(trilha_store *log, trilha_statement query, const char *parameter, int64_t *ret_number,
+                                 trilha_error *err) {
   TRILHA_BUFFER_SCOPED text = {0};
-  const trilha_subject_call call = {.query = query, .parameters = {trilha_text_of(parameter)}, .parameter_count = 1};
+  const trilha_statement_call call = {query, .values = TRILHA_VALUES({.text = trilha_text_of(parameter)}),
+                                      .value_count = 1};
   const trilha_status status = trilha_seal_query_text(log, call, &text, err);
   *ret_number = text.size == 0 ? 0 : strtoll(text.data, NULL, 10);
   return status;
@@ -95,14 +96,14 @@ static trilha_status read_number(trilha_store *log, trilha_subject_query query, 
 static trilha_status first_sealed(trilha_store *log, int64_t events, int64_t *ret_sequence, trilha_error *err) {
   char count[24];
   (void)snprintf(count, sizeof count, "%lld", (long long)events);
-  return read_number(log, TRILHA_LOG_NEWEST_SEALED, count, ret_sequence, err);
+  return read_number(log, TRILHA_STATEMENT_log_newest_sealed, count, ret_sequence, err);
 }
 
 trilha_status trilha_lost_keys_count(trilha_sealer *sealer, int64_t *ret_events, trilha_error *err) {
   search earlier = {0}, newest = {0};
   int64_t recent = 0, loss = 0;
   trilha_status status = first_sealed(sealer->parts.log, EVENTS_A_RANGE, &recent, err);
-  if (status == TRILHA_OK) status = read_number(sealer->parts.log, TRILHA_STATE_GET, FIRST_LOSS, &loss, err);
+  if (status == TRILHA_OK) status = read_number(sealer->parts.log, TRILHA_STATEMENT_state_get, FIRST_LOSS, &loss, err);
   const int64_t until = recent != 0 && recent < loss + EVENTS_A_RANGE ? recent : loss + EVENTS_A_RANGE;
   if (status == TRILHA_OK && loss != 0 && loss < until) status = search_range(sealer, loss, until - 1, &earlier, err);
   if (status == TRILHA_OK && recent != 0) status = search_range(sealer, recent, 0, &newest, err);
@@ -123,7 +124,8 @@ trilha_status trilha_lost_keys_locate(trilha_sealer *sealer, trilha_error *err) 
   status = first_sealed(log, INT64_MAX, &first, err);
   if (status == TRILHA_OK && first != 0) status = search_range(sealer, first, 0, &all, err);
   (void)snprintf(loss, sizeof loss, "%lld", (long long)all.first_sequence);
-  const trilha_subject_call call = {
-      .query = TRILHA_STATE_PUT, .parameters = {TRILHA_TEXT(FIRST_LOSS), trilha_text_of(loss)}, .parameter_count = 2};
-  return status == TRILHA_OK ? log->op->subjects(log, &call, err) : status;
+  const trilha_statement_call call = {
+      TRILHA_STATEMENT_state_put,
+      .values = TRILHA_VALUES({.text = TRILHA_TEXT(FIRST_LOSS)}, {.text = trilha_text_of(loss)}), .value_count = 2};
+  return status == TRILHA_OK ? trilha_statement_run(log, &call, err) : status;
 }

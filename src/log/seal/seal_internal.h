@@ -10,7 +10,7 @@
 #include "eventlog/sealed_stream.h"
 #include "redaction/subjects.h"
 #include "seal/seal.h"
-#include "store/subjects.h"
+#include "store/operator.h"
 #include "trilha/audit.h"
 
 enum {
@@ -88,7 +88,7 @@ static inline bool trilha_key_name_equal(const trilha_key_name *a, const trilha_
 trilha_key_name_text trilha_key_name_format(const trilha_key_name *name);
 bool trilha_key_name_parse(trilha_text subject, trilha_text id, trilha_key_name *ret_name);
 /* Runs a call whose result is key rows, and replaces the content of `rows` with them. */
-trilha_status trilha_key_rows_query(trilha_store *store, trilha_subject_call call, trilha_buffer *rows,
+trilha_status trilha_key_rows_query(trilha_store *store, trilha_statement_call call, trilha_buffer *rows,
                                     trilha_error *err) TRILHA_MUST_USE;
 trilha_status trilha_key_rows_of(trilha_store *store, const trilha_key_name *subject, trilha_buffer *rows,
                                  trilha_error *err) TRILHA_MUST_USE;
@@ -104,7 +104,7 @@ void trilha_items_sort(trilha_buffer *items, size_t item_size);
 /* Milliseconds since 1970; 0 for what is not a timestamp. */
 int64_t trilha_seal_time_ms(trilha_text timestamp);
 /* Runs a call, and replaces the content of `out` with the first column of its row, if it has one. */
-trilha_status trilha_seal_query_text(trilha_store *store, trilha_subject_call call, trilha_buffer *out,
+trilha_status trilha_seal_query_text(trilha_store *store, trilha_statement_call call, trilha_buffer *out,
                                      trilha_error *err) TRILHA_MUST_USE;
 const trilha_key_row *trilha_key_rows_find(const trilha_buffer *rows, const trilha_key_name *name);
 /* Wraps a key and adds it to an unfinished JSON array, which starts as an empty buffer. */
@@ -113,8 +113,9 @@ trilha_status trilha_key_batch_add(trilha_buffer *batch, const trilha_wrapping *
 /* The same for a new random key of a subject. */
 trilha_status trilha_key_batch_add_new(trilha_buffer *batch, const trilha_wrapping *wrapping, trilha_aead *aead,
                                        const trilha_key_name *subject, trilha_error *err) TRILHA_MUST_USE;
-/* Finishes the array and runs TRILHA_KEYS_OF_SUBJECTS, TRILHA_KEYS_ENSURE or TRILHA_KEYS_REWRAP on it. */
-trilha_status trilha_key_batch_run(trilha_store *store, trilha_subject_query query, trilha_buffer *batch,
+/* Finishes the array and runs TRILHA_STATEMENT_keys_of_subjects, TRILHA_STATEMENT_keys_insert or
+ * TRILHA_STATEMENT_keys_rewrap on it. */
+trilha_status trilha_key_batch_run(trilha_store *store, trilha_statement query, trilha_buffer *batch,
                                    trilha_buffer *rows, trilha_error *err) TRILHA_MUST_USE;
 
 /* wrapping.c. Fails only without memory; ret_key->state has the result. */

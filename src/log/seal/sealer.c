@@ -122,9 +122,9 @@ trilha_status trilha_sealer_key_store(trilha_sealer *sealer, trilha_store **ret_
 
 /* Reads which key store the log uses; with an id, a log that has none gets that one. */
 static trilha_status read_binding(trilha_store *log, const char *id, trilha_buffer *bound, trilha_error *err) {
-  const trilha_subject_call call = {.query = id == NULL ? TRILHA_KEY_STORE_BOUND : TRILHA_KEY_STORE_BIND,
-                                    .parameters = {trilha_text_of(id)},
-                                    .parameter_count = id == NULL ? 0 : 1};
+  const trilha_statement_call call = {id == NULL ? TRILHA_STATEMENT_key_store_bound : TRILHA_STATEMENT_key_store_bind,
+                                      .values = TRILHA_VALUES({.text = trilha_text_of(id)}),
+                                      .value_count = id == NULL ? 0 : 1};
   return trilha_seal_query_text(log, call, bound, err);
 }
 
@@ -142,7 +142,7 @@ trilha_status trilha_sealer_index_row(trilha_sealer *sealer, bool create, trilha
     trilha_wrapping wrapping;
     status = trilha_wrapping_first(sealer->parts.keyring, store, &wrapping, err);
     if (status == TRILHA_OK) status = trilha_key_batch_add_new(&batch, &wrapping, &aead, &nobody, err);
-    if (status == TRILHA_OK) status = trilha_key_batch_run(store, TRILHA_KEYS_ENSURE, &batch, &rows, err);
+    if (status == TRILHA_OK) status = trilha_key_batch_run(store, TRILHA_STATEMENT_keys_insert, &batch, &rows, err);
     if (status == TRILHA_OK && rows.size != 0) trilha_ledger_start(sealer, TRILHA_ITEMS(trilha_key_row, &rows));
   }
   if (status != TRILHA_OK) return status;

@@ -15,34 +15,35 @@ trilha_status trilha_pg_lease_lost(trilha_error *err) {
 
 /* --- writing in one round trip --------------------------------------------------------------------------------- */
 
-trilha_status trilha_pg_write_step(trilha_pg_store *s, const trilha_pg_step *step, trilha_deadline deadline,
-                                   PGresult **ret_result, trilha_error *err) {
-  enum { STEPS = 5 };
+trilha_status trilha_pg_write_steps(trilha_pg_store *s, const trilha_pg_step *given, size_t count, size_t with_rows,
+                                    trilha_deadline deadline, PGresult **ret_result, trilha_error *err) {
+  enum { BEGIN_STEPS = 3 };
+  const size_t all = BEGIN_STEPS + count + 1;
   trilha_pg_write_transaction w;
-  trilha_pg_step steps[STEPS];
-  PGresult *results[STEPS] = {NULL};
+  trilha_pg_step steps[TRILHA_PG_STEPS_MAX];
+  PGresult *results[TRILHA_PG_STEPS_MAX] = {NULL};
   trilha_pg_begin_writing(s, deadline, &w, steps);
-  steps[3] = *step;
-  steps[4] = (trilha_pg_step){.sql = trilha_sql_postgres_transaction_commit};
+  memcpy(steps + BEGIN_STEPS, given, count * sizeof *given);
+  steps[all - 1] = (trilha_pg_step){.sql = trilha_sql_postgres_transaction_commit};
   trilha_pg_connection *c = NULL;
   trilha_status status = trilha_pg_take_writer(s, deadline, &c, err);
   if (status == TRILHA_OK) {
-    status = trilha_pg_commit(c, steps, STEPS, s->durable, deadline, results, err);
+    status = trilha_pg_commit(c, steps, all, s->durable, deadline, results, err);
     trilha_pg_give_back(s, c);
   }
   trilha_pg_write_transaction_done(&w);
   if (status == TRILHA_OK) {
-    *ret_result = results[3];
-    results[3] = NULL;
+    *ret_result = results[BEGIN_STEPS + with_rows];
+    results[BEGIN_STEPS + with_rows] = NULL;
   }
-  for (size_t i = 0; i < STEPS; i++) trilha_pg_clear(&results[i]);
+  for (size_t i = 0; i < all; i++) trilha_pg_clear(&results[i]);
   return status;
 }
 
 trilha_status trilha_pg_write_one(trilha_pg_store *s, const char *sql, const trilha_pg_parameters *p,
                                   trilha_deadline deadline, PGresult **ret_result, trilha_error *err) {
   const trilha_pg_step step = {.sql = sql, .parameters = p};
-  return trilha_pg_write_step(s, &step, deadline, ret_result, err);
+  return trilha_pg_write_steps(s, &step, 1, 0, deadline, ret_result, err);
 }
 
 trilha_status trilha_pg_write_under_token(trilha_store *store, const char *sql, const trilha_pg_parameters *parameters,

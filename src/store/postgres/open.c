@@ -9,7 +9,6 @@
 #include "postgres_internal.h"
 #include "store/postgres/restore.h"
 #include "store/postgres/statements.h"
-#include "store/postgres/subjects.h"
 
 static void close_store(trilha_store *store) {
   if (store == NULL) return;
@@ -52,7 +51,6 @@ static const trilha_store_operations operations = {
     .audit_insert = trilha_pg_audit_insert,
     .audit_list = trilha_pg_audit_list,
     .restore = &trilha_postgres_restore,
-    .subjects = trilha_postgres_subjects,
     .statements = &trilha_postgres_statements,
     .migrate = trilha_pg_migrate,
     .kind = kind,

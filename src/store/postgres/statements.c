@@ -1,23 +1,43 @@
-/* store/postgres/statements: runs the operators' statements. */
+/* store/postgres/statements: runs the statements of store/operator.h. */
 #include "store/postgres/statements.h"
 
+#include "base/assert.h"
 #include "base/uuid.h"
+#include "postgres_archive_queries.h"
 #include "postgres_operator_queries.h"
 #include "store/postgres/outbox/outbox.h"
 
 typedef struct query {
   const char *sql, *columns;
-  bool writes;
+  int access;
+  bool of_subjects; /* it is prepared once, and may run on a key store, which has no log to keep in step with */
 } query;
 
-#define QUERY(name, writes, columns) {trilha_sql_postgres_operator_##name, columns, writes},
-static const query QUERIES[] = {TRILHA_STATEMENTS(QUERY)};
+#define QUERY(name, access, columns) {trilha_sql_postgres_operator_##name, columns, access, false},
+#define ARCHIVE_QUERY(name, access)  {trilha_sql_postgres_archive_##name, NULL, access, false},
+#define SUBJECT_QUERY(name, access)  {trilha_sql_postgres_##name, NULL, access, true},
+/* clang-format off */
+static const query QUERIES[TRILHA_STATEMENT_COUNT] = {
+    TRILHA_STATEMENTS(QUERY)
+    TRILHA_ARCHIVE_STATEMENTS(ARCHIVE_QUERY)
+    TRILHA_POSTGRES_ARCHIVE_STATEMENTS(ARCHIVE_QUERY)
+    TRILHA_SUBJECT_STATEMENTS(SUBJECT_QUERY)};
+/* clang-format on */
+
+/* Writes of two steps. The rows are those of the second. */
+static const char *const PAIRS[TRILHA_STATEMENT_COUNT][2] = {
+    [TRILHA_STATEMENT_keys_insert] = {trilha_sql_postgres_keys_insert, trilha_sql_postgres_keys_of_subjects},
+    [TRILHA_STATEMENT_key_store_bind] = {trilha_sql_postgres_key_store_bind, trilha_sql_postgres_key_store_bound},
+    [TRILHA_STATEMENT_ledger_append] = {trilha_sql_postgres_ledger_lock, trilha_sql_postgres_ledger_append},
+    [TRILHA_STATEMENT_resealed_keys_drop] = {trilha_sql_postgres_resealed_log_done,
+                                             trilha_sql_postgres_resealed_keys_drop},
+};
 
 /* The first value of a detach says that it is a dry run, which must not wait for a synchronous standby. */
 static bool writes(const trilha_statement_call *call) {
   if (call->statement == TRILHA_STATEMENT_log_detach || call->statement == TRILHA_STATEMENT_outbox_detach)
     return call->values[0].number == 0;
-  return QUERIES[call->statement].writes;
+  return QUERIES[call->statement].access != 0;
 }
 
 static void add_values(trilha_pg_parameters *p, const trilha_statement_call *call) {
@@ -33,12 +53,12 @@ static void add_values(trilha_pg_parameters *p, const trilha_statement_call *cal
   }
 }
 
-static void read_cell(const PGresult *r, int row, int column, char kind, trilha_cell *cell) {
+static void read_cell(const PGresult *r, int row, int column, int kind, trilha_cell *cell) {
   unsigned char id[16] = {0};
   *cell = (trilha_cell){.is_null = PQgetisnull(r, row, column) != 0};
   if (cell->is_null) return;
-  if (kind == 'n') cell->number = trilha_pg_get_i64(r, row, column);
-  if (kind == 't') cell->text = trilha_pg_get_text(r, row, column);
+  if (kind == 'n' || kind == '*') cell->number = trilha_pg_get_i64(r, row, column);
+  if (kind == 't' || kind == '*') cell->text = trilha_pg_get_text(r, row, column);
   if (kind == 'w') trilha_timestamp_format(trilha_pg_get_time(r, row, column), cell->room);
   if (kind == 'u' && trilha_pg_get_uuid(r, row, column, id)) trilha_uuid_format(id, cell->room);
   if (kind == 'w' || kind == 'u') cell->text = trilha_text_of(cell->room);
@@ -46,10 +66,12 @@ static void read_cell(const PGresult *r, int row, int column, char kind, trilha_
 
 static trilha_status visit_rows(const PGresult *r, const trilha_statement_call *call, trilha_error *err) {
   const char *columns = QUERIES[call->statement].columns;
+  const int count = columns != NULL ? (int)strlen(columns) : PQnfields(r);
+  TRILHA_ASSERT(count <= TRILHA_STATEMENT_COLUMNS);
   trilha_status status = TRILHA_OK;
-  for (int row = 0; status == TRILHA_OK && row < PQntuples(r); row++) {
+  for (int row = 0; status == TRILHA_OK && call->visit != NULL && row < PQntuples(r); row++) {
     trilha_cell cells[TRILHA_STATEMENT_COLUMNS];
-    for (int i = 0; columns[i] != '\0'; i++) read_cell(r, row, i, columns[i], &cells[i]);
+    for (int i = 0; i < count; i++) read_cell(r, row, i, columns != NULL ? columns[i] : '*', &cells[i]);
     status = call->visit(call->user, cells, err);
   }
   return status;
@@ -66,20 +88,74 @@ static trilha_status read_unsorted(trilha_store *store, const trilha_pg_step *st
   return status;
 }
 
+static trilha_status read_directly(trilha_pg_store *s, const trilha_pg_step *step, trilha_deadline deadline,
+                                   PGresult **ret_result, trilha_error *err) {
+  trilha_pg_connection *c = NULL;
+  trilha_pg_reach reach = TRILHA_PG_NOT_SENT;
+  trilha_status status = trilha_pg_take_reader(s, deadline, &c, err);
+  if (status != TRILHA_OK) return status;
+  status = trilha_pg_run(c, step, 1, deadline, ret_result, &reach, err);
+  trilha_pg_give_back(s, c);
+  return status;
+}
+
+static void add_audit(trilha_pg_parameters *p, const trilha_audit_row *row) {
+  const trilha_text texts[] = {row->entity, row->entity_id, row->change_type, row->action, row->user};
+  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+    trilha_pg_array_begin(p, TRILHA_PG_TEXT, 1);
+    trilha_pg_element_text(p, texts[i]);
+    trilha_pg_array_end(p);
+  }
+  trilha_pg_array_begin(p, TRILHA_PG_JSONB, 1);
+  trilha_pg_element_jsonb(p, row->metadata);
+  trilha_pg_array_end(p);
+}
+
+/* A step of the subjects' statements takes all of its call's parameters, or none. */
+static trilha_pg_step step_of(const query *q, const char *sql, const trilha_pg_parameters *p) {
+  if (q->of_subjects) return (trilha_pg_step){.sql = sql, .parameters = strstr(sql, "$1") == NULL ? NULL : p};
+  return (trilha_pg_step){.sql = sql, .parameters = p, .plan_anew = true, .once = true};
+}
+
+static trilha_status write_call(trilha_pg_store *s, const trilha_statement_call *call, const trilha_pg_parameters *p,
+                                trilha_deadline deadline, PGresult **ret_result, trilha_error *err) {
+  const query *q = &QUERIES[call->statement];
+  const char *const *pair = PAIRS[call->statement];
+  TRILHA_PG_PARAMETERS_SCOPED audit;
+  trilha_pg_step steps[TRILHA_PG_STEPS_MAX];
+  size_t count = 0;
+  trilha_pg_parameters_init(&audit);
+  if (q->access == TRILHA_WRITES_KEYS)
+    steps[count++] = (trilha_pg_step){.sql = trilha_sql_postgres_keys_hide_parameters};
+  if (pair[0] != NULL) steps[count++] = step_of(q, pair[0], p);
+  steps[count++] = step_of(q, pair[0] != NULL ? pair[1] : q->sql, p);
+  const size_t with_rows = count - 1;
+  if (call->audit != NULL) {
+    add_audit(&audit, call->audit);
+    steps[count++] = (trilha_pg_step){.sql = trilha_sql_postgres_audit_insert, .parameters = &audit};
+  }
+  return trilha_pg_write_steps(s, steps, count, with_rows, deadline, ret_result, err);
+}
+
 static trilha_status on_log(trilha_store *store, const trilha_statement_call *call, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
+  trilha_pg_store *s = trilha_pg_of(store);
   add_values(&p, call);
   const query *q = &QUERIES[call->statement];
-  const trilha_pg_step step = {.sql = q->sql, .parameters = &p, .plan_anew = true, .once = true};
-  const trilha_deadline deadline = trilha_deadline_in_ms(TRILHA_STATEMENT_MS);
+  const trilha_pg_step step = step_of(q, q->sql, &p);
+  const trilha_deadline deadline =
+      call->deadline != NULL ? *call->deadline
+                             : trilha_deadline_in_ms(q->of_subjects ? s->lock_timeout_ms : TRILHA_STATEMENT_MS);
   trilha_status status;
   if (writes(call))
-    status = trilha_pg_write_step(trilha_pg_of(store), &step, deadline, &r, err);
+    status = write_call(s, call, &p, deadline, &r, err);
+  else if (q->of_subjects)
+    status = read_directly(s, &step, deadline, &r, err);
   else if (call->statement == TRILHA_STATEMENT_events_page_of_type)
     status = read_unsorted(store, &step, deadline, &r, err);
   else
-    status = trilha_pg_read(trilha_pg_of(store), &step, 1, deadline, &r, err);
+    status = trilha_pg_read(s, &step, 1, deadline, &r, err);
   return status == TRILHA_OK ? visit_rows(r, call, err) : status;
 }
 

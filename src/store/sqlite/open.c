@@ -13,7 +13,6 @@
 #include "store/sqlite/restore.h"
 #include "store/sqlite/sqlite_internal.h"
 #include "store/sqlite/statements.h"
-#include "store/sqlite/subjects.h"
 #include "store/sqlite/url.h"
 
 enum { FILE_MODE = 0660 /* less the umask: who is not named by owner or group sees no event */ };
@@ -250,7 +249,6 @@ static const trilha_store_operations operations = {
     .audit_insert = trilha_sqlite_audit_insert,
     .audit_list = trilha_sqlite_audit_list,
     .restore = &trilha_sqlite_restore,
-    .subjects = trilha_sqlite_subjects,
     .statements = &trilha_sqlite_statements,
     .migrate = trilha_sqlite_migrate,
     .kind = kind,

@@ -1,19 +1,45 @@
-/* store/sqlite/statements: runs the operators' statements. */
+/* store/sqlite/statements: runs the statements of store/operator.h. */
 #include "store/sqlite/statements.h"
 
 #include <stdlib.h>
 
+#include "base/assert.h"
+#include "sqlite_archive_queries.h"
 #include "sqlite_operator_queries.h"
+#include "sqlite_subjects_queries.h"
 #include "store/sqlite/delivery.h"
 #include "store/sqlite/outbox/outbox.h"
 
 typedef struct script {
   const char *sql, *columns;
-  bool writes;
+  int access;
+  bool of_subjects; /* it is one statement, or several in STEPS, and each is prepared once */
 } script;
 
-#define SCRIPT(name, writes, columns) {trilha_sql_sqlite_operator_##name, columns, writes},
-static const script SCRIPTS[] = {TRILHA_STATEMENTS(SCRIPT)};
+#define SCRIPT(name, access, columns) {trilha_sql_sqlite_operator_##name, columns, access, false},
+#define ARCHIVE_SCRIPT(name, access)  {trilha_sql_sqlite_archive_##name, NULL, access, false},
+#define NO_SCRIPT(name, access)       {"", NULL, false, false},
+#define SUBJECT_SCRIPT(name, access)  {trilha_sql_sqlite_subjects_##name, NULL, access, true},
+/* clang-format off */
+static const script SCRIPTS[TRILHA_STATEMENT_COUNT] = {
+    TRILHA_STATEMENTS(SCRIPT)
+    TRILHA_ARCHIVE_STATEMENTS(ARCHIVE_SCRIPT)
+    TRILHA_POSTGRES_ARCHIVE_STATEMENTS(NO_SCRIPT)
+    TRILHA_SUBJECT_STATEMENTS(SUBJECT_SCRIPT)};
+/* clang-format on */
+
+enum { STEPS_MAX = 4 };
+static const char *const STEPS[TRILHA_STATEMENT_COUNT][STEPS_MAX] = {
+    [TRILHA_STATEMENT_keys_insert] = {trilha_sql_sqlite_subjects_keys_insert,
+                                      trilha_sql_sqlite_subjects_keys_of_subjects},
+    [TRILHA_STATEMENT_keys_erase] = {trilha_sql_sqlite_subjects_resealed_drop,
+                                     trilha_sql_sqlite_subjects_resealed_keys_keep,
+                                     trilha_sql_sqlite_subjects_keys_erase, trilha_sql_sqlite_subjects_epoch_set},
+    [TRILHA_STATEMENT_key_store_bind] = {trilha_sql_sqlite_subjects_key_store_bind,
+                                         trilha_sql_sqlite_subjects_key_store_bound},
+    [TRILHA_STATEMENT_resealed_keys_drop] = {trilha_sql_sqlite_subjects_resealed_log_done,
+                                             trilha_sql_sqlite_subjects_resealed_keys_drop},
+};
 
 enum { NOW_US = 20, BOOT_ID = 21, BOOT_US = 22 };
 
@@ -30,13 +56,12 @@ static void bind_values(sqlite3_stmt *s, const trilha_statement_call *call,
 }
 
 /* The log stores times as text, and an outbox as microseconds. */
-static trilha_status read_cell(sqlite3_stmt *s, int column, char kind, trilha_cell *cell, trilha_error *err) {
+static trilha_status read_cell(sqlite3_stmt *s, int column, int kind, trilha_cell *cell, trilha_error *err) {
   const int type = sqlite3_column_type(s, column);
   *cell = (trilha_cell){.is_null = type == SQLITE_NULL};
   if (cell->is_null) return TRILHA_OK;
-  if (kind == 'n' || (kind == 'w' && type == SQLITE_INTEGER)) {
-    cell->number = sqlite3_column_int64(s, column);
-  } else {
+  if (kind == 'n' || type == SQLITE_INTEGER || type == SQLITE_FLOAT) cell->number = sqlite3_column_int64(s, column);
+  if (kind != 'n' && (kind != 'w' || type != SQLITE_INTEGER)) {
     cell->text = trilha_sqlite_borrow(s, column);
     if (cell->text.data == NULL) return trilha_error_no_memory(err);
   }
@@ -48,29 +73,10 @@ static trilha_status read_cell(sqlite3_stmt *s, int column, char kind, trilha_ce
   return status;
 }
 
-static trilha_status visit_rows(trilha_sqlite_connection *c, sqlite3_stmt *s, const trilha_statement_call *call,
-                                trilha_error *err) {
-  const char *columns = SCRIPTS[call->statement].columns;
-  bool row = false;
-  trilha_status status = trilha_sqlite_step(c, s, &row, err);
-  while (status == TRILHA_OK && row) {
-    trilha_cell cells[TRILHA_STATEMENT_COLUMNS];
-    for (int i = 0; status == TRILHA_OK && columns[i] != '\0'; i++)
-      status = read_cell(s, i, columns[i], &cells[i], err);
-    if (status == TRILHA_OK) status = call->visit(call->user, cells, err);
-    if (status == TRILHA_OK) status = trilha_sqlite_step(c, s, &row, err);
-  }
-  return status;
-}
-
-/* Runs the first statement of *sql and moves *sql past it. */
-static trilha_status run_next(trilha_sqlite_connection *c, const char **sql, const trilha_statement_call *call,
-                              trilha_error *err) {
-  sqlite3_stmt *s = NULL;
+static trilha_status run_prepared(trilha_sqlite_connection *c, sqlite3_stmt *s, const char *columns,
+                                  const trilha_statement_call *call, trilha_error *err) {
   char times[NOW_US][TRILHA_SQLITE_TIMESTAMP_SIZE];
   trilha_sqlite_moment moment;
-  int rc = sqlite3_prepare_v2(c->db, *sql, -1, &s, sql);
-  if (rc != SQLITE_OK) return trilha_sqlite_fail(c, rc, err, "preparing a statement");
   bind_values(s, call, times);
   if (sqlite3_bind_parameter_count(s) >= NOW_US) sqlite3_bind_int64(s, NOW_US, trilha_clock_wall_us());
   if (sqlite3_bind_parameter_count(s) >= BOOT_US) {
@@ -78,23 +84,78 @@ static trilha_status run_next(trilha_sqlite_connection *c, const char **sql, con
     trilha_sqlite_bind(s, BOOT_ID, trilha_text_of(moment.boot_id));
     sqlite3_bind_int64(s, BOOT_US, moment.boot_us);
   }
-  trilha_status status = visit_rows(c, s, call, err);
-  sqlite3_finalize(s);
+  const int count = columns != NULL ? (int)strlen(columns) : sqlite3_column_count(s);
+  TRILHA_ASSERT(count <= TRILHA_STATEMENT_COLUMNS);
+  bool row = false;
+  trilha_status status = trilha_sqlite_step(c, s, &row, err);
+  while (status == TRILHA_OK && row) {
+    trilha_cell cells[TRILHA_STATEMENT_COLUMNS];
+    for (int i = 0; status == TRILHA_OK && i < count; i++)
+      status = read_cell(s, i, columns != NULL ? columns[i] : '*', &cells[i], err);
+    if (status == TRILHA_OK && call->visit != NULL) status = call->visit(call->user, cells, err);
+    if (status == TRILHA_OK) status = trilha_sqlite_step(c, s, &row, err);
+  }
+  return status;
+}
+
+trilha_status trilha_sqlite_run_script(trilha_sqlite_connection *c, const char *sql, const char *columns,
+                                       const trilha_statement_call *call, trilha_error *err) {
+  trilha_status status = TRILHA_OK;
+  while (status == TRILHA_OK && *sql != '\0') {
+    sqlite3_stmt *s = NULL;
+    const int rc = sqlite3_prepare_v2(c->db, sql, -1, &s, &sql);
+    if (rc != SQLITE_OK) return trilha_sqlite_fail(c, rc, err, "preparing a statement");
+    if (s != NULL) status = run_prepared(c, s, columns, call, err);
+    sqlite3_finalize(s);
+  }
+  return status;
+}
+
+static trilha_status run_on_subjects(trilha_sqlite_connection *c, const trilha_statement_call *call,
+                                     trilha_error *err) {
+  const script *q = &SCRIPTS[call->statement];
+  const char *const one[STEPS_MAX] = {q->sql};
+  const char *const *steps = STEPS[call->statement][0] != NULL ? STEPS[call->statement] : one;
+  /* Pages that a key leaves, by a split or an update, must not keep a copy of it. */
+  const int rc =
+      q->access == 0 ? SQLITE_OK : sqlite3_exec(c->db, trilha_sql_sqlite_subjects_secure_delete, NULL, NULL, NULL);
+  trilha_status status = rc == SQLITE_OK ? TRILHA_OK : trilha_sqlite_fail(c, rc, err, "turning on secure_delete");
+  for (size_t i = 0; status == TRILHA_OK && i < STEPS_MAX && steps[i] != NULL; i++) {
+    TRILHA_SQLITE_SCOPED *s = NULL;
+    status = trilha_sqlite_outbox_kept(c, "", steps[i], &s, err);
+    if (status == TRILHA_OK) status = run_prepared(c, s, NULL, call, err);
+  }
   return status;
 }
 
 static trilha_status run(trilha_sqlite_store *s, const char *sql, const trilha_statement_call *call,
                          trilha_error *err) {
-  const bool writes = SCRIPTS[call->statement].writes;
-  const trilha_deadline deadline = trilha_deadline_in_ms(s->of_outbox ? s->lock_timeout_ms : TRILHA_STATEMENT_MS);
+  const script *q = &SCRIPTS[call->statement];
+  const trilha_deadline deadline =
+      call->deadline != NULL
+          ? *call->deadline
+          : trilha_deadline_in_ms(s->of_outbox || q->of_subjects ? s->lock_timeout_ms : TRILHA_STATEMENT_MS);
   trilha_sqlite_connection *c = NULL;
-  trilha_status status =
-      writes ? trilha_sqlite_write_begin(s, deadline, &c, err) : trilha_sqlite_read_begin(s, deadline, &c, err);
+  trilha_status status = q->access == 0 ? trilha_sqlite_read_begin(s, deadline, &c, err)
+                         : q->access == TRILHA_WRITES_UNSYNCED
+                             ? trilha_sqlite_write_begin_unsynced(s, deadline, &c, err)
+                             : trilha_sqlite_write_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
-  while (status == TRILHA_OK && *sql != '\0') status = run_next(c, &sql, call, err);
-  if (writes) return trilha_sqlite_write_end(s, status, err);
-  trilha_sqlite_read_end(s, c);
-  return status;
+  /* Defensive mode forbids writing the schema table, which is SQLite's documented way to remove a constraint. */
+  if (q->access == TRILHA_ALTERS) sqlite3_db_config(c->db, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
+  status = q->of_subjects ? run_on_subjects(c, call, err) : trilha_sqlite_run_script(c, sql, q->columns, call, err);
+  if (q->access == TRILHA_ALTERS) sqlite3_db_config(c->db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
+  if (q->access == 0) {
+    trilha_sqlite_read_end(s, c);
+    return status;
+  }
+  if (status == TRILHA_OK && call->audit != NULL) {
+    char now[TRILHA_SQLITE_TIMESTAMP_SIZE];
+    trilha_sqlite_timestamp(trilha_sqlite_now_us(), now);
+    status = trilha_sqlite_audit_write(c, call->audit, now, err);
+  }
+  if (q->access == TRILHA_ERASES) s->empty_wal = status == TRILHA_OK;
+  return trilha_sqlite_write_end(s, status, err);
 }
 
 static trilha_status on_log(trilha_store *store, const trilha_statement_call *call, trilha_error *err) {

@@ -1,9 +1,0 @@
-/* store/postgres/subjects: the port of subject keys and grants (store/subjects.h). Room: store/postgres. */
-#ifndef TRILHA_STORE_POSTGRES_SUBJECTS_H
-#define TRILHA_STORE_POSTGRES_SUBJECTS_H
-
-#include "store/subjects.h"
-
-trilha_status trilha_postgres_subjects(trilha_store *store, const trilha_subject_call *call, trilha_error *err);
-
-#endif
