@@ -19,7 +19,7 @@ paths:
       parameters:
         - {name: tipo, in: query, schema: {type: string}}
         - {name: origem, in: query, schema: {type: string}}
-        - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: timestamp_inicio, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: inclusive}
         - {name: timestamp_fim, in: query, schema: {$ref: '#/components/schemas/Moment'}, description: inclusive}
         - {name: sequence_inicio, in: query, schema: {type: integer, minimum: 0}, description: inclusive}
@@ -36,6 +36,7 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/events/{eventId}:
@@ -44,7 +45,7 @@ paths:
       x-internal: true
       summary: One event
       parameters:
-        - {name: eventId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: eventId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
       responses:
         '200':
           description: The event
@@ -56,6 +57,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/events/trace/{correlacaoId}:
@@ -64,7 +66,7 @@ paths:
       x-internal: true
       summary: The events of one correlation by sequence, at most 500
       parameters:
-        - {name: correlacaoId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: correlacaoId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
       responses:
         '200':
           description: The page
@@ -74,6 +76,7 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/events/dlq/reprocessar:
@@ -104,7 +107,7 @@ paths:
         - {name: colonia, in: query, schema: {type: string}}
         - {name: tipo, in: query, schema: {type: string}}
         - {name: status, in: query, schema: {enum: [pendente, retrying, resolved, failed_permanent]}}
-        - {name: event_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: event_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}}
         - {name: apos, in: query, schema: {type: integer, minimum: 0}}
       responses:
@@ -115,6 +118,7 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/dead-letters/{id}:
@@ -122,7 +126,7 @@ paths:
       operationId: showDeadLetter
       summary: One dead letter with its stack
       parameters:
-        - {name: id, in: path, required: true, schema: {type: integer, minimum: 1}}
+        - {name: id, in: path, required: true, schema: {$ref: '#/components/schemas/DeadLetterId'}}
       responses:
         '200':
           description: The dead letter
@@ -132,6 +136,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/dead-letter-stats:
@@ -357,7 +362,7 @@ paths:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, which is audited, or the only tenant of the token'}
         - {name: consumer, in: query, schema: {type: string}}
-        - {name: message_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: message_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: values above 1000 count as 1000}
         - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: proximo of the previous page}
       responses:
@@ -369,6 +374,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/inbox/conflicts:
@@ -379,7 +385,7 @@ paths:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, which is audited, or the only tenant of the token'}
         - {name: consumer, in: query, schema: {type: string}}
-        - {name: message_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: message_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: values above 1000 count as 1000}
         - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: proximo of the previous page}
       responses:
@@ -391,6 +397,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/breakers:
@@ -478,7 +485,7 @@ paths:
       summary: A message's status for each destination, without its payload
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
       responses:
         '200':
           description: The message
@@ -488,6 +495,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/messages/{messageId}/revisions:
@@ -496,7 +504,7 @@ paths:
       summary: A message's revisions, with user, reason and changed locations but no values
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
       responses:
         '200':
           description: The rows
@@ -506,6 +514,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/messages/{messageId}/receipts:
@@ -514,7 +523,7 @@ paths:
       summary: A message's receipts
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
       responses:
         '200':
           description: The rows
@@ -524,6 +533,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
     post:
@@ -531,7 +541,7 @@ paths:
       summary: Records a receipt for a message
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
       requestBody:
         required: true
         content:
@@ -547,6 +557,7 @@ paths:
         '404': {$ref: '#/components/responses/Missing'}
         '415': {$ref: '#/components/responses/Wrong'}
         '422': {$ref: '#/components/responses/Wrong'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/messages/{messageId}/reveal:
@@ -555,7 +566,7 @@ paths:
       summary: Reveals a message's payload; user and reason are audited
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
       requestBody:
         required: true
         content:
@@ -570,6 +581,7 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
         '415': {$ref: '#/components/responses/Wrong'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/messages/{messageId}/retry:
@@ -578,7 +590,7 @@ paths:
       summary: Retries a dead head, keeping its id and position
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
       requestBody:
         required: true
         content:
@@ -603,7 +615,7 @@ paths:
       summary: Discards a head for one destination; needs a receipt, a reconciliation or an override
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
       requestBody:
         required: true
         content:
@@ -628,7 +640,7 @@ paths:
       summary: Replaces a message's payload, keeping its id and position
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
       requestBody:
         required: true
         content:
@@ -728,7 +740,7 @@ paths:
       parameters:
         - {name: tipo, in: query, schema: {type: string}}
         - {name: origem, in: query, schema: {type: string}}
-        - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: tenant, in: query, schema: {type: string}}
         - {name: aggregate_type, in: query, schema: {type: string}}
         - {name: aggregate_key, in: query, schema: {type: string}}
@@ -745,6 +757,7 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/events/search:
@@ -768,6 +781,7 @@ paths:
         '403': {$ref: '#/components/responses/SearchRefused'}
         '415': {$ref: '#/components/responses/Wrong'}
         '422': {$ref: '#/components/responses/Wrong'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/SearchRefused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/subjects/report:
@@ -885,7 +899,7 @@ paths:
         - {name: colonia, in: query, schema: {type: string}}
         - {name: error, in: query, schema: {type: string}, description: 'the error of a group'}
         - {name: status, in: query, schema: {enum: [unresolved, pendente, retrying, resolved, failed_permanent]}}
-        - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
         - {name: apos, in: query, schema: {type: integer, minimum: 1}, description: 'proximo of the previous page'}
       responses:
@@ -896,6 +910,7 @@ paths:
         '400': {$ref: '#/components/responses/Wrong'}
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/dead-letters/retry:
@@ -928,7 +943,7 @@ paths:
       description: >-
         Dead letters in failed_permanent become pendente first. The colony's own process runs the handlers.
       parameters:
-        - {name: id, in: path, required: true, schema: {type: integer, minimum: 1}}
+        - {name: id, in: path, required: true, schema: {$ref: '#/components/schemas/DeadLetterId'}}
       requestBody:
         required: true
         content:
@@ -944,6 +959,7 @@ paths:
         '404': {$ref: '#/components/responses/Missing'}
         '415': {$ref: '#/components/responses/Wrong'}
         '422': {$ref: '#/components/responses/Wrong'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/consumers/{colonia}/pause:
@@ -1233,9 +1249,9 @@ paths:
         - {name: aggregate_type, in: query, schema: {type: string}}
         - {name: aggregate_key, in: query, schema: {type: string}}
         - {name: message_type, in: query, schema: {type: string}}
-        - {name: correlation_id, in: query, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: correlation_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: destination, in: query, schema: {type: string}}
-        - {name: id_prefix, in: query, schema: {type: string}, description: 'the start of the message id'}
+        - {name: id_prefix, in: query, schema: {type: string}, description: 'the start of the message id, or its short id'}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
         - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: 'proximo of the previous page'}
       responses:
@@ -1248,6 +1264,7 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
         '422': {$ref: '#/components/responses/Wrong'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/messages/{messageId}/attempts:
@@ -1256,7 +1273,7 @@ paths:
       summary: A message's failed attempts, oldest first
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
       responses:
         '200':
           description: For each destination the first attempt and the last 49
@@ -1266,6 +1283,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/messages/{messageId}/operations:
@@ -1274,7 +1292,7 @@ paths:
       summary: What operators did to a message, newest first
       parameters:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
-        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/Id'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
         - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: 'proximo of the previous page'}
       responses:
@@ -1286,6 +1304,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
 components:
@@ -1331,6 +1350,15 @@ components:
         application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}
   schemas:
     Id: {type: string, pattern: '^[0-9A-Fa-f]{8}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{12}$'}
+    AnyId:
+      type: string
+      examples: [01a2b0fb-1bdad6a5]
+      description: >-
+        A UUID, its short id (the first and last eight digits), a prefix of at least four characters, or its last eight digits.
+        An abbreviation that matches several ids gets 409 ID_AMBIGUOUS.
+    DeadLetterId:
+      description: A dead letter's number, or the id of its event
+      anyOf: [{type: integer, minimum: 1}, {$ref: '#/components/schemas/AnyId'}]
     Time: {type: string, pattern: '^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+(Z|[+-][0-9]{2}:[0-9]{2})$'}
     Moment: {type: string, examples: ['2026-06-15T10:30:00Z'], description: 'a time with Z or an offset, a date (its midnight in UTC), now, or a duration before now such as 1h'}
     Sequence: {type: string, pattern: '^[0-9]+$'}
@@ -2149,7 +2177,7 @@ components:
           description: 'conditions FIELD=VALUE that must all hold; 42 matches the number and the string, "42" only the string'
         tipo: {type: string, minLength: 1}
         origem: {type: string, minLength: 1}
-        correlacao_id: {$ref: '#/components/schemas/Id'}
+        correlacao_id: {$ref: '#/components/schemas/AnyId'}
         tenant: {type: string, minLength: 1}
         aggregate_type: {type: string, minLength: 1}
         aggregate_key: {type: string, minLength: 1}

@@ -30,8 +30,9 @@ enum {
   X(events_page_of_type, false, "nu") \
   X(events_page_of_correlation, false, "nu") \
   X(events_count, false, "n") /* bounds, limit, type */ \
-  X(event_id_in_range, false, "u") /* lowest id, highest id, offset: counted from the highest */ \
-  X(correlation_in_range, false, "u") \
+  X(event_ids, false, "tt") /* lowest id, highest id, tail or NULL, limit: the id, and NULL */ \
+  X(correlation_ids, false, "tt") \
+  X(dead_letter_ids, false, "tt") /* the same of its event, colony or NULL, or this dead letter: the id and the colony */ \
   X(forward_holds, false, "tnttw") \
   X(forward_holds_store, true, "") /* all holds of the Kafka forwarder as JSON */ \
   X(audit_top, false, "n") \
@@ -55,6 +56,9 @@ enum {
   X(blocked, false, "tttnwt") /* tenant, limit */ \
   X(tenants, false, "ttnnnn") /* tenant, limit */ \
   X(aggregate_id, false, "n") /* tenant, type, key */ \
+  X(message_ids, false, "tt") /* as event_ids, tenants as JSON or NULL */ \
+  X(message_correlation_ids, false, "tt") \
+  X(inbox_ids, false, "tt") \
   X(messages_boundary, false, "u") /* lowest id, highest id, offset */ \
   X(messages_by_id, false, "utttntuw") /* lowest, highest, limit, tenant, type, key, message type, correlation, destination */ \
   X(messages_of_aggregate, false, "utttntuw") /* the same, aggregate id, sequence after which */ \

@@ -40,7 +40,7 @@ export const when = (time) => (time ? h('time', { dateTime: time, title: time },
 export const exactly = (time) =>
   time && [time.replace('T', ' ').replace('Z', ' UTC'), ' ', e('span.muted', `(${relative(time)})`)];
 /** Generated ids differ at their end. @param {string} id */
-export const shortId = (id) => h('code.id', { title: id }, `…${id.slice(-8)}`);
+export const shortId = (id) => h('code.id', { title: id }, `${id.slice(0, 8)}-${id.slice(-8)}`);
 /** @param {string} text */
 export const empty = (text) => e('p.empty', text);
 

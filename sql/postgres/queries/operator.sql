@@ -35,13 +35,21 @@ ORDER BY e.sequence_number + 0 DESC LIMIT $3::int8;
 SELECT count(*) FROM (SELECT 1 FROM core.event_position e WHERE e.tipo = ANY (ARRAY[$4::text]) AND e.sequence_number > $1::int8 AND e.sequence_number <= $2::int8
     ORDER BY e.tipo, e.sequence_number LIMIT $3::int8) x;
 
--- name: event_id_in_range
--- No locks. Index: the one on event_id.
-SELECT e.event_id FROM core.event_log e WHERE e.event_id BETWEEN $1::uuid AND $2::uuid ORDER BY e.event_id DESC OFFSET $3::int8 LIMIT 1;
+-- name: event_ids
+-- No locks. Index: a range of those on event_id, in the log and of the archived events.
+SELECT e.event_id::text, NULL FROM core.event_position e WHERE e.event_id BETWEEN $1::uuid AND $2::uuid
+    AND ($3::text IS NULL OR right(e.event_id::text, 8) = $3::text) ORDER BY e.event_id DESC LIMIT $4::int8;
 
--- name: correlation_in_range
--- No locks. Index: the one on correlacao_id.
-SELECT e.correlacao_id FROM core.event_log e WHERE e.correlacao_id BETWEEN $1::uuid AND $2::uuid ORDER BY e.correlacao_id DESC OFFSET $3::int8 LIMIT 1;
+-- name: correlation_ids
+-- No locks. Index: a range of those on correlacao_id.
+SELECT e.correlacao_id::text, NULL FROM core.event_position e WHERE e.correlacao_id BETWEEN $1::uuid AND $2::uuid
+    AND ($3::text IS NULL OR right(e.correlacao_id::text, 8) = $3::text) GROUP BY e.correlacao_id ORDER BY e.correlacao_id DESC LIMIT $4::int8;
+
+-- name: dead_letter_ids
+-- No locks. Index: a range of the one on event_id and colonia, and the primary key.
+SELECT d.id::text, d.colonia FROM core.dead_letter_queue d
+WHERE (d.event_id BETWEEN $1::uuid AND $2::uuid AND ($3::text IS NULL OR right(d.event_id::text, 8) = $3::text) OR d.id = $6::int8)
+    AND ($5::text IS NULL OR d.colonia || '' = $5::text) ORDER BY d.id + 0 DESC LIMIT $4::int8;
 
 -- name: forward_holds
 -- No locks. Reads the table, which has at most one row for each topic.
@@ -162,6 +170,18 @@ FROM {{p}}outbox_tenants($1::text, $2::int8) f;
 -- name: aggregate_id
 -- The function's migration names its locks and index.
 SELECT {{p}}outbox_aggregate_id($1::text, $2::text, $3::text);
+
+-- name: message_ids
+-- The function's migration names its locks and index.
+SELECT f::text, NULL FROM {{p}}outbox_find_ids('message', $1::uuid, $2::uuid, $3::text, $4::int8, $5::text::jsonb) f;
+
+-- name: message_correlation_ids
+-- The function's migration names its locks and index.
+SELECT f::text, NULL FROM {{p}}outbox_find_ids('correlation', $1::uuid, $2::uuid, $3::text, $4::int8, $5::text::jsonb) f;
+
+-- name: inbox_ids
+-- The function's migration names its locks and index.
+SELECT f::text, NULL FROM {{p}}outbox_find_ids('inbox', $1::uuid, $2::uuid, $3::text, $4::int8, $5::text::jsonb) f;
 
 -- name: messages_boundary
 -- The function's migration names its locks and index.

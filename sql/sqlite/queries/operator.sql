@@ -36,13 +36,22 @@ ORDER BY +e.sequence_number DESC LIMIT ?3;
 SELECT count(*) FROM (SELECT 1 FROM core_event_log e INDEXED BY core_event_log_tipo_idx WHERE e.tipo = ?4 AND e.sequence_number > ?1 AND e.sequence_number <= ?2
     UNION ALL SELECT 1 FROM core_archived_event a WHERE a.tipo = ?4 AND a.sequence_number > ?1 AND a.sequence_number <= ?2 LIMIT ?3) x;
 
--- name: event_id_in_range
--- No locks. Index: the one on event_id.
-SELECT e.event_id FROM core_event_log e WHERE e.event_id BETWEEN ?1 AND ?2 ORDER BY e.event_id DESC LIMIT 1 OFFSET ?3;
+-- name: event_ids
+-- No locks. Index: a range of those on event_id, in the log and of the archived events.
+SELECT e.event_id, NULL FROM core_event_position e WHERE e.event_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(e.event_id, -8) = ?3)
+ORDER BY e.event_id DESC LIMIT ?4;
 
--- name: correlation_in_range
--- No locks. Index: the one on correlacao_id.
-SELECT e.correlacao_id FROM core_event_log e WHERE e.correlacao_id BETWEEN ?1 AND ?2 ORDER BY e.correlacao_id DESC LIMIT 1 OFFSET ?3;
+-- name: correlation_ids
+-- No locks. Index: a range of those on correlacao_id.
+SELECT correlacao_id, NULL FROM core_event_log WHERE correlacao_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(correlacao_id, -8) = ?3)
+UNION SELECT correlacao_id, NULL FROM core_archived_event WHERE correlacao_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(correlacao_id, -8) = ?3)
+ORDER BY 1 DESC LIMIT ?4;
+
+-- name: dead_letter_ids
+-- No locks. Index: a range of the one on event_id and colonia, and the primary key.
+SELECT CAST(d.id AS TEXT), d.colonia FROM core_dead_letter_queue d
+WHERE (d.event_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(d.event_id, -8) = ?3) OR d.id = ?6) AND (?5 IS NULL OR +d.colonia = ?5)
+ORDER BY +d.id DESC LIMIT ?4;
 
 -- name: forward_holds
 -- No locks. Reads the table, which has at most one row for each topic.
@@ -199,6 +208,21 @@ WHERE ?1 IS NULL OR l.tenant_id = ?1 GROUP BY 1, 2 ORDER BY 3 DESC, 1, 2 LIMIT ?
 -- name: aggregate_id
 -- No locks. Index: outbox_aggregate_key.
 SELECT a.aggregate_id FROM {{p}}outbox_aggregate a WHERE a.tenant_id = ?1 AND a.aggregate_type = ?2 AND a.aggregate_key = ?3;
+
+-- name: message_ids
+-- No locks. Index: a range of the unique one on message_id.
+SELECT DISTINCT m.message_id, NULL FROM {{p}}outbox_message m WHERE m.message_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(m.message_id, -8) = ?3)
+    AND (?5 IS NULL OR +m.tenant_id IN (SELECT j.value FROM json_each(?5) j)) ORDER BY m.message_id DESC LIMIT ?4;
+
+-- name: message_correlation_ids
+-- No locks. Reads the table.
+SELECT DISTINCT m.correlation_id, NULL FROM {{p}}outbox_message m WHERE m.correlation_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(m.correlation_id, -8) = ?3)
+    AND (?5 IS NULL OR +m.tenant_id IN (SELECT j.value FROM json_each(?5) j)) ORDER BY m.correlation_id DESC LIMIT ?4;
+
+-- name: inbox_ids
+-- No locks. Reads the primary key.
+SELECT DISTINCT m.message_id, NULL FROM {{p}}inbox_message m WHERE m.message_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(m.message_id, -8) = ?3)
+    AND (?5 IS NULL OR +m.tenant_id IN (SELECT j.value FROM json_each(?5) j)) ORDER BY m.message_id DESC LIMIT ?4;
 
 -- name: messages_boundary
 -- No locks. Index: the unique one on message_id, covering.

@@ -21,6 +21,7 @@ static const trilha_error_mapping OWN[] = {
     {"CONTENT_TYPE_UNSUPPORTED", 415, "the body's media type is not supported"},
     {"DESTINATION_UNKNOWN", 404, "the outbox has no such destination"},
     {"FILTER_INVALID", 400, "an invalid query parameter is a bad request"},
+    {"ID_AMBIGUOUS", 409, "the abbreviation matches several ids"},
     {"ID_INVALID", 400, "a malformed id is a bad request"},
     {"LANE_NOT_DEAD", 409, "the message's state allows no retry or discard"},
     {"LIBRARY_MISSING", 500, "the server lacks a library"},

@@ -1,84 +1,179 @@
-/* lib/ids: the ids that begin with a prefix, read one by one from the top of its range. */
+/* lib/ids: finds the ids that an abbreviation stands for. */
 #include "trilha/ids.h"
 
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "base/error.h"
-#include "base/uuid.h"
+#include "base/short_id.h"
+#include "base/sized.h"
+#include "json/json.h"
 #include "lib/handle.h"
 #include "outbox/outbox.h"
 #include "store/operator.h"
 
-enum { ID_BYTES = 16 };
-
-typedef struct search {
+typedef struct id_kind {
   trilha_statement statement;
-  trilha_store *log; /* one of the two stores is set */
-  trilha_outbox_store *outbox;
-  unsigned char low[ID_BYTES], high[ID_BYTES];
-  bool found; /* `high` is an id of the store */
-} search;
+  size_t value_count;
+  const char *noun, *not_found;
+} id_kind;
 
-static bool complete(trilha_text prefix, const char *filler, unsigned char id[ID_BYTES]) {
-  char text[TRILHA_UUID_TEXT_SIZE];
-  if (prefix.data == NULL || prefix.size >= sizeof text) return false;
-  memcpy(text, filler, sizeof text);
-  memcpy(text, prefix.data, prefix.size);
-  return trilha_uuid_parse((trilha_text){text, sizeof text - 1}, id);
+static const id_kind KINDS[] = {
+    [TRILHA_ID_EVENT] = {TRILHA_STATEMENT_event_ids, 4, "event id", "EVENT_NOT_FOUND"},
+    [TRILHA_ID_CORRELATION] = {TRILHA_STATEMENT_correlation_ids, 4, "correlation id", "EVENT_NOT_FOUND"},
+    [TRILHA_ID_DEAD_LETTER] = {TRILHA_STATEMENT_dead_letter_ids, 6, "dead letter", "DEAD_LETTER_NOT_FOUND"},
+    [TRILHA_ID_MESSAGE] = {TRILHA_STATEMENT_message_ids, 5, "message id", "MESSAGE_NOT_FOUND"},
+    [TRILHA_ID_MESSAGE_CORRELATION] = {TRILHA_STATEMENT_message_correlation_ids, 5, "correlation id",
+                                       "MESSAGE_NOT_FOUND"},
+    [TRILHA_ID_INBOX_MESSAGE] = {TRILHA_STATEMENT_inbox_ids, 5, "message id", "MESSAGE_NOT_FOUND"}};
+
+static bool is_number(trilha_text text) {
+  for (size_t i = 0; i < text.size; i++)
+    if (!isdigit((unsigned char)text.data[i])) return false;
+  return true;
 }
 
-static trilha_status keep_highest(void *user, const trilha_cell *row, trilha_error *err) {
-  search *s = user;
-  s->found = !row[0].is_null && trilha_uuid_parse(row[0].text, s->high);
-  return TRILHA_OK;
+static trilha_status check_store(const trilha_id_query *query, trilha_error *error) {
+  if (query->kind < TRILHA_ID_MESSAGE) return trilha_handle_check(query->log, error);
+  return query->outbox == NULL ? trilha_outbox_missing(error, "the outbox") : TRILHA_OK;
 }
 
-static trilha_status find_highest(search *s, trilha_error *error) {
-  char low[TRILHA_UUID_TEXT_SIZE], high[TRILHA_UUID_TEXT_SIZE];
-  trilha_uuid_format(s->low, low);
-  trilha_uuid_format(s->high, high);
-  const trilha_value values[] = {trilha_value_text(trilha_text_of(low)), trilha_value_text(trilha_text_of(high)),
-                                 trilha_value_number(0)};
-  const trilha_statement_call call = {s->statement, values, sizeof values / sizeof values[0], keep_highest, s};
-  s->found = false;
-  return s->log != NULL ? trilha_statement_on_log(s->log, &call, error)
-                        : trilha_statement_on_outbox(s->outbox, &call, error);
-}
-
-static trilha_status visit_ids(search *s, trilha_text prefix, size_t limit, trilha_id_visit visit, void *user,
-                               trilha_error *error) {
-  if (visit == NULL) return trilha_outbox_missing(error, "the visitor");
-  if (!complete(prefix, "00000000-0000-0000-0000-000000000000", s->low) ||
-      !complete(prefix, "ffffffff-ffff-ffff-ffff-ffffffffffff", s->high))
-    return trilha_error_set(error, TRILHA_USAGE, "FILTER_INVALID", "the prefix must be the beginning of a UUID");
-  for (size_t count = 0; count < limit; count++) {
-    trilha_status status = find_highest(s, error);
-    if (status != TRILHA_OK || !s->found) return status;
-    char id[TRILHA_UUID_TEXT_SIZE];
-    trilha_uuid_format(s->high, id);
-    status = visit(user, trilha_text_of(id));
-    if (status != TRILHA_OK || memcmp(s->high, s->low, ID_BYTES) == 0) return status;
-    for (size_t i = ID_BYTES; i-- > 0;) /* subtracts one */
-      if (s->high[i]-- != 0) break;
+static trilha_status find(const trilha_id_query *query, const trilha_id_pattern *pattern, size_t limit,
+                          trilha_cells_visit visit, void *user, trilha_error *error) {
+  trilha_status status = check_store(query, error);
+  if (status != TRILHA_OK) return status;
+  TRILHA_BUFFER_SCOPED tenants = {0};
+  trilha_text scope = query->kind == TRILHA_ID_DEAD_LETTER ? query->colonia : (trilha_text){0};
+  if (query->kind >= TRILHA_ID_MESSAGE && query->tenants != NULL) {
+    trilha_buffer_add_char(&tenants, '[');
+    for (size_t i = 0; i < query->tenant_count; i++) {
+      if (i > 0) trilha_buffer_add_char(&tenants, ',');
+      trilha_json_write_string(&tenants, query->tenants[i]);
+    }
+    trilha_buffer_add_char(&tenants, ']');
+    if (tenants.failed != TRILHA_OK) return trilha_error_no_memory(error);
+    scope = trilha_buffer_text(&tenants);
   }
+  /* Eight decimal digits can also be a dead letter's number. */
+  const bool may_be_number = query->text.size == TRILHA_ID_PART_DIGITS && is_number(query->text);
+  const trilha_value values[] = {trilha_value_text(trilha_text_of(pattern->low)),
+                                 trilha_value_text(trilha_text_of(pattern->high)),
+                                 trilha_value_text(trilha_text_of(pattern->tail[0] == '\0' ? NULL : pattern->tail)),
+                                 trilha_value_number(limit > INT64_MAX ? INT64_MAX : (int64_t)limit),
+                                 trilha_value_text(scope),
+                                 trilha_value_number(may_be_number ? strtoll(pattern->tail, NULL, 10) : 0)};
+  const id_kind *kind = &KINDS[query->kind];
+  const trilha_statement_call call = {kind->statement, values, kind->value_count, visit, user};
+  return query->kind < TRILHA_ID_MESSAGE ? trilha_statement_on_log(query->log->store, &call, error)
+                                         : trilha_statement_on_outbox(query->outbox->store, &call, error);
+}
+
+/* --- one id ------------------------------------------------------------------------------------------------------- */
+
+typedef struct candidates {
+  trilha_id_matches *matches;
+  trilha_buffer list; /* for the error's text */
+} candidates;
+
+static trilha_status keep_match(void *user, const trilha_cell *row, trilha_error *err) {
+  candidates *found = user;
+  trilha_id_matches *matches = found->matches;
+  if (matches->count == TRILHA_ID_MATCHES_MAX) return TRILHA_OK;
+  for (size_t i = 0; i < matches->count; i++)
+    if (trilha_text_is(row[0].text, matches->ids[i])) return TRILHA_OK;
+  snprintf(matches->ids[matches->count++], TRILHA_ID_SIZE, "%s", row[0].text.data);
+  const bool is_last = matches->count == TRILHA_ID_MATCHES_MAX;
+  trilha_buffer_add_format(&found->list, "%s%s", matches->count == 1 ? "" : ", ", is_last ? "…" : row[0].text.data);
+  if (!is_last && !row[1].is_null) trilha_buffer_add_format(&found->list, " (%s)", row[1].text.data);
   return TRILHA_OK;
+}
+
+static trilha_text trimmed(trilha_text text) {
+  while (text.size > 0 && isspace((unsigned char)text.data[0])) text = (trilha_text){text.data + 1, text.size - 1};
+  while (text.size > 0 && isspace((unsigned char)text.data[text.size - 1])) text.size--;
+  return text;
+}
+
+static size_t patterns_of(const trilha_id_query *query, trilha_id_pattern ret_patterns[2]) {
+  const trilha_text text = query->text;
+  if (query->kind != TRILHA_ID_DEAD_LETTER) return trilha_id_patterns(text, ret_patterns);
+  if (text.size != TRILHA_ID_PART_DIGITS && is_number(text)) return 0;
+  if (text.size == TRILHA_ID_SIZE - 1 && trilha_id_pattern_of_prefix(text, ret_patterns)) return 1;
+  return trilha_id_patterns(text, ret_patterns);
+}
+
+static trilha_status report_none(const trilha_id_query *query, const trilha_id_pattern *pattern,
+                                 trilha_id_matches *matches, trilha_error *error) {
+  const size_t tail_size = strlen(pattern->tail);
+  memcpy(matches->ids[0], pattern->low, TRILHA_ID_SIZE);
+  memcpy(matches->ids[0] + TRILHA_ID_SIZE - 1 - tail_size, pattern->tail, tail_size);
+  matches->id = trilha_text_of(matches->ids[0]);
+  return trilha_error_set(error, TRILHA_NOT_FOUND, KINDS[query->kind].not_found, "no %s matches %.*s",
+                          KINDS[query->kind].noun, (int)query->text.size, query->text.data);
+}
+
+trilha_status trilha_id_resolve(const trilha_id_query *query, trilha_id_matches *ret_matches, trilha_error *error) {
+  if (ret_matches == NULL) return trilha_outbox_missing(error, "ret_matches");
+  trilha_id_query q;
+  trilha_status status = trilha_sized_read(&q, sizeof q, query, "trilha_id_query", error);
+  if (status != TRILHA_OK) return status;
+  if ((size_t)q.kind >= sizeof KINDS / sizeof KINDS[0]) return trilha_outbox_missing(error, "a known kind of id");
+  q.text = trimmed(q.text);
+  *ret_matches = (trilha_id_matches){.id = q.text};
+  trilha_id_pattern patterns[2];
+  const size_t count = patterns_of(&q, patterns);
+  if (count == 0) return TRILHA_OK;
+  candidates found = {.matches = ret_matches};
+  /* The second pattern reads the whole index, which is needless once the answer is ambiguous. */
+  for (size_t i = 0; i < count && status == TRILHA_OK && ret_matches->count < 2; i++)
+    status = find(&q, &patterns[i], TRILHA_ID_MATCHES_MAX, keep_match, &found, error);
+  if (status == TRILHA_OK && ret_matches->count == 0)
+    status = report_none(&q, patterns, ret_matches, error);
+  else if (status == TRILHA_OK && ret_matches->count == 1)
+    ret_matches->id = trilha_text_of(ret_matches->ids[0]);
+  else if (status == TRILHA_OK)
+    status = trilha_error_set(error, TRILHA_CONFLICT, "ID_AMBIGUOUS", "several %ss match %.*s; use one of these: %s",
+                              KINDS[q.kind].noun, (int)q.text.size, q.text.data, trilha_buffer_text(&found.list).data);
+  trilha_buffer_done(&found.list);
+  return status;
+}
+
+/* --- the ids of a prefix ------------------------------------------------------------------------------------------ */
+
+typedef struct id_visitor {
+  trilha_id_visit visit;
+  void *user;
+} id_visitor;
+
+static trilha_status visit_id(void *user, const trilha_cell *row, trilha_error *err) {
+  const id_visitor *visitor = user;
+  return visitor->visit(visitor->user, row[0].text);
+}
+
+static trilha_status visit_ids(const trilha_id_query *query, trilha_text prefix, size_t limit, id_visitor visitor,
+                               trilha_error *error) {
+  trilha_id_pattern pattern;
+  if (visitor.visit == NULL) return trilha_outbox_missing(error, "the visitor");
+  if (prefix.data == NULL || !trilha_id_pattern_of_prefix(prefix, &pattern))
+    return trilha_error_set(error, TRILHA_USAGE, "FILTER_INVALID", "the prefix must be the beginning of a UUID");
+  return find(query, &pattern, limit, visit_id, &visitor, error);
 }
 
 trilha_status trilha_event_ids(trilha *handle, trilha_text prefix, size_t limit, trilha_id_visit visit, void *user,
                                trilha_error *error) {
-  trilha_status status = trilha_handle_check(handle, error);
-  if (status != TRILHA_OK) return status;
-  return visit_ids(&(search){TRILHA_STATEMENT_event_id_in_range, handle->store}, prefix, limit, visit, user, error);
+  const trilha_id_query query = {.kind = TRILHA_ID_EVENT, .log = handle};
+  return visit_ids(&query, prefix, limit, (id_visitor){visit, user}, error);
 }
 
 trilha_status trilha_correlation_ids(trilha *handle, trilha_text prefix, size_t limit, trilha_id_visit visit,
                                      void *user, trilha_error *error) {
-  trilha_status status = trilha_handle_check(handle, error);
-  if (status != TRILHA_OK) return status;
-  return visit_ids(&(search){TRILHA_STATEMENT_correlation_in_range, handle->store}, prefix, limit, visit, user, error);
+  const trilha_id_query query = {.kind = TRILHA_ID_CORRELATION, .log = handle};
+  return visit_ids(&query, prefix, limit, (id_visitor){visit, user}, error);
 }
 
 trilha_status trilha_outbox_message_ids(trilha_outbox *outbox, trilha_text prefix, size_t limit, trilha_id_visit visit,
                                         void *user, trilha_error *error) {
-  if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
-  return visit_ids(&(search){TRILHA_STATEMENT_messages_boundary, NULL, outbox->store}, prefix, limit, visit, user,
-                   error);
+  const trilha_id_query query = {.kind = TRILHA_ID_MESSAGE, .outbox = outbox};
+  return visit_ids(&query, prefix, limit, (id_visitor){visit, user}, error);
 }

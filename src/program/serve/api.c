@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/diagnostics.h"
+#include "serve/aliases.h"
 #include "serve/console_routes.h"
 
 typedef struct route {
@@ -183,7 +184,7 @@ static trilha_route run(trilha_call *call) {
     trilha_answer_problem(call->answer, 403, NULL, NULL);
   else if (!trilha_operands_decode(call->operands, &memory))
     trilha_answer_problem(call->answer, 400, "PATH_INVALID", "the path is not percent-encoded UTF-8");
-  else if (!concerns_all_tenants(r) || trilha_api_all_tenants(call))
+  else if ((!concerns_all_tenants(r) || trilha_api_all_tenants(call)) && trilha_api_resolve_path(call, r->path))
     reads_events(r) ? run_reader(call, r) : r->run(call);
   return r->route;
 }

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "serve/serve_internal.h"
+#include "serve/aliases.h"
 
 enum { DETAIL_SIZE = 200, DEPTH_MOST = 8, NUMBER_SIZE_MOST = 32 };
 
@@ -35,7 +35,7 @@ static bool take(trilha_call *call, const trilha_json_value *value, trilha_membe
       if (value->type != TRILHA_JSON_STRING || value->size == 0 || trilha_json_string_length(value) > most)
         return refuse_text(call, member, most);
       member->text = trilha_json_text(value);
-      return true;
+      return trilha_api_resolve_value(call, member->name, &member->text);
     case TRILHA_MEMBER_NUMBER:
       if (value->type != TRILHA_JSON_NUMBER || (value->flags & TRILHA_JSON_SMALL) == 0 || trilha_json_small(value) < 1)
         return refuse(call, member->name, "must be a whole number of 1 or more");

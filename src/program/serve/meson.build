@@ -2,7 +2,7 @@ serve_rooms = [dep_base, dep_json, dep_config, dep_sources, dep_view, dep_doctor
 lib_serve = static_library('trilha_serve',
   files(
     'alert.c',
-    'answer.c',
+    'aliases.c', 'answer.c',
     'api.c',
     'archive.c',
     'body.c',

@@ -1,5 +1,5 @@
 /* serve: the parameters of a route. */
-#include "serve/serve_internal.h"
+#include "serve/aliases.h"
 
 static bool refuse(trilha_call *call, const char *why) {
   trilha_answer_problem(call->answer, 400, "PARAMETER_INVALID", why);
@@ -51,6 +51,7 @@ bool trilha_api_parameters(trilha_call *call, trilha_parameter *parameters, size
     p->text = value;
     if (p->is_number && (!number_of(value, &p->number) || p->number < p->least))
       return refuse(call, "a numeric parameter is not a whole number, or is too small");
+    if (!trilha_api_resolve_value(call, p->name, &p->text)) return false;
   }
   return true;
 }

@@ -8,6 +8,7 @@
 #include "access/access.h"
 #include "access/token.h"
 #include "base/clock.h"
+#include "base/uuid.h"
 #include "console/console.h"
 #include "http/http.h"
 #include "json/json.h"
@@ -304,14 +305,17 @@ void trilha_serve_status_handle(void *serve, const trilha_http_request *request,
 /* --- the API (api.c, query.c, events.c, operate.c) ------------------------------------------------------------------
  */
 
-enum { TRILHA_OPERANDS_MAX = 2 /* parts of a path that are no fixed words */ };
+enum { TRILHA_OPERANDS_MAX = 2 /* parts of a path that are no fixed words */, TRILHA_CALL_IDS_MAX = 4 };
 
 typedef struct trilha_call {
   trilha_serve *serve;
   const trilha_http_request *request;
   trilha_http_answer *answer;
   trilha_caller caller;
-  trilha_text operands[TRILHA_OPERANDS_MAX]; /* decoded parts of the path, where the route has some */
+  trilha_text operands[TRILHA_OPERANDS_MAX];            /* decoded parts of the path, where the route has some */
+  const char *pattern;                                  /* the route's path; NULL for a callback */
+  char ids[TRILHA_CALL_IDS_MAX][TRILHA_UUID_TEXT_SIZE]; /* the whole ids of the request's abbreviations */
+  size_t id_count;
 } trilha_call;
 
 /* --- callbacks of destinations (callback.c) -------------------------------------------------------------------------

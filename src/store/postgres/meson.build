@@ -118,6 +118,7 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261227070000_outbox_wake_one.sql',
     '../../../sql/postgres/outbox/20261227100100_outbox_deferred.sql',
     '../../../sql/postgres/outbox/20261227120000_outbox_subjects.sql',
+    '../../../sql/postgres/outbox/20261227220000_outbox_find_ids.sql',
     '../../../sql/postgres/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'postgres_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

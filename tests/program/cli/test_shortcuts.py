@@ -94,7 +94,7 @@ def test_lanes_fit_100_columns_and_the_ids_shown_repair_them():
         lines = ok(store, "outbox", "lanes").splitlines()
         assert max(map(len, lines)) <= 100 and sum("no such customer" in line for line in lines) == 3, lines
         shown = sorted(line.split()[-1] for line in lines if line.startswith("DeadLettered"))
-        assert shown == [IDS[0], IDS[1], IDS[2][:18]]
+        assert shown == [f"{one[:8]}-{one[-8:]}" for one in IDS]
         assert len(ok(store, "outbox", "lanes", "--wide").splitlines()) == 4
         assert IDS[2] in ok(store, "outbox", "retry", shown[2], "-d", "erp", "-r", "fixed")
         assert ok(store, "outbox", "show", "ABCD2") == ok(store, "outbox", "show", IDS[2])

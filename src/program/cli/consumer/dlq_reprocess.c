@@ -178,6 +178,12 @@ static int check(reprocess *r) {
   static const char *const choosing[] = {"id", "type", "event-id", "each", "timeout", "name"};
   bool here = r->exec.argv != NULL;
   if (r->colony.data == NULL) return trilha_cli_usage(r->cli, SAY_OPTION_MISSING, "colony");
+  for (size_t i = 0; i < r->args->given_count; i++) {
+    const trilha_cli_given *given = &r->args->given[i];
+    int64_t id = 0;
+    if (strcmp(given->option->name, "id") == 0 && (!trilha_cli_whole_number(given->value, &id) || id < 1))
+      return trilha_cli_usage(r->cli, SAY_ID_INVALID, given->value);
+  }
   for (size_t i = 0; !here && !r->cli->dry_run && i < sizeof choosing / sizeof choosing[0]; i++)
     if (trilha_cli_has(r->args, choosing[i])) return trilha_cli_usage(r->cli, SAY_OPTION_NEEDS, choosing[i], "exec");
   if (here && trilha_cli_has(r->args, "wait")) return trilha_cli_usage(r->cli, SAY_NOT_TOGETHER, "exec", "wait");
@@ -224,9 +230,9 @@ static const trilha_cli_option dlq_reprocess_options[] = {
     REQUIRE_FULL_OPTION,
     {"id",
      0,
-     TRILHA_CLI_NUMBER,
+     TRILHA_CLI_TEXT,
      true,
-     1,
+     0,
      "ID",
      {"only this dead letter; may be repeated", "só esta dead letter; pode ser repetida"}},
     {"type", 't', TRILHA_CLI_TEXT, false, 0, "TYPE", {"only of this type", "só deste tipo"}},

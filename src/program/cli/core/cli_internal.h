@@ -162,7 +162,8 @@ struct trilha_cli_args {
   char *const *command; /* the words of a COMMAND option, in argv */
   size_t command_count;
   char from_source[64]; /* holds the value of an option that the configuration supplied */
-  char *whole_id;       /* holds the id that was typed as a prefix */
+  char **whole_ids;     /* hold the ids that were typed abbreviated */
+  size_t whole_id_count;
 };
 
 /* Parses argv into cli->verb and args; false: a usage error was reported (the exit status is then 2) or help was asked

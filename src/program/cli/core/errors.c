@@ -65,6 +65,7 @@ static const explained explanations[] = {
     {"FIELD_MISSING", "falta um campo obrigatório", {NULL, NULL}},
     {"FIELD_LENGTH", "um campo é longo demais", {NULL, NULL}},
     {"FIELD_INVALID", "um campo é inválido", {NULL, NULL}},
+    {"ID_AMBIGUOUS", "vários ids correspondem à abreviação", {NULL, NULL}},
     {"FILTER_INVALID", "um filtro é inválido", {NULL, NULL}},
     {"OUTBOX_NOT_INSTALLED", "não há outbox nesse banco (com esse nome e versão)", {NULL, NULL}},
     {"OUTBOX_NEWER", "o outbox foi criado por uma versão mais nova da Trilha", {REMEDY_NEWER}},

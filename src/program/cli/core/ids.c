@@ -1,147 +1,156 @@
-/* cli/core/ids: looks a prefix up in the store. */
+/* cli/core/ids: see ids.h. */
 #include "cli/core/ids.h"
 
 #include <stdlib.h>
 
-#include "base/error.h"
+#include "base/short_id.h"
 #include "cli/core/messages.h"
 #include "cli/core/outbox.h"
 #include "trilha/ids.h"
 
-#define SAY_ID_AMBIGUOUS                                       \
-  "several ids begin with %s; type more of the one you mean:", \
-      "vários ids começam com %s; digite mais do que você quer:"
+#define SAY_ID_AMBIGUOUS \
+  "several ids match %s; use the one that you mean:", "vários ids correspondem a %s; use aquele que você quer:"
 
-enum { PREFIX_MIN = 4, CANDIDATES = 5 };
+enum { WORKER = -1, CANDIDATES = TRILHA_ID_MATCHES_MAX - 1 };
 
-typedef enum id_kind { NO_ID, MESSAGE, EVENT, CORRELATION, WORKER } id_kind;
+/* Where the command line has ids: in an option of this name, or in the operands if the first has this name. The first
+ * row that fits applies. The options of `publish` give new ids, and are not here. */
+static const struct {
+  const char *noun, *name;
+  int kind;
+} IDS[] = {{NULL, "MESSAGE-ID", TRILHA_ID_MESSAGE},
+           {NULL, "MESSAGE_ID", TRILHA_ID_MESSAGE},
+           {NULL, "EVENT_ID", TRILHA_ID_EVENT},
+           {NULL, "CORRELATION_ID", TRILHA_ID_CORRELATION},
+           {NULL, "WORKER", WORKER},
+           {"dlq", "ID", TRILHA_ID_DEAD_LETTER},
+           {"dlq", "id", TRILHA_ID_DEAD_LETTER},
+           {"dlq", "event-id", TRILHA_ID_EVENT},
+           {"events", "correlation-id", TRILHA_ID_CORRELATION},
+           {"inbox", "message", TRILHA_ID_INBOX_MESSAGE},
+           {"outbox", "message", TRILHA_ID_MESSAGE}};
 
-typedef struct matches {
+bool trilha_cli_names_one_message(trilha_outbox *outbox, trilha_text short_id) {
+  const trilha_id_query query = {.size = sizeof query, .kind = TRILHA_ID_MESSAGE, .text = short_id, .outbox = outbox};
+  trilha_id_matches matches;
+  return trilha_id_resolve(&query, &matches, NULL) == TRILHA_OK && matches.count == 1;
+}
+
+static int replace(trilha_cli *cli, trilha_cli_args *args, const char **value, trilha_text id) {
+  char **all = realloc(args->whole_ids, (args->whole_id_count + 1) * sizeof *all);
+  if (all != NULL) args->whole_ids = all;
+  char *copy = all == NULL ? NULL : strndup(id.data, id.size);
+  if (copy == NULL) {
+    trilha_cli_say(cli, SAY_NO_MEMORY);
+    return TRILHA_EXIT_FAILED;
+  }
+  *value = all[args->whole_id_count++] = copy;
+  return TRILHA_EXIT_OK;
+}
+
+/* --- workers, whose ids are no UUIDs ------------------------------------------------------------------------------ */
+
+typedef struct workers {
   trilha_text prefix;
   trilha_buffer ids; /* each terminated */
   size_t count;
   bool exact; /* the prefix is itself an id */
-} matches;
-
-static trilha_status keep_id(void *user, trilha_text id) {
-  matches *m = user;
-  if (m->count++ >= CANDIDATES) return TRILHA_OK;
-  trilha_buffer_add_text(&m->ids, id);
-  trilha_buffer_add_char(&m->ids, '\0');
-  return m->ids.failed;
-}
+} workers;
 
 static trilha_status keep_worker(void *user, const trilha_outbox_worker *worker) {
-  matches *m = user;
-  trilha_text id = worker->worker;
-  m->exact = m->exact || trilha_text_equal(id, m->prefix);
-  return id.size > m->prefix.size && memcmp(id.data, m->prefix.data, m->prefix.size) == 0 ? keep_id(m, id) : TRILHA_OK;
+  workers *found = user;
+  const trilha_text id = worker->worker;
+  found->exact = found->exact || trilha_text_equal(id, found->prefix);
+  if (id.size <= found->prefix.size || memcmp(id.data, found->prefix.data, found->prefix.size) != 0) return TRILHA_OK;
+  found->count++;
+  trilha_buffer_add_text(&found->ids, id);
+  trilha_buffer_add_char(&found->ids, '\0');
+  return found->ids.failed;
 }
 
-bool trilha_cli_names_one_message(trilha_outbox *outbox, trilha_text prefix) {
-  matches m = {0};
-  trilha_error error = {0};
-  trilha_status status = trilha_outbox_message_ids(outbox, prefix, 2, keep_id, &m, &error);
-  trilha_buffer_done(&m.ids);
-  return status == TRILHA_OK && m.count == 1;
-}
-
-static trilha_status find_in_outbox(trilha_cli *cli, const trilha_cli_args *args, id_kind kind, matches *m,
-                                    trilha_error *error) {
+static int resolve_worker(trilha_cli *cli, trilha_cli_args *args, const char **value) {
+  if (strlen(*value) < TRILHA_ID_PREFIX_MIN) return TRILHA_EXIT_OK;
   const trilha_outbox_options where = trilha_cli_outbox_options(cli, args);
+  workers found = {.prefix = trilha_text_of(*value)};
   trilha_outbox *outbox = NULL;
-  trilha_status status = trilha_outbox_open(&where, &outbox, error);
-  if (status == TRILHA_OK)
-    status = kind == WORKER ? trilha_outbox_workers(outbox, keep_worker, m, error)
-                            : trilha_outbox_message_ids(outbox, m->prefix, CANDIDATES + 1, keep_id, m, error);
-  trilha_outbox_close(outbox);
-  return status;
-}
-
-static trilha_status find_in_log(trilha_cli *cli, id_kind kind, matches *m, trilha_error *error) {
-  trilha_options options = trilha_cli_options(cli);
-  trilha *handle = NULL;
-  options.keyring = NULL;
-  trilha_status status = trilha_open(&options, &handle, error);
-  if (status == TRILHA_OK)
-    status = (kind == EVENT ? trilha_event_ids : trilha_correlation_ids)(handle, m->prefix, CANDIDATES + 1, keep_id, m,
-                                                                         error);
-  trilha_close(handle);
-  return status;
-}
-
-static int report_none(trilha_cli *cli, id_kind kind, const char *prefix) {
   trilha_error error = {0};
-  trilha_error_set(&error, TRILHA_NOT_FOUND, kind == MESSAGE ? "MESSAGE_NOT_FOUND" : "EVENT_NOT_FOUND",
-                   "no %s begins with %s",
-                   kind == MESSAGE ? "message id"
-                   : kind == EVENT ? "event id"
-                                   : "correlation id",
-                   prefix);
-  return trilha_cli_fail(cli, &error);
+  trilha_status status = trilha_outbox_open(&where, &outbox, &error);
+  if (status == TRILHA_OK) status = trilha_outbox_workers(outbox, keep_worker, &found, &error);
+  trilha_outbox_close(outbox);
+  if (status != TRILHA_OK || found.exact) found.count = 0; /* the subcommand uses the value as it is */
+  int code = found.count == 1 ? replace(cli, args, value, trilha_text_of(found.ids.data)) : TRILHA_EXIT_OK;
+  if (found.count > 1) {
+    code = TRILHA_EXIT_USAGE;
+    trilha_cli_say(cli, SAY_ID_AMBIGUOUS, *value);
+    const char *id = found.ids.data;
+    for (size_t i = 0; i < found.count && i <= CANDIDATES; i++, id += strlen(id) + 1)
+      trilha_cli_hint(cli, "%s", "%s", i == CANDIDATES ? "…" : id);
+  }
+  trilha_buffer_done(&found.ids);
+  return code;
 }
 
-static int report_several(trilha_cli *cli, const matches *m) {
-  trilha_cli_say(cli, SAY_ID_AMBIGUOUS, m->prefix.data);
-  const char *id = m->ids.data;
-  for (size_t i = 0; i < m->count && i <= CANDIDATES; i++) {
-    trilha_cli_puts(&cli->err, "  ");
-    trilha_cli_put_safe(&cli->err, trilha_text_of(i == CANDIDATES ? "…" : id));
-    trilha_cli_puts(&cli->err, "\n");
-    if (i < CANDIDATES) id += strlen(id) + 1;
+/* --- UUIDs -------------------------------------------------------------------------------------------------------- */
+
+static trilha_status open_and_resolve(trilha_cli *cli, const trilha_cli_args *args, trilha_id_query *query,
+                                      trilha_id_matches *ret_matches, trilha_error *error) {
+  trilha_status status;
+  if (query->kind >= TRILHA_ID_MESSAGE) {
+    const trilha_outbox_options where = trilha_cli_outbox_options(cli, args);
+    status = trilha_outbox_open(&where, &query->outbox, error);
+  } else {
+    trilha_options options = trilha_cli_options(cli);
+    options.keyring = NULL;
+    status = trilha_open(&options, &query->log, error);
   }
+  if (status == TRILHA_OK) status = trilha_id_resolve(query, ret_matches, error);
+  trilha_outbox_close(query->outbox);
+  trilha_close(query->log);
+  return status;
+}
+
+static int report_several(trilha_cli *cli, const trilha_id_query *query, const trilha_id_matches *matches,
+                          const trilha_error *error) {
+  if (query->kind == TRILHA_ID_DEAD_LETTER) { /* the error's text has each one's colony */
+    trilha_cli_fail(cli, error);
+    return TRILHA_EXIT_USAGE;
+  }
+  trilha_cli_say(cli, SAY_ID_AMBIGUOUS, query->text.data);
+  for (size_t i = 0; i < matches->count; i++) trilha_cli_hint(cli, "%s", "%s", i == CANDIDATES ? "…" : matches->ids[i]);
   return TRILHA_EXIT_USAGE;
 }
 
-/* Whole ids and malformed ones are left to the subcommand. */
-static bool is_uuid_prefix(const char *text) {
-  static const char shape[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
-  size_t size = strlen(text);
-  if (size >= sizeof shape - 1) return false;
-  for (size_t i = 0; i < size; i++)
-    if (shape[i] == '-' ? text[i] != '-' : strchr("0123456789abcdefABCDEF", text[i]) == NULL) return false;
-  return true;
-}
-
-static int resolve(trilha_cli *cli, trilha_cli_args *args, id_kind kind, const char **value) {
-  if (kind == NO_ID || args->whole_id != NULL || strlen(*value) < PREFIX_MIN) return TRILHA_EXIT_OK;
-  if (kind != WORKER && !is_uuid_prefix(*value)) return TRILHA_EXIT_OK;
-  matches m = {.prefix = trilha_text_of(*value)};
+static int resolve(trilha_cli *cli, trilha_cli_args *args, int kind, const char **value) {
+  if (kind == WORKER) return resolve_worker(cli, args, value);
+  trilha_id_query query = {.size = sizeof query,
+                           .kind = (trilha_id_kind)kind,
+                           .text = trilha_text_of(*value),
+                           .colonia = trilha_cli_text(args, "colony")};
+  trilha_id_matches matches = {0};
   trilha_error error = {0};
-  trilha_status found = kind == MESSAGE || kind == WORKER ? find_in_outbox(cli, args, kind, &m, &error)
-                                                          : find_in_log(cli, kind, &m, &error);
-  int status = TRILHA_EXIT_OK;
-  if (kind == WORKER && (found != TRILHA_OK || m.exact || m.count == 0))
-    status = TRILHA_EXIT_OK; /* the subcommand uses it as it is */
-  else if (found != TRILHA_OK)
-    status = trilha_cli_fail(cli, &error);
-  else if (m.count != 1)
-    status = m.count == 0 ? report_none(cli, kind, *value) : report_several(cli, &m);
-  else
-    *value = args->whole_id = trilha_buffer_take(&m.ids, &m.count);
-  trilha_buffer_done(&m.ids);
-  return status;
+  /* Without a store, this succeeds for every text that needs no query. */
+  trilha_status status = trilha_id_resolve(&query, &matches, NULL);
+  if (status != TRILHA_OK) status = open_and_resolve(cli, args, &query, &matches, &error);
+  if (status == TRILHA_OK) return replace(cli, args, value, matches.id);
+  return status == TRILHA_CONFLICT ? report_several(cli, &query, &matches, &error) : trilha_cli_fail(cli, &error);
 }
 
-static id_kind kind_of_operand(const char *operands) {
-  static const char *const names[] = {
-      [MESSAGE] = "MESSAGE-ID", [EVENT] = "EVENT_ID", [CORRELATION] = "CORRELATION_ID", [WORKER] = "WORKER"};
-  operands += *operands == '[';
-  for (id_kind kind = MESSAGE; kind <= WORKER; kind++)
-    if (trilha_text_is((trilha_text){operands, strcspn(operands, " ]")}, names[kind])) return kind;
-  return NO_ID;
+static int resolve_named(trilha_cli *cli, trilha_cli_args *args, trilha_text name, const char **value) {
+  const char *noun = cli->verb->noun == NULL ? "" : cli->verb->noun;
+  for (size_t i = 0; i < sizeof IDS / sizeof IDS[0]; i++)
+    if (trilha_text_is(name, IDS[i].name) && (IDS[i].noun == NULL || strcmp(IDS[i].noun, noun) == 0))
+      return resolve(cli, args, IDS[i].kind, value);
+  return TRILHA_EXIT_OK;
 }
 
 int trilha_cli_resolve_ids(trilha_cli *cli, trilha_cli_args *args) {
-  const trilha_cli_verb *verb = cli->verb;
-  int status = args->operand_count == 0 ? TRILHA_EXIT_OK
-                                        : resolve(cli, args, kind_of_operand(verb->operands), &args->operands[0]);
-  /* Elsewhere, as in `publish`, these options give new ids. */
-  bool filters = verb->noun != NULL && (strcmp(verb->noun, "events") == 0 || strcmp(verb->noun, "dlq") == 0);
-  for (size_t i = 0; filters && status == TRILHA_EXIT_OK && i < args->given_count; i++) {
-    const char *name = args->given[i].option->name;
-    id_kind kind = strcmp(name, "event-id") == 0 ? EVENT : strcmp(name, "correlation-id") == 0 ? CORRELATION : NO_ID;
-    status = resolve(cli, args, kind, &args->given[i].value);
-  }
+  const char *first = cli->verb->operands + (cli->verb->operands[0] == '[');
+  const trilha_text name = {first, strspn(first, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-_")};
+  const bool repeats = strchr(first, ' ') == NULL;
+  int status = TRILHA_EXIT_OK;
+  for (size_t i = 0; status == TRILHA_EXIT_OK && i < args->operand_count && (i == 0 || repeats); i++)
+    status = resolve_named(cli, args, name, &args->operands[i]);
+  for (size_t i = 0; status == TRILHA_EXIT_OK && i < args->given_count; i++)
+    status = resolve_named(cli, args, trilha_text_of(args->given[i].option->name), &args->given[i].value);
   return status;
 }

@@ -276,7 +276,8 @@ bool trilha_cli_parse(trilha_cli *cli, int argc, char **argv, trilha_cli_args *r
 void trilha_cli_args_done(trilha_cli_args *args) {
   free(args->given);
   free(args->operands);
-  free(args->whole_id);
+  for (size_t i = 0; i < args->whole_id_count; i++) free(args->whole_ids[i]);
+  free(args->whole_ids);
   *args = (trilha_cli_args){0};
 }
 

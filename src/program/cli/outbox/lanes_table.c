@@ -1,10 +1,11 @@
 /* cli/outbox/lanes_table: the narrow table of lanes. */
 #include "cli/outbox/lanes_table.h"
 
+#include "base/short_id.h"
 #include "cli/core/ids.h"
 
 enum { STATUS, DESTINATION, TENANT, AGGREGATE, BEHIND, ATTEMPTS, MESSAGE, CAUSE, COLUMNS };
-enum { WIDTH = 100, SHORT_ID = 18 /* a UUIDv7's millisecond and twelve more bits */ };
+enum { WIDTH = 100 };
 
 void trilha_cli_lanes_table_init(trilha_cli_table *table) {
   static const char *const headings[COLUMNS] = {"STATUS", "DESTINATION", "TENANT",     "AGGREGATE",
@@ -44,8 +45,10 @@ void trilha_cli_lanes_table_print(trilha_cli *cli, trilha_outbox *outbox, const 
   shown.cells = (trilha_buffer){.failed = table->cells.failed};
   const char *cell = table->cells.data;
   for (size_t i = 0; shown.cells.failed == TRILHA_OK && i < table->added; i++, cell += strlen(cell) + 1) {
-    trilha_text text = trilha_text_of(cell), prefix = {cell, SHORT_ID};
-    if (i % COLUMNS == MESSAGE && text.size > SHORT_ID && trilha_cli_names_one_message(outbox, prefix)) text = prefix;
+    char short_id[TRILHA_SHORT_ID_SIZE];
+    trilha_text text = trilha_text_of(cell);
+    if (i % COLUMNS == MESSAGE && trilha_cli_names_one_message(outbox, trilha_short_id(text, short_id)))
+      text = trilha_short_id(text, short_id);
     trilha_buffer_add_text(&shown.cells, text);
     trilha_buffer_add_char(&shown.cells, '\0');
   }

@@ -1,0 +1,14 @@
+/* serve/aliases: replaces a request's abbreviated ids by whole ones before a route reads them. */
+#ifndef TRILHA_SERVE_ALIASES_H
+#define TRILHA_SERVE_ALIASES_H
+
+#include "serve/serve_internal.h"
+
+/* Both find only ids of the caller's tenants. False: an error was answered. */
+
+/* Resolves the id among the operands of the route with this pattern. Call it first. */
+bool trilha_api_resolve_path(trilha_call *call, const char *pattern);
+/* Resolves a query parameter or a member of the body, if its name is that of an id. */
+bool trilha_api_resolve_value(trilha_call *call, const char *name, trilha_text *value);
+
+#endif
