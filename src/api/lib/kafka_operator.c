@@ -139,13 +139,13 @@ static trilha_status settle(trilha *handle, const trilha_kafka_set_aside_filter 
   trilha_status status = trilha_handle_check(handle, err);
   if (status == TRILHA_OK) status = read_filter(filter, &f, values, err);
   if (status != TRILHA_OK) return status;
-  char partition[TRILHA_KAFKA_DIGITS_SIZE], offset[TRILHA_KAFKA_DIGITS_SIZE];
+  char partition[TRILHA_DIGITS_SIZE], offset[TRILHA_DIGITS_SIZE];
   const trilha_audit_pair pairs[] = {
       {"reason", reason},
       {"code", or_any(f.code)},
       {"topic", or_any(f.topic)},
-      {"partition", f.has_partition ? trilha_kafka_digits(f.partition, partition) : TRILHA_TEXT("*")},
-      {"offset", f.has_offset ? trilha_kafka_digits(f.offset, offset) : TRILHA_TEXT("*")}};
+      {"partition", f.has_partition ? trilha_digits(f.partition, partition) : TRILHA_TEXT("*")},
+      {"offset", f.has_offset ? trilha_digits(f.offset, offset) : TRILHA_TEXT("*")}};
   const trilha_audit_entry entry = {
       .entity_id = or_any(f.colonia),
       .action = trilha_text_of(discard ? "trilha.set-aside.discarded" : "trilha.set-aside.retried"),

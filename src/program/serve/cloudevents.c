@@ -1,8 +1,8 @@
 /* serve: events as CloudEvents 1.0.2, the JSON format. */
 #include <strings.h>
 
-#include "json/json.h"
 #include "serve/serve_internal.h"
+#include "transport/wire/cloudevent.h"
 
 /* "q=0", "q=0.0" and so on: the client does not accept this media type. */
 static bool has_zero_weight(trilha_text range) {
@@ -48,42 +48,31 @@ bool trilha_wants_only_batches(const trilha_http_request *request) {
   return accepts(request, "application/cloudevents-batch+json") && !accepts(request, "application/cloudevents+json");
 }
 
-static void optional(trilha_buffer *out, const char *name, const char *text) {
-  if (text != NULL) trilha_add_member(out, false, name, text);
-}
-
 void trilha_write_cloudevent(trilha_buffer *out, const trilha_event *event) {
-  trilha_buffer_add_string(out, "{\"specversion\":\"1.0\"");
-  trilha_add_member(out, false, "id", event->event_id);
-  trilha_buffer_add_string(out, ",\"source\":\"");
-  trilha_buffer_add_percent_encoded(out, trilha_text_of(event->origem), "");
-  trilha_buffer_add_char(out, '"');
-  trilha_add_member(out, false, "type", event->tipo);
-  trilha_add_member(out, false, "time", event->timestamp);
-  trilha_buffer_add_string(out, ",\"dataschema\":\"urn:trilha:");
-  trilha_buffer_add_percent_encoded(out, trilha_text_of(event->tipo), "");
-  trilha_buffer_add_char(out, ':');
-  trilha_buffer_add_percent_encoded(out, trilha_text_of(event->versao_schema), "");
-  trilha_buffer_add_char(out, '"');
-  trilha_add_member(out, false, "datacontenttype", "application/json");
-  optional(out, "subject", event->aggregate_key);
-  optional(out, "partitionkey", event->aggregate_key);
-  optional(out, "aggregatetype", event->aggregate_type);
-  optional(out, "correlationid", event->correlacao_id);
-  optional(out, "causationid", event->causation_id);
-  trilha_buffer_add_format(out, ",\"sequence\":\"%lld\"", (long long)event->sequence_number);
-  trilha_buffer_add_format(out, ",\"logsequence\":\"%lld\"", (long long)event->sequence_number);
+  char digits[2][TRILHA_DIGITS_SIZE];
+  const trilha_text sequence = trilha_digits(event->sequence_number, digits[0]);
+  const trilha_text state = trilha_text_of(event->payload_estado == TRILHA_PAYLOAD_COMPLETO ? "completo" : "redigido");
+  trilha_cloudevent ce = {.fields = {[TRILHA_CE_ID] = trilha_text_of(event->event_id),
+                                     [TRILHA_CE_SOURCE] = trilha_text_of(event->origem),
+                                     [TRILHA_CE_TYPE] = trilha_text_of(event->tipo),
+                                     [TRILHA_CE_TIME] = trilha_text_of(event->timestamp),
+                                     [TRILHA_CE_VERSION] = trilha_text_of(event->versao_schema),
+                                     [TRILHA_CE_SUBJECT] = trilha_text_of(event->aggregate_key),
+                                     [TRILHA_CE_PARTITION_KEY] = trilha_text_of(event->aggregate_key),
+                                     [TRILHA_CE_AGGREGATE_TYPE] = trilha_text_of(event->aggregate_type),
+                                     [TRILHA_CE_SEQUENCE] = sequence,
+                                     [TRILHA_CE_CORRELATION] = trilha_text_of(event->correlacao_id),
+                                     [TRILHA_CE_CAUSATION] = trilha_text_of(event->causation_id),
+                                     [TRILHA_CE_TENANT] = trilha_text_of(event->tenant_id),
+                                     [TRILHA_CE_COMPANY] = trilha_text_of(event->company_id),
+                                     [TRILHA_CE_LOG_SEQUENCE] = sequence,
+                                     [TRILHA_CE_RECORDED] = trilha_text_of(event->criado_em),
+                                     [TRILHA_CE_PAYLOAD_STATE] = state,
+                                     [TRILHA_CE_TRACEPARENT] = trilha_text_of(event->traceparent),
+                                     [TRILHA_CE_TRACESTATE] = trilha_text_of(event->tracestate),
+                                     [TRILHA_CE_PAYLOAD_ESTADO] = state},
+                          .payload = {event->payload, event->payload_size}};
   if (event->aggregate_sequence > 0)
-    trilha_buffer_add_format(out, ",\"aggregatesequence\":\"%lld\"", (long long)event->aggregate_sequence);
-  trilha_add_member(out, false, "recordedtime", event->criado_em);
-  optional(out, "traceparent", event->traceparent);
-  optional(out, "tracestate", event->tracestate);
-  optional(out, "tenantid", event->tenant_id);
-  optional(out, "companyid", event->company_id);
-  const char *state = event->payload_estado == TRILHA_PAYLOAD_COMPLETO ? "completo" : "redigido";
-  trilha_add_member(out, false, "payloadestado", state);
-  trilha_add_member(out, false, "payloadstate", state);
-  trilha_buffer_add_string(out, ",\"data\":");
-  trilha_buffer_append(out, event->payload, event->payload_size);
-  trilha_buffer_add_char(out, '}');
+    ce.fields[TRILHA_CE_AGGREGATE_SEQUENCE] = trilha_digits(event->aggregate_sequence, digits[1]);
+  trilha_cloudevent_write_json(out, &ce);
 }

@@ -80,7 +80,7 @@ static void describe(const trilha_kafka_link_run *run, size_t index, trilha_kafk
                  [TRILHA_CE_CAUSATION] = uuid_text(row->has_causation_id, row->causation_id, texts->ids[2]),
                  [TRILHA_CE_TENANT] = row->tenant_id,
                  [TRILHA_CE_COMPANY] = row->company_id,
-                 [TRILHA_CE_LOG_SEQUENCE] = trilha_kafka_digits(row->sequence_number, texts->digits[0]),
+                 [TRILHA_CE_LOG_SEQUENCE] = trilha_digits(row->sequence_number, texts->digits[0]),
                  [TRILHA_CE_RECORDED] = trilha_text_of(texts->times[1]),
                  [TRILHA_CE_PAYLOAD_STATE] = TRILHA_TEXT("redigido"),
                  [TRILHA_CE_TRACEPARENT] = row->traceparent,
@@ -88,7 +88,7 @@ static void describe(const trilha_kafka_link_run *run, size_t index, trilha_kafk
                  [TRILHA_CE_SEALED] = row->sealed},
       .payload = row->payload};
   if (row->has_aggregate_sequence)
-    ret_record->fields[TRILHA_CE_SEQUENCE] = trilha_kafka_digits(row->aggregate_sequence, texts->digits[1]);
+    ret_record->fields[TRILHA_CE_SEQUENCE] = trilha_digits(row->aggregate_sequence, texts->digits[1]);
 }
 
 static void hold_topic(forwarder *w, const trilha_kafka_log_row *row, const trilha_error *why) {

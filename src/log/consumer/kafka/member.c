@@ -35,7 +35,7 @@ static bool renew(void *user) {
 
 trilha_status trilha_kafka_open_member(trilha_kafka_feed *f, trilha_error *err) {
   const int64_t session_ms = trilha_kafka_session_ms(f);
-  char session[TRILHA_KAFKA_DIGITS_SIZE], interval[TRILHA_KAFKA_DIGITS_SIZE];
+  char session[TRILHA_DIGITS_SIZE], interval[TRILHA_DIGITS_SIZE];
   (void)snprintf(session, sizeof session, "%lld", (long long)session_ms);
   (void)snprintf(interval, sizeof interval, "%lld",
                  (long long)(session_ms > POLL_INTERVAL_MS ? session_ms : POLL_INTERVAL_MS));

@@ -92,7 +92,6 @@ static trilha_status take_data(const trilha_json_value *envelope, trilha_arena *
 static trilha_status read_structured(bool announced, trilha_arena *arena, trilha_kafka_cloudevent *event,
                                      trilha_error *err) {
   const trilha_json_limits limits = TRILHA_JSON_LIMITS;
-  const trilha_text *names = trilha_kafka_header_names();
   trilha_text *fields = event->record.fields;
   trilha_json_document *document = NULL;
   const trilha_text value = event->record.payload.data == NULL ? TRILHA_TEXT("") : event->record.payload;
@@ -106,7 +105,7 @@ static trilha_status read_structured(bool announced, trilha_arena *arena, trilha
   }
   if (!announced && trilha_json_member(document->values, "specversion") == NULL) return TRILHA_OK;
   for (int i = 0; i < TRILHA_CE_FIELDS; i++) {
-    const char *name = names[i].data + (begins_with(names[i], "ce_") ? 3 : 0);
+    const char *name = trilha_cloudevent_name(i);
     const trilha_json_value *member = i == TRILHA_CE_SEALED ? NULL : trilha_json_member(document->values, name);
     if (member != NULL && (member->type == TRILHA_JSON_STRING || member->type == TRILHA_JSON_NUMBER))
       fields[i] = trilha_json_text(member);
@@ -133,7 +132,7 @@ trilha_status trilha_kafka_read(trilha_text value, const trilha_text headers[TRI
     return invalid("the record is not a CloudEvent: it has no ce_specversion header with the value 1.0", err);
   if (f[TRILHA_CE_ID].size == 0 || f[TRILHA_CE_SOURCE].size == 0 || f[TRILHA_CE_TYPE].size == 0)
     return invalid("the CloudEvent lacks id, source or type", err);
-  if (!begins_with(f[TRILHA_CE_VERSION], TRILHA_KAFKA_SCHEMA_PREFIX)) f[TRILHA_CE_VERSION] = (trilha_text){0};
+  if (!begins_with(f[TRILHA_CE_VERSION], TRILHA_CE_SCHEMA_PREFIX)) f[TRILHA_CE_VERSION] = (trilha_text){0};
   event->foreign = f[TRILHA_CE_VERSION].data == NULL && !trilha_text_is(f[TRILHA_CE_PAYLOAD_STATE], "redigido");
   return TRILHA_OK;
 }

@@ -90,7 +90,7 @@ static void check_topics(trilha_kafka_link *link) {
 /* --- the client ------------------------------------------------------------------------------------------------- */
 
 static size_t configured(const rd_kafka_conf_t *conf, const char *name) {
-  char value[TRILHA_KAFKA_DIGITS_SIZE] = "";
+  char value[TRILHA_DIGITS_SIZE] = "";
   size_t size = sizeof value;
   rd_kafka_conf_get(conf, name, value, &size);
   return strtoul(value, NULL, 10);

@@ -25,7 +25,7 @@ typedef struct trilha_kafka_link_run {
 
 /* Memory for the texts of a record that its source has as numbers. */
 typedef struct trilha_kafka_texts {
-  char digits[4][TRILHA_KAFKA_DIGITS_SIZE], times[3][TRILHA_TIMESTAMP_SIZE], ids[3][TRILHA_UUID_TEXT_SIZE];
+  char digits[4][TRILHA_DIGITS_SIZE], times[3][TRILHA_TIMESTAMP_SIZE], ids[3][TRILHA_UUID_TEXT_SIZE];
 } trilha_kafka_texts;
 typedef void (*trilha_kafka_describe_record)(const trilha_kafka_link_run *run, size_t index, trilha_kafka_texts *texts,
                                              trilha_kafka_record *ret_record);

@@ -1,4 +1,4 @@
-transport_kafka_rooms = [dep_base, dep_json, dep_late, dep_late_rdkafka, dep_relay, dep_threads]
+transport_kafka_rooms = [dep_base, dep_json, dep_late, dep_late_rdkafka, dep_relay, dep_transport_wire, dep_threads]
 lib_transport_kafka = static_library('trilha_transport_kafka',
   files('client.c', 'cloudevent.c', 'cluster.c', 'late_rdkafka.c', 'link.c', 'partition.c', 'producer.c', 'record.c',
     'refusal.c', 'settings.c',

@@ -181,24 +181,8 @@ static void describe(const trilha_kafka_link_run *run, size_t index, trilha_kafk
       index == 0 ? sent->first : trilha_sending_envelope(sent->sending, index, texts->times[0]);
   const trilha_envelope *e = &envelope;
   trilha_timestamp_format(e->enqueued_at_us, texts->times[2]);
-  *ret_record = (trilha_kafka_record){
-      .fields = {[TRILHA_CE_ID] = e->message_id,
-                 [TRILHA_CE_SOURCE] = e->origin,
-                 [TRILHA_CE_TYPE] = e->message_type,
-                 [TRILHA_CE_TIME] = e->occurred_at,
-                 [TRILHA_CE_RECORDED] = trilha_text_of(e->enqueued_at_us == 0 ? NULL : texts->times[2]),
-                 [TRILHA_CE_VERSION] = e->version,
-                 [TRILHA_CE_SUBJECT] = e->aggregate_key,
-                 [TRILHA_CE_AGGREGATE_TYPE] = e->aggregate_type,
-                 [TRILHA_CE_SEQUENCE] = trilha_kafka_digits(e->aggregate_sequence, texts->digits[0]),
-                 [TRILHA_CE_PREVIOUS_SEQUENCE] = trilha_kafka_digits(e->previous_sequence, texts->digits[1]),
-                 [TRILHA_CE_REVISION] = trilha_kafka_digits(e->revision, texts->digits[2]),
-                 [TRILHA_CE_CORRELATION] = e->correlation_id,
-                 [TRILHA_CE_CAUSATION] = e->causation_id,
-                 [TRILHA_CE_TENANT] = e->tenant_id,
-                 [TRILHA_CE_COMPANY] = e->company_id,
-                 [TRILHA_CE_TRACEPARENT] = e->traceparent},
-      .payload = e->payload};
+  *ret_record = trilha_cloudevent_of_message(e, texts->digits);
+  if (e->enqueued_at_us != 0) ret_record->fields[TRILHA_CE_RECORDED] = trilha_text_of(texts->times[2]);
 }
 
 /* False: the destination is held, `err` says why, and `sent` stays the caller's. */

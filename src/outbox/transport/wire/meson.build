@@ -1,6 +1,7 @@
 transport_wire_rooms = [dep_base, dep_json]
 lib_transport_wire = static_library('trilha_transport_wire',
   files(
+    'cloudevent.c',
     'envelope.c',
     'map.c',
     'wire.c',
