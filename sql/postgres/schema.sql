@@ -508,6 +508,7 @@ CREATE FUNCTION core.cursor_step_at(p_colonia text, p_grupo text, p_token bigint
     AS $_$
 DECLARE
     home text;
+    path text;
 BEGIN
     IF p_lock_timeout_ms IS NOT NULL THEN
         home := set_config('synchronous_commit', 'off', true) || set_config('lock_timeout', p_lock_timeout_ms::text, true);
@@ -523,9 +524,17 @@ BEGIN
     RETURNING a.ctid, (SELECT s.schema_name FROM core.colony_schema s WHERE s.colonia = p_colonia) INTO anchor_at, home;
     moved := FOUND;
     IF moved THEN
-        EXECUTE format('UPDATE %I.consumer_offset SET last_sequence = $2, updated_at = clock_timestamp() '
-            'WHERE ctid = $3 AND tipo_evento || '''' = $1 AND last_sequence < $2 RETURNING ctid', home) INTO cursor_at USING p_tipo, p_sequence, p_cursor;
-        IF cursor_at IS NOT NULL THEN RETURN; END IF;
+        -- EXECUTE would plan this statement for each event, which is a quarter of the function's cost. So the colony's schema joins the search path.
+        -- Others may create objects there: every operator is qualified, and the table must exist, lest a temporary one be taken for it.
+        IF to_regclass(quote_ident(home) || '.consumer_offset') IS NOT NULL THEN
+            path := set_config('search_path', 'pg_catalog, ' || quote_ident(home) || ', pg_temp', true);
+            UPDATE consumer_offset SET last_sequence = p_sequence, updated_at = pg_catalog.clock_timestamp()
+            WHERE ctid OPERATOR(pg_catalog.=) p_cursor AND (tipo_evento OPERATOR(pg_catalog.||) '') OPERATOR(pg_catalog.=) p_tipo
+                AND last_sequence OPERATOR(pg_catalog.<) p_sequence
+            RETURNING ctid INTO cursor_at;
+            IF FOUND THEN RETURN; END IF;
+            path := pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
+        END IF;
         EXECUTE format('UPDATE %I.consumer_offset SET last_sequence = $2, updated_at = clock_timestamp() '
             'WHERE tipo_evento = $1 AND last_sequence < $2 RETURNING ctid', home) INTO cursor_at USING p_tipo, p_sequence;
         RETURN;

@@ -154,6 +154,20 @@ static void a_move_by_row_address_is_fenced_and_survives_a_wrong_address(void **
   assert_int_equal(cursor_of(f, "teste.a"), 3);
 }
 
+static void a_move_uses_no_operator_of_the_colonys_schema(void **state) {
+  trilha_fixture *f = *state;
+  trilha_close(open_with_events(f, 0));
+  drain_both_types(f, 1);
+  publish_number(f->handle, "teste.a", 3);
+  trilha_fixture_change(
+      f,
+      "CREATE FUNCTION d4.trap(varchar, text) RETURNS text LANGUAGE plpgsql AS 'BEGIN RAISE SQLSTATE ''22000''; END'",
+      NULL);
+  trilha_fixture_change(f, "CREATE OPERATOR d4.|| (LEFTARG = varchar, RIGHTARG = text, FUNCTION = d4.trap)", NULL);
+  assert_int_equal(step_at(f, 0, 2, 3, 3, 'b', 'a'), 1);
+  assert_int_equal(cursor_of(f, "teste.a"), 3);
+}
+
 static int64_t of_cursor_tables(const trilha_fixture *f, const char *counter) {
   char sql[256];
   (void)snprintf(sql, sizeof sql,
@@ -181,6 +195,7 @@ int main(void) {
       ON_SQLITE(ON_A_FRESH_STORE(a_publish_after_an_unsynced_move_is_synced)),
       ON_POSTGRES(ON_A_FRESH_STORE(an_unflushed_move_is_fenced_like_any_other)),
       ON_POSTGRES(ON_A_FRESH_STORE(a_move_by_row_address_is_fenced_and_survives_a_wrong_address)),
+      ON_POSTGRES(ON_A_FRESH_STORE(a_move_uses_no_operator_of_the_colonys_schema)),
       ON_POSTGRES(ON_A_FRESH_STORE(moves_do_not_look_their_rows_up_by_key)),
   };
   return cmocka_run_group_tests_name("consumer-flush", tests, NULL, NULL);
