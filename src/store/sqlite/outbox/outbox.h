@@ -25,6 +25,8 @@ trilha_status trilha_sqlite_outbox_prepare(trilha_sqlite_connection *c, const ch
  * holds one query twice, unless the first is running. */
 trilha_status trilha_sqlite_outbox_kept(trilha_sqlite_connection *c, const char *prefix, const char *query,
                                         sqlite3_stmt **ret_statement, trilha_error *err);
+/* Binds the int64_t at `values` to the first parameter. */
+void trilha_sqlite_bind_now(sqlite3_stmt *statement, const void *values);
 bool trilha_sqlite_is_kept(sqlite3_stmt *statement);
 /* Resets a statement that is kept, and finalizes any other. */
 void trilha_sqlite_release(sqlite3_stmt **statement);
