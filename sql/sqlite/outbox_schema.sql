@@ -1,0 +1,864 @@
+-- What the migrations make of an outbox `billing`, for review; a test compares it with a fresh one.
+
+CREATE VIEW billing_inbox_accept (tenant_id, consumer, message_id, payload_sha256) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER billing_inbox_accept_insert INSTEAD OF INSERT ON billing_inbox_accept BEGIN
+    INSERT INTO billing_inbox_judge (tenant_id, consumer, message_id, payload_sha256) VALUES (NEW.tenant_id, NEW.consumer, NEW.message_id, NEW.payload_sha256);
+END;
+
+CREATE VIEW billing_inbox_accept_ordered (tenant_id, consumer, message_id, payload_sha256, aggregate_type, aggregate_key, aggregate_sequence, previous_sequence) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER billing_inbox_accept_ordered_insert INSTEAD OF INSERT ON billing_inbox_accept_ordered BEGIN
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: aggregate_type must have 1 to 255 characters')
+    WHERE typeof(NEW.aggregate_type) <> 'text' OR length(NEW.aggregate_type) NOT BETWEEN 1 AND 255 OR instr(NEW.aggregate_type, char(0));
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: aggregate_key must have 1 to 255 characters')
+    WHERE typeof(NEW.aggregate_key) <> 'text' OR length(NEW.aggregate_key) NOT BETWEEN 1 AND 255 OR instr(NEW.aggregate_key, char(0));
+    -- What an index of PostgreSQL takes.
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: tenant_id, consumer, aggregate_type and aggregate_key must have at most 2640 bytes together')
+    WHERE length(CAST(NEW.tenant_id || NEW.consumer || NEW.aggregate_type || NEW.aggregate_key AS BLOB)) > 2640;
+    -- A text, as it comes in a header, is greater than every number, and would be held for ever.
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: aggregate_sequence and previous_sequence must be integers')
+    WHERE typeof(NEW.aggregate_sequence) <> 'integer' OR typeof(NEW.previous_sequence) <> 'integer';
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: aggregate_sequence must be at least 1, and previous_sequence from 0 to the number before it')
+    WHERE NEW.previous_sequence < 0 OR NEW.previous_sequence >= NEW.aggregate_sequence;
+
+    INSERT INTO billing_inbox_judge VALUES (NEW.tenant_id, NEW.consumer, NEW.message_id, NEW.payload_sha256, NEW.aggregate_type, NEW.aggregate_key,
+        NEW.aggregate_sequence, NEW.previous_sequence);
+    UPDATE billing_inbox_order SET last_sequence = NEW.aggregate_sequence
+    WHERE tenant_id = NEW.tenant_id AND consumer = NEW.consumer AND aggregate_type = NEW.aggregate_type AND aggregate_key = NEW.aggregate_key
+        AND last_sequence BETWEEN NEW.previous_sequence AND NEW.aggregate_sequence - 1 AND (SELECT a.outcome FROM billing_inbox_answer a) IN ('new', 'duplicate');
+    INSERT INTO billing_inbox_order (tenant_id, consumer, aggregate_type, aggregate_key, last_sequence)
+    SELECT NEW.tenant_id, NEW.consumer, NEW.aggregate_type, NEW.aggregate_key, NEW.aggregate_sequence FROM billing_inbox_answer a
+    WHERE NEW.previous_sequence = 0 AND a.outcome IN ('new', 'duplicate') AND NOT EXISTS (SELECT 1 FROM billing_inbox_order o WHERE o.tenant_id = NEW.tenant_id
+        AND o.consumer = NEW.consumer AND o.aggregate_type = NEW.aggregate_type AND o.aggregate_key = NEW.aggregate_key);
+END;
+
+CREATE TABLE billing_inbox_answer (
+    outcome TEXT NOT NULL,
+    result  TEXT
+) STRICT;
+
+CREATE VIEW billing_inbox_finish (tenant_id, consumer, message_id, result) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER billing_inbox_finish_insert INSTEAD OF INSERT ON billing_inbox_finish BEGIN
+    SELECT RAISE(ABORT, 'NOT_ACCEPTED: the inbox has not accepted this message, or keeps its result already: accept it first, and finish it once')
+    WHERE NOT EXISTS (SELECT 1 FROM billing_inbox_message m WHERE m.tenant_id = NEW.tenant_id AND m.consumer = NEW.consumer
+        AND m.message_id = lower(NEW.message_id) AND m.result IS NULL);
+    UPDATE billing_inbox_message SET result = NEW.result WHERE tenant_id = NEW.tenant_id AND consumer = NEW.consumer AND message_id = lower(NEW.message_id);
+END;
+
+CREATE VIEW billing_inbox_judge (tenant_id, consumer, message_id, payload_sha256, aggregate_type, aggregate_key, aggregate_sequence, previous_sequence) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER billing_inbox_judge_insert INSTEAD OF INSERT ON billing_inbox_judge BEGIN
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: tenant_id must have 1 to 255 characters')
+    WHERE typeof(NEW.tenant_id) <> 'text' OR length(NEW.tenant_id) NOT BETWEEN 1 AND 255 OR instr(NEW.tenant_id, char(0));
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: consumer must have 1 to 255 characters')
+    WHERE typeof(NEW.consumer) <> 'text' OR length(NEW.consumer) NOT BETWEEN 1 AND 255 OR instr(NEW.consumer, char(0));
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: message_id must be a UUID')
+    WHERE typeof(NEW.message_id) <> 'text' OR NEW.message_id NOT GLOB '????????-????-????-????-????????????' OR NEW.message_id GLOB '*[^0-9a-fA-F-]*'
+        OR length(replace(NEW.message_id, '-', '')) <> 32 OR instr(NEW.message_id, char(0));
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: payload_sha256 must be the 64 lower-case hexadecimal digits of the payload''s SHA-256')
+    WHERE typeof(NEW.payload_sha256) <> 'text' OR length(NEW.payload_sha256) <> 64 OR NEW.payload_sha256 GLOB '*[^0-9a-f]*' OR instr(NEW.payload_sha256, char(0));
+
+    DELETE FROM billing_inbox_answer;
+    INSERT INTO billing_inbox_answer (outcome, result)
+    SELECT CASE
+            WHEN m.payload_sha256 = NEW.payload_sha256 THEN 'duplicate'
+            WHEN m.payload_sha256 IS NOT NULL THEN 'conflict'
+            WHEN NEW.aggregate_sequence <= o.last_sequence THEN coalesce((SELECT 'duplicate' FROM billing_inbox_purged_range p
+                WHERE p.tenant_id = NEW.tenant_id AND p.consumer = NEW.consumer AND p.aggregate_type = NEW.aggregate_type
+                    AND p.aggregate_key = NEW.aggregate_key AND NEW.aggregate_sequence <= p.last_sequence
+                    AND NOT (substr(NEW.message_id, 15, 1) = '7' AND lower(NEW.message_id) BETWEEN p.newer_from AND p.newer_to)), 'conflict')
+            WHEN NEW.previous_sequence > coalesce(o.last_sequence, 0) THEN 'held'
+            ELSE 'new' END,
+        CASE WHEN m.payload_sha256 = NEW.payload_sha256 THEN m.result END
+    FROM (SELECT 1)
+    LEFT JOIN billing_inbox_message m ON m.tenant_id = NEW.tenant_id AND m.consumer = NEW.consumer AND m.message_id = lower(NEW.message_id)
+    LEFT JOIN billing_inbox_order o ON o.tenant_id = NEW.tenant_id AND o.consumer = NEW.consumer AND o.aggregate_type = NEW.aggregate_type
+        AND o.aggregate_key = NEW.aggregate_key;
+
+    INSERT INTO billing_inbox_message (tenant_id, consumer, message_id, payload_sha256, accepted_us, aggregate_type, aggregate_key, aggregate_sequence)
+    SELECT NEW.tenant_id, NEW.consumer, lower(NEW.message_id), NEW.payload_sha256, CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000,
+        NEW.aggregate_type, NEW.aggregate_key, NEW.aggregate_sequence
+    FROM billing_inbox_answer a WHERE a.outcome = 'new';
+    INSERT INTO billing_inbox_repeat (tenant_id, consumer, message_id, outcome, payload_sha256, at_us)
+    SELECT NEW.tenant_id, NEW.consumer, lower(NEW.message_id), a.outcome, NEW.payload_sha256,
+        CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000
+    FROM billing_inbox_answer a WHERE a.outcome IN ('duplicate', 'conflict');
+END;
+
+CREATE TABLE billing_inbox_last_purge (
+    id        INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
+    at_ms     INTEGER NOT NULL,
+    untracked INTEGER NOT NULL -- a row without an aggregate was purged: any sequence up to untracked_sequence may be gone
+) STRICT;
+
+CREATE TABLE billing_inbox_message (
+    tenant_id      TEXT    NOT NULL,
+    consumer       TEXT    NOT NULL,
+    message_id     TEXT    NOT NULL,
+    payload_sha256 TEXT    NOT NULL,
+    accepted_us    INTEGER NOT NULL,
+    result         TEXT, aggregate_type TEXT, aggregate_key TEXT, aggregate_sequence INTEGER,
+    CONSTRAINT inbox_message_pkey PRIMARY KEY (tenant_id, consumer, message_id),
+    CONSTRAINT inbox_message_sha256_form CHECK (length(payload_sha256) = 64 AND payload_sha256 NOT GLOB '*[^0-9a-f]*'),
+    CONSTRAINT inbox_message_names CHECK (length(tenant_id) BETWEEN 1 AND 255 AND length(consumer) BETWEEN 1 AND 255)
+) STRICT, WITHOUT ROWID;
+
+CREATE INDEX billing_inbox_message_accepted_idx ON billing_inbox_message (accepted_us);
+
+CREATE TRIGGER billing_inbox_message_purged AFTER DELETE ON billing_inbox_message BEGIN
+    INSERT INTO billing_inbox_last_purge (id, at_ms, untracked)
+    VALUES (1, CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER), OLD.aggregate_sequence IS NULL)
+    ON CONFLICT (id) DO UPDATE SET at_ms = max(at_ms, excluded.at_ms), untracked = untracked OR excluded.untracked;
+    INSERT INTO billing_inbox_purged (tenant_id, consumer, aggregate_type, aggregate_key, purged_sequence)
+    SELECT OLD.tenant_id, OLD.consumer, OLD.aggregate_type, OLD.aggregate_key, OLD.aggregate_sequence WHERE OLD.aggregate_sequence IS NOT NULL
+    ON CONFLICT (tenant_id, consumer, aggregate_type, aggregate_key) DO UPDATE SET purged_sequence = max(purged_sequence, excluded.purged_sequence);
+END;
+
+CREATE TABLE billing_inbox_order (
+    tenant_id      TEXT    NOT NULL,
+    consumer       TEXT    NOT NULL,
+    aggregate_type TEXT    NOT NULL,
+    aggregate_key  TEXT    NOT NULL,
+    last_sequence  INTEGER NOT NULL,
+    CONSTRAINT inbox_order_pkey PRIMARY KEY (tenant_id, consumer, aggregate_type, aggregate_key)
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE billing_inbox_purged (
+    tenant_id          TEXT    NOT NULL,
+    consumer           TEXT    NOT NULL,
+    aggregate_type     TEXT    NOT NULL,
+    aggregate_key      TEXT    NOT NULL,
+    purged_sequence    INTEGER NOT NULL DEFAULT 0, -- the highest sequence that was purged
+    untracked_sequence INTEGER NOT NULL DEFAULT 0, -- messages up to here were accepted before this migration, so their rows name no aggregate
+    CONSTRAINT inbox_purged_pkey PRIMARY KEY (tenant_id, consumer, aggregate_type, aggregate_key)
+) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_inbox_purged_range AS
+SELECT p.tenant_id, p.consumer, p.aggregate_type, p.aggregate_key, max(p.purged_sequence, l.untracked * p.untracked_sequence) AS last_sequence,
+    printf('%08x-%04x', l.from_ms >> 16, l.from_ms & 65535) AS newer_from, printf('%08x-%04x', l.to_ms >> 16, l.to_ms & 65535) AS newer_to
+FROM billing_inbox_purged p, (SELECT untracked, at_ms + 2 AS from_ms, CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) + 300000 AS to_ms
+    FROM billing_inbox_last_purge WHERE id = 1) l;
+
+CREATE TABLE billing_inbox_repeat (
+    id             INTEGER NOT NULL PRIMARY KEY,
+    tenant_id      TEXT    NOT NULL,
+    consumer       TEXT    NOT NULL,
+    message_id     TEXT    NOT NULL,
+    outcome        TEXT    NOT NULL,
+    payload_sha256 TEXT    NOT NULL, -- as it came; what was accepted is in inbox_message
+    at_us          INTEGER NOT NULL,
+    CONSTRAINT inbox_repeat_outcome_known CHECK (outcome IN ('duplicate', 'conflict'))
+) STRICT;
+
+CREATE INDEX billing_inbox_repeat_at_idx ON billing_inbox_repeat (at_us);
+
+CREATE INDEX billing_inbox_repeat_conflict_idx ON billing_inbox_repeat (id) WHERE outcome = 'conflict';
+
+CREATE INDEX billing_inbox_repeat_message_idx ON billing_inbox_repeat (tenant_id, consumer, message_id, outcome);
+
+CREATE TABLE billing_outbox_aggregate (
+    aggregate_id    INTEGER NOT NULL PRIMARY KEY,
+    tenant_id       TEXT    NOT NULL,
+    aggregate_type  TEXT    NOT NULL,
+    aggregate_key   TEXT    NOT NULL,
+    last_sequence   INTEGER NOT NULL,
+    last_created_us INTEGER NOT NULL,
+    CONSTRAINT outbox_aggregate_key UNIQUE (tenant_id, aggregate_type, aggregate_key)
+) STRICT;
+
+CREATE TRIGGER billing_outbox_copy_jumps AFTER UPDATE OF last_created_us ON billing_outbox_aggregate
+WHEN (SELECT action FROM billing_outbox_restore_step WHERE instr('copied jumped started acknowledged', action) ORDER BY id DESC LIMIT 1) = 'copied' BEGIN
+    UPDATE billing_outbox_state SET minimum_sequence = (
+        SELECT CASE WHEN now_us > minimum_sequence AND now_us < 9000000000000000 THEN now_us ELSE minimum_sequence + 1000000000 END
+        FROM (SELECT CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000 AS now_us));
+    UPDATE billing_outbox_aggregate SET last_sequence = max(last_sequence, (SELECT minimum_sequence FROM billing_outbox_state)) WHERE aggregate_id = NEW.aggregate_id;
+    INSERT INTO billing_outbox_restore_step (at_us, action, next_sequence, user_name, reason)
+    SELECT NEW.last_created_us, 'jumped', minimum_sequence, 'trilha', 'first enqueue in a backup' FROM billing_outbox_state;
+END;
+
+CREATE TABLE billing_outbox_attempt (
+    aggregate_id       INTEGER NOT NULL,
+    aggregate_sequence INTEGER NOT NULL,
+    destination        INTEGER NOT NULL,
+    attempt            INTEGER NOT NULL, -- from 1; counts on through retries and corrections
+    at_us              INTEGER NOT NULL,
+    worker             TEXT,
+    error_code         TEXT,
+    error_text         TEXT,
+    CONSTRAINT outbox_attempt_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, destination, attempt)
+) STRICT, WITHOUT ROWID;
+
+CREATE TRIGGER billing_outbox_attempt_bounded AFTER INSERT ON billing_outbox_attempt BEGIN
+    DELETE FROM billing_outbox_attempt WHERE aggregate_id = NEW.aggregate_id AND aggregate_sequence = NEW.aggregate_sequence
+        AND destination = NEW.destination AND attempt BETWEEN 2 AND NEW.attempt - 49;
+END;
+
+CREATE TABLE billing_outbox_breaker (
+    destination      INTEGER NOT NULL PRIMARY KEY,
+    version          INTEGER NOT NULL, -- raised by every change
+    failing_since_us INTEGER,          -- the first failure since the destination last accepted a message; NULL: none
+    failures         INTEGER NOT NULL DEFAULT 0, -- since then
+    lanes            INTEGER NOT NULL DEFAULT 0, -- that failed since then for the first time
+    opened_us        INTEGER,          -- NULL: closed
+    probes           INTEGER NOT NULL DEFAULT 0, -- that failed since it opened
+    probe_us         INTEGER,          -- claims return nothing before it and one lane after it; NULL: no limit
+    retry_us         INTEGER,          -- the destination asked for no request before it
+    requested        INTEGER NOT NULL DEFAULT 0, -- an operator asked for the next probe
+    error_code       TEXT,
+    error_text       TEXT
+) STRICT;
+
+CREATE VIEW billing_outbox_conflict AS
+SELECT c.*, EXISTS (SELECT 1 FROM billing_outbox_renumbered r WHERE r.aggregate_id = c.aggregate_id AND r.destination = c.destination
+    AND r.aggregate_sequence = c.head AND r.step = c.step) AS renumbered
+FROM (SELECT l.destination, l.aggregate_id, s.id AS step, s.next_sequence, (SELECT m.aggregate_sequence FROM billing_outbox_message m
+        WHERE m.aggregate_id = l.aggregate_id AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1
+        ORDER BY m.aggregate_sequence LIMIT 1) AS head
+    FROM billing_outbox_restore_step s CROSS JOIN billing_outbox_lane l
+    WHERE s.id = (SELECT max(id) FROM billing_outbox_restore_step WHERE action IN ('started', 'finished')) AND s.action = 'finished' AND (l.error_code IN ('AGGREGATE_SEQUENCE_REUSED', 'INBOX_CONFLICT', 'COMMAND_REFUSED')
+        OR (l.error_code = 'WEBHOOK_REFUSED' AND (l.error_text LIKE '%answered 409%' OR l.error_text LIKE '%answered 422%')))) c
+WHERE c.head < c.next_sequence AND NOT EXISTS (SELECT 1 FROM billing_outbox_receipt r WHERE r.aggregate_id = c.aggregate_id AND r.aggregate_sequence >= c.head
+    AND r.destination = c.destination AND r.fact IN ('Received', 'Applied'));
+
+CREATE TRIGGER billing_outbox_conflict_persists INSTEAD OF UPDATE ON billing_outbox_conflict WHEN OLD.renumbered BEGIN
+    DELETE FROM billing_outbox_renumbered WHERE aggregate_id = OLD.aggregate_id AND destination = OLD.destination AND refused_sequence = OLD.head;
+END;
+
+CREATE TRIGGER billing_outbox_conflict_renumbers INSTEAD OF UPDATE ON billing_outbox_conflict WHEN NOT OLD.renumbered BEGIN
+    DELETE FROM billing_outbox_renumbered WHERE aggregate_id = OLD.aggregate_id AND destination = OLD.destination AND aggregate_sequence >= OLD.head;
+    INSERT INTO billing_outbox_renumbered (aggregate_id, destination, aggregate_sequence, sent_sequence, refused_sequence, step)
+    SELECT OLD.aggregate_id, OLD.destination, m.aggregate_sequence,
+        max(a.last_sequence, OLD.next_sequence - 1) + row_number() OVER (ORDER BY m.aggregate_sequence), OLD.head, OLD.step
+    FROM billing_outbox_aggregate a JOIN billing_outbox_message m ON m.aggregate_id = a.aggregate_id
+    WHERE a.aggregate_id = OLD.aggregate_id AND m.aggregate_sequence >= OLD.head AND (m.destinations >> OLD.destination) & 1 = 1;
+    UPDATE billing_outbox_aggregate SET last_sequence = (SELECT max(r.sent_sequence) FROM billing_outbox_renumbered r WHERE r.aggregate_id = OLD.aggregate_id)
+    WHERE aggregate_id = OLD.aggregate_id;
+    UPDATE billing_outbox_lane SET state = 'R', attempts = 0, due_us = CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000,
+        error_code = NULL, error_text = NULL, failed_us = NULL
+    WHERE destination = OLD.destination AND aggregate_id = OLD.aggregate_id AND state = 'X';
+END;
+
+CREATE VIEW billing_outbox_delivered AS
+SELECT y.aggregate_id, y.destination, y.sequence_from, y.delivered_us, m.aggregate_sequence, m.message_id, m.tenant_id, m.aggregate_type, m.aggregate_key
+FROM billing_outbox_delivery y CROSS JOIN billing_outbox_message m ON m.aggregate_id = y.aggregate_id AND m.aggregate_sequence BETWEEN y.sequence_from AND y.sequence_to
+WHERE (m.destinations >> y.destination) & 1 = 1;
+
+CREATE TABLE billing_outbox_delivery (
+    aggregate_id  INTEGER NOT NULL,
+    destination   INTEGER NOT NULL,
+    sequence_from INTEGER NOT NULL,
+    sequence_to   INTEGER NOT NULL,
+    delivered_us  INTEGER NOT NULL,
+    CONSTRAINT outbox_delivery_pkey PRIMARY KEY (aggregate_id, destination, sequence_from)
+) STRICT, WITHOUT ROWID;
+
+CREATE TRIGGER billing_outbox_delivery_dates_purged AFTER DELETE ON billing_outbox_delivery BEGIN
+    UPDATE billing_outbox_purged SET delivered_us = max(coalesce(delivered_us, 0), OLD.delivered_us)
+    WHERE aggregate_id = OLD.aggregate_id AND destination = OLD.destination AND OLD.sequence_from <= last_sequence;
+END;
+
+CREATE TABLE billing_outbox_destination (
+    destination INTEGER NOT NULL PRIMARY KEY,
+    name        TEXT    NOT NULL UNIQUE,
+    CONSTRAINT outbox_destination_range CHECK (destination BETWEEN 0 AND 62),
+    CONSTRAINT outbox_destination_name_form CHECK (name GLOB '[a-z]*' AND name NOT GLOB '*[^a-z0-9-]*' AND length(name) <= 63)
+) STRICT;
+
+CREATE VIEW billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id, message_id,
+    company_id, causation_id, traceparent, occurred_at) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER billing_outbox_enqueue_insert INSTEAD OF INSERT ON billing_outbox_enqueue BEGIN
+    -- length(), GLOB and the reader of JSON end at a NUL, so that what is behind it would pass every rule below.
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: no text may hold the character NUL')
+    WHERE instr(NEW.payload, char(0)) OR instr(NEW.tenant_id || NEW.aggregate_type || NEW.aggregate_key || NEW.message_type || NEW.version || NEW.origin
+        || NEW.correlation_id || coalesce(NEW.message_id, '') || coalesce(NEW.company_id, '') || coalesce(NEW.causation_id, '')
+        || coalesce(NEW.traceparent, '') || coalesce(NEW.occurred_at, ''), char(0));
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: tenant_id must have 1 to 255 characters')
+    WHERE typeof(NEW.tenant_id) <> 'text' OR length(NEW.tenant_id) NOT BETWEEN 1 AND 255;
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: aggregate_type must have 1 to 255 characters')
+    WHERE typeof(NEW.aggregate_type) <> 'text' OR length(NEW.aggregate_type) NOT BETWEEN 1 AND 255;
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: aggregate_key must have 1 to 255 characters')
+    WHERE typeof(NEW.aggregate_key) <> 'text' OR length(NEW.aggregate_key) NOT BETWEEN 1 AND 255;
+    -- What an index of PostgreSQL takes.
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: tenant_id, aggregate_type and aggregate_key must have at most 2400 bytes together')
+    WHERE length(CAST(NEW.tenant_id || NEW.aggregate_type || NEW.aggregate_key AS BLOB)) > 2400;
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: message_type must have 1 to 255 characters')
+    WHERE typeof(NEW.message_type) <> 'text' OR length(NEW.message_type) NOT BETWEEN 1 AND 255;
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: origin must have 1 to 100 characters')
+    WHERE typeof(NEW.origin) <> 'text' OR length(NEW.origin) NOT BETWEEN 1 AND 100;
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: company_id must have 1 to 255 characters or be NULL')
+    WHERE NEW.company_id IS NOT NULL AND (typeof(NEW.company_id) <> 'text' OR length(NEW.company_id) NOT BETWEEN 1 AND 255);
+    -- core: the three numbers; tail and build: what follows a first - and a first +, with it.
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: version must be a semantic version of at most 20 characters, as 1.0.0')
+    FROM (SELECT substr(w.main, 1, instr(w.main || '-', '-') - 1) AS core, substr(w.main, instr(w.main || '-', '-')) AS tail, w.build
+        FROM (SELECT substr(NEW.version, 1, instr(NEW.version || '+', '+') - 1) AS main, substr(NEW.version, instr(NEW.version || '+', '+')) AS build) w) v
+    WHERE typeof(NEW.version) <> 'text' OR length(NEW.version) > 20
+        OR v.core NOT GLOB '[0-9]*.[0-9]*.*[0-9]' OR v.core GLOB '*[^0-9.]*' OR length(v.core) - length(replace(v.core, '.', '')) <> 2
+        OR v.core GLOB '*..*' OR '.' || v.core GLOB '*.0[0-9]*'
+        OR (v.tail <> '' AND (substr(v.tail, 2) GLOB '*[^0-9A-Za-z.-]*' OR '.' || substr(v.tail, 2) || '.' GLOB '*..*'))
+        OR (v.build <> '' AND (substr(v.build, 2) GLOB '*[^0-9A-Za-z.-]*' OR '.' || substr(v.build, 2) || '.' GLOB '*..*'));
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: correlation_id must be a UUID')
+    WHERE typeof(NEW.correlation_id) <> 'text' OR length(NEW.correlation_id) <> 36 OR NEW.correlation_id GLOB '*[^0-9a-fA-F-]*' OR length(replace(NEW.correlation_id, '-', '')) <> 32
+        OR substr(NEW.correlation_id, 9, 1) || substr(NEW.correlation_id, 14, 1) || substr(NEW.correlation_id, 19, 1) || substr(NEW.correlation_id, 24, 1) <> '----';
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: message_id must be a UUID')
+    WHERE NEW.message_id IS NOT NULL AND (typeof(NEW.message_id) <> 'text' OR length(NEW.message_id) <> 36 OR NEW.message_id GLOB '*[^0-9a-fA-F-]*' OR length(replace(NEW.message_id, '-', '')) <> 32
+        OR substr(NEW.message_id, 9, 1) || substr(NEW.message_id, 14, 1) || substr(NEW.message_id, 19, 1) || substr(NEW.message_id, 24, 1) <> '----');
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: causation_id must be a UUID')
+    WHERE NEW.causation_id IS NOT NULL AND (typeof(NEW.causation_id) <> 'text' OR length(NEW.causation_id) <> 36 OR NEW.causation_id GLOB '*[^0-9a-fA-F-]*' OR length(replace(NEW.causation_id, '-', '')) <> 32
+        OR substr(NEW.causation_id, 9, 1) || substr(NEW.causation_id, 14, 1) || substr(NEW.causation_id, 19, 1) || substr(NEW.causation_id, 24, 1) <> '----');
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: traceparent must be as W3C Trace Context says')
+    WHERE NEW.traceparent IS NOT NULL AND (length(NEW.traceparent) <> 55 OR NEW.traceparent GLOB '*[^0-9a-f-]*'
+        OR length(replace(NEW.traceparent, '-', '')) <> 52
+        OR substr(NEW.traceparent, 3, 1) || substr(NEW.traceparent, 36, 1) || substr(NEW.traceparent, 53, 1) <> '---');
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: payload must have at most 1048576 bytes') WHERE length(CAST(NEW.payload AS BLOB)) > 1048576;
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: payload must be a JSON object')
+    WHERE typeof(NEW.payload) <> 'text' OR CASE WHEN json_valid(NEW.payload) THEN json_type(NEW.payload) END IS NOT 'object';
+    -- julianday() reads more than that: now, a bare number, a time, the 31st of any month. Its days of the years 1 to 9999.
+    SELECT RAISE(ABORT, 'MESSAGE_REFUSED: occurred_at must be an ISO-8601 date and time in the years 1 to 9999')
+    WHERE NEW.occurred_at IS NOT NULL AND (typeof(NEW.occurred_at) <> 'text'
+        OR NEW.occurred_at NOT GLOB '[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9][T ][0-2][0-9]:[0-5][0-9]*' OR substr(NEW.occurred_at, 12, 2) > '23'
+        OR date(substr(NEW.occurred_at, 1, 10), '+0 days') IS NOT substr(NEW.occurred_at, 1, 10) -- which makes 30 February the 2nd of March
+        OR julianday(NEW.occurred_at) IS NULL OR julianday(NEW.occurred_at) NOT BETWEEN 1721425.5 AND 5373484.49999999);
+    SELECT RAISE(ABORT, 'PATH_HELD: another dispatcher still delivers this message_type: stop it, then `trilha outbox take`') WHERE EXISTS (
+        SELECT 1 FROM billing_outbox_path h WHERE h.importing = 0 AND (h.type_pattern = NEW.message_type OR (substr(h.type_pattern, -1) = '*'
+            AND substr(NEW.message_type, 1, length(h.type_pattern) - 1) = substr(h.type_pattern, 1, length(h.type_pattern) - 1))));
+    SELECT RAISE(ABORT, 'NO_ROUTE: no route takes this message_type: add one with trilha outbox route') WHERE NOT EXISTS (
+        SELECT 1 FROM billing_outbox_route r WHERE r.type_pattern = NEW.message_type OR (substr(r.type_pattern, -1) = '*'
+            AND substr(NEW.message_type, 1, length(r.type_pattern) - 1) = substr(r.type_pattern, 1, length(r.type_pattern) - 1)));
+    SELECT RAISE(ABORT, 'MESSAGE_ID_TAKEN: a message with this message_id is in the outbox already')
+    WHERE EXISTS (SELECT 1 FROM billing_outbox_message m WHERE m.message_id = lower(NEW.message_id));
+
+    INSERT INTO billing_outbox_aggregate (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_us)
+    SELECT NEW.tenant_id, NEW.aggregate_type, NEW.aggregate_key, 0, 0 WHERE NOT EXISTS (SELECT 1 FROM billing_outbox_aggregate a WHERE a.tenant_id = NEW.tenant_id AND a.aggregate_type = NEW.aggregate_type AND a.aggregate_key = NEW.aggregate_key);
+    UPDATE billing_outbox_aggregate SET last_sequence = max(last_sequence + 1, (SELECT s.minimum_sequence FROM billing_outbox_state s WHERE s.id = 1)),
+        last_created_us = max(last_created_us, CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000)
+    WHERE tenant_id = NEW.tenant_id AND aggregate_type = NEW.aggregate_type AND aggregate_key = NEW.aggregate_key;
+    INSERT INTO billing_outbox_message (aggregate_id, aggregate_sequence, destinations, created_us, message_id, tenant_id, company_id, aggregate_type,
+        aggregate_key, message_type, version, origin, correlation_id, causation_id, traceparent, occurred_us, payload)
+    SELECT a.aggregate_id, a.last_sequence, (SELECT sum(1 << x.destination) FROM (SELECT DISTINCT r.destination FROM billing_outbox_route r
+            WHERE r.type_pattern = NEW.message_type OR (substr(r.type_pattern, -1) = '*'
+            AND substr(NEW.message_type, 1, length(r.type_pattern) - 1) = substr(r.type_pattern, 1, length(r.type_pattern) - 1))) x),
+        a.last_created_us,
+        coalesce(lower(NEW.message_id), (SELECT substr(v.t, 1, 8) || '-' || substr(v.t, 9, 4) || '-7' || substr(v.r, 1, 3) || '-'
+            || substr('89ab', 1 + (random() & 3), 1) || substr(v.r, 4, 3) || '-' || substr(v.r, 7, 12)
+            FROM (SELECT printf('%012x', CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000 / 1000) AS t, lower(hex(randomblob(9))) AS r) v)),
+        NEW.tenant_id, NEW.company_id, NEW.aggregate_type, NEW.aggregate_key, NEW.message_type, NEW.version, NEW.origin,
+        lower(NEW.correlation_id), lower(NEW.causation_id), NEW.traceparent,
+        coalesce(CAST(round((julianday(NEW.occurred_at) - 2440587.5) * 86400000) AS INTEGER) * 1000, a.last_created_us), NEW.payload
+    FROM billing_outbox_aggregate a WHERE a.tenant_id = NEW.tenant_id AND a.aggregate_type = NEW.aggregate_type AND a.aggregate_key = NEW.aggregate_key;
+    INSERT INTO billing_outbox_lane (destination, aggregate_id, tenant_id, due_us, head_sequence)
+    SELECT d.destination, a.aggregate_id, a.tenant_id, a.last_created_us, a.last_sequence
+    FROM billing_outbox_aggregate a JOIN billing_outbox_message m ON m.aggregate_id = a.aggregate_id AND m.aggregate_sequence = a.last_sequence
+    JOIN billing_outbox_destination d ON (m.destinations >> d.destination) & 1 = 1
+    WHERE a.tenant_id = NEW.tenant_id AND a.aggregate_type = NEW.aggregate_type AND a.aggregate_key = NEW.aggregate_key
+        AND NOT EXISTS (SELECT 1 FROM billing_outbox_lane l WHERE l.destination = d.destination AND l.aggregate_id = a.aggregate_id);
+END;
+
+CREATE TABLE billing_outbox_fencing (
+    id    INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
+    token INTEGER NOT NULL
+) STRICT;
+
+CREATE TABLE billing_outbox_handler (
+    destination INTEGER NOT NULL PRIMARY KEY REFERENCES billing_outbox_destination (destination),
+    guarantee   TEXT    NOT NULL, -- atomic: once; durable: at least once, and a repeat is known by its id; best effort: neither
+    because     TEXT,             -- why no more than best effort
+    worker      TEXT    NOT NULL, -- who declared it
+    declared_us INTEGER NOT NULL,
+    CONSTRAINT outbox_handler_guarantee_known CHECK (guarantee IN ('atomic', 'durable', 'best effort')),
+    CONSTRAINT outbox_handler_reason_given CHECK (guarantee <> 'best effort' OR because <> '')
+) STRICT;
+
+CREATE VIEW billing_outbox_hold AS
+SELECT d.name, CASE WHEN (SELECT s.dispatch_held FROM billing_outbox_state s) THEN 'DISPATCH_HELD'
+        WHEN EXISTS (SELECT 1 FROM billing_outbox_pause p WHERE p.destination = d.destination) THEN 'DESTINATION_PAUSED' END AS dispatch,
+    (SELECT 'BREAKER_OPEN' FROM billing_outbox_breaker b WHERE b.destination = d.destination AND b.opened_us IS NOT NULL) AS breaker,
+    CASE WHEN NOT EXISTS (SELECT 1 FROM billing_outbox_route r WHERE r.destination = d.destination) THEN 'ROUTE_REMOVED' END AS route
+FROM billing_outbox_destination d;
+
+CREATE TABLE billing_outbox_import (
+    name        TEXT    NOT NULL PRIMARY KEY,
+    holder      TEXT    NOT NULL,
+    mapping     TEXT    NOT NULL, -- JSON in its canonical form
+    cut         ANY,              -- NULL: the backlog is empty
+    position    ANY,              -- NULL: nothing is copied yet
+    total       INTEGER NOT NULL, -- rows up to the cut
+    imported    INTEGER NOT NULL DEFAULT 0,
+    digest      INTEGER NOT NULL DEFAULT 0, -- the sum, modulo 2^64, of the hashes of the rows as they were copied
+    reread      TEXT,             -- when it is finished: the query that reads the backlog once more
+    started_us  INTEGER NOT NULL,
+    finished_us INTEGER,
+    closed      INTEGER NOT NULL DEFAULT 0, -- it was finished when the last path was taken from its holder: the cut moves no more
+    user_name   TEXT    NOT NULL,
+    reason      TEXT    NOT NULL,
+    CONSTRAINT outbox_import_reason_given CHECK (reason <> '' AND user_name <> '')
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE billing_outbox_import_aggregate (
+    aggregate_id INTEGER NOT NULL PRIMARY KEY,
+    name         TEXT    NOT NULL,
+    imported     INTEGER NOT NULL
+) STRICT;
+
+CREATE TABLE billing_outbox_lane (
+    destination   INTEGER NOT NULL,
+    aggregate_id  INTEGER NOT NULL,
+    tenant_id     TEXT    NOT NULL,
+    due_us        INTEGER NOT NULL, -- ready, next attempt, or end of lease
+    head_sequence INTEGER NOT NULL,
+    attempts      INTEGER NOT NULL DEFAULT 0, -- failures of the head, a lease that ran out included
+    state         TEXT    NOT NULL DEFAULT 'R', -- R ready or waiting, L leased, X dead
+    lease_owner   TEXT,
+    lease_token   INTEGER NOT NULL DEFAULT 0,
+    error_code    TEXT,
+    error_text    TEXT,
+    failed_us     INTEGER,
+    CONSTRAINT outbox_lane_pkey PRIMARY KEY (destination, aggregate_id),
+    CONSTRAINT outbox_lane_state_known CHECK (state IN ('R', 'L', 'X'))
+) STRICT, WITHOUT ROWID;
+
+CREATE INDEX billing_outbox_lane_due ON billing_outbox_lane (destination, tenant_id, due_us) WHERE state <> 'X';
+
+CREATE INDEX billing_outbox_lane_leased ON billing_outbox_lane (destination, tenant_id) WHERE state = 'L';
+
+CREATE INDEX billing_outbox_lane_soonest ON billing_outbox_lane (destination, due_us) WHERE state <> 'X';
+
+CREATE TRIGGER billing_outbox_lane_dispatch_held BEFORE UPDATE OF lease_token ON billing_outbox_lane
+WHEN NEW.state = 'L' AND ((SELECT s.dispatch_held FROM billing_outbox_state s WHERE s.id = 1)
+    OR NEW.destination IN (SELECT p.destination FROM billing_outbox_pause p)) BEGIN
+    SELECT RAISE(ABORT, 'DISPATCH_HELD: dispatch is held for a restore; start this worker again after `trilha restore finish`')
+    FROM billing_outbox_state s WHERE s.dispatch_held;
+    SELECT RAISE(ABORT, 'DESTINATION_PAUSED: the destination is paused; start this worker again after `trilha outbox resume`');
+END;
+
+CREATE TRIGGER billing_outbox_lane_renumbers AFTER UPDATE OF failed_us ON billing_outbox_lane
+WHEN NEW.failed_us IS NOT NULL AND NEW.failed_us IS NOT OLD.failed_us BEGIN
+    UPDATE billing_outbox_conflict SET step = step WHERE destination = NEW.destination AND aggregate_id = NEW.aggregate_id;
+END;
+
+CREATE TABLE billing_outbox_lost (
+    destination        INTEGER NOT NULL,
+    aggregate_id       INTEGER NOT NULL,
+    aggregate_sequence INTEGER NOT NULL,
+    CONSTRAINT outbox_lost_pkey PRIMARY KEY (destination, aggregate_id, aggregate_sequence)
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE billing_outbox_message (
+    aggregate_id       INTEGER NOT NULL,
+    aggregate_sequence INTEGER NOT NULL, -- from 1, without gaps
+    destinations       INTEGER NOT NULL, -- bits; decided by the routes as they were at enqueue
+    created_us         INTEGER NOT NULL,
+    message_id         TEXT    NOT NULL,
+    tenant_id          TEXT    NOT NULL,
+    company_id         TEXT,
+    aggregate_type     TEXT    NOT NULL,
+    aggregate_key      TEXT    NOT NULL,
+    message_type       TEXT    NOT NULL,
+    version            TEXT    NOT NULL,
+    origin             TEXT    NOT NULL,
+    correlation_id     TEXT    NOT NULL,
+    causation_id       TEXT,
+    traceparent        TEXT,
+    occurred_us        INTEGER NOT NULL,
+    payload            TEXT    NOT NULL,
+    CONSTRAINT outbox_message_pkey PRIMARY KEY (aggregate_id, aggregate_sequence),
+    CONSTRAINT outbox_message_message_id_key UNIQUE (message_id)
+) STRICT;
+
+CREATE TRIGGER billing_outbox_message_no_update BEFORE UPDATE OF aggregate_id, aggregate_sequence, created_us, message_id, tenant_id, company_id, aggregate_type,
+    aggregate_key, message_type, version, origin, correlation_id, causation_id, traceparent, occurred_us ON billing_outbox_message
+BEGIN SELECT RAISE(ABORT, 'outbox_message is insert-only: UPDATE refused'); END;
+
+CREATE TRIGGER billing_outbox_message_only_erased BEFORE UPDATE OF payload ON billing_outbox_message WHEN NEW.payload <> '{"trilha_apagado":{}}'
+BEGIN SELECT RAISE(ABORT, 'outbox_message is insert-only: UPDATE refused'); END;
+
+CREATE TRIGGER billing_outbox_message_only_withdrawn BEFORE UPDATE OF destinations ON billing_outbox_message
+WHEN NEW.destinations & ~OLD.destinations <> 0 OR OLD.destinations & ~NEW.destinations & ~(SELECT coalesce(sum(1 << o.destination), 0)
+    FROM billing_outbox_operation o WHERE o.aggregate_id = OLD.aggregate_id AND o.aggregate_sequence = OLD.aggregate_sequence
+        AND o.action = 'trilha.outbox-message.discarded') <> 0 BEGIN
+    SELECT RAISE(ABORT, 'outbox_message is insert-only: UPDATE refused');
+END;
+
+CREATE TRIGGER billing_outbox_message_takes_answers AFTER DELETE ON billing_outbox_message
+WHEN EXISTS (SELECT 1 FROM billing_outbox_receipt f WHERE f.message_id = OLD.message_id AND f.note IS NOT NULL) BEGIN
+    UPDATE billing_outbox_operation SET reconciliation = '[removed]'
+    WHERE aggregate_id = OLD.aggregate_id AND aggregate_sequence = OLD.aggregate_sequence AND action = 'trilha.outbox-message.discarded'
+        AND reconciliation IN (SELECT f.fact || ': ' || f.note FROM billing_outbox_receipt f WHERE f.message_id = OLD.message_id AND f.source IN ('query', 'callback'));
+    UPDATE billing_outbox_receipt SET note = NULL WHERE message_id = OLD.message_id AND source IN ('query', 'callback');
+END;
+
+CREATE TRIGGER billing_outbox_message_takes_attempts AFTER DELETE ON billing_outbox_message BEGIN
+    DELETE FROM billing_outbox_attempt WHERE aggregate_id = OLD.aggregate_id AND aggregate_sequence = OLD.aggregate_sequence;
+END;
+
+CREATE TABLE billing_outbox_migration (name TEXT NOT NULL PRIMARY KEY, checksum TEXT NOT NULL, applied_us INTEGER NOT NULL) STRICT;
+
+CREATE TABLE billing_outbox_operation (
+    id                 INTEGER NOT NULL PRIMARY KEY,
+    at_us              INTEGER NOT NULL,
+    action             TEXT    NOT NULL,
+    destination        INTEGER,          -- NULL: the message itself, for all of them
+    aggregate_id       INTEGER NOT NULL,
+    aggregate_sequence INTEGER NOT NULL,
+    message_id         TEXT,             -- NULL: the messages were purged
+    user_name          TEXT    NOT NULL,
+    reason             TEXT    NOT NULL,
+    reconciliation     TEXT, -- what the destination says about this message; needed for a discard
+    CONSTRAINT outbox_operation_action_known CHECK (action IN ('trilha.outbox-message.retried', 'trilha.outbox-message.discarded',
+        'trilha.outbox-message.corrected', 'trilha.outbox-message.revealed', 'trilha.outbox-message.resent', 'trilha.outbox-message.abandoned')),
+    CONSTRAINT outbox_operation_destination_named CHECK (destination IS NOT NULL
+        OR action IN ('trilha.outbox-message.corrected', 'trilha.outbox-message.revealed')),
+    CONSTRAINT outbox_operation_discard_reconciled CHECK (action <> 'trilha.outbox-message.discarded' OR coalesce(reconciliation, '') <> ''),
+    CONSTRAINT outbox_operation_reason_given CHECK (reason <> '' AND user_name <> '')
+) STRICT;
+
+CREATE UNIQUE INDEX billing_outbox_operation_discarded ON billing_outbox_operation (aggregate_id, aggregate_sequence, destination)
+    WHERE action = 'trilha.outbox-message.discarded';
+
+CREATE INDEX billing_outbox_operation_message ON billing_outbox_operation (message_id);
+
+CREATE TRIGGER billing_outbox_discard_undoes_renumbering AFTER INSERT ON billing_outbox_operation WHEN NEW.action = 'trilha.outbox-message.discarded' BEGIN
+    DELETE FROM billing_outbox_renumbered WHERE aggregate_id = NEW.aggregate_id AND destination = NEW.destination AND refused_sequence = NEW.aggregate_sequence;
+END;
+
+CREATE TRIGGER billing_outbox_operation_forgets_lane AFTER INSERT ON billing_outbox_operation WHEN NEW.action <> 'trilha.outbox-message.revealed' BEGIN
+    UPDATE billing_outbox_breaker SET lanes = lanes - 1, failures = failures - 1, version = version + 1
+    WHERE destination = coalesce(NEW.destination, destination) AND opened_us IS NULL AND lanes > 0;
+END;
+
+CREATE TRIGGER billing_outbox_operation_no_delete BEFORE DELETE ON billing_outbox_operation BEGIN
+    SELECT RAISE(ABORT, 'outbox_operation is insert-only: DELETE refused');
+END;
+
+CREATE TRIGGER billing_outbox_operation_no_update BEFORE UPDATE OF id, at_us, action, destination, aggregate_id, aggregate_sequence, message_id, user_name, reason
+    ON billing_outbox_operation
+BEGIN SELECT RAISE(ABORT, 'outbox_operation is insert-only: UPDATE refused'); END;
+
+CREATE TRIGGER billing_outbox_operation_only_erased BEFORE UPDATE OF reconciliation ON billing_outbox_operation WHEN NEW.reconciliation IS NOT '[removed]'
+BEGIN SELECT RAISE(ABORT, 'outbox_operation is insert-only: UPDATE refused'); END;
+
+CREATE TABLE billing_outbox_path (
+    type_pattern TEXT    NOT NULL PRIMARY KEY,
+    holder       TEXT    NOT NULL, -- what people call the other dispatcher
+    held_us      INTEGER NOT NULL,
+    user_name    TEXT    NOT NULL,
+    reason       TEXT    NOT NULL,
+    importing    INTEGER NOT NULL DEFAULT 0, -- 1 within the transaction of an import alone, which nobody else sees
+    CONSTRAINT outbox_path_pattern_form CHECK (length(type_pattern) BETWEEN 1 AND 256
+        AND instr(substr(type_pattern, 1, length(type_pattern) - 1), '*') = 0),
+    CONSTRAINT outbox_path_holder_form CHECK (length(holder) BETWEEN 1 AND 100),
+    CONSTRAINT outbox_path_reason_given CHECK (reason <> '' AND user_name <> '')
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE billing_outbox_pause (
+    destination INTEGER NOT NULL PRIMARY KEY,
+    paused_us   INTEGER NOT NULL,
+    user_name   TEXT    NOT NULL,
+    reason      TEXT    NOT NULL
+) STRICT;
+
+CREATE TABLE billing_outbox_purged (
+    aggregate_id  INTEGER NOT NULL,
+    destination   INTEGER NOT NULL,
+    last_sequence INTEGER NOT NULL, delivered_us INTEGER,
+    CONSTRAINT outbox_purged_pkey PRIMARY KEY (aggregate_id, destination)
+) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_outbox_purged_last AS
+SELECT p.aggregate_id, p.destination, p.last_sequence,
+    coalesce((SELECT CASE WHEN y.sequence_to >= p.last_sequence THEN y.delivered_us END FROM billing_outbox_delivery y
+            WHERE y.aggregate_id = p.aggregate_id AND y.destination = p.destination AND y.sequence_from <= p.last_sequence ORDER BY y.sequence_from DESC LIMIT 1),
+        p.delivered_us, (SELECT max(u.older_than_us) FROM billing_outbox_upkeep u WHERE u.action = 'trilha.outbox-message.purged')) AS delivered_us,
+    EXISTS (SELECT 1 FROM billing_outbox_lost x WHERE x.destination = p.destination AND x.aggregate_id = p.aggregate_id
+        AND x.aggregate_sequence <= p.last_sequence) AS lost
+FROM billing_outbox_purged p;
+
+CREATE TABLE billing_outbox_receipt (
+    id                 INTEGER NOT NULL PRIMARY KEY,
+    message_id         TEXT    NOT NULL,
+    aggregate_id       INTEGER NOT NULL, -- with the sequence, which message it is of: after a purge the id may be given again
+    aggregate_sequence INTEGER NOT NULL,
+    destination        INTEGER NOT NULL,
+    revision           INTEGER NOT NULL,
+    fact               TEXT    NOT NULL,
+    operation_id       TEXT,             -- the destination's own name for what it did
+    stated_us          INTEGER NOT NULL, -- when it became true, as the destination says
+    recorded_us        INTEGER NOT NULL,
+    source             TEXT    NOT NULL,
+    user_name          TEXT    NOT NULL,
+    note               TEXT,
+    CONSTRAINT outbox_receipt_fact_known CHECK (fact IN ('Received', 'Applied', 'Refused', 'Unknown', 'Conflict')),
+    CONSTRAINT outbox_receipt_source_known CHECK (source IN ('operator', 'query', 'callback', 'correction')),
+    CONSTRAINT outbox_receipt_user_given CHECK (user_name <> '')
+) STRICT;
+
+CREATE INDEX billing_outbox_receipt_applied ON billing_outbox_receipt (id) WHERE fact = 'Applied';
+
+CREATE INDEX billing_outbox_receipt_message ON billing_outbox_receipt (message_id, destination, id);
+
+CREATE UNIQUE INDEX billing_outbox_receipt_once ON billing_outbox_receipt (aggregate_id, aggregate_sequence, destination, revision, fact)
+    WHERE fact IN ('Received', 'Applied');
+
+CREATE TRIGGER billing_outbox_receipt_no_delete BEFORE DELETE ON billing_outbox_receipt BEGIN
+    SELECT RAISE(ABORT, 'outbox_receipt is insert-only: DELETE refused');
+END;
+
+CREATE TRIGGER billing_outbox_receipt_no_update BEFORE UPDATE OF id, message_id, aggregate_id, aggregate_sequence, destination, revision, fact, operation_id, stated_us,
+    recorded_us, source, user_name ON billing_outbox_receipt
+BEGIN SELECT RAISE(ABORT, 'outbox_receipt is insert-only: UPDATE refused'); END;
+
+CREATE TRIGGER billing_outbox_receipt_only_erased BEFORE UPDATE OF note ON billing_outbox_receipt WHEN NEW.note IS NOT NULL
+BEGIN SELECT RAISE(ABORT, 'outbox_receipt is insert-only: UPDATE refused'); END;
+
+CREATE TABLE billing_outbox_renumbered (
+    aggregate_id       INTEGER NOT NULL,
+    destination        INTEGER NOT NULL,
+    aggregate_sequence INTEGER NOT NULL,
+    sent_sequence      INTEGER NOT NULL,
+    refused_sequence   INTEGER NOT NULL, -- the head whose refusal caused it
+    step               INTEGER NOT NULL, -- the row of outbox_restore_step that finished the restore
+    CONSTRAINT outbox_renumbered_pkey PRIMARY KEY (aggregate_id, destination, aggregate_sequence)
+) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_outbox_resend_recent AS
+SELECT o.at_us, o.destination, o.aggregate_id, o.aggregate_sequence, CASE WHEN o.message_id IS NOT NULL THEN o.aggregate_sequence END AS head
+FROM billing_outbox_operation o
+WHERE o.id > (SELECT max(x.id) - 1000 FROM billing_outbox_operation x) AND o.action IN ('trilha.outbox-message.resent', 'trilha.outbox-message.abandoned');
+
+CREATE VIEW billing_outbox_restore_grant AS
+SELECT c.credential, c.destination, c.tenant_id, c.company_id, c.operation FROM billing_outbox_restore_open o
+JOIN billing_outbox_service_change c ON c.id <= o.last_grant AND c.action = 'trilha.service-grant.granted'
+WHERE NOT EXISTS (SELECT 1 FROM billing_outbox_service_change n WHERE n.id > c.id
+    AND (n.credential, n.destination, n.tenant_id, n.company_id, n.operation) = (c.credential, c.destination, c.tenant_id, c.company_id, c.operation));
+
+CREATE VIEW billing_outbox_restore_open AS
+SELECT id, at_us, user_name, newest_us, last_grant FROM billing_outbox_restore_step
+WHERE action = 'started' AND id = (SELECT max(id) FROM billing_outbox_restore_step WHERE action IN ('started', 'finished'));
+
+CREATE TABLE billing_outbox_restore_step (
+    id               INTEGER NOT NULL PRIMARY KEY,
+    at_us            INTEGER NOT NULL,
+    action           TEXT    NOT NULL,
+    next_sequence    INTEGER, -- started, finished: the minimum for aggregate sequences
+    newest_us        INTEGER, -- started: when the newest message was enqueued
+    last_grant       INTEGER, -- started: the last row of outbox_service_change
+    destination      TEXT,    -- reconciled, with the next three
+    unsettled        INTEGER,
+    missing          INTEGER,
+    highest_sequence INTEGER,
+    grants           TEXT,    -- finished: 'confirm' or 'revoke'
+    user_name        TEXT    NOT NULL,
+    reason           TEXT    NOT NULL
+) STRICT;
+
+CREATE TRIGGER billing_outbox_restore_renumbers AFTER INSERT ON billing_outbox_restore_step WHEN NEW.action = 'finished' BEGIN
+    UPDATE billing_outbox_conflict SET step = step;
+    UPDATE billing_outbox_lane SET attempts = 0, due_us = NEW.at_us
+    WHERE state = 'R' AND (aggregate_id, destination) IN (SELECT aggregate_id, destination FROM billing_outbox_renumbered WHERE step = NEW.id);
+    UPDATE billing_outbox_breaker SET version = version + 1, probe_us = NEW.at_us
+    WHERE probe_us IS NOT NULL AND destination IN (SELECT destination FROM billing_outbox_renumbered WHERE step = NEW.id);
+END;
+
+CREATE TRIGGER billing_outbox_restore_step_no_delete BEFORE DELETE ON billing_outbox_restore_step BEGIN
+    SELECT RAISE(ABORT, 'outbox_restore_step is insert-only: DELETE refused');
+END;
+
+CREATE TRIGGER billing_outbox_restore_step_no_update BEFORE UPDATE ON billing_outbox_restore_step BEGIN
+    SELECT RAISE(ABORT, 'outbox_restore_step is insert-only: UPDATE refused');
+END;
+
+CREATE TABLE billing_outbox_revision (
+    message_id         TEXT    NOT NULL,
+    aggregate_id       INTEGER NOT NULL, -- with the sequence, which message it is of: after a purge the id may be given again
+    aggregate_sequence INTEGER NOT NULL,
+    revision           INTEGER NOT NULL, -- from 2; 1 is the message as it was enqueued
+    at_us              INTEGER NOT NULL,
+    user_name          TEXT    NOT NULL,
+    reason             TEXT    NOT NULL,
+    diff               TEXT    NOT NULL, -- JSON: what was added, removed or replaced, by pointer, without a value
+    accepted           TEXT,             -- destinations that hold an earlier revision
+    payload            TEXT,             -- NULL once the message was purged: who, why and what differed stay
+    CONSTRAINT outbox_revision_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, revision),
+    CONSTRAINT outbox_revision_from_two CHECK (revision >= 2),
+    CONSTRAINT outbox_revision_reason_given CHECK (reason <> '' AND user_name <> '')
+) STRICT;
+
+CREATE INDEX billing_outbox_revision_message ON billing_outbox_revision (message_id);
+
+CREATE TRIGGER billing_outbox_revision_no_delete BEFORE DELETE ON billing_outbox_revision BEGIN
+    SELECT RAISE(ABORT, 'outbox_revision is insert-only: DELETE refused');
+END;
+
+CREATE TRIGGER billing_outbox_revision_no_update BEFORE UPDATE ON billing_outbox_revision
+WHEN NEW.payload IS NOT NULL OR NEW.message_id IS NOT OLD.message_id OR NEW.revision IS NOT OLD.revision OR NEW.at_us IS NOT OLD.at_us
+    OR NEW.aggregate_id IS NOT OLD.aggregate_id OR NEW.aggregate_sequence IS NOT OLD.aggregate_sequence
+    OR NEW.user_name IS NOT OLD.user_name OR NEW.reason IS NOT OLD.reason OR NEW.diff IS NOT OLD.diff OR NEW.accepted IS NOT OLD.accepted BEGIN
+    SELECT RAISE(ABORT, 'outbox_revision is insert-only: UPDATE refused');
+END;
+
+CREATE TABLE billing_outbox_route (
+    type_pattern TEXT    NOT NULL,
+    destination  INTEGER NOT NULL REFERENCES billing_outbox_destination (destination),
+    CONSTRAINT outbox_route_pkey PRIMARY KEY (type_pattern, destination),
+    CONSTRAINT outbox_route_pattern_form CHECK (length(type_pattern) BETWEEN 1 AND 256
+        AND instr(substr(type_pattern, 1, length(type_pattern) - 1), '*') = 0)
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE billing_outbox_service_change (
+    id          INTEGER NOT NULL PRIMARY KEY,
+    at_us       INTEGER NOT NULL,
+    action      TEXT    NOT NULL,
+    credential  TEXT    NOT NULL,
+    destination INTEGER NOT NULL REFERENCES billing_outbox_destination (destination),
+    tenant_id   TEXT    NOT NULL,
+    company_id  TEXT    NOT NULL,
+    operation   TEXT    NOT NULL,
+    user_name   TEXT    NOT NULL,
+    reason      TEXT    NOT NULL,
+    CONSTRAINT outbox_service_change_action_known CHECK (action IN ('trilha.service-grant.granted', 'trilha.service-grant.revoked')),
+    CONSTRAINT outbox_service_change_reason_given CHECK (reason <> '' AND user_name <> '')
+) STRICT;
+
+CREATE INDEX billing_outbox_service_change_key ON billing_outbox_service_change (credential, destination, tenant_id, company_id, operation, id);
+
+CREATE TRIGGER billing_outbox_service_change_no_delete BEFORE DELETE ON billing_outbox_service_change BEGIN
+    SELECT RAISE(ABORT, 'outbox_service_change is insert-only: DELETE refused');
+END;
+
+CREATE TRIGGER billing_outbox_service_change_no_update BEFORE UPDATE ON billing_outbox_service_change BEGIN
+    SELECT RAISE(ABORT, 'outbox_service_change is insert-only: UPDATE refused');
+END;
+
+CREATE TABLE billing_outbox_state (
+    id               INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
+    dispatch_held    INTEGER NOT NULL DEFAULT 0, -- while 1, claims return nothing
+    minimum_sequence INTEGER NOT NULL DEFAULT 1  -- no message gets a lower aggregate_sequence
+, outbox_id INTEGER NOT NULL DEFAULT 1) STRICT;
+
+CREATE TRIGGER billing_outbox_state_minimum_rises BEFORE UPDATE ON billing_outbox_state WHEN NEW.minimum_sequence < OLD.minimum_sequence BEGIN
+    SELECT RAISE(ABORT, 'outbox_state.minimum_sequence can only be raised');
+END;
+
+CREATE VIEW billing_outbox_subject_erase AS SELECT NULL AS message_id, NULL AS aggregate_id, NULL AS aggregate_sequence, NULL AS destinations, NULL AS revision,
+    NULL AS payload, NULL AS diff, NULL AS user_name, NULL AS reason, NULL AS at_us WHERE false;
+
+CREATE TRIGGER billing_outbox_subject_erase_insert INSTEAD OF INSERT ON billing_outbox_subject_erase BEGIN
+    INSERT INTO billing_outbox_revision (message_id, aggregate_id, aggregate_sequence, revision, at_us, user_name, reason, diff, accepted, payload)
+    SELECT NEW.message_id, NEW.aggregate_id, NEW.aggregate_sequence, NEW.revision, NEW.at_us, NEW.user_name, NEW.reason, NEW.diff,
+        (SELECT group_concat(x.destination, ', ') FROM (SELECT v.destination FROM billing_producer_outbox v WHERE v.message_id = NEW.message_id
+            AND v.status = 'Dispatched' ORDER BY 1) x), NEW.payload WHERE NEW.payload IS NOT NULL;
+    UPDATE billing_outbox_message SET payload = '{"trilha_apagado":{}}' WHERE message_id = NEW.message_id;
+    UPDATE billing_outbox_revision SET payload = NULL WHERE aggregate_id = NEW.aggregate_id AND aggregate_sequence = NEW.aggregate_sequence AND revision < NEW.revision;
+    UPDATE billing_outbox_breaker SET error_text = NULL, version = version + 1 WHERE error_text IN (
+        SELECT a.error_text FROM billing_outbox_attempt a WHERE a.aggregate_id = NEW.aggregate_id AND a.aggregate_sequence = NEW.aggregate_sequence
+        UNION ALL SELECT l.error_text FROM billing_outbox_destination d CROSS JOIN billing_outbox_lane l
+            WHERE l.destination = d.destination AND l.aggregate_id = NEW.aggregate_id AND l.head_sequence = NEW.aggregate_sequence);
+    UPDATE billing_outbox_lane SET error_text = NULL WHERE destination IN (SELECT d.destination FROM billing_outbox_destination d) AND aggregate_id = NEW.aggregate_id
+        AND (head_sequence = NEW.aggregate_sequence OR error_text IN (SELECT a.error_text FROM billing_outbox_attempt a
+            WHERE a.aggregate_id = NEW.aggregate_id AND a.aggregate_sequence = NEW.aggregate_sequence));
+    UPDATE billing_outbox_attempt SET error_text = NULL WHERE aggregate_id = NEW.aggregate_id AND aggregate_sequence = NEW.aggregate_sequence;
+    -- The holder of an expired lease may still wake up, and must settle nothing.
+    UPDATE billing_outbox_lane SET state = 'R', attempts = attempts + 1, lease_owner = NULL, due_us = NEW.at_us
+    WHERE destination IN (SELECT d.destination FROM billing_outbox_destination d) AND aggregate_id = NEW.aggregate_id AND state = 'L'
+        AND head_sequence <= NEW.aggregate_sequence AND (NEW.destinations >> destination) & 1 = 1;
+    UPDATE billing_outbox_receipt SET note = NULL WHERE message_id = NEW.message_id AND source <> 'correction';
+    UPDATE billing_outbox_operation SET reconciliation = '[removed]'
+    WHERE aggregate_id = NEW.aggregate_id AND aggregate_sequence = NEW.aggregate_sequence AND action = 'trilha.outbox-message.discarded';
+    INSERT INTO billing_outbox_operation (at_us, action, aggregate_id, aggregate_sequence, message_id, user_name, reason)
+    VALUES (NEW.at_us, 'trilha.outbox-message.corrected', NEW.aggregate_id, NEW.aggregate_sequence, NEW.message_id, NEW.user_name, NEW.reason);
+END;
+
+CREATE TABLE billing_outbox_subject_erasure (
+    subject_id TEXT    NOT NULL PRIMARY KEY,
+    erased_us  INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE billing_outbox_subject_search (
+    id         TEXT    NOT NULL PRIMARY KEY,
+    at_us      INTEGER NOT NULL,
+    subject_id TEXT,   -- NULL: every erased subject
+    user_name  TEXT    NOT NULL,
+    reason     TEXT    NOT NULL,
+    CONSTRAINT outbox_subject_search_reason_given CHECK (reason <> '' AND user_name <> '')
+) STRICT, WITHOUT ROWID;
+
+CREATE TRIGGER billing_outbox_subject_search_no_delete BEFORE DELETE ON billing_outbox_subject_search
+BEGIN SELECT RAISE(ABORT, 'outbox_subject_search is insert-only: DELETE refused'); END;
+
+CREATE TRIGGER billing_outbox_subject_search_no_update BEFORE UPDATE ON billing_outbox_subject_search
+BEGIN SELECT RAISE(ABORT, 'outbox_subject_search is insert-only: UPDATE refused'); END;
+
+CREATE TABLE billing_outbox_total (
+    id           INTEGER NOT NULL PRIMARY KEY CHECK (id = 1),
+    sent         INTEGER NOT NULL,
+    failed       INTEGER NOT NULL,
+    dead_letters INTEGER NOT NULL,
+    fenced       INTEGER NOT NULL
+) STRICT;
+
+CREATE TABLE billing_outbox_upkeep (
+    id            INTEGER NOT NULL PRIMARY KEY,
+    at_us         INTEGER NOT NULL,
+    action        TEXT    NOT NULL,
+    subject       TEXT    NOT NULL, -- the worker, destination or path, or what was purged
+    older_than_us INTEGER,          -- of a purge
+    row_count     INTEGER,
+    user_name     TEXT    NOT NULL,
+    reason        TEXT    NOT NULL,
+    CONSTRAINT outbox_upkeep_action_known CHECK (action IN ('trilha.outbox-worker.drained', 'trilha.outbox-message.purged',
+        'trilha.inbox-message.purged', 'trilha.outbox-path.held', 'trilha.outbox-path.taken', 'trilha.outbox-message.imported',
+        'trilha.outbox-destination.paused', 'trilha.outbox-destination.resumed', 'trilha.outbox-destination.probed')),
+    CONSTRAINT outbox_upkeep_purge_counted CHECK (action NOT LIKE '%.purged' OR (older_than_us IS NOT NULL AND row_count IS NOT NULL)),
+    CONSTRAINT outbox_upkeep_reason_given CHECK (reason <> '' AND user_name <> '')
+) STRICT;
+
+CREATE TRIGGER billing_outbox_upkeep_no_delete BEFORE DELETE ON billing_outbox_upkeep BEGIN
+    SELECT RAISE(ABORT, 'outbox_upkeep is insert-only: DELETE refused');
+END;
+
+CREATE TRIGGER billing_outbox_upkeep_no_update BEFORE UPDATE ON billing_outbox_upkeep BEGIN
+    SELECT RAISE(ABORT, 'outbox_upkeep is insert-only: UPDATE refused');
+END;
+
+CREATE TRIGGER billing_outbox_upkeep_restore_holds_purge BEFORE INSERT ON billing_outbox_upkeep
+WHEN NEW.action LIKE '%.purged' AND EXISTS (SELECT 1 FROM billing_outbox_restore_open) BEGIN
+    SELECT RAISE(ABORT, 'RESTORE_IN_PROGRESS: nothing is purged during a restore: run `trilha restore finish` first');
+END;
+
+CREATE TABLE billing_outbox_worker (
+    worker       TEXT    NOT NULL PRIMARY KEY,
+    destinations TEXT    NOT NULL,
+    threads      INTEGER NOT NULL,
+    started_us   INTEGER NOT NULL,
+    seen_us      INTEGER NOT NULL,
+    expected_us  INTEGER NOT NULL,
+    drain_us     INTEGER, -- since when it is asked to finish what it holds and to take no more
+    drain_user   TEXT,
+    drain_reason TEXT,
+    holds        TEXT NOT NULL DEFAULT '{}' -- JSON: of each destination why its lanes are left alone, '' when they are not
+, tenant_quota INTEGER) STRICT, WITHOUT ROWID;
+
+CREATE VIEW billing_producer_outbox AS
+SELECT m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_id, m.message_type, d.name AS destination,
+    CASE WHEN o.id IS NOT NULL THEN 'Discarded'
+        WHEN l.aggregate_id IS NULL OR m.aggregate_sequence < l.head_sequence THEN 'Dispatched'
+        WHEN m.aggregate_sequence > l.head_sequence THEN 'Pending'
+        WHEN l.state = 'X' THEN 'DeadLettered'
+        WHEN l.state = 'L' AND l.due_us > CAST(round((julianday('now') - 2440587.5) * 86400000) AS INTEGER) * 1000 THEN 'Dispatching'
+        WHEN l.attempts > 0 THEN 'Failed'
+        ELSE 'Pending' END AS status,
+    CASE WHEN m.aggregate_sequence = l.head_sequence THEN l.attempts END AS attempts,
+    CASE WHEN m.aggregate_sequence = l.head_sequence AND l.state = 'R' THEN l.due_us END AS next_attempt_us,
+    CASE WHEN m.aggregate_sequence = l.head_sequence AND l.state = 'L' THEN l.due_us END AS lease_until_us,
+    m.created_us
+FROM billing_outbox_message m
+JOIN billing_outbox_destination d
+LEFT JOIN billing_outbox_operation o ON o.aggregate_id = m.aggregate_id AND o.aggregate_sequence = m.aggregate_sequence
+    AND o.destination = d.destination AND o.action = 'trilha.outbox-message.discarded'
+LEFT JOIN billing_outbox_lane l ON l.destination = d.destination AND l.aggregate_id = m.aggregate_id
+WHERE (m.destinations >> d.destination) & 1 = 1 OR o.id IS NOT NULL;

@@ -1,0 +1,40 @@
+# outbox: sql/STORE/outbox_schema.sql shows what the migrations make. TRILHA_UPDATE_SCHEMA=1 rewrites it.
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "api/lifecycle"))
+from test_restore import Scene, program
+
+HEADING = "-- What the migrations make of an outbox `billing`, for review; a test compares it with a fresh one.\n"
+
+
+def dump(database):
+    if database.is_sqlite:
+        rows = database.sql("SELECT sql FROM sqlite_master WHERE sql IS NOT NULL AND name LIKE 'billing%' "
+                            "ORDER BY tbl_name, type = 'trigger', type = 'index', name")
+        return "".join(f"\n{sql};\n" for sql, in rows)
+    if database.number("SELECT current_setting('server_version_num')::int / 10000") != 15:
+        program.tap.skip("the snapshot is that of PostgreSQL 15")
+    text = subprocess.run(["pg_dump", "--schema-only", "--no-owner", "--no-privileges", "--schema=billing", database.url],
+                          env={**os.environ, "PATH": "/usr/lib/postgresql/15/bin:" + os.environ["PATH"]},
+                          capture_output=True, text=True, check=True).stdout
+    return re.sub(r"^(--.*|SET .*|SELECT pg_catalog.set_config.*|.(un)?restrict .*|)\n", "", text, flags=re.M)
+
+
+def test_the_snapshot_is_what_the_migrations_make():
+    with Scene() as scene:
+        database = scene.app
+        database.run("outbox", "install", "--schema", "billing")
+        made = HEADING + dump(database)
+        path = program.ROOT / "sql" / ("sqlite" if database.is_sqlite else "postgres") / "outbox_schema.sql"
+    if "TRILHA_UPDATE_SCHEMA" in os.environ:
+        path.write_text(made, encoding="utf-8")
+    assert "outbox_message" in made
+    assert path.read_text(encoding="utf-8") == made, f"{path.name} differs: run this test with TRILHA_UPDATE_SCHEMA=1 and review"
+
+
+if __name__ == "__main__":
+    program.tap.run(globals())
