@@ -9,6 +9,7 @@ console_files = files(
   'src/core/json.js',
   'src/core/plot.js',
   'src/core/state.js',
+  'src/core/time.js',
   'src/core/view.js',
   'src/core/words.js',
   'src/icon.svg',

@@ -250,6 +250,22 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/find:
+    get:
+      operationId: findInOutboxes
+      summary: Messages by id and aggregates by key, in all sources and within the caller's tenants; audited for a token for all tenants
+      parameters:
+        - {name: text, in: query, required: true, schema: {type: string, minLength: 1}, description: 'a whole or short id, or an aggregate key'}
+      responses:
+        '200':
+          description: At most 100 rows, and the sources that could not be searched
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxFound'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/check:
     get:
       operationId: checkOutboxSource
@@ -1252,6 +1268,9 @@ paths:
         - {name: correlation_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: destination, in: query, schema: {type: string}}
         - {name: id_prefix, in: query, schema: {type: string}, description: 'the start of the message id, or its short id'}
+        - {name: status, in: query, schema: {type: string, enum: [Pending, Dispatching, Failed, DeadLettered, Dispatched, Discarded]}, description: 'at destination, or without one at any'}
+        - {name: from, in: query, schema: {type: string}, description: 'enqueued at or after this time, date or duration before now'}
+        - {name: to, in: query, schema: {type: string}, description: 'enqueued at or before it; a date includes its day in UTC'}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
         - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: 'proximo of the previous page'}
       responses:
@@ -2380,9 +2399,16 @@ components:
         proximo: {oneOf: [{$ref: '#/components/schemas/Place'}, {type: 'null'}]}
     OutboxMessageSummary:
       type: object
-      required: [message_id, tenant_id, aggregate_type, aggregate_key, aggregate_sequence, message_type, correlation_id, created_at]
+      required: [message_id, tenant_id, aggregate_type, aggregate_key, aggregate_sequence, message_type, correlation_id, created_at, deliveries]
       additionalProperties: false
       properties:
+        deliveries:
+          type: array
+          items:
+            type: object
+            required: [destination, status]
+            additionalProperties: false
+            properties: {destination: {type: string}, status: {type: string}}
         message_id: {$ref: '#/components/schemas/Id'}
         tenant_id: {type: string}
         aggregate_type: {type: string}
@@ -2391,6 +2417,32 @@ components:
         message_type: {type: string}
         correlation_id: {$ref: '#/components/schemas/Id'}
         created_at: {$ref: '#/components/schemas/Time'}
+    OutboxFound:
+      type: object
+      required: [linhas, unsearched, more]
+      additionalProperties: false
+      properties:
+        linhas:
+          type: array
+          items:
+            type: object
+            required: [source, tenant_id, aggregate_type, aggregate_key, message_id, message_type]
+            additionalProperties: false
+            properties:
+              source: {type: string}
+              tenant_id: {type: string}
+              aggregate_type: {type: string}
+              aggregate_key: {type: string}
+              message_id: {oneOf: [{$ref: '#/components/schemas/Id'}, {type: 'null'}], description: 'null for an aggregate'}
+              message_type: {type: [string, 'null']}
+        unsearched:
+          type: array
+          items:
+            type: object
+            required: [source, code]
+            additionalProperties: false
+            properties: {source: {type: string}, code: {type: string}}
+        more: {type: boolean, description: there may be more matches}
     OutboxMessages:
       type: object
       required: [linhas, proximo]

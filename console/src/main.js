@@ -19,7 +19,7 @@ import {
   useLoaded,
 } from './core/api.js';
 import { closeDialog, defineActions, dialogView, openDialog, restoreDraft, saveDraft } from './core/dialog.js';
-import { href, redraw, screenName, state, stored, toast } from './core/state.js';
+import { ROOT, href, redraw, screenName, state, stored, toast } from './core/state.js';
 import { button, card, code, e, empty, facts, failure, h, heading, loaded } from './core/view.js';
 import { t } from './core/words.js';
 import { deadLetter, deadLetters } from './screens/dead-letters.js';
@@ -100,6 +100,11 @@ function loginFailureText() {
         'Your account has no role for this console. Ask its administrator.',
         'Sua conta não tem um papel neste console. Fale com o administrador.',
       );
+    case 'tenants':
+      return t(
+        'The tenant claim of your account is not a name, a number or a list of them. Ask the administrator.',
+        'A claim de tenant da sua conta não é um nome, um número nem uma lista deles. Fale com o administrador.',
+      );
     default:
       return t(
         'The provider’s token was not accepted. The server’s log says why.',
@@ -110,7 +115,7 @@ function loginFailureText() {
 
 /** "link" under `trilha console`, otherwise "oidc". */
 async function loginMethod() {
-  const response = await fetch('/console/login-method').catch(() => undefined);
+  const response = await fetch(`${ROOT}/console/login-method`).catch(() => undefined);
   if (!response?.ok) throw new ApiError(response?.status ?? 0);
   return (await response.text()).trim();
 }
@@ -129,7 +134,14 @@ function loginPrompt() {
       t(' and open the new link.', ' e abra o novo link.'),
     );
   return (
-    (method.data || method.error) && h('a.button.primary', { href: '/console/login', onClick }, t('Log in', 'Entrar'))
+    (method.data || method.error) && [
+      h('a.button.primary', { href: `${ROOT}/console/login`, onClick }, t('Log in', 'Entrar')),
+      h(
+        'a.button',
+        { href: `${ROOT}/console/login?account=another`, onClick },
+        t('Use another account', 'Usar outra conta'),
+      ),
+    ]
   );
 }
 
@@ -147,13 +159,15 @@ const loginEnded = () =>
   );
 
 async function logOut() {
+  /** The provider's page that ends its session too. @type {{ location?: string }} */
+  let next = {};
   try {
-    await post('/console/logout', {});
+    next = await post('/console/logout', {});
   } catch (error) {
     if (error instanceof ApiError && error.status !== 401) return toast(error.summary);
   }
   for (const key of ['draft', 'route']) stored('sessionStorage', key, null);
-  location.replace('/console/');
+  location.replace(next.location ?? `${ROOT}/console/`);
 }
 
 /** @param {'language' | 'theme'} name @param {string} label @param {string[][]} options */
@@ -195,6 +209,7 @@ function sidebar(current) {
   };
   return e(
     state.menuOpen ? 'aside.open' : 'aside',
+    button(t('Skip to content', 'Pular para o conteúdo'), focusHeading, 'skip'),
     brand(),
     h('button.menu', { type: 'button', 'aria-expanded': state.menuOpen, onClick: toggle }, 'Menu'),
     e(
@@ -219,7 +234,7 @@ function sidebar(current) {
         e(
           'div.note',
           role === 'operator' ? t('Operator', 'Operador') : t('Viewer', 'Somente leitura'),
-          !all && ` · ${names.join(', ')}`,
+          !all && ` · ${names.join(', ') || t('no tenant', 'nenhum tenant')}`,
         ),
       ),
       preferences(),
@@ -244,12 +259,12 @@ function topBar() {
     location.hash = href('find', { id: String(new FormData(event.currentTarget).get('id')).trim() });
     event.currentTarget.reset();
   };
-  const label = t('Find an event, message or correlation id', 'Buscar id de evento, mensagem ou correlação');
+  const label = t('Find an id or an aggregate key', 'Buscar um id ou uma chave de agregado');
   return e(
-    'div.top',
+    'header.top',
     h(
       'form',
-      { onSubmit },
+      { onSubmit, role: 'search', 'aria-label': t('Search', 'Busca') },
       h('input', {
         id: 'find',
         name: 'id',
@@ -273,8 +288,23 @@ function topBar() {
   );
 }
 
+const noTenant = () => [
+  heading(t('Your login names no tenant', 'Seu login não indica nenhum tenant')),
+  card(
+    null,
+    empty(
+      t(
+        'Trilha shows only the tenants that the identity provider puts into your token. Ask the administrator.',
+        'O Trilha só mostra os tenants que o provedor de identidade põe no seu token. Fale com o administrador.',
+      ),
+    ),
+  ),
+];
+
 /** @param {Screen} [screen] */
 function content(screen) {
+  const { all_tenants: all, tenants: names } = state.me;
+  if (!all && names.length === 0 && (screen?.source || screen?.name === 'find')) return noTenant();
   if (screen && allowed(screen)) return screen.draw();
   return [
     heading(t('Not available', 'Indisponível')),
@@ -296,7 +326,7 @@ function page() {
   if (!me.data)
     return e(
       'main.login',
-      brand(),
+      e('h1', brand()),
       state.loggedOut
         ? [loginFailure && h('p.failure', { role: 'alert' }, loginFailureText()), loginPrompt(), preferences()]
         : loaded(me, () => null),
@@ -308,7 +338,6 @@ function page() {
     error = transientError();
   return e(
     'div.frame',
-    button(t('Skip to content', 'Pular para o conteúdo'), focusHeading, 'skip'),
     sidebar(screen),
     e(
       'div.column',
@@ -316,11 +345,12 @@ function page() {
       loginEnded() ||
         (error &&
           h(
-            'div.banner.bad',
+            error.status === 429 || error.code.endsWith('_BUSY') ? 'div.banner.warn' : 'div.banner.bad',
             { role: 'alert' },
             e(
               'span',
               e('strong', error.summary),
+              error.code && [' ', code(error.code)],
               t(
                 ' Dimmed figures are out of date. The console keeps trying.',
                 ' Os dados esmaecidos estão desatualizados. O console continua tentando.',
@@ -381,7 +411,7 @@ function shortcuts() {
     stored('localStorage', 'shortcuts', state.shortcuts ? null : 'off');
   };
   const keys = [
-    ['/', t('Find an id', 'Buscar um id')],
+    ['/', t('Search', 'Busca')],
     ['j k', t('Next and previous row', 'Próxima linha e anterior')],
     ['r', t('Refresh', 'Atualizar')],
     ['p', t('Live updates on or off', 'Ligar ou desligar a atualização')],
@@ -400,18 +430,15 @@ function shortcuts() {
   };
 }
 
-/** A login in another tab sets the cookie for this one too. */
+/** A login or logout in another tab changes the cookie for this one too. */
 function checkLogin() {
-  if (!state.loggedOut) return;
-  get(`${V1}/me`).then(
-    (/** @type {Me} */ me) => {
-      if (me.subject !== state.me.subject) return location.reload();
-      state.loggedOut = false;
-      for (const key of ['draft', 'route']) stored('sessionStorage', key, null);
-      refreshAll();
-    },
-    () => {},
-  );
+  get(`${V1}/me`).then((/** @type {Me} */ me) => {
+    if (me.subject !== state.me.subject && (state.loggedOut || state.me.subject)) return location.reload();
+    if (!state.loggedOut) return;
+    state.loggedOut = false;
+    for (const key of ['draft', 'route']) stored('sessionStorage', key, null);
+    refreshAll();
+  }, redraw);
 }
 
 state.draw = () => {

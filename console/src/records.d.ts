@@ -203,6 +203,19 @@ export interface OutboxMessageSummary {
   message_type: string;
   correlation_id: string;
   created_at: string;
+  deliveries: Pick<OutboxDelivery, 'destination' | 'status'>[];
+}
+export interface Found {
+  linhas: {
+    source: string;
+    tenant_id: string;
+    aggregate_type: string;
+    aggregate_key: string;
+    message_id: string | null;
+    message_type: string | null;
+  }[];
+  more: boolean;
+  unsearched: { source: string; code: string }[];
 }
 export interface OutboxDelivery {
   destination: string;
@@ -378,6 +391,13 @@ export interface Consumer {
   retry_sequence?: string;
   retry_failures?: number;
   retry_seconds?: number;
+  concurrency?: number;
+  window?: number;
+  in_flight?: number;
+  window_used?: number;
+  oldest_unfinished?: string;
+  oldest_unfinished_seconds?: number;
+  finished_ahead?: number;
   paused_at?: string;
   paused_by?: string;
   pause_reason?: string;

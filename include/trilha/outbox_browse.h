@@ -69,25 +69,48 @@ TRILHA_API trilha_status trilha_outbox_tenants(trilha_outbox *outbox, trilha_tex
                                                trilha_outbox_tenant_visit visit, void *user,
                                                trilha_error *error) TRILHA_MUST_USE;
 
+/** An aggregate that has had messages. */
+typedef struct trilha_outbox_aggregate {
+  size_t size; /**< set by the library */
+  trilha_text tenant_id, aggregate_type, aggregate_key;
+  int64_t last_sequence;
+} trilha_outbox_aggregate;
+typedef trilha_status (*trilha_outbox_aggregate_visit)(void *user, const trilha_outbox_aggregate *aggregate);
+/** Visits the aggregates that have this key, of any type, and of any tenant if `tenant_id` is absent. The cost grows
+ * with the number of tenants and aggregate types, not with the aggregates or messages. */
+TRILHA_API trilha_status trilha_outbox_aggregates(trilha_outbox *outbox, trilha_text tenant_id,
+                                                  trilha_text aggregate_key, int64_t limit,
+                                                  trilha_outbox_aggregate_visit visit, void *user,
+                                                  trilha_error *error) TRILHA_MUST_USE;
+
 typedef struct trilha_outbox_messages_filter {
   size_t size; /**< sizeof this struct */
   trilha_text tenant_id, aggregate_type, aggregate_key, message_type, correlation_id, destination;
   trilha_text id_prefix; /**< the start of the message id */
   trilha_text after;     /**< `ret_next` of the previous page; for one aggregate, any sequence in decimal */
   int64_t limit;
+  trilha_text status;   /**< such as "DeadLettered": at `destination`, or without one at any */
+  trilha_text from, to; /**< of `created_at`, inclusive: a timestamp, a whole day in UTC, or a duration before now */
 } trilha_outbox_messages_filter;
+/** A message's status at one destination. */
+typedef struct trilha_outbox_message_status {
+  trilha_text destination, status;
+} trilha_outbox_message_status;
 typedef struct trilha_outbox_message_summary {
   size_t size; /**< set by the library */
   trilha_text message_id, tenant_id, aggregate_type, aggregate_key;
   int64_t aggregate_sequence;
   trilha_text message_type, correlation_id, created_at;
+  const trilha_outbox_message_status *deliveries; /**< by destination */
+  size_t delivery_count;
 } trilha_outbox_message_summary;
 typedef trilha_status (*trilha_outbox_summary_visit)(void *user, const trilha_outbox_message_summary *message);
 /** Visits matching messages.
  *
  * With tenant, aggregate type and key, the order is that of the aggregate. Otherwise it is by id, descending, which is
- * newest first for the ids that Trilha generates; at most TRILHA_OUTBOX_SCAN_MAX messages are scanned, so a page can be
- * short or empty. Continue until `ret_next` is "". Errors: USAGE (FILTER_INVALID), INVALID (PLACE_INVALID). */
+ * newest first for the ids that Trilha generates; with a fixed `to`, the ids above that time come last. A call scans at
+ * most TRILHA_OUTBOX_SCAN_MAX messages on either side of that time, so a page can be short or empty. Continue until
+ * `ret_next` is "". Errors: USAGE (FILTER_INVALID), INVALID (PLACE_INVALID). */
 TRILHA_API trilha_status trilha_outbox_messages(trilha_outbox *outbox, const trilha_outbox_messages_filter *filter,
                                                 trilha_outbox_summary_visit visit, void *user,
                                                 char ret_next[TRILHA_OUTBOX_CURSOR_SIZE],

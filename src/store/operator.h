@@ -48,6 +48,8 @@ enum {
   X(consumer_set_paused, true, "n") /* colony, paused, reason, audit: changed; NULL or no row: unknown colony */ \
   X(lease_set_retry, true, "n") /* colony, group, token, type, sequence, failures, ms since the first */ \
   X(lease_retries, false, "ttttnnn") /* colony or NULL */ \
+  X(login_store, true, "") /* id, value or NULL to remove it, seconds to keep it */ \
+  X(login_load, false, "t") /* id */ \
   /* On an outbox. */ \
   X(attempts, false, "tnwttt") /* message: one row of NULLs if it has none */ \
   X(destinations, false, "twtt") \
@@ -60,8 +62,12 @@ enum {
   X(message_correlation_ids, false, "tt") \
   X(inbox_ids, false, "tt") \
   X(messages_boundary, false, "u") /* lowest id, highest id, offset */ \
-  X(messages_by_id, false, "utttntuw") /* lowest, highest, limit, tenant, type, key, message type, correlation, destination */ \
-  X(messages_of_aggregate, false, "utttntuw") /* the same, aggregate id, sequence after which */ \
+  X(aggregates_of_key, false, "tttn") /* key, tenant, limit */ \
+  X(messages_in_state, false, "u") /* status, limit: ids of at least the messages that have it, unless it is Dispatched */ \
+  /* lowest id, highest id, limit, tenant, type, key, message type, correlation, destination, status, from, to (numbers) */ \
+  X(messages_by_id, false, "utttntuwt") \
+  X(messages_listed, false, "utttntuwt") /* the same, ids as JSON */ \
+  X(messages_of_aggregate, false, "utttntuwt") /* the same, NULL, aggregate id, sequence after which */ \
   X(trail, false, "nnwtttutttn") /* below this operation, below this upkeep row, limit, NULL */ \
   X(trail_of_message, false, "nnwtttutttn") /* the same with a message */ \
   /* Resends, in queries/resend.sql. Each starts with the destination; times are numbers. */ \

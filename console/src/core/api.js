@@ -2,7 +2,7 @@
 /** @import { Page } from '../records.js' */
 /** @import { Parameters } from './state.js' */
 import { parseAnswer } from './json.js';
-import { queryString, redraw, state } from './state.js';
+import { ROOT, queryString, redraw, state } from './state.js';
 import { t } from './words.js';
 
 /** @template T @typedef {{ data?: T, error?: ApiError }} Resource */
@@ -17,6 +17,31 @@ const RETRY_MS = 3000,
   ARCHIVE_TIMEOUT_MS = 3_600_000,
   SEARCH_WINDOWS = 3;
 
+/** What is out of order, by the code of a server error. @param {string} code */
+function outage(code) {
+  if (code.endsWith('_BUSY')) return t('Trilha is busy.', 'O Trilha está ocupado.');
+  if (code.startsWith('ARCHIVE_')) return t('The archive cannot be read.', 'Não é possível ler o arquivamento.');
+  if (code.startsWith('KAFKA_')) return t('Kafka cannot be used now.', 'Não é possível usar o Kafka agora.');
+  switch (code) {
+    case 'STORE_UNAVAILABLE':
+      return t('The database is unavailable.', 'O banco de dados está indisponível.');
+    case 'SOURCE_UNAVAILABLE':
+      return t('The database of this source is unavailable.', 'O banco de dados desta fonte está indisponível.');
+    case 'OUTBOX_NOT_INSTALLED':
+      return t('This source has no outbox yet.', 'Esta fonte ainda não tem outbox.');
+    case 'STORE_READ_ONLY':
+      return t('The database is read-only.', 'O banco de dados está somente para leitura.');
+    case 'STORE_FULL':
+      return t('The database’s disk is full.', 'O disco do banco de dados está cheio.');
+    case 'STORE_CONNECTIONS':
+      return t('The database has no free connection.', 'O banco de dados não tem conexão livre.');
+    case 'STORE_TIMEOUT':
+      return t('The database is too slow.', 'O banco de dados está lento demais.');
+    default:
+      return code.startsWith('STORE_') && t('The database reported an error.', 'O banco de dados relatou um erro.');
+  }
+}
+
 export class ApiError extends Error {
   /** @param {number} status 0: no answer @param {string} [code] @param {string} [detail] @param {number} [done] rows that a bulk action changed before it failed */
   constructor(status, code = '', detail = '', done = 0) {
@@ -30,9 +55,18 @@ export class ApiError extends Error {
     return this.status === 0 || this.status === 429 || this.status >= 500;
   }
 
+  /** The request may have been carried out although no answer says so. */
+  get uncertain() {
+    return [0, 502, 504].includes(this.status) || /^(OUTCOME|STORE_COMMIT)_UNKNOWN$/.test(this.code);
+  }
+
   get summary() {
+    const own = this.status >= 500 && outage(this.code);
+    if (own) return own;
     switch (this.status) {
       case 0:
+      case 502:
+      case 504:
         return t('Trilha does not answer.', 'O Trilha não responde.');
       case 401:
         return t('Your login has ended.', 'Sua sessão terminou.');
@@ -40,10 +74,12 @@ export class ApiError extends Error {
         return t('Your role or tenant does not allow this.', 'Seu papel ou tenant não permite isso.');
       case 404:
         return t('Not found.', 'Não encontrado.');
+      case 413:
+        return t('The request is too large.', 'A requisição é grande demais.');
       case 429:
         return t('Too many requests. Wait a moment.', 'Muitas requisições. Aguarde um instante.');
       case 503:
-        return t('The database is unavailable.', 'O banco de dados está indisponível.');
+        return t('Trilha cannot serve this now.', 'O Trilha não consegue atender agora.');
       default:
         return this.status >= 500
           ? t('The request failed.', 'A requisição falhou.')
@@ -60,7 +96,7 @@ async function request(url, options) {
   let response, text;
   const timeoutMs = /^[^?]*\/events\b/.test(url) ? ARCHIVE_TIMEOUT_MS : TIMEOUT_MS; // events may come from a slow bucket
   try {
-    response = await fetch(url, {
+    response = await fetch(ROOT + url, {
       cache: 'no-store',
       signal: AbortSignal.timeout(timeoutMs),
       ...options,

@@ -168,7 +168,7 @@ export function dialogView(loginNotice) {
       dialog.preview && h('div.preview', { role: 'status' }, dialog.preview.body),
       action.confirm && control(dialog, action, reason),
       loginNotice || (dialog.error && failure(dialog.error)),
-      dialog.error?.status === 0 &&
+      dialog.error?.uncertain &&
         e(
           'p.muted',
           t(

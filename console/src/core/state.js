@@ -2,12 +2,16 @@
 /** @import { Me } from '../records.js' */
 /** @typedef {Record<string, string | number | boolean | null | undefined>} Parameters */
 
+/** What precedes /console/ and /api/ in this deployment's URLs. */
+export const ROOT = location.origin + location.pathname.replace(/\/console\/[^/]*$/, '');
+
 /** Storage that a browser may refuse. @param {'localStorage' | 'sessionStorage'} kind @param {string} key @param {string | null} [value] null removes */
 export function stored(kind, key, value) {
+  const name = `trilha.${key}${kind === 'sessionStorage' ? ` ${ROOT}` : ''}`; // a draft belongs to one deployment
   try {
-    if (value === null) window[kind].removeItem(`trilha.${key}`);
-    else if (value !== undefined) window[kind].setItem(`trilha.${key}`, value);
-    return window[kind].getItem(`trilha.${key}`);
+    if (value === null) window[kind].removeItem(name);
+    else if (value !== undefined) window[kind].setItem(name, value);
+    return window[kind].getItem(name);
   } catch {
     return null;
   }

@@ -5,6 +5,7 @@
 import { h as preactNode } from '../vendor/preact.js';
 import { indent, tokens } from './json.js';
 import { here, href, query, screenName, state, toast } from './state.js';
+import { formatBound, localTime, parseBound, zoneAt } from './time.js';
 import { STATES, number, relative, stateName, t } from './words.js';
 
 /** `value` is exported, and shown unless there is `show`. A column without a title is not exported.
@@ -32,13 +33,15 @@ export const button = (label, onClick, kind = '') => h(`button.${kind}`, { type:
 export const code = (text) => text && e('code', text);
 /** @param {Children} text */
 export const note = (text) => text && e('div.note', text);
+/** A sentence of the server, in which backticks mark code. @param {string | null | undefined} text */
+export const prose = (text) => text?.split(/`([^`]+)`/).map((part, i) => (i % 2 ? code(part) : part));
 /** @param {string} name a state of the API */
 export const badge = (name) => e(`span.badge.${STATES.get(name)?.[2] ?? ''}`, stateName(name));
 /** @param {string | null | undefined} time */
-export const when = (time) => (time ? h('time', { dateTime: time, title: time }, relative(time)) : '–');
+export const when = (time) => (time ? h('time', { dateTime: time, title: localTime(time) }, relative(time)) : '–');
 /** @param {string | null | undefined} time */
 export const exactly = (time) =>
-  time && [time.replace('T', ' ').replace('Z', ' UTC'), ' ', e('span.muted', `(${relative(time)})`)];
+  time && [h('time', { dateTime: time, title: time }, localTime(time)), ' ', e('span.muted', `(${relative(time)})`)];
 /** Generated ids differ at their end. @param {string} id */
 export const shortId = (id) => h('code.id', { title: id }, `${id.slice(0, 8)}-${id.slice(-8)}`);
 /** @param {string} text */
@@ -86,7 +89,7 @@ export const facts = (...pairs) =>
 
 /** @param {ApiError} error */
 export const failure = (error) =>
-  h('p.failure', { role: 'alert' }, e('strong', error.summary), ' ', error.message, ' ', code(error.code));
+  h('p.failure', { role: 'alert' }, e('strong', error.summary), ' ', prose(error.message), ' ', code(error.code));
 
 /** Draws a resource once it is there. After a transient failure the last data stays, dimmed.
  * @template T @param {Resource<T>} resource @param {(data: T) => Children} draw */
@@ -152,7 +155,9 @@ export function table(rows, columns, nothing, key) {
         'thead',
         e(
           'tr',
-          shown.map((column) => h(`th.${column.kind ?? ''}`, { scope: 'col' }, column.title)),
+          shown.map((column) =>
+            h(`th.${column.kind ?? ''}`, { scope: 'col' }, column.title || e('span.unseen', t('Actions', 'Ações'))),
+          ),
         ),
       ),
       e(
@@ -206,7 +211,68 @@ export const stateColumn = (value) => ({
   kind: 'tight',
 });
 
-/** @typedef {{ name: string, label: string, hint?: string, options?: string[][] }} Filter */
+/** @typedef {{ name: string, label: string, hint?: string, options?: string[][], bound?: 'start' | 'end' }} Filter */
+
+/** The two filters of a time range. @param {string} start @param {string} end @returns {Filter[]} */
+export const timeFilters = (start, end) => [
+  { name: start, label: t('From', 'De'), bound: 'start' },
+  { name: end, label: t('Until', 'Até'), bound: 'end' },
+];
+
+/** The route's values of these filters, as the API takes them. @param {Filter[]} fields */
+export const filterValues = (fields) =>
+  Object.fromEntries(
+    fields.map(({ name, bound }) => {
+      const value = query()[name];
+      return [name, value && bound ? (parseBound(value, bound === 'end') ?? value) : value];
+    }),
+  );
+
+/** A text that takes typed and pasted times, with the browser's calendar beside it. @param {Filter} field @param {string} value */
+function timeInput({ name, label, bound }, value) {
+  /** @param {{ currentTarget: HTMLInputElement }} event */
+  const onInput = ({ currentTarget: input }) =>
+    input.setCustomValidity(
+      parseBound(input.value, bound === 'end') === undefined
+        ? t(
+            'Enter a date such as 2026-01-31, optionally with a time such as 14:30, or a duration such as 2h.',
+            'Informe uma data como 31/01/2026, com ou sem hora como 14:30, ou uma duração como 2h.',
+          )
+        : '',
+    );
+  /** @param {{ currentTarget: HTMLInputElement }} event */
+  const onPick = ({ currentTarget: calendar }) => {
+    const input = /** @type {HTMLInputElement} */ (calendar.previousElementSibling);
+    input.value = calendar.value;
+    input.setCustomValidity('');
+  };
+  return e(
+    'span.calendar',
+    h('input', {
+      name,
+      onInput,
+      defaultValue: formatBound(value, bound === 'end'),
+      placeholder: t('2026-01-31 14:30, 2h', '31/01/2026 14:30, 2h'),
+      autocomplete: 'off',
+    }),
+    h('input', {
+      type: 'date',
+      onChange: onPick,
+      onClick: (/** @type {{ currentTarget: HTMLInputElement }} */ event) => event.currentTarget.showPicker(),
+      tabIndex: -1,
+      'aria-label': `${t('Calendar', 'Calendário')}: ${label}`,
+    }),
+  );
+}
+
+/** What was typed, trimmed. An untouched value stays exact: a link may have put blanks in it.
+ * @param {Filter} field @param {HTMLFormElement} form */
+function submitted({ name, bound }, form) {
+  const input = /** @type {HTMLInputElement | HTMLSelectElement} */ (form.elements.namedItem(name));
+  if (input instanceof HTMLSelectElement) return input.value;
+  if (input.value === input.defaultValue) return query()[name];
+  return bound ? parseBound(input.value, bound === 'end') : input.value.trim();
+}
 
 /** A form whose values are the route's parameters. @param {Filter[]} fields */
 export function filters(...fields) {
@@ -215,7 +281,7 @@ export function filters(...fields) {
   const onSubmit = (event) => {
     event.preventDefault();
     location.hash = here(
-      Object.fromEntries([...new FormData(event.currentTarget)].map(([name, value]) => [name, String(value)])),
+      Object.fromEntries(fields.map((field) => [field.name, submitted(field, event.currentTarget)])),
     );
   };
   /** @param {Filter} field */
@@ -242,8 +308,12 @@ export function filters(...fields) {
         });
   return h(
     'form.filters',
-    { key: location.hash, role: 'search', onSubmit },
-    fields.map((field) => e('label', field.label, control(field))),
+    { key: location.hash, role: 'search', 'aria-label': t('Filters', 'Filtros'), onSubmit },
+    fields.map((field) =>
+      field.bound
+        ? e('label.time', `${field.label} (${zoneAt(new Date())})`, timeInput(field, values[field.name] ?? ''))
+        : e('label', field.label, control(field)),
+    ),
     e(
       'div.tools',
       e('button', t('Filter', 'Filtrar')),

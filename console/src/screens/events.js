@@ -4,6 +4,7 @@
 /** @import { Parameters } from '../core/state.js' */
 import { ONCE, PAGE_ROWS, V1, get, getCloudEvents, search, use, useLoaded, useSearch } from '../core/api.js';
 import { href, pick, query, queryString, state } from '../core/state.js';
+import { localTime } from '../core/time.js';
 import {
   badge,
   card,
@@ -13,6 +14,7 @@ import {
   empty,
   exactly,
   facts,
+  filterValues,
   filters,
   h,
   heading,
@@ -23,6 +25,7 @@ import {
   note,
   shortId,
   timeColumn,
+  timeFilters,
 } from '../core/view.js';
 import { duration, events, number, t } from '../core/words.js';
 import { deadLetterList } from './dead-letters.js';
@@ -42,8 +45,7 @@ const eventFilters = () => [
   { name: 'aggregate_type', label: t('Aggregate type', 'Tipo do agregado') },
   { name: 'aggregate_key', label: t('Aggregate key', 'Chave do agregado') },
   { name: 'correlacao_id', label: t('Correlation id', 'Id de correlação') },
-  { name: 'timestamp_inicio', label: t('From', 'De'), hint: '1h, 2026-01-31' },
-  { name: 'timestamp_fim', label: t('Until', 'Até') },
+  ...timeFilters('timestamp_inicio', 'timestamp_fim'),
 ];
 
 /** The newest page. Once it is known, only later events are asked for. @param {Parameters} filter @param {Tail} [last] @returns {Promise<Tail>} */
@@ -62,7 +64,7 @@ async function tail(filter, last) {
 }
 
 export function eventList() {
-  const filter = pick(...eventFilters().map(({ name }) => name)),
+  const filter = filterValues(eventFilters()),
     { apos } = query(),
     found = usePayloadSearch({ ...filter, apos });
   /** @type {Resource<Page<Event>>} */
@@ -222,15 +224,15 @@ function waterfall(all, failures) {
             style: { left: `${percent(from)}%`, width: `${percent(at) - percent(from)}%` },
           }),
         ),
-        h('time.muted', { title: one.time }, `+${offset(at - start)}`),
+        h('time.muted', { title: localTime(one.time) }, `+${offset(at - start)}`),
       );
     }),
   );
 }
 
-/** @param {string} id @returns {Resource<CloudEvent[]>} */
-export const useTrace = (id) =>
-  useLoaded(`trace ${id}`, () => getCloudEvents(`/api/events/trace/${encodeURIComponent(id)}`), 10_000);
+/** @param {string} id @param {number} [everyMs] @returns {Resource<CloudEvent[]>} */
+export const useTrace = (id, everyMs = 10_000) =>
+  useLoaded(`trace ${id}`, () => getCloudEvents(`/api/events/trace/${encodeURIComponent(id)}`), everyMs);
 
 export function trace() {
   const { id = '' } = query();
@@ -240,13 +242,8 @@ export function trace() {
     heading(
       t('Trace', 'Rastro'),
       [code(id), copyButton(id)],
-      state.me.sources.map((source) =>
-        h(
-          'a.button',
-          { href: href('messages', { source, correlation_id: id }) },
-          t(`Messages in ${source}`, `Mensagens em ${source}`),
-        ),
-      ),
+      state.me.sources.length > 0 &&
+        h('a.button', { href: href('messages', { correlation_id: id }) }, t('Its messages', 'Mensagens deste rastro')),
     ),
     card(
       null,

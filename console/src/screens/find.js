@@ -1,60 +1,159 @@
-// What an id belongs to: an event, a trace or a message.
-/** @import { OutboxMessage } from '../records.js' */
+// What a text names: an event, a trace or a message by its id, or an aggregate by its key.
+/** @import { CloudEvent, Event, Found, Page } from '../records.js' */
+/** @import { ComponentChildren as Children } from '../vendor/preact.js' */
 /** @import { Resource } from '../core/api.js' */
-import { ONCE, outbox, use } from '../core/api.js';
+import { ONCE, V1, use, useSearch } from '../core/api.js';
 import { href, query, state } from '../core/state.js';
-import { card, code, empty, heading, link, loaded, table } from '../core/view.js';
+import { card, code, e, empty, failure, heading, link, loaded, shortId, table } from '../core/view.js';
 import { events, t } from '../core/words.js';
 import { useEvent, useTrace } from './events.js';
 
-export function find() {
-  const id = (query().id ?? '').trim().toLowerCase(),
-    { all_tenants: all, sources } = state.me,
-    title = heading(t('Find an id', 'Buscar um id'), code(id));
-  if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(id))
-    return [
-      title,
-      card(
-        null,
-        empty(
-          t(
-            'Enter the whole id of an event, a message or a correlation.',
-            'Informe o id completo de um evento, de uma mensagem ou de uma correlação.',
-          ),
+/** @typedef {{ kind: string, target: string, source?: string, content: Children }} Hit */
+/** @typedef {{ resource: Resource<unknown>, hits: Hit[], caveat?: Children }} Search */
+
+const ABBREVIATED_ID = /^(…|\.\.\.?)?[0-9a-f-]{4,36}$/i,
+  WHOLE_IDS = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/gi;
+
+/** The server lists the ids that an ambiguous abbreviation stands for. @param {Resource<unknown>} resource @param {string} kind @param {string} screen @returns {Hit[]} */
+const candidates = ({ error }, kind, screen) =>
+  [...new Set(error?.code === 'ID_AMBIGUOUS' ? error.message.match(WHOLE_IDS) : [])].map((id) => ({
+    kind,
+    target: href(screen, { id }),
+    content: code(id),
+  }));
+
+/** @param {string} text @returns {Search} */
+function eventsById(text) {
+  const resource = useEvent(text),
+    { data } = resource,
+    kind = t('Event', 'Evento');
+  return {
+    resource,
+    hits: data
+      ? [{ kind, target: href('event', { id: data.id }), content: [shortId(data.id), ' ', data.type] }]
+      : candidates(resource, kind, 'event'),
+  };
+}
+
+/** @param {string} text @returns {Search} */
+function traces(text) {
+  /** @type {Resource<CloudEvent[]>} */
+  const resource = useTrace(text, ONCE),
+    all = resource.data ?? [],
+    id = all[0]?.correlationid,
+    kind = t('Trace', 'Rastro');
+  return {
+    resource,
+    hits: id
+      ? [{ kind, target: href('trace', { id }), content: [shortId(id), ' ', events(all.length)] }]
+      : candidates(resource, kind, 'trace'),
+  };
+}
+
+/** No index has the log's aggregate keys, so only the newest events are read. @param {string} key @returns {Search} */
+function eventsByKey(key) {
+  /** @type {Resource<Page<Event>>} */
+  const resource = useSearch(`${V1}/events`, { aggregate_key: key, limite: 1 }),
+    { linhas = [], proximo } = resource.data ?? {};
+  return {
+    resource,
+    hits: linhas.map((row) => ({
+      kind: t('Events of this aggregate key', 'Eventos desta chave de agregado'),
+      target: href('events', { aggregate_key: key }),
+      content: row.tipo,
+    })),
+    caveat:
+      linhas.length === 0 &&
+      proximo &&
+      link(
+        href('events', { aggregate_key: key, apos: proximo }),
+        t('Search older events for this aggregate key', 'Buscar esta chave de agregado em eventos mais antigos'),
+      ),
+  };
+}
+
+/** @param {string} text @returns {Search} */
+function outboxes(text) {
+  /** @type {Resource<Found>} */
+  const resource = use(`${V1}/outbox/find`, { text }, ONCE),
+    { linhas = [], unsearched = [], more = false } = resource.data ?? {};
+  return {
+    resource,
+    hits: linhas.map(({ source, message_id: id, tenant_id: tenant, aggregate_type, aggregate_key, message_type }) => ({
+      source,
+      kind: id ? t('Message', 'Mensagem') : t('Aggregate', 'Agregado'),
+      target: id
+        ? href('message', { source, id })
+        : href('messages', { source, tenant, aggregate_type, aggregate_key }),
+      content: [id && [shortId(id), ` ${message_type} · `], `${aggregate_type} / ${aggregate_key} · tenant ${tenant}`],
+    })),
+    caveat: [
+      more && e('div', t('There are more matches than these.', 'Há mais resultados além destes.')),
+      unsearched.map((one) =>
+        e(
+          'div',
+          t(`${one.source} could not be searched: `, `Não foi possível buscar em ${one.source}: `),
+          code(one.code),
         ),
       ),
-    ];
-  const event = all ? useEvent(id) : undefined,
-    trace = all ? useTrace(id) : undefined;
-  /** @type {Resource<OutboxMessage>[]} */
-  const messages = sources.map((source) => use(outbox(source, 'messages', id), {}, ONCE));
-  const found = [
-    event?.data && [t('Event', 'Evento'), event.data.type, href('event', { id })],
-    trace?.data?.length && [t('Trace', 'Rastro'), events(trace.data.length), href('trace', { id })],
-    ...messages.map(
-      ({ data }, i) =>
-        data && [
-          t(`Message in ${sources[i]}`, `Mensagem em ${sources[i]}`),
-          data.message_type,
-          href('message', { source: sources[i], id }),
-        ],
-    ),
-  ].filter((row) => Array.isArray(row));
-  const unanswered = [event, trace, ...messages].find((one) => one && !one.data && one.error?.status !== 404);
+    ].filter((part) => part && !(Array.isArray(part) && part.length === 0)),
+  };
+}
+
+/** @param {string} text */
+function results(text) {
+  const { all_tenants: all, sources } = state.me;
+  const searches = [
+    ...(all && ABBREVIATED_ID.test(text) ? [eventsById(text), traces(text)] : []),
+    ...(sources.length > 0 ? [outboxes(text)] : []),
+    ...(all ? [eventsByKey(text)] : []),
+  ];
+  const hits = searches.flatMap((search) => search.hits),
+    waiting = searches.some(({ resource }) => !resource.data && !resource.error);
+  // 400 and 422: the text is no id after all.
+  const errors = searches.flatMap(({ resource: { error } }) =>
+    error && ![400, 404, 409, 422].includes(error.status) ? [error] : [],
+  );
+  const caveats = searches.flatMap((search) => search.caveat || []);
   return [
-    title,
+    loaded(waiting && hits.length === 0 ? {} : { data: hits }, (rows) =>
+      table(
+        rows,
+        [
+          { title: t('Found', 'Encontrado'), show: (hit) => link(hit.target, hit.kind) },
+          { title: t('Where', 'Onde'), value: (hit) => hit.source ?? t('Event log', 'Log de eventos') },
+          { title: t('Content', 'Conteúdo'), kind: 'text', show: (hit) => hit.content },
+        ],
+        errors.length + caveats.length > 0
+          ? t('Nothing found so far.', 'Nada encontrado até aqui.')
+          : t('Nothing has this id or aggregate key.', 'Nada tem este id ou esta chave de agregado.'),
+      ),
+    ),
+    errors.slice(0, 1).map(failure),
+    caveats.length > 0 && e('div.callout.warn', caveats),
+    sources.length > 0 &&
+      text.match(WHOLE_IDS)?.[0] === text &&
+      e(
+        'footer',
+        link(
+          href('messages', { correlation_id: text }),
+          t('Search messages for this correlation id', 'Buscar mensagens com este id de correlação'),
+        ),
+      ),
+  ];
+}
+
+export function find() {
+  const text = (query().id ?? '').trim();
+  return [
+    heading(t('Search', 'Busca'), code(text)),
     card(
       null,
-      loaded(unanswered && found.length === 0 ? { error: unanswered.error } : { data: found }, (rows) =>
-        table(
-          rows,
-          [
-            { title: t('Found', 'Encontrado'), show: ([kind, , target]) => link(target, kind) },
-            { title: t('Content', 'Conteúdo'), value: (row) => row[1] },
-          ],
-          t('Nothing has this id.', 'Nada tem este id.'),
-        ),
-      ),
+      text
+        ? results(text)
+        : empty(
+            t('Enter an id, a short id or an aggregate key.', 'Informe um id, um id curto ou uma chave de agregado.'),
+          ),
     ),
   ];
 }

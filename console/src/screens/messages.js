@@ -3,7 +3,7 @@
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, outbox, use, useSearch } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
-import { currentSource, currentTenant, href, pick, query, screenName, state, stored } from '../core/state.js';
+import { currentSource, currentTenant, here, href, pick, query, state, stored } from '../core/state.js';
 import {
   badge,
   card,
@@ -12,6 +12,7 @@ import {
   e,
   exactly,
   facts,
+  filterValues,
   filters,
   h,
   heading,
@@ -20,8 +21,10 @@ import {
   loaded,
   note,
   shortId,
+  stateOptions,
   table,
   timeColumn,
+  timeFilters,
 } from '../core/view.js';
 import { number, t } from '../core/words.js';
 
@@ -40,7 +43,7 @@ export function scope() {
         {
           value: current[name],
           onChange: (/** @type {{ currentTarget: HTMLSelectElement }} */ event) =>
-            (location.hash = href(screenName(), { ...current, [name]: event.currentTarget.value })),
+            (location.hash = here({ ...current, destination: null, code: null, [name]: event.currentTarget.value })),
         },
         options.map((value) => h('option', { value }, value)),
       ),
@@ -85,6 +88,14 @@ export const messageList = (source, page) =>
         show: (row) => link(laneHref(source, row), `${row.aggregate_type} / ${row.aggregate_key}`),
       },
       { title: t('Sequence', 'Sequência'), kind: 'number', value: (row) => row.aggregate_sequence },
+      {
+        title: t('State', 'Estado'),
+        value: (row) => row.deliveries.map((one) => `${one.destination}: ${one.status}`).join(', '),
+        show: (row) =>
+          row.deliveries.length === 0
+            ? t('No route', 'Sem rota')
+            : row.deliveries.map((one) => e('div.delivery', badge(one.status), ' ', one.destination)),
+      },
       timeColumn(t('Enqueued', 'Enfileirada'), (row) => row.created_at),
     ],
     t('No message matches.', 'Nenhuma mensagem encontrada.'),
@@ -122,12 +133,22 @@ export const operationList = (source, page) =>
 export function messageSearch() {
   const source = currentSource(),
     fields = [
-      { name: 'id_prefix', label: t('Id starts with', 'Id começa com') },
+      { name: 'id_prefix', label: 'Id' },
+      {
+        name: 'status',
+        label: t('State', 'Estado'),
+        options: [
+          ['', t('Any', 'Todos')],
+          ...stateOptions('DeadLettered', 'Failed', 'Dispatching', 'Pending', 'Dispatched', 'Discarded'),
+        ],
+      },
+      { name: 'destination', label: t('Destination', 'Destino') },
       { name: 'message_type', label: t('Type', 'Tipo') },
       ...tenantFilter(),
       { name: 'aggregate_type', label: t('Aggregate type', 'Tipo do agregado') },
       { name: 'aggregate_key', label: t('Aggregate key', 'Chave do agregado') },
       { name: 'correlation_id', label: t('Correlation id', 'Id de correlação') },
+      ...timeFilters('from', 'to'),
     ];
   return [
     heading(
@@ -142,7 +163,7 @@ export function messageSearch() {
         source,
         useSearch(
           outbox(source, 'messages'),
-          { ...pick('apos', ...fields.map(({ name }) => name)), tenant: currentTenant() },
+          { ...pick('apos'), ...filterValues(fields), tenant: currentTenant() },
           ONCE,
         ),
       ),

@@ -33,6 +33,24 @@ const partitionNotes = ({ lost_records: lost, expiring_records: expiring, waitin
   row.check_code && note([t('Kafka did not answer: ', 'O Kafka não respondeu: '), code(row.check_code)]),
 ];
 
+/** How a consumer with several handlers at once uses them. @param {Consumer} row */
+const concurrencyNotes = (row) =>
+  (row.concurrency ?? 1) > 1 && [
+    note(
+      t(
+        `${number(row.in_flight)} of ${number(row.concurrency)} handlers busy; window ${number(row.window_used)} of ${number(row.window)}`,
+        `${number(row.in_flight)} de ${number(row.concurrency)} handlers ocupados; janela ${number(row.window_used)} de ${number(row.window)}`,
+      ),
+    ),
+    Boolean(row.finished_ahead) &&
+      note(
+        t(
+          `#${row.oldest_unfinished} is unfinished for ${duration(row.oldest_unfinished_seconds)}; finished after it: ${number(row.finished_ahead)}`,
+          `#${row.oldest_unfinished} está inacabado há ${duration(row.oldest_unfinished_seconds)}; concluídos depois dele: ${number(row.finished_ahead)}`,
+        ),
+      ),
+  ];
+
 export function consumers() {
   /** @type {Resource<Page<Consumer>>} */
   const page = use(`${V1}/consumers`, {}, 3000);
@@ -65,8 +83,12 @@ export function consumers() {
               note(row.running_sequence && `#${row.running_sequence}: ${duration(row.running_seconds)}`),
               note(
                 row.retry_sequence &&
-                  `#${row.retry_sequence}: ${t('failures', 'falhas')} ${row.retry_failures}, ${duration(row.retry_seconds)}`,
+                  t(
+                    `#${row.retry_sequence} is retried in place for ${duration(row.retry_seconds)}; failures: ${row.retry_failures}`,
+                    `#${row.retry_sequence} é repetido no lugar há ${duration(row.retry_seconds)}; falhas: ${row.retry_failures}`,
+                  ),
               ),
+              concurrencyNotes(row),
               partitionNotes(row),
             ],
           },

@@ -7,6 +7,7 @@ import {
   card,
   code,
   e,
+  filterValues,
   filters,
   h,
   heading,
@@ -16,6 +17,7 @@ import {
   note,
   tabs,
   timeColumn,
+  timeFilters,
   when,
 } from '../core/view.js';
 import { number, t } from '../core/words.js';
@@ -163,13 +165,12 @@ function logTrail() {
     { name: 'user', label: t('Who', 'Quem') },
     { name: 'action', label: t('Action', 'Ação') },
     { name: 'entity_id', label: t('Target id', 'Id do alvo') },
-    { name: 'from', label: t('From', 'De'), hint: '1h, 2026-01-31' },
-    { name: 'to', label: t('Until', 'Até') },
+    ...timeFilters('from', 'to'),
   ];
   /** @type {Resource<Page<AuditRow>>} */
   const page = useSearch(
     `${V1}/audit-logs/search`,
-    { ...pick('apos', ...fields.map(({ name }) => name)), changes_only: !query().views },
+    { ...pick('apos'), ...filterValues(fields), changes_only: !query().views },
     15_000,
   );
   return [

@@ -61,6 +61,14 @@ WHERE NOT EXISTS (SELECT FROM core.consumer_pause p WHERE p.colonia = 'kafka-for
 /* acknowledges nothing */
 SELECT FROM core.kafka_forward_holds_store($1::text::jsonb);
 
+-- name: login_store
+-- Locks this login's row, and those that have ended. Reads the table.
+SELECT FROM core.console_login_store($1::text, $2::text, $3::int8);
+
+-- name: login_load
+-- No locks. Index: the primary key.
+SELECT l.value FROM core.console_login l WHERE l.id = $1::text AND l.ends_at > statement_timestamp();
+
 -- name: audit_top
 -- No locks. Index: the primary key, one entry.
 SELECT max(a.id) FROM core.audit_log a WHERE a.id < $1::int8;
@@ -187,15 +195,31 @@ SELECT f::text, NULL FROM {{p}}outbox_find_ids('inbox', $1::uuid, $2::uuid, $3::
 -- The function's migration names its locks and index.
 SELECT {{p}}outbox_message_boundary($1::uuid, $2::uuid, $3::int8);
 
+-- name: aggregates_of_key
+-- The function's migration names its locks and index.
+SELECT f.tenant_id, f.aggregate_type, f.aggregate_key, f.last_sequence FROM {{p}}outbox_aggregates_of_key($1::text, $2::text, $3::int8) f;
+
+-- name: messages_in_state
+-- The function's migration names its locks and index.
+SELECT {{p}}outbox_messages_in_state($1::text, $2::int8);
+
 -- name: messages_by_id
 -- The function's migration names its locks and index.
-SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type, f.correlation_id, f.created_at
-FROM {{p}}outbox_messages($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text, NULL, NULL) f;
+SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type, f.correlation_id, f.created_at, f.deliveries
+FROM {{p}}outbox_message_search($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text, $10::text, $11::int8, $12::int8,
+    NULL, NULL, NULL) f;
+
+-- name: messages_listed
+-- The function's migration names its locks and index.
+SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type, f.correlation_id, f.created_at, f.deliveries
+FROM {{p}}outbox_message_search($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text, $10::text, $11::int8, $12::int8,
+    $13::text::jsonb, NULL, NULL) f;
 
 -- name: messages_of_aggregate
 -- The function's migration names its locks and index.
-SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type, f.correlation_id, f.created_at
-FROM {{p}}outbox_messages($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text, $10::int8, $11::int8) f;
+SELECT f.message_id, f.tenant_id, f.aggregate_type, f.aggregate_key, f.aggregate_sequence, f.message_type, f.correlation_id, f.created_at, f.deliveries
+FROM {{p}}outbox_message_search($1::uuid, $2::uuid, $3::int8, $4::text, $5::text, $6::text, $7::text, $8::uuid, $9::text, $10::text, $11::int8, $12::int8,
+    $13::text::jsonb, $14::int8, $15::int8) f;
 
 -- name: trail
 -- The function's migration names its locks and index.

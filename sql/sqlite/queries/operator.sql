@@ -65,6 +65,15 @@ INSERT INTO core_kafka_forward_hold (topic, sequence_number, code, reason)
 SELECT json_extract(j.value, '$[0]'), json_extract(j.value, '$[1]'), json_extract(j.value, '$[2]'), json_extract(j.value, '$[3]') FROM json_each(?1) j WHERE true
 ON CONFLICT (topic) DO UPDATE SET sequence_number = excluded.sequence_number, code = excluded.code, reason = excluded.reason;
 
+-- name: login_store
+-- Needs the write transaction. Reads the table.
+DELETE FROM core_console_login WHERE id = ?1 OR ends_us <= ?20;
+INSERT INTO core_console_login (id, value, ends_us) SELECT ?1, ?2, ?20 + ?3 * 1000000 WHERE ?2 IS NOT NULL;
+
+-- name: login_load
+-- No locks. Index: the primary key.
+SELECT l.value FROM core_console_login l WHERE l.id = ?1 AND l.ends_us > ?20;
+
 -- name: audit_top
 -- No locks. Index: the primary key, one entry.
 SELECT max(a.id) FROM core_audit_log a WHERE a.id < ?1;
@@ -228,20 +237,60 @@ SELECT DISTINCT m.message_id, NULL FROM {{p}}inbox_message m WHERE m.message_id 
 -- No locks. Index: the unique one on message_id, covering.
 SELECT m.message_id FROM {{p}}outbox_message m WHERE m.message_id BETWEEN ?1 AND ?2 ORDER BY m.message_id DESC LIMIT 1 OFFSET ?3;
 
+-- name: aggregates_of_key
+-- No locks. Skips through outbox_aggregate_key: up to three probes for each pair of a tenant and an aggregate type.
+WITH RECURSIVE pair (id) AS (
+    SELECT (SELECT a.aggregate_id FROM {{p}}outbox_aggregate a WHERE a.tenant_id >= coalesce(?2, '') ORDER BY a.tenant_id, a.aggregate_type LIMIT 1)
+    UNION ALL
+    SELECT coalesce((SELECT a.aggregate_id FROM {{p}}outbox_aggregate a WHERE a.tenant_id = f.tenant_id AND a.aggregate_type > f.aggregate_type ORDER BY a.aggregate_type LIMIT 1),
+        (SELECT a.aggregate_id FROM {{p}}outbox_aggregate a WHERE ?2 IS NULL AND a.tenant_id > f.tenant_id ORDER BY a.tenant_id, a.aggregate_type LIMIT 1))
+    FROM pair p CROSS JOIN {{p}}outbox_aggregate f ON f.aggregate_id = p.id)
+SELECT a.tenant_id, a.aggregate_type, a.aggregate_key, a.last_sequence
+FROM pair p CROSS JOIN {{p}}outbox_aggregate f ON f.aggregate_id = p.id
+CROSS JOIN {{p}}outbox_aggregate a ON a.tenant_id = f.tenant_id AND a.aggregate_type = f.aggregate_type AND a.aggregate_key = ?1
+WHERE ?2 IS NULL OR f.tenant_id = ?2 LIMIT ?3;
+
+-- name: messages_in_state
+-- No locks. Reads the lanes and their messages by the primary key, or outbox_operation_discarded.
+SELECT o.message_id FROM {{p}}outbox_operation o WHERE ?1 = 'Discarded' AND o.action = 'trilha.outbox-message.discarded'
+UNION ALL
+SELECT m.message_id FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id
+    AND m.aggregate_sequence BETWEEN l.head_sequence AND CASE WHEN ?1 = 'Pending' THEN 9223372036854775807 ELSE l.head_sequence END
+WHERE CASE ?1 WHEN 'Discarded' THEN 0 WHEN 'DeadLettered' THEN l.state = 'X' WHEN 'Dispatching' THEN l.state = 'L'
+    WHEN 'Failed' THEN l.state <> 'X' AND l.attempts > 0 ELSE 1 END
+LIMIT ?2;
+
 -- name: messages_by_id
 -- No locks. Index: the unique one on message_id.
-SELECT m.message_id, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.correlation_id, m.created_us
-FROM {{p}}outbox_message m WHERE m.message_id BETWEEN ?1 AND ?2 AND (?4 IS NULL OR m.tenant_id = ?4) AND (?5 IS NULL OR m.aggregate_type = ?5)
-    AND (?6 IS NULL OR m.aggregate_key = ?6) AND (?7 IS NULL OR m.message_type = ?7) AND (?8 IS NULL OR m.correlation_id = ?8)
-    AND (?9 IS NULL OR (m.destinations >> (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?9)) & 1 = 1)
+SELECT m.message_id, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.correlation_id, m.created_us,
+    (SELECT group_concat(x.one) FROM (SELECT v.destination || ' ' || v.status AS one FROM {{p}}producer_outbox v WHERE v.message_id = m.message_id ORDER BY v.destination) x)
+FROM {{p}}outbox_message m WHERE m.message_id BETWEEN ?1 AND ?2
+    AND (?4 IS NULL OR m.tenant_id = ?4) AND (?5 IS NULL OR m.aggregate_type = ?5) AND (?6 IS NULL OR m.aggregate_key = ?6)
+    AND (?7 IS NULL OR m.message_type = ?7) AND (?8 IS NULL OR m.correlation_id = ?8) AND (?11 IS NULL OR m.created_us >= ?11) AND (?12 IS NULL OR m.created_us <= ?12)
+    AND (?9 IS NULL OR ?10 = 'Discarded' OR (m.destinations >> (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?9)) & 1 = 1)
+    AND (?10 IS NULL OR EXISTS (SELECT 1 FROM {{p}}producer_outbox v WHERE v.message_id = m.message_id AND v.status = ?10 AND (?9 IS NULL OR v.destination = ?9)))
+ORDER BY m.message_id DESC LIMIT ?3;
+
+-- name: messages_listed
+-- No locks. Index: the unique one on message_id.
+SELECT m.message_id, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.correlation_id, m.created_us,
+    (SELECT group_concat(x.one) FROM (SELECT v.destination || ' ' || v.status AS one FROM {{p}}producer_outbox v WHERE v.message_id = m.message_id ORDER BY v.destination) x)
+FROM {{p}}outbox_message m WHERE m.message_id IN (SELECT j.value FROM json_each(?13) j) AND +m.message_id BETWEEN ?1 AND ?2
+    AND (?4 IS NULL OR m.tenant_id = ?4) AND (?5 IS NULL OR m.aggregate_type = ?5) AND (?6 IS NULL OR m.aggregate_key = ?6)
+    AND (?7 IS NULL OR m.message_type = ?7) AND (?8 IS NULL OR m.correlation_id = ?8) AND (?11 IS NULL OR m.created_us >= ?11) AND (?12 IS NULL OR m.created_us <= ?12)
+    AND (?9 IS NULL OR ?10 = 'Discarded' OR (m.destinations >> (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?9)) & 1 = 1)
+    AND (?10 IS NULL OR EXISTS (SELECT 1 FROM {{p}}producer_outbox v WHERE v.message_id = m.message_id AND v.status = ?10 AND (?9 IS NULL OR v.destination = ?9)))
 ORDER BY m.message_id DESC LIMIT ?3;
 
 -- name: messages_of_aggregate
 -- No locks. Index: the primary key.
-SELECT m.message_id, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.correlation_id, m.created_us
-FROM {{p}}outbox_message m WHERE m.aggregate_id = ?10 AND m.aggregate_sequence > ?11 AND +m.message_id BETWEEN ?1 AND ?2
-    AND (?7 IS NULL OR m.message_type = ?7) AND (?8 IS NULL OR m.correlation_id = ?8)
-    AND (?9 IS NULL OR (m.destinations >> (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?9)) & 1 = 1)
+SELECT m.message_id, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.correlation_id, m.created_us,
+    (SELECT group_concat(x.one) FROM (SELECT v.destination || ' ' || v.status AS one FROM {{p}}producer_outbox v WHERE v.message_id = m.message_id ORDER BY v.destination) x)
+FROM {{p}}outbox_message m WHERE m.aggregate_id = ?14 AND m.aggregate_sequence > ?15 AND +m.message_id BETWEEN ?1 AND ?2
+    AND (?4 IS NULL OR m.tenant_id = ?4) AND (?5 IS NULL OR m.aggregate_type = ?5) AND (?6 IS NULL OR m.aggregate_key = ?6)
+    AND (?7 IS NULL OR m.message_type = ?7) AND (?8 IS NULL OR m.correlation_id = ?8) AND (?11 IS NULL OR m.created_us >= ?11) AND (?12 IS NULL OR m.created_us <= ?12)
+    AND (?9 IS NULL OR ?10 = 'Discarded' OR (m.destinations >> (SELECT d.destination FROM {{p}}outbox_destination d WHERE d.name = ?9)) & 1 = 1)
+    AND (?10 IS NULL OR EXISTS (SELECT 1 FROM {{p}}producer_outbox v WHERE v.message_id = m.message_id AND v.status = ?10 AND (?9 IS NULL OR v.destination = ?9)))
 ORDER BY m.aggregate_sequence LIMIT ?3;
 
 -- name: trail

@@ -11,8 +11,8 @@
 enum { SIGNATURE_MOST = 1024 + 8, HEADER_MOST = 8192 /* with a certificate chain in x5c */ };
 
 const char *trilha_token_verdict_name(trilha_token_verdict verdict) {
-  static const char *const names[] = {"valid",   "malformed", "algorithm", "key",      "signature",
-                                      "expired", "early",     "issuer",    "audience", "role"};
+  static const char *const names[] = {"valid", "malformed", "algorithm", "key",  "signature",   "expired",
+                                      "early", "issuer",    "audience",  "role", "tenant_claim"};
   return (size_t)verdict < sizeof names / sizeof names[0] ? names[verdict] : "?";
 }
 
@@ -185,9 +185,10 @@ static void identify(const trilha_json_value *claims, const trilha_token_rules *
   identity->lists_sources = rules->sources_role.size > 0 && has_role(claims, rules->role_claim, rules->sources_role);
 }
 
-/* False: no string, an empty one, or too many. */
+/* An integer names the tenant that is spelled with its digits. False: another type, an empty string, or too many. */
 static bool add_tenant(const trilha_json_value *value, trilha_token_identity *identity, size_t *used) {
-  if (value->type != TRILHA_JSON_STRING || value->size == 0) return false;
+  const bool is_integer = value->type == TRILHA_JSON_NUMBER && (value->flags & TRILHA_JSON_INTEGER) != 0;
+  if ((value->type != TRILHA_JSON_STRING && !is_integer) || value->size == 0) return false;
   if (trilha_json_is(value, "*")) identity->all_tenants = true;
   if (value->size >= sizeof identity->tenants - *used) return false;
   memcpy(identity->tenants + *used, value->u.text, value->size);
@@ -239,7 +240,7 @@ trilha_token_verdict trilha_token_verify(const trilha_keys *keys, const trilha_t
   if (claims == NULL) return TRILHA_TOKEN_MALFORMED;
   verdict = claims_verdict(claims->values, rules, now_us);
   if (verdict == TRILHA_TOKEN_VALID && !take_tenants(claims->values, rules, ret_identity))
-    verdict = TRILHA_TOKEN_MALFORMED;
+    verdict = TRILHA_TOKEN_TENANTS;
   if (verdict == TRILHA_TOKEN_VALID) identify(claims->values, rules, ret_identity);
   trilha_json_document_free(claims);
   return verdict;

@@ -81,7 +81,8 @@ typedef enum trilha_token_verdict {
   TRILHA_TOKEN_EARLY = 6, /* nbf lies ahead */
   TRILHA_TOKEN_ISSUER = 7,
   TRILHA_TOKEN_AUDIENCE = 8,
-  TRILHA_TOKEN_ROLE = 9 /* who it is is known; they may not */
+  TRILHA_TOKEN_ROLE = 9,    /* who it is is known; they may not */
+  TRILHA_TOKEN_TENANTS = 10 /* the tenant claim has another type, or is too long */
 } trilha_token_verdict;
 /* For the log, never for the client: "expired", … */
 const char *trilha_token_verdict_name(trilha_token_verdict verdict);

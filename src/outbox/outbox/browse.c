@@ -3,7 +3,9 @@
 
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "base/error.h"
+#include "base/moment.h"
 #include "base/sized.h"
 #include "base/uuid.h"
 #include "outbox/outbox.h"
@@ -110,6 +112,28 @@ static trilha_status find_aggregate(trilha_outbox *outbox, trilha_text tenant, t
   return run(outbox, TRILHA_STATEMENT_aggregate_id, values, COUNT(values), trilha_cells_first_number, ret_id, err);
 }
 
+typedef struct aggregate_visitor {
+  trilha_outbox_aggregate_visit visit;
+  void *user;
+} aggregate_visitor;
+
+static trilha_status visit_aggregate(void *user, const trilha_cell *row, trilha_error *err) {
+  const aggregate_visitor *v = user;
+  const trilha_outbox_aggregate aggregate = {sizeof aggregate, row[0].text, row[1].text, row[2].text, row[3].number};
+  return v->visit(v->user, &aggregate);
+}
+
+trilha_status trilha_outbox_aggregates(trilha_outbox *outbox, trilha_text tenant_id, trilha_text aggregate_key,
+                                       int64_t limit, trilha_outbox_aggregate_visit visit, void *user,
+                                       trilha_error *error) {
+  if (outbox == NULL || visit == NULL || aggregate_key.data == NULL)
+    return trilha_outbox_missing(error, "the outbox, the aggregate key and the visitor");
+  const trilha_value values[] = {trilha_value_text(aggregate_key), trilha_value_text(tenant_id),
+                                 trilha_value_number(trilha_page_rows(limit))};
+  aggregate_visitor visitor = {visit, user};
+  return run(outbox, TRILHA_STATEMENT_aggregates_of_key, values, COUNT(values), visit_aggregate, &visitor, error);
+}
+
 enum { PLACES = 64 }; /* a lane's place is its aggregate's id times this, plus its destination's number */
 
 typedef struct lane_visitor {
@@ -141,7 +165,24 @@ trilha_status trilha_outbox_lanes_of(trilha_outbox *outbox, trilha_text tenant_i
 
 /* --- messages ----------------------------------------------------------------------------------------------------- */
 
-enum { LOWEST, HIGHEST, LIMIT, TENANT, TYPE, KEY, MESSAGE_TYPE, CORRELATION, DESTINATION, AGGREGATE, AFTER, VALUES };
+enum {
+  LOWEST,
+  HIGHEST,
+  LIMIT,
+  TENANT,
+  TYPE,
+  KEY,
+  MESSAGE_TYPE,
+  CORRELATION,
+  DESTINATION,
+  STATUS,
+  FROM,
+  TO,
+  IDS,
+  AGGREGATE,
+  AFTER,
+  VALUES
+};
 
 /* A cursor by id is the first id that was not visited; a cursor of an aggregate is the last sequence that was. */
 typedef struct message_page {
@@ -153,6 +194,20 @@ typedef struct message_page {
   char next[TRILHA_OUTBOX_CURSOR_SIZE];
 } message_page;
 
+/* Splits "DESTINATION STATUS,DESTINATION STATUS". */
+static size_t split_deliveries(trilha_text text, trilha_outbox_message_status out[TRILHA_OUTBOX_DESTINATIONS_MAX]) {
+  size_t count = 0;
+  for (const char *at = text.data; text.size > 0 && *at != '\0' && count < TRILHA_OUTBOX_DESTINATIONS_MAX; count++) {
+    out[count].destination = (trilha_text){at, strcspn(at, " ")};
+    at += out[count].destination.size;
+    at += *at == ' ';
+    out[count].status = (trilha_text){at, strcspn(at, ",")};
+    at += out[count].status.size;
+    at += *at == ',';
+  }
+  return count;
+}
+
 static trilha_status visit_message(void *user, const trilha_cell *row, trilha_error *err) {
   message_page *page = user;
   if (trilha_text_is(row[0].text, page->next)) return TRILHA_OK; /* the boundary belongs to the next page */
@@ -163,8 +218,11 @@ static trilha_status visit_message(void *user, const trilha_cell *row, trilha_er
       snprintf(page->next, sizeof page->next, "%s", row[0].text.data);
     return TRILHA_OK;
   }
-  const trilha_outbox_message_summary message = {sizeof message, row[0].text, row[1].text, row[2].text, row[3].text,
-                                                 row[4].number,  row[5].text, row[6].text, row[7].text};
+  trilha_outbox_message_status deliveries[TRILHA_OUTBOX_DESTINATIONS_MAX];
+  const size_t count = split_deliveries(row[8].text, deliveries);
+  const trilha_outbox_message_summary message = {sizeof message, row[0].text,   row[1].text, row[2].text,
+                                                 row[3].text,    row[4].number, row[5].text, row[6].text,
+                                                 row[7].text,    deliveries,    count};
   page->last_sequence = message.aggregate_sequence;
   return page->visit(page->user, &message);
 }
@@ -186,32 +244,112 @@ static trilha_status keep_boundary(void *user, const trilha_cell *row, trilha_er
   return TRILHA_OK;
 }
 
-static trilha_status search_by_id(trilha_outbox *outbox, trilha_text after, trilha_value values[VALUES],
-                                  message_page *page, trilha_error *err) {
-  char from[TRILHA_UUID_TEXT_SIZE];
-  if (after.data != NULL) {
-    if (after.size != sizeof from - 1 || !complete_id(after, page->highest, from)) return bad_cursor(err);
-    if (strcmp(from, page->highest) < 0) memcpy(page->highest, from, sizeof from);
-  }
+typedef struct id_list {
+  trilha_buffer *json;
+  int64_t count;
+} id_list;
+
+static trilha_status add_id(void *user, const trilha_cell *row, trilha_error *err) {
+  id_list *list = user;
+  trilha_buffer_add_format(list->json, "%s\"%s\"", list->count++ == 0 ? "" : ",", row[0].text.data);
+  return TRILHA_OK;
+}
+
+/* Messages that are not delivered are usually few among many, and the lanes lead to them. Sets values[IDS] to text in
+ * `json`, unless they are so many that a scan finds them as well. */
+static trilha_status list_candidates(trilha_outbox *outbox, trilha_value values[VALUES], trilha_buffer *json,
+                                     trilha_error *err) {
+  if (values[STATUS].text.data == NULL || trilha_text_is(values[STATUS].text, "Dispatched")) return TRILHA_OK;
+  const trilha_value wanted[] = {values[STATUS], trilha_value_number(TRILHA_OUTBOX_SCAN_MAX)};
+  id_list list = {json, 0};
+  trilha_buffer_add_char(json, '[');
+  trilha_status status = run(outbox, TRILHA_STATEMENT_messages_in_state, wanted, COUNT(wanted), add_id, &list, err);
+  trilha_buffer_add_char(json, ']');
+  if (status == TRILHA_OK) status = trilha_buffer_check(json, err);
+  if (status == TRILHA_OK && list.count < TRILHA_OUTBOX_SCAN_MAX) values[IDS].text = trilha_buffer_text(json);
+  return status;
+}
+
+/* Scans one window of the ids from `highest` down to `lowest`, within those of the page. */
+static trilha_status scan_window(trilha_outbox *outbox, const char *lowest, const char *highest,
+                                 trilha_value values[VALUES], message_page *page, trilha_error *err) {
+  char boundary[TRILHA_OUTBOX_CURSOR_SIZE];
+  values[LOWEST].text = trilha_text_of(strcmp(lowest, page->lowest) > 0 ? lowest : page->lowest);
+  values[HIGHEST].text = trilha_text_of(strcmp(highest, page->highest) < 0 ? highest : page->highest);
+  values[LIMIT].number = page->limit + 1 - page->rows;
+  if (values[IDS].text.data != NULL)
+    return run(outbox, TRILHA_STATEMENT_messages_listed, values, AGGREGATE, visit_message, page, err);
   bool filtered = false;
-  for (size_t i = TENANT; i <= DESTINATION; i++) filtered = filtered || values[i].text.data != NULL;
+  for (size_t i = TENANT; i <= TO; i++)
+    filtered = filtered || values[i].text.data != NULL || values[i].kind == TRILHA_VALUE_NUMBER;
   const trilha_value range[] = {values[LOWEST], values[HIGHEST], trilha_value_number(TRILHA_OUTBOX_SCAN_MAX)};
   trilha_status status =
       filtered ? run(outbox, TRILHA_STATEMENT_messages_boundary, range, COUNT(range), keep_boundary, page, err)
                : TRILHA_OK;
   if (status != TRILHA_OK) return status;
-  if (page->next[0] != '\0') memcpy(page->lowest, page->next, sizeof page->lowest - 1);
-  return run(outbox, TRILHA_STATEMENT_messages_by_id, values, AGGREGATE, visit_message, page, err);
+  memcpy(boundary, page->next, sizeof boundary);
+  if (boundary[0] != '\0') values[LOWEST].text = trilha_text_of(boundary);
+  return run(outbox, TRILHA_STATEMENT_messages_by_id, values, IDS, visit_message, page, err);
 }
 
-static trilha_status search_aggregate(trilha_outbox *outbox, trilha_text after, trilha_value values[VALUES],
-                                      message_page *page, trilha_error *err) {
+/* Generated ids begin with their time in milliseconds. A search that ends at a fixed time therefore starts at the ids
+ * of that time, and comes to those above last: a producer may have chosen them. False: start at the top. */
+static bool split_at_end(trilha_text to, char below[TRILHA_UUID_TEXT_SIZE], char above[TRILHA_UUID_TEXT_SIZE]) {
+  enum { SLACK_MS = 1000, LOW_BITS = 16, LOW_MASK = 0xffff };
+  int64_t us = 0;
+  if (to.data == NULL || !trilha_moment_parse_end(to, 0, &us) || us <= 0) return false; /* also: relative to now */
+  const uint64_t ms = (uint64_t)us / 1000 + SLACK_MS;
+  snprintf(below, TRILHA_UUID_TEXT_SIZE, "%08x-%04x-ffff-ffff-ffffffffffff", (uint32_t)(ms >> LOW_BITS),
+           (unsigned)(ms & LOW_MASK));
+  snprintf(above, TRILHA_UUID_TEXT_SIZE, "%08x-%04x-0000-0000-000000000000", (uint32_t)((ms + 1) >> LOW_BITS),
+           (unsigned)((ms + 1) & LOW_MASK));
+  return true;
+}
+
+static trilha_status search_by_id(trilha_outbox *outbox, const trilha_outbox_messages_filter *filter,
+                                  trilha_value values[VALUES], message_page *page, trilha_error *err) {
+  char from[TRILHA_UUID_TEXT_SIZE], below[TRILHA_UUID_TEXT_SIZE], above[TRILHA_UUID_TEXT_SIZE];
+  const trilha_text after = filter->after;
+  TRILHA_BUFFER_SCOPED ids = {0};
+  if (after.data != NULL && (after.size != sizeof from - 1 || !complete_id(after, page->highest, from)))
+    return bad_cursor(err);
+  trilha_status status = list_candidates(outbox, values, &ids, err);
+  if (status != TRILHA_OK) return status;
+  const char *start = after.data != NULL ? from : page->highest;
+  if (!split_at_end(filter->to, below, above)) return scan_window(outbox, page->lowest, start, values, page, err);
+  if (after.data != NULL && strcmp(from, below) > 0) return scan_window(outbox, above, from, values, page, err);
+  status = scan_window(outbox, page->lowest, after.data != NULL ? from : below, values, page, err);
+  if (status != TRILHA_OK || page->next[0] != '\0') return status;
+  return scan_window(outbox, above, page->highest, values, page, err);
+}
+
+static trilha_status search_aggregate(trilha_outbox *outbox, const trilha_outbox_messages_filter *filter,
+                                      trilha_value values[VALUES], message_page *page, trilha_error *err) {
+  const trilha_text after = filter->after;
   values[AGGREGATE] = values[AFTER] = trilha_value_number(0);
   if (after.data != NULL && !trilha_inbox_place_number(after, &values[AFTER].number)) return bad_cursor(err);
   trilha_status status =
       find_aggregate(outbox, values[TENANT].text, values[TYPE].text, values[KEY].text, &values[AGGREGATE].number, err);
   if (status != TRILHA_OK) return status;
   return run(outbox, TRILHA_STATEMENT_messages_of_aggregate, values, VALUES, visit_message, page, err);
+}
+
+static trilha_status time_value(trilha_text text, bool is_start, trilha_value *ret_value, trilha_error *err) {
+  int64_t us = 0;
+  if (text.data == NULL) return TRILHA_OK;
+  if (!(is_start ? trilha_moment_parse : trilha_moment_parse_end)(text, trilha_clock_wall_us(), &us))
+    return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "the %s of the time range must be %s",
+                            is_start ? "start" : "end", trilha_moment_expected(text));
+  *ret_value = trilha_value_number(us);
+  return TRILHA_OK;
+}
+
+static trilha_status check_status(trilha_text status, trilha_error *err) {
+  static const char *const names[] = {"Pending", "Dispatching", "Failed", "DeadLettered", "Dispatched", "Discarded"};
+  for (size_t i = 0; i < COUNT(names); i++)
+    if (status.data == NULL || trilha_text_is(status, names[i])) return TRILHA_OK;
+  return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID",
+                          "status must be Pending, Dispatching, Failed, DeadLettered, Dispatched or Discarded");
 }
 
 trilha_status trilha_outbox_messages(trilha_outbox *outbox, const trilha_outbox_messages_filter *filter,
@@ -239,10 +377,14 @@ trilha_status trilha_outbox_messages(trilha_outbox *outbox, const trilha_outbox_
                                  [TYPE] = trilha_value_text(f.aggregate_type),
                                  [KEY] = trilha_value_text(f.aggregate_key),
                                  [MESSAGE_TYPE] = trilha_value_text(f.message_type),
-                                 [DESTINATION] = trilha_value_text(f.destination)};
+                                 [DESTINATION] = trilha_value_text(f.destination),
+                                 [STATUS] = trilha_value_text(f.status)};
   status = trilha_value_uuid(f.correlation_id, "correlation_id", correlation, &values[CORRELATION], error);
+  if (status == TRILHA_OK) status = check_status(f.status, error);
+  if (status == TRILHA_OK) status = time_value(f.from, true, &values[FROM], error);
+  if (status == TRILHA_OK) status = time_value(f.to, false, &values[TO], error);
   if (status == TRILHA_OK)
-    status = (page.of_aggregate ? search_aggregate : search_by_id)(outbox, f.after, values, &page, error);
+    status = (page.of_aggregate ? search_aggregate : search_by_id)(outbox, &f, values, &page, error);
   if (status == TRILHA_OK) memcpy(ret_next, page.next, sizeof page.next);
   return status;
 }

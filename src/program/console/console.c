@@ -47,17 +47,31 @@ bool trilha_console_new_code(trilha_console *console, char ret_code[TRILHA_CONSO
 
 /* --- from the configuration ----------------------------------------------------------------------------------- */
 
+/* Segments of unreserved characters, none of dots alone: a browser sends such a path as it is written. */
+static bool is_plain_path(const char *path) {
+  static const char unreserved[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~";
+  while (*path == '/' && strspn(path + 1, unreserved) > strspn(path + 1, ".")) path += 1 + strspn(path + 1, unreserved);
+  return *path == '\0';
+}
+
+static void drop_suffix(char *text, const char *suffix) {
+  const size_t size = strlen(text), suffix_size = strlen(suffix);
+  if (size >= suffix_size && strcmp(text + size - suffix_size, suffix) == 0) text[size - suffix_size] = '\0';
+}
+
 /* Takes the URL as people copy it from the address bar, and keeps the origin as a browser writes it. */
 static trilha_status take_origin(trilha_console *console, const char *url, trilha_error *err) {
   const char *authority = strstr(url, "://");
   size_t size = authority == NULL ? 0 : (size_t)(authority - url) + strlen("://");
   size += strcspn(url + size, "/?#@");
-  const char *path = url + size;
-  bool plain = strcmp(path, "") == 0 || strcmp(path, "/") == 0 || strcmp(path, "/console") == 0 ||
-               strcmp(path, "/console/") == 0;
-  if (!plain || !trilha_console_url_is_safe((trilha_text){url, size}))
-    return trilha_error_set(err, TRILHA_INVALID, "CONSOLE_URL_INVALID",
-                            "console.url must be https://HOST[:PORT] without a path; http is allowed only on loopback");
+  snprintf(console->prefix, sizeof console->prefix, "%s", url + size);
+  drop_suffix(console->prefix, "/");
+  drop_suffix(console->prefix, "/console");
+  if (!is_plain_path(console->prefix) || !trilha_console_url_is_safe((trilha_text){url, size}))
+    return trilha_error_set(
+        err, TRILHA_INVALID, "CONSOLE_URL_INVALID",
+        "console.url must be https://HOST[:PORT][/PATH], with only letters, digits and -._~ between "
+        "the path's slashes; http is allowed only on loopback");
   console->secure = strncmp(url, "https:", strlen("https:")) == 0;
   const char *port = console->secure ? ":443" : ":80";
   if (memcmp(url + size - strlen(port), port, strlen(port)) == 0) size -= strlen(port);
@@ -119,6 +133,9 @@ static trilha_status take_provider(trilha_console *console, const trilha_config_
                             "console.oidc.issuer must be an https URL; http is allowed only on loopback");
   console->rules.issuer = trilha_text_of(console->issuer);
   console->rules.audience = trilha_text_of(console->client_id);
+  const char *logout = trilha_node_text(oidc, "logout");
+  console->logs_out_at_provider = strcmp(logout, "console") != 0;
+  console->returns_after_logout = strcmp(logout, "provider_and_return") == 0;
   const char *secret_file = trilha_node_text(oidc, "client_secret_file");
   return secret_file == NULL ? TRILHA_OK : take_secret(console, secret_file, err);
 }
@@ -147,6 +164,10 @@ trilha_status trilha_console_new(const trilha_config *config, const trilha_token
   else
     trilha_console_free(console);
   return status;
+}
+
+void trilha_console_share(trilha_console *console, trilha_console_logins logins) {
+  if (console != NULL) console->logins = logins;
 }
 
 void trilha_console_adopt(trilha_console *console, trilha_console *old) {

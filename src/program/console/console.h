@@ -1,7 +1,7 @@
 /* console: the web console's pages, login and sessions. Room: console. Thread-safe unless said otherwise.
  *
  * The pages are static and call the HTTP API. A session is a random cookie that stands for an identity, as a bearer
- * token does. Sessions live in this process's memory. */
+ * token does. Each instance keeps its sessions in memory, and shares a provider's logins through the store. */
 #ifndef TRILHA_CONSOLE_CONSOLE_H
 #define TRILHA_CONSOLE_CONSOLE_H
 
@@ -10,11 +10,21 @@
 #include "http/http.h"
 
 enum {
-  TRILHA_CONSOLE_SESSIONS_MAX = 256, /* one more ends the session that would end first */
+  TRILHA_CONSOLE_SESSIONS_MAX = 256, /* in memory; one more evicts the session that would end first */
   TRILHA_CONSOLE_SECRET_SIZE = 44    /* 256 bits in base64url, and a terminator */
 };
 
 typedef struct trilha_console trilha_console;
+
+/* Where the instances share their logins; the contracts are those of trilha/logins.h. Any failure leaves a login to the
+ * memory of the instance that has it. */
+typedef struct trilha_console_logins {
+  trilha_status (*store)(void *user, trilha_text id, trilha_text value, int64_t lifetime_s, trilha_error *err);
+  trilha_status (*load)(void *user, trilha_text id, trilha_buffer *value, trilha_error *err); /* empty: none */
+  void *user;
+} trilha_console_logins;
+/* Call it before the console answers requests. */
+void trilha_console_share(trilha_console *console, trilha_console_logins logins);
 
 /* From the configuration's `console` section; *ret_console stays NULL without one. The texts of `rules`, and the sink,
  * must outlive the console. INVALID (CONSOLE_URL_INVALID), and the errors of reading a secret file. */
@@ -31,6 +41,8 @@ void trilha_console_adopt(trilha_console *console, trilha_console *old);
 /* Makes a local console's one-time code, which replaces the last one. False: no random bytes. */
 bool trilha_console_new_code(trilha_console *console, char ret_code[TRILHA_CONSOLE_SECRET_SIZE]);
 
+/* The path without the prefix of console.url, if a proxy has left that on. */
+trilha_text trilha_console_unprefixed(const trilha_console *console, trilha_text path);
 /* Whether the path is the console's, and whether answering it may call the identity provider or test a code. */
 bool trilha_console_owns(trilha_text path);
 bool trilha_console_is_login(trilha_text path);

@@ -9,6 +9,7 @@ lib_console = static_library('trilha_console',
     'origin.c',
     'pages.c',
     'session.c',
+    'shared.c',
   ), console_assets,
   include_directories : [include_public, include_modules], dependencies : console_rooms)
 dep_console = declare_dependency(link_with : lib_console, include_directories : [include_public, include_modules],

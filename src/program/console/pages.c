@@ -12,18 +12,29 @@ bool trilha_console_owns(trilha_text path) {
          (path.size >= strlen(PREFIX) && memcmp(path.data, PREFIX, strlen(PREFIX)) == 0);
 }
 
+static bool begins_with(trilha_text text, const char *start) {
+  return text.size >= strlen(start) && memcmp(text.data, start, strlen(start)) == 0;
+}
+
+trilha_text trilha_console_unprefixed(const trilha_console *console, trilha_text path) {
+  const size_t size = strlen(console->prefix);
+  if (size == 0 || !begins_with(path, console->prefix)) return path;
+  const trilha_text rest = path.size == size ? TRILHA_TEXT("/") : (trilha_text){path.data + size, path.size - size};
+  return trilha_console_owns(rest) || begins_with(rest, "/api/") ? rest : path;
+}
+
 bool trilha_console_is_login(trilha_text path) {
   return trilha_text_is(path, PREFIX "login") || trilha_text_is(path, PREFIX "callback");
 }
 
-void trilha_console_redirect(trilha_http_answer *answer, const char *location) {
+void trilha_console_redirect_home(const trilha_console *console, trilha_http_answer *answer) {
   answer->status = 303;
-  trilha_http_answer_header_add(answer, "Location", "%s", location);
+  trilha_http_answer_header_add(answer, "Location", "%s" PREFIX, console->prefix);
 }
 
-void trilha_console_refuse(trilha_http_answer *answer, const char *reason) {
+void trilha_console_refuse(const trilha_console *console, trilha_http_answer *answer, const char *reason) {
   answer->status = 303;
-  trilha_http_answer_header_add(answer, "Location", PREFIX "?login_failed=%s", reason);
+  trilha_http_answer_header_add(answer, "Location", "%s" PREFIX "?login_failed=%s", console->prefix, reason);
 }
 
 bool trilha_console_parameter(const trilha_http_request *request, const char *name, trilha_buffer *out) {
@@ -78,11 +89,11 @@ static void login_with_code(trilha_console *console, const trilha_http_request *
   if (valid) console->code[0] = '\0';
   pthread_mutex_unlock(&console->mutex);
   if (valid)
-    trilha_console_admit(console, request, &console->local_identity, answer);
+    trilha_console_admit(console, request, &console->local_identity, (trilha_text){0}, answer);
   else if (trilha_console_identify(console, request, &identity) == TRILHA_CONSOLE_SESSION)
-    trilha_console_redirect(answer, PREFIX);
+    trilha_console_redirect_home(console, answer);
   else
-    trilha_console_refuse(answer, "link");
+    trilha_console_refuse(console, answer, "link");
 }
 
 static void route(trilha_console *console, const trilha_http_request *request, trilha_http_answer *answer) {
@@ -91,7 +102,8 @@ static void route(trilha_console *console, const trilha_http_request *request, t
   bool head = trilha_text_is(request->method, "HEAD") && !trilha_console_is_login(path);
   if (!trilha_console_host_fits(console, request))
     say(answer, 403,
-        "The Host header does not name this console. Use the address in console.url; a proxy must pass Host on.");
+        "The Host header does not name this console. Use the address in console.url; a proxy must pass Host on with "
+        "its port (nginx: $http_host).");
   else if (logout ? !trilha_text_is(request->method, "POST") : !get && !head)
     say(answer, 405, "This method is not allowed here.");
   else if (logout && !trilha_console_is_same_origin(console, request))
@@ -99,7 +111,7 @@ static void route(trilha_console *console, const trilha_http_request *request, t
   else if (logout)
     trilha_console_logout(console, request, answer);
   else if (path.size < strlen(PREFIX))
-    trilha_console_redirect(answer, PREFIX);
+    trilha_console_redirect_home(console, answer);
   else if (trilha_text_is(path, PREFIX "login"))
     (console->local ? login_with_code : trilha_console_oidc_begin)(console, request, answer);
   else if (trilha_text_is(path, PREFIX "login-method"))

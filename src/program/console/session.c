@@ -5,8 +5,9 @@
 #include "base/clock.h"
 #include "base/uuid.h"
 #include "console/console_internal.h"
+#include "json/json.h"
 
-enum { NAME_SIZE = 48, LOGIN_S = 600, PORT_DIGITS_MAX = 5 };
+enum { NAME_SIZE = 64, TAG_BYTES = 4, LOGIN_S = 600, PORT_DIGITS_MAX = 5 };
 
 bool trilha_console_secret(char out[TRILHA_CONSOLE_SECRET_SIZE]) {
   unsigned char bytes[TRILHA_SHA256_SIZE];
@@ -15,17 +16,25 @@ bool trilha_console_secret(char out[TRILHA_CONSOLE_SECRET_SIZE]) {
   return true;
 }
 
-/* Browsers share cookies between ports, so each local console has a name of its own. `__Host-` keeps a sibling
- * subdomain from setting the cookie. */
+/* Browsers share cookies between ports, and send those of a path to the paths below it, so each address has a name of
+ * its own. `__Host-` keeps a sibling subdomain from setting the cookie, but would send it to every path of the host. */
 static void name_cookie(const trilha_console *console, const trilha_http_request *request, const char *purpose,
                         char name[NAME_SIZE]) {
-  trilha_text host = trilha_http_header_value(request, "Host");
+  const trilha_text host = trilha_http_header_value(request, "Host");
+  char address[2 * TRILHA_CONSOLE_URL_SIZE], tag[2 * TAG_BYTES + 1];
+  unsigned char digest[TRILHA_SHA256_SIZE];
   int digits = 0;
-  while (console->local && digits < PORT_DIGITS_MAX && (size_t)digits < host.size &&
-         host.data[host.size - 1 - (size_t)digits] >= '0' && host.data[host.size - 1 - (size_t)digits] <= '9')
+  while (digits < PORT_DIGITS_MAX && (size_t)digits < host.size && host.data[host.size - 1 - (size_t)digits] >= '0' &&
+         host.data[host.size - 1 - (size_t)digits] <= '9')
     digits++;
-  snprintf(name, NAME_SIZE, "%strilha_%s%.*s=", console->secure ? "__Host-" : "", purpose, digits,
-           digits == 0 ? "" : host.data + host.size - digits);
+  if (console->local)
+    snprintf(address, sizeof address, "%.*s", digits, digits == 0 ? "" : host.data + host.size - digits);
+  else
+    snprintf(address, sizeof address, "%s%s", console->origin, console->prefix);
+  trilha_sha256(trilha_text_of(address), digest);
+  trilha_hex(digest, TAG_BYTES, tag);
+  const char *guard = console->prefix[0] == '\0' ? "__Host-" : "__Secure-";
+  snprintf(name, NAME_SIZE, "%strilha_%s_%s=", console->secure ? guard : "", purpose, tag);
 }
 
 trilha_text trilha_console_cookie(const trilha_console *console, const trilha_http_request *request,
@@ -50,12 +59,12 @@ trilha_text trilha_console_cookie(const trilha_console *console, const trilha_ht
 /* The login cookie must come along when the provider redirects back, so it cannot be Strict. */
 void trilha_console_set_cookie(const trilha_console *console, const trilha_http_request *request, const char *purpose,
                                const char *value, trilha_http_answer *answer) {
-  bool login = strcmp(purpose, "login") == 0;
+  bool login = strcmp(purpose, "session") != 0;
   long long seconds = login ? LOGIN_S : console->session_s;
   char name[NAME_SIZE];
   name_cookie(console, request, purpose, name);
-  trilha_http_answer_header_add(answer, "Set-Cookie", "%s%s; Path=/; Max-Age=%lld; HttpOnly; SameSite=%s%s", name,
-                                value, *value == '\0' ? 0 : seconds, login ? "Lax" : "Strict",
+  trilha_http_answer_header_add(answer, "Set-Cookie", "%s%s; Path=%s/; Max-Age=%lld; HttpOnly; SameSite=%s%s", name,
+                                value, console->prefix, *value == '\0' ? 0 : seconds, login ? "Lax" : "Strict",
                                 console->secure ? "; Secure" : "");
 }
 
@@ -70,9 +79,9 @@ static trilha_console_session *find(trilha_console *console, trilha_text cookie)
   return NULL;
 }
 
-static void end_session(trilha_console *console, const trilha_http_request *request) {
+static void forget(trilha_console *console, trilha_text cookie) {
   pthread_mutex_lock(&console->mutex);
-  trilha_console_session *session = find(console, trilha_console_cookie(console, request, "session"));
+  trilha_console_session *session = find(console, cookie);
   if (session != NULL) {
     free(session->identity);
     *session = (trilha_console_session){.identity = NULL};
@@ -80,31 +89,65 @@ static void end_session(trilha_console *console, const trilha_http_request *requ
   pthread_mutex_unlock(&console->mutex);
 }
 
-void trilha_console_admit(trilha_console *console, const trilha_http_request *request,
-                          const trilha_token_identity *identity, trilha_http_answer *answer) {
-  char cookie[TRILHA_CONSOLE_SECRET_SIZE];
-  trilha_console_session fresh = {.ends_us = trilha_clock_wall_us() + console->session_s * 1000000};
-  if (!trilha_console_secret(cookie) || (fresh.identity = malloc(sizeof *identity)) == NULL) return; /* a 500 */
+/* False: out of memory. */
+static bool remember(trilha_console *console, trilha_text cookie, const trilha_token_identity *identity,
+                     int64_t ends_us, bool shared) {
+  trilha_console_session fresh = {.ends_us = ends_us, .identity = malloc(sizeof *identity), .shared = shared};
+  if (fresh.identity == NULL) return false;
   *fresh.identity = *identity;
-  trilha_sha256(trilha_text_of(cookie), fresh.digest);
-  end_session(console, request);
+  trilha_sha256(cookie, fresh.digest);
   pthread_mutex_lock(&console->mutex);
-  trilha_console_session *slot = console->sessions;
-  for (size_t i = 1; i < TRILHA_CONSOLE_SESSIONS_MAX; i++)
+  trilha_console_session *own = find(console, cookie), *slot = own != NULL ? own : console->sessions;
+  for (size_t i = 1; own == NULL && i < TRILHA_CONSOLE_SESSIONS_MAX; i++)
     if (console->sessions[i].ends_us < slot->ends_us) slot = &console->sessions[i];
   free(slot->identity);
   *slot = fresh;
   pthread_mutex_unlock(&console->mutex);
+  return true;
+}
+
+/* Ends the request's session on all instances, and appends its proof if the store has it. */
+static void end_session(trilha_console *console, const trilha_http_request *request, trilha_buffer *proof) {
+  const trilha_text cookie = trilha_console_cookie(console, request, "session");
+  if (cookie.data == NULL) return;
+  if (!trilha_console_proof_load(console, cookie, proof) || proof->size > 0)
+    trilha_console_proof_store(console, cookie, (trilha_text){0});
+  forget(console, cookie);
+}
+
+void trilha_console_admit(trilha_console *console, const trilha_http_request *request,
+                          const trilha_token_identity *identity, trilha_text proof, trilha_http_answer *answer) {
+  char cookie[TRILHA_CONSOLE_SECRET_SIZE];
+  TRILHA_BUFFER_SCOPED earlier = {0};
+  if (!trilha_console_secret(cookie)) return; /* a 500 */
+  const int64_t ends_us = trilha_clock_wall_us() + console->session_s * 1000000;
+  end_session(console, request, &earlier);
+  const bool shared = trilha_console_proof_store(console, trilha_text_of(cookie), proof);
+  if (!remember(console, trilha_text_of(cookie), identity, ends_us, shared)) return;
   trilha_console_set_cookie(console, request, "session", cookie, answer);
-  trilha_console_redirect(answer, "/console/");
+  trilha_console_redirect_home(console, answer);
 }
 
+/* The page opens the provider's URL itself: a redirect would not take the browser there, and holds no whole token. */
 void trilha_console_logout(trilha_console *console, const trilha_http_request *request, trilha_http_answer *answer) {
-  end_session(console, request);
+  TRILHA_BUFFER_SCOPED proof = {0}, url = {0};
+  trilha_token_identity identity;
+  const bool had_session = trilha_console_identify(console, request, &identity) == TRILHA_CONSOLE_SESSION;
+  end_session(console, request, &proof);
   trilha_console_set_cookie(console, request, "session", "", answer);
+  if (had_session && console->logs_out_at_provider)
+    trilha_console_oidc_logout_url(console, trilha_buffer_text(&proof), &url);
   answer->status = 204;
+  if (url.size == 0 || url.failed != TRILHA_OK) return;
+  answer->status = 200;
+  answer->content_type = "application/json";
+  trilha_buffer_add_string(&answer->body, "{\"location\":");
+  trilha_json_write_string(&answer->body, trilha_buffer_text(&url));
+  trilha_buffer_add_char(&answer->body, '}');
 }
 
+/* The store is asked every time, so that a logout holds on all instances at once. While it does not answer, memory
+ * decides: an operator must be able to see that the database is down. */
 trilha_console_caller trilha_console_identify(trilha_console *console, const trilha_http_request *request,
                                               trilha_token_identity *ret_identity) {
   trilha_text cookie = trilha_console_cookie(console, request, "session");
@@ -113,7 +156,21 @@ trilha_console_caller trilha_console_identify(trilha_console *console, const tri
     return TRILHA_CONSOLE_FOREIGN;
   pthread_mutex_lock(&console->mutex);
   const trilha_console_session *session = find(console, cookie);
-  if (session != NULL) *ret_identity = *session->identity;
+  const bool known = session != NULL, only_here = known && !session->shared;
+  if (known) *ret_identity = *session->identity;
   pthread_mutex_unlock(&console->mutex);
-  return session != NULL ? TRILHA_CONSOLE_SESSION : TRILHA_CONSOLE_NOBODY;
+  TRILHA_BUFFER_SCOPED proof = {0};
+  if (only_here) return TRILHA_CONSOLE_SESSION;
+  if (!trilha_console_proof_load(console, cookie, &proof))
+    return known ? TRILHA_CONSOLE_SESSION : TRILHA_CONSOLE_NOBODY;
+  if (proof.size == 0) {
+    forget(console, cookie);
+    return TRILHA_CONSOLE_NOBODY;
+  }
+  if (known) return TRILHA_CONSOLE_SESSION;
+  int64_t ends_us = 0;
+  if (!trilha_console_oidc_resume(console, trilha_buffer_text(&proof), ret_identity, &ends_us))
+    return TRILHA_CONSOLE_NOBODY;
+  remember(console, cookie, ret_identity, ends_us, true);
+  return TRILHA_CONSOLE_SESSION;
 }

@@ -50,6 +50,7 @@ static const route ROUTES[] = {
     {"/api/v1/findings", "GET", TRILHA_ROUTE_FINDINGS, trilha_api_findings},
     {"/api/v1/log", "GET", TRILHA_ROUTE_LOG, trilha_api_log},
     {"/api/v1/outbox/sources", "GET", TRILHA_ROUTE_OUTBOX_SOURCES, trilha_api_outbox_sources},
+    {"/api/v1/outbox/find", "GET", TRILHA_ROUTE_OUTBOX_FIND, trilha_api_outbox_find},
     {OUTBOX "/check", "GET", TRILHA_ROUTE_OUTBOX_CHECK, trilha_api_outbox_check},
     {OUTBOX "/status", "GET", TRILHA_ROUTE_OUTBOX_STATUS, trilha_api_outbox_status},
     {OUTBOX "/lanes", "GET", TRILHA_ROUTE_OUTBOX_LANES, trilha_api_outbox_lanes},
@@ -228,8 +229,11 @@ static void say_served(trilha_serve *serve, const trilha_call *call, trilha_rout
   trilha_emit(&serve->diagnostics, TRILHA_INFO, "serve.answered", "a request was answered", &fields);
 }
 
-void trilha_serve_api_handle(void *user, const trilha_http_request *request, trilha_http_answer *answer) {
+void trilha_serve_api_handle(void *user, const trilha_http_request *received, trilha_http_answer *answer) {
   trilha_serve *serve = user;
+  trilha_http_request unprefixed = *received;
+  unprefixed.path = trilha_gate_path(&serve->gate, received->path);
+  const trilha_http_request *request = &unprefixed;
   int64_t started_ns = trilha_clock_monotonic_ns();
   trilha_call call = {.serve = serve, .request = request, .answer = answer};
   trilha_route which = TRILHA_ROUTE_NONE;

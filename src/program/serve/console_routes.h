@@ -9,6 +9,15 @@ void trilha_api_me(trilha_call *call);
 void trilha_api_gauges(trilha_call *call);
 void trilha_api_outbox_gauges(trilha_call *call);
 
+/* logins.c */
+trilha_console_logins trilha_serve_logins(trilha_serve *serve);
+
+/* find.c */
+void trilha_api_outbox_find(trilha_call *call);
+
+/* scope.c. Audits a view of all tenants of a source. False: that failed, and the call is answered. */
+bool trilha_api_audit_view(trilha_call *call, trilha_text source, const char *action);
+
 /* log_browse.c */
 void trilha_api_events_search(trilha_call *call);
 void trilha_api_audit_search(trilha_call *call);

@@ -167,6 +167,13 @@ static trilha_refusal check_client(trilha_gate *gate, const trilha_http_request 
   return TRILHA_REFUSAL_NONE;
 }
 
+trilha_text trilha_gate_path(trilha_gate *gate, trilha_text path) {
+  pthread_rwlock_rdlock(&gate->lock);
+  if (gate->rules->console != NULL) path = trilha_console_unprefixed(gate->rules->console, path);
+  pthread_rwlock_unlock(&gate->lock);
+  return path;
+}
+
 /* A browser loads the embedded files all at once, so only logins count against the rate. */
 bool trilha_gate_console(trilha_gate *gate, const trilha_http_request *request, trilha_http_answer *answer,
                          trilha_caller *ret_caller, trilha_refusal *ret_refusal) {

@@ -72,6 +72,7 @@ const char *trilha_route_name(trilha_route route) {
                                                         "outbox-lane",
                                                         "outbox-tenants",
                                                         "outbox-operations",
+                                                        "outbox-find",
                                                         "outbox-messages",
                                                         "outbox-attempts",
                                                         "outbox-message-operations"};

@@ -175,7 +175,21 @@ void trilha_api_outbox_tenants(trilha_call *call) {
 
 /* --- messages ----------------------------------------------------------------------------------------------------- */
 
-enum { TENANT, AGGREGATE_TYPE, AGGREGATE_KEY, MESSAGE_TYPE, CORRELATION, DESTINATION, ID_PREFIX, LIMIT, AFTER, COUNT };
+enum {
+  TENANT,
+  AGGREGATE_TYPE,
+  AGGREGATE_KEY,
+  MESSAGE_TYPE,
+  CORRELATION,
+  DESTINATION,
+  ID_PREFIX,
+  STATUS,
+  FROM,
+  TO,
+  LIMIT,
+  AFTER,
+  COUNT
+};
 
 static trilha_status add_message(void *user, const trilha_outbox_message_summary *message) {
   TRILHA_VIEW_OBJECT(user, trilha_view_message_summary, message);
@@ -193,7 +207,10 @@ static trilha_status search_messages(trilha_call *call, trilha_outbox *outbox, v
                                                 .destination = p[DESTINATION].text,
                                                 .id_prefix = p[ID_PREFIX].text,
                                                 .after = p[AFTER].text,
-                                                .limit = p[LIMIT].number};
+                                                .limit = p[LIMIT].number,
+                                                .status = p[STATUS].text,
+                                                .from = p[FROM].text,
+                                                .to = p[TO].text};
   char next[TRILHA_OUTBOX_CURSOR_SIZE] = "";
   return end_page(call, trilha_outbox_messages(outbox, &filter, add_message, begin_rows(call), next, error), next);
 }
@@ -206,6 +223,9 @@ void trilha_api_outbox_messages(trilha_call *call) {
                                [CORRELATION] = {.name = "correlation_id"},
                                [DESTINATION] = {.name = "destination"},
                                [ID_PREFIX] = {.name = "id_prefix"},
+                               [STATUS] = {.name = "status"},
+                               [FROM] = {.name = "from"},
+                               [TO] = {.name = "to"},
                                [LIMIT] = LIMIT_PARAMETER,
                                [AFTER] = {.name = "apos"}};
   for_tenant(call, p, COUNT, "trilha.outbox-message.viewed", search_messages);

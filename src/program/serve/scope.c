@@ -2,7 +2,7 @@
  * is shown or changed, and a message of another one's is as if it were not there. Looking at all of them at once is
  * audited. */
 #include "base/error.h"
-#include "serve/serve_internal.h"
+#include "serve/console_routes.h"
 #include "trilha/audit.h"
 
 static bool forbid(trilha_call *call) {
@@ -19,19 +19,19 @@ bool trilha_api_lists_sources(trilha_call *call) {
 }
 
 /* Before anything is shown: what cannot be written down is not seen. */
-static bool audit_view(trilha_call *call, const char *action) {
+bool trilha_api_audit_view(trilha_call *call, trilha_text source, const char *action) {
   char address[TRILHA_ADDRESS_SIZE];
   trilha_error error = {0};
   trilha_address_format(&call->caller.client, address);
   const trilha_audit_pair pairs[] = {{"address", trilha_text_of(address)}, {"tenants", TRILHA_TEXT("all")}};
   const trilha_audit_entry entry = {.entity = TRILHA_TEXT("outbox"),
-                                    .entity_id = call->operands[0],
+                                    .entity_id = source,
                                     .change_type = TRILHA_TEXT("Accessed"),
                                     .action = trilha_text_of(action),
                                     .user = trilha_text_of(call->caller.identity.subject),
                                     .pairs = pairs,
                                     .pair_count = sizeof pairs / sizeof pairs[0]};
-  if (!trilha_sources_know(call->serve->sources, call->operands[0])) return true; /* 404 comes of it */
+  if (!trilha_sources_know(call->serve->sources, source)) return true; /* 404 comes of it */
   if (trilha_audit_write(call->serve->handle, &entry, &error) == TRILHA_OK) return true;
   trilha_sample_heard(&call->serve->sample, &error);
   trilha_answer_error(call, &error);
@@ -41,7 +41,7 @@ static bool audit_view(trilha_call *call, const char *action) {
 bool trilha_api_tenant(trilha_call *call, trilha_text *tenant, const char *action) {
   const trilha_token_identity *identity = &call->caller.identity;
   if (tenant->data != NULL) return trilha_identity_sees(identity, *tenant) || forbid(call);
-  if (identity->all_tenants) return action == NULL || audit_view(call, action);
+  if (identity->all_tenants) return action == NULL || trilha_api_audit_view(call, call->operands[0], action);
   if (identity->tenant_count == 0) return forbid(call);
   if (identity->tenant_count > 1) {
     trilha_answer_problem(call->answer, 400, "TENANT_MISSING", "the token is for several tenants: name one of them");

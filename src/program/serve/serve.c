@@ -7,7 +7,7 @@
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "config/node.h"
-#include "serve/serve_internal.h"
+#include "serve/console_routes.h"
 #include "trilha/archive.h"
 #include "trilha/audit.h"
 
@@ -21,7 +21,7 @@ static trilha_status local_rules(const trilha_serve_local *local, trilha_gate_ru
 }
 
 /* *ret_rules is the caller's on failure too. */
-static trilha_status rules_new(const trilha_serve *serve, trilha_config *config, trilha_gate_rules **ret_rules,
+static trilha_status rules_new(trilha_serve *serve, trilha_config *config, trilha_gate_rules **ret_rules,
                                trilha_error *err) {
   bool full = !serve->without_api && serve->local == NULL;
   trilha_status status = full ? trilha_gate_rules_new(config, ret_rules, err) : TRILHA_OK;
@@ -30,7 +30,11 @@ static trilha_status rules_new(const trilha_serve *serve, trilha_config *config,
   trilha_gate_rules *rules = *ret_rules;
   if (rules == NULL) return trilha_error_no_memory(err);
   rules->config = trilha_config_retain(config);
-  if (full) return trilha_console_new(config, &rules->token, &serve->diagnostics, &rules->console, err);
+  if (full) {
+    status = trilha_console_new(config, &rules->token, &serve->diagnostics, &rules->console, err);
+    trilha_console_share(rules->console, trilha_serve_logins(serve));
+    return status;
+  }
   if (serve->local != NULL) return local_rules(serve->local, rules, err);
   size_t count = 0;
   const trilha_text *networks = trilha_config_list(config, TRILHA_SETTING_STATUS_ALLOW, &count);

@@ -47,6 +47,8 @@ typedef struct trilha_gate {
 trilha_status trilha_gate_rules_new(const trilha_config *config, trilha_gate_rules **ret_rules,
                                     trilha_error *err) TRILHA_MUST_USE;
 void trilha_gate_rules_free(trilha_gate_rules *rules);
+/* The path without the prefix of console.url. */
+trilha_text trilha_gate_path(trilha_gate *gate, trilha_text path);
 /* Logs what is risky or unusable in the token settings. Call it on the thread that reloads. */
 void trilha_gate_report(const trilha_gate *gate, const trilha_diagnostics *diagnostics);
 
@@ -256,6 +258,7 @@ typedef enum trilha_route {
   TRILHA_ROUTE_OUTBOX_LANE,
   TRILHA_ROUTE_OUTBOX_TENANTS,
   TRILHA_ROUTE_OUTBOX_OPERATIONS,
+  TRILHA_ROUTE_OUTBOX_FIND,
   TRILHA_ROUTE_OUTBOX_MESSAGES,
   TRILHA_ROUTE_OUTBOX_ATTEMPTS,
   TRILHA_ROUTE_OUTBOX_MESSAGE_OPERATIONS,

@@ -53,6 +53,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227120000_erased_letters.sql',
     '../../../sql/sqlite/migrations/20261227130000_key_format.sql',
     '../../../sql/sqlite/migrations/20261227140000_consumer_standby.sql',
+    '../../../sql/sqlite/migrations/20261227210000_console_login.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

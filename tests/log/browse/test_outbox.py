@@ -117,6 +117,63 @@ def test_blocked_lanes_tenants_and_messages_are_found_within_the_callers_tenants
                     f"NULL, NULL, {made[2]}, '{{}}' "
                     f"FROM billing.outbox_message, n WHERE message_id = '{waiting}'")
         assert [pick(page, "message_id") for page in server.pages(BASE + "/messages?message_type=invoice.issued")] == [[], [(one,) for one in everything]]
+        # The lanes lead to waiting messages, and an end in time to the generated ids of that time, whatever lies above them.
+        assert len(server.rows(BASE + "/messages?status=DeadLettered")) == 3
+        until = server.rows(f"{BASE}/messages?aggregate_type=invoice&aggregate_key=3&tenant=other")[0]["created_at"]
+        assert [row["message_id"] for row in server.rows(f"{BASE}/messages?limite=8&to={until}")] == [
+            *everything, *(f"ffffffff-0000-0000-0000-{20000 - i:012d}" for i in range(8 - len(everything)))]
+        assert found(f"to={until}&message_type=invoice.issued") == everything
+
+
+def test_messages_show_and_filter_by_state_destination_and_time():
+    with Checked() as server:
+        outbox = Outbox(server)
+        server.succeed("outbox", "route", "*", "shop", *BILLING)
+        sent = outbox.say("acme", "1")
+        outbox.work(*ACCEPT)
+        dead, behind, dropped = outbox.say("acme", "1"), outbox.say("acme", "1"), outbox.say("acme", "2")
+        outbox.work(*REFUSE)
+        server.ask(f"{BASE}/messages/{dropped}/discard", {"destination": "erp", "override": True, **WHY})
+        rows = {row["message_id"]: row for row in server.rows(BASE + "/messages")}
+        assert pick(rows[dead]["deliveries"], "destination", "status") == [("erp", "DeadLettered"), ("shop", "Pending")]
+
+        def found(query):
+            return sorted(row["message_id"] for row in sum(server.pages(f"{BASE}/messages?limite=1&{query}"), []))
+        for status, message in (("Dispatched", sent), ("DeadLettered", dead), ("Pending", behind), ("Discarded", dropped)):
+            assert found(f"status={status}&destination=erp") == [message], status
+        assert found("status=Pending") == sorted(rows) and found("status=DeadLettered&destination=shop") == found("status=Failed") == []
+        assert found("status=DeadLettered&tenant=acme&aggregate_type=invoice&aggregate_key=1") == [dead]
+        first, last = rows[sent]["created_at"], rows[dropped]["created_at"]
+        assert found(f"from={first[:10]}&to={last[:10]}") == found("from=1d&to=now") == sorted(rows)
+        assert found(f"from={first}&to={first}") == [sent] and found("to=2020-01-01") == []
+        for query in ("status=lost", "from=yesterday"):
+            server.ask(f"{BASE}/messages?{query}", status=400)
+
+
+def test_one_request_finds_a_message_or_an_aggregate_and_names_the_sources_that_it_could_not_search():
+    with Checked(access=", tenant_claim: tenant") as server:
+        server.token, acme = server.issue("--tenant", "*"), server.issue("--tenant", "acme")
+        outbox = Outbox(server)
+        ours, theirs = outbox.say("acme", "k 1"), outbox.say("zeta", "k 1")
+        outbox.say("beta", "k 2")
+        sql(server, "INSERT INTO billing.outbox_aggregate (tenant_id, aggregate_type, aggregate_key, last_sequence, "
+            + ("last_created_at, awake, woken) VALUES ('acme', 'order', 'k 1', 1, now(), 0, 0)" if KIND == "postgresql" else
+               "last_created_us) VALUES ('acme', 'order', 'k 1', 1, 0)"))
+        server.settings["sources"] = server.settings["sources"][:-1] + f", {{name: empty, store: '{outbox.url}', schema: nothing}}]"
+        server.configure()
+        assert server.reload()
+        find, names = "/api/v1/outbox/find?text=", ("source", "tenant_id", "aggregate_type", "message_id")
+        every = [("billing", "acme", "invoice", None), ("billing", "acme", "order", None), ("billing", "zeta", "invoice", None)]
+        assert pick(server.rows(find + "k+1", token=acme), *names) == every[:2]
+        assert server.rows(find + "k+2", token=acme) == server.rows(find + theirs, token=acme) == []
+        assert "viewed" not in server.succeed("audit", "list", "--json")
+        answer = server.ask(find + "k+1")
+        assert pick(answer["linhas"], *names) == every and pick(answer["unsearched"], "source") == [("empty",)]
+        assert "viewed" in server.succeed("audit", "list", "--json")
+        for text in (ours, ours.upper(), f"{ours[:8]}-{ours[-8:]}", ours[-8:]):
+            assert pick(server.rows(find + text, token=acme), *names) == [("billing", "acme", "invoice", ours)], text
+        assert {ours, theirs} <= {row["message_id"] for row in server.rows(find + ours[:4])}
+        server.ask(find, status=400)
 
 
 def test_the_gauges_have_a_history_and_a_missing_outbox_names_its_fix():

@@ -511,12 +511,14 @@ static void a_token_is_for_the_tenants_that_its_claim_names_and_for_no_other(voi
 }
 
 static void a_claim_of_tenants_of_another_form_makes_no_token(void **state) {
-  static const char *const wrong[] = {"\"\"",         "null",  "7", "true", "{}", "[7]", "[\"acme\", \"\"]",
+  static const char *const wrong[] = {"\"\"",         "null",  "7.5", "true", "{}", "[7e1]", "[\"acme\", \"\"]",
                                       "[[\"acme\"]]", "[null]"};
   trilha_token_identity who;
   (void)state;
   for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
-    assert_int_equal(seen_by(wrong[i], &who), TRILHA_TOKEN_MALFORMED);
+    assert_int_equal(seen_by(wrong[i], &who), TRILHA_TOKEN_TENANTS);
+  assert_int_equal(seen_by("[12345678901234567891, \"acme\"]", &who), TRILHA_TOKEN_VALID);
+  assert_true(trilha_identity_sees(&who, TRILHA_TEXT("12345678901234567891")) && who.tenant_count == 2);
 }
 
 static void without_a_configured_claim_a_token_is_for_all_tenants(void **state) {

@@ -1,4 +1,6 @@
 test('console login', python, args : [files('test_login.py'), exe_trilha], protocol : 'tap', suite : ['console'], depends : exe_trilha, timeout : 600)
+test('console login postgresql', python, args : [files('test_login.py'), exe_trilha], protocol : 'tap', suite : ['console', 'plain'], depends : exe_trilha, timeout : 600,
+  env : ['TRILHA_TEST_STORE=postgresql', 'TRILHA_TEST=every_instance'])
 test('console pages', python, args : [files('test_pages.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'], priority : 1, depends : exe_trilha,
   timeout : 900)
 test('console storage', python, args : [files('test_storage.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'], timeout : 600)

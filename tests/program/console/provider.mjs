@@ -12,21 +12,26 @@ const accounts = {
   ana: { roles: ['operator', 'sources'], tenant: '*' },
   vera: { roles: ['viewer', 'sources'], tenant: '*' },
   tito: { roles: ['operator'], tenant: 'acme' },
+  nina: { roles: ['operator'], tenant: [42] },
+  olga: { roles: ['operator'], tenant: { id: 42 } },
+  noa: { roles: ['operator'] },
 };
 const server = createServer().listen(0, '127.0.0.1');
 await once(server, 'listening');
 const issuer = `http://127.0.0.1:${server.address().port}`;
-const redirect_uris = [`${process.argv[2]}/console/callback`];
+const redirect_uris = [`${process.argv[2]}/console/callback`], post_logout_redirect_uris = [`${process.argv[2]}/console/`];
 const provider = new Provider(issuer, {
   clients: [
-    { client_id: 'confidential', client_secret: 'se:cr+et/~?>', redirect_uris, id_token_signed_response_alg: 'ES256' },
-    { client_id: 'public', token_endpoint_auth_method: 'none', redirect_uris, id_token_signed_response_alg: 'ES256' },
+    { client_id: 'confidential', client_secret: 'se:cr+et/~?>', redirect_uris, post_logout_redirect_uris, id_token_signed_response_alg: 'ES256' },
+    { client_id: 'public', token_endpoint_auth_method: 'none', redirect_uris, post_logout_redirect_uris, id_token_signed_response_alg: 'ES256' },
   ],
   jwks: { keys: [generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ format: 'jwk' })] },
   pkce: { required: () => true },
   claims: { openid: ['sub', 'roles', 'tenant', 'email'] },
   cookies: { keys: ['test'] },
-  features: { devInteractions: { enabled: false } },
+  features: { devInteractions: { enabled: false }, rpInitiatedLogout: { // the default pages load a font from the internet
+    logoutSource: (context, form) => void (context.body = `${form}<button form="op.logoutForm" name="logout" value="yes">Sign out</button>`),
+    postLogoutSuccessSource: (context) => void (context.body = '<p>Signed out</p>') } },
   findAccount: (_, sub) => ({ accountId: sub, claims: () => ({ sub, email: `${sub}@example.com`, ...accounts[sub] }) }),
 });
 const handle = provider.callback();

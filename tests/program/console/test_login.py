@@ -1,10 +1,14 @@
 # console: the one-time link, OpenID Connect against a real provider, and the guards of a session.
 import contextlib
+import copy
 import http.client
 import json
 import pathlib
+import re
 import shutil
 import signal
+import sqlite3
+import ssl
 import subprocess
 import sys
 import time
@@ -13,6 +17,7 @@ import urllib.parse
 sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "serve"))
 from server import Answer, Server, program, tap
 from stores import Store
+from test_proxy import NGINX, Nginx
 
 REPROCESS = "/api/events/dlq/reprocessar"
 
@@ -20,8 +25,9 @@ REPROCESS = "/api/events/dlq/reprocessar"
 class Browser:
     """Keeps cookies, and follows redirects when asked to."""
 
-    def __init__(self):
+    def __init__(self, certificate=None):
         self.cookies, self.set_cookies = {}, []
+        self.tls = certificate and ssl.create_default_context(cafile=certificate)
 
     def call(self, url, body=None, **headers):
         parts = urllib.parse.urlsplit(url)
@@ -29,7 +35,9 @@ class Browser:
         if body is not None:
             sent["Content-Type"] = "application/json" if isinstance(body, dict) else "application/x-www-form-urlencoded"
         sent.update({name.replace("_", "-"): value for name, value in headers.items()})
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", parts.port, timeout=program.TIMEOUT_S)) as connection:
+        connection = (http.client.HTTPSConnection("127.0.0.1", parts.port, timeout=program.TIMEOUT_S, context=self.tls) if parts.scheme == "https"
+                      else http.client.HTTPConnection("127.0.0.1", parts.port, timeout=program.TIMEOUT_S))
+        with contextlib.closing(connection):
             connection.request("GET" if body is None else "POST", parts._replace(scheme="", netloc="").geturl(),
                                json.dumps(body) if isinstance(body, dict) else body, sent)
             response = connection.getresponse()
@@ -66,29 +74,46 @@ def local_console(*words, config=None):
 
 
 @contextlib.contextmanager
-def with_provider(client="confidential", more=""):
+def provider_for(server, url, client="confidential", more=""):
+    """Starts a provider, and yields the function that configures the server's console for it."""
     if not shutil.which("node") or not (program.ROOT / "tools/node/node_modules/oidc-provider").exists():
         tap.skip("needs node and oidc-provider (tools/install-tools test)")
-    with Server() as server:
-        origin = f"http://127.0.0.1:{server.api_port}"
-        with subprocess.Popen(["node", pathlib.Path(__file__).with_name("provider.mjs"), origin], stdin=subprocess.PIPE,
-                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as provider:
-            issuer = program.read_lines(provider, 1)[-1].decode()
-            pathlib.Path(server.store.write("secret", "\ufeffse:cr+et/~?>\r\n")).chmod(0o600)
+    with subprocess.Popen(["node", pathlib.Path(__file__).with_name("provider.mjs"), url], stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as provider:
+        issuer = program.read_lines(provider, 1)[-1].decode()
+        pathlib.Path(server.store.write("secret", "\ufeffse:cr+et/~?>\r\n")).chmod(0o600)
 
-            def configure(role="operator", issuer=issuer, console=more):
-                secret = ", client_secret_file: secret" if client == "confidential" else ""
-                server.store.write("trilha.yaml", f"""
+        def configure(role="operator", issuer=issuer, console=more, oidc=""):
+            secret = ", client_secret_file: secret" if client == "confidential" else ""
+            server.store.write("trilha.yaml", f"""
 serve:
   api: {{port: 0, allow: [127.0.0.1], requests_per_minute: 100000, burst: 10000}}
   status: {{port: 0}}
   access: {{role_claim: roles, role: {role}, viewer_role: viewer, tenant_claim: tenant}}
-console: {{url: "{origin}/", oidc: {{issuer: "{issuer}", client_id: {client}, user_claim: email{secret}}}{console}}}
+console: {{url: "{url}/", oidc: {{issuer: "{issuer}", client_id: {client}, user_claim: email{secret}{oidc}}}{console}}}
 """)
-                assert server.reload(), server.log("serve.reload_failed")
+            assert server.reload(), server.log("serve.reload_failed")
 
-            configure()
+        configure()
+        yield configure
+
+
+@contextlib.contextmanager
+def with_provider(client="confidential", more=""):
+    with Server() as server:
+        origin = f"http://127.0.0.1:{server.api_port}"
+        with provider_for(server, origin, client, more) as configure:
             yield server, origin, configure
+
+
+@contextlib.contextmanager
+def another_instance(server):
+    other = copy.copy(server)
+    other.start()
+    try:
+        yield other
+    finally:
+        other.stop()
 
 
 def test_the_link_works_once_and_shows_the_outboxes_of_the_store():
@@ -156,6 +181,11 @@ def test_a_provider_logs_in_operators_viewers_and_tenants():
         assert [b.call(origin + REPROCESS, body, Origin=origin).status for b in (vera, ana)] == [403, 200]
         assert "ana@example.com" in server.store.run("audit", "list", "--json").out
         assert ana.call(origin + "/api/events", Host="rebound.example").status == 403
+        nina = Browser()
+        nina.log_in(origin, "nina")
+        assert nina.call(origin + "/api/v1/me").json()["tenants"] == ["42"]
+        assert Browser().log_in(origin, "olga").endswith("login_failed=tenants")
+        assert 'claim \\"tenant\\"' in json.dumps(server.log("console.login_failed")[-1])
         configure()
         assert ana.call(origin + "/api/events").status == 200
         configure(role="other")
@@ -177,6 +207,76 @@ def test_a_code_works_once_and_only_in_the_browser_that_began_the_login():
         assert "metadata" in json.dumps(server.log("console.login_failed")[-1])
 
 
+def test_logins_of_two_tabs_both_finish_and_the_account_can_be_changed():
+    with with_provider() as (_, origin, configure):
+        browser = Browser()
+        first = browser.log_in(origin, "ana", until="/console/callback")
+        second = browser.follow(origin + "/console/login", until="/console/callback")
+        assert browser.follow(first) == browser.follow(second) == origin + "/console/"
+        assert [name for name, value in browser.cookies.items() if value and "login" in name] == []
+        assert "/interaction/" in browser.follow(origin + "/console/login?account=another"), "the provider asks again"
+        for setting, expected in (("provider_and_return", origin + "/console/"), ("provider", "/session/end/success")):
+            configure(oidc=f", logout: {setting}")
+            browser = Browser()
+            browser.log_in(origin, "ana")
+            at_provider = browser.call(origin + "/console/logout", "", Origin=origin).json()["location"]
+            assert "id_token_hint=ey" in at_provider and browser.call(origin + "/api/events").status == 401
+            form = browser.call(at_provider).body.decode()
+            action, xsrf = re.search(r'action="([^"]+)".*name="xsrf" value="([^"]+)"', form).groups()
+            assert expected in browser.follow(action, f"xsrf={xsrf}&logout=yes")
+            assert "/interaction/" in browser.follow(origin + "/console/login"), "the provider asks again"
+        configure(oidc=", logout: console")
+        browser.log_in(origin, "ana")
+        assert browser.call(origin + "/console/logout", "", Origin=origin).status == 204
+
+
+def test_a_login_holds_on_every_instance_and_through_a_restart_until_the_logout():
+    with with_provider() as (server, origin, _), another_instance(server) as other:
+        ana, host = Browser(), origin.partition("//")[2]
+
+        def status_at(instance):
+            return ana.call(f"http://127.0.0.1:{instance.api_port}/api/events", Host=host).status
+        callback = ana.log_in(origin, "ana", until="/console/callback")
+        assert ana.call(callback.replace(host, f"127.0.0.1:{other.api_port}"), Host=host).headers["location"] == "/console/"
+        assert status_at(server) == status_at(other) == 200
+        other.stop()
+        other.start()
+        assert ana.call(f"http://127.0.0.1:{other.api_port}/api/v1/me", Host=host).json()["subject"] == "ana@example.com"
+        if server.database:
+            with server.unreachable():
+                assert ana.call(origin + "/api/v1/me").status == 200
+            server.until(lambda: status_at(server) == status_at(other) == 200 and other.status("/readyz").status == server.status("/readyz").status == 200)
+        else:
+            with contextlib.closing(sqlite3.connect(server.store.path / "trilha.db")) as db:
+                row, = db.execute("SELECT id || value FROM core_console_login").fetchone()
+            assert "eyJhbGci" not in row and not any(value in row for value in ana.cookies.values() if len(value) > 20)
+        cookies = dict(ana.cookies)
+        ana.call(origin + "/console/logout", "", Origin=origin)
+        ana.cookies = cookies
+        assert status_at(other) == status_at(server) == 401
+
+
+def test_the_shipped_proxy_serves_the_console_from_two_instances_with_or_without_a_prefix():
+    if NGINX is None:
+        tap.skip("nginx is not installed")
+    prefixed = ("location ~ ^(", "location ~ ^/ops/trilha(")
+    stripped = ("location / {\n        return 404;", "location /ops/trilha/ {\n        proxy_pass http://trilha/;")
+    with Server() as server:
+        for prefix, changes in (("", ()), ("/ops/trilha", (prefixed,)), ("/ops/trilha", (stripped,))):
+            with (another_instance(server) as other,
+                  Nginx(server, ("upstream trilha {", f"upstream trilha {{ server 127.0.0.1:{other.api_port};"), *changes) as proxy,
+                  provider_for(server, url := f"https://127.0.0.1:{proxy.port}{prefix}")):
+                assert other.reload()
+                ana = Browser(proxy.folder / "proxy.crt")
+                assert ana.follow(url + "/") == ana.log_in(url, "ana") == url + "/console/"
+                assert ana.call(url + "/console/main.js").status == 200
+                assert f"; Path={prefix}/;" in ana.set_cookies[-1] and ana.set_cookies[-1].startswith("__Secure-" if prefix else "__Host-")
+                assert [ana.call(url + "/api/v1/me").status for _ in range(4)] == 4 * [200]
+                other.stop()
+                body = {"colonia": "D-1", "reason": "count"}
+                assert [ana.call(url + "/api/v1/dead-letters/retry", body, Origin=url.removesuffix(prefix)).status for _ in range(2)] == 2 * [200]
+
+
 def test_a_session_ends():
     with with_provider("public", ", session_s: 1") as (server, origin, _):
         ana = Browser()
@@ -186,11 +286,12 @@ def test_a_session_ends():
         assert time.monotonic() - began >= 0.9
 
 
-def test_a_console_without_tls_is_refused_outside_loopback():
+def test_a_console_without_tls_outside_loopback_or_with_an_odd_path_is_refused():
     with Store() as store:
-        store.write("trilha.yaml", "console: {url: 'http://trilha.example', oidc: {issuer: 'https://id.example', client_id: c}}\n")
-        done = store.run("serve")
-        assert done.status != 0 and "CONSOLE_URL_INVALID" in done.err, done
+        for url in ("http://trilha.example", "https://trilha.example/a/../b", "https://trilha.example/a;b", "https://trilha.example//a"):
+            store.write("trilha.yaml", f"console: {{url: '{url}', oidc: {{issuer: 'https://id.example', client_id: c}}}}\n")
+            done = store.run("serve")
+            assert done.status != 0 and "CONSOLE_URL_INVALID" in done.err, done
 
 
 if __name__ == "__main__":

@@ -31,10 +31,10 @@ http {{
 
 
 class Nginx:
-    """The shipped configuration with this test's ports and certificate."""
+    """The shipped configuration with this test's ports and certificate, and with these other (old, new) replacements."""
 
-    def __init__(self, server):
-        self.server, self.folder = server, server.store.path
+    def __init__(self, server, *changes):
+        self.server, self.folder, self.changes = server, server.store.path, changes
 
     def __enter__(self):
         make_certificate(self.folder, "proxy")
@@ -45,7 +45,7 @@ class Nginx:
             self.port = random.randrange(15000, 30000)
             text = shipped
             for old, new in (("listen 443 ssl", f"listen 127.0.0.1:{self.port} ssl"), ("/etc/trilha/proxy", f"{self.folder}/proxy"),
-                             ("127.0.0.1:8080", f"127.0.0.1:{self.server.api_port}")):
+                             ("127.0.0.1:8080", f"127.0.0.1:{self.server.api_port}"), *self.changes):
                 assert text.count(old) >= 1, old
                 text = text.replace(old, new)
             (self.folder / "server.conf").write_text(text, encoding="utf-8")
@@ -101,7 +101,7 @@ def test_the_shipped_proxy_lets_operators_in_and_nobody_who_claims_to_be_one():
             assert [proxy.ask("/api/events/dlq/reprocessar", **sent).status for _ in range(2)] == [200, 429]
             trail = proxy.ask("/api/v1/audit-logs?action=trilha.dead-letter-queue.reprocessed", client="127.0.0.2").json()["linhas"]
             assert [row["metadata"]["address"] for row in trail] == ["127.0.0.2"], trail
-            for path in ("/metrics", "/statusz", "/"):
+            for path in ("/metrics", "/statusz", "/", "/console/"):
                 assert proxy.ask(path, client="127.0.0.2").status == 404, path
             assert proxy.ask("/api/events", "POST", client="127.0.0.2", body="x" * 70000).status == 413
 
