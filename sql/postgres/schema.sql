@@ -338,6 +338,14 @@ BEGIN
     PERFORM set_config('trilha.archiving', '', true);
 END
 $$;
+CREATE FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    DELETE FROM core.console_login l WHERE l.id = p_id;
+    DELETE FROM core.console_login l WHERE l.id IN (SELECT e.id FROM core.console_login e WHERE e.ends_at <= clock_timestamp() FOR UPDATE SKIP LOCKED);
+    INSERT INTO core.console_login (id, value, ends_at) SELECT p_id, p_value, clock_timestamp() + p_seconds * interval '1 second' WHERE p_value IS NOT NULL;
+$$;
 CREATE FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) RETURNS integer
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3082,6 +3090,8 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'archive_begin_step(text)', '', 'EXECUTE', ''),
     ('function', 'archive_require_whole(core.archive_part)', '', 'EXECUTE', ''),
     ('function', 'archive_guard_boundary()', '', 'EXECUTE', ''),
+    ('table', 'console_login', 'operator', 'SELECT', ''),
+    ('function', 'console_login_store(text, text, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'lease_set_retry(text, text, bigint, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
     ('table', 'copy_detached', 'writer,operator', 'SELECT', ''),
     ('function', 'copy_detach(boolean, text, text, bigint)', '', 'EXECUTE', ''),
@@ -3411,6 +3421,11 @@ CREATE TABLE core.colony_schema (
     schema_name text NOT NULL,
     CONSTRAINT colony_schema_name_form CHECK ((schema_name ~ '^[a-z][a-z0-9_]{0,62}$'::text))
 );
+CREATE TABLE core.console_login (
+    id text NOT NULL,
+    value text NOT NULL,
+    ends_at timestamp with time zone NOT NULL
+);
 CREATE TABLE core.consumer_lease (
     colonia character varying(100) NOT NULL,
     grupo character varying(100) NOT NULL,
@@ -3736,6 +3751,8 @@ ALTER TABLE ONLY core.colony_schema
     ADD CONSTRAINT colony_schema_pkey PRIMARY KEY (colonia);
 ALTER TABLE ONLY core.colony_schema
     ADD CONSTRAINT colony_schema_schema_name_key UNIQUE (schema_name);
+ALTER TABLE ONLY core.console_login
+    ADD CONSTRAINT console_login_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY core.consumer_lease
     ADD CONSTRAINT consumer_lease_pkey PRIMARY KEY (colonia, grupo);
 ALTER TABLE ONLY core.consumer_pause
@@ -3898,6 +3915,8 @@ GRANT SELECT ON TABLE core.archive_part TO trilha_writer;
 REVOKE ALL ON FUNCTION core.archive_require_whole(p_part core.archive_part) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_restore_begin(p_first bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_restore_rows(p_first bigint, p_rows json) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) TO trilha_operator;
 REVOKE ALL ON FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
@@ -4239,6 +4258,7 @@ GRANT USAGE ON SEQUENCE core.audit_log_id_seq TO trilha_writer;
 GRANT SELECT ON TABLE core.colony_schema TO trilha_operator;
 GRANT SELECT ON TABLE core.colony_schema TO trilha_reader;
 GRANT SELECT ON TABLE core.colony_schema TO trilha_writer;
+GRANT SELECT ON TABLE core.console_login TO trilha_operator;
 GRANT SELECT ON TABLE core.consumer_lease TO trilha_operator;
 GRANT SELECT ON TABLE core.consumer_lease TO trilha_reader;
 GRANT SELECT ON TABLE core.consumer_lease TO trilha_writer;

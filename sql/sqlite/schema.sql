@@ -119,6 +119,12 @@ CREATE TABLE core_colony_schema (
     schema_name TEXT NOT NULL UNIQUE CONSTRAINT core_colony_schema_name_form CHECK (schema_name NOT GLOB '*[^a-z0-9_]*')
 ) STRICT;
 
+CREATE TABLE core_console_login (
+    id      TEXT    NOT NULL PRIMARY KEY, -- derived from the browser's cookie, which is not stored
+    value   TEXT    NOT NULL,             -- encrypted under a key derived from that cookie
+    ends_us INTEGER NOT NULL
+) STRICT;
+
 CREATE TABLE core_consumer_lease (
     colonia TEXT NOT NULL,
     grupo   TEXT NOT NULL,
