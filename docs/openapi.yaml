@@ -1535,6 +1535,13 @@ components:
               resume_after: {$ref: '#/components/schemas/Sequence'}
               running_sequence: {$ref: '#/components/schemas/Sequence'}
               running_seconds: {type: integer, minimum: 0}
+              concurrency: {type: integer, minimum: 2}
+              in_flight: {type: integer, minimum: 0}
+              window: {type: integer, minimum: 2}
+              window_used: {type: integer, minimum: 0}
+              oldest_unfinished: {$ref: '#/components/schemas/Sequence'}
+              oldest_unfinished_seconds: {type: integer, minimum: 0}
+              finished_ahead: {type: integer, minimum: 1}
               retry_sequence: {$ref: '#/components/schemas/Sequence'}
               retry_failures: {type: integer, minimum: 1}
               retry_seconds: {type: integer, minimum: 0}

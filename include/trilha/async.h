@@ -173,7 +173,9 @@ TRILHA_API trilha_status trilha_async_subscribe(trilha_async *async, const trilh
  * again. One TRILHA_ASYNC_ENDED follows. Errors: those of trilha_consumer_new(); IO (THREAD_FAILED). */
 TRILHA_API trilha_status trilha_async_consume(trilha_async *async, const trilha_consumer_options *options, bool batches,
                                               uint64_t token, int64_t *ret_id, trilha_error *error) TRILHA_MUST_USE;
-/** trilha_async_consume() with the options of trilha_consumer_new_with(). Each retry is a new delivery. */
+/** trilha_async_consume() with the options of trilha_consumer_new_with(). Each retry is a new delivery.
+ *
+ * With concurrency, that many deliveries can be open. They need no thread each, and may end in any order. */
 TRILHA_API trilha_status trilha_async_consume_with(trilha_async *async, const trilha_consumer_options *options,
                                                    const trilha_handler_options *more, bool batches, uint64_t token,
                                                    int64_t *ret_id, trilha_error *error) TRILHA_MUST_USE;

@@ -50,6 +50,14 @@ enum {
   X(lease_retries, false, "ttttnnn") /* colony or NULL */ \
   X(login_store, true, "") /* id, value or NULL to remove it, seconds to keep it */ \
   X(login_load, false, "t") /* id */ \
+  /* Concurrent consumers, in queries/window.sql. `lease` stands for colony, group and token; a stale one gives no number. */ \
+  X(window_left, false, "n") /* colony, group: whether an earlier holder left something */ \
+  X(window_begin, true, "tnnn") /* lease, cursors as JSON, window */ \
+  X(window_store, true, "n") /* lease, writes, and as JSON: cursors, rows, events that must be finished */ \
+  X(window_finished, false, "n") /* colony, events as JSON: the finished ones */ \
+  X(window_fence, true, "n") /* lease, type, sequence, event id, fences */ \
+  X(window_report, TRILHA_WRITES_UNSYNCED, "n") /* lease, concurrency, window, in flight, used, oldest, its age in ms, check for waiters */ \
+  X(window_states, false, "tttnnnnnnn") /* colony or NULL */ \
   /* On an outbox. */ \
   X(attempts, false, "tnwttt") /* message: one row of NULLs if it has none */ \
   X(destinations, false, "twtt") \

@@ -123,6 +123,10 @@ SELECT core.cursors_seed($1::text, $2::text, $3::int8, $4::text[], $5::int8[], $
 -- Key-share-locks the lease's row, locks the anchors', the cursors' and the letters'. Index: consumer_lease_pkey, consumer_offset_pkey.
 SELECT core.cursors_advance($1::text, $2::text, $3::int8, $4::text[], $5::int8[], $6::uuid[]);
 
+-- name: event_finish
+-- Key-share-locks the lease's row, locks the event's in consumer_progress and its letter's. Index: their primary keys.
+SELECT core.event_finish($1::text, $2::text, $3::int8, $4::int8, $5::text, $6::int8, $7::uuid, $8::int8, $9::text, $10::int8);
+
 -- name: events_due
 -- $1 colonia, $2 types, $3 their cursors, $4 limit. No locks. Index: event_log_tipo_sequence_idx, one descent per type, then event_log_pkey and
 -- dead_letter_queue_event_id_colonia_key per row of the page. A rare type costs its descent, not the log: ANY as in core.events_of_types.

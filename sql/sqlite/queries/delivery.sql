@@ -161,6 +161,15 @@ WHERE colonia = ?1 AND substr(grupo, 1, 5) <> 'live ' AND EXISTS (SELECT 1 FROM 
 SELECT (?3 = 0 OR EXISTS (SELECT 1 FROM core_cursor_anchor WHERE colonia = ?1 AND token = ?2 AND writes >= ?3))
     AND EXISTS (SELECT 1 FROM core_event_position WHERE sequence_number = ?4 AND event_id = ?5);
 
+-- name: event_finish
+-- Needs the write transaction. Index: the primary keys. Changes no row if the event is finished already, the call ?5 was voided, or the event ?7 is not
+-- finished.
+INSERT INTO core_consumer_progress (colonia, tipo, sequence_number, event_id, finished)
+SELECT ?1, ?2, ?3, ?4, 1 WHERE NOT EXISTS (SELECT 1 FROM core_cursor_anchor WHERE colonia = ?1 AND tipo = ?2 AND last_sequence >= ?3)
+    AND (?7 = 0 OR EXISTS (SELECT 1 FROM core_consumer_progress WHERE colonia = ?1 AND tipo = ?6 AND sequence_number = ?7 AND finished)
+        OR EXISTS (SELECT 1 FROM core_cursor_anchor WHERE colonia = ?1 AND tipo = ?6 AND last_sequence >= ?7))
+ON CONFLICT (colonia, tipo, sequence_number) DO UPDATE SET finished = 1 WHERE NOT finished AND fences <= ?5;
+
 -- name: leases_running
 -- Reads the leases, one a colony and group: plain subscriptions whose handler has been running for long.
 SELECT l.colonia, l.grupo, substr(l.holder, 6), e.tipo, l.token, l.running_sequence, l.running_since_us

@@ -1,4 +1,7 @@
-/* async/consume: an ordinary durable consumer whose handler offers each call as a delivery and waits for its end. */
+/* async/consume: an ordinary durable consumer whose handler offers each call as a delivery and waits for its end.
+ *
+ * Locks and ownership: the module's mutex guards a delivery's `waiter`. A concurrent call belongs to the consumer's
+ * thread; the thread that ends its delivery only reads it, to wake that thread. */
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -50,6 +53,35 @@ static bool can_start(void *user) {
   return can;
 }
 
+/* Locked. The handler may publish, so it waits here until the subscriptions have room, rather than be refused later.
+ * False: the delivery was not offered. */
+static bool offer(const trilha_async_task *task, trilha_async_delivery *d) {
+  trilha_async *async = task->async;
+  d->take_by_ns = trilha_deadline_in_ms(task->lease_ms).monotonic_ns;
+  while (trilha_async_backlog_full(async, 1) && !task->stopping && trilha_clock_monotonic_ns() < d->take_by_ns)
+    trilha_async_wait_until(async, &async->room, d->take_by_ns);
+  if (trilha_async_backlog_full(async, 1)) return false;
+  atomic_fetch_add(&d->references, 1);
+  trilha_async_offer(async, d);
+  trilha_async_supervise_at(async, d->take_by_ns);
+  return true;
+}
+
+/* Locked. */
+static void stall_unless_taken(trilha_async_task *task, const trilha_async_delivery *d) {
+  if (d->taken || task->stopping) return;
+  task->stalled_at_take = task->async->takes;
+  trilha_consumer_stall(task->consumer, can_start);
+}
+
+static trilha_status conclude(trilha_async_delivery *take_delivery, int take_socket, trilha_delivery *context) {
+  if (take_socket >= 0 && take_delivery->ending >= TRILHA_ASYNC_TIMED_OUT) shutdown(take_socket, SHUT_RDWR);
+  if (take_socket >= 0) close(take_socket);
+  const trilha_status status = report(take_delivery, context);
+  trilha_async_delivery_release(take_delivery);
+  return status;
+}
+
 trilha_status trilha_async_handle_batch(void *user, const trilha_event *events, size_t count,
                                         trilha_delivery *context) {
   trilha_async_task *task = user;
@@ -57,33 +89,76 @@ trilha_status trilha_async_handle_batch(void *user, const trilha_event *events, 
   int socket = -1;
   trilha_async_delivery *d = delivery_new(task, events, count, context);
   if (d == NULL) return trilha_delivery_fail(context, "out of memory before the handler was called");
-  d->take_by_ns = trilha_deadline_in_ms(task->lease_ms).monotonic_ns;
   pthread_mutex_lock(&async->mutex);
-  /* The handler may publish, so it waits here until the subscriptions have room, rather than be refused later. */
-  while (trilha_async_backlog_full(async, 1) && !task->stopping && trilha_clock_monotonic_ns() < d->take_by_ns)
-    trilha_async_wait_until(async, &async->room, d->take_by_ns);
-  if (!trilha_async_backlog_full(async, 1)) {
-    atomic_fetch_add(&d->references, 1);
-    trilha_async_offer(async, d);
-    trilha_async_supervise_at(async, d->take_by_ns);
+  if (offer(task, d)) {
     trilha_async_await(async, d, context, &socket);
     trilha_async_retire(async, d);
   }
-  if (!d->taken && !task->stopping) {
-    task->stalled_at_take = async->takes;
-    trilha_consumer_stall(task->consumer, can_start);
-  }
+  stall_unless_taken(task, d);
   pthread_mutex_unlock(&async->mutex);
-  if (socket >= 0 && d->ending >= TRILHA_ASYNC_TIMED_OUT) shutdown(socket, SHUT_RDWR);
-  if (socket >= 0) close(socket);
-  const trilha_status status = report(d, context);
-  trilha_async_delivery_release(d);
-  return status;
+  return conclude(d, socket, context);
 }
 
 trilha_status trilha_async_handle_one(void *task, const trilha_event *event, trilha_delivery *context) {
   return trilha_async_handle_batch(task, event, 1, context);
 }
+
+/* --- concurrent calls: no thread waits for them ------------------------------------------------------------------ */
+
+typedef struct concurrent_call {
+  trilha_async_waiter waiter; /* first; its semaphore is unused */
+  trilha_async_task *task;
+  trilha_async_delivery *delivery;
+  void (*ended)(void *argument);
+  void *argument;
+} concurrent_call;
+
+static void wake_consumer(trilha_async *async, trilha_async_delivery *d) {
+  const concurrent_call *call = (concurrent_call *)(void *)d->waiter;
+  call->ended(call->argument);
+}
+
+static void *begin_call(void *user, const trilha_event *event, trilha_delivery *context, void (*ended)(void *),
+                        void *argument) {
+  trilha_async_task *task = user;
+  concurrent_call *call = malloc(sizeof *call);
+  trilha_async_delivery *d = call == NULL ? NULL : delivery_new(task, event, 1, context);
+  if (d == NULL) {
+    free(call);
+    trilha_delivery_fail(context, "out of memory before the handler was called");
+    ended(argument);
+    return NULL;
+  }
+  *call = (concurrent_call){{.context = context, .socket = -1}, task, d, ended, argument};
+  d->finish = wake_consumer;
+  pthread_mutex_lock(&task->async->mutex);
+  const bool offered = offer(task, d);
+  if (offered)
+    d->waiter = &call->waiter;
+  else
+    stall_unless_taken(task, d);
+  trilha_async_unlock_and_wake(task->async);
+  if (!offered) ended(argument);
+  return call;
+}
+
+static trilha_status end_call(void *take_call) {
+  concurrent_call *call = take_call;
+  if (call == NULL) return TRILHA_NO_MEMORY;
+  trilha_async *async = call->task->async;
+  trilha_async_delivery *d = call->delivery;
+  pthread_mutex_lock(&async->mutex);
+  while (call->waiter.users > 0) pthread_cond_wait(&async->room, &async->mutex);
+  if (d->waiter != NULL) trilha_async_retire(async, d);
+  d->waiter = NULL;
+  stall_unless_taken(call->task, d);
+  pthread_mutex_unlock(&async->mutex);
+  const trilha_status status = conclude(d, call->waiter.socket, call->waiter.context);
+  free(call);
+  return status;
+}
+
+static const trilha_deferred_handler concurrent_handler = {begin_call, end_call};
 
 /* --- the consumer ------------------------------------------------------------------------------------------------ */
 
@@ -131,6 +206,7 @@ trilha_status trilha_async_consume_with(trilha_async *async, const trilha_consum
   own.batch_handler = batches ? trilha_async_handle_batch : NULL;
   own.user = task;
   status = trilha_consumer_new_with(trilha_async_handle(async), &own, more, &consumer, error);
+  if (status == TRILHA_OK) trilha_consumer_defer(consumer, &concurrent_handler);
   task->consumer = consumer;
   task->lease_ms = own.lease_ms == 0 ? TRILHA_CONSUMER_LEASE_MS : own.lease_ms;
   return start(status, task, consumer, ret_id, error);

@@ -215,17 +215,17 @@ trilha_status trilha_consumer_new(trilha *handle, const trilha_consumer_options 
 trilha_status trilha_consumer_new_with(trilha *handle, const trilha_consumer_options *options,
                                        const trilha_handler_options *more, trilha_consumer **ret_consumer,
                                        trilha_error *error) {
-  trilha_retry_policy retry;
   trilha_status status =
       check(handle, options != NULL && ret_consumer != NULL, "options and the output pointer", error);
-  if (status == TRILHA_OK) status = trilha_retry_policy_read(more, &retry, error);
   if (status != TRILHA_OK) return status;
   trilha_consumer *consumer = NULL;
   status = trilha_consumer_create(handle->bus, handle->store, handle->deadletter, &handle->diagnostics, options,
                                   &consumer, error);
   if (status != TRILHA_OK) return status;
-  trilha_consumer_set_retry(consumer, retry);
-  return trilha_handle_feed(handle, consumer, ret_consumer, error);
+  status = trilha_consumer_configure(consumer, more, error);
+  if (status == TRILHA_OK) return trilha_handle_feed(handle, consumer, ret_consumer, error);
+  trilha_consumer_destroy(consumer);
+  return status;
 }
 
 trilha_status trilha_consumer_prepare(trilha_consumer *consumer, trilha_error *error) {

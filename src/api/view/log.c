@@ -39,6 +39,17 @@ void trilha_view_consumer(trilha_buffer *out, const trilha_consumer_state *state
     trilha_view_number(out, "retry_failures", details->retry_failures);
     trilha_view_number(out, "retry_seconds", details->retry_seconds);
   }
+  if (details->concurrency != 0) {
+    trilha_view_number(out, "concurrency", details->concurrency);
+    trilha_view_number(out, "in_flight", details->in_flight);
+    trilha_view_number(out, "window", details->window);
+    trilha_view_number(out, "window_used", details->window_used);
+  }
+  if (details->oldest_unfinished != 0) {
+    trilha_view_sequence(out, "oldest_unfinished", details->oldest_unfinished);
+    trilha_view_number(out, "oldest_unfinished_seconds", details->oldest_unfinished_seconds);
+  }
+  if (details->finished_ahead != 0) trilha_view_number(out, "finished_ahead", details->finished_ahead);
   if (details->running_sequence == 0) return;
   trilha_view_sequence(out, "running_sequence", details->running_sequence);
   trilha_view_number(out, "running_seconds", details->running_seconds);

@@ -73,6 +73,10 @@ void trilha_bus_call_begin(trilha_bus *bus, const trilha_attempt *attempt, trilh
 void trilha_bus_call_end(trilha_bus *bus, const trilha_attempt *attempt, const trilha_span *span, bool success,
                          unsigned exceeded_ms, int64_t took_ns);
 
+/* trilha_protected_call() in two steps, on one thread. Borrows its arguments until the second. NULL: out of memory. */
+trilha_delivery *trilha_delivery_defer(trilha_bus *bus, const trilha_attempt *attempt, trilha_outcome *outcome);
+void trilha_delivery_conclude(trilha_delivery *take_delivery, trilha_status status);
+
 /* For the two handlers above, to return. After the second a durable consumer ends without a dead letter. */
 trilha_status trilha_delivery_time_out(trilha_delivery *delivery, unsigned timeout_ms);
 trilha_status trilha_delivery_cancel(trilha_delivery *delivery);
@@ -84,9 +88,10 @@ int trilha_delivery_socket(const trilha_delivery *delivery, void *connection);
 /* Appends a JSON object. From here on the delivery counts as advanced in the handler's transaction. */
 trilha_status trilha_delivery_receipt(trilha_delivery *delivery, unsigned timeout_ms, trilha_buffer *out,
                                       trilha_error *err) TRILHA_MUST_USE;
-/* For trilha_attempt.receipt: the members for a cursor move, and for a dead letter that is run again. */
+/* For trilha_attempt.receipt: the members for a cursor move, a concurrent call and a reprocessed dead letter. */
 void trilha_receipt_add_moves(trilha_buffer *out, const trilha_lease *lease, const trilha_cursor *moves, size_t count,
                               const unsigned char (*event_ids)[16], size_t id_count);
+void trilha_receipt_add_finish(trilha_buffer *out, const trilha_lease *lease, const trilha_finish *finish);
 void trilha_receipt_add_retry(trilha_buffer *out, int64_t dead_letter, int64_t token);
 
 #endif

@@ -313,3 +313,20 @@ void trilha_bus_call_end(trilha_bus *bus, const trilha_attempt *attempt, const t
   if (span->recorded) delivery.span.began_us = trilha_clock_wall_us() - took_ns / 1000;
   end_span(&delivery, success, took_ns);
 }
+
+trilha_delivery *trilha_delivery_defer(trilha_bus *bus, const trilha_attempt *attempt, trilha_outcome *outcome) {
+  struct trilha_delivery *delivery = malloc(sizeof *delivery);
+  if (delivery == NULL) return NULL;
+  *delivery = (struct trilha_delivery){.bus = bus, .attempt = attempt, .outcome = outcome, .colonia = attempt->colonia};
+  if (bus->telemetry != NULL) begin_span(delivery);
+  delivery->now_ns = trilha_clock_monotonic_ns();
+  return delivery;
+}
+
+void trilha_delivery_conclude(trilha_delivery *take_delivery, trilha_status status) {
+  const int64_t took_ns = trilha_clock_monotonic_ns() - take_delivery->now_ns;
+  take_delivery->outcome->success = status == TRILHA_OK;
+  if (take_delivery->bus->telemetry != NULL) measure(take_delivery, status == TRILHA_OK, took_ns);
+  tell_of_call(take_delivery, status, took_ns);
+  free(take_delivery);
+}

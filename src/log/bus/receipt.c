@@ -4,14 +4,30 @@
 #include "base/uuid.h"
 #include "bus/live.h"
 
-void trilha_receipt_add_moves(trilha_buffer *out, const trilha_lease *lease, const trilha_cursor *moves, size_t count,
-                              const unsigned char (*event_ids)[16], size_t id_count) {
+static void add_lease(trilha_buffer *out, const trilha_lease *lease) {
   trilha_buffer_add_string(out, ",\"colonia\":");
   trilha_json_write_string(out, lease->colonia);
   trilha_buffer_add_string(out, ",\"grupo\":");
   trilha_json_write_string(out, lease->grupo);
-  trilha_buffer_add_format(out, ",\"token\":%lld,\"writes\":%lld,\"cursors\":{", (long long)lease->token,
-                           (long long)lease->writes);
+  trilha_buffer_add_format(out, ",\"token\":%lld,\"writes\":%lld", (long long)lease->token, (long long)lease->writes);
+}
+
+void trilha_receipt_add_finish(trilha_buffer *out, const trilha_lease *lease, const trilha_finish *finish) {
+  char id[TRILHA_UUID_TEXT_SIZE];
+  trilha_uuid_format(finish->event_id, id);
+  add_lease(out, lease);
+  trilha_buffer_add_string(out, ",\"finish\":[");
+  trilha_json_write_string(out, finish->tipo);
+  trilha_buffer_add_format(out, ",%lld,\"%s\",%lld,", (long long)finish->sequence_number, id,
+                           (long long)finish->fences);
+  trilha_json_write_string(out, finish->after.tipo);
+  trilha_buffer_add_format(out, ",%lld]", (long long)finish->after.last_sequence);
+}
+
+void trilha_receipt_add_moves(trilha_buffer *out, const trilha_lease *lease, const trilha_cursor *moves, size_t count,
+                              const unsigned char (*event_ids)[16], size_t id_count) {
+  add_lease(out, lease);
+  trilha_buffer_add_string(out, ",\"cursors\":{");
   for (size_t i = 0; i < count; i++) {
     if (i != 0) trilha_buffer_add_char(out, ',');
     trilha_json_write_string(out, moves[i].tipo);

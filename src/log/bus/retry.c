@@ -12,6 +12,15 @@ trilha_status trilha_retry_policy_read(const trilha_handler_options *given, tril
   *ret_policy = (trilha_retry_policy){0};
   const trilha_status status = trilha_sized_read(&o, sizeof o, given, "trilha_handler_options", err);
   if (status != TRILHA_OK) return status;
+  if (o.concurrency <= 1 && o.window == 0 && o.order_by.size == 0) return trilha_retry_policy_of(&o, ret_policy, err);
+  return trilha_error_set(err, TRILHA_USAGE, "CONSUMER_OPTION_INVALID",
+                          "a subscription handles one event at a time: use a durable consumer for concurrency");
+}
+
+trilha_status trilha_retry_policy_of(const trilha_handler_options *options, trilha_retry_policy *ret_policy,
+                                     trilha_error *err) {
+  trilha_handler_options o = *options;
+  *ret_policy = (trilha_retry_policy){0};
   if (o.retry_attempts == 0 && (o.retry_delay_ms != 0 || o.retry_max_delay_ms != 0))
     return trilha_error_set(err, TRILHA_USAGE, "CONSUMER_OPTION_INVALID",
                             "a retry delay has no effect alone: set the number of retry attempts too");
@@ -43,7 +52,7 @@ void trilha_retry_log(const trilha_bus *bus, const trilha_attempt *failed, int64
   trilha_fields_i64(&fields, "attempt", failed->attempt);
   trilha_fields_i64(&fields, "delay_ms", delay_ms);
   trilha_emit(&bus->diagnostics, TRILHA_WARNING, "event.retry_scheduled",
-              "a handler failed and is called again after the delay; later events wait", &fields);
+              "a handler failed and is called again after the delay; the events that must follow it wait", &fields);
 }
 
 void trilha_delivery_mark_permanent(trilha_delivery *delivery) {

@@ -10,7 +10,10 @@ typedef struct trilha_retry_policy {
   unsigned attempts, delay_ms, max_delay_ms;
 } trilha_retry_policy;
 
-/* Validates the caller's options, which may be NULL, and applies the defaults. */
+/* Validates the options about retries, and applies the defaults. */
+trilha_status trilha_retry_policy_of(const trilha_handler_options *options, trilha_retry_policy *ret_policy,
+                                     trilha_error *err) TRILHA_MUST_USE;
+/* The same for the options of a subscription as the caller gave them, which may be NULL. */
 trilha_status trilha_retry_policy_read(const trilha_handler_options *given, trilha_retry_policy *ret_policy,
                                        trilha_error *err) TRILHA_MUST_USE;
 /* The wait after so many failures of one event; 0: the event becomes a dead letter. */

@@ -65,36 +65,54 @@ static int64_t attempt_of(const trilha_caller *caller, const trilha_call *call) 
   int64_t attempt = call->attempt;
   for (size_t i = 0; i < call->count && call->attempt == 0; i++)
     if (call->due[i].attempts >= attempt) attempt = call->due[i].attempts + 1;
-  return attempt + (caller->consumer == NULL ? 0 : atomic_load(&caller->consumer->retry.failures));
+  return attempt + (caller->retry == NULL ? 0 : atomic_load(&caller->retry->failures));
 }
 
-/* `name` gets the name of a subscription that failed. */
-static trilha_status run_handler(trilha_caller *caller, trilha_call *call, const trilha_event *opened,
-                                 trilha_outcome *outcome, trilha_buffer *name, trilha_error *err) {
+void trilha_call_state_done(trilha_call_state *state) {
+  trilha_buffer_done(&state->name);
+  trilha_outcome_done(&state->outcome);
+}
+
+trilha_status trilha_call_prepare(trilha_caller *caller, trilha_call *call, trilha_call_state *ret_state,
+                                  trilha_error *err) {
   const trilha_consumer_options *o = caller->options;
-  trilha_attempt attempt = {.event = opened,
-                            .count = call->count,
-                            .colonia = o->colonia,
-                            .handler_nome = o->handler_nome,
-                            .handler = o->handler,
-                            .batch_handler = o->batch_handler,
-                            .user = o->user,
-                            .attempt = attempt_of(caller, call),
-                            .advance = advance_in,
-                            .receipt = write_receipt,
-                            .advance_user = call,
-                            .connection_socket = caller->store->delivery->connection_socket};
-  for (size_t i = 0; i < call->count; i++) attempt.opened |= opened[i].payload != call->events[i].payload;
+  *ret_state = (trilha_call_state){.opened = call->events};
+  trilha_status status = trilha_bus_can_call(caller->bus, o->colonia, err);
+  if (status == TRILHA_OK) status = open_events(caller, call, &ret_state->opened, &ret_state->outcome, err);
+  if (status != TRILHA_OK) return status;
+  ret_state->attempt = (trilha_attempt){.event = ret_state->opened,
+                                        .count = call->count,
+                                        .colonia = o->colonia,
+                                        .handler_nome = o->handler_nome,
+                                        .handler = o->handler,
+                                        .batch_handler = o->batch_handler,
+                                        .user = o->user,
+                                        .attempt = attempt_of(caller, call),
+                                        .advance = advance_in,
+                                        .receipt = write_receipt,
+                                        .advance_user = call,
+                                        .connection_socket = caller->store->delivery->connection_socket};
+  for (size_t i = 0; i < call->count; i++)
+    ret_state->attempt.opened |= ret_state->opened[i].payload != call->events[i].payload;
+  return TRILHA_OK;
+}
+
+static trilha_status cancelled(trilha_error *err) {
+  return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "the delivery was cancelled by a shutdown");
+}
+
+static trilha_status run_handler(const trilha_caller *caller, trilha_call_state *state, trilha_error *err) {
+  const trilha_consumer_options *o = caller->options;
   if (o->handler == NULL && o->batch_handler == NULL)
-    return trilha_bus_deliver_now(caller->bus, o->colonia, opened, attempt.attempt, outcome, name, err);
+    return trilha_bus_deliver_now(caller->bus, o->colonia, state->opened, state->attempt.attempt, &state->outcome,
+                                  &state->name, err);
   if (caller->current != NULL) {
     atomic_store(&caller->current->since_ns, trilha_clock_monotonic_ns());
-    atomic_store(&caller->current->sequence_number, opened->sequence_number);
+    atomic_store(&caller->current->sequence_number, state->opened->sequence_number);
   }
-  trilha_protected_call(caller->bus, &attempt, outcome);
+  trilha_protected_call(caller->bus, &state->attempt, &state->outcome);
   if (caller->current != NULL) atomic_store(&caller->current->sequence_number, 0);
-  if (!outcome->cancelled) return TRILHA_OK;
-  return trilha_error_set(err, TRILHA_CANCELLED, "ASYNC_CLOSED", "the delivery was cancelled by a shutdown");
+  return state->outcome.cancelled ? cancelled(err) : TRILHA_OK;
 }
 
 static trilha_status check_commit(const trilha_caller *caller, const trilha_call *call, trilha_outcome *outcome,
@@ -138,39 +156,50 @@ static bool schedule_retry(const trilha_caller *caller, const trilha_call *call,
                                  .colonia = caller->options->colonia,
                                  .handler_nome = caller->options->handler_nome,
                                  .attempt = attempt_of(caller, call)};
-  return trilha_consumer_schedule_retry(caller->consumer, &failed, outcome->permanent);
+  return trilha_consumer_schedule_retry(caller->consumer, caller->retry, &failed, outcome->permanent);
+}
+
+/* A batch that failed is left unsettled. */
+static trilha_status settle(const trilha_caller *caller, const trilha_call *call, trilha_call_state *state,
+                            trilha_error *err) {
+  trilha_outcome *outcome = &state->outcome;
+  trilha_status status = check_commit(caller, call, outcome, err);
+  if (status != TRILHA_OK) return status;
+  const bool fails = !outcome->success && call->count == 1;
+  if (fails && schedule_retry(caller, call, outcome)) return call->op->postpone(call, err);
+  if (outcome->success) status = call->op->succeed(call, err);
+  if (fails) {
+    trilha_failed_delivery failed = failure_of(caller, call->events, trilha_buffer_text(&outcome->message));
+    failed.event = state->opened;
+    failed.own_text = outcome->own_text;
+    failed.stack = trilha_buffer_text(&outcome->stack);
+    if (state->name.size != 0) failed.handler_nome = trilha_buffer_text(&state->name);
+    status = call->op->fail(call, failed, err);
+  }
+  if (call->job != NULL)
+    atomic_store(&caller->retry->failures, 0);
+  else if (caller->consumer != NULL)
+    trilha_consumer_end_retry(caller->consumer);
+  return status;
+}
+
+trilha_status trilha_call_settle(trilha_caller *caller, trilha_call *call, trilha_call_state *state,
+                                 trilha_error *err) {
+  return state->outcome.cancelled ? cancelled(err) : settle(caller, call, state, err);
 }
 
 /* *ret_split: a batch failed, and nothing was settled. */
 static trilha_status call_and_settle(trilha_caller *caller, trilha_call *call, bool *ret_split, trilha_error *err) {
-  trilha_outcome outcome = {0};
-  trilha_buffer name = {0};
+  trilha_call_state state;
   trilha_error given_back, *why = err;
-  const trilha_event *opened = call->events;
   if (call->op->counts_attempt_first) why = memset(&given_back, 0, sizeof given_back);
-  trilha_status status = trilha_bus_can_call(caller->bus, caller->options->colonia, why);
-  if (status == TRILHA_OK) status = open_events(caller, call, &opened, &outcome, why);
-  if (status == TRILHA_OK && outcome.message.size == 0)
-    status = run_handler(caller, call, opened, &outcome, &name, why);
-  if (status != TRILHA_OK && why != err) fail(&outcome, why->text, why->code);
-  if (status == TRILHA_OK || why != err) status = check_commit(caller, call, &outcome, err);
-  *ret_split = !outcome.success && call->count > 1;
-  const bool retries = status == TRILHA_OK && !outcome.success && !*ret_split && schedule_retry(caller, call, &outcome);
-  if (retries) {
-    status = call->op->postpone(call, err);
-  } else if (status == TRILHA_OK && outcome.success) {
-    status = call->op->succeed(call, err);
-  } else if (status == TRILHA_OK && !*ret_split) {
-    trilha_failed_delivery failed = failure_of(caller, call->events, trilha_buffer_text(&outcome.message));
-    failed.event = opened;
-    failed.own_text = outcome.own_text;
-    failed.stack = trilha_buffer_text(&outcome.stack);
-    if (name.size != 0) failed.handler_nome = trilha_buffer_text(&name);
-    status = call->op->fail(call, failed, err);
-  }
-  if (!retries && caller->consumer != NULL) trilha_consumer_end_retry(caller->consumer);
-  trilha_buffer_done(&name);
-  trilha_outcome_done(&outcome);
+  trilha_status status = trilha_call_prepare(caller, call, &state, why);
+  if (status == TRILHA_OK && state.outcome.message.size == 0) status = run_handler(caller, &state, why);
+  if (status != TRILHA_OK && why != err) fail(&state.outcome, why->text, why->code);
+  if (status == TRILHA_OK || why != err) status = settle(caller, call, &state, err);
+  if (status != TRILHA_OK && caller->consumer != NULL) trilha_consumer_end_retry(caller->consumer);
+  *ret_split = !state.outcome.success && call->count > 1;
+  trilha_call_state_done(&state);
   return status;
 }
 

@@ -11,6 +11,7 @@ typedef struct trilha_caller {
   const trilha_consumer_options *options; /* without a handler: the colony's subscriptions in this process */
   trilha_current_call *current;           /* shows the running call; may be NULL */
   trilha_consumer *consumer;              /* NULL: there are no batches and no retries */
+  struct trilha_retry *retry;             /* beside `consumer`: the retries of this caller's event */
   trilha_seal_scratch scratch;
   trilha_arena arena;
 } trilha_caller;
@@ -25,6 +26,7 @@ typedef struct trilha_due_event {
 typedef struct trilha_call {
   const struct trilha_feed_operations *op;
   void *feed;
+  struct trilha_job *job;     /* of a concurrent call (pool.h); else NULL */
   const trilha_event *events; /* as stored */
   const trilha_due_event *due;
   size_t count;
@@ -54,6 +56,22 @@ typedef struct trilha_feed_operations {
  * So does a retry: while trilha_consumer_is_retrying(), deliver nothing until trilha_consumer_retry_wait_ms() is 0, and
  * then begin again at the first unsettled event. That event is delivered alone, which lowers call->count. */
 trilha_status trilha_call_deliver(trilha_caller *caller, trilha_call *call, trilha_error *err) TRILHA_MUST_USE;
+
+/* The same in steps, for one event whose handler runs elsewhere. */
+typedef struct trilha_call_state {
+  const trilha_event *opened;
+  trilha_attempt attempt;
+  trilha_outcome outcome;
+  trilha_buffer name; /* of a subscription that failed */
+} trilha_call_state;
+/* Then call the handler with state->attempt, unless state->outcome has a message already. */
+trilha_status trilha_call_prepare(trilha_caller *caller, trilha_call *call, trilha_call_state *ret_state,
+                                  trilha_error *err) TRILHA_MUST_USE;
+/* It may be repeated after an error of `fence`. */
+trilha_status trilha_call_settle(trilha_caller *caller, trilha_call *call, trilha_call_state *state,
+                                 trilha_error *err) TRILHA_MUST_USE;
+void trilha_call_state_done(trilha_call_state *state);
+
 /* The failure of an event whose handler ended the process. */
 trilha_failed_delivery trilha_call_crashed(const trilha_caller *caller, const trilha_event *event);
 

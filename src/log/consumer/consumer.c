@@ -101,8 +101,9 @@ trilha_status trilha_consumer_create(trilha_bus *bus, trilha_store *store, trilh
   c->store = store;
   c->deadletter = deadletter;
   c->diagnostics = *diagnostics;
-  c->caller =
-      (trilha_caller){.bus = bus, .store = store, .options = &c->options, .current = &c->current, .consumer = c};
+  c->caller = (trilha_caller){
+      .bus = bus, .store = store, .options = &c->options, .current = &c->current, .consumer = c, .retry = &c->retry};
+  c->concurrency = (trilha_concurrency){.calls = 1, .window = TRILHA_WINDOW_EVENTS};
   trilha_consumer_name_holder(c->holder, sizeof c->holder);
   status = allocate(c, options, err);
   if (status == TRILHA_OK)
@@ -112,8 +113,8 @@ trilha_status trilha_consumer_create(trilha_bus *bus, trilha_store *store, trilh
   return status;
 }
 
-void trilha_consumer_set_retry(trilha_consumer *c, trilha_retry_policy policy) {
-  c->retry.policy = policy;
+void trilha_consumer_defer(trilha_consumer *c, const trilha_deferred_handler *handler) {
+  c->deferred = handler;
 }
 
 void trilha_consumer_stall(trilha_consumer *c, bool (*can_start)(void *user)) {
@@ -252,6 +253,7 @@ static trilha_status list_states(trilha_store *store, trilha_text colonia, bool 
       with_cursors ? store->delivery->consumers_list(store, colonia, deadline, gather, g, err) : TRILHA_OK;
   if (status == TRILHA_OK) status = trilha_kafka_list_positions(store, colonia, survey, gather_partition, g, err);
   if (status == TRILHA_OK) status = trilha_retry_describe(store, colonia, g->items, g->details, g->count, err);
+  if (status == TRILHA_OK) status = trilha_window_describe(store, colonia, g->items, g->details, g->count, err);
   if (status == TRILHA_OK)
     status = trilha_pause_describe(store, colonia, &g->arena, g->items, g->details, g->count, err);
   if (status != TRILHA_OK) {

@@ -24,7 +24,19 @@ trilha_status trilha_consumer_create(trilha_bus *bus, trilha_store *store, trilh
                                      const trilha_diagnostics *diagnostics, const trilha_consumer_options *options,
                                      trilha_consumer **ret_consumer, trilha_error *err) TRILHA_MUST_USE;
 /* Before it runs. */
-void trilha_consumer_set_retry(trilha_consumer *consumer, trilha_retry_policy policy);
+trilha_status trilha_consumer_configure(trilha_consumer *consumer, const trilha_handler_options *more,
+                                        trilha_error *err) TRILHA_MUST_USE;
+
+/* A handler that needs no thread while it runs. Both functions are called on the consumer's thread. */
+typedef struct trilha_deferred_handler {
+  /* Starts a call and returns its handle. It must lead to exactly one ended(argument), on any thread. */
+  void *(*begin)(void *user, const trilha_event *event, trilha_delivery *context, void (*ended)(void *argument),
+                 void *argument);
+  /* After that: what a trilha_handler would return. */
+  trilha_status (*end)(void *take_call);
+} trilha_deferred_handler;
+/* Before it runs. Concurrent calls use this in place of the handler. */
+void trilha_consumer_defer(trilha_consumer *consumer, const trilha_deferred_handler *handler);
 /* Any thread. */
 bool trilha_consumer_is_retrying(const trilha_consumer *consumer);
 /* For a handler that cannot start its work, before it cancels its delivery: the consumer gives up its lease, and asks

@@ -46,6 +46,22 @@ typedef struct trilha_retry {
   trilha_deadline at; /* its next attempt */
 } trilha_retry;
 
+typedef enum trilha_order {
+  TRILHA_ORDER_AGGREGATE,
+  TRILHA_ORDER_CORRELATION,
+  TRILHA_ORDER_TENANT,
+  TRILHA_ORDER_NONE,
+  TRILHA_ORDER_PAYLOAD
+} trilha_order;
+
+/* The options of concurrency.c, with their defaults. */
+typedef struct trilha_concurrency {
+  size_t calls, window;
+  trilha_order order;
+  trilha_text pointer; /* of TRILHA_ORDER_PAYLOAD */
+  uint64_t seed;       /* of the keys' hashes */
+} trilha_concurrency;
+
 /* One owner: the thread in trilha_consumer_run(). `stopping` and `lost` are set by others. */
 struct trilha_consumer {
   trilha_bus *bus;
@@ -70,7 +86,12 @@ struct trilha_consumer {
   bool has_begun;        /* its cursors have existed at some time since it was made */
   int64_t working_token; /* of its last turn */
   trilha_suspects suspects;
-  trilha_retry retry;
+  trilha_retry retry; /* with concurrency: a copy of the oldest retry, for operators */
+  trilha_concurrency concurrency;
+  const trilha_deferred_handler *deferred; /* NULL: concurrent calls run on threads */
+  /* Set while calls run concurrently. Returns when a dead letter's event may be run, or the consumer must end. */
+  trilha_status (*before_reprocess)(void *user, const trilha_event *event, trilha_error *err);
+  void *before_reprocess_user;
   trilha_caller caller;
   trilha_log_mark mark; /* the log's end at the last read */
 
@@ -124,13 +145,31 @@ trilha_status trilha_consumer_withdraw_attempt(trilha_consumer *c, const trilha_
                                                trilha_error *err);
 
 /* retry.c: counts a failed call of one event. True: the event stays due; false: it becomes a dead letter. */
-bool trilha_consumer_schedule_retry(trilha_consumer *c, const trilha_attempt *failed, bool permanent);
+bool trilha_consumer_schedule_retry(trilha_consumer *c, trilha_retry *retry, const trilha_attempt *failed,
+                                    bool permanent);
+/* Shows operators one of the retries of concurrent calls. */
+void trilha_consumer_show_retry(trilha_consumer *c, const trilha_event *event, int64_t failures, int64_t since_ns);
 /* How long the feed must still wait before it delivers again, up to most_ms. */
 int64_t trilha_consumer_retry_wait_ms(const trilha_consumer *c, int64_t most_ms);
 /* The event was settled, or is no longer this consumer's next one. */
 void trilha_consumer_end_retry(trilha_consumer *c);
 
-/* run.c: runs the dead letters again if an operator has asked for that. */
+/* window.c: begins the turn. With concurrency it also does the whole turn. Without, it returns when nothing is left of
+ * an earlier holder's window. */
+trilha_status trilha_consumer_follow_window(trilha_consumer *c, trilha_error *err);
+
+/* run.c: what a turn on the log does besides delivering, and when each is next due. */
+typedef struct trilha_chores {
+  int64_t requests_every_ms;
+  trilha_deadline requests_at, recover_at, pause_at;
+} trilha_chores;
+trilha_chores trilha_chores_begin(int64_t requests_every_ms);
+trilha_status trilha_consumer_do_chores(trilha_consumer *c, trilha_chores *chores, trilha_error *err);
+/* After an empty page: moves the positions to where the store looked, and returns the lowest. */
+int64_t trilha_consumer_note_scanned(trilha_consumer *c, const int64_t *scanned_to);
+/* CONFLICT (LEASE_LOST). */
+trilha_status trilha_consumer_lease_lost(trilha_error *err);
+/* Runs the dead letters again if an operator has asked for that. */
 trilha_status trilha_consumer_serve_requests(trilha_consumer *c, trilha_error *err);
 /* The handler call under way, if it has lasted long enough to be shown. Any thread. */
 trilha_running trilha_consumer_running(const trilha_consumer *c);

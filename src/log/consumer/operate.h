@@ -43,4 +43,8 @@ trilha_status trilha_reprocess_requested(const trilha_reprocessor *r, const tril
 trilha_status trilha_reprocess_await(const trilha_reprocessor *r, int64_t request, bool listening, unsigned wait_ms,
                                      trilha_reprocessed *ret_done, trilha_error *err) TRILHA_MUST_USE;
 
+/* Fills the details about concurrency. */
+trilha_status trilha_window_describe(trilha_store *store, trilha_text colonia, const trilha_consumer_state *items,
+                                     trilha_consumer_details *details, size_t count, trilha_error *err) TRILHA_MUST_USE;
+
 #endif

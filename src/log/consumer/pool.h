@@ -22,8 +22,8 @@ typedef struct trilha_job {
 typedef struct trilha_pool trilha_pool;
 
 /* Uses the consumer's concurrency. `succeed` and `fail` must finish call->job's task; the pool delays it after
- * `postpone`. A `fence` that sets call->job's transaction aside as still open returns TRILHA_TIMEOUT with the code
- * TRANSACTION_OPEN, and is repeated. */
+ * `postpone`. A `fence` must not wait long: if the handler's transaction is still open, it returns TIMEOUT
+ * (TRANSACTION_OPEN) and is repeated. */
 trilha_status trilha_pool_new(trilha_consumer *c, trilha_schedule *schedule, const trilha_feed_operations *op,
                               void *feed, trilha_pool **ret_pool, trilha_error *err) TRILHA_MUST_USE;
 /* Drain it first. NULL is allowed. */
@@ -51,7 +51,11 @@ typedef struct trilha_window_report {
   size_t in_flight, used;
   const trilha_job *oldest, *retried;
   int64_t oldest_read_ns;
+  bool is_last; /* the holder goes on without a window */
 } trilha_window_report;
+/* *ret_contended (may be NULL): another session waits to lock a lease. CONFLICT (LEASE_LOST). */
+trilha_status trilha_consumer_report_window(trilha_consumer *c, const trilha_window_report *report, bool *ret_contended,
+                                            trilha_error *err) TRILHA_MUST_USE;
 
 /* The event's key under the consumer's order_by (concurrency.c). */
 trilha_status trilha_consumer_key(trilha_consumer *c, const trilha_event *event, uint64_t *ret_key,

@@ -229,6 +229,10 @@ static trilha_status run_id(retry *t, holding *held, int64_t id, const trilha_au
   trilha_error own = {0};
   const trilha_kafka_feed *kafka = how->consumer == NULL ? NULL : how->consumer->feed;
   trilha_status status = trilha_kafka_may_reprocess(kafka, t->event.event_id, &t->wanted, err);
+  if (status == TRILHA_OK && t->wanted && how->consumer != NULL && how->consumer->before_reprocess != NULL) {
+    status = how->consumer->before_reprocess(how->consumer->before_reprocess_user, &t->event, err);
+    t->wanted = !trilha_consumer_must_end(how->consumer);
+  }
   if (status != TRILHA_OK || !t->wanted) return status;
   status = r->store->delivery->dead_letters_take(r->store, how->colonia, how->types, how->type_count, &id, 1, 1,
                                                  TRILHA_TEXT("reprocess"), t->lease_ms, *audit, soon(), take_row, t,

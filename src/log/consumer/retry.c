@@ -90,20 +90,27 @@ static void publish(const trilha_consumer *c, const trilha_event *event) {
                               atomic_load(&c->retry.failures), NULL);
 }
 
-bool trilha_consumer_schedule_retry(trilha_consumer *c, const trilha_attempt *failed, bool permanent) {
-  const int64_t failures = atomic_load(&c->retry.failures) + 1;
-  const int64_t delay_ms = trilha_retry_delay_ms(&c->retry.policy, failures, permanent);
+bool trilha_consumer_schedule_retry(trilha_consumer *c, trilha_retry *retry, const trilha_attempt *failed,
+                                    bool permanent) {
+  const int64_t failures = atomic_load(&retry->failures) + 1;
+  const int64_t delay_ms = trilha_retry_delay_ms(&retry->policy, failures, permanent);
   /* The shutdown may be the cause, so the next process decides, also after the last attempt. */
-  const bool leaves = c->retry.policy.attempts != 0 && !permanent && atomic_load(&c->stopping);
+  const bool leaves = retry->policy.attempts != 0 && !permanent && atomic_load(&c->stopping);
   if (delay_ms == 0 && !leaves) return false;
-  if (failures == 1) c->retry.since_ns = trilha_clock_monotonic_ns();
-  (void)snprintf(c->retry.event_id, sizeof c->retry.event_id, "%s", failed->event->event_id);
-  c->retry.at = trilha_deadline_in_ms(delay_ms);
-  atomic_store(&c->retry.failures, failures);
+  if (failures == 1) retry->since_ns = trilha_clock_monotonic_ns();
+  (void)snprintf(retry->event_id, sizeof retry->event_id, "%s", failed->event->event_id);
+  retry->at = trilha_deadline_in_ms(delay_ms);
+  atomic_store(&retry->failures, failures);
   if (leaves) return true;
   trilha_retry_log(c->bus, failed, delay_ms);
-  publish(c, failed->event);
+  if (retry == &c->retry) publish(c, failed->event);
   return true;
+}
+
+void trilha_consumer_show_retry(trilha_consumer *c, const trilha_event *event, int64_t failures, int64_t since_ns) {
+  if (atomic_exchange(&c->retry.failures, failures) == failures && c->retry.since_ns == since_ns) return;
+  c->retry.since_ns = since_ns;
+  publish(c, event);
 }
 
 void trilha_consumer_end_retry(trilha_consumer *c) {

@@ -97,38 +97,47 @@ trilha_status trilha_consumer_check_pause(trilha_consumer *c, trilha_error *err)
   return status;
 }
 
+trilha_chores trilha_chores_begin(int64_t requests_every_ms) {
+  return (trilha_chores){.requests_every_ms = requests_every_ms, .pause_at = trilha_deadline_in_ms(PAUSE_EVERY_MS)};
+}
+
 /* A consumer that keeps up has a page for each event, and the next event would wait for every look for requests. */
-static trilha_status between_pages(trilha_consumer *c, trilha_deadline *requests_at, trilha_deadline *recover_at,
-                                   trilha_error *err) {
+trilha_status trilha_consumer_do_chores(trilha_consumer *c, trilha_chores *chores, trilha_error *err) {
   trilha_status status = TRILHA_OK;
-  if (c->options.once || trilha_deadline_passed(*requests_at)) {
-    *requests_at = trilha_deadline_in_ms(REQUESTS_EVERY_MS);
+  if (trilha_deadline_passed(chores->pause_at)) {
+    chores->pause_at = trilha_deadline_in_ms(PAUSE_EVERY_MS);
+    status = trilha_consumer_check_pause(c, err);
+    if (status != TRILHA_OK || trilha_consumer_must_end(c)) return status;
+  }
+  if (trilha_deadline_passed(chores->requests_at)) {
+    chores->requests_at = trilha_deadline_in_ms(chores->requests_every_ms);
     status = trilha_consumer_serve_requests(c, err);
   }
   trilha_deadletter_say_owed_gauge(c->deadletter);
-  if (status != TRILHA_OK || !trilha_deadline_passed(*recover_at)) return status;
+  if (status != TRILHA_OK || !trilha_deadline_passed(chores->recover_at)) return status;
   int64_t recovered;
-  *recover_at = trilha_deadline_in_ms(RECOVER_EVERY_MS);
+  chores->recover_at = trilha_deadline_in_ms(RECOVER_EVERY_MS);
   status = c->store->delivery->dead_letters_recover(c->store, soon(), &recovered, err);
   return status == TRILHA_OK ? trilha_consumer_check_cursors(c, err) : status;
 }
 
-static int64_t lowest(const trilha_consumer *c) {
+int64_t trilha_consumer_note_scanned(trilha_consumer *c, const int64_t *scanned_to) {
   int64_t least = INT64_MAX;
-  for (size_t i = 0; i < c->options.type_count; i++)
+  for (size_t i = 0; i < c->options.type_count; i++) {
+    if (scanned_to[i] > c->positions[i].last_sequence) c->positions[i].last_sequence = scanned_to[i];
     if (c->positions[i].last_sequence < least) least = c->positions[i].last_sequence;
+  }
   return least;
 }
 
-static trilha_status wait_for_events(trilha_consumer *c, trilha_error *err) {
-  trilha_status status = c->store->op->wait(c->store, lowest(c), trilha_deadline_in_ms(TRILHA_CONSUMER_WAIT_MS), err);
+static trilha_status wait_for_events(trilha_consumer *c, int64_t after, trilha_error *err) {
+  trilha_status status = c->store->op->wait(c->store, after, trilha_deadline_in_ms(TRILHA_CONSUMER_WAIT_MS), err);
   return status == TRILHA_TIMEOUT ? TRILHA_OK : status;
 }
 
-/* An empty page: nothing of these types up to where the store looked. */
-static void note_scanned(trilha_consumer *c, const page *p) {
-  for (size_t i = 0; i < c->options.type_count; i++)
-    if (p->scanned_to[i] > c->positions[i].last_sequence) c->positions[i].last_sequence = p->scanned_to[i];
+trilha_status trilha_consumer_lease_lost(trilha_error *err) {
+  return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST",
+                          "the lease was taken over, or the database lacks an earlier write of this consumer");
 }
 
 static bool renew(void *user);
@@ -143,17 +152,12 @@ static bool wait_to_retry(trilha_consumer *c) {
 }
 
 static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
-  trilha_deadline requests_at = trilha_deadline_in_ms(0), recover_at = requests_at;
-  trilha_deadline pause_at = trilha_deadline_in_ms(PAUSE_EVERY_MS);
+  trilha_chores chores = trilha_chores_begin(c->options.once ? 0 : REQUESTS_EVERY_MS);
   trilha_status status = trilha_consumer_read_positions(c, err);
-  if (status == TRILHA_OK) status = trilha_consumer_begin_turn(c, err);
-  while (status == TRILHA_OK && !trilha_consumer_must_end(c)) {
-    if (trilha_deadline_passed(pause_at)) {
-      pause_at = trilha_deadline_in_ms(PAUSE_EVERY_MS);
-      status = trilha_consumer_check_pause(c, err);
-      continue;
-    }
-    status = between_pages(c, &requests_at, &recover_at, err);
+  if (status == TRILHA_OK) status = trilha_consumer_follow_window(c, err);
+  while (status == TRILHA_OK && c->concurrency.calls == 1 && !trilha_consumer_must_end(c)) {
+    status = trilha_consumer_do_chores(c, &chores, err);
+    if (trilha_consumer_must_end(c)) break;
     if (status == TRILHA_OK && wait_to_retry(c)) continue;
     if (status == TRILHA_OK) status = read_page(c, p, err);
     if (status != TRILHA_OK) break;
@@ -164,10 +168,10 @@ static trilha_status follow(trilha_consumer *c, page *p, trilha_error *err) {
       if (status == TRILHA_OK && !stale) status = trilha_consumer_deliver(c, p->events, p->due, p->count, err);
       continue;
     }
-    note_scanned(c, p);
+    const int64_t lowest = trilha_consumer_note_scanned(c, p->scanned_to);
     c->suspects = (trilha_suspects){0};
     if (c->options.once) break;
-    status = wait_for_events(c, err);
+    status = wait_for_events(c, lowest, err);
   }
   return status;
 }

@@ -123,6 +123,21 @@ trilha_status trilha_pg_take_part(void *connection, const char *sql, trilha_pg_p
   return trilha_pg_get_bool(result, 0, 0) ? TRILHA_OK : trilha_pg_lease_lost(err);
 }
 
+trilha_status trilha_pg_event_finish_in(trilha_store *store, void *connection, const trilha_lease *lease,
+                                        const trilha_finish *finish, trilha_error *err) {
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  trilha_pg_parameters_init(&p);
+  trilha_pg_add_lease(&p, lease);
+  trilha_pg_add_i64(&p, lease->writes);
+  trilha_pg_add_text(&p, finish->tipo);
+  trilha_pg_add_i64(&p, finish->sequence_number);
+  trilha_pg_add_uuid(&p, finish->event_id);
+  trilha_pg_add_i64(&p, finish->fences);
+  trilha_pg_add_text(&p, finish->after.tipo);
+  trilha_pg_add_i64(&p, finish->after.last_sequence);
+  return trilha_pg_take_part(connection, trilha_sql_postgres_event_finish, &p, err);
+}
+
 trilha_status trilha_pg_cursors_advance_in(trilha_store *store, void *connection, const trilha_lease *lease,
                                            const trilha_cursor *cursors, size_t count,
                                            const unsigned char (*resolved_event_ids)[16], size_t resolved_count,

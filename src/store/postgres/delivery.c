@@ -485,6 +485,7 @@ const trilha_delivery_operations trilha_postgres_delivery = {
     .request_read = request_read,
     .request_withdraw = request_withdraw,
     .cursor_step = trilha_pg_cursor_step,
+    .event_finish_in = trilha_pg_event_finish_in,
     .cursors_advance_in = trilha_pg_cursors_advance_in,
     .dead_letter_resolve_in = dead_letter_resolve_in,
     .dead_letter_last_attempt = dead_letter_last_attempt,

@@ -57,6 +57,8 @@ trilha_status trilha_pg_take_part(void *connection, const char *sql, trilha_pg_p
                                   trilha_error *err);
 trilha_status trilha_pg_cursor_step(trilha_store *store, const trilha_lease *lease, const trilha_cursor_step *step,
                                     trilha_deadline deadline, trilha_error *err);
+trilha_status trilha_pg_event_finish_in(trilha_store *store, void *connection, const trilha_lease *lease,
+                                        const trilha_finish *finish, trilha_error *err);
 trilha_status trilha_pg_cursors_advance_in(trilha_store *store, void *connection, const trilha_lease *lease,
                                            const trilha_cursor *cursors, size_t count,
                                            const unsigned char (*resolved_event_ids)[16], size_t resolved_count,

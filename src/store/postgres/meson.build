@@ -55,6 +55,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227130000_key_format.sql',
     '../../../sql/postgres/migrations/20261227140000_consumer_standby.sql',
     '../../../sql/postgres/migrations/20261227140100_cursor_step_at.sql',
+    '../../../sql/postgres/migrations/20261227160000_consumer_window.sql',
     '../../../sql/postgres/migrations/20261227210000_console_login.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
   ),
@@ -145,7 +146,7 @@ postgres_search_queries = custom_target('postgres_search_queries', output : ['po
   command : [tool_embed_sql, 'queries', 'postgres_search', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 postgres_operator_queries = custom_target('postgres_operator_queries', output : ['postgres_operator_queries.c', 'postgres_operator_queries.h'],
-  input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/kafka_operator.sql',
+  input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/window.sql', '../../../sql/postgres/queries/kafka_operator.sql',
     '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql', '../../../sql/postgres/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

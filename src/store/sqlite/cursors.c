@@ -226,6 +226,42 @@ void trilha_sqlite_part_end(trilha_sqlite_connection *take_part) {
   free(take_part);
 }
 
+static trilha_status finish_event(trilha_sqlite_connection *c, const trilha_lease *lease, const trilha_finish *finish,
+                                  trilha_error *err) {
+  char id[TRILHA_UUID_TEXT_SIZE];
+  sqlite3_stmt *s = NULL;
+  trilha_sqlite_moment m;
+  int changes = 0;
+  bool resolved = false;
+  trilha_status status = trilha_sqlite_lease_continues(c, lease, finish->sequence_number, finish->event_id, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_prepare(c, TRILHA_SQLITE_EVENT_FINISH, &s, err);
+  if (status != TRILHA_OK) return status;
+  trilha_uuid_format(finish->event_id, id);
+  trilha_sqlite_bind(s, 1, lease->colonia);
+  trilha_sqlite_bind(s, 2, finish->tipo);
+  sqlite3_bind_int64(s, 3, finish->sequence_number);
+  trilha_sqlite_bind(s, 4, trilha_text_of(id));
+  sqlite3_bind_int64(s, 5, finish->fences);
+  trilha_sqlite_bind(s, 6, finish->after.tipo);
+  sqlite3_bind_int64(s, 7, finish->after.last_sequence);
+  status = trilha_sqlite_change(c, s, &changes, err);
+  if (status != TRILHA_OK) return status;
+  if (changes == 0)
+    return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST",
+                            "this delivery is over or was confirmed before; roll back, and confirm each delivery once");
+  trilha_sqlite_moment_now(&m);
+  return trilha_sqlite_letter_resolve(c, finish->event_id, lease->colonia, m.now, &resolved, err);
+}
+
+trilha_status trilha_sqlite_event_finish_in(trilha_store *store, void *connection, const trilha_lease *lease,
+                                            const trilha_finish *finish, trilha_error *err) {
+  trilha_sqlite_connection *part = NULL;
+  trilha_status status = trilha_sqlite_part_begin(store, connection, &part, err);
+  if (status == TRILHA_OK) status = finish_event(part, lease, finish, err);
+  trilha_sqlite_part_end(part);
+  return status;
+}
+
 trilha_status trilha_sqlite_cursors_advance_in(trilha_store *store, void *connection, const trilha_lease *lease,
                                                const trilha_cursor *cursors, size_t count,
                                                const unsigned char (*resolved_event_ids)[16], size_t resolved_count,

@@ -136,6 +136,7 @@ const trilha_delivery_operations trilha_sqlite_delivery = {
     .request_read = trilha_sqlite_request_read,
     .request_withdraw = trilha_sqlite_request_withdraw,
     .cursor_step = trilha_sqlite_cursor_step,
+    .event_finish_in = trilha_sqlite_event_finish_in,
     .cursors_advance_in = trilha_sqlite_cursors_advance_in,
     .dead_letter_resolve_in = trilha_sqlite_dead_letter_resolve_in,
     .dead_letter_last_attempt = trilha_sqlite_dead_letter_last_attempt,

@@ -53,6 +53,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227120000_erased_letters.sql',
     '../../../sql/sqlite/migrations/20261227130000_key_format.sql',
     '../../../sql/sqlite/migrations/20261227140000_consumer_standby.sql',
+    '../../../sql/sqlite/migrations/20261227160000_consumer_window.sql',
     '../../../sql/sqlite/migrations/20261227210000_console_login.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
   ),
@@ -128,7 +129,7 @@ sqlite_search_queries = custom_target('sqlite_search_queries', output : ['sqlite
   command : [tool_embed_sql, 'queries', 'sqlite_search', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
 sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
-  input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
+  input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/window.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
     '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql', '../../../sql/sqlite/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

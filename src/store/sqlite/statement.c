@@ -76,6 +76,7 @@ static const char *const query_texts[TRILHA_SQLITE_QUERIES] = {
     [TRILHA_SQLITE_LEASE_BEGIN] = trilha_sql_sqlite_lease_begin,
     [TRILHA_SQLITE_LEASE_RECORD_ATTEMPT] = trilha_sql_sqlite_lease_record_attempt,
     [TRILHA_SQLITE_LEASE_VOID] = trilha_sql_sqlite_lease_void,
+    [TRILHA_SQLITE_EVENT_FINISH] = trilha_sql_sqlite_event_finish,
     [TRILHA_SQLITE_LEASE_IS_CONTINUOUS] = trilha_sql_sqlite_lease_is_continuous,
     [TRILHA_SQLITE_LEASES_RUNNING] = trilha_sql_sqlite_leases_running,
     [TRILHA_SQLITE_ANCHOR_PUT] = trilha_sql_sqlite_anchor_put,

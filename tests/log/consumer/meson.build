@@ -8,7 +8,7 @@ foreach name, program : {'consumer' : 'test_consumer', 'consumer-crash' : 'test_
       env : ['CMOCKA_MESSAGE_OUTPUT=TAP', 'TRILHA_TEST_STORE=' + store])
   endforeach
 endforeach
-foreach name : ['flush', 'recovery', 'retry', 'timeout']
+foreach name : ['concurrency', 'flush', 'recovery', 'retry', 'timeout']
   built = executable('test_' + name, 'test_' + name + '.c', dependencies : dep_store_fixture)
   foreach store : stores_of_tests
     test('consumer-' + name + '-' + store, built, protocol : 'tap', suite : ['consumer', 'threads'], timeout : 300,

@@ -1,0 +1,169 @@
+/* consumer/concurrency: the options of a consumer that handles several events at once, its keys, and what operators
+ * see of it. */
+#include "base/error.h"
+#include "base/hash.h"
+#include "base/sized.h"
+#include "base/uuid.h"
+#include "consumer/consumer_internal.h"
+#include "consumer/operate.h"
+#include "consumer/pool.h"
+#include "json/json.h"
+#include "store/operator.h"
+
+/* --- options ---------------------------------------------------------------------------------------------------- */
+
+static trilha_status bad_option(trilha_error *err, const char *what) {
+  return trilha_error_set(err, TRILHA_USAGE, "CONSUMER_OPTION_INVALID", "%s", what);
+}
+
+static bool is_pointer(trilha_text text) {
+  for (size_t i = 0; i < text.size; i++)
+    if (text.data[i] == '~' && (i + 1 == text.size || (text.data[i + 1] != '0' && text.data[i + 1] != '1')))
+      return false;
+  return text.data[0] == '/' && trilha_utf8_valid(text.data, text.size);
+}
+
+static trilha_status read_order(trilha_consumer *c, trilha_text order_by, trilha_error *err) {
+  static const char *const names[] = {[TRILHA_ORDER_AGGREGATE] = "aggregate",
+                                      [TRILHA_ORDER_CORRELATION] = "correlacao_id",
+                                      [TRILHA_ORDER_TENANT] = "tenant_id",
+                                      [TRILHA_ORDER_NONE] = "none"};
+  for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    c->concurrency.order = (trilha_order)i;
+    if (order_by.size == 0 || trilha_text_is(order_by, names[i])) return TRILHA_OK;
+  }
+  if (!is_pointer(order_by))
+    return bad_option(err,
+                      "the key to order by must be aggregate, correlacao_id, tenant_id, none, or a JSON Pointer into "
+                      "the payload such as /order/id");
+  c->concurrency.order = TRILHA_ORDER_PAYLOAD;
+  c->concurrency.pointer = (trilha_text){trilha_arena_copy(&c->arena, order_by), order_by.size};
+  return c->concurrency.pointer.data == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
+}
+
+trilha_status trilha_consumer_configure(trilha_consumer *c, const trilha_handler_options *more, trilha_error *err) {
+  trilha_handler_options o;
+  trilha_status status = trilha_sized_read(&o, sizeof o, more, "trilha_handler_options", err);
+  if (status == TRILHA_OK) status = trilha_retry_policy_of(&o, &c->retry.policy, err);
+  if (status != TRILHA_OK) return status;
+  if (o.concurrency == 0 && (o.window != 0 || o.order_by.size != 0))
+    return bad_option(err, "a window or a key to order by has no effect alone: set the concurrency too");
+  if (o.concurrency > TRILHA_CONCURRENCY_MAX) return bad_option(err, "the concurrency must be at most 1024");
+  if (o.concurrency > 1 && c->options.batch_handler != NULL)
+    return bad_option(err, "a consumer cannot have both batches and concurrency: choose one");
+  if (o.window != 0 && (o.window < o.concurrency || o.window > TRILHA_WINDOW_EVENTS_MAX))
+    return bad_option(err, "the window must be between the concurrency and 100000 events");
+  if (o.concurrency != 0) c->concurrency.calls = o.concurrency;
+  if (o.window != 0) c->concurrency.window = o.window;
+  (void)!trilha_random_bytes(&c->concurrency.seed, sizeof c->concurrency.seed);
+  return read_order(c, o.order_by, err);
+}
+
+/* --- keys ------------------------------------------------------------------------------------------------------- */
+
+/* Two keys with one hash are merely handled in order. */
+static uint64_t mix(uint64_t hash, trilha_text part) {
+  return trilha_hash_bytes(part.data == NULL ? "" : part.data, part.size, hash);
+}
+
+/* A number and the string of its digits are one key. Any other value counts as absent. */
+static trilha_status hash_member(const trilha_consumer *c, const trilha_event *event, uint64_t *hash,
+                                 trilha_error *err) {
+  trilha_json_document *document = NULL;
+  const trilha_status status =
+      trilha_json_parse((trilha_text){event->payload, event->payload_size}, &TRILHA_JSON_LIMITS, &document, NULL, NULL);
+  if (status == TRILHA_NO_MEMORY) return trilha_error_no_memory(err);
+  if (status != TRILHA_OK) return TRILHA_OK;
+  const trilha_json_value *value = trilha_json_pointer_find(document->values, c->concurrency.pointer);
+  if (value != NULL && (value->type == TRILHA_JSON_STRING || value->type == TRILHA_JSON_NUMBER))
+    *hash = mix(*hash, (trilha_text){value->u.text, value->size});
+  trilha_json_document_free(document);
+  return TRILHA_OK;
+}
+
+trilha_status trilha_consumer_key(trilha_consumer *c, const trilha_event *event, uint64_t *ret_key, trilha_error *err) {
+  const trilha_order order = c->concurrency.order;
+  uint64_t hash = c->concurrency.seed;
+  trilha_status status = TRILHA_OK;
+  *ret_key = c->concurrency.calls == 1; /* one at a time means the order of the feed */
+  if (c->concurrency.calls == 1 || order == TRILHA_ORDER_NONE) return TRILHA_OK;
+  if (order == TRILHA_ORDER_PAYLOAD) {
+    status = hash_member(c, event, &hash, err);
+  } else if (order == TRILHA_ORDER_TENANT) {
+    hash = mix(hash, trilha_text_of(event->tenant_id));
+  } else if (order == TRILHA_ORDER_AGGREGATE && event->aggregate_key != NULL) {
+    hash = mix(mix(hash, trilha_text_of(event->tenant_id)), trilha_text_of(event->aggregate_type));
+    hash = mix(hash, trilha_text_of(event->aggregate_key));
+  } else if (order == TRILHA_ORDER_AGGREGATE && event->correlacao_id == NULL) {
+    return TRILHA_OK; /* as its key in Kafka, which is its own id */
+  } else {
+    hash = mix(hash, trilha_text_of(event->correlacao_id));
+  }
+  *ret_key = hash == 0 ? 1 : hash;
+  return status;
+}
+
+/* --- what operators see ----------------------------------------------------------------------------------------- */
+
+trilha_status trilha_consumer_report_window(trilha_consumer *c, const trilha_window_report *report, bool *ret_contended,
+                                            trilha_error *err) {
+  const trilha_job *retried = report->retried;
+  if (retried == NULL)
+    trilha_consumer_end_retry(c);
+  else
+    trilha_consumer_show_retry(c, retried->event, retried->failures, retried->first_failed_ns);
+  const trilha_value values[] = {
+      trilha_value_text(c->lease.colonia),
+      trilha_value_text(c->lease.grupo),
+      trilha_value_number(c->lease.token),
+      trilha_value_number((int64_t)c->concurrency.calls),
+      trilha_value_number(report->is_last ? 0 : (int64_t)c->concurrency.window),
+      trilha_value_number((int64_t)report->in_flight),
+      trilha_value_number((int64_t)report->used),
+      trilha_value_number(report->oldest == NULL ? 0 : report->oldest->event->sequence_number),
+      trilha_value_number(report->oldest == NULL ? 0
+                                                 : (trilha_clock_monotonic_ns() - report->oldest_read_ns) / 1000000),
+      trilha_value_number(ret_contended != NULL)};
+  int64_t contended = -1;
+  const trilha_statement_call call = {TRILHA_STATEMENT_window_report, values, sizeof values / sizeof values[0],
+                                      trilha_cells_first_number, &contended};
+  const trilha_status status = trilha_statement_on_log(c->store, &call, err);
+  if (ret_contended != NULL) *ret_contended = contended > 0;
+  return status == TRILHA_OK && contended < 0 ? trilha_consumer_lease_lost(err) : status;
+}
+
+typedef struct consumer_list {
+  const trilha_consumer_state *items;
+  trilha_consumer_details *details;
+  size_t count;
+} consumer_list;
+
+/* A row has either a holder or a type. */
+enum { COLONIA, HOLDER, TIPO, FINISHED, CONCURRENCY, WINDOW, IN_FLIGHT, USED, OLDEST, SECONDS };
+
+static trilha_status describe(void *user, const trilha_cell *row, trilha_error *err) {
+  const consumer_list *list = user;
+  for (size_t i = 0; i < list->count; i++) {
+    const trilha_consumer_state *item = &list->items[i];
+    trilha_consumer_details *details = &list->details[i];
+    if (details->is_subscription || !trilha_text_is(row[COLONIA].text, item->colonia)) continue;
+    if (!row[TIPO].is_null && trilha_text_is(row[TIPO].text, item->tipo))
+      details->finished_ahead = row[FINISHED].number;
+    if (row[HOLDER].is_null || item->holder == NULL || !trilha_text_is(row[HOLDER].text, item->holder)) continue;
+    details->concurrency = row[CONCURRENCY].number;
+    details->window = row[WINDOW].number;
+    details->in_flight = row[IN_FLIGHT].number;
+    details->window_used = row[USED].number;
+    details->oldest_unfinished = row[OLDEST].number;
+    details->oldest_unfinished_seconds = row[OLDEST].number == 0 ? 0 : row[SECONDS].number;
+  }
+  return TRILHA_OK;
+}
+
+trilha_status trilha_window_describe(trilha_store *store, trilha_text colonia, const trilha_consumer_state *items,
+                                     trilha_consumer_details *details, size_t count, trilha_error *err) {
+  consumer_list list = {items, details, count};
+  const trilha_value value = trilha_value_text(colonia);
+  const trilha_statement_call call = {TRILHA_STATEMENT_window_states, &value, 1, describe, &list};
+  return count == 0 ? TRILHA_OK : trilha_statement_on_log(store, &call, err);
+}
