@@ -905,6 +905,9 @@ BEGIN
         confirmed := core.dead_letter_settle((receipt ->> 'dead_letter')::bigint, lease_token, false, NULL, NULL, NULL, 0);
     ELSIF receipt ? 'topic' THEN
         confirmed := core.kafka_confirm(receipt);
+    ELSIF receipt ? 'finish' THEN
+        confirmed := core.event_finish(colony, receipt ->> 'grupo', lease_token, earlier_writes, receipt #>> '{finish,0}', (receipt #>> '{finish,1}')::bigint,
+            (receipt #>> '{finish,2}')::uuid, (receipt #>> '{finish,3}')::bigint, receipt #>> '{finish,4}', (receipt #>> '{finish,5}')::bigint);
     ELSE
         SELECT array_agg(c.key ORDER BY c.value::bigint DESC), array_agg(c.value::bigint ORDER BY c.value::bigint DESC) INTO moved_types, moved_to
         FROM jsonb_each_text(receipt -> 'cursors') c;
@@ -1094,6 +1097,33 @@ BEGIN
     IF late THEN
         PERFORM core.event_log_flush();
     END IF;
+END
+$$;
+CREATE FUNCTION core.event_finish(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_fences bigint, p_after_tipo text, p_after_sequence bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+    PERFORM 1 FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo = p_grupo AND l.token = p_token FOR KEY SHARE;
+    IF NOT FOUND OR NOT core.lease_is_continuous(p_colonia, p_token, p_writes, p_event_id, ARRAY[p_sequence]) THEN RETURN false; END IF;
+    IF p_after_sequence > 0
+        AND NOT EXISTS (SELECT FROM core.consumer_progress p
+            WHERE p.colonia = p_colonia AND p.tipo = p_after_tipo AND p.sequence_number = p_after_sequence AND p.finished)
+        AND NOT EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.tipo = p_after_tipo AND a.last_sequence >= p_after_sequence) THEN
+        RETURN false;
+    END IF;
+    INSERT INTO core.consumer_progress AS p (colonia, tipo, sequence_number, event_id, finished) VALUES (p_colonia, p_tipo, p_sequence, p_event_id, true)
+    ON CONFLICT (colonia, tipo, sequence_number) DO UPDATE SET finished = true WHERE NOT p.finished AND p.fences <= p_fences;
+    -- The cursor is read after the insert, which waits for a checkpoint that is deleting the row.
+    IF NOT FOUND OR EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.tipo = p_tipo AND a.last_sequence >= p_sequence) THEN
+        RETURN false;
+    END IF;
+    IF EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.event_id = p_event_id AND d.colonia = p_colonia) THEN
+        PERFORM core.dead_letter_resolve(p_event_id, p_colonia);
+    END IF;
+    RETURN true;
 END
 $$;
 CREATE FUNCTION core.event_log_flush() RETURNS void
@@ -2753,6 +2783,21 @@ CREATE FUNCTION core.partition_views() RETURNS SETOF pg_class
     SELECT v.* FROM pg_class v WHERE v.relkind = 'v' AND v.oid IN (SELECT r.ev_class FROM pg_depend d JOIN pg_rewrite r ON r.oid = d.objid
         WHERE d.classid = 'pg_rewrite'::regclass AND d.refclassid = 'pg_class'::regclass AND d.refobjid = 'core.event_log'::regclass) ORDER BY v.oid
 $$;
+CREATE FUNCTION core.progress_for_older_holder() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    IF NOT EXISTS (SELECT FROM core.consumer_progress p WHERE p.colonia = NEW.colonia) THEN RETURN NULL; END IF;
+    INSERT INTO core.dead_letter_queue (event_id, sequence_number, colonia, mensagem_erro, tentativas, status, resolvido_em)
+    SELECT p.event_id, p.sequence_number, p.colonia, 'no failure: a concurrent consumer has handled this event', 0, 'resolved', clock_timestamp()
+    FROM core.consumer_progress p JOIN core.cursor_anchor a ON a.colonia = p.colonia AND a.tipo = p.tipo
+    WHERE p.colonia = NEW.colonia AND p.tipo = ANY (NEW.types) AND p.finished AND p.sequence_number > a.last_sequence
+        AND a.last_sequence >= a.progress_after AND EXISTS (SELECT FROM core.event_position e WHERE e.sequence_number = p.sequence_number AND e.event_id = p.event_id)
+    ON CONFLICT (event_id, colonia) DO NOTHING;
+    RETURN NULL;
+END
+$$;
 CREATE FUNCTION core.receiver_history() RETURNS TABLE(went_back_at timestamp with time zone, receives boolean)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3093,6 +3138,13 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'console_login', 'operator', 'SELECT', ''),
     ('function', 'console_login_store(text, text, bigint)', 'operator', 'EXECUTE', ''),
     ('function', 'lease_set_retry(text, text, bigint, text, bigint, bigint, bigint)', 'writer', 'EXECUTE', ''),
+    ('table', 'consumer_progress', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'window_begin(text, text, bigint, jsonb, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'window_store(text, text, bigint, bigint, jsonb, jsonb, jsonb)', 'writer', 'EXECUTE', ''),
+    ('function', 'window_fence(text, text, bigint, text, bigint, uuid, bigint)', 'writer', 'EXECUTE', ''),
+    ('function', 'window_report(text, text, bigint, bigint, bigint, bigint, bigint, bigint, bigint, boolean)', 'writer', 'EXECUTE', ''),
+    ('function', 'event_finish(text, text, bigint, bigint, text, bigint, uuid, bigint, text, bigint)', 'writer,colony', 'EXECUTE', ''),
+    ('function', 'progress_for_older_holder()', '', 'EXECUTE', ''),
     ('table', 'copy_detached', 'writer,operator', 'SELECT', ''),
     ('function', 'copy_detach(boolean, text, text, bigint)', '', 'EXECUTE', ''),
     ('function', 'receiver_history()', 'reader,writer,operator', 'EXECUTE', ''),
@@ -3390,6 +3442,97 @@ BEGIN
     RAISE EXCEPTION 'cannot repair the rights: have the object''s owner run: %', one USING ERRCODE = 'insufficient_privilege';
 END
 $$;
+CREATE FUNCTION core.window_begin(p_colonia text, p_grupo text, p_token bigint, p_cursors jsonb, p_window bigint) RETURNS TABLE(tipo text, sequence_number bigint, finished boolean, crashes bigint)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    c record;
+BEGIN
+    SELECT CASE WHEN l.working_token = l.window_token THEN l.window_events ELSE 0 END INTO sequence_number
+    FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo = p_grupo AND l.token = p_token FOR KEY SHARE;
+    IF NOT FOUND THEN RETURN; END IF;
+    RETURN NEXT;
+    UPDATE core.consumer_lease l SET window_token = p_token, window_events = p_window, concurrency = NULL
+    WHERE l.colonia = p_colonia AND l.grupo = p_grupo;
+    FOR c IN SELECT j ->> 0 AS tipo, (j ->> 1)::bigint AS at FROM jsonb_array_elements(p_cursors) j LOOP
+        DELETE FROM core.dead_letter_queue d USING core.consumer_progress p
+        WHERE p.colonia = p_colonia AND p.tipo = c.tipo AND d.event_id = p.event_id AND d.colonia = p_colonia AND d.status = 'resolved'
+            AND d.tentativas = 0;
+        DELETE FROM core.consumer_progress p WHERE p.colonia = p_colonia AND p.tipo = c.tipo AND (p.sequence_number <= c.at
+            OR NOT (p.finished OR p.crashes > 0)
+            OR NOT EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.tipo = c.tipo AND a.progress_after <= c.at)
+            OR NOT EXISTS (SELECT FROM core.event_position e WHERE e.sequence_number = p.sequence_number AND e.event_id = p.event_id));
+        UPDATE core.consumer_progress p SET fences = 0 WHERE p.colonia = p_colonia AND p.tipo = c.tipo AND p.fences > 0;
+    END LOOP;
+    RETURN QUERY SELECT p.tipo::text, p.sequence_number, p.finished, p.crashes FROM core.consumer_progress p
+    WHERE p.colonia = p_colonia AND p.tipo = ANY (ARRAY(SELECT j ->> 0 FROM jsonb_array_elements(p_cursors) j)) ORDER BY p.sequence_number;
+END
+$$;
+CREATE FUNCTION core.window_fence(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_fences bigint) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET lock_timeout TO '5ms'
+    AS $$
+DECLARE
+    is_finished boolean;
+BEGIN
+    PERFORM 1 FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo = p_grupo AND l.token = p_token;
+    IF NOT FOUND THEN RETURN NULL; END IF;
+    INSERT INTO core.consumer_progress AS p (colonia, tipo, sequence_number, event_id, fences) VALUES (p_colonia, p_tipo, p_sequence, p_event_id, p_fences)
+    ON CONFLICT (colonia, tipo, sequence_number) DO UPDATE SET fences = p_fences RETURNING p.finished INTO is_finished;
+    -- The next holder counts fences from 0.
+    PERFORM 1 FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo = p_grupo AND l.token = p_token FOR KEY SHARE;
+    IF NOT FOUND THEN RAISE lock_not_available; END IF;
+    RETURN is_finished::integer;
+EXCEPTION WHEN lock_not_available THEN
+    RETURN 2;
+END
+$$;
+CREATE FUNCTION core.window_report(p_colonia text, p_grupo text, p_token bigint, p_concurrency bigint, p_window bigint, p_in_flight bigint, p_used bigint, p_oldest bigint, p_oldest_ms bigint, p_check boolean) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    UPDATE core.consumer_lease SET window_token = token, concurrency = p_concurrency, window_events = p_window, in_flight = p_in_flight,
+        window_used = p_used, oldest_sequence = p_oldest, oldest_since = clock_timestamp() - p_oldest_ms * interval '1 millisecond'
+    WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
+    IF NOT FOUND THEN RETURN NULL; END IF;
+    RETURN (p_check AND EXISTS (SELECT FROM pg_locks k WHERE k.locktype = 'tuple' AND k.relation = 'core.consumer_lease'::regclass
+        AND k.database = (SELECT d.oid FROM pg_database d WHERE d.datname = current_database())))::integer;
+END
+$$;
+CREATE FUNCTION core.window_store(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_cursors jsonb, p_rows jsonb, p_committed jsonb) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    c record;
+BEGIN
+    PERFORM 1 FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo = p_grupo AND l.token = p_token FOR KEY SHARE;
+    IF NOT FOUND OR p_writes > 0 AND NOT EXISTS (SELECT FROM core.cursor_anchor a WHERE a.colonia = p_colonia AND a.token = p_token AND a.writes >= p_writes)
+        OR EXISTS (SELECT FROM jsonb_array_elements(p_committed) j WHERE (SELECT p.finished FROM core.consumer_progress p
+            WHERE p.colonia = p_colonia AND p.tipo = j ->> 0 AND p.sequence_number = (j ->> 1)::bigint) IS NOT TRUE) THEN
+        RETURN false;
+    END IF;
+    FOR c IN SELECT a.tipo, a.progress_after, (j.item ->> 1)::bigint AS at FROM jsonb_array_elements(p_cursors) WITH ORDINALITY j (item, n)
+        JOIN core.cursor_anchor a ON a.colonia = p_colonia AND a.tipo = j.item ->> 0
+        WHERE j.n = 1 OR a.progress_after IS DISTINCT FROM (j.item ->> 1)::bigint
+    LOOP
+        UPDATE core.cursor_anchor a SET progress_after = c.at, token = p_token, writes = p_writes + 1 WHERE a.colonia = p_colonia AND a.tipo = c.tipo;
+        DELETE FROM core.consumer_progress p
+        WHERE p.colonia = p_colonia AND p.tipo = c.tipo AND p.sequence_number > c.progress_after AND p.sequence_number <= c.at AND p.fences = 0;
+    END LOOP;
+    INSERT INTO core.consumer_progress AS p (colonia, tipo, sequence_number, event_id, finished, crashes)
+    SELECT p_colonia, j ->> 0, (j ->> 1)::bigint, (j ->> 2)::uuid, j ->> 3 = '1', (j ->> 4)::bigint FROM jsonb_array_elements(p_rows) j
+    ON CONFLICT (colonia, tipo, sequence_number) DO UPDATE SET finished = p.finished OR excluded.finished, crashes = excluded.crashes;
+    RETURN true;
+END
+$$;
 CREATE TABLE core.archive_claim (
     token text NOT NULL,
     confirmed bigint,
@@ -3442,13 +3585,29 @@ CREATE TABLE core.consumer_lease (
     retry_tipo text,
     retry_sequence bigint,
     retry_failures bigint,
-    retry_since timestamp with time zone
+    retry_since timestamp with time zone,
+    window_token bigint,
+    window_events bigint,
+    window_used bigint,
+    concurrency bigint,
+    in_flight bigint,
+    oldest_sequence bigint,
+    oldest_since timestamp with time zone
 );
 CREATE TABLE core.consumer_pause (
     colonia character varying(100) NOT NULL,
     paused_at timestamp(2) with time zone DEFAULT clock_timestamp() NOT NULL,
     user_name text NOT NULL,
     reason text NOT NULL
+);
+CREATE TABLE core.consumer_progress (
+    colonia character varying(100) NOT NULL,
+    tipo character varying(255) NOT NULL,
+    sequence_number bigint NOT NULL,
+    event_id uuid NOT NULL,
+    finished boolean DEFAULT false NOT NULL,
+    fences bigint DEFAULT 0 NOT NULL,
+    crashes bigint DEFAULT 0 NOT NULL
 );
 CREATE TABLE core.copy_detached (
     at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
@@ -3462,7 +3621,8 @@ CREATE TABLE core.cursor_anchor (
     event_id uuid,
     recorded_at timestamp(2) with time zone,
     token bigint DEFAULT 0 NOT NULL,
-    writes bigint DEFAULT 0 NOT NULL
+    writes bigint DEFAULT 0 NOT NULL,
+    progress_after bigint
 );
 CREATE TABLE core.dead_letter_lease (
     dead_letter_id bigint NOT NULL,
@@ -3757,6 +3917,8 @@ ALTER TABLE ONLY core.consumer_lease
     ADD CONSTRAINT consumer_lease_pkey PRIMARY KEY (colonia, grupo);
 ALTER TABLE ONLY core.consumer_pause
     ADD CONSTRAINT consumer_pause_pkey PRIMARY KEY (colonia);
+ALTER TABLE ONLY core.consumer_progress
+    ADD CONSTRAINT consumer_progress_pkey PRIMARY KEY (colonia, tipo, sequence_number);
 ALTER TABLE ONLY core.copy_detached
     ADD CONSTRAINT copy_detached_pkey PRIMARY KEY (at);
 ALTER TABLE ONLY core.cursor_anchor
@@ -3874,6 +4036,7 @@ CREATE TRIGGER event_log_turn BEFORE INSERT ON core.event_log FOR EACH STATEMENT
 ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_turn;
 CREATE TRIGGER event_type_version_date_deprecation BEFORE UPDATE OF status ON core.event_type_version FOR EACH ROW WHEN (((old.status)::text <> (new.status)::text)) EXECUTE FUNCTION core.date_deprecation();
 CREATE TRIGGER event_type_version_sequence BEFORE INSERT ON core.event_type_version FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('seq');
+CREATE TRIGGER progress_for_older_holder AFTER UPDATE OF working_token ON core.consumer_lease FOR EACH ROW WHEN (((new.working_token = new.token) AND (new.working_token IS DISTINCT FROM old.working_token) AND (new.window_token IS DISTINCT FROM new.token))) EXECUTE FUNCTION core.progress_for_older_holder();
 CREATE TRIGGER reprocess_request_sequence BEFORE INSERT ON core.reprocess_request FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
 CREATE TRIGGER resolve_erased_letter BEFORE INSERT OR UPDATE ON core.dead_letter_queue FOR EACH ROW WHEN ((((new.status)::text = ANY ((ARRAY['pendente'::character varying, 'failed_permanent'::character varying])::text[])) AND (new.mensagem_erro = 'the handler requires the full payload, and a data subject of this event was erased [SUBJECT_ERASED]'::text))) EXECUTE FUNCTION core.resolve_erased_letter();
 CREATE TRIGGER restore_step_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.restore_step FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
@@ -3985,6 +4148,8 @@ REVOKE ALL ON PROCEDURE core.event_append_one_sealed(IN new_event_id uuid, IN ne
 GRANT ALL ON PROCEDURE core.event_append_one_sealed(IN new_event_id uuid, IN new_tipo text, IN new_versao_schema text, IN new_timestamp timestamp with time zone, IN new_origem text, IN new_correlacao_id uuid, IN new_payload jsonb, IN new_tenant_id text, IN new_company_id text, IN new_aggregate_type text, IN new_aggregate_key text, IN new_aggregate_sequence bigint, IN new_causation_id uuid, IN new_traceparent text, IN new_tracestate text, IN new_digest text, IN new_sealed text, IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_sequence bigint, OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
 REVOKE ALL ON PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) FROM PUBLIC;
 GRANT ALL ON PROCEDURE core.event_append_sealed(IN event_ids uuid[], IN tipos text[], IN versoes_schema text[], IN timestamps timestamp with time zone[], IN origens text[], IN correlacao_ids uuid[], IN payloads jsonb[], IN tenant_ids text[], IN company_ids text[], IN aggregate_types text[], IN aggregate_keys text[], IN aggregate_sequences bigint[], IN causation_ids uuid[], IN traceparents text[], IN tracestates text[], IN digests text[], IN sealed_values text[], IN lock_timeout_ms bigint, IN durable boolean, IN stay boolean, IN flush_late boolean, OUT stored_ids uuid[], OUT stored_sequences bigint[], OUT stored_criado_em timestamp with time zone, OUT registry_revision bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.event_finish(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_fences bigint, p_after_tipo text, p_after_sequence bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.event_finish(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_fences bigint, p_after_tipo text, p_after_sequence bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.event_log_flush() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.event_log_flush() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.event_log_jump(p_next bigint) FROM PUBLIC;
@@ -4202,6 +4367,7 @@ GRANT ALL ON FUNCTION core.partition_state() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.partition_swap() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_table(p_id integer) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.partition_views() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.progress_for_older_holder() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.receiver_history() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.receiver_history() TO trilha_operator;
 GRANT ALL ON FUNCTION core.receiver_history() TO trilha_reader;
@@ -4237,6 +4403,14 @@ REVOKE ALL ON FUNCTION core.trilha_grant(role_name text, duty text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_revoke(role_name text, duty text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_rights_differences(leaving text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.trilha_rights_repair(joining text, leaving text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.window_begin(p_colonia text, p_grupo text, p_token bigint, p_cursors jsonb, p_window bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.window_begin(p_colonia text, p_grupo text, p_token bigint, p_cursors jsonb, p_window bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.window_fence(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_fences bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.window_fence(p_colonia text, p_grupo text, p_token bigint, p_tipo text, p_sequence bigint, p_event_id uuid, p_fences bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.window_report(p_colonia text, p_grupo text, p_token bigint, p_concurrency bigint, p_window bigint, p_in_flight bigint, p_used bigint, p_oldest bigint, p_oldest_ms bigint, p_check boolean) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.window_report(p_colonia text, p_grupo text, p_token bigint, p_concurrency bigint, p_window bigint, p_in_flight bigint, p_used bigint, p_oldest bigint, p_oldest_ms bigint, p_check boolean) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.window_store(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_cursors jsonb, p_rows jsonb, p_committed jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.window_store(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_cursors jsonb, p_rows jsonb, p_committed jsonb) TO trilha_writer;
 GRANT SELECT ON TABLE core.archive_claim TO trilha_operator;
 GRANT SELECT ON TABLE core.archive_claim TO trilha_reader;
 GRANT SELECT ON TABLE core.archive_claim TO trilha_writer;
@@ -4265,6 +4439,9 @@ GRANT SELECT ON TABLE core.consumer_lease TO trilha_writer;
 GRANT SELECT ON TABLE core.consumer_pause TO trilha_operator;
 GRANT SELECT ON TABLE core.consumer_pause TO trilha_reader;
 GRANT SELECT ON TABLE core.consumer_pause TO trilha_writer;
+GRANT SELECT ON TABLE core.consumer_progress TO trilha_operator;
+GRANT SELECT ON TABLE core.consumer_progress TO trilha_reader;
+GRANT SELECT ON TABLE core.consumer_progress TO trilha_writer;
 GRANT SELECT ON TABLE core.copy_detached TO trilha_operator;
 GRANT SELECT ON TABLE core.copy_detached TO trilha_writer;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_operator;

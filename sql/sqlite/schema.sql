@@ -132,7 +132,7 @@ CREATE TABLE core_consumer_lease (
     token   INTEGER NOT NULL,
     boot_id TEXT NOT NULL,
     boot_us INTEGER NOT NULL, -- ends then; 0: given back
-    types   TEXT NOT NULL CONSTRAINT core_consumer_lease_types_form CHECK (types GLOB '[[]*]'), working_token INTEGER, suspect_sequence INTEGER, suspect_attempt INTEGER, running_sequence INTEGER, running_since_us INTEGER, retry_token INTEGER, retry_tipo TEXT, retry_sequence INTEGER, retry_failures INTEGER, retry_since_us INTEGER, -- JSON array
+    types   TEXT NOT NULL CONSTRAINT core_consumer_lease_types_form CHECK (types GLOB '[[]*]'), working_token INTEGER, suspect_sequence INTEGER, suspect_attempt INTEGER, running_sequence INTEGER, running_since_us INTEGER, retry_token INTEGER, retry_tipo TEXT, retry_sequence INTEGER, retry_failures INTEGER, retry_since_us INTEGER, window_token INTEGER, window_events INTEGER, window_used INTEGER, concurrency INTEGER, in_flight INTEGER, oldest_sequence INTEGER, oldest_since_us INTEGER, -- JSON array
     PRIMARY KEY (colonia, grupo)
 ) STRICT;
 
@@ -149,11 +149,36 @@ BEGIN
     SELECT RAISE(IGNORE);
 END;
 
+CREATE TRIGGER core_progress_for_older_holder AFTER UPDATE OF working_token ON core_consumer_lease
+WHEN NEW.working_token = NEW.token AND NEW.working_token IS NOT OLD.working_token AND NEW.window_token IS NOT NEW.token
+    AND EXISTS (SELECT 1 FROM core_consumer_progress WHERE colonia = NEW.colonia)
+BEGIN
+    INSERT INTO core_dead_letter_queue (event_id, sequence_number, colonia, mensagem_erro, tentativas, status, resolvido_em)
+    SELECT p.event_id, p.sequence_number, p.colonia, 'no failure: a concurrent consumer has handled this event', 0, 'resolved',
+        substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'
+    FROM core_consumer_progress p JOIN core_cursor_anchor a ON a.colonia = p.colonia AND a.tipo = p.tipo
+    WHERE p.colonia = NEW.colonia AND instr(NEW.types, '"' || replace(replace(p.tipo, '\', '\\'), '"', '\"') || '"') > 0
+        AND p.finished AND p.sequence_number > a.last_sequence
+        AND a.last_sequence >= a.progress_after AND EXISTS (SELECT 1 FROM core_event_log e WHERE e.sequence_number = p.sequence_number AND e.event_id = p.event_id)
+        AND NOT EXISTS (SELECT 1 FROM core_dead_letter_queue d WHERE d.event_id = p.event_id AND d.colonia = p.colonia);
+END;
+
 CREATE TABLE core_consumer_pause (
     colonia   TEXT NOT NULL PRIMARY KEY,
     paused_at TEXT NOT NULL DEFAULT (substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'),
     user_name TEXT NOT NULL,
     reason    TEXT NOT NULL
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE core_consumer_progress (
+    colonia         TEXT NOT NULL,
+    tipo            TEXT NOT NULL,
+    sequence_number INTEGER NOT NULL,
+    event_id        TEXT NOT NULL,
+    finished        INTEGER NOT NULL DEFAULT 0,
+    fences          INTEGER NOT NULL DEFAULT 0, -- a call that began before the holder's last fence may not confirm
+    crashes         INTEGER NOT NULL DEFAULT 0, -- processes that may have died while it was running
+    PRIMARY KEY (colonia, tipo, sequence_number)
 ) STRICT, WITHOUT ROWID;
 
 CREATE TABLE core_copy_detached (
@@ -169,7 +194,7 @@ CREATE TABLE core_cursor_anchor (
     event_id      TEXT,                       -- of the newest event at or below last_sequence
     recorded_at   TEXT,
     token         INTEGER NOT NULL DEFAULT 0, -- of the lease that last confirmed an event of this type
-    writes        INTEGER NOT NULL DEFAULT 0, -- how many writes that lease had made by then
+    writes        INTEGER NOT NULL DEFAULT 0, progress_after INTEGER, -- how many writes that lease had made by then
     PRIMARY KEY (colonia, tipo)
 ) STRICT, WITHOUT ROWID;
 

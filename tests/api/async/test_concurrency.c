@@ -249,6 +249,7 @@ static void a_pause_waits_for_the_running_calls_and_keeps_their_results(void **s
   consume_with(l, (trilha_handler_options){.concurrency = 2, .retry_attempts = 2, .retry_delay_ms = AN_HOUR_MS});
   loop_fail(l, expect(l, 1), "down");
   delivery running = expect(l, 2);
+  WAIT_UNTIL(details(l).concurrency == 2);
   CHECKED(
       trilha_consumer_set_paused(l->f->handle, colony, true, TRILHA_TEXT("ana"), TRILHA_TEXT("x"), &changed, error));
   loop_ack(l, running);
