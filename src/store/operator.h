@@ -115,6 +115,16 @@ enum {
   X(person_inbox, true, "utt") /* search id, tenant, JSON array of [id, digest, erase]: message, consumer, result */ \
   X(person_pending, false, "n") /* JSON array of [subject, time] */ \
   X(person_applied, true, "") /* the same */ \
+  /* Delayed messages, in queries/delayed.sql. */ \
+  X(delayed_next, false, "n") /* microseconds until one is due; NULL: none can be promoted */ \
+  X(delayed_promote, true, "n") /* limit: how many it handled */ \
+  X(delayed_count, false, "nnnwn") /* overdue after these ms: waiting, overdue, with a taken id, first due time, its lateness */ \
+  X(delayed_list, false, "uttttttuwwnnn") /* position (4), limit, overdue after, only those, tenant, key, type, aggregate key, id */ \
+  X(delayed_cancel, true, "n") /* message, user, reason: it was waiting */ \
+  X(delayed_reveal, true, "t") /* the same: its payload */ \
+  X(delayed_advance, true, "") /* ms */ \
+  X(person_delayed_page, false, "nnutttttnntt") /* search id, tenant, after this message, limit: as person_page */ \
+  X(person_delayed_erase, true, "t") /* as person_erase, with the time of writing in place of the diff */ \
   /* Copies of a database, in queries/copy.sql. */ \
   X(log_activity, false, "n") \
   X(log_written, false, "n") \

@@ -253,6 +253,7 @@ node_job_run node_job_find(trilha_text name) {
       {"configureArchive", node_job_configure_archive},
       {"registerTypes", node_job_register_types},
       {"installOutbox", node_job_install_outbox},
+      {"advanceOutbox", node_job_advance_outbox},
       {"listOutbox", node_job_list_outbox},
       {"queryEvents", query_events},
       {"searchEvents", node_job_search},

@@ -1,6 +1,7 @@
 /* Outbox relays whose destinations are JavaScript handlers or the bus itself. */
 #include <stdlib.h>
 
+#include "trilha/delayed.h"
 #include "addon.h"
 #include "view/log.h"
 
@@ -155,6 +156,29 @@ static trilha_status add_busy(void *out, const trilha_outbox_standing *standing)
   return TRILHA_OK;
 }
 
+static trilha_status add_destination(void *out, const trilha_outbox_standing *standing) {
+  trilha_view_item(out, standing->destination);
+  return TRILHA_OK;
+}
+
+/* A delayed message that is due may go to any destination. It is counted first, because it moves into a lane. */
+static trilha_status list_busy(trilha_outbox *outbox, trilha_buffer *out, trilha_error *error) {
+  trilha_delayed_counts delayed = {.size = sizeof delayed};
+  const trilha_status status = trilha_outbox_delayed_count(outbox, &delayed, error);
+  return status == TRILHA_OK ? trilha_outbox_status(outbox, delayed.late_us > 0 ? add_destination : add_busy, out, error) : status;
+}
+
+trilha_status node_job_advance_outbox(node_job *job, trilha_error *error) {
+  const trilha_outbox_options options = outbox_options(job->async, &job->arguments);
+  const int64_t ms = node_integer(&job->arguments, "ms");
+  trilha_outbox *outbox = NULL;
+  trilha_status status = trilha_error_copy(error, &job->arguments.error);
+  if (status == TRILHA_OK) status = trilha_outbox_open(&options, &outbox, error);
+  if (status == TRILHA_OK) status = trilha_outbox_delayed_advance(outbox, ms, error);
+  trilha_outbox_close(outbox);
+  return status;
+}
+
 /* Lists destinations: the "routed" ones, the "busy" ones, or the "served" ones as one text for each live worker. */
 trilha_status node_job_list_outbox(node_job *job, trilha_error *error) {
   const trilha_outbox_options options = outbox_options(job->async, &job->arguments);
@@ -169,7 +193,7 @@ trilha_status node_job_list_outbox(node_job *job, trilha_error *error) {
   else if (trilha_text_is(which, "served"))
     status = trilha_outbox_workers(outbox, add_served, &job->out, error);
   else
-    status = trilha_outbox_status(outbox, add_busy, &job->out, error);
+    status = list_busy(outbox, &job->out, error);
   trilha_buffer_add_char(&job->out, ']');
   trilha_outbox_close(outbox);
   return status;

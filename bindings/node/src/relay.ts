@@ -180,6 +180,16 @@ export class RunningRelay extends RunningWorker implements Relay {
     return (await this.#list('busy')).filter((destination) => this.#destinations.includes(destination));
   }
 
+  /** The same for all relays of one outbox. */
+  get outboxKey(): string {
+    return JSON.stringify(this.#location);
+  }
+
+  /** Makes its outbox's delayed messages due `ms` earlier. */
+  async advanceDelayed(ms: number): Promise<void> {
+    await this.#session.job('advanceOutbox', { ...this.#location, ms });
+  }
+
   /** Only warnings: another service may add the route, or start its relay later. */
   async warnOfUnmatchedRoutes(): Promise<void> {
     // The relay itself reports an outbox that cannot be read.

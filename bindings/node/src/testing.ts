@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { type EventBus, openBus } from './bus.js';
 import { TrilhaError, invalidArgument } from './errors.js';
+import { checkDelayMs } from './outbox/delay.js';
 import { type BusOptions, TEST_SETTINGS, type TestSettings, checkMilliseconds } from './options.js';
 import { createTemporaryStore } from './temporary-stores.js';
 import { now, sleep } from './timers.js';
@@ -10,7 +11,7 @@ export interface TestBusOptions extends BusOptions {
   outboxUrl?: string;
   /** Replaces every backoff of consumers, subscribers and relays; at least 1. Fake timers do not reach those. */
   retryDelayMs?: number;
-  /** The clock for the `timestamp` of events and the `occurred_at` of OutboxModule's messages that have none. */
+  /** The clock for the `timestamp` of events and the `occurred_at` of OutboxModule's messages that have none. A `dueAt` of OutboxModule is read on it too. */
   now?: () => Date;
 }
 
@@ -39,6 +40,11 @@ export async function openTestBus(overrides: TestBusOptions = {}): Promise<Event
   return await openBus(testBusOptions(overrides));
 }
 
+function needRelay(bus: EventBus): void {
+  if (bus.relays.length === 0)
+    throw invalidArgument("this bus runs no relay: call the testing module's init(), or startRelay(), first");
+}
+
 async function busyDestinations(bus: EventBus): Promise<string[]> {
   const failure = bus.relays.find((relay) => relay.failure !== undefined)?.failure;
   if (failure !== undefined) throw failure;
@@ -48,11 +54,10 @@ async function busyDestinations(bus: EventBus): Promise<string[]> {
 
 /**
  * Resolves when the bus's relays have delivered every committed message or made it a dead letter, and the bus has no
- * unfinished delivery. That includes the messages and events that handlers cause.
+ * unfinished delivery. That includes the messages and events that handlers cause, and no delayed message that is not due.
  */
 export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<void> {
-  if (bus.relays.length === 0)
-    throw invalidArgument("this bus runs no relay: call the testing module's init(), or startRelay(), first");
+  needRelay(bus);
   for (const deadline = now() + timeoutMs; ; await sleep(OUTBOX_POLL_MS)) {
     const last = await bus.obterMaiorSequence();
     let busy = await busyDestinations(bus);
@@ -68,4 +73,16 @@ export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<
       throw new TrilhaError({ code: 'DELIVERIES_UNFINISHED', kind: 'timeout', message });
     }
   }
+}
+
+/**
+ * Lets `ms` pass for the delayed messages that wait in the outboxes of the bus's relays, then calls waitForOutbox().
+ *
+ * Messages that handlers enqueue meanwhile keep their whole delay. The outbox's URL must be that of its owner.
+ */
+export async function advanceOutboxTime(bus: EventBus, ms: number, timeoutMs?: number): Promise<void> {
+  checkDelayMs('ms', ms);
+  needRelay(bus);
+  for (const relay of new Map(bus.relays.map((each) => [each.outboxKey, each])).values()) await relay.advanceDelayed(ms);
+  await waitForOutbox(bus, timeoutMs);
 }

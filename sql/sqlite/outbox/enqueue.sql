@@ -6,3 +6,16 @@ INSERT INTO {{p}}outbox_enqueue (tenant_id, aggregate_type, aggregate_key, messa
 -- name: enqueued
 -- ?1 message.
 SELECT aggregate_sequence FROM {{p}}outbox_message WHERE message_id = ?1;
+
+-- name: enqueue_delayed
+-- In the caller's transaction. The columns of trilha_message in its order, then those of trilha_delay.
+INSERT INTO {{p}}outbox_enqueue_delayed (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id, message_id, company_id,
+    causation_id, traceparent, occurred_at, due_at, delay_ms, delay_key) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16);
+
+-- name: enqueued_delayed
+-- ?1 message. Index: outbox_delayed_message.
+SELECT due_us, replacements > 0 FROM {{p}}outbox_delayed WHERE message_id = ?1;
+
+-- name: cancel_delayed
+-- In the caller's transaction. ?1 tenant, ?2 key. Index: outbox_delayed_key.
+DELETE FROM {{p}}outbox_delayed WHERE tenant_id = ?1 AND delay_key = ?2;

@@ -33,7 +33,8 @@ WHERE destination = ?1 AND aggregate_id = ?2;
 SELECT m.aggregate_sequence, m.message_id, m.company_id, m.message_type, m.version, m.origin, m.correlation_id, m.causation_id, m.traceparent,
     m.occurred_us, coalesce(r.payload, m.payload), coalesce(r.revision, 1),
     (SELECT h.holder FROM {{p}}outbox_path h WHERE h.type_pattern = m.message_type OR (substr(h.type_pattern, -1) = '*'
-        AND substr(m.message_type, 1, length(h.type_pattern) - 1) = substr(h.type_pattern, 1, length(h.type_pattern) - 1)) LIMIT 1), m.created_us
+        AND substr(m.message_type, 1, length(h.type_pattern) - 1) = substr(h.type_pattern, 1, length(h.type_pattern) - 1)) LIMIT 1),
+    coalesce(m.written_us, m.created_us)
 FROM {{p}}outbox_message m LEFT JOIN {{p}}outbox_revision r ON r.aggregate_id = m.aggregate_id AND r.aggregate_sequence = m.aggregate_sequence
     AND r.revision = (SELECT max(x.revision) FROM {{p}}outbox_revision x WHERE x.aggregate_id = m.aggregate_id AND x.aggregate_sequence = m.aggregate_sequence)
 WHERE m.aggregate_id = ?2 AND m.aggregate_sequence >= ?3 AND (m.destinations >> ?1) & 1 = 1

@@ -35,16 +35,19 @@ SELECT max(last_sequence) FROM core_copy_detached;
 SELECT coalesce(max(expected_us), 0) FROM {{p}}outbox_worker WHERE expected_us > ?20;
 
 -- name: outbox_written
--- Whether it was written to since it was copied or promoted. No locks. Reads a small table.
-SELECT action = 'jumped' FROM {{p}}outbox_restore_step WHERE action IN ('copied', 'jumped') ORDER BY id DESC LIMIT 1;
+-- Whether it was written to since it was copied or promoted. No locks. Reads a small table, and the last delayed message.
+SELECT action = 'jumped' OR coalesce((SELECT d.written_us FROM {{p}}outbox_delayed d ORDER BY d.id DESC LIMIT 1) > at_us, 0)
+FROM {{p}}outbox_restore_step WHERE action IN ('copied', 'jumped') ORDER BY id DESC LIMIT 1;
 
 -- name: outbox_detach
 -- Needs the write transaction. Reads every message. Aggregates keep their counters, and the audit trail stays.
-WITH counted (unsettled) AS (SELECT count(*) FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id
+WITH counted (unsettled) AS (SELECT (SELECT count(*) FROM {{p}}outbox_delayed) + count(*) FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id
     AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1)
 INSERT INTO {{p}}outbox_restore_step (at_us, action, unsettled, user_name, reason) SELECT ?20, 'detached', unsettled, ?2, ?3 FROM counted WHERE NOT ?1;
-SELECT (SELECT count(*) FROM {{p}}outbox_message), count(*) FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id
+SELECT (SELECT count(*) FROM {{p}}outbox_message) + (SELECT count(*) FROM {{p}}outbox_delayed), (SELECT count(*) FROM {{p}}outbox_delayed) + count(*)
+FROM {{p}}outbox_lane l CROSS JOIN {{p}}outbox_message m ON m.aggregate_id = l.aggregate_id
     AND m.aggregate_sequence >= l.head_sequence AND (m.destinations >> l.destination) & 1 = 1;
+DELETE FROM {{p}}outbox_delayed WHERE NOT ?1;
 DELETE FROM {{p}}outbox_lane WHERE NOT ?1;
 DELETE FROM {{p}}outbox_purged WHERE NOT ?1;
 DELETE FROM {{p}}outbox_delivery WHERE NOT ?1;

@@ -30,11 +30,11 @@ UPDATE core_dead_letter_queue SET mensagem_erro = ?2, pilha_erro = NULL WHERE ev
 -- name: person_begin
 -- Needs the write transaction, and no index.
 INSERT INTO {{p}}outbox_subject_search (id, at_us, subject_id, user_name, reason) VALUES (?1, ?20, ?2, ?3, ?4) ON CONFLICT (id) DO NOTHING;
-SELECT iif(changes() = 0, -1, EXISTS (SELECT 1 FROM {{p}}outbox_message));
+SELECT iif(changes() = 0, -1, EXISTS (SELECT 1 FROM {{p}}outbox_message) OR EXISTS (SELECT 1 FROM {{p}}outbox_delayed));
 
 -- name: person_page
 -- No locks. Index: the primary keys.
-SELECT m.aggregate_id, m.aggregate_sequence, m.message_id, m.tenant_id, m.message_type, m.version, m.origin, m.aggregate_key, m.created_us,
+SELECT m.aggregate_id, m.aggregate_sequence, m.message_id, m.tenant_id, m.message_type, m.version, m.origin, m.aggregate_key, coalesce(m.written_us, m.created_us),
     coalesce(r.revision, 1), coalesce(r.payload, m.payload),
     CASE WHEN r.revision IS NOT NULL THEN (SELECT json_group_array(e.payload) FROM (SELECT 1 AS revision, m.payload AS payload UNION ALL
         SELECT v.revision, v.payload FROM {{p}}outbox_revision v WHERE v.aggregate_id = m.aggregate_id AND v.aggregate_sequence = m.aggregate_sequence
@@ -99,7 +99,8 @@ DROP TABLE temp.trilha_person_inbox;
 -- No locks. Index: the primary key. Reads all messages if an erasure is not applied.
 SELECT count(*) FROM json_each(?1) j
 WHERE CASE WHEN NOT EXISTS (SELECT 1 FROM {{p}}outbox_subject_erasure x WHERE x.subject_id = json_extract(j.value, '$[0]') AND x.erased_us >= json_extract(j.value, '$[1]'))
-    THEN json_extract(j.value, '$[1]') >= (SELECT min(x.us) FROM (SELECT min(m.created_us) AS us FROM {{p}}outbox_message m
+    THEN json_extract(j.value, '$[1]') >= (SELECT min(x.us) FROM (SELECT min(coalesce(m.written_us, m.created_us)) AS us FROM {{p}}outbox_message m
+        UNION ALL SELECT min(d.written_us) FROM {{p}}outbox_delayed d
         UNION ALL SELECT min(i.accepted_us) FROM {{p}}inbox_message i WHERE i.result IS NOT NULL) x) END;
 
 -- name: person_applied

@@ -11,11 +11,13 @@ enum { LEASE_POLL_MS = 20 };
 typedef struct message {
   int64_t aggregate, sequence, created_us, revision;
   trilha_text id, tenant_id, tipo, version, origin, aggregate_key, payload, earlier;
+  bool delayed; /* it is not due yet: it has one content, and no destination or text */
 } message;
 
 typedef struct page {
   trilha_arena arena;
   trilha_buffer messages;
+  bool delayed;
 } page;
 
 /* One revision of a message, and what it has of the targets. */
@@ -188,12 +190,12 @@ static trilha_status store_form(work *w, trilha_error *err) {
     const trilha_value values[] = {trilha_value_text(w->m->id),
                                    trilha_value_number(w->m->revision),
                                    trilha_person_string(w->form.data),
-                                   trilha_person_string("[{\"op\":\"replace\",\"path\":\"\"}]"),
+                                   w->m->delayed ? trilha_value_number(w->m->created_us) : trilha_person_string("[{\"op\":\"replace\",\"path\":\"\"}]"),
                                    trilha_value_text(p->request->user),
                                    trilha_value_text(p->request->reason),
                                    trilha_value_number(trilha_clock_wall_us())};
     trilha_status status = trilha_statement_on_outbox(
-        w->source->outbox->store, TRILHA_PERSON_CALL(person_erase, values, keep_outcome, &result), err);
+        w->source->outbox->store, w->m->delayed ? TRILHA_PERSON_CALL(person_delayed_erase, values, keep_outcome, &result) : TRILHA_PERSON_CALL(person_erase, values, keep_outcome, &result), err);
     if (status != TRILHA_OK || strcmp(result.text, "erased") == 0 || strcmp(result.text, "gone") == 0) return status;
     if (strcmp(result.text, "leased") != 0)
       return trilha_error_set(err, TRILHA_CONFLICT, "MESSAGE_NOT_ERASED", "the message was corrected meanwhile");
@@ -269,6 +271,10 @@ static trilha_status emit_content(work *w, const content *c, trilha_error *err) 
   trilha_person_add(p, "enqueued_at", trilha_text_of(enqueued_at));
   trilha_buffer_add_format(&p->json, ",\"revision\":%lld", (long long)c->revision);
   add_destinations(w, &detail);
+  if (w->m->delayed) {
+    trilha_buffer_add_string(&p->json, ",\"delayed\":true");
+    trilha_buffer_add_string(&detail, "delayed");
+  }
   if (p->request->with_values) add_values(p, c);
   const trilha_subject_record record = {.kind = c->revision == w->m->revision ? "message" : "revision",
                                         .state = c->state,
@@ -338,7 +344,7 @@ static trilha_status audit_reveal(const work *w, trilha_error *err) {
   if (!request->with_values || !shows) return TRILHA_OK;
   char *payload = NULL;
   int64_t revision = 0;
-  const trilha_status status = trilha_outbox_reveal(w->source->outbox, w->m->id, w->m->revision, request->user,
+  const trilha_status status = trilha_outbox_reveal(w->source->outbox, w->m->id, w->m->delayed ? 0 : w->m->revision, request->user,
                                                     request->reason, &payload, &revision, err);
   free(payload);
   return status;
@@ -352,7 +358,7 @@ static trilha_status visit_message(trilha_person *p, const trilha_person_source 
   trilha_status status = find_contents(&w, err);
   if (status != TRILHA_OK || w.contents.size == 0) return status;
   const trilha_value values[] = {trilha_person_string(p->search_id), trilha_value_text(m->id)};
-  status = trilha_statement_on_outbox(source->outbox->store, TRILHA_PERSON_CALL(person_message, values, keep_texts, &w),
+  if (!m->delayed) status = trilha_statement_on_outbox(source->outbox->store, TRILHA_PERSON_CALL(person_message, values, keep_texts, &w),
                                       err);
   if (status == TRILHA_OK) status = audit_reveal(&w, err);
   if (status != TRILHA_OK) return status;
@@ -367,7 +373,7 @@ static trilha_status visit_message(trilha_person *p, const trilha_person_source 
 static trilha_status keep_message(void *user, const trilha_cell *row, trilha_error *err) {
   page *g = user;
   message m = {
-      .aggregate = row[0].number, .sequence = row[1].number, .created_us = row[8].number, .revision = row[9].number};
+      .aggregate = row[0].number, .sequence = row[1].number, .created_us = row[8].number, .revision = row[9].number, .delayed = g->delayed};
   trilha_text *const texts[] = {[2] = &m.id, &m.tenant_id,     &m.tipo,           &m.version,
                                 &m.origin,   &m.aggregate_key, [10] = &m.payload, &m.earlier};
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
@@ -376,25 +382,34 @@ static trilha_status keep_message(void *user, const trilha_cell *row, trilha_err
   return trilha_buffer_check(&g->messages, err);
 }
 
-trilha_status trilha_person_messages(trilha_person *p, const trilha_person_source *source, trilha_error *err) {
+static trilha_status visit_pages(trilha_person *p, const trilha_person_source *source, bool delayed, trilha_error *err) {
   trilha_status status = TRILHA_OK;
+  char last_id[TRILHA_UUID_TEXT_SIZE] = "";
   int64_t aggregate = 0, sequence = 0;
   for (size_t count = 1; status == TRILHA_OK && count != 0;) {
-    page g = {0};
+    page g = {.delayed = delayed};
     const trilha_value values[] = {trilha_person_string(p->search_id), trilha_value_text(p->request->tenant_id),
                                    trilha_value_number(aggregate), trilha_value_number(sequence),
                                    trilha_value_number(TRILHA_PERSON_PAGE)};
-    status = trilha_statement_on_outbox(source->outbox->store,
+    const trilha_value by_id[] = {values[0], values[1], trilha_person_string(*last_id == '\0' ? NULL : last_id), values[4]};
+    status = trilha_statement_on_outbox(source->outbox->store, delayed ? TRILHA_PERSON_CALL(person_delayed_page, by_id, keep_message, &g) :
                                         TRILHA_PERSON_CALL(person_page, values, keep_message, &g), err);
     count = TRILHA_PERSON_COUNT(message, &g.messages);
     for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
       const message *m = &TRILHA_PERSON_ITEMS(const message, &g.messages)[i];
       aggregate = m->aggregate;
       sequence = m->sequence;
+      (void)snprintf(last_id, sizeof last_id, "%s", m->id.data);
       if (m->payload.data != NULL) status = visit_message(p, source, m, err);
     }
     trilha_arena_done(&g.arena);
     trilha_buffer_done(&g.messages);
   }
   return status;
+}
+
+/* The delayed ones come first, so that one which a worker promotes meanwhile is found among the others. */
+trilha_status trilha_person_messages(trilha_person *p, const trilha_person_source *source, trilha_error *err) {
+  const trilha_status status = visit_pages(p, source, true, err);
+  return status == TRILHA_OK ? visit_pages(p, source, false, err) : status;
 }

@@ -3,6 +3,7 @@ lib_view = static_library('trilha_view',
   files(
     'archive.c',
     'breaker.c',
+    'delayed.c',
     'kafka.c',
     'log.c', 'types.c',
     'object.c',

@@ -7,6 +7,7 @@ lib_outbox = static_library('trilha_outbox',
   files(
     'breaker.c',
     'browse.c',
+    'delayed.c',
     'lost.c',
     'moving.c',
     'operator.c',

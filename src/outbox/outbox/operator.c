@@ -7,6 +7,7 @@
 #include "base/moment.h"
 #include "base/uuid.h"
 #include "json/json.h"
+#include "outbox/delayed.h"
 #include "outbox/outbox.h"
 
 enum { LANES_DEFAULT = 100 };
@@ -98,8 +99,15 @@ trilha_status trilha_outbox_reveal(trilha_outbox *outbox, trilha_text message_id
   if (outbox == NULL || ret_payload == NULL) return trilha_outbox_missing(error, "the outbox and the output pointer");
   trilha_status status = trilha_outbox_check_who(user, reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_read_id(message_id, id, error);
-  if (status == TRILHA_OK)
+  /* The delayed ones first: a message may move from there to the others at any moment, and never back. */
+  char *delayed = NULL;
+  if (status == TRILHA_OK && (revision == 0 || revision == 1)) status = trilha_outbox_reveal_delayed(outbox, id, user, reason, &delayed, error);
+  if (delayed != NULL) {
+    *ret_payload = delayed;
+    shown = 1;
+  } else if (status == TRILHA_OK) {
     status = outbox->store->op->reveal(outbox->store, id, revision, user, reason, ret_payload, &shown, error);
+  }
   /* An erasure removed this revision's content. It is shown as the first revision then is. */
   if (status == TRILHA_OK && *ret_payload == NULL && (*ret_payload = strdup("{\"trilha_apagado\":{}}")) == NULL)
     status = trilha_error_no_memory(error);

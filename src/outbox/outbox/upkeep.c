@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/error.h"
+#include "outbox/delayed.h"
 #include "outbox/outbox.h"
 
 enum { INBOX_ROWS_DEFAULT = 100, PURGE_BATCH_DEFAULT = 1000 };
@@ -114,6 +115,7 @@ trilha_status trilha_outbox_gauges(trilha_outbox *outbox, trilha_outbox_gauge_vi
   gauge_listener listener = {visit, user};
   trilha_error none = {0};
   trilha_status status = outbox->store->op->gauges(outbox->store, visit, user, error);
+  if (status == TRILHA_OK) status = trilha_outbox_delayed_gauges(outbox, visit, user, error);
   if (status != TRILHA_OK) return status;
   status = outbox->store->op->quotas(outbox->store, tell_quota, &listener, &none);
   if (status == TRILHA_OK || strcmp(none.code, "OUTBOX_NOT_INSTALLED") == 0) return TRILHA_OK; /* installed before */

@@ -178,10 +178,17 @@ typedef struct trilha_relay_outage { /* of the database */
   trilha_deadline lanes_due; /* by then a claim finds those lanes again, unless others took them */
 } trilha_relay_outage;
 
+typedef struct trilha_relay_promotion { /* of delayed messages */
+  trilha_deadline by;         /* the next poll */
+  bool more;                  /* the last one promoted some, so more may be due */
+  bool failing;               /* which was logged */
+} trilha_relay_promotion;
+
 struct trilha_relay_worker {
   trilha_relay *relay;
   trilha_outbox_store *store;
   trilha_relay_outage outage;
+  trilha_relay_promotion promotion;
   bool claim_failed; /* and ended this turn: settlements may still pass */
   bool version_checked;
   trilha_relay_round *rounds;
@@ -238,6 +245,13 @@ void trilha_relay_beat(trilha_relay_worker *worker);
 trilha_deadline trilha_relay_next_beat(const trilha_relay *relay);
 /* It has come to its end. After its threads. */
 void trilha_relay_leave(trilha_relay *relay);
+
+/* promote.c */
+/* Promotes a batch of due messages, if it is time. Only an unreachable database fails it, unless the relay is `once`. */
+trilha_status trilha_relay_promote(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
+trilha_deadline trilha_relay_next_promotion(const trilha_relay_worker *worker);
+/* After a wake-up: a producer may have enqueued a message with a short delay. */
+void trilha_relay_promote_soon(trilha_relay_worker *worker);
 
 /* window.c */
 void trilha_relay_window_init(trilha_relay_round *round);

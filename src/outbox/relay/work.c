@@ -66,6 +66,9 @@ static trilha_status go_round(trilha_relay_worker *w, trilha_error *err) {
   trilha_status status = TRILHA_OK;
   collect(w);
   for (size_t i = 0; status == TRILHA_OK && i < rounds_of(w); i++) status = turn(&w->rounds[i], err);
+  if (status != TRILHA_OK) return status;
+  status = trilha_relay_promote(w, err);
+  w->claim_failed = status != TRILHA_OK;
   return status;
 }
 
@@ -84,7 +87,7 @@ static bool may_begin(const trilha_relay_round *round) {
 
 /* When there is something to do without anything arriving. */
 static trilha_deadline next_turn(const trilha_relay_worker *w) {
-  trilha_deadline next = trilha_relay_next_beat(w->relay);
+  trilha_deadline next = trilha_deadline_earlier(trilha_relay_next_beat(w->relay), trilha_relay_next_promotion(w));
   for (size_t i = 0; i < rounds_of(w); i++) {
     const trilha_relay_round *round = &w->rounds[i];
     bool full = round->open >= round->window;
@@ -99,6 +102,7 @@ static trilha_deadline next_turn(const trilha_relay_worker *w) {
 /* Somebody says that there is something: as after a claim that found some. */
 static void look_now(trilha_relay_worker *w) {
   int64_t now = trilha_clock_monotonic_ns();
+  trilha_relay_promote_soon(w);
   for (size_t i = 0; i < rounds_of(w); i++) {
     w->rounds[i].claim_by = trilha_deadline_in_ms(0);
     w->rounds[i].busy_ns = now;
@@ -145,7 +149,7 @@ static bool is_dry(const trilha_relay_worker *w) {
 
 static bool is_done(const trilha_relay_worker *w) {
   bool drained = atomic_load(&w->relay->draining) && sum_of(w, false) == 0;
-  return drained || (w->relay->options.once && is_dry(w));
+  return drained || (w->relay->options.once && is_dry(w) && !w->promotion.more);
 }
 
 static void close_all(trilha_relay_queue *queue) {

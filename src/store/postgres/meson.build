@@ -120,6 +120,8 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261227070000_outbox_wake_one.sql',
     '../../../sql/postgres/outbox/20261227100100_outbox_deferred.sql',
     '../../../sql/postgres/outbox/20261227120000_outbox_subjects.sql',
+    '../../../sql/postgres/outbox/20261227180000_outbox_delayed.sql',
+    '../../../sql/postgres/outbox/20261227180100_outbox_knows_delayed.sql',
     '../../../sql/postgres/outbox/20261227210100_outbox_search.sql',
     '../../../sql/postgres/outbox/20261227220000_outbox_find_ids.sql',
     '../../../sql/postgres/outbox/20261227235959_needs_0_3_0.sql',
@@ -147,6 +149,8 @@ postgres_search_queries = custom_target('postgres_search_queries', output : ['po
 
 postgres_operator_queries = custom_target('postgres_operator_queries', output : ['postgres_operator_queries.c', 'postgres_operator_queries.h'],
   input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/window.sql', '../../../sql/postgres/queries/kafka_operator.sql',
+  input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/kafka_operator.sql',
+    '../../../sql/postgres/queries/delayed.sql',
     '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql', '../../../sql/postgres/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -101,6 +101,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261227020200_inbox_renumbered.sql',
     '../../../sql/sqlite/outbox/20261227030000_outbox_resend.sql',
     '../../../sql/sqlite/outbox/20261227120000_outbox_subjects.sql',
+    '../../../sql/sqlite/outbox/20261227180000_outbox_delayed.sql',
     '../../../sql/sqlite/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -130,6 +131,8 @@ sqlite_search_queries = custom_target('sqlite_search_queries', output : ['sqlite
 
 sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
   input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/window.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
+  input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
+    '../../../sql/sqlite/queries/delayed.sql',
     '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql', '../../../sql/sqlite/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

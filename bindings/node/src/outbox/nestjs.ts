@@ -60,7 +60,7 @@ function locationOf(options: OutboxModuleOptions): Pick<OutboxLocation, 'url'> {
 function attach(outbox: Outbox, options: OutboxModuleOptions, { session, declared }: EventBusService): void {
   declared.outboxSchemas.add(options.schema);
   const unreachable = options.relay !== false && /^sqlite:/.test(outboxUrl(session, locationOf(options)));
-  outbox.prepare = (message) => {
+  outbox.testNow = () => {
     if (unreachable) {
       const problem = `enqueue() writes to PostgreSQL, but the relay of ${options.schema} reads the bus's SQLite store and never gets these messages`;
       session.warnOnce(
@@ -68,7 +68,7 @@ function attach(outbox: Outbox, options: OutboxModuleOptions, { session, declare
         `${problem}: give OutboxModule a url, or testBusOptions() an outboxUrl`,
       );
     }
-    return { ...message, occurred_at: message.occurred_at ?? session.test.now?.() };
+    return session.test.now?.();
   };
 }
 

@@ -8,7 +8,8 @@ import { type OptionNames, refuseUnknownOptions } from '../native.js';
 import { snapshotPayload } from '../payload.js';
 import type { Relay, RelayOptions } from '../relay.js';
 import { activeTrace } from '../tracing.js';
-import type { QueryFunction, Values } from './database.js';
+import type { QueryFunction, Row, Values } from './database.js';
+import { type Delay, type DelayedEnqueued, INSTANT, dueValues } from './delay.js';
 import { statement, wakeAfterCommit } from './transaction.js';
 
 export interface OutboxOptions {
@@ -66,10 +67,11 @@ const MEMBERS: OptionNames<OutboxMessage> = {
   occurred_at: true,
 };
 const NAMES = Object.keys(MEMBERS) as (keyof OutboxMessage)[];
+/** The parameters that have no default. */
+const REQUIRED = 8;
 const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
 /** @internal */
 export const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
-const INSTANT = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
 
 /** @internal */
 export function quoteSchema(schema: unknown): string {
@@ -102,10 +104,10 @@ function payloadOf(message: OutboxMessage, version: string): string {
 
 /** Enqueues messages in PostgreSQL transactions of any driver. It has no connection of its own. */
 export class Outbox {
-  /** @internal OutboxModule completes and checks each message here. */
-  prepare: ((message: OutboxMessage) => OutboxMessage) | undefined;
+  /** @internal OutboxModule checks its settings here, for each message, and returns the time of a test's clock. */
+  testNow: (() => Date | undefined) | undefined;
   readonly #options: OutboxOptions;
-  readonly #sql: string;
+  readonly #sql: Record<'enqueue' | 'enqueueDelayed' | 'cancelDelayed', string>;
   readonly #relays = new Set<Relay>();
   readonly #wake = (): void => this.#relays.forEach((relay) => relay.wake());
 
@@ -115,8 +117,15 @@ export class Outbox {
     const casts = NAMES.map(
       (name, i) => `$${i + 1}::text${UUIDS.includes(name) ? '::uuid' : name === 'occurred_at' ? '::timestamptz' : ''}`,
     );
+    const schema = quoteSchema(options.schema);
+    const due = "coalesce($14::text::timestamptz, pg_catalog.clock_timestamp() + $15::text::int8 * interval '1 ms')";
+    const delayed = [...casts.slice(0, REQUIRED), due, '$16::text', ...casts.slice(REQUIRED)];
     // Columns of one word, which no plugin converts to camel case.
-    this.#sql = `SELECT e.message_id::text AS id, e.aggregate_sequence::text AS sequence FROM ${quoteSchema(options.schema)}.outbox_enqueue(${casts.join(', ')}) e`;
+    this.#sql = {
+      enqueue: `SELECT e.message_id::text AS id, e.aggregate_sequence::text AS sequence FROM ${schema}.outbox_enqueue(${casts.join(', ')}) e`,
+      enqueueDelayed: `SELECT e.message_id::text AS id, (extract(epoch FROM e.due_at) * 1000)::text AS due, e.replaced::text AS replaced FROM ${schema}.outbox_enqueue_delayed(${delayed.join(', ')}) e`,
+      cancelDelayed: `SELECT ${schema}.outbox_cancel_delayed($1::text, $2::text)::text AS cancelled`,
+    };
   }
 
   /**
@@ -128,24 +137,50 @@ export class Outbox {
     tx: QueryFunction | object,
     message: OutboxMessage<T, V>,
   ): Promise<Enqueued> {
-    let watched: boolean;
-    try {
-      watched = wakeAfterCommit(tx, this.#wake);
-    } catch (error) {
-      return Promise.reject(error);
-    }
-    let values: Values = NAMES.map(() => null);
-    let refusal: TrilhaError | undefined;
-    try {
-      values = this.#values(message as OutboxMessage);
-    } catch (error) {
-      refusal = error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw');
-    }
-    const enqueued = statement('enqueue', tx, this.#sql, values, refusal).then((row) =>
-      withToJson({ message_id: row.id as string, aggregate_sequence: BigInt(row.sequence as string) }),
+    return this.#run(
+      'enqueue',
+      tx,
+      this.#sql.enqueue,
+      NAMES.length,
+      () => this.#values(message as OutboxMessage, this.testNow?.()),
+      (row) => withToJson({ message_id: row.id as string, aggregate_sequence: BigInt(row.sequence as string) }),
     );
-    if (watched) enqueued.catch(() => undefined); // transaction() reports it
-    return enqueued;
+  }
+
+  /**
+   * Like enqueue(), for a message that is not sent before it is due. It blocks nothing until then, and then becomes the
+   * next message of its aggregate. The default of its `occurred_at` is the due time.
+   */
+  enqueueDelayed<T extends string, V extends string = '1.0.0'>(
+    tx: QueryFunction | object,
+    message: OutboxMessage<T, V>,
+    delay: Delay,
+  ): Promise<DelayedEnqueued> {
+    const values = (): Values => {
+      const now = this.testNow?.();
+      const due = dueValues(delay, now);
+      const dueOnTestClock = now && new Date(now.getTime() + Number(due[1]));
+      return [...this.#values(message as OutboxMessage, dueOnTestClock), ...due, textValue('key', delay.key)];
+    };
+    return this.#run('enqueueDelayed', tx, this.#sql.enqueueDelayed, NAMES.length + 3, values, (row) => ({
+      message_id: row.id as string,
+      due_at: new Date(Number(row.due)),
+      replaced: row.replaced === 'true',
+    }));
+  }
+
+  /**
+   * Cancels the waiting message with this key, in an open transaction. The tenant's default is that of enqueue().
+   *
+   * Resolves to true if the message will never be sent, and to false if none was waiting: it became due, was cancelled
+   * before, or never existed.
+   */
+  cancelDelayed(tx: QueryFunction | object, key: string, options: { tenant_id?: string } = {}): Promise<boolean> {
+    const values = (): Values => {
+      refuseUnknownOptions('cancelDelayed', options, { tenant_id: true });
+      return [textValue('tenant_id', this.#tenant(options.tenant_id)), textValue('key', key)];
+    };
+    return this.#run('cancelDelayed', tx, this.#sql.cancelDelayed, 2, values, (row) => row.cancelled === 'true');
   }
 
   /** Starts a relay for this outbox, as bus.startRelay() does. A transaction() that enqueued wakes it after the commit. */
@@ -157,20 +192,45 @@ export class Outbox {
     return relay;
   }
 
-  #values(given: OutboxMessage): Values {
-    refuseUnknownOptions('a message', given, MEMBERS);
-    const message = this.prepare?.(given) ?? given;
+  /** If `valuesOf` throws, the statement runs with `count` NULLs, which the database refuses: that aborts the transaction. */
+  #run<R>(what: string, tx: object, sql: string, count: number, valuesOf: () => Values, resultOf: (row: Row) => R): Promise<R> {
+    let watched: boolean;
+    try {
+      watched = wakeAfterCommit(tx, this.#wake);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    let values: Values;
+    let refusal: TrilhaError | undefined;
+    try {
+      values = valuesOf();
+    } catch (error) {
+      values = Array.from({ length: count }, () => null);
+      refusal = error instanceof TrilhaError ? error : invalidArgument('a getter of the message threw');
+    }
+    const result = statement(what, tx, sql, values, refusal).then(resultOf);
+    if (watched) result.catch(() => undefined); // transaction() reports it
+    return result;
+  }
+
+  #tenant(given: string | undefined): string {
+    return given ?? this.#options.tenant_id ?? (currentDelivery() as RunningDelivery | undefined)?.inheritedTenant() ?? 'default';
+  }
+
+  #values(message: OutboxMessage, defaultTime: Date | undefined): Values {
+    refuseUnknownOptions('a message', message, MEMBERS);
+    const occurredAt = message.occurred_at ?? defaultTime;
     const parent = currentDelivery() as RunningDelivery | undefined;
     const version = message.version ?? '1.0.0';
     const complete = {
       ...message,
       version,
-      tenant_id: message.tenant_id ?? this.#options.tenant_id ?? parent?.inheritedTenant() ?? 'default',
+      tenant_id: this.#tenant(message.tenant_id),
       origin: message.origin ?? this.#options.origin,
       correlation_id: message.correlation_id ?? parent?.correlacao_id ?? randomUUID(),
       causation_id: message.causation_id ?? parent?.event_id,
       traceparent: message.traceparent ?? activeTrace()?.traceparent ?? parent?.traceparent,
-      occurred_at: message.occurred_at instanceof Date ? (message.occurred_at.toJSON() ?? '') : message.occurred_at,
+      occurred_at: occurredAt instanceof Date ? (occurredAt.toJSON() ?? '') : occurredAt,
       payload: payloadOf(message, version),
     };
     return NAMES.map((name) => (name === 'payload' ? complete.payload : textValue(name, complete[name])));

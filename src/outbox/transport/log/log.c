@@ -8,6 +8,8 @@
 #include "base/uuid.h"
 #include "store/restore.h"
 
+enum { LOOKUP_MS = 5000 };
+
 /* What repeating cannot change: the content or its type is refused. */
 static bool is_refusal(trilha_status status) {
   return status == TRILHA_INVALID || status == TRILHA_LIMIT || status == TRILHA_NOT_FOUND;
@@ -45,6 +47,32 @@ static trilha_status check_sequence(trilha_store *log, const trilha_envelope *e,
       "`trilha restore begin` and `trilha restore finish` on it");
 }
 
+static trilha_status keep_sequence(void *user, const trilha_event_row *row, trilha_error *err) {
+  *(int64_t *)user = row->aggregate_sequence;
+  return TRILHA_OK;
+}
+
+static bool differs(const trilha_publish_result *result) {
+  return result->duplicate && result->content == TRILHA_CONTENT_DIFFERENT;
+}
+
+/* A restore or a failover can undo the promotion of a delayed message, which then comes again under another aggregate
+ * sequence. It is a duplicate if nothing else differs. */
+static trilha_status publish(trilha_bus *bus, trilha_store *log, trilha_publication publication, trilha_bus_enqueued enqueued,
+    trilha_publish_result *result, trilha_error *err) {
+  unsigned char id[16];
+  int64_t stored = 0;
+  trilha_status status = trilha_bus_publish_enqueued(bus, &publication, enqueued, result, err);
+  if (status != TRILHA_OK || !differs(result) || !trilha_uuid_parse(publication.event_id, id)) return status;
+  status = log->op->event_by_id(log, id, trilha_deadline_in_ms(LOOKUP_MS), keep_sequence, &stored, err);
+  if (status != TRILHA_OK && status != TRILHA_NOT_FOUND) return status;
+  if (stored == 0 || stored == publication.aggregate_sequence) return TRILHA_OK;
+  publication.aggregate_sequence = stored;
+  trilha_publish_result_done(result);
+  *result = (trilha_publish_result){0};
+  return trilha_bus_publish_enqueued(bus, &publication, enqueued, result, err);
+}
+
 trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, const trilha_envelope *e, int64_t outbox_id,
                                         trilha_error *error) {
   trilha_status checked = check_sequence(log, e, outbox_id, error);
@@ -65,9 +93,8 @@ trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, cons
                                           .traceparent = e->traceparent};
   trilha_publish_result result = {0};
   trilha_error own = {0};
-  trilha_status status = trilha_bus_publish_enqueued(
-      bus, &publication, (trilha_bus_enqueued){e->enqueued_at_us, outbox_id}, &result, &own);
-  if (status == TRILHA_OK && result.duplicate && result.content == TRILHA_CONTENT_DIFFERENT)
+  trilha_status status = publish(bus, log, publication, (trilha_bus_enqueued){e->enqueued_at_us, outbox_id}, &result, &own);
+  if (status == TRILHA_OK && differs(&result))
     status = trilha_error_set(&own, TRILHA_CONFLICT, "EVENT_CONTENT_DIFFERS",
                               "the log already has an event with this id and different content");
   tell_cause(&own, &result, error);

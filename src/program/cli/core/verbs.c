@@ -138,6 +138,8 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(outbox_resend) \
   X(outbox_pause) \
   X(outbox_resume) \
+  X(outbox_delayed) \
+  X(outbox_cancel) \
   X(outbox_guarantees) \
   X(guarantees) \
   X(outbox_show) \

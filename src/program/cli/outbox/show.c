@@ -4,6 +4,7 @@
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/outbox/attempts.h"
+#include "cli/outbox/delayed.h"
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
@@ -144,6 +145,7 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_args *args, trilha_o
   if (trilha_cli_has(args, "revisions")) return trilha_outbox_revisions(outbox, id, put_revision, cli, error);
   if (trilha_cli_has(args, "receipts")) return trilha_outbox_receipts(outbox, id, put_receipt, cli, error);
   if (trilha_cli_has(args, "attempts")) return trilha_cli_put_attempts(cli, outbox, id, false, error);
+  if (trilha_cli_show_delayed(cli, outbox, id)) return TRILHA_OK;
   trilha_status status = trilha_outbox_message(outbox, id, put_entry, &s, error);
   return status != TRILHA_OK || cli->json ? status : trilha_cli_put_attempts(cli, outbox, id, true, error);
 }

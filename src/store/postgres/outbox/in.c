@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/hash.h"
 #include "base/uuid.h"
+#include "store/delayed.h"
 #include "store/postgres/outbox/outbox.h"
 
 static trilha_status check_caller(const PGconn *pg, trilha_error *err) {
@@ -19,11 +20,11 @@ static trilha_status check_caller(const PGconn *pg, trilha_error *err) {
                           "that writes your data");
 }
 
-/* A message id that is taken violates the one unique constraint that a caller can. */
+/* A message id that is taken violates the only unique constraints that a caller can. */
 static trilha_status explain(const PGresult *result, const char *schema, trilha_error *err) {
   trilha_error own = {0};
   const char *constraint = PQresultErrorField(result, PG_DIAG_CONSTRAINT_NAME);
-  if (constraint != NULL && strcmp(constraint, "outbox_message_message_id_key") == 0)
+  if (constraint != NULL && (strcmp(constraint, "outbox_message_message_id_key") == 0 || strcmp(constraint, "outbox_delayed_pkey") == 0))
     return trilha_error_set(err, TRILHA_CONFLICT, "MESSAGE_ID_TAKEN",
                             "a message with this message_id is in the outbox already");
   trilha_pg_failure(result, &own);
@@ -78,24 +79,27 @@ static trilha_status add_time(trilha_pg_parameters *p, trilha_text text, trilha_
   return TRILHA_OK;
 }
 
+static trilha_status add_message(trilha_pg_parameters *p, const trilha_message *m, trilha_error *err) {
+  const trilha_text texts[] = {m->tenant_id, m->aggregate_type, m->aggregate_key, m->message_type,
+                               m->version,   m->payload,        m->origin};
+  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) trilha_pg_add_text(p, texts[i]);
+  trilha_status status = add_id(p, m->correlation_id, "correlation_id", err);
+  if (status == TRILHA_OK) status = add_id(p, m->message_id, "message_id", err);
+  if (status != TRILHA_OK) return status;
+  trilha_pg_add_text(p, m->company_id);
+  status = add_id(p, m->causation_id, "causation_id", err);
+  if (status != TRILHA_OK) return status;
+  trilha_pg_add_text(p, m->traceparent);
+  return add_time(p, m->occurred_at, err);
+}
+
 trilha_status trilha_postgres_enqueue(PGconn *pg, const char *schema, const trilha_message *m, trilha_enqueued *ret,
                                       trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   trilha_pg_parameters_init(&p);
   trilha_status status = check_caller(pg, err);
-  if (status != TRILHA_OK) return status;
-  const trilha_text texts[] = {m->tenant_id, m->aggregate_type, m->aggregate_key, m->message_type,
-                               m->version,   m->payload,        m->origin};
-  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) trilha_pg_add_text(&p, texts[i]);
-  status = add_id(&p, m->correlation_id, "correlation_id", err);
-  if (status == TRILHA_OK) status = add_id(&p, m->message_id, "message_id", err);
-  if (status != TRILHA_OK) return status;
-  trilha_pg_add_text(&p, m->company_id);
-  status = add_id(&p, m->causation_id, "causation_id", err);
-  if (status != TRILHA_OK) return status;
-  trilha_pg_add_text(&p, m->traceparent);
-  status = add_time(&p, m->occurred_at, err);
+  if (status == TRILHA_OK) status = add_message(&p, m, err);
   if (status == TRILHA_OK) status = call(pg, schema, trilha_sql_postgres_outbox_enqueue, &p, &r, err);
   if (status != TRILHA_OK) return status;
   unsigned char id[16];
@@ -103,6 +107,42 @@ trilha_status trilha_postgres_enqueue(PGconn *pg, const char *schema, const tril
   trilha_uuid_format(id, ret->message_id);
   ret->aggregate_sequence = trilha_pg_get_i64(r, 0, 1);
   return TRILHA_OK;
+}
+
+trilha_status trilha_postgres_enqueue_delayed(PGconn *pg, const char *schema, const trilha_message *m, const trilha_due *due,
+    trilha_delayed *ret, trilha_error *err) {
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  trilha_pg_parameters_init(&p);
+  trilha_status status = check_caller(pg, err);
+  if (status == TRILHA_OK) status = add_message(&p, m, err);
+  if (status != TRILHA_OK) return status;
+  if (due->absolute) trilha_pg_add_time(&p, due->at_us);
+  else trilha_pg_add_null(&p, TRILHA_PG_TIMESTAMPTZ);
+  trilha_pg_add_i64(&p, due->delay_ms);
+  trilha_pg_add_text(&p, due->key);
+  status = call(pg, schema, trilha_sql_postgres_outbox_enqueue_delayed, &p, &r, err);
+  if (status != TRILHA_OK) return status;
+  unsigned char id[16];
+  trilha_pg_get_uuid(r, 0, 0, id);
+  trilha_uuid_format(id, ret->message_id);
+  trilha_timestamp_format(trilha_pg_get_time(r, 0, 1), ret->due_at);
+  ret->replaced = trilha_pg_get_bool(r, 0, 2);
+  return TRILHA_OK;
+}
+
+trilha_status trilha_postgres_cancel_delayed(PGconn *pg, const char *schema, trilha_text tenant_id, trilha_text key,
+    bool *ret_cancelled, trilha_error *err) {
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  TRILHA_PG_RESULT_SCOPED *r = NULL;
+  trilha_pg_parameters_init(&p);
+  trilha_status status = check_caller(pg, err);
+  if (status != TRILHA_OK) return status;
+  trilha_pg_add_text(&p, tenant_id);
+  trilha_pg_add_text(&p, key);
+  status = call(pg, schema, trilha_sql_postgres_outbox_cancel_delayed, &p, &r, err);
+  if (status == TRILHA_OK) *ret_cancelled = trilha_pg_get_bool(r, 0, 0);
+  return status;
 }
 
 /* --- the inbox

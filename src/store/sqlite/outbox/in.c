@@ -5,6 +5,7 @@
 
 #include "base/hash.h"
 #include "base/uuid.h"
+#include "store/delayed.h"
 #include "store/sqlite/outbox/outbox.h"
 
 static trilha_status check_caller(sqlite3 *db, trilha_error *err) {
@@ -82,10 +83,12 @@ static trilha_status occurred_at(const trilha_message *m, char out[TRILHA_TIMEST
   return TRILHA_OK;
 }
 
+/* `due` NULL: the message is not delayed. */
 static trilha_status enqueue_in(trilha_sqlite_connection *c, const char *prefix, const trilha_message *m,
-                                const char *id, const char *when, trilha_error *err) {
+                                const char *id, const char *when, const trilha_due *due, trilha_error *err) {
+  char due_at[TRILHA_TIMESTAMP_SIZE];
   TRILHA_SQLITE_SCOPED *insert = NULL;
-  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, trilha_sql_sqlite_outbox_enqueue, &insert, err);
+  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, due == NULL ? trilha_sql_sqlite_outbox_enqueue : trilha_sql_sqlite_outbox_enqueue_delayed, &insert, err);
   if (status != TRILHA_OK) return status;
   const trilha_text values[] = {m->tenant_id,        m->aggregate_type, m->aggregate_key, m->message_type,
                                 m->version,          m->payload,        m->origin,        m->correlation_id,
@@ -94,6 +97,12 @@ static trilha_status enqueue_in(trilha_sqlite_connection *c, const char *prefix,
   enum { COUNT = sizeof values / sizeof values[0] };
   for (int i = 0; i < COUNT; i++)
     if (i < COUNT - 1 || *when != '\0') trilha_sqlite_bind(insert, i + 1, values[i]);
+  if (due != NULL) {
+    trilha_timestamp_format(due->at_us, due_at);
+    if (due->absolute) trilha_sqlite_bind(insert, COUNT + 1, trilha_text_of(due_at));
+    else sqlite3_bind_int64(insert, COUNT + 2, due->delay_ms);
+    trilha_sqlite_bind(insert, COUNT + 3, due->key);
+  }
   return trilha_sqlite_outbox_run_enqueue(c, insert, NULL, err);
 }
 
@@ -108,7 +117,7 @@ trilha_status trilha_sqlite_enqueue(sqlite3 *db, const char *schema, const trilh
   trilha_status status = check_caller(db, err);
   if (status == TRILHA_OK) status = message_id(m, id, err);
   if (status == TRILHA_OK) status = occurred_at(m, when, err);
-  if (status == TRILHA_OK) status = enqueue_in(&c, prefix, m, id, when, err);
+  if (status == TRILHA_OK) status = enqueue_in(&c, prefix, m, id, when, NULL, err);
   if (status == TRILHA_OK)
     status = trilha_sqlite_outbox_kept(&c, prefix, trilha_sql_sqlite_outbox_enqueued, &find, err);
   if (status != TRILHA_OK) return status;
@@ -118,6 +127,44 @@ trilha_status trilha_sqlite_enqueue(sqlite3 *db, const char *schema, const trilh
   memcpy(ret->message_id, id, sizeof ret->message_id);
   ret->aggregate_sequence = sequence;
   return TRILHA_OK;
+}
+
+trilha_status trilha_sqlite_enqueue_delayed(sqlite3 *db, const char *schema, const trilha_message *m, const trilha_due *due,
+    trilha_delayed *ret, trilha_error *err) {
+  trilha_sqlite_connection c = {.db = db};
+  char prefix[TRILHA_OUTBOX_PREFIX_SIZE], when[TRILHA_TIMESTAMP_SIZE];
+  TRILHA_SQLITE_SCOPED *find = NULL;
+  bool row = false;
+  trilha_sqlite_outbox_prefix(schema, prefix);
+  trilha_status status = check_caller(db, err);
+  if (status == TRILHA_OK) status = message_id(m, ret->message_id, err);
+  if (status == TRILHA_OK) status = occurred_at(m, when, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_outbox_kept(&c, prefix, trilha_sql_sqlite_outbox_enqueued_delayed, &find, err);
+  if (status == TRILHA_OK) status = enqueue_in(&c, prefix, m, ret->message_id, when, due, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(find, 1, trilha_text_of(ret->message_id));
+  status = trilha_sqlite_step(&c, find, &row, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_time_text(find, 0, ret->due_at);
+  ret->replaced = sqlite3_column_int(find, 1) != 0;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_sqlite_cancel_delayed(sqlite3 *db, const char *schema, trilha_text tenant_id, trilha_text key,
+    bool *ret_cancelled, trilha_error *err) {
+  trilha_sqlite_connection c = {.db = db};
+  char prefix[TRILHA_OUTBOX_PREFIX_SIZE];
+  TRILHA_SQLITE_SCOPED *cancel = NULL;
+  int changes = 0;
+  trilha_sqlite_outbox_prefix(schema, prefix);
+  trilha_status status = check_caller(db, err);
+  if (status == TRILHA_OK) status = trilha_sqlite_outbox_kept(&c, prefix, trilha_sql_sqlite_outbox_cancel_delayed, &cancel, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(cancel, 1, tenant_id);
+  trilha_sqlite_bind(cancel, 2, key);
+  status = trilha_sqlite_outbox_run(&c, cancel, &changes, err);
+  if (status == TRILHA_OK) *ret_cancelled = changes > 0;
+  return status;
 }
 
 /* --- the inbox ---------------------------------------------------------------------------------------------------- */

@@ -1,0 +1,65 @@
+/* relay/promote: moves the delayed messages that are due into their lanes. The first worker of each relay does it, for
+ * every destination, and sleeps no longer than until the next one is due. */
+#include "base/error.h"
+#include "relay/relay_internal.h"
+#include "store/operator.h"
+
+enum {
+  BATCH = 200,          /* messages of one transaction */
+  BLOCKED_PAUSE_MS = 250, /* while other transactions hold every due message or its aggregate */
+  WAKE_PAUSE_MS = 50,  /* from a wake-up to its poll, so that no send waits for it and many wake-ups share one */
+};
+
+static trilha_status run(trilha_relay_worker *w, trilha_statement statement, int64_t *ret_number, trilha_error *err) {
+  const trilha_value limit = trilha_value_number(BATCH);
+  const trilha_statement_call call = {statement, &limit, statement == TRILHA_STATEMENT_delayed_promote, trilha_cells_first_number, ret_number};
+  return trilha_statement_on_outbox(w->store, &call, err);
+}
+
+/* Lowers *pause_ms if there is a reason to come back sooner. */
+static trilha_status promote(trilha_relay_worker *w, int64_t *pause_ms, trilha_error *err) {
+  int64_t until_us = INT64_MAX, handled = 0;
+  trilha_status status = run(w, TRILHA_STATEMENT_delayed_next, &until_us, err);
+  if (status == TRILHA_OK && until_us <= 0) status = run(w, TRILHA_STATEMENT_delayed_promote, &handled, err);
+  if (status != TRILHA_OK) return status;
+  const int64_t ms = until_us > 0 ? until_us / 1000 + 1 : handled > 0 ? 0 : BLOCKED_PAUSE_MS;
+  if (ms < *pause_ms) *pause_ms = ms;
+  w->promotion.more = handled > 0;
+  if (handled > 0) trilha_relay_ring(w->relay);
+  return TRILHA_OK;
+}
+
+static bool promotes(const trilha_relay_worker *w) {
+  return w == w->relay->workers && trilha_relay_takes_more(w->relay);
+}
+
+trilha_status trilha_relay_promote(trilha_relay_worker *w, trilha_error *err) {
+  trilha_relay_promotion *p = &w->promotion;
+  if (!promotes(w) || !trilha_deadline_passed(p->by)) return TRILHA_OK;
+  int64_t pause_ms = w->relay->options.scan_ms;
+  trilha_error own = {0};
+  p->more = false;
+  const trilha_status status = promote(w, &pause_ms, &own);
+  p->by = trilha_deadline_in_ms(pause_ms);
+  /* An outbox that is not upgraded has no delayed messages. */
+  if (status == TRILHA_OK || strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) {
+    p->failing = false;
+    return TRILHA_OK;
+  }
+  if (status == TRILHA_UNAVAILABLE || w->relay->options.once) return trilha_error_copy(err, &own);
+  trilha_fields fields = {0};
+  trilha_fields_error(&fields, &own);
+  if (!p->failing)
+    trilha_emit(&w->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.delayed_stuck",
+                "the worker cannot promote delayed messages: they keep waiting, and other messages are delivered", &fields);
+  p->failing = true;
+  return TRILHA_OK;
+}
+
+trilha_deadline trilha_relay_next_promotion(const trilha_relay_worker *w) {
+  return promotes(w) ? w->promotion.by : TRILHA_NO_DEADLINE;
+}
+
+void trilha_relay_promote_soon(trilha_relay_worker *w) {
+  w->promotion.by = trilha_deadline_earlier(w->promotion.by, trilha_deadline_in_ms(WAKE_PAUSE_MS));
+}

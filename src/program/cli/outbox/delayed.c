@@ -1,0 +1,179 @@
+/* cli/outbox/delayed: `trilha outbox delayed` and `trilha outbox cancel`. */
+#include "cli/outbox/delayed.h"
+
+#include "cli/core/messages.h"
+#include "cli/core/record.h"
+#include "cli/outbox/outbox_options.h"
+#include "view/delayed.h"
+
+/* clang-format off */
+#define SAY_NONE      "No delayed message is waiting.", "Nenhuma mensagem adiada está à espera."
+#define SAY_COUNTS    "delayed messages: %lld waiting, %lld overdue; `trilha outbox delayed` lists them", \
+                      "mensagens adiadas: %lld à espera, %lld atrasadas; `trilha outbox delayed` as lista"
+#define SAY_OVERDUE   "overdue: due for over a minute. Run a worker of version 0.3.0 or later, finish the restore, or end the transaction that holds the aggregate", \
+                      "atrasada: vencida há mais de um minuto. Execute um worker da versão 0.3.0 ou posterior, conclua a restauração ou encerre a transação que retém o agregado"
+#define SAY_ID_TAKEN  "id_taken: another message got its id, so it is never sent. Enqueue it again if it is needed, then use `trilha outbox cancel`", \
+                      "id_taken: outra mensagem ficou com o id, e esta nunca será enviada. Enfileire-a de novo se for necessária e use `trilha outbox cancel`"
+#define SAY_NEXT      "there may be more: add --after %s", "pode haver mais: acrescente --after %s"
+#define SAY_CANCELLED ": cancelled; it will never be sent\n", ": cancelada; nunca será enviada\n"
+/* clang-format on */
+
+typedef struct listing {
+  trilha_cli_rows rows;
+  bool overdue, id_taken;
+} listing;
+
+static trilha_status put_message(void *user, const trilha_delayed_message *m) {
+  listing *l = user;
+  const trilha_text texts[] = {trilha_text_of(trilha_view_delayed_state(m)), m->due_at, m->tenant_id, m->key, m->message_type, m->aggregate_key, m->message_id};
+  l->rows.count++;
+  l->overdue |= m->overdue && !m->id_taken;
+  l->id_taken |= m->id_taken;
+  if (l->rows.cli->json) {
+    TRILHA_CLI_PUT_RECORD(l->rows.cli, trilha_view_delayed, m);
+    return TRILHA_OK;
+  }
+  for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) trilha_cli_table_add(&l->rows.table, texts[i]);
+  return TRILHA_OK;
+}
+
+static void begin_listing(listing *l, trilha_cli *cli) {
+  static const char *const headings[] = {"STATE", "DUE_AT", "TENANT", "KEY", "TYPE", "AGGREGATE", "MESSAGE_ID"};
+  *l = (listing){0};
+  trilha_cli_rows_begin(&l->rows, cli, headings, sizeof headings / sizeof headings[0]);
+  l->rows.table.firm[1] = l->rows.table.firm[6] = true;
+}
+
+static void end_listing(listing *l, trilha_status status) {
+  trilha_cli *cli = l->rows.cli;
+  trilha_cli_rows_end(&l->rows, status, (trilha_cli_words){SAY_NONE});
+  if (l->overdue && !cli->json) trilha_cli_hint(cli, SAY_OVERDUE);
+  if (l->id_taken && !cli->json) trilha_cli_hint(cli, SAY_ID_TAKEN);
+}
+
+bool trilha_cli_show_delayed(trilha_cli *cli, trilha_outbox *outbox, trilha_text message_id) {
+  const trilha_delayed_filter filter = {.size = sizeof filter, .message_id = message_id};
+  char next[TRILHA_DELAYED_CURSOR_SIZE];
+  trilha_error ignored = {0};
+  listing l;
+  begin_listing(&l, cli);
+  const bool found = trilha_outbox_delayed_list(outbox, &filter, put_message, &l, next, &ignored) == TRILHA_OK && l.rows.count > 0;
+  end_listing(&l, found ? TRILHA_OK : TRILHA_NOT_FOUND);
+  return found;
+}
+
+void trilha_cli_hint_delayed(trilha_cli *cli, trilha_outbox *outbox) {
+  trilha_delayed_counts counts = {.size = sizeof counts};
+  trilha_error ignored = {0};
+  if (trilha_outbox_delayed_count(outbox, &counts, &ignored) == TRILHA_OK && counts.waiting > 0)
+    trilha_cli_hint(cli, SAY_COUNTS, (long long)counts.waiting, (long long)counts.overdue);
+}
+
+static trilha_status count(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
+  static const char *const headings[] = {"WAITING", "OVERDUE", "DUE_AT"};
+  trilha_delayed_counts counts = {.size = sizeof counts};
+  const trilha_status status = trilha_outbox_delayed_count(outbox, &counts, error);
+  if (status != TRILHA_OK) return status;
+  if (cli->json) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_delayed_counts, &counts);
+    return TRILHA_OK;
+  }
+  trilha_cli_rows rows;
+  trilha_cli_rows_begin(&rows, cli, headings, sizeof headings / sizeof headings[0]);
+  rows.count = 1;
+  trilha_cli_table_add_number(&rows.table, counts.waiting);
+  trilha_cli_table_add_number(&rows.table, counts.overdue);
+  trilha_cli_table_add(&rows.table, trilha_text_of(counts.next_due_at[0] == '\0' ? NULL : counts.next_due_at));
+  trilha_cli_rows_end(&rows, status, (trilha_cli_words){SAY_NONE});
+  return TRILHA_OK;
+}
+
+static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
+  const trilha_delayed_filter filter = {.size = sizeof filter, .tenant_id = trilha_cli_text(args, "tenant"), .key = trilha_cli_text(args, "key"),
+      .message_type = trilha_cli_text(args, "type"), .aggregate_key = trilha_cli_text(args, "aggregate-key"), .overdue = trilha_cli_has(args, "overdue"),
+      .after = trilha_cli_text(args, "after"), .limit = trilha_cli_number(args, "limit", 0)};
+  char next[TRILHA_DELAYED_CURSOR_SIZE];
+  listing l;
+  begin_listing(&l, cli);
+  const trilha_status status = trilha_outbox_delayed_list(outbox, &filter, put_message, &l, next, error);
+  end_listing(&l, status);
+  if (status == TRILHA_OK && next[0] != '\0') trilha_cli_hint(cli, SAY_NEXT, next);
+  return status;
+}
+
+static int run_delayed(trilha_cli *cli, const trilha_cli_args *args) {
+  static const char *const filters[] = {"tenant", "key", "type", "aggregate-key", "overdue", "after", "limit"};
+  if (!trilha_cli_has(args, "count")) return trilha_cli_with_outbox(cli, args, list);
+  for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++)
+    if (trilha_cli_has(args, filters[i]))
+      return trilha_cli_usage(cli, "--count is for the whole outbox: leave out --%s", "--count vale para o outbox inteiro: omita --%s", filters[i]);
+  return trilha_cli_with_outbox(cli, args, count);
+}
+
+static trilha_status cancel(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
+  const trilha_text id = trilha_text_of(args->operands[0]);
+  char name[256];
+  const trilha_status status = trilha_outbox_delayed_cancel(outbox, id, trilha_cli_user(name, sizeof name), trilha_cli_text(args, "reason"), error);
+  if (status != TRILHA_OK) return status;
+  if (cli->json) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_delayed_cancelled, id);
+    return TRILHA_OK;
+  }
+  trilha_cli_put_safe(&cli->out, id);
+  trilha_cli_puts(&cli->out, trilha_cli_choose(cli, (trilha_cli_words){SAY_CANCELLED}));
+  return TRILHA_OK;
+}
+
+static int run_cancel(trilha_cli *cli, const trilha_cli_args *args) {
+  if (trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  return trilha_cli_with_outbox(cli, args, cancel);
+}
+
+/* clang-format off */
+static const trilha_cli_option delayed_options[] = {
+    SCHEMA,
+    {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"only of this tenant", "só deste tenant"}},
+    {"key", 0, TRILHA_CLI_TEXT, false, 0, "KEY", {"only with this key, by which the producer cancels it", "só com esta chave, pela qual o produtor a cancela"}},
+    {"type", 0, TRILHA_CLI_TEXT, false, 0, "TYPE", {"only of this message type", "só deste tipo de mensagem"}},
+    {"aggregate-key", 0, TRILHA_CLI_TEXT, false, 0, "KEY", {"only of aggregates with this key", "só de agregados com esta chave"}},
+    {"overdue", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"only those that have been due for over a minute", "só as vencidas há mais de um minuto"}},
+    {"count", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"count all of them instead", "contar todas, em vez de listar"}},
+    {"after", 0, TRILHA_CLI_TEXT, false, 0, "CURSOR", {"continue where the previous page ended", "continuar de onde a página anterior terminou"}},
+    {"limit", 'l', TRILHA_CLI_NUMBER, false, 1, "N", {"maximum number of rows; default 100, at most 500", "máximo de linhas; padrão 100, no máximo 500"}},
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_delayed =
+  {.noun = "outbox",
+   .name = "delayed",
+   .summary = {"list the delayed messages that are waiting", "listar as mensagens adiadas que estão à espera"},
+   .explains = {"Lists delayed messages by due time, without their payloads. When one is due, a worker moves it into its aggregate's lanes, and it "
+                "leaves this list. One that is still here a minute later is overdue.",
+                "Lista as mensagens adiadas por vencimento, sem os payloads. Quando uma vence, um worker a move para as faixas do seu agregado, e "
+                "ela sai desta lista. A que ainda está aqui um minuto depois está atrasada."},
+   .operands = "",
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = delayed_options,
+   .examples = {{"trilha outbox delayed --schema billing --tenant acme", {"what will be sent for one tenant", "o que será enviado para um tenant"}},
+                {"trilha outbox delayed --schema billing --overdue", {"what should have been sent", "o que já deveria ter sido enviado"}}},
+   .run = run_delayed};
+
+static const trilha_cli_option cancel_options[] = {SCHEMA, REASON, TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_outbox_cancel =
+  {.noun = "outbox",
+   .name = "cancel",
+   .summary = {"cancel a delayed message", "cancelar uma mensagem adiada"},
+   .explains = {"Deletes a delayed message that is still waiting, with its payload. It is audited. For a message that has entered its lanes, use "
+                "`trilha outbox discard`.",
+                "Remove uma mensagem adiada que ainda está à espera, com o payload. É auditado. Para uma mensagem que já entrou nas faixas, use "
+                "`trilha outbox discard`."},
+   .operands = "MESSAGE-ID",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_min = 1,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .options = cancel_options,
+   .examples = {{"trilha outbox cancel 01a2b0fb-c47d-7276-9c1e-52f01bdad6a5 --schema billing --reason 'paid by phone'",
+                 {"a reminder that must not be sent", "um lembrete que não deve ser enviado"}}},
+   .run = run_cancel};
+/* clang-format on */
