@@ -1253,6 +1253,56 @@ paths:
         '404': {$ref: '#/components/responses/Missing'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/delayed:
+    get:
+      operationId: listOutboxDelayed
+      summary: Delayed messages that wait, by due time; never a payload
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, which is audited, or the only tenant of the token'}
+        - {name: key, in: query, schema: {type: string}, description: 'the key by which the producer cancels it'}
+        - {name: message_type, in: query, schema: {type: string}}
+        - {name: aggregate_key, in: query, schema: {type: string}}
+        - {name: overdue, in: query, schema: {enum: ['true', 'false']}, description: 'true leaves out the messages whose state is waiting'}
+        - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
+        - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: 'proximo of the previous page'}
+      responses:
+        '200':
+          description: The page
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxDelayed'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/messages/{messageId}/cancel:
+    post:
+      operationId: cancelOutboxDelayed
+      summary: Deletes a delayed message that still waits; 404 once it has entered its lanes
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OutboxReason'}}
+      responses:
+        '200':
+          description: It will never be sent
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxCancelled'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/outbox/{source}/messages:
     get:
       operationId: searchOutboxMessages
@@ -2450,6 +2500,45 @@ components:
             additionalProperties: false
             properties: {source: {type: string}, code: {type: string}}
         more: {type: boolean, description: there may be more matches}
+    OutboxDelayedMessage:
+      type: object
+      required: [message_id, tenant_id, key, aggregate_type, aggregate_key, message_type, version, correlation_id, due_at, written_at, state]
+      additionalProperties: false
+      properties:
+        message_id: {$ref: '#/components/schemas/Id'}
+        tenant_id: {type: string}
+        key: {type: [string, 'null']}
+        aggregate_type: {type: string}
+        aggregate_key: {type: string}
+        message_type: {type: string}
+        version: {type: string}
+        correlation_id: {$ref: '#/components/schemas/Id'}
+        due_at: {$ref: '#/components/schemas/Time'}
+        written_at: {$ref: '#/components/schemas/Time'}
+        state: {enum: [waiting, overdue, id_taken], description: 'overdue: due for over a minute; id_taken: never sent, because another message got its id'}
+    OutboxDelayed:
+      type: object
+      required: [linhas, proximo]
+      additionalProperties: false
+      properties:
+        linhas: {type: array, items: {$ref: '#/components/schemas/OutboxDelayedMessage'}}
+        proximo: {oneOf: [{$ref: '#/components/schemas/Place'}, {type: 'null'}]}
+        counts:
+          type: object
+          description: of the whole outbox; absent in an answer for one tenant
+          required: [waiting, overdue, next_due_at]
+          additionalProperties: false
+          properties:
+            waiting: {type: integer, description: 'on PostgreSQL an estimate above 100000'}
+            overdue: {type: integer, description: 'counted up to 100000'}
+            next_due_at: {oneOf: [{$ref: '#/components/schemas/Time'}, {type: 'null'}]}
+    OutboxCancelled:
+      type: object
+      required: [message_id, cancelled]
+      additionalProperties: false
+      properties:
+        message_id: {type: string}
+        cancelled: {const: true}
     OutboxMessages:
       type: object
       required: [linhas, proximo]

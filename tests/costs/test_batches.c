@@ -149,6 +149,47 @@ static void nor_do_they_with_plans_made_while_the_outbox_was_empty(void **state)
   trilha_producer_close(&p);
 }
 
+/* What a worker's poll for due messages touches, with the plans that its session has. */
+static int64_t poll_delayed(const trilha_producer *p) {
+  static const char buffers[] =
+      "SELECT sum(pg_stat_get_xact_blocks_fetched(oid)) FROM pg_class WHERE relnamespace = 'billing'::regnamespace";
+  trilha_producer_run(p, "BEGIN");
+  const int64_t before = trilha_producer_count(p, buffers);
+  trilha_producer_run(p, "SELECT {p}outbox_delayed_next()");
+  const int64_t touched = trilha_producer_count(p, buffers) - before;
+  trilha_producer_run(p, "COMMIT");
+  return touched;
+}
+
+/* TRILHA_TEST_DELAYED sets another number of them. */
+static void delayed_messages_cost_a_batch_nothing(void **state) {
+  const char *wanted = getenv("TRILHA_TEST_DELAYED");
+  const long count = wanted == NULL ? LARGE : strtol(wanted, NULL, 10);
+  trilha_producer p = open_outbox(state);
+  char insert[600];
+  trilha_batch_cost costs[3];
+  (void)snprintf(
+      insert, sizeof insert,
+      "INSERT INTO {p}outbox_delayed (message_id, due_at, written_at, destinations, tenant_id, aggregate_type, "
+      "aggregate_key, message_type, version, "
+      "origin, correlation_id, occurred_at, payload) SELECT u, now() + interval '1 hour' + n * interval '1 s', now(), "
+      "1, 'acme', 'nota', n, 'nota.emitida', "
+      "'1.0.0', 'billing', u, now(), '{}' FROM generate_series(1, %ld) n, CAST(lpad(to_hex(n), 32, '0') AS uuid) u",
+      count);
+  for (int i = 0; i < 3; i++) { /* the first round fills the session's caches */
+    fill(&p, (trilha_backlog){.messages = SMALL, .spare = SPARE, .tenants = 1});
+    if (i == 2) trilha_producer_run(&p, insert);
+    costs[i] = batch(&p, SINGLE_LANES, ALL_LANES, 1);
+    poll_delayed(&p);
+  }
+  assert_in_range(100 * (costs[2].claim + costs[2].fetch + costs[2].settle), 1,
+                  102 * (costs[1].claim + costs[1].fetch + costs[1].settle));
+  const int64_t poll = poll_delayed(&p);
+  print_message("# a poll beside %ld delayed messages: %lld buffers\n", count, (long long)poll);
+  assert_in_range(poll, 1, 9);
+  trilha_producer_close(&p);
+}
+
 /* One tenant holds its quota; what waits behind it is not looked at. */
 static void who_holds_a_quota_is_found_at_the_same_cost_whatever_waits(void **state) {
   enum { LEASES = 8, MOST = 150 };
@@ -212,6 +253,7 @@ int main(void) {
       ON_STORE(a_look_where_everything_is_blocked_touches_under_10_buffers),
       ON_STORE(lanes_in_backoff_cost_a_claim_nothing),
       ON_STORE(nor_do_they_with_plans_made_while_the_outbox_was_empty),
+      ON_STORE(delayed_messages_cost_a_batch_nothing),
       ON_STORE(who_holds_a_quota_is_found_at_the_same_cost_whatever_waits),
       ON_STORE(a_claim_costs_the_same_however_much_was_settled_under_a_held_snapshot),
   };

@@ -14,7 +14,7 @@ import { type EventBus, type OutboxEnvelope, type TrilhaError, openBus } from 't
 import { Inbox, Outbox, type OutboxMessage, afterCommit, atomicHandler, sqlStateOf, transaction } from 'trilha/outbox';
 import { EventBusModule, EventBusService } from 'trilha/nestjs';
 import { OutboxModule } from 'trilha/outbox/nestjs';
-import { type TestBusOptions, testBusOptions, waitForOutbox } from 'trilha/testing';
+import { type TestBusOptions, advanceOutboxTime, testBusOptions, waitForOutbox } from 'trilha/testing';
 import { LIBRARIES, type Library, quietPool } from './libraries.js';
 import { QUERY_LIBRARIES } from './query-functions.js';
 
@@ -81,6 +81,33 @@ after(async () => {
   await admin.end();
 });
 
+/** `run` gives its work a transaction of one driver. */
+async function delaysReplacesAndCancels(
+  run: (work: (tx: never) => Promise<unknown>) => Promise<unknown>,
+): Promise<void> {
+  const key = randomUUID();
+  const waiting = (): Promise<number> => count('shop.outbox_delayed WHERE delay_key', key);
+  await run(async (tx) => {
+    const first = await outbox.enqueueDelayed(tx, message(key), { delayMs: 40 * 86_400_000, key });
+    assert.ok(!first.replaced && Math.abs(first.due_at.getTime() - Date.now() - 40 * 86_400_000) < 600_000);
+    const second = await outbox.enqueueDelayed(tx, message(key), { dueAt: '2100-01-01T00:00:00.5-03:00', key });
+    assert.deepEqual([second.replaced, second.due_at.toJSON()], [true, '2100-01-01T03:00:00.500Z']);
+  });
+  await assert.rejects(
+    run(async (tx) => {
+      assert.equal(await outbox.cancelDelayed(tx, key), true);
+      await outbox.enqueueDelayed(tx, message(key), { dueAt: '2100-01-01 00:00' });
+    }),
+    /dueAt must be/,
+  );
+  assert.deepEqual([await waiting(), await stored(key)], [1, [0, 0]]);
+  await run(async (tx) => {
+    assert.equal(await outbox.cancelDelayed(tx, key, { tenant_id: 'other' }), false);
+    assert.deepEqual([await outbox.cancelDelayed(tx, key), await outbox.cancelDelayed(tx, key)], [true, false]);
+  });
+  assert.equal(await waiting(), 0);
+}
+
 for (const [name, open] of Object.entries(LIBRARIES))
   describe(name, () => {
     let lib: Library;
@@ -107,6 +134,11 @@ for (const [name, open] of Object.entries(LIBRARIES))
         await run(work);
         assert.deepEqual(await stored(key), [1, 2]);
       }
+    });
+
+    test('a delayed message is replaced and cancelled by its key, in both kinds of transaction', async () => {
+      await delaysReplacesAndCancels(watched);
+      await delaysReplacesAndCancels((work) => lib.own(work as (tx: object) => Promise<unknown>));
     });
 
     test('an enqueue that is not awaited never leaves a row without its message', async () => {
@@ -314,6 +346,7 @@ for (const [name, open] of Object.entries(QUERY_LIBRARIES))
   test(`${name} enqueues, accepts and confirms in its own transaction through a query function`, async (t) => {
     const lib = await open(url);
     t.after(() => lib.close());
+    await delaysReplacesAndCancels((work) => lib.transaction((query) => work(query as never)));
     const key = randomUUID(),
       message_id = randomUUID();
     const insert = 'INSERT INTO effect VALUES ($1, 1)';
@@ -407,6 +440,41 @@ test("a test's bus on SQLite relays the outbox that the ORM writes to, or logs t
   assert.deepEqual([times.map(Date.parse), logged.includes('outbox.database_differs')], [[1e12], false]);
   await place({});
   assert.deepEqual([times.length, logged.includes('outbox.database_differs')], [1, true]);
+});
+
+test("a test advances the time of delayed messages, and a due time is read on the test's clock", async () => {
+  const HOUR = 3_600_000;
+  const got: [string, number][] = [];
+  const mail = (envelope: OutboxEnvelope) => got.push([envelope.aggregate_key, Date.parse(envelope.occurred_at)]);
+  @Module({
+    imports: [
+      EventBusModule.forRoot(testBusOptions({ outboxUrl: url, now: () => new Date(1e12), logger: ignore })),
+      OutboxModule.register({
+        schema: 'timed',
+        origin: 'shop',
+        install: { routes: { kept: 'mail' } },
+        relay: { handlers: { mail } },
+      }),
+    ],
+  })
+  class AppModule {}
+  const app = await NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false });
+  try {
+    const [timed, events] = [app.get(Outbox), app.get(EventBusService)];
+    await transaction(pool, async (tx) => {
+      await timed.enqueueDelayed(tx, message('now'), { delayMs: 0 });
+      await timed.enqueueDelayed(tx, message('day'), { delayMs: 24 * HOUR });
+      await timed.enqueueDelayed(tx, message('hour'), { dueAt: new Date(1e12 + HOUR) });
+    });
+    await waitForOutbox(events, 60_000);
+    assert.deepEqual(got.splice(0), [['now', 1e12]]);
+    await advanceOutboxTime(events, 23 * HOUR, 60_000);
+    assert.deepEqual(got.splice(0), [['hour', 1e12 + HOUR]]);
+    await advanceOutboxTime(events, HOUR, 60_000);
+    assert.deepEqual(got, [['day', 1e12 + 24 * HOUR]]);
+  } finally {
+    await app.close();
+  }
 });
 
 test('a pg Client outside a transaction is refused, and a missing outbox is named', async (t) => {

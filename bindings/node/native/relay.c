@@ -1,8 +1,8 @@
 /* Outbox relays whose destinations are JavaScript handlers or the bus itself. */
 #include <stdlib.h>
 
-#include "trilha/delayed.h"
 #include "addon.h"
+#include "trilha/delayed.h"
 #include "view/log.h"
 
 struct node_relay {
@@ -165,7 +165,9 @@ static trilha_status add_destination(void *out, const trilha_outbox_standing *st
 static trilha_status list_busy(trilha_outbox *outbox, trilha_buffer *out, trilha_error *error) {
   trilha_delayed_counts delayed = {.size = sizeof delayed};
   const trilha_status status = trilha_outbox_delayed_count(outbox, &delayed, error);
-  return status == TRILHA_OK ? trilha_outbox_status(outbox, delayed.late_us > 0 ? add_destination : add_busy, out, error) : status;
+  return status == TRILHA_OK
+             ? trilha_outbox_status(outbox, delayed.late_us > 0 ? add_destination : add_busy, out, error)
+             : status;
 }
 
 trilha_status node_job_advance_outbox(node_job *job, trilha_error *error) {

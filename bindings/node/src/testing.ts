@@ -83,6 +83,7 @@ export async function waitForOutbox(bus: EventBus, timeoutMs = 10_000): Promise<
 export async function advanceOutboxTime(bus: EventBus, ms: number, timeoutMs?: number): Promise<void> {
   checkDelayMs('ms', ms);
   needRelay(bus);
-  for (const relay of new Map(bus.relays.map((each) => [each.outboxKey, each])).values()) await relay.advanceDelayed(ms);
+  for (const relay of new Map(bus.relays.map((each) => [each.outboxKey, each])).values())
+    await relay.advanceDelayed(ms);
   await waitForOutbox(bus, timeoutMs);
 }

@@ -23,7 +23,7 @@ CREATE TABLE {{p}}outbox_delayed (
     occurred_at    timestamptz NOT NULL,
     payload        text        NOT NULL,
     CONSTRAINT outbox_delayed_pkey PRIMARY KEY (message_id)
-) WITH (autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 2000);
+) WITH (autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 2000, autovacuum_analyze_scale_factor = 0.02);
 CREATE UNIQUE INDEX outbox_delayed_key ON {{p}}outbox_delayed (tenant_id, delay_key) WHERE delay_key IS NOT NULL;
 CREATE INDEX outbox_delayed_due ON {{p}}outbox_delayed (id_taken, due_at, written_at, message_id);
 ALTER TABLE {{p}}outbox_delayed ALTER COLUMN payload SET STATISTICS 0; -- a sample would outlive an erasure

@@ -220,8 +220,10 @@ SELECT a.aggregate_id FROM {{p}}outbox_aggregate a WHERE a.tenant_id = ?1 AND a.
 
 -- name: message_ids
 -- No locks. Index: a range of the unique one on message_id.
-SELECT DISTINCT m.message_id, NULL FROM {{p}}outbox_message m WHERE m.message_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(m.message_id, -8) = ?3)
-    AND (?5 IS NULL OR +m.tenant_id IN (SELECT j.value FROM json_each(?5) j)) ORDER BY m.message_id DESC LIMIT ?4;
+SELECT m.message_id, NULL FROM {{p}}outbox_message m WHERE m.message_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(m.message_id, -8) = ?3)
+    AND (?5 IS NULL OR +m.tenant_id IN (SELECT j.value FROM json_each(?5) j))
+UNION ALL SELECT d.message_id, NULL FROM {{p}}outbox_delayed d WHERE d.message_id BETWEEN ?1 AND ?2 AND (?3 IS NULL OR substr(d.message_id, -8) = ?3)
+    AND (?5 IS NULL OR +d.tenant_id IN (SELECT j.value FROM json_each(?5) j)) ORDER BY 1 DESC LIMIT ?4;
 
 -- name: message_correlation_ids
 -- No locks. Reads the table.

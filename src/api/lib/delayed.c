@@ -5,16 +5,19 @@
 #include "outbox/outbox.h"
 
 /* Also checks the result's size, so that nothing is refused after the message is written. */
-static trilha_status check_enqueue(const void *connection, const char *schema, bool schema_needed, const trilha_message *message,
-    const trilha_delay *delay, trilha_delayed *ret_delayed, trilha_due *ret_due, trilha_error *err) {
+static trilha_status check_enqueue(const void *connection, const char *schema, bool schema_needed,
+                                   const trilha_message *message, const trilha_delay *delay,
+                                   trilha_delayed *ret_delayed, trilha_due *ret_due, trilha_error *err) {
   const trilha_delayed empty = {.size = sizeof empty};
-  trilha_status status = trilha_outbox_check_call(connection, schema, schema_needed, message != NULL && delay != NULL && ret_delayed != NULL, err);
+  trilha_status status = trilha_outbox_check_call(connection, schema, schema_needed,
+                                                  message != NULL && delay != NULL && ret_delayed != NULL, err);
   if (status == TRILHA_OK) status = trilha_sized_write(ret_delayed, &empty, sizeof empty, "trilha_delayed", err);
   return status == TRILHA_OK ? trilha_outbox_read_delay(delay, ret_due, err) : status;
 }
 
-trilha_status trilha_outbox_enqueue_delayed_postgres(struct pg_conn *connection, const char *schema, const trilha_message *message,
-    const trilha_delay *delay, trilha_delayed *ret_delayed, trilha_error *error) {
+trilha_status trilha_outbox_enqueue_delayed_postgres(struct pg_conn *connection, const char *schema,
+                                                     const trilha_message *message, const trilha_delay *delay,
+                                                     trilha_delayed *ret_delayed, trilha_error *error) {
   trilha_delayed own = {.size = sizeof own};
   trilha_due due;
   trilha_status status = check_enqueue(connection, schema, true, message, delay, ret_delayed, &due, error);
@@ -22,15 +25,18 @@ trilha_status trilha_outbox_enqueue_delayed_postgres(struct pg_conn *connection,
   return status == TRILHA_OK ? trilha_sized_write(ret_delayed, &own, sizeof own, "trilha_delayed", error) : status;
 }
 
-trilha_status trilha_outbox_cancel_delayed_postgres(struct pg_conn *connection, const char *schema, trilha_text tenant_id, trilha_text key,
-    bool *ret_cancelled, trilha_error *error) {
+trilha_status trilha_outbox_cancel_delayed_postgres(struct pg_conn *connection, const char *schema,
+                                                    trilha_text tenant_id, trilha_text key, bool *ret_cancelled,
+                                                    trilha_error *error) {
   trilha_status status = trilha_outbox_check_call(connection, schema, true, ret_cancelled != NULL, error);
   if (status == TRILHA_OK) status = trilha_outbox_check_delay_key(tenant_id, key, error);
-  return status == TRILHA_OK ? trilha_postgres_cancel_delayed(connection, schema, tenant_id, key, ret_cancelled, error) : status;
+  return status == TRILHA_OK ? trilha_postgres_cancel_delayed(connection, schema, tenant_id, key, ret_cancelled, error)
+                             : status;
 }
 
-trilha_status trilha_outbox_enqueue_delayed_sqlite(struct sqlite3 *connection, const char *schema, const trilha_message *message,
-    const trilha_delay *delay, trilha_delayed *ret_delayed, trilha_error *error) {
+trilha_status trilha_outbox_enqueue_delayed_sqlite(struct sqlite3 *connection, const char *schema,
+                                                   const trilha_message *message, const trilha_delay *delay,
+                                                   trilha_delayed *ret_delayed, trilha_error *error) {
   trilha_delayed own = {.size = sizeof own};
   trilha_due due;
   trilha_status status = check_enqueue(connection, schema, false, message, delay, ret_delayed, &due, error);
@@ -38,9 +44,10 @@ trilha_status trilha_outbox_enqueue_delayed_sqlite(struct sqlite3 *connection, c
   return status == TRILHA_OK ? trilha_sized_write(ret_delayed, &own, sizeof own, "trilha_delayed", error) : status;
 }
 
-trilha_status trilha_outbox_cancel_delayed_sqlite(struct sqlite3 *connection, const char *schema, trilha_text tenant_id, trilha_text key,
-    bool *ret_cancelled, trilha_error *error) {
+trilha_status trilha_outbox_cancel_delayed_sqlite(struct sqlite3 *connection, const char *schema, trilha_text tenant_id,
+                                                  trilha_text key, bool *ret_cancelled, trilha_error *error) {
   trilha_status status = trilha_outbox_check_call(connection, schema, false, ret_cancelled != NULL, error);
   if (status == TRILHA_OK) status = trilha_outbox_check_delay_key(tenant_id, key, error);
-  return status == TRILHA_OK ? trilha_sqlite_cancel_delayed(connection, schema, tenant_id, key, ret_cancelled, error) : status;
+  return status == TRILHA_OK ? trilha_sqlite_cancel_delayed(connection, schema, tenant_id, key, ret_cancelled, error)
+                             : status;
 }

@@ -190,12 +190,16 @@ static trilha_status store_form(work *w, trilha_error *err) {
     const trilha_value values[] = {trilha_value_text(w->m->id),
                                    trilha_value_number(w->m->revision),
                                    trilha_person_string(w->form.data),
-                                   w->m->delayed ? trilha_value_number(w->m->created_us) : trilha_person_string("[{\"op\":\"replace\",\"path\":\"\"}]"),
+                                   w->m->delayed ? trilha_value_number(w->m->created_us)
+                                                 : trilha_person_string("[{\"op\":\"replace\",\"path\":\"\"}]"),
                                    trilha_value_text(p->request->user),
                                    trilha_value_text(p->request->reason),
                                    trilha_value_number(trilha_clock_wall_us())};
     trilha_status status = trilha_statement_on_outbox(
-        w->source->outbox->store, w->m->delayed ? TRILHA_PERSON_CALL(person_delayed_erase, values, keep_outcome, &result) : TRILHA_PERSON_CALL(person_erase, values, keep_outcome, &result), err);
+        w->source->outbox->store,
+        w->m->delayed ? TRILHA_PERSON_CALL(person_delayed_erase, values, keep_outcome, &result)
+                      : TRILHA_PERSON_CALL(person_erase, values, keep_outcome, &result),
+        err);
     if (status != TRILHA_OK || strcmp(result.text, "erased") == 0 || strcmp(result.text, "gone") == 0) return status;
     if (strcmp(result.text, "leased") != 0)
       return trilha_error_set(err, TRILHA_CONFLICT, "MESSAGE_NOT_ERASED", "the message was corrected meanwhile");
@@ -344,8 +348,8 @@ static trilha_status audit_reveal(const work *w, trilha_error *err) {
   if (!request->with_values || !shows) return TRILHA_OK;
   char *payload = NULL;
   int64_t revision = 0;
-  const trilha_status status = trilha_outbox_reveal(w->source->outbox, w->m->id, w->m->delayed ? 0 : w->m->revision, request->user,
-                                                    request->reason, &payload, &revision, err);
+  const trilha_status status = trilha_outbox_reveal(w->source->outbox, w->m->id, w->m->delayed ? 0 : w->m->revision,
+                                                    request->user, request->reason, &payload, &revision, err);
   free(payload);
   return status;
 }
@@ -358,8 +362,9 @@ static trilha_status visit_message(trilha_person *p, const trilha_person_source 
   trilha_status status = find_contents(&w, err);
   if (status != TRILHA_OK || w.contents.size == 0) return status;
   const trilha_value values[] = {trilha_person_string(p->search_id), trilha_value_text(m->id)};
-  if (!m->delayed) status = trilha_statement_on_outbox(source->outbox->store, TRILHA_PERSON_CALL(person_message, values, keep_texts, &w),
-                                      err);
+  if (!m->delayed)
+    status = trilha_statement_on_outbox(source->outbox->store,
+                                        TRILHA_PERSON_CALL(person_message, values, keep_texts, &w), err);
   if (status == TRILHA_OK) status = audit_reveal(&w, err);
   if (status != TRILHA_OK) return status;
   if (p->erases && erase(&w, &erased_now, &own) != TRILHA_OK) {
@@ -372,8 +377,11 @@ static trilha_status visit_message(trilha_person *p, const trilha_person_source 
 
 static trilha_status keep_message(void *user, const trilha_cell *row, trilha_error *err) {
   page *g = user;
-  message m = {
-      .aggregate = row[0].number, .sequence = row[1].number, .created_us = row[8].number, .revision = row[9].number, .delayed = g->delayed};
+  message m = {.aggregate = row[0].number,
+               .sequence = row[1].number,
+               .created_us = row[8].number,
+               .revision = row[9].number,
+               .delayed = g->delayed};
   trilha_text *const texts[] = {[2] = &m.id, &m.tenant_id,     &m.tipo,           &m.version,
                                 &m.origin,   &m.aggregate_key, [10] = &m.payload, &m.earlier};
   for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
@@ -382,7 +390,8 @@ static trilha_status keep_message(void *user, const trilha_cell *row, trilha_err
   return trilha_buffer_check(&g->messages, err);
 }
 
-static trilha_status visit_pages(trilha_person *p, const trilha_person_source *source, bool delayed, trilha_error *err) {
+static trilha_status visit_pages(trilha_person *p, const trilha_person_source *source, bool delayed,
+                                 trilha_error *err) {
   trilha_status status = TRILHA_OK;
   char last_id[TRILHA_UUID_TEXT_SIZE] = "";
   int64_t aggregate = 0, sequence = 0;
@@ -391,9 +400,12 @@ static trilha_status visit_pages(trilha_person *p, const trilha_person_source *s
     const trilha_value values[] = {trilha_person_string(p->search_id), trilha_value_text(p->request->tenant_id),
                                    trilha_value_number(aggregate), trilha_value_number(sequence),
                                    trilha_value_number(TRILHA_PERSON_PAGE)};
-    const trilha_value by_id[] = {values[0], values[1], trilha_person_string(*last_id == '\0' ? NULL : last_id), values[4]};
-    status = trilha_statement_on_outbox(source->outbox->store, delayed ? TRILHA_PERSON_CALL(person_delayed_page, by_id, keep_message, &g) :
-                                        TRILHA_PERSON_CALL(person_page, values, keep_message, &g), err);
+    const trilha_value by_id[] = {values[0], values[1], trilha_person_string(*last_id == '\0' ? NULL : last_id),
+                                  values[4]};
+    status = trilha_statement_on_outbox(source->outbox->store,
+                                        delayed ? TRILHA_PERSON_CALL(person_delayed_page, by_id, keep_message, &g)
+                                                : TRILHA_PERSON_CALL(person_page, values, keep_message, &g),
+                                        err);
     count = TRILHA_PERSON_COUNT(message, &g.messages);
     for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
       const message *m = &TRILHA_PERSON_ITEMS(const message, &g.messages)[i];

@@ -13,7 +13,9 @@
 
 #define DELAY_MS_MAX (TRILHA_DELAY_DAYS_MAX * INT64_C(86400000))
 #define RUN(outbox, name, values, visit, user, err) \
-  trilha_statement_on_outbox((outbox)->store, &(trilha_statement_call){TRILHA_STATEMENT_##name, values, sizeof(values) / sizeof(values)[0], visit, user}, err)
+  trilha_statement_on_outbox(                       \
+      (outbox)->store,                              \
+      &(trilha_statement_call){TRILHA_STATEMENT_##name, values, sizeof(values) / sizeof(values)[0], visit, user}, err)
 
 enum { NAME_MAX_CHARACTERS = 255 };
 
@@ -24,7 +26,8 @@ static trilha_status refuse(trilha_error *err, const char *why) {
 }
 
 static bool is_name(trilha_text text) {
-  return text.size > 0 && trilha_utf8_valid(text.data, text.size) && trilha_utf8_length(text.data, text.size) <= NAME_MAX_CHARACTERS && trilha_text_find(text, '\0') == NULL;
+  return text.size > 0 && trilha_utf8_valid(text.data, text.size) &&
+         trilha_utf8_length(text.data, text.size) <= NAME_MAX_CHARACTERS && trilha_text_find(text, '\0') == NULL;
 }
 
 trilha_status trilha_outbox_read_delay(const trilha_delay *delay, trilha_due *ret_due, trilha_error *err) {
@@ -32,7 +35,8 @@ trilha_status trilha_outbox_read_delay(const trilha_delay *delay, trilha_due *re
   const trilha_status status = trilha_sized_read(&own, sizeof own, delay, "trilha_delay", err);
   if (status != TRILHA_OK) return status;
   *ret_due = (trilha_due){.absolute = own.due_at.data != NULL, .delay_ms = own.delay_ms, .key = own.key};
-  if (own.key.data != NULL && !is_name(own.key)) return refuse(err, "the key must have 1 to 255 characters of UTF-8, or be absent");
+  if (own.key.data != NULL && !is_name(own.key))
+    return refuse(err, "the key must have 1 to 255 characters of UTF-8, or be absent");
   if (own.delay_ms < 0 || own.delay_ms > DELAY_MS_MAX) return refuse(err, "delay_ms must be from 0 to 100 years");
   if (!ret_due->absolute) return TRILHA_OK;
   if (own.delay_ms != 0) return refuse(err, "give either due_at or delay_ms");
@@ -43,39 +47,47 @@ trilha_status trilha_outbox_read_delay(const trilha_delay *delay, trilha_due *re
 }
 
 trilha_status trilha_outbox_check_delay_key(trilha_text tenant_id, trilha_text key, trilha_error *err) {
-  return is_name(tenant_id) && is_name(key) ? TRILHA_OK : refuse(err, "tenant_id and the key must have 1 to 255 characters of UTF-8");
+  return is_name(tenant_id) && is_name(key)
+             ? TRILHA_OK
+             : refuse(err, "tenant_id and the key must have 1 to 255 characters of UTF-8");
 }
 
 /* --- counting ----------------------------------------------------------------------------------------------------- */
 
 static trilha_status keep_counts(void *user, const trilha_cell *row, trilha_error *err) {
   trilha_delayed_counts *counts = user;
-  *counts = (trilha_delayed_counts){.size = sizeof *counts, .waiting = row[0].number, .overdue = row[1].number,
-      .id_taken = row[2].number, .late_us = row[4].number};
+  *counts = (trilha_delayed_counts){.size = sizeof *counts,
+                                    .waiting = row[0].number,
+                                    .overdue = row[1].number,
+                                    .id_taken = row[2].number,
+                                    .late_us = row[4].number};
   if (!row[3].is_null) (void)snprintf(counts->next_due_at, sizeof counts->next_due_at, "%s", row[3].text.data);
   return TRILHA_OK;
 }
 
-trilha_status trilha_outbox_delayed_count(trilha_outbox *outbox, trilha_delayed_counts *ret_counts, trilha_error *error) {
+trilha_status trilha_outbox_delayed_count(trilha_outbox *outbox, trilha_delayed_counts *ret_counts,
+                                          trilha_error *error) {
   if (outbox == NULL || ret_counts == NULL) return trilha_outbox_missing(error, "the outbox and the output pointer");
   const trilha_value values[] = {trilha_value_number(TRILHA_DELAYED_OVERDUE_MS)};
   trilha_delayed_counts own = {0};
   const trilha_status status = RUN(outbox, delayed_count, values, keep_counts, &own, error);
-  return status == TRILHA_OK ? trilha_sized_write(ret_counts, &own, sizeof own, "trilha_delayed_counts", error) : status;
+  return status == TRILHA_OK ? trilha_sized_write(ret_counts, &own, sizeof own, "trilha_delayed_counts", error)
+                             : status;
 }
 
 static bool is_not_installed(const trilha_error *error) {
   return strcmp(error->code, "OUTBOX_NOT_INSTALLED") == 0;
 }
 
-trilha_status trilha_outbox_delayed_gauges(trilha_outbox *outbox, trilha_outbox_gauge_visit visit, void *user, trilha_error *err) {
+trilha_status trilha_outbox_delayed_gauges(trilha_outbox *outbox, trilha_outbox_gauge_visit visit, void *user,
+                                           trilha_error *err) {
   trilha_delayed_counts counts = {.size = sizeof counts};
   trilha_error own = {0};
   trilha_status status = trilha_outbox_delayed_count(outbox, &counts, &own);
   if (status != TRILHA_OK) return is_not_installed(&own) ? TRILHA_OK : trilha_error_copy(err, &own);
   const trilha_outbox_gauge gauges[] = {{.name = TRILHA_TEXT("delayed"), .value = counts.waiting},
-      {.name = TRILHA_TEXT("delayed_overdue"), .value = counts.overdue},
-      {.name = TRILHA_TEXT("delayed_late_us"), .value = counts.late_us}};
+                                        {.name = TRILHA_TEXT("delayed_overdue"), .value = counts.overdue},
+                                        {.name = TRILHA_TEXT("delayed_late_us"), .value = counts.late_us}};
   for (size_t i = 0; status == TRILHA_OK && i < sizeof gauges / sizeof gauges[0]; i++) status = visit(user, &gauges[i]);
   return status;
 }
@@ -107,8 +119,9 @@ static bool read_cursor(trilha_text cursor, listing *l) {
 
 static trilha_status visit_row(void *user, const trilha_cell *row, trilha_error *err) {
   listing *l = user;
-  const trilha_delayed_message message = {sizeof message, row[0].text, row[1].text, row[2].text, row[3].text, row[4].text,
-      row[5].text, row[6].text, row[7].text, row[8].text, row[9].text, row[10].number != 0, l->taken != 0};
+  const trilha_delayed_message message = {sizeof message, row[0].text,         row[1].text,  row[2].text, row[3].text,
+                                          row[4].text,    row[5].text,         row[6].text,  row[7].text, row[8].text,
+                                          row[9].text,    row[10].number != 0, l->taken != 0};
   l->rows++;
   l->due_us = row[11].number;
   l->tie = row[12].number;
@@ -116,19 +129,30 @@ static trilha_status visit_row(void *user, const trilha_cell *row, trilha_error 
   return l->visit(l->user, &message);
 }
 
-static trilha_status list_from(trilha_outbox *outbox, const trilha_delayed_filter *f, trilha_value message, listing *l, trilha_error *err) {
+static trilha_status list_from(trilha_outbox *outbox, const trilha_delayed_filter *f, trilha_value message, listing *l,
+                               trilha_error *err) {
   char after[TRILHA_UUID_TEXT_SIZE]; /* the visitor changes l->id while the statement runs */
   memcpy(after, l->id, sizeof after);
-  const trilha_value values[] = {trilha_value_number(l->taken), trilha_value_number(l->due_us), trilha_value_number(l->tie),
-      trilha_value_text(trilha_text_of(after)), trilha_value_number(trilha_page_rows(f->limit) - l->rows),
-      trilha_value_number(TRILHA_DELAYED_OVERDUE_MS), trilha_value_number(f->overdue), trilha_value_text(f->tenant_id),
-      trilha_value_text(f->key), trilha_value_text(f->message_type), trilha_value_text(f->aggregate_key), message};
+  const trilha_value values[] = {trilha_value_number(l->taken),
+                                 trilha_value_number(l->due_us),
+                                 trilha_value_number(l->tie),
+                                 trilha_value_text(trilha_text_of(after)),
+                                 trilha_value_number(trilha_page_rows(f->limit) - l->rows),
+                                 trilha_value_number(TRILHA_DELAYED_OVERDUE_MS),
+                                 trilha_value_number(f->overdue),
+                                 trilha_value_text(f->tenant_id),
+                                 trilha_value_text(f->key),
+                                 trilha_value_text(f->message_type),
+                                 trilha_value_text(f->aggregate_key),
+                                 message};
   return RUN(outbox, delayed_list, values, visit_row, l, err);
 }
 
-trilha_status trilha_outbox_delayed_list(trilha_outbox *outbox, const trilha_delayed_filter *filter, trilha_delayed_visit visit, void *user,
-    char ret_next[TRILHA_DELAYED_CURSOR_SIZE], trilha_error *error) {
-  if (outbox == NULL || visit == NULL || ret_next == NULL) return trilha_outbox_missing(error, "the outbox, the visitor and the cursor");
+trilha_status trilha_outbox_delayed_list(trilha_outbox *outbox, const trilha_delayed_filter *filter,
+                                         trilha_delayed_visit visit, void *user,
+                                         char ret_next[TRILHA_DELAYED_CURSOR_SIZE], trilha_error *error) {
+  if (outbox == NULL || visit == NULL || ret_next == NULL)
+    return trilha_outbox_missing(error, "the outbox, the visitor and the cursor");
   listing l = {.visit = visit, .user = user, .taken = 1, .id = "00000000-0000-0000-0000-000000000000"};
   trilha_delayed_filter f;
   trilha_value message;
@@ -137,40 +161,46 @@ trilha_status trilha_outbox_delayed_list(trilha_outbox *outbox, const trilha_del
   trilha_status status = trilha_sized_read(&f, sizeof f, filter, "trilha_delayed_filter", error);
   if (status == TRILHA_OK) status = trilha_value_uuid(f.message_id, "message_id", id, &message, error);
   if (status == TRILHA_OK && f.after.size > 0 && !read_cursor(f.after, &l))
- status = trilha_error_set(error, TRILHA_INVALID, "PLACE_INVALID", "invalid pagination cursor: pass the one that the previous page of this list returned");
+    status = trilha_error_set(error, TRILHA_INVALID, "PLACE_INVALID",
+                              "invalid pagination cursor: pass the one that the previous page of this list returned");
   if (status == TRILHA_OK) status = list_from(outbox, &f, message, &l, error);
   if (status == TRILHA_OK && l.taken != 0 && l.rows < trilha_page_rows(f.limit)) {
     l.taken = l.due_us = l.tie = 0;
     status = list_from(outbox, &f, message, &l, error);
   }
   if (status == TRILHA_OK && l.rows == trilha_page_rows(f.limit))
-    (void)snprintf(ret_next, TRILHA_DELAYED_CURSOR_SIZE, "%d.%lld.%lld.%s", l.taken != 0, (long long)l.due_us, (long long)l.tie, l.id);
+    (void)snprintf(ret_next, TRILHA_DELAYED_CURSOR_SIZE, "%d.%lld.%lld.%s", l.taken != 0, (long long)l.due_us,
+                   (long long)l.tie, l.id);
   return status;
 }
 
 /* --- one message -------------------------------------------------------------------------------------------------- */
 
-static trilha_status run_audited(trilha_outbox *outbox, trilha_statement_call call, const unsigned char id[16], trilha_text user,
-    trilha_text reason, trilha_error *err) {
+static trilha_status run_audited(trilha_outbox *outbox, trilha_statement_call call, const unsigned char id[16],
+                                 trilha_text user, trilha_text reason, trilha_error *err) {
   char text[TRILHA_UUID_TEXT_SIZE];
   trilha_uuid_format(id, text);
-  const trilha_value values[] = {trilha_value_text(trilha_text_of(text)), trilha_value_text(user), trilha_value_text(reason)};
+  const trilha_value values[] = {trilha_value_text(trilha_text_of(text)), trilha_value_text(user),
+                                 trilha_value_text(reason)};
   call.values = values;
   call.value_count = sizeof values / sizeof values[0];
   return trilha_statement_on_outbox(outbox->store, &call, err);
 }
 
-trilha_status trilha_outbox_delayed_cancel(trilha_outbox *outbox, trilha_text message_id, trilha_text user, trilha_text reason, trilha_error *error) {
+trilha_status trilha_outbox_delayed_cancel(trilha_outbox *outbox, trilha_text message_id, trilha_text user,
+                                           trilha_text reason, trilha_error *error) {
   if (outbox == NULL) return trilha_outbox_missing(error, "the outbox");
   unsigned char id[16];
   int64_t cancelled = 0;
-  const trilha_statement_call call = {.statement = TRILHA_STATEMENT_delayed_cancel, .visit = trilha_cells_first_number, .user = &cancelled};
+  const trilha_statement_call call = {
+      .statement = TRILHA_STATEMENT_delayed_cancel, .visit = trilha_cells_first_number, .user = &cancelled};
   trilha_status status = trilha_outbox_check_who(user, reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_read_id(message_id, id, error);
   if (status == TRILHA_OK) status = run_audited(outbox, call, id, user, reason, error);
   if (status != TRILHA_OK || cancelled != 0) return status;
   return trilha_error_set(error, TRILHA_NOT_FOUND, "MESSAGE_NOT_FOUND",
-      "no delayed message with this id is waiting: it became due, or was cancelled or replaced. `trilha outbox show` finds one that became due");
+                          "no delayed message with this id is waiting: it became due, or was cancelled or replaced. "
+                          "`trilha outbox show` finds one that became due");
 }
 
 static trilha_status keep_payload(void *user, const trilha_cell *row, trilha_error *err) {
@@ -180,11 +210,12 @@ static trilha_status keep_payload(void *user, const trilha_cell *row, trilha_err
   return *payload == NULL ? trilha_error_no_memory(err) : TRILHA_OK;
 }
 
-trilha_status trilha_outbox_reveal_delayed(trilha_outbox *outbox, const unsigned char id[16], trilha_text user, trilha_text reason,
-    char **ret_payload, trilha_error *err) {
+trilha_status trilha_outbox_reveal_delayed(trilha_outbox *outbox, const unsigned char id[16], trilha_text user,
+                                           trilha_text reason, char **ret_payload, trilha_error *err) {
   char *payload = NULL;
   trilha_error own = {0};
-  const trilha_statement_call call = {.statement = TRILHA_STATEMENT_delayed_reveal, .visit = keep_payload, .user = &payload};
+  const trilha_statement_call call = {
+      .statement = TRILHA_STATEMENT_delayed_reveal, .visit = keep_payload, .user = &payload};
   if (run_audited(outbox, call, id, user, reason, &own) == TRILHA_OK) {
     *ret_payload = payload;
     return TRILHA_OK;

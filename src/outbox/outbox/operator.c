@@ -101,7 +101,8 @@ trilha_status trilha_outbox_reveal(trilha_outbox *outbox, trilha_text message_id
   if (status == TRILHA_OK) status = trilha_outbox_read_id(message_id, id, error);
   /* The delayed ones first: a message may move from there to the others at any moment, and never back. */
   char *delayed = NULL;
-  if (status == TRILHA_OK && (revision == 0 || revision == 1)) status = trilha_outbox_reveal_delayed(outbox, id, user, reason, &delayed, error);
+  if (status == TRILHA_OK && (revision == 0 || revision == 1))
+    status = trilha_outbox_reveal_delayed(outbox, id, user, reason, &delayed, error);
   if (delayed != NULL) {
     *ret_payload = delayed;
     shown = 1;

@@ -5,14 +5,15 @@
 #include "store/operator.h"
 
 enum {
-  BATCH = 200,          /* messages of one transaction */
+  BATCH = 200,            /* messages of one transaction */
   BLOCKED_PAUSE_MS = 250, /* while other transactions hold every due message or its aggregate */
-  WAKE_PAUSE_MS = 50,  /* from a wake-up to its poll, so that no send waits for it and many wake-ups share one */
+  WAKE_PAUSE_MS = 50,     /* from a wake-up to its poll, so that no send waits for it and many wake-ups share one */
 };
 
 static trilha_status run(trilha_relay_worker *w, trilha_statement statement, int64_t *ret_number, trilha_error *err) {
   const trilha_value limit = trilha_value_number(BATCH);
-  const trilha_statement_call call = {statement, &limit, statement == TRILHA_STATEMENT_delayed_promote, trilha_cells_first_number, ret_number};
+  const trilha_statement_call call = {statement, &limit, statement == TRILHA_STATEMENT_delayed_promote,
+                                      trilha_cells_first_number, ret_number};
   return trilha_statement_on_outbox(w->store, &call, err);
 }
 
@@ -51,7 +52,8 @@ trilha_status trilha_relay_promote(trilha_relay_worker *w, trilha_error *err) {
   trilha_fields_error(&fields, &own);
   if (!p->failing)
     trilha_emit(&w->relay->options.outbox.diagnostics, TRILHA_WARNING, "relay.delayed_stuck",
-                "the worker cannot promote delayed messages: they keep waiting, and other messages are delivered", &fields);
+                "the worker cannot promote delayed messages: they keep waiting, and other messages are delivered",
+                &fields);
   p->failing = true;
   return TRILHA_OK;
 }

@@ -179,9 +179,9 @@ typedef struct trilha_relay_outage { /* of the database */
 } trilha_relay_outage;
 
 typedef struct trilha_relay_promotion { /* of delayed messages */
-  trilha_deadline by;         /* the next poll */
-  bool more;                  /* the last one promoted some, so more may be due */
-  bool failing;               /* which was logged */
+  trilha_deadline by;                   /* the next poll */
+  bool more;                            /* the last one promoted some, so more may be due */
+  bool failing;                         /* which was logged */
 } trilha_relay_promotion;
 
 struct trilha_relay_worker {
@@ -247,7 +247,8 @@ trilha_deadline trilha_relay_next_beat(const trilha_relay *relay);
 void trilha_relay_leave(trilha_relay *relay);
 
 /* promote.c */
-/* Promotes a batch of due messages, if it is time. Only an unreachable database fails it, unless the relay is `once`. */
+/* Promotes a batch of due messages, if it is time. Only an unreachable database fails it, unless the relay is `once`.
+ */
 trilha_status trilha_relay_promote(trilha_relay_worker *worker, trilha_error *err) TRILHA_MUST_USE;
 trilha_deadline trilha_relay_next_promotion(const trilha_relay_worker *worker);
 /* After a wake-up: a producer may have enqueued a message with a short delay. */

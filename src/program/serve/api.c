@@ -68,6 +68,7 @@ static const route ROUTES[] = {
     {OUTBOX "/destinations/*/pause", "POST", TRILHA_ROUTE_OUTBOX_PAUSE, trilha_api_outbox_pause},
     {OUTBOX "/destinations/*/resume", "POST", TRILHA_ROUTE_OUTBOX_RESUME, trilha_api_outbox_resume},
     {OUTBOX "/blocked", "GET", TRILHA_ROUTE_OUTBOX_BLOCKED, trilha_api_outbox_blocked},
+    {OUTBOX "/delayed", "GET", TRILHA_ROUTE_OUTBOX_DELAYED, trilha_api_outbox_delayed},
     {OUTBOX "/lane", "GET", TRILHA_ROUTE_OUTBOX_LANE, trilha_api_outbox_lane},
     {OUTBOX "/tenants", "GET", TRILHA_ROUTE_OUTBOX_TENANTS, trilha_api_outbox_tenants},
     {OUTBOX "/operations", "GET", TRILHA_ROUTE_OUTBOX_OPERATIONS, trilha_api_outbox_operations},
@@ -80,6 +81,7 @@ static const route ROUTES[] = {
     {MESSAGE "/receipts", "POST", TRILHA_ROUTE_OUTBOX_RECORD, trilha_api_outbox_record},
     {MESSAGE "/reveal", "POST", TRILHA_ROUTE_OUTBOX_REVEAL, trilha_api_outbox_reveal},
     {MESSAGE "/retry", "POST", TRILHA_ROUTE_OUTBOX_RETRY, trilha_api_outbox_retry},
+    {MESSAGE "/cancel", "POST", TRILHA_ROUTE_OUTBOX_CANCEL, trilha_api_outbox_cancel},
     {MESSAGE "/discard", "POST", TRILHA_ROUTE_OUTBOX_DISCARD, trilha_api_outbox_discard},
     {MESSAGE "/correct", "POST", TRILHA_ROUTE_OUTBOX_CORRECT, trilha_api_outbox_correct},
 };

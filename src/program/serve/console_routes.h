@@ -38,6 +38,10 @@ void trilha_api_consumer_pause(trilha_call *call);
 void trilha_api_consumer_resume(trilha_call *call);
 void trilha_api_consumer_cursor(trilha_call *call);
 
+/* outbox_delayed.c */
+void trilha_api_outbox_delayed(trilha_call *call);
+void trilha_api_outbox_cancel(trilha_call *call);
+
 /* outbox_browse.c */
 void trilha_api_outbox_routes(trilha_call *call);
 void trilha_api_outbox_destinations(trilha_call *call);

@@ -69,6 +69,8 @@ const char *trilha_route_name(trilha_route route) {
                                                         "outbox-pause",
                                                         "outbox-resume",
                                                         "outbox-blocked",
+                                                        "outbox-delayed",
+                                                        "outbox-cancel",
                                                         "outbox-lane",
                                                         "outbox-tenants",
                                                         "outbox-operations",

@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "serve/console_routes.h"
 #include "trilha/audit.h"
+#include "trilha/delayed.h"
 
 static bool forbid(trilha_call *call) {
   trilha_answer_problem(call->answer, 403, NULL, NULL);
@@ -54,6 +55,7 @@ bool trilha_api_tenant(trilha_call *call, trilha_text *tenant, const char *actio
 typedef struct sought {
   const trilha_token_identity *identity;
   bool seen;
+  bool hidden; /* a delayed message of another tenant has the id */
 } sought;
 
 static trilha_status note_tenant(void *user, const trilha_outbox_entry *entry) {
@@ -62,10 +64,26 @@ static trilha_status note_tenant(void *user, const trilha_outbox_entry *entry) {
   return TRILHA_OK;
 }
 
+static trilha_status note_delayed_tenant(void *user, const trilha_delayed_message *message) {
+  sought *s = user;
+  s->seen = trilha_identity_sees(s->identity, message->tenant_id);
+  s->hidden = !s->seen;
+  return TRILHA_OK;
+}
+
 trilha_status trilha_api_check_message(trilha_call *call, trilha_outbox *outbox, trilha_error *error) {
   sought s = {.identity = &call->caller.identity};
   if (s.identity->all_tenants) return TRILHA_OK;
-  trilha_status status = trilha_outbox_message(outbox, call->operands[1], note_tenant, &s, error);
-  if (status != TRILHA_OK || s.seen) return status;
+  /* The delayed ones first, because a message moves from there to the others. After a race both may have the id. */
+  const trilha_delayed_filter delayed = {.size = sizeof delayed, .message_id = call->operands[1]};
+  char next[TRILHA_DELAYED_CURSOR_SIZE];
+  trilha_error own = {0};
+  trilha_status status = trilha_outbox_delayed_list(outbox, &delayed, note_delayed_tenant, &s, next, &own);
+  if (status != TRILHA_OK && status != TRILHA_USAGE && status != TRILHA_NOT_FOUND)
+    return trilha_error_copy(error, &own);
+  own = (trilha_error){0};
+  status = trilha_outbox_message(outbox, call->operands[1], note_tenant, &s, &own);
+  if (s.seen && !s.hidden && (status == TRILHA_OK || status == TRILHA_NOT_FOUND)) return TRILHA_OK;
+  if (status != TRILHA_OK) return trilha_error_copy(error, &own);
   return trilha_error_set(error, TRILHA_NOT_FOUND, "MESSAGE_NOT_FOUND", "this outbox has no message with this id");
 }

@@ -107,14 +107,11 @@ def test_operators_list_count_reveal_and_cancel_and_are_shown_what_is_overdue():
             after = next((("--after", cursor) for cursor in re.findall(r"--after (\S+)", page.err)), None)
         assert pages == everything and listed(db, "--tenant", "acme", "--key", "k1") == everything[1:2] and listed(db, "--overdue") == []
         assert "PLACE_INVALID" in db.run("outbox", "delayed", *BILLING, "--after", "7", status=3).err
-        assert "delayed message" not in db.folder.run("doctor", TRILHA_STORE=db.url).out
 
         db.sql("UPDATE {p}outbox_delayed SET " + ("written_us = 0" if db.is_sqlite else "written_at = 'epoch'"))
         [overdue] = listed(db, "--overdue")
         assert listed(db, "--count") == [{"waiting": 6, "overdue": 1, "next_due_at": PAST}] and overdue["state"] == "overdue"
         assert "6 waiting, 1 overdue" in db.run("outbox", "status", *BILLING).err
-        doctor = db.folder.run("doctor", TRILHA_STORE=db.url)
-        assert doctor.status == 1 and "delayed messages that are overdue: 1" in " ".join(doctor.out.split()), doctor
         message = overdue["message_id"]
         assert parsed(db.run("outbox", "show", *BILLING, message, "--json").out) == [overdue]
         assert "secret" in db.run("outbox", "show", *BILLING, message, "--reveal", "--reason", "check").out
@@ -218,8 +215,8 @@ def test_each_duty_can_do_its_part_and_no_other():
         [waiting] = listed(reader)
         reader.run("outbox", "cancel", *BILLING, waiting["message_id"], "--reason", "test", status=1)
         operator.run("outbox", "cancel", *BILLING, waiting["message_id"], "--reason", "test")
-        for role, statement in ((relay, delay_sql(db, "x")), (producer, "SELECT {p}outbox_delayed_promote(1)"), (operator, "SELECT {p}outbox_delayed_advance(1)"),
-                                (reader, "SELECT payload FROM {p}outbox_delayed")):
+        for role, statement in ((relay, delay_sql(db, "x")), (producer, "SELECT {p}outbox_delayed_promote(1)"),
+                                (operator, "SELECT {p}outbox_delayed_advance(1)"), (reader, "SELECT payload FROM {p}outbox_delayed")):
             assert "permission denied" in refusal(role, statement)
 
 

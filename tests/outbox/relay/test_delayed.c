@@ -27,7 +27,8 @@ static void begin(const trilha_producer *p) {
   trilha_producer_run(p, p->pg != NULL ? "BEGIN" : "BEGIN IMMEDIATE");
 }
 
-static trilha_status try_delay(const trilha_producer *p, const trilha_message *m, trilha_delay delay, trilha_delayed *ret, trilha_error *err) {
+static trilha_status try_delay(const trilha_producer *p, const trilha_message *m, trilha_delay delay,
+                               trilha_delayed *ret, trilha_error *err) {
   delay.size = sizeof delay;
   ret->size = sizeof *ret;
   return p->pg != NULL ? trilha_outbox_enqueue_delayed_postgres(p->pg, "billing", m, &delay, ret, err)
@@ -111,15 +112,24 @@ static void assert_refused(const trilha_producer *p, const trilha_message *m, tr
 }
 
 static void a_bad_delay_or_message_is_refused_when_it_is_written(void **state) {
-  const trilha_delay bad[] = {{.delay_ms = -1}, {.delay_ms = INT64_MAX}, {.due_at = TRILHA_TEXT("2030-01-01T00:00:00")},
-      {.due_at = TRILHA_TEXT("2030-02-30T00:00:00Z")}, {.due_at = TRILHA_TEXT("1969-01-01T00:00:00Z")}, {.due_at = TRILHA_TEXT("9999-12-31T23:59:59.9999Z")},
-      {.due_at = TRILHA_TEXT("2030-01-01T00:00:00Z"), .delay_ms = 1}, {.key = TRILHA_TEXT("")}, {.key = TRILHA_TEXT("a\0b")}, {.key = TRILHA_TEXT("\xff")}};
+  const trilha_delay bad[] = {{.delay_ms = -1},
+                              {.delay_ms = INT64_MAX},
+                              {.due_at = TRILHA_TEXT("2030-01-01T00:00:00")},
+                              {.due_at = TRILHA_TEXT("2030-02-30T00:00:00Z")},
+                              {.due_at = TRILHA_TEXT("1969-01-01T00:00:00Z")},
+                              {.due_at = TRILHA_TEXT("9999-12-31T23:59:59.9999Z")},
+                              {.due_at = TRILHA_TEXT("2030-01-01T00:00:00Z"), .delay_ms = 1},
+                              {.key = TRILHA_TEXT("")},
+                              {.key = TRILHA_TEXT("a\0b")},
+                              {.key = TRILHA_TEXT("\xff")}};
   trilha_producer p = trilha_producer_open(*state, true);
   trilha_message m = trilha_producer_message("acme", "1");
   for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) assert_refused(&p, &m, bad[i], "MESSAGE_REFUSED");
   m.payload = TRILHA_TEXT("[]");
   assert_refused(&p, &m, (trilha_delay){0}, "MESSAGE_REFUSED");
-  assert_string_equal(delay(&p, "1", "zoned", (trilha_delay){.due_at = TRILHA_TEXT("2100-01-01T21:30:00.0001-03:00")}).due_at, "2100-01-02T00:30:00.001Z");
+  assert_string_equal(
+      delay(&p, "1", "zoned", (trilha_delay){.due_at = TRILHA_TEXT("2100-01-01T21:30:00.0001-03:00")}).due_at,
+      "2100-01-02T00:30:00.001Z");
   trilha_producer_run(&p, "DELETE FROM {p}outbox_route");
   m = trilha_producer_message("acme", "1");
   assert_refused(&p, &m, (trilha_delay){0}, "NO_ROUTE");
@@ -189,13 +199,16 @@ static void an_open_transaction_postpones_only_its_own_aggregate_and_keeps_the_o
   const char *const aggregates[] = {"known", "new", "cancelled"};
   for (size_t i = 0; i < 3; i++) {
     delay(&p, aggregates[i], "b", (trilha_delay){.due_at = TRILHA_TEXT(PAST "2Z")});
-    delay(&p, aggregates[i], "a", (trilha_delay){.due_at = TRILHA_TEXT(PAST "1Z"), .key = trilha_text_of(aggregates[i])});
+    delay(&p, aggregates[i], "a",
+          (trilha_delay){.due_at = TRILHA_TEXT(PAST "1Z"), .key = trilha_text_of(aggregates[i])});
     delay(&p, "free", "free", (trilha_delay){.due_at = TRILHA_TEXT(PAST "3Z")});
     trilha_message m = trilha_producer_message("acme", aggregates[i]);
     m.origin = TRILHA_TEXT("open");
     begin(&open);
-    if (i < 2) CHECKED(trilha_producer_enqueue(&open, &m, &enqueued, error));
-    else assert_true(cancel_in(&open, "acme", "cancelled"));
+    if (i < 2)
+      CHECKED(trilha_producer_enqueue(&open, &m, &enqueued, error));
+    else
+      assert_true(cancel_in(&open, "acme", "cancelled"));
     assert_sends(*state, (const char *[]){"free:1 ", "free:2 ", "free:3 "}[i]);
     trilha_producer_run(&open, i < 2 ? "COMMIT" : "ROLLBACK");
     assert_sends(*state, (const char *[]){"open:2 a:3 b:4 ", "open:1 a:2 b:3 ", "a:1 b:2 "}[i]);
@@ -232,8 +245,12 @@ static void *run_relay(void *user) {
 
 /* Its scan interval is longer than the test waits, so only a due time can wake it. */
 static void start(const trilha_fixture *f, running *r, running *counts) {
-  const trilha_transport transport = {.destination = TRILHA_TEXT("everything"), .send = count_sent, .user = counts, .guarantee = TRILHA_GUARANTEE_DURABLE};
-  const trilha_relay_options options = {.outbox = trilha_producer_options(f), .transports = &transport, .transport_count = 1, .scan_ms = 2 * WAIT_MS};
+  const trilha_transport transport = {.destination = TRILHA_TEXT("everything"),
+                                      .send = count_sent,
+                                      .user = counts,
+                                      .guarantee = TRILHA_GUARANTEE_DURABLE};
+  const trilha_relay_options options = {
+      .outbox = trilha_producer_options(f), .transports = &transport, .transport_count = 1, .scan_ms = 2 * WAIT_MS};
   CHECKED(trilha_relay_new(&options, &r->relay, error));
   assert_int_equal(pthread_create(&r->thread, NULL, run_relay, r), 0);
 }
@@ -266,7 +283,9 @@ static void each_message_is_either_cancelled_in_time_or_sent_once_and_never_earl
     trilha_producer_run(&p, "COMMIT");
     expected -= cancelled[i];
   }
-  for (const trilha_deadline end = trilha_deadline_in_ms(WAIT_MS); relays[0].total < expected && !trilha_deadline_passed(end);) trilha_clock_sleep_ms(5);
+  for (const trilha_deadline end = trilha_deadline_in_ms(WAIT_MS);
+       relays[0].total < expected && !trilha_deadline_passed(end);)
+    trilha_clock_sleep_ms(5);
   for (size_t i = 0; i < 2; i++) stop(&relays[i]);
   for (int i = 0; i < RACED; i++) assert_int_equal(relays[0].sent[i], !cancelled[i]);
   assert_int_equal(relays[0].early, 0);

@@ -61,6 +61,17 @@ class Outbox:
         db.close()
         return message_id
 
+    def delay(self, tenant, key):
+        """Enqueues a message that is due in 2100."""
+        values = f"('{tenant}', 'invoice', '1', 'invoice.issued', '1.0.0', '{{}}', 'billing', '{CORRELATION}', '2100-01-01T00:00:00Z', '{key}')"
+        if KIND == "postgresql":
+            test_postgres.query(self.url, f"SELECT billing.outbox_enqueue_delayed{values}")
+            return
+        db = sqlite3.connect(self.url[len("sqlite:"):], isolation_level=None, timeout=30)
+        db.execute("INSERT INTO billing_outbox_enqueue_delayed (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, "
+                   f"correlation_id, due_at, delay_key) VALUES {values}")
+        db.close()
+
     def say_for_many(self, tenants):
         """One message of each: tenant-1 and so on."""
         values = f"'invoice', '1', 'invoice.issued', '1.0.0', '{{}}', 'billing', '{CORRELATION}'"

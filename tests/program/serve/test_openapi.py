@@ -51,7 +51,7 @@ def good_value(chance, name, schema, event_id):
              "action": ["trilha.event-type.registered", "x"], "entity": ["event-type"], "entity_id": ["a"], "from": ["2026-01-01"],
              "source": ["billing", "nowhere"], "messageId": [event_id, CORRELATION], "message_id": [event_id], "worker": ["host:1:x"],
              "aggregate_type": ["invoice"], "aggregate_key": ["1"], "message_type": ["invoice.issued"], "correlation_id": [CORRELATION],
-             "id_prefix": ["01"], "text": ["1", event_id], "id": ["1", "7", event_id], "error": ["x"], "user": ["x"],
+             "id_prefix": ["01"], "key": ["k"], "text": ["1", event_id], "id": ["1", "7", event_id], "error": ["x"], "user": ["x"],
              "destination": ["erp", "shop"], "tenant": ["acme"], "code": ["EXEC_REFUSED"], "consumer": ["stock"], "to": ["2099-01-01T00:00:00Z"],
              "apos": ["7", f"1767225600000000:{CORRELATION}:4:acmestock"], "timestamp_inicio": ["2026-06-15T10:00:02Z"], "timestamp_fim": ["2026-06-15T10:00:05-03:00"]}
     return chance.choice(known[name])

@@ -404,6 +404,27 @@ def test_listing_sources_needs_a_role_of_its_own_which_gives_nothing_else():
         assert rows_of(server, "/api/v1/audit-logs?action=trilha.token.issued", token=everyone)[-1]["metadata"]["role"] == "admin, sources"
 
 
+def test_delayed_messages_are_listed_and_cancelled_within_the_tokens_tenants():
+    with Server(access=", tenant_claim: tenant") as server:
+        outbox = Outbox(server)
+        for tenant, key in (("acme", "a"), ("acme", "b"), ("other", "a")):
+            outbox.delay(tenant, key)
+        acme, everyone = server.issue("--tenant", "acme"), server.issue("--tenant", "*")
+        page = server.get(BASE + "/delayed", token=everyone).json()
+        assert page["linhas"] == told(outbox, "outbox", "delayed") and page["counts"] == {"waiting": 3, "overdue": 0, "next_due_at": "2100-01-01T00:00:00Z"}
+        first, second, other = page["linhas"]
+        own = server.get(BASE + "/delayed?limite=1", token=acme).json()
+        assert own["linhas"] == [first] and "counts" not in own and rows_of(server, f"{BASE}/delayed?apos={own['proximo']}", token=acme) == [second]
+        assert server.get(BASE + "/delayed?tenant=other", token=acme).status == 403 and server.get(BASE + "/delayed?overdue=1", token=acme).status == 400
+
+        def post(message, act):
+            short = f"{message['message_id'][:8]}-{message['message_id'][-8:]}"
+            return [server.call("POST", f"{BASE}/messages/{name}/{act}", body={"reason": "paid"}, token=acme).status for name in (short, message["message_id"])]
+
+        assert post(other, "reveal") == post(other, "cancel") == [404, 404] and post(first, "reveal") == [200, 200] and post(first, "cancel") == [200, 404]
+        assert told(outbox, "outbox", "delayed") == [second, other]
+
+
 def test_the_role_that_lists_sources_is_configured_and_needed_without_a_tenant_claim_too():
     with Server(access=", sources_role: platform") as server:
         assert server.get(SOURCES).status == server.get(SOURCES, token=server.issue(*LISTER)).status == 403

@@ -193,7 +193,14 @@ export class Outbox {
   }
 
   /** If `valuesOf` throws, the statement runs with `count` NULLs, which the database refuses: that aborts the transaction. */
-  #run<R>(what: string, tx: object, sql: string, count: number, valuesOf: () => Values, resultOf: (row: Row) => R): Promise<R> {
+  #run<R>(
+    what: string,
+    tx: object,
+    sql: string,
+    count: number,
+    valuesOf: () => Values,
+    resultOf: (row: Row) => R,
+  ): Promise<R> {
     let watched: boolean;
     try {
       watched = wakeAfterCommit(tx, this.#wake);
@@ -214,7 +221,12 @@ export class Outbox {
   }
 
   #tenant(given: string | undefined): string {
-    return given ?? this.#options.tenant_id ?? (currentDelivery() as RunningDelivery | undefined)?.inheritedTenant() ?? 'default';
+    return (
+      given ??
+      this.#options.tenant_id ??
+      (currentDelivery() as RunningDelivery | undefined)?.inheritedTenant() ??
+      'default'
+    );
   }
 
   #values(message: OutboxMessage, defaultTime: Date | undefined): Values {

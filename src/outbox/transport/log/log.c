@@ -58,8 +58,8 @@ static bool differs(const trilha_publish_result *result) {
 
 /* A restore or a failover can undo the promotion of a delayed message, which then comes again under another aggregate
  * sequence. It is a duplicate if nothing else differs. */
-static trilha_status publish(trilha_bus *bus, trilha_store *log, trilha_publication publication, trilha_bus_enqueued enqueued,
-    trilha_publish_result *result, trilha_error *err) {
+static trilha_status publish(trilha_bus *bus, trilha_store *log, trilha_publication publication,
+                             trilha_bus_enqueued enqueued, trilha_publish_result *result, trilha_error *err) {
   unsigned char id[16];
   int64_t stored = 0;
   trilha_status status = trilha_bus_publish_enqueued(bus, &publication, enqueued, result, err);
@@ -93,7 +93,8 @@ trilha_status trilha_log_transport_send(trilha_bus *bus, trilha_store *log, cons
                                           .traceparent = e->traceparent};
   trilha_publish_result result = {0};
   trilha_error own = {0};
-  trilha_status status = publish(bus, log, publication, (trilha_bus_enqueued){e->enqueued_at_us, outbox_id}, &result, &own);
+  trilha_status status =
+      publish(bus, log, publication, (trilha_bus_enqueued){e->enqueued_at_us, outbox_id}, &result, &own);
   if (status == TRILHA_OK && differs(&result))
     status = trilha_error_set(&own, TRILHA_CONFLICT, "EVENT_CONTENT_DIFFERS",
                               "the log already has an event with this id and different content");

@@ -25,7 +25,13 @@ typedef struct listing {
 
 static trilha_status put_message(void *user, const trilha_delayed_message *m) {
   listing *l = user;
-  const trilha_text texts[] = {trilha_text_of(trilha_view_delayed_state(m)), m->due_at, m->tenant_id, m->key, m->message_type, m->aggregate_key, m->message_id};
+  const trilha_text texts[] = {trilha_text_of(trilha_view_delayed_state(m)),
+                               m->due_at,
+                               m->tenant_id,
+                               m->key,
+                               m->message_type,
+                               m->aggregate_key,
+                               m->message_id};
   l->rows.count++;
   l->overdue |= m->overdue && !m->id_taken;
   l->id_taken |= m->id_taken;
@@ -57,7 +63,8 @@ bool trilha_cli_show_delayed(trilha_cli *cli, trilha_outbox *outbox, trilha_text
   trilha_error ignored = {0};
   listing l;
   begin_listing(&l, cli);
-  const bool found = trilha_outbox_delayed_list(outbox, &filter, put_message, &l, next, &ignored) == TRILHA_OK && l.rows.count > 0;
+  const bool found =
+      trilha_outbox_delayed_list(outbox, &filter, put_message, &l, next, &ignored) == TRILHA_OK && l.rows.count > 0;
   end_listing(&l, found ? TRILHA_OK : TRILHA_NOT_FOUND);
   return found;
 }
@@ -89,9 +96,14 @@ static trilha_status count(trilha_cli *cli, const trilha_cli_args *args, trilha_
 }
 
 static trilha_status list(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
-  const trilha_delayed_filter filter = {.size = sizeof filter, .tenant_id = trilha_cli_text(args, "tenant"), .key = trilha_cli_text(args, "key"),
-      .message_type = trilha_cli_text(args, "type"), .aggregate_key = trilha_cli_text(args, "aggregate-key"), .overdue = trilha_cli_has(args, "overdue"),
-      .after = trilha_cli_text(args, "after"), .limit = trilha_cli_number(args, "limit", 0)};
+  const trilha_delayed_filter filter = {.size = sizeof filter,
+                                        .tenant_id = trilha_cli_text(args, "tenant"),
+                                        .key = trilha_cli_text(args, "key"),
+                                        .message_type = trilha_cli_text(args, "type"),
+                                        .aggregate_key = trilha_cli_text(args, "aggregate-key"),
+                                        .overdue = trilha_cli_has(args, "overdue"),
+                                        .after = trilha_cli_text(args, "after"),
+                                        .limit = trilha_cli_number(args, "limit", 0)};
   char next[TRILHA_DELAYED_CURSOR_SIZE];
   listing l;
   begin_listing(&l, cli);
@@ -106,14 +118,16 @@ static int run_delayed(trilha_cli *cli, const trilha_cli_args *args) {
   if (!trilha_cli_has(args, "count")) return trilha_cli_with_outbox(cli, args, list);
   for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++)
     if (trilha_cli_has(args, filters[i]))
-      return trilha_cli_usage(cli, "--count is for the whole outbox: leave out --%s", "--count vale para o outbox inteiro: omita --%s", filters[i]);
+      return trilha_cli_usage(cli, "--count is for the whole outbox: leave out --%s",
+                              "--count vale para o outbox inteiro: omita --%s", filters[i]);
   return trilha_cli_with_outbox(cli, args, count);
 }
 
 static trilha_status cancel(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   const trilha_text id = trilha_text_of(args->operands[0]);
   char name[256];
-  const trilha_status status = trilha_outbox_delayed_cancel(outbox, id, trilha_cli_user(name, sizeof name), trilha_cli_text(args, "reason"), error);
+  const trilha_status status = trilha_outbox_delayed_cancel(outbox, id, trilha_cli_user(name, sizeof name),
+                                                            trilha_cli_text(args, "reason"), error);
   if (status != TRILHA_OK) return status;
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_delayed_cancelled, id);

@@ -1,4 +1,4 @@
-/* cli/outbox/delayed: what other subcommands print about delayed messages. */
+/* cli/delayed: what other subcommands print about delayed messages. */
 #ifndef TRILHA_CLI_OUTBOX_DELAYED_H
 #define TRILHA_CLI_OUTBOX_DELAYED_H
 

@@ -24,7 +24,8 @@ static trilha_status check_caller(const PGconn *pg, trilha_error *err) {
 static trilha_status explain(const PGresult *result, const char *schema, trilha_error *err) {
   trilha_error own = {0};
   const char *constraint = PQresultErrorField(result, PG_DIAG_CONSTRAINT_NAME);
-  if (constraint != NULL && (strcmp(constraint, "outbox_message_message_id_key") == 0 || strcmp(constraint, "outbox_delayed_pkey") == 0))
+  if (constraint != NULL &&
+      (strcmp(constraint, "outbox_message_message_id_key") == 0 || strcmp(constraint, "outbox_delayed_pkey") == 0))
     return trilha_error_set(err, TRILHA_CONFLICT, "MESSAGE_ID_TAKEN",
                             "a message with this message_id is in the outbox already");
   trilha_pg_failure(result, &own);
@@ -109,16 +110,18 @@ trilha_status trilha_postgres_enqueue(PGconn *pg, const char *schema, const tril
   return TRILHA_OK;
 }
 
-trilha_status trilha_postgres_enqueue_delayed(PGconn *pg, const char *schema, const trilha_message *m, const trilha_due *due,
-    trilha_delayed *ret, trilha_error *err) {
+trilha_status trilha_postgres_enqueue_delayed(PGconn *pg, const char *schema, const trilha_message *m,
+                                              const trilha_due *due, trilha_delayed *ret, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   trilha_pg_parameters_init(&p);
   trilha_status status = check_caller(pg, err);
   if (status == TRILHA_OK) status = add_message(&p, m, err);
   if (status != TRILHA_OK) return status;
-  if (due->absolute) trilha_pg_add_time(&p, due->at_us);
-  else trilha_pg_add_null(&p, TRILHA_PG_TIMESTAMPTZ);
+  if (due->absolute)
+    trilha_pg_add_time(&p, due->at_us);
+  else
+    trilha_pg_add_null(&p, TRILHA_PG_TIMESTAMPTZ);
   trilha_pg_add_i64(&p, due->delay_ms);
   trilha_pg_add_text(&p, due->key);
   status = call(pg, schema, trilha_sql_postgres_outbox_enqueue_delayed, &p, &r, err);
@@ -132,7 +135,7 @@ trilha_status trilha_postgres_enqueue_delayed(PGconn *pg, const char *schema, co
 }
 
 trilha_status trilha_postgres_cancel_delayed(PGconn *pg, const char *schema, trilha_text tenant_id, trilha_text key,
-    bool *ret_cancelled, trilha_error *err) {
+                                             bool *ret_cancelled, trilha_error *err) {
   TRILHA_PG_PARAMETERS_SCOPED p;
   TRILHA_PG_RESULT_SCOPED *r = NULL;
   trilha_pg_parameters_init(&p);

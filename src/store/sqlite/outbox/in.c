@@ -88,7 +88,9 @@ static trilha_status enqueue_in(trilha_sqlite_connection *c, const char *prefix,
                                 const char *id, const char *when, const trilha_due *due, trilha_error *err) {
   char due_at[TRILHA_TIMESTAMP_SIZE];
   TRILHA_SQLITE_SCOPED *insert = NULL;
-  trilha_status status = trilha_sqlite_outbox_kept(c, prefix, due == NULL ? trilha_sql_sqlite_outbox_enqueue : trilha_sql_sqlite_outbox_enqueue_delayed, &insert, err);
+  trilha_status status = trilha_sqlite_outbox_kept(
+      c, prefix, due == NULL ? trilha_sql_sqlite_outbox_enqueue : trilha_sql_sqlite_outbox_enqueue_delayed, &insert,
+      err);
   if (status != TRILHA_OK) return status;
   const trilha_text values[] = {m->tenant_id,        m->aggregate_type, m->aggregate_key, m->message_type,
                                 m->version,          m->payload,        m->origin,        m->correlation_id,
@@ -99,8 +101,10 @@ static trilha_status enqueue_in(trilha_sqlite_connection *c, const char *prefix,
     if (i < COUNT - 1 || *when != '\0') trilha_sqlite_bind(insert, i + 1, values[i]);
   if (due != NULL) {
     trilha_timestamp_format(due->at_us, due_at);
-    if (due->absolute) trilha_sqlite_bind(insert, COUNT + 1, trilha_text_of(due_at));
-    else sqlite3_bind_int64(insert, COUNT + 2, due->delay_ms);
+    if (due->absolute)
+      trilha_sqlite_bind(insert, COUNT + 1, trilha_text_of(due_at));
+    else
+      sqlite3_bind_int64(insert, COUNT + 2, due->delay_ms);
     trilha_sqlite_bind(insert, COUNT + 3, due->key);
   }
   return trilha_sqlite_outbox_run_enqueue(c, insert, NULL, err);
@@ -129,8 +133,8 @@ trilha_status trilha_sqlite_enqueue(sqlite3 *db, const char *schema, const trilh
   return TRILHA_OK;
 }
 
-trilha_status trilha_sqlite_enqueue_delayed(sqlite3 *db, const char *schema, const trilha_message *m, const trilha_due *due,
-    trilha_delayed *ret, trilha_error *err) {
+trilha_status trilha_sqlite_enqueue_delayed(sqlite3 *db, const char *schema, const trilha_message *m,
+                                            const trilha_due *due, trilha_delayed *ret, trilha_error *err) {
   trilha_sqlite_connection c = {.db = db};
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE], when[TRILHA_TIMESTAMP_SIZE];
   TRILHA_SQLITE_SCOPED *find = NULL;
@@ -139,7 +143,8 @@ trilha_status trilha_sqlite_enqueue_delayed(sqlite3 *db, const char *schema, con
   trilha_status status = check_caller(db, err);
   if (status == TRILHA_OK) status = message_id(m, ret->message_id, err);
   if (status == TRILHA_OK) status = occurred_at(m, when, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_outbox_kept(&c, prefix, trilha_sql_sqlite_outbox_enqueued_delayed, &find, err);
+  if (status == TRILHA_OK)
+    status = trilha_sqlite_outbox_kept(&c, prefix, trilha_sql_sqlite_outbox_enqueued_delayed, &find, err);
   if (status == TRILHA_OK) status = enqueue_in(&c, prefix, m, ret->message_id, when, due, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(find, 1, trilha_text_of(ret->message_id));
@@ -151,14 +156,15 @@ trilha_status trilha_sqlite_enqueue_delayed(sqlite3 *db, const char *schema, con
 }
 
 trilha_status trilha_sqlite_cancel_delayed(sqlite3 *db, const char *schema, trilha_text tenant_id, trilha_text key,
-    bool *ret_cancelled, trilha_error *err) {
+                                           bool *ret_cancelled, trilha_error *err) {
   trilha_sqlite_connection c = {.db = db};
   char prefix[TRILHA_OUTBOX_PREFIX_SIZE];
   TRILHA_SQLITE_SCOPED *cancel = NULL;
   int changes = 0;
   trilha_sqlite_outbox_prefix(schema, prefix);
   trilha_status status = check_caller(db, err);
-  if (status == TRILHA_OK) status = trilha_sqlite_outbox_kept(&c, prefix, trilha_sql_sqlite_outbox_cancel_delayed, &cancel, err);
+  if (status == TRILHA_OK)
+    status = trilha_sqlite_outbox_kept(&c, prefix, trilha_sql_sqlite_outbox_cancel_delayed, &cancel, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(cancel, 1, tenant_id);
   trilha_sqlite_bind(cancel, 2, key);
