@@ -117,6 +117,13 @@ groups:
         annotations:
           summary: Dead letters block {{ $value }} lanes of {{ $labels.source }} to {{ $labels.destination }}
           description: trilha outbox lanes --status DeadLettered shows the errors; retry, correct or discard.
+      - alert: TrilhaOutboxDelayedOverdue
+        expr: trilha_outbox_delayed_overdue > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Delayed messages of {{ $labels.source }} are overdue
+          description: trilha outbox delayed --overdue lists them; only workers of 0.3.0 or later promote them.
       - alert: TrilhaOutboxDestinationDown
         # A probe takes its lane out of the held ones for as long as it lasts.
         expr: max_over_time(trilha_outbox_lanes_held[2m]) > 0 and trilha_outbox_breaker_open == 1

@@ -1,5 +1,10 @@
 -- What the migrations make of an outbox `billing`, for review; a test compares it with a fresh one.
 CREATE SCHEMA billing;
+CREATE TYPE billing.outbox_delayed_enqueued AS (
+	message_id uuid,
+	due_at timestamp with time zone,
+	replaced boolean
+);
 CREATE TYPE billing.outbox_enqueued AS (
 	message_id uuid,
 	aggregate_sequence bigint
@@ -351,6 +356,36 @@ CREATE FUNCTION billing.outbox_aggregate_id(p_tenant text, p_type text, p_key te
     SELECT a.aggregate_id FROM "billing".outbox_aggregate a
     WHERE a.tenant_id = p_tenant COLLATE "C" AND a.aggregate_type = p_type COLLATE "C" AND a.aggregate_key = p_key COLLATE "C"
 $$;
+CREATE FUNCTION billing.outbox_aggregate_try_lock(p_tenant text, p_type text, p_key text, p_wait text) RETURNS boolean
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET lock_timeout TO '0'
+    AS $$
+BEGIN
+    PERFORM set_config('lock_timeout', p_wait, true);
+    INSERT INTO "billing".outbox_aggregate (tenant_id, aggregate_type, aggregate_key, last_sequence, last_created_at, awake, woken)
+    VALUES (p_tenant, p_type, p_key, 0, clock_timestamp(), 0, 0) ON CONFLICT (tenant_id, aggregate_type, aggregate_key) DO UPDATE SET woken = 0 WHERE false;
+    RETURN true;
+EXCEPTION WHEN lock_not_available THEN
+    RETURN false;
+END
+$$;
+CREATE FUNCTION billing.outbox_aggregates_of_key(p_key text, p_tenant text, p_limit bigint) RETURNS TABLE(tenant_id text, aggregate_type text, aggregate_key text, last_sequence bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+    WITH RECURSIVE pair AS (
+        (SELECT a.tenant_id, a.aggregate_type FROM "billing".outbox_aggregate a WHERE a.tenant_id >= coalesce(p_tenant, '') COLLATE "C" ORDER BY 1, 2 LIMIT 1)
+        UNION ALL
+        SELECT n.tenant_id, n.aggregate_type FROM pair p CROSS JOIN LATERAL (SELECT a.tenant_id, a.aggregate_type FROM "billing".outbox_aggregate a
+            WHERE (a.tenant_id, a.aggregate_type) > (p.tenant_id, p.aggregate_type) ORDER BY 1, 2 LIMIT 1) n
+        WHERE p_tenant IS NULL OR p.tenant_id = p_tenant COLLATE "C")
+    SELECT x.* FROM pair p CROSS JOIN LATERAL (SELECT a.tenant_id, a.aggregate_type, a.aggregate_key, a.last_sequence FROM "billing".outbox_aggregate a
+        WHERE a.tenant_id = p.tenant_id AND a.aggregate_type = p.aggregate_type AND a.aggregate_key = p_key COLLATE "C" LIMIT 1) x
+    WHERE p_tenant IS NULL OR p.tenant_id = p_tenant COLLATE "C" LIMIT p_limit
+$$;
 CREATE FUNCTION billing.outbox_answers_purge() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -471,6 +506,19 @@ CREATE FUNCTION billing.outbox_breakers() RETURNS TABLE(destination text, versio
     SELECT d.name, coalesce(b.version, 0), b.failing_since, coalesce(b.failures, 0), coalesce(b.lanes, 0), b.opened_at, coalesce(b.probes, 0), b.probe_at,
         b.retry_at, coalesce(b.requested, false), b.error_code, b.error_text, clock_timestamp()
     FROM "billing".outbox_destination d LEFT JOIN "billing".outbox_breaker b ON b.destination = d.destination ORDER BY d.name
+$$;
+CREATE FUNCTION billing.outbox_cancel_delayed(tenant_id text, delay_key text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+BEGIN
+    IF (char_length(outbox_cancel_delayed.tenant_id) BETWEEN 1 AND 255 AND char_length(outbox_cancel_delayed.delay_key) BETWEEN 1 AND 255) IS NOT TRUE THEN
+        RAISE EXCEPTION 'tenant_id and delay_key must have 1 to 255 characters' USING ERRCODE = 'TL001';
+    END IF;
+    DELETE FROM "billing".outbox_delayed d WHERE d.tenant_id = outbox_cancel_delayed.tenant_id COLLATE "C" AND d.delay_key = outbox_cancel_delayed.delay_key COLLATE "C";
+    RETURN FOUND;
+END
 $$;
 CREATE FUNCTION billing.outbox_claim(p_destination smallint, p_owner text, p_after text, p_limit bigint, p_quota bigint, p_lease_ms bigint, p_tenants text[] DEFAULT NULL::text[], p_since timestamp with time zone[] DEFAULT NULL::timestamp with time zone[], p_leased_since timestamp with time zone[] DEFAULT NULL::timestamp with time zone[], p_failed_before timestamp with time zone DEFAULT NULL::timestamp with time zone) RETURNS TABLE(aggregate_id bigint, tenant_id text, aggregate_type text, aggregate_key text, head_sequence bigint, attempts bigint, lease_token bigint, due_at timestamp with time zone, since timestamp with time zone, leased_since timestamp with time zone, taken bigint, more boolean, place tid)
     LANGUAGE plpgsql SECURITY DEFINER
@@ -612,13 +660,14 @@ CREATE FUNCTION billing.outbox_copy_detach(p_dry_run boolean, p_user text, p_rea
 BEGIN
     IF NOT p_dry_run THEN
         LOCK TABLE "billing".outbox_restore_step IN SHARE ROW EXCLUSIVE MODE;
-        LOCK TABLE "billing".outbox_aggregate, "billing".outbox_lane, "billing".outbox_message IN ACCESS EXCLUSIVE MODE;
+        LOCK TABLE "billing".outbox_delayed, "billing".outbox_aggregate, "billing".outbox_lane, "billing".outbox_message IN ACCESS EXCLUSIVE MODE;
     END IF;
     SELECT count(*) INTO messages FROM "billing".outbox_message;
     SELECT coalesce(sum(d.unsettled), 0) INTO unsettled FROM "billing".outbox_restore_destinations() d;
+    SELECT messages + count(*), unsettled + count(*) INTO messages, unsettled FROM "billing".outbox_delayed;
     IF p_dry_run THEN RETURN; END IF;
     TRUNCATE "billing".outbox_message, "billing".outbox_lane, "billing".outbox_lane_key, "billing".outbox_delivery, "billing".outbox_purged, "billing".outbox_attempt, "billing".outbox_lost,
-        "billing".outbox_worker;
+        "billing".outbox_worker, "billing".outbox_delayed;
     UPDATE "billing".outbox_aggregate a SET awake = 0 WHERE a.awake <> 0 AND NOT a.lane_keys;
     UPDATE "billing".outbox_revision r SET payload = NULL WHERE r.payload IS NOT NULL;
     UPDATE "billing".outbox_breaker b SET probe_at = least(b.probe_at, clock_timestamp()), retry_at = NULL, version = b.version + 1 WHERE b.probe_at IS NOT NULL;
@@ -693,6 +742,171 @@ BEGIN
     RETURN NULL;
 END
 $$;
+CREATE FUNCTION billing.outbox_delayed_advance(p_ms bigint) RETURNS void
+    LANGUAGE sql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    UPDATE "billing".outbox_delayed d SET due_at = greatest(d.due_at - p_ms * interval '1 ms', '1970-01-01 00:00:00+00')
+$$;
+CREATE FUNCTION billing.outbox_delayed_append(p_message uuid) RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    d "billing".outbox_delayed%ROWTYPE;
+    route record;
+    a record;
+BEGIN
+    DELETE FROM "billing".outbox_delayed o WHERE o.message_id = p_message RETURNING * INTO STRICT d;
+    SELECT coalesce(r.destinations, d.destinations) AS targets, r.lane_keys, greatest(r.minimum_sequence, coalesce(nullif(
+        current_setting('trilha.outbox_' || '"billing".outbox_restore_step'::regclass::oid::text, true), '')::bigint, "billing".outbox_identity_notice())) AS minimum
+    INTO STRICT route FROM (SELECT * FROM "billing".outbox_routing g WHERE g.lowest <= d.message_type COLLATE "C" ORDER BY g.lowest DESC LIMIT 1) r;
+    UPDATE "billing".outbox_aggregate k SET last_sequence = greatest(k.last_sequence + 1, route.minimum), last_created_at = greatest(k.last_created_at, clock_timestamp()),
+        woken = route.targets & ~k.awake, awake = k.awake | route.targets
+    WHERE k.tenant_id = d.tenant_id AND k.aggregate_type = d.aggregate_type AND k.aggregate_key = d.aggregate_key AND NOT k.deferred
+    RETURNING k.aggregate_id AS aggregate, k.last_sequence AS sequence, k.last_created_at AS at, k.woken, k.lane_keys INTO a;
+    SELECT x.* INTO a FROM "billing".outbox_enqueue_special(d.tenant_id, d.aggregate_type, d.aggregate_key, route.targets, route.lane_keys, a.aggregate, a.sequence,
+        a.at, a.woken, a.lane_keys) x;
+    INSERT INTO "billing".outbox_lane (destination, tenant_id, due_at, aggregate_id, aggregate_type, aggregate_key, head_sequence)
+    SELECT n, d.tenant_id, a.at, a.aggregate, d.aggregate_type, d.aggregate_key, a.sequence FROM generate_series(0, 62) n WHERE (a.woken >> n) & 1 = 1;
+    INSERT INTO "billing".outbox_message (aggregate_id, aggregate_sequence, destinations, created_at, message_id, tenant_id, company_id, aggregate_type, aggregate_key,
+        message_type, version, origin, correlation_id, causation_id, traceparent, occurred_at, payload, written_at)
+    VALUES (a.aggregate, a.sequence, route.targets, a.at, d.message_id, d.tenant_id, d.company_id, d.aggregate_type, d.aggregate_key, d.message_type, d.version,
+        d.origin, d.correlation_id, d.causation_id, d.traceparent, d.occurred_at, CASE WHEN d.revision = 1 THEN d.payload ELSE '{"trilha_apagado":{}}' END, d.written_at);
+    IF d.revision > 1 THEN -- as outbox_subject_erase leaves a message
+        INSERT INTO "billing".outbox_revision (message_id, aggregate_id, aggregate_sequence, revision, user_name, reason, diff, payload)
+        VALUES (d.message_id, a.aggregate, a.sequence, 2, 'trilha', 'erased while it was delayed', '[{"op":"replace","path":""}]', d.payload);
+    END IF;
+END
+$$;
+CREATE FUNCTION billing.outbox_delayed_check_id(p_message uuid) RETURNS void
+    LANGUAGE plpgsql
+    SET enable_seqscan TO 'off'
+    AS $$
+BEGIN
+    PERFORM "billing".outbox_refuse_message_id() FROM "billing".outbox_delayed d WHERE d.message_id = p_message;
+END
+$$;
+CREATE FUNCTION billing.outbox_delayed_count(p_late_ms bigint) RETURNS TABLE(waiting bigint, overdue bigint, id_taken bigint, next_due_at timestamp with time zone, late_us bigint)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+    SELECT CASE WHEN w.n < 100000 THEN w.n ELSE greatest(w.n, (SELECT c.reltuples::bigint FROM pg_class c WHERE c.oid = '"billing".outbox_delayed'::regclass)) END,
+        t.n + (SELECT count(*) FROM (SELECT FROM "billing".outbox_delayed d WHERE NOT d.id_taken AND d.due_at < statement_timestamp() - p_late_ms * interval '1 ms'
+            AND d.written_at < statement_timestamp() - p_late_ms * interval '1 ms' ORDER BY d.due_at LIMIT 100000) o),
+        t.n, f.due_at, greatest(extract(epoch FROM statement_timestamp() - greatest(f.due_at, f.written_at)) * 1000000, 0)::bigint
+    FROM (SELECT count(*) FROM (SELECT FROM "billing".outbox_delayed LIMIT 100000) a) w (n) CROSS JOIN (SELECT count(*) FROM "billing".outbox_delayed d WHERE d.id_taken) t (n)
+    LEFT JOIN (SELECT d.due_at, d.written_at FROM "billing".outbox_delayed d WHERE NOT d.id_taken ORDER BY d.due_at LIMIT 1) f ON true
+$$;
+CREATE FUNCTION billing.outbox_delayed_list(p_taken boolean, p_due timestamp with time zone, p_written timestamp with time zone, p_id uuid, p_limit bigint, p_late_ms bigint, p_overdue boolean, p_tenant text, p_key text, p_type text, p_aggregate_key text, p_message uuid) RETURNS TABLE(message_id uuid, tenant_id text, delay_key text, aggregate_type text, aggregate_key text, message_type text, version text, correlation_id uuid, due_at timestamp with time zone, written_at timestamp with time zone, overdue boolean)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_custom_plan'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    late CONSTANT timestamptz := statement_timestamp() - p_late_ms * interval '1 ms';
+BEGIN
+    RETURN QUERY SELECT d.message_id, d.tenant_id, d.delay_key, d.aggregate_type, d.aggregate_key, d.message_type, d.version, d.correlation_id, d.due_at,
+        d.written_at, d.id_taken OR greatest(d.due_at, d.written_at) < late
+    FROM "billing".outbox_delayed d WHERE d.id_taken = p_taken AND (d.due_at, d.written_at, d.message_id) > (p_due, p_written, p_id)
+        AND (NOT p_overdue OR p_taken OR (d.due_at < late AND d.written_at < late)) AND (p_tenant IS NULL OR d.tenant_id = p_tenant COLLATE "C")
+        AND (p_key IS NULL OR d.delay_key = p_key COLLATE "C") AND (p_type IS NULL OR d.message_type = p_type)
+        AND (p_aggregate_key IS NULL OR d.aggregate_key = p_aggregate_key COLLATE "C") AND (p_message IS NULL OR d.message_id = p_message)
+    ORDER BY d.due_at, d.written_at, d.message_id LIMIT p_limit;
+END
+$$;
+CREATE FUNCTION billing.outbox_delayed_next() RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+    RETURN (SELECT CASE WHEN NOT (SELECT s.dispatch_held FROM "billing".outbox_state s WHERE s.id = 1) THEN extract(epoch FROM d.due_at - clock_timestamp()) * 1000000 END
+        FROM "billing".outbox_delayed d WHERE NOT d.id_taken ORDER BY d.due_at LIMIT 1);
+END
+$$;
+CREATE FUNCTION billing.outbox_delayed_promote(p_limit bigint) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    begun CONSTANT timestamptz := clock_timestamp();
+    d record;
+    passed jsonb := '{}'; -- aggregates, as keys
+    locked boolean;
+    subtransactions integer := 0; -- a backend caches 64
+    waits integer := 0;
+    handled bigint := 0;
+    first_at timestamptz;
+BEGIN
+    IF (SELECT s.dispatch_held FROM "billing".outbox_state s WHERE s.id = 1) THEN RETURN 0; END IF;
+    FOR d IN SELECT o.message_id, o.due_at, o.written_at, o.tenant_id, o.aggregate_type, o.aggregate_key,
+            ARRAY[o.tenant_id, o.aggregate_type, o.aggregate_key]::text AS aggregate
+        FROM "billing".outbox_delayed o WHERE NOT o.id_taken AND o.due_at <= begun ORDER BY o.due_at, o.written_at, o.message_id
+    LOOP
+        CONTINUE WHEN passed ? d.aggregate;
+        -- written_at differs if the message was replaced under the same id since the scan began.
+        PERFORM FROM "billing".outbox_delayed o WHERE o.message_id = d.message_id AND o.written_at = d.written_at FOR UPDATE SKIP LOCKED;
+        locked := FOUND;
+        IF locked AND EXISTS (SELECT FROM "billing".outbox_message m WHERE m.message_id = d.message_id) THEN
+            UPDATE "billing".outbox_delayed o SET id_taken = true WHERE o.message_id = d.message_id;
+            handled := handled + 1;
+            CONTINUE;
+        ELSIF locked THEN
+            PERFORM FROM "billing".outbox_aggregate k WHERE k.tenant_id = d.tenant_id AND k.aggregate_type = d.aggregate_type AND k.aggregate_key = d.aggregate_key
+            FOR NO KEY UPDATE SKIP LOCKED;
+            locked := FOUND;
+            IF NOT locked AND NOT EXISTS (SELECT FROM "billing".outbox_aggregate k WHERE k.tenant_id = d.tenant_id AND k.aggregate_type = d.aggregate_type
+                    AND k.aggregate_key = d.aggregate_key) THEN
+                locked := "billing".outbox_aggregate_try_lock(d.tenant_id, d.aggregate_type, d.aggregate_key, '5ms'); -- an insert cannot skip a locked row
+                subtransactions := subtransactions + locked::integer;
+            ELSIF NOT locked AND waits < 2 AND d.due_at < begun - interval '1 s' THEN
+                -- A busy aggregate may never be free, so a late message queues for the lock for a moment.
+                locked := "billing".outbox_aggregate_try_lock(d.tenant_id, d.aggregate_type, d.aggregate_key, '30ms');
+                waits := waits + 1;
+            END IF;
+        END IF;
+        IF locked THEN
+            PERFORM "billing".outbox_delayed_append(d.message_id);
+            handled := handled + 1;
+            first_at := coalesce(first_at, clock_timestamp());
+        ELSE
+            passed := passed || jsonb_build_object(d.aggregate, true);
+        END IF;
+        EXIT WHEN handled >= p_limit OR subtransactions = 60 OR clock_timestamp() > coalesce(first_at + interval '100 ms', begun + interval '2 s');
+    END LOOP;
+    IF first_at IS NOT NULL THEN PERFORM "billing".outbox_hint(); END IF;
+    RETURN handled;
+END
+$$;
+CREATE FUNCTION billing.outbox_delayed_reveal(p_message uuid, p_user text, p_reason text) RETURNS text
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    WITH found AS MATERIALIZED (SELECT d.payload FROM "billing".outbox_delayed d WHERE d.message_id = p_message),
+    audited AS (INSERT INTO "billing".outbox_operation (action, aggregate_id, aggregate_sequence, message_id, user_name, reason)
+        SELECT 'trilha.outbox-message.revealed', 0, 0, p_message, p_user, p_reason FROM found)
+    SELECT f.payload FROM found f
+$$;
+CREATE FUNCTION billing.outbox_delayed_withdraw(p_message uuid, p_user text, p_reason text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    DELETE FROM "billing".outbox_delayed d WHERE d.message_id = p_message;
+    IF NOT FOUND THEN RETURN false; END IF;
+    INSERT INTO "billing".outbox_upkeep (action, subject, user_name, reason) VALUES ('trilha.outbox-delayed.cancelled', p_message::text, p_user, p_reason);
+    RETURN true;
+END
+$$;
 CREATE FUNCTION billing.outbox_delivered_page(p_destination text, p_since timestamp with time zone, p_aggregate bigint, p_from bigint, p_sequence bigint, p_high bigint, p_limit bigint) RETURNS TABLE(aggregate_id bigint, sequence_from bigint, aggregate_sequence bigint, message_id uuid, tenant_id text, aggregate_type text, aggregate_key text, lost bigint)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -755,7 +969,9 @@ BEGIN
             AND outbox_enqueue.version COLLATE "C" ~ '^[1-9]?[0-9][.][1-9]?[0-9][.][1-9]?[0-9]$' AND outbox_enqueue.correlation_id IS NOT NULL
             AND octet_length(outbox_enqueue.payload) <= 1048576 AND json_typeof(outbox_enqueue.payload::json) = 'object') IS NOT TRUE THEN
             RAISE data_exception;
-        ELSIF outbox_enqueue.company_id IS NOT NULL OR outbox_enqueue.traceparent IS NOT NULL OR outbox_enqueue.occurred_at IS NOT NULL THEN
+        ELSIF outbox_enqueue.company_id IS NOT NULL OR outbox_enqueue.traceparent IS NOT NULL OR outbox_enqueue.occurred_at IS NOT NULL
+                OR outbox_enqueue.message_id IS NOT NULL THEN
+            IF outbox_enqueue.message_id IS NOT NULL THEN PERFORM "billing".outbox_delayed_check_id(outbox_enqueue.message_id); END IF;
             IF NOT (coalesce(octet_length(outbox_enqueue.company_id) BETWEEN 1 AND 255, true)
                 AND coalesce(outbox_enqueue.traceparent COLLATE "C" LIKE '__-________________________________-________________-__'
                     AND outbox_enqueue.traceparent COLLATE "C" ~ '^[0-9a-f]+-[0-9a-f]+-[0-9a-f]+-[0-9a-f]+$', true) -- counted characters cost a state each
@@ -767,6 +983,7 @@ BEGIN
         PERFORM "billing".outbox_message_check(outbox_enqueue.tenant_id, outbox_enqueue.aggregate_type, outbox_enqueue.aggregate_key,
             outbox_enqueue.message_type, outbox_enqueue.version, outbox_enqueue.payload, outbox_enqueue.origin, outbox_enqueue.correlation_id,
             outbox_enqueue.company_id, outbox_enqueue.traceparent, outbox_enqueue.occurred_at);
+        PERFORM "billing".outbox_delayed_check_id(outbox_enqueue.message_id);
     END;
     -- All columns in the table's order: the scan then needs no projection.
     SELECT r.lowest, r.destinations, r.minimum_sequence, r.lane_keys INTO range_start, targets, minimum, wants_keys
@@ -805,6 +1022,49 @@ BEGIN
     RETURN enqueued;
 END
 $_$;
+CREATE FUNCTION billing.outbox_enqueue_delayed(tenant_id text, aggregate_type text, aggregate_key text, message_type text, version text, payload text, origin text, correlation_id uuid, due_at timestamp with time zone, delay_key text DEFAULT NULL::text, message_id uuid DEFAULT NULL::uuid, company_id text DEFAULT NULL::text, causation_id uuid DEFAULT NULL::uuid, traceparent text DEFAULT NULL::text, occurred_at timestamp with time zone DEFAULT NULL::timestamp with time zone) RETURNS billing.outbox_delayed_enqueued
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+#variable_conflict use_column
+DECLARE
+    id CONSTANT uuid := coalesce(outbox_enqueue_delayed.message_id, "billing".outbox_message_id());
+    at CONSTANT timestamptz := clock_timestamp();
+    targets bigint; -- parameters are read as outbox_enqueue_delayed.NAME: bare names are columns
+    enqueued "billing".outbox_delayed_enqueued;
+BEGIN
+    PERFORM "billing".outbox_message_check(outbox_enqueue_delayed.tenant_id, outbox_enqueue_delayed.aggregate_type, outbox_enqueue_delayed.aggregate_key,
+        outbox_enqueue_delayed.message_type, outbox_enqueue_delayed.version, outbox_enqueue_delayed.payload, outbox_enqueue_delayed.origin,
+        outbox_enqueue_delayed.correlation_id, outbox_enqueue_delayed.company_id, outbox_enqueue_delayed.traceparent, outbox_enqueue_delayed.occurred_at);
+    IF (outbox_enqueue_delayed.due_at BETWEEN '1970-01-01 00:00:00+00' AND at + interval '876600 hours') IS NOT TRUE THEN
+        RAISE EXCEPTION 'due_at must be a time from 1970 to 100 years from now' USING ERRCODE = 'TL001';
+    ELSIF char_length(outbox_enqueue_delayed.delay_key) NOT BETWEEN 1 AND 255 THEN
+        RAISE EXCEPTION 'delay_key must have 1 to 255 characters or be NULL' USING ERRCODE = 'TL001';
+    END IF;
+    SELECT r.destinations INTO targets FROM "billing".outbox_routing r WHERE r.lowest <= outbox_enqueue_delayed.message_type COLLATE "C" ORDER BY r.lowest DESC LIMIT 1;
+    IF targets IS NULL THEN targets := "billing".outbox_route_search(outbox_enqueue_delayed.message_type COLLATE "C"); END IF;
+    -- It needs no sequence, but it may be the first write since the database's identity changed.
+    IF coalesce(current_setting('trilha.outbox_' || '"billing".outbox_restore_step'::regclass::oid::text, true), '') = '' THEN PERFORM "billing".outbox_identity_notice(); END IF;
+    INSERT INTO "billing".outbox_delayed AS d (message_id, due_at, written_at, destinations, tenant_id, delay_key, company_id, aggregate_type, aggregate_key,
+        message_type, version, origin, correlation_id, causation_id, traceparent, occurred_at, payload)
+    VALUES (id, outbox_enqueue_delayed.due_at, at, targets, outbox_enqueue_delayed.tenant_id, outbox_enqueue_delayed.delay_key, outbox_enqueue_delayed.company_id,
+        outbox_enqueue_delayed.aggregate_type, outbox_enqueue_delayed.aggregate_key, outbox_enqueue_delayed.message_type, outbox_enqueue_delayed.version,
+        outbox_enqueue_delayed.origin, outbox_enqueue_delayed.correlation_id, outbox_enqueue_delayed.causation_id, outbox_enqueue_delayed.traceparent,
+        coalesce(outbox_enqueue_delayed.occurred_at, greatest(outbox_enqueue_delayed.due_at, at)), outbox_enqueue_delayed.payload)
+    ON CONFLICT (tenant_id, delay_key) WHERE delay_key IS NOT NULL DO UPDATE SET message_id = id, due_at = excluded.due_at, written_at = at,
+        destinations = targets, replacements = d.replacements + 1, revision = 1, id_taken = false, company_id = excluded.company_id,
+        aggregate_type = excluded.aggregate_type, aggregate_key = excluded.aggregate_key, message_type = excluded.message_type, version = excluded.version,
+        origin = excluded.origin, correlation_id = excluded.correlation_id, causation_id = excluded.causation_id, traceparent = excluded.traceparent,
+        occurred_at = excluded.occurred_at, payload = excluded.payload
+    RETURNING d.message_id, d.due_at, d.replacements > 0 INTO enqueued;
+    -- After the insert, which has waited for a promotion of the same id.
+    IF outbox_enqueue_delayed.message_id IS NOT NULL THEN
+        PERFORM "billing".outbox_refuse_message_id() FROM "billing".outbox_message m WHERE m.message_id = id;
+    END IF;
+    RETURN enqueued;
+END
+$$;
 CREATE FUNCTION billing.outbox_enqueue_special(p_tenant text, p_type text, p_key text, p_targets bigint, p_wants_keys boolean, INOUT aggregate bigint, INOUT sequence bigint, INOUT at timestamp with time zone, INOUT woken bigint, p_has_keys boolean) RETURNS record
     LANGUAGE plpgsql
     SET enable_seqscan TO 'off'
@@ -927,7 +1187,7 @@ BEGIN
             "billing".outbox_last_purged(p_destination, u.aggregate_id)) END AS previous
         FROM unnest(p_aggregates, p_heads) WITH ORDINALITY u (aggregate_id, head, lane) OFFSET 0) x -- OFFSET: once a lane, not once a message
     CROSS JOIN LATERAL (SELECT j.aggregate_sequence, j.message_id, j.company_id, j.message_type, j.version, j.origin, j.correlation_id, j.causation_id,
-            j.traceparent, j.occurred_at, j.created_at, j.payload,
+            j.traceparent, j.occurred_at, coalesce(j.written_at, j.created_at) AS created_at, j.payload,
             CASE WHEN any_revision THEN (SELECT r.revision FROM "billing".outbox_revision r
                 WHERE r.aggregate_id = j.aggregate_id AND r.aggregate_sequence = j.aggregate_sequence ORDER BY r.revision DESC LIMIT 1) END AS revision
         FROM "billing".outbox_message j WHERE j.aggregate_id = x.aggregate_id AND j.aggregate_sequence >= x.head
@@ -943,10 +1203,13 @@ CREATE FUNCTION billing.outbox_find_ids(p_kind text, p_low uuid, p_high uuid, p_
     AS $$
 BEGIN
     IF p_kind = 'message' THEN
-        RETURN QUERY SELECT x.message_id
+        RETURN QUERY (SELECT d.message_id FROM "billing".outbox_delayed d WHERE d.message_id BETWEEN p_low AND p_high
+            AND (p_tail IS NULL OR right(d.message_id::text, 8) = p_tail) AND (p_tenants IS NULL OR p_tenants ? d.tenant_id) ORDER BY 1 DESC LIMIT p_limit)
+        UNION (SELECT x.message_id
         FROM (SELECT m.message_id FROM "billing".outbox_message m WHERE m.message_id BETWEEN p_low AND p_high
             AND (p_tail IS NULL OR right(m.message_id::text, 8) = p_tail) ORDER BY m.message_id DESC OFFSET 0) x
-        WHERE p_tenants IS NULL OR p_tenants ? (SELECT o.tenant_id FROM "billing".outbox_message o WHERE o.message_id = x.message_id) LIMIT p_limit;
+        WHERE p_tenants IS NULL OR p_tenants ? (SELECT o.tenant_id FROM "billing".outbox_message o WHERE o.message_id = x.message_id) LIMIT p_limit)
+        ORDER BY 1 DESC LIMIT p_limit;
     ELSIF p_kind = 'correlation' THEN
         RETURN QUERY SELECT DISTINCT m.correlation_id FROM "billing".outbox_message m WHERE m.correlation_id BETWEEN p_low AND p_high
             AND (p_tail IS NULL OR right(m.correlation_id::text, 8) = p_tail) AND (p_tenants IS NULL OR p_tenants ? m.tenant_id) ORDER BY 1 DESC LIMIT p_limit;
@@ -1100,7 +1363,7 @@ BEGIN
         INSERT INTO "billing".outbox_identity_change (generation, after_step, previous, identity, next_sequence, newest_at)
         SELECT s.generation + 1, (SELECT max(r.id) FROM "billing".outbox_restore_step r), s.known, present,
             -- A copy of an empty template is a new outbox, and starts at 1.
-            CASE WHEN s.difference <> 'database' OR (s.difference IS NOT NULL AND EXISTS (SELECT FROM "billing".outbox_aggregate))
+            CASE WHEN s.difference <> 'database' OR (s.difference IS NOT NULL AND (EXISTS (SELECT FROM "billing".outbox_aggregate) OR EXISTS (SELECT FROM "billing".outbox_delayed)))
                 THEN "billing".outbox_jump_target(s.minimum) END,
             CASE WHEN s.difference IS NOT NULL THEN coalesce("billing".outbox_newest_write(), (SELECT max(r.at) FROM "billing".outbox_restore_step r)) END
         FROM seen s WHERE NOT string_to_array(s.known, ', ') @> string_to_array(present, ', ')
@@ -1568,6 +1831,37 @@ CREATE FUNCTION billing.outbox_message_id() RETURNS uuid
         pg_catalog.substring(pg_catalog.int8send((pg_catalog.date_part('epoch', pg_catalog.clock_timestamp()) OPERATOR(pg_catalog.*) 1000)::pg_catalog.int8), 3),
         1, 6), 52, 1), 53, 1), 'hex')::pg_catalog.uuid
 $$;
+CREATE FUNCTION billing.outbox_message_search(p_low uuid, p_high uuid, p_limit bigint, p_tenant text, p_type text, p_key text, p_message_type text, p_correlation uuid, p_destination text, p_status text, p_from bigint, p_to bigint, p_ids jsonb, p_aggregate bigint, p_after bigint) RETURNS TABLE(message_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text, correlation_id uuid, created_at timestamp with time zone, deliveries text)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
+    SET plan_cache_mode TO 'force_custom_plan'
+    AS $$
+DECLARE
+    bit_number smallint := (SELECT d.destination FROM "billing".outbox_destination d WHERE d.name = p_destination);
+    ids uuid[] := CASE WHEN p_ids IS NOT NULL THEN ARRAY(SELECT jsonb_array_elements_text(p_ids)::uuid) END;
+    earliest timestamptz := timestamptz 'epoch' + (p_from || ' microseconds')::interval;
+    latest timestamptz := timestamptz 'epoch' + (p_to || ' microseconds')::interval;
+BEGIN
+    -- Planned with its values, so that the conditions and sort keys that do not apply fold away. OFFSET 0 keeps the status a lookup for each row.
+    RETURN QUERY SELECT m.message_id, m.tenant_id, m.aggregate_type, m.aggregate_key, m.aggregate_sequence, m.message_type, m.correlation_id, m.created_at,
+        (SELECT string_agg(v.destination || ' ' || v.status, ',' ORDER BY v.destination COLLATE "C") FROM "billing".producer_outbox v WHERE v.message_id = m.message_id)
+    FROM "billing".outbox_message m
+    WHERE m.message_id BETWEEN p_low AND p_high AND (ids IS NULL OR m.message_id = ANY (ids))
+        AND (p_aggregate IS NULL OR (m.aggregate_id = p_aggregate AND m.aggregate_sequence > p_after))
+        AND (p_tenant IS NULL OR m.tenant_id = p_tenant COLLATE "C") AND (p_type IS NULL OR m.aggregate_type = p_type COLLATE "C")
+        AND (p_key IS NULL OR m.aggregate_key = p_key COLLATE "C") AND (p_message_type IS NULL OR m.message_type = p_message_type)
+        AND (p_correlation IS NULL OR m.correlation_id = p_correlation)
+        AND (p_destination IS NULL OR p_status = 'Discarded' OR (m.destinations >> bit_number) & 1 = 1)
+        AND (earliest IS NULL OR m.created_at >= earliest) AND (latest IS NULL OR m.created_at <= latest)
+        AND (p_status IS NULL OR EXISTS (SELECT 1 FROM "billing".producer_outbox v WHERE v.message_id = m.message_id AND v.status = p_status
+            AND (p_destination IS NULL OR v.destination = p_destination) OFFSET 0))
+    ORDER BY CASE WHEN p_aggregate IS NOT NULL THEN m.aggregate_sequence END, CASE WHEN p_aggregate IS NULL THEN m.message_id END DESC LIMIT p_limit;
+END
+$$;
 CREATE FUNCTION billing.outbox_messages(p_low uuid, p_high uuid, p_limit bigint, p_tenant text, p_type text, p_key text, p_message_type text, p_correlation uuid, p_destination text, p_aggregate bigint, p_after bigint) RETURNS TABLE(message_id uuid, tenant_id text, aggregate_type text, aggregate_key text, aggregate_sequence bigint, message_type text, correlation_id uuid, created_at timestamp with time zone)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1589,6 +1883,20 @@ BEGIN
         AND (p_correlation IS NULL OR m.correlation_id = p_correlation) AND (p_destination IS NULL OR (m.destinations >> bit_number) & 1 = 1)
     ORDER BY CASE WHEN p_aggregate IS NOT NULL THEN m.aggregate_sequence END, CASE WHEN p_aggregate IS NULL THEN m.message_id END DESC LIMIT p_limit;
 END
+$$;
+CREATE FUNCTION billing.outbox_messages_in_state(p_status text, p_limit bigint) RETURNS SETOF uuid
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+    SELECT o.message_id FROM "billing".outbox_operation o WHERE p_status = 'Discarded' AND o.action = 'trilha.outbox-message.discarded'
+    UNION ALL
+    SELECT m.message_id FROM "billing".outbox_lane l CROSS JOIN LATERAL (SELECT w.message_id FROM "billing".outbox_message w
+        WHERE w.aggregate_id = l.aggregate_id AND w.aggregate_sequence >= l.head_sequence ORDER BY w.aggregate_sequence
+        LIMIT CASE WHEN p_status = 'Pending' THEN p_limit ELSE 1 END) m
+    WHERE CASE p_status WHEN 'Discarded' THEN false WHEN 'DeadLettered' THEN l.state = 'X' WHEN 'Dispatching' THEN l.state = 'L'
+        WHEN 'Failed' THEN l.state <> 'X' AND l.attempts > 0 ELSE true END
+    LIMIT p_limit
 $$;
 CREATE FUNCTION billing.outbox_newest_write() RETURNS timestamp with time zone
     LANGUAGE sql STABLE
@@ -1898,6 +2206,15 @@ CREATE FUNCTION billing.outbox_refuse_change() RETURNS trigger
     AS $$
 BEGIN
     RAISE EXCEPTION '% is insert-only: % refused', TG_TABLE_NAME, TG_OP USING ERRCODE = 'TL001';
+END
+$$;
+CREATE FUNCTION billing.outbox_refuse_message_id() RETURNS void
+    LANGUAGE plpgsql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RAISE unique_violation USING CONSTRAINT = 'outbox_message_message_id_key',
+        MESSAGE = 'a message with this message_id is in the outbox already (outbox_message_message_id_key)';
 END
 $$;
 CREATE FUNCTION billing.outbox_renew(p_destination smallint, p_tenant text, p_due timestamp with time zone, p_aggregate bigint, p_token bigint, p_lease_ms bigint) RETURNS timestamp with time zone
@@ -2278,6 +2595,22 @@ CREATE FUNCTION billing.outbox_rights_differences(leaving text) RETURNS TABLE(st
     AS $_$
 /* acknowledges nothing */
 WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
+    ('table', 'outbox_delayed', '', 'SELECT', ''),
+    ('function', 'outbox_refuse_message_id()', '', 'EXECUTE', ''),
+    ('function', 'outbox_delayed_check_id(uuid)', '', 'EXECUTE', ''),
+    ('function', 'outbox_aggregate_try_lock(text, text, text, text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_delayed_append(uuid)', '', 'EXECUTE', ''),
+    ('function', 'outbox_delayed_advance(bigint)', '', 'EXECUTE', ''),
+    ('function', 'outbox_enqueue_delayed(text, text, text, text, text, text, text, uuid, timestamptz, text, uuid, text, uuid, text, timestamptz)', 'producer', 'EXECUTE', ''),
+    ('function', 'outbox_cancel_delayed(text, text)', 'producer', 'EXECUTE', ''),
+    ('function', 'outbox_delayed_next()', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_delayed_promote(bigint)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_delayed_count(bigint)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_delayed_list(boolean, timestamptz, timestamptz, uuid, bigint, bigint, boolean, text, text, text, text, uuid)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_delayed_withdraw(uuid, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_delayed_reveal(uuid, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_subject_delayed_page(uuid, text, uuid, bigint)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_subject_delayed_erase(uuid, bigint, text, bigint, text, text)', 'operator', 'EXECUTE', ''),
     ('table', 'outbox_state', '', 'SELECT', ''),
     ('table', 'outbox_lane_key', '', 'SELECT', ''),
     ('table', 'outbox_deferred_counter', '', 'SELECT', ''),
@@ -2479,6 +2812,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'outbox_renumber_attempted()', '', 'EXECUTE', ''),
     ('function', 'outbox_renumber_refused()', '', 'EXECUTE', ''),
     ('function', 'outbox_renumber_undo()', '', 'EXECUTE', ''),
+    ('function', 'outbox_aggregates_of_key(text, text, bigint)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_messages_in_state(text, bigint)', 'operator,reader', 'EXECUTE', ''),
+    ('function', 'outbox_message_search(uuid, uuid, bigint, text, text, text, text, uuid, text, text, bigint, bigint, jsonb, bigint, bigint)', 'operator,reader', 'EXECUTE', ''),
     ('table', 'outbox_subject_search', 'operator', 'SELECT', ''),
     ('table', 'outbox_subject_erasure', '', 'SELECT', ''),
     ('function', 'outbox_answers_purge()', '', 'EXECUTE', ''),
@@ -2970,10 +3306,11 @@ CREATE FUNCTION billing.outbox_subject_begin(p_search uuid, p_subject text, p_us
     AS $$
     WITH added AS (INSERT INTO "billing".outbox_subject_search (id, subject_id, user_name, reason) VALUES (p_search, p_subject, p_user, p_reason)
         ON CONFLICT (id) DO NOTHING RETURNING id)
-    SELECT CASE WHEN EXISTS (SELECT FROM added) THEN EXISTS (SELECT FROM "billing".outbox_message)::integer
+    SELECT CASE WHEN EXISTS (SELECT FROM added) THEN (EXISTS (SELECT FROM "billing".outbox_message) OR EXISTS (SELECT FROM "billing".outbox_delayed))::integer
         WHEN EXISTS (WITH held AS MATERIALIZED (SELECT * FROM pg_locks l WHERE l.granted)
             SELECT FROM held w JOIN held x USING (virtualtransaction), "billing".outbox_subject_search s
-            WHERE w.database = (SELECT d.oid FROM pg_database d WHERE d.datname = current_database()) AND w.relation = '"billing".outbox_message'::regclass
+            WHERE w.database = (SELECT d.oid FROM pg_database d WHERE d.datname = current_database())
+                AND w.relation IN ('"billing".outbox_message'::regclass, '"billing".outbox_delayed'::regclass)
                 AND w.mode = 'RowExclusiveLock' AND x.mode = 'ExclusiveLock' AND s.id = p_search AND age(x.transactionid) > age(s.xmin)) THEN -2
         ELSE -1 END
 $$;
@@ -2987,6 +3324,35 @@ BEGIN
         RAISE EXCEPTION 'this role has started no such search in the last day: call outbox_subject_begin first' USING ERRCODE = 'TL006';
     END IF;
 END
+$$;
+CREATE FUNCTION billing.outbox_subject_delayed_erase(p_message uuid, p_revision bigint, p_payload text, p_written_us bigint, p_user text, p_reason text) RETURNS text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    last bigint;
+BEGIN
+    SELECT d.revision INTO last FROM "billing".outbox_delayed d WHERE d.message_id = p_message AND extract(epoch FROM d.written_at) * 1000000 = p_written_us FOR UPDATE;
+    IF NOT FOUND THEN RETURN 'gone'; END IF;
+    IF last <> p_revision THEN RETURN 'changed'; END IF;
+    UPDATE "billing".outbox_delayed d SET payload = p_payload, revision = last + 1 WHERE d.message_id = p_message;
+    INSERT INTO "billing".outbox_operation (action, aggregate_id, aggregate_sequence, message_id, user_name, reason)
+    VALUES ('trilha.outbox-message.corrected', 0, 0, p_message, p_user, p_reason);
+    RETURN 'erased';
+END
+$$;
+CREATE FUNCTION billing.outbox_subject_delayed_page(p_search uuid, p_tenant text, p_after uuid, p_limit bigint) RETURNS TABLE(message_id uuid, tenant_id text, message_type text, version text, origin text, aggregate_key text, written_us bigint, revision bigint, payload text)
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+    SELECT "billing".outbox_subject_check(p_search);
+    SELECT d.message_id, d.tenant_id, d.message_type, d.version, d.origin, d.aggregate_key, (extract(epoch FROM d.written_at) * 1000000)::bigint, d.revision,
+        CASE WHEN d.wanted THEN d.payload END
+    FROM (SELECT j.*, p_tenant IS NULL OR j.tenant_id = p_tenant COLLATE "C" AS wanted, row_number() OVER (ORDER BY j.message_id) AS n FROM "billing".outbox_delayed j
+        WHERE j.message_id >= coalesce(p_after, '00000000-0000-0000-0000-000000000000') AND j.message_id IS DISTINCT FROM p_after ORDER BY j.message_id LIMIT 5000) d
+    WHERE d.wanted OR d.n = 5000 ORDER BY d.message_id LIMIT p_limit
 $$;
 CREATE FUNCTION billing.outbox_subject_erase(p_message uuid, p_revision bigint, p_payload text, p_diff text, p_user text, p_reason text) RETURNS text
     LANGUAGE plpgsql SECURITY DEFINER
@@ -3062,7 +3428,8 @@ CREATE FUNCTION billing.outbox_subject_page(p_search uuid, p_tenant text, p_aggr
     AS $$
     SELECT "billing".outbox_subject_check(p_search);
     SELECT m.aggregate_id, m.aggregate_sequence, m.message_id, m.tenant_id, m.message_type, m.version, m.origin, m.aggregate_key,
-        (extract(epoch FROM m.created_at) * 1000000)::bigint, coalesce(r.revision, 1), CASE WHEN m.wanted THEN coalesce(r.payload, m.payload) END,
+        (extract(epoch FROM coalesce(m.written_at, m.created_at)) * 1000000)::bigint,
+        coalesce(r.revision, 1), CASE WHEN m.wanted THEN coalesce(r.payload, m.payload) END,
         CASE WHEN m.wanted AND r.revision IS NOT NULL THEN array_to_json(m.payload || ARRAY(SELECT e.payload FROM "billing".outbox_revision e
             WHERE e.aggregate_id = m.aggregate_id AND e.aggregate_sequence = m.aggregate_sequence AND e.revision < r.revision ORDER BY e.revision))::text END
     FROM (SELECT w.* FROM (SELECT j.*, p_tenant IS NULL OR j.tenant_id = p_tenant COLLATE "C" AS wanted,
@@ -3080,7 +3447,8 @@ CREATE FUNCTION billing.outbox_subject_pending(p_erasures jsonb) RETURNS bigint
     AS $$
     SELECT count(*) FROM jsonb_array_elements(p_erasures) e
     WHERE CASE WHEN NOT EXISTS (SELECT FROM "billing".outbox_subject_erasure x WHERE x.subject_id = e ->> 0 AND x.erased_us >= (e ->> 1)::bigint)
-        THEN (e ->> 1)::bigint >= (SELECT extract(epoch FROM least((SELECT min(m.created_at) FROM "billing".outbox_message m),
+        THEN (e ->> 1)::bigint >= (SELECT extract(epoch FROM least((SELECT min(coalesce(m.written_at, m.created_at)) FROM "billing".outbox_message m),
+            (SELECT min(d.written_at) FROM "billing".outbox_delayed d),
             (SELECT min(i.accepted_at) FROM "billing".inbox_message i WHERE i.result IS NOT NULL))) * 1000000) END
 $$;
 CREATE FUNCTION billing.outbox_tenants(p_tenant text, p_limit bigint) RETURNS TABLE(tenant_id text, destination text, lanes bigint, dead bigint, leased bigint, backlog bigint)
@@ -3321,6 +3689,30 @@ CREATE UNLOGGED TABLE billing.outbox_deferred_counter (
     aggregate_type text NOT NULL COLLATE pg_catalog."C",
     aggregate_key text NOT NULL COLLATE pg_catalog."C"
 );
+CREATE TABLE billing.outbox_delayed (
+    message_id uuid NOT NULL,
+    due_at timestamp with time zone NOT NULL,
+    written_at timestamp with time zone NOT NULL,
+    destinations bigint NOT NULL,
+    replacements bigint DEFAULT 0 NOT NULL,
+    revision bigint DEFAULT 1 NOT NULL,
+    id_taken boolean DEFAULT false NOT NULL,
+    tenant_id text NOT NULL COLLATE pg_catalog."C",
+    delay_key text COLLATE pg_catalog."C",
+    company_id text,
+    aggregate_type text NOT NULL COLLATE pg_catalog."C",
+    aggregate_key text NOT NULL COLLATE pg_catalog."C",
+    message_type text NOT NULL,
+    version text NOT NULL,
+    origin text NOT NULL,
+    correlation_id uuid NOT NULL,
+    causation_id uuid,
+    traceparent text,
+    occurred_at timestamp with time zone NOT NULL,
+    payload text NOT NULL
+)
+WITH (autovacuum_vacuum_scale_factor='0.02', autovacuum_vacuum_threshold='2000', autovacuum_analyze_scale_factor='0.02');
+ALTER TABLE ONLY billing.outbox_delayed ALTER COLUMN payload SET STATISTICS 0;
 CREATE TABLE billing.outbox_delivery (
     aggregate_id bigint NOT NULL,
     destination smallint NOT NULL,
@@ -3345,7 +3737,8 @@ CREATE TABLE billing.outbox_message (
     causation_id uuid,
     traceparent text,
     occurred_at timestamp with time zone NOT NULL,
-    payload text NOT NULL
+    payload text NOT NULL,
+    written_at timestamp with time zone
 );
 ALTER TABLE ONLY billing.outbox_message ALTER COLUMN payload SET STATISTICS 0;
 CREATE VIEW billing.outbox_delivered AS
@@ -3514,7 +3907,7 @@ CREATE TABLE billing.outbox_upkeep (
     user_name text NOT NULL,
     database_role text DEFAULT SESSION_USER NOT NULL,
     reason text NOT NULL,
-    CONSTRAINT outbox_upkeep_action_known CHECK ((action = ANY (ARRAY['trilha.outbox-worker.drained'::text, 'trilha.outbox-message.purged'::text, 'trilha.inbox-message.purged'::text, 'trilha.outbox-path.held'::text, 'trilha.outbox-path.taken'::text, 'trilha.outbox-message.imported'::text, 'trilha.outbox-destination.paused'::text, 'trilha.outbox-destination.resumed'::text, 'trilha.outbox-destination.probed'::text]))),
+    CONSTRAINT outbox_upkeep_action_known CHECK ((action = ANY (ARRAY['trilha.outbox-worker.drained'::text, 'trilha.outbox-message.purged'::text, 'trilha.inbox-message.purged'::text, 'trilha.outbox-path.held'::text, 'trilha.outbox-path.taken'::text, 'trilha.outbox-message.imported'::text, 'trilha.outbox-destination.paused'::text, 'trilha.outbox-destination.resumed'::text, 'trilha.outbox-destination.probed'::text, 'trilha.outbox-delayed.cancelled'::text]))),
     CONSTRAINT outbox_upkeep_purge_counted CHECK (((action !~~ '%.purged'::text) OR ((older_than IS NOT NULL) AND (row_count IS NOT NULL)))),
     CONSTRAINT outbox_upkeep_reason_given CHECK (((reason <> ''::text) AND (user_name <> ''::text)))
 );
@@ -3765,6 +4158,8 @@ ALTER TABLE ONLY billing.outbox_breaker
     ADD CONSTRAINT outbox_breaker_pkey PRIMARY KEY (destination);
 ALTER TABLE ONLY billing.outbox_deferred_counter
     ADD CONSTRAINT outbox_deferred_counter_pkey PRIMARY KEY (aggregate_id);
+ALTER TABLE ONLY billing.outbox_delayed
+    ADD CONSTRAINT outbox_delayed_pkey PRIMARY KEY (message_id);
 ALTER TABLE ONLY billing.outbox_delivery
     ADD CONSTRAINT outbox_delivery_pkey PRIMARY KEY (aggregate_id, destination, sequence_from);
 ALTER TABLE ONLY billing.outbox_destination
@@ -3833,6 +4228,8 @@ CREATE INDEX inbox_message_accepted_at_idx ON billing.inbox_message USING btree 
 CREATE INDEX inbox_repeat_at_idx ON billing.inbox_repeat USING btree (at);
 CREATE INDEX inbox_repeat_conflict_idx ON billing.inbox_repeat USING btree (id) WHERE (outcome = 'conflict'::text);
 CREATE INDEX inbox_repeat_message_idx ON billing.inbox_repeat USING btree (tenant_id, consumer, message_id, outcome);
+CREATE INDEX outbox_delayed_due ON billing.outbox_delayed USING btree (id_taken, due_at, written_at, message_id);
+CREATE UNIQUE INDEX outbox_delayed_key ON billing.outbox_delayed USING btree (tenant_id, delay_key) WHERE (delay_key IS NOT NULL);
 CREATE UNIQUE INDEX outbox_lane_dead ON billing.outbox_lane USING btree (destination, tenant_id, aggregate_id) WHERE (state = 'X'::"char");
 CREATE UNIQUE INDEX outbox_lane_due ON billing.outbox_lane USING btree (destination, tenant_id, due_at, aggregate_id) WHERE (state <> 'X'::"char");
 CREATE INDEX outbox_lane_leased ON billing.outbox_lane USING btree (destination, tenant_id, due_at) WHERE (state = 'L'::"char");

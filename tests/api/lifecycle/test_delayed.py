@@ -140,7 +140,8 @@ def test_a_restore_holds_promotion_and_a_message_that_is_promoted_twice_has_one_
         deliver_all(app)
         restored.restore("begin")
         deliver_all(restored)
-        assert len(listed(restored)) == 1
+        [waiting] = listed(restored)
+        assert restored.run("restore", "reconcile", *receiver.inbox).out == f"{waiting['message_id']} Delayed\n0 unsettled, 0 missing from the outbox\n"
         restored.restore("finish")
         for db in (restored, unattended):
             deliver_all(db)
@@ -189,7 +190,7 @@ def test_an_erasure_reaches_a_waiting_message_and_one_that_was_promoted_after_it
         missed.sql("DELETE FROM {p}outbox_delayed WHERE payload NOT LIKE '%Azaleia%'", f"UPDATE {{p}}outbox_delayed SET message_id = '{CORRELATION}'")
         promote(missed)
         assert log.opened()[-1] == ("apagado", {"kind": "road"})
-        scene.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "missed", "url": missed.url, "schema": "billing"}]}))
+        scene.folder.write("trilha.yaml", json.dumps({"sources": [{"name": "missed", "store": missed.url, "schema": "billing"}]}))
         log.run("subject", "reapply")
         assert "Azaleia" not in str(missed.sql("SELECT * FROM {p}outbox_message"))
 

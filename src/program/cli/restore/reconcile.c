@@ -5,6 +5,7 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_options.h"
 #include "cli/restore/receiver.h"
+#include "trilha/delayed.h"
 
 /* clang-format off */
 #define SAY_ONE_WAY   "give exactly one of --inbox, --log, --received and --exec", "indique exatamente uma de --inbox, --log, --received e --exec"
@@ -160,6 +161,18 @@ static trilha_status ignore_entry(void *user, const trilha_outbox_entry *entry) 
   return TRILHA_OK;
 }
 
+static trilha_status note_delayed(void *user, const trilha_delayed_message *message) {
+  *(bool *)user = true;
+  return TRILHA_OK;
+}
+
+/* Whether the restore undid only the message's promotion, and not its business transaction. */
+static trilha_status is_delayed(reconciler *r, trilha_text id, bool *ret_delayed, trilha_error *error) {
+  const trilha_delayed_filter filter = {.size = sizeof filter, .message_id = id};
+  char next[TRILHA_DELAYED_CURSOR_SIZE];
+  return trilha_outbox_delayed_list(r->receiver.outbox, &filter, note_delayed, ret_delayed, next, error);
+}
+
 static trilha_status compare_received(reconciler *r, trilha_error *error) {
   if (!r->receiver.listed || r->missing_since_us == NEVER) return TRILHA_OK;
   r->found.missing = 0;
@@ -169,8 +182,11 @@ static trilha_status compare_received(reconciler *r, trilha_error *error) {
     trilha_error own = {0};
     if (m->in_outbox) continue;
     trilha_uuid_format(m->id, id);
+    bool delayed = false;
     trilha_status status = check_interrupt(&own);
-    if (status == TRILHA_OK)
+    if (status == TRILHA_OK) status = is_delayed(r, trilha_text_of(id), &delayed, &own);
+    if (delayed) print_line(r, trilha_text_of(id), "Delayed");
+    if (status == TRILHA_OK && !delayed)
       status = trilha_outbox_message(r->receiver.outbox, trilha_text_of(id), ignore_entry, NULL, &own);
     if (status == TRILHA_OK) continue;
     if (strcmp(own.code, "MESSAGE_NOT_FOUND") != 0) return trilha_error_copy(error, &own);
