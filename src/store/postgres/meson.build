@@ -149,7 +149,6 @@ postgres_search_queries = custom_target('postgres_search_queries', output : ['po
 
 postgres_operator_queries = custom_target('postgres_operator_queries', output : ['postgres_operator_queries.c', 'postgres_operator_queries.h'],
   input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/window.sql', '../../../sql/postgres/queries/kafka_operator.sql',
-  input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/kafka_operator.sql',
     '../../../sql/postgres/queries/delayed.sql',
     '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql', '../../../sql/postgres/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])

@@ -131,7 +131,6 @@ sqlite_search_queries = custom_target('sqlite_search_queries', output : ['sqlite
 
 sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
   input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/window.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
-  input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
     '../../../sql/sqlite/queries/delayed.sql',
     '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql', '../../../sql/sqlite/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
