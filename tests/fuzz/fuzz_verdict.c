@@ -1,5 +1,5 @@
-/* fuzz: a schema and an instance drawn from the input (tests/foundation/schema/sketch.c): the passes of the engine never
- * contradict the reference evaluator. */
+/* fuzz: a schema and an instance drawn from the input (tests/foundation/schema/sketch.c): the passes of the engine
+ * never contradict the reference evaluator. */
 #include "fuzz/fuzz.h"
 #include "schema/reference.h"
 #include "schema/sketch.h"

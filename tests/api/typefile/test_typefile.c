@@ -1,4 +1,5 @@
-/* typefile: the reader works without the program, as the Node addon uses it. tests/program/cli and tests/foundation/input try the formats.
+/* typefile: the reader works without the program, as the Node addon uses it. tests/program/cli and
+ * tests/foundation/input try the formats.
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
-/* tests/net/otlp/collector: a server on loopback that takes OTLP/HTTP requests one at a time and keeps what they said. It
- * answers as it is told to, or not at all until it is told. */
+/* tests/net/otlp/collector: a server on loopback that takes OTLP/HTTP requests one at a time and keeps what they said.
+ * It answers as it is told to, or not at all until it is told. */
 #ifndef TRILHA_TESTS_OTLP_COLLECTOR_H
 #define TRILHA_TESTS_OTLP_COLLECTOR_H
 

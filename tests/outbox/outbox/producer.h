@@ -1,5 +1,5 @@
-/* tests/outbox/outbox/producer: a business program with a connection of its own to the fixture's database, and its outbox
- * `billing` there. */
+/* tests/outbox/outbox/producer: a business program with a connection of its own to the fixture's database, and its
+ * outbox `billing` there. */
 #ifndef TRILHA_TESTS_OUTBOX_PRODUCER_H
 #define TRILHA_TESTS_OUTBOX_PRODUCER_H
 

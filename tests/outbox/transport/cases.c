@@ -1,6 +1,6 @@
-/* tests/outbox/transport/cases: what a transport must do, one case each (specification 001, rules 5 to 7). A case returns NULL
- * when it holds and a complaint when it does not; it does not use the test library, so that controls can show that each
- * complaint comes. */
+/* tests/outbox/transport/cases: what a transport must do, one case each (specification 001, rules 5 to 7). A case
+ * returns NULL when it holds and a complaint when it does not; it does not use the test library, so that controls can
+ * show that each complaint comes. */
 #include <dirent.h>
 #include <pthread.h>
 #include <sqlite3.h>

@@ -1,6 +1,6 @@
-/* tests/outbox/transport/conformance: what every transport must do, as tests. README.md says how to run them on a transport of
- * your own: this header, conformance.c and cases.c need libtrilha's public headers, SQLite and cmocka, and nothing else
- * of this tree.
+/* tests/outbox/transport/conformance: what every transport must do, as tests. README.md says how to run them on a
+ * transport of your own: this header, conformance.c and cases.c need libtrilha's public headers, SQLite and cmocka, and
+ * nothing else of this tree.
  *
  * Each case has an outbox of its own in a scratch SQLite file, a destination that the subject makes, and a worker: a
  * relay in this process for a trilha_transport, or the program for what only it has. Verdicts come from the outbox and

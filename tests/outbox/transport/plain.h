@@ -1,5 +1,5 @@
-/* tests/outbox/transport/plain: the smallest destination: an array in this process, behind a trilha_send or a trilha_begin;
- * and the mistakes that a transport can make, each of which some case must name. */
+/* tests/outbox/transport/plain: the smallest destination: an array in this process, behind a trilha_send or a
+ * trilha_begin; and the mistakes that a transport can make, each of which some case must name. */
 #ifndef TRILHA_TESTS_TRANSPORT_PLAIN_H
 #define TRILHA_TESTS_TRANSPORT_PLAIN_H
 

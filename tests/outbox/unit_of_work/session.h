@@ -1,4 +1,5 @@
-/* tests/outbox/unit_of_work/session: a business program with a unit of work on its own connection, which notes what leaves. */
+/* tests/outbox/unit_of_work/session: a business program with a unit of work on its own connection, which notes what
+ * leaves. */
 #ifndef TRILHA_TESTS_UNIT_OF_WORK_SESSION_H
 #define TRILHA_TESTS_UNIT_OF_WORK_SESSION_H
 
