@@ -1,6 +1,6 @@
 // Prints the console's table of consumers as Chromium shows it, one JSON array of cells for each row: console.mjs LOGIN_LINK [POSITION].
 // With a position, it then moves the first row there, which must be from offset 0 to 1.
-import { TIMEOUT_MS, launchBrowser, show } from '../console/site.mjs';
+import { TIMEOUT_MS, launchBrowser, show } from '../program/console/site.mjs';
 
 const browser = await launchBrowser();
 try {
