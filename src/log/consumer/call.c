@@ -106,6 +106,10 @@ static trilha_status run_handler(const trilha_caller *caller, trilha_call_state 
   if (o->handler == NULL && o->batch_handler == NULL)
     return trilha_bus_deliver_now(caller->bus, o->colonia, state->opened, state->attempt.attempt, &state->outcome,
                                   &state->name, err);
+  if (caller->run != NULL) {
+    const trilha_status status = caller->run(caller->run_user, state, err);
+    return state->outcome.cancelled ? cancelled(err) : status;
+  }
   if (caller->current != NULL) {
     atomic_store(&caller->current->since_ns, trilha_clock_monotonic_ns());
     atomic_store(&caller->current->sequence_number, state->opened->sequence_number);

@@ -4,6 +4,8 @@
 
 #include "consumer/consumer.h"
 
+struct trilha_call_state;
+
 /* The handler, and memory for the opened events of one call. One owner. */
 typedef struct trilha_caller {
   trilha_bus *bus;
@@ -12,6 +14,9 @@ typedef struct trilha_caller {
   trilha_current_call *current;           /* shows the running call; may be NULL */
   trilha_consumer *consumer;              /* NULL: there are no batches and no retries */
   struct trilha_retry *retry;             /* beside `consumer`: the retries of this caller's event */
+  /* Calls the handler elsewhere and waits for it; NULL: it is called on this thread. */
+  trilha_status (*run)(void *user, struct trilha_call_state *state, trilha_error *err);
+  void *run_user;
   trilha_seal_scratch scratch;
   trilha_arena arena;
 } trilha_caller;

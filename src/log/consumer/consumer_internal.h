@@ -91,6 +91,8 @@ struct trilha_consumer {
   const trilha_deferred_handler *deferred; /* NULL: concurrent calls run on threads */
   /* Set while calls run concurrently. Returns when a dead letter's event may be run, or the consumer must end. */
   trilha_status (*before_reprocess)(void *user, const trilha_event *event, trilha_error *err);
+  /* With the same `user`: runs that event beside the other calls. NULL: it runs on the consumer's thread. */
+  trilha_status (*run_reprocessed)(void *user, trilha_call_state *state, trilha_error *err);
   void *before_reprocess_user;
   trilha_caller caller;
   trilha_log_mark mark; /* the log's end at the last read */

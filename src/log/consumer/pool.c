@@ -22,6 +22,7 @@ typedef struct slot {
   trilha_caller caller;
   trilha_call call;
   trilha_call_state state;
+  trilha_call_state *running; /* `state`, or a guest's */
   trilha_retry retry;
   int64_t sequence_number, since_ns;
   trilha_delivery *context; /* of a deferred call that has not been concluded */
@@ -45,6 +46,8 @@ struct trilha_pool {
   bool failed;    /* the turn is ending because of an error */
   slot_list open; /* their handlers have returned and left a transaction open */
   trilha_deadline fence_at;
+  uint64_t guest_key;        /* 0: none */
+  trilha_task *behind_guest; /* the task of that key that became ready meanwhile */
   pthread_t *threads;
   size_t thread_count;
 
@@ -80,7 +83,7 @@ static void *work(void *user) {
     if (s != NULL) pool->queued.first = s->next;
     pthread_mutex_unlock(&pool->mutex);
     if (s == NULL) return NULL;
-    trilha_protected_call(s->caller.bus, &s->state.attempt, &s->state.outcome);
+    trilha_protected_call(s->caller.bus, &s->running->attempt, &s->running->outcome);
     call_ended(s);
   }
 }
@@ -155,7 +158,13 @@ trilha_job *trilha_pool_job_at(const trilha_pool *pool, size_t index) {
 
 trilha_job *trilha_pool_take(trilha_pool *pool, size_t reserved) {
   const size_t busy = pool->running + reserved;
-  trilha_job *job = (trilha_job *)(void *)trilha_schedule_peek(pool->schedule);
+  trilha_task *task = trilha_schedule_peek(pool->schedule);
+  if (task != NULL && task->key != 0 && task->key == pool->guest_key) {
+    trilha_schedule_take(pool->schedule, task);
+    pool->behind_guest = task;
+    task = trilha_schedule_peek(pool->schedule);
+  }
+  trilha_job *job = (trilha_job *)(void *)task;
   if (job == NULL || busy >= pool->size || (busy > 0 && (pool->alone || job->alone))) return NULL;
   trilha_schedule_take(pool->schedule, &job->task);
   pool->alone = job->alone;
@@ -178,9 +187,9 @@ static trilha_status run_on_thread(trilha_pool *pool, slot *s, trilha_error *err
 }
 
 static trilha_status run_deferred(const trilha_consumer *c, slot *s, trilha_error *err) {
-  s->context = trilha_delivery_defer(c->bus, &s->state.attempt, &s->state.outcome);
+  s->context = trilha_delivery_defer(c->bus, &s->running->attempt, &s->running->outcome);
   if (s->context == NULL) return trilha_error_no_memory(err);
-  s->deferred = c->deferred->begin(c->options.user, s->state.opened, s->context, call_ended, s);
+  s->deferred = c->deferred->begin(c->options.user, s->running->opened, s->context, call_ended, s);
   return TRILHA_OK;
 }
 
@@ -190,8 +199,23 @@ static void show(trilha_consumer *c, const slot *longest) {
   atomic_store(&c->current.sequence_number, longest == NULL ? 0 : longest->sequence_number);
 }
 
-trilha_status trilha_pool_start(trilha_pool *pool, trilha_job *job, trilha_error *err) {
+/* An outcome with a message: the handler must not get the event. */
+static trilha_status launch(trilha_pool *pool, slot *s, trilha_call_state *state, trilha_error *err) {
   trilha_consumer *c = pool->consumer;
+  trilha_status status = TRILHA_OK;
+  s->running = state;
+  s->sequence_number = state->opened->sequence_number;
+  s->since_ns = trilha_clock_monotonic_ns();
+  s->fence_until = (trilha_deadline){0};
+  if (state->outcome.message.size != 0)
+    call_ended(s);
+  else
+    status = c->deferred != NULL ? run_deferred(c, s, err) : run_on_thread(pool, s, err);
+  if (status == TRILHA_OK && pool->running++ == 0) show(c, s);
+  return status;
+}
+
+trilha_status trilha_pool_start(trilha_pool *pool, trilha_job *job, trilha_error *err) {
   slot *s = pool->order[pool->running];
   s->call = (trilha_call){.op = pool->op,
                           .feed = pool->feed,
@@ -202,18 +226,28 @@ trilha_status trilha_pool_start(trilha_pool *pool, trilha_job *job, trilha_error
                           .attempt = job->attempt};
   atomic_store(&s->retry.failures, job->failures);
   s->retry.since_ns = job->first_failed_ns;
-  s->sequence_number = job->event->sequence_number;
-  s->since_ns = trilha_clock_monotonic_ns();
-  s->fence_until = (trilha_deadline){0};
   trilha_status status = trilha_call_prepare(&s->caller, &s->call, &s->state, err);
-  if (status == TRILHA_OK && s->state.outcome.message.size != 0)
-    call_ended(s);
-  else if (status == TRILHA_OK)
-    status = c->deferred != NULL ? run_deferred(c, s, err) : run_on_thread(pool, s, err);
-  if (status != TRILHA_OK)
-    trilha_call_state_done(&s->state);
-  else if (pool->running++ == 0)
-    show(c, s);
+  if (status == TRILHA_OK) status = launch(pool, s, &s->state, err);
+  if (status != TRILHA_OK) trilha_call_state_done(&s->state);
+  return status;
+}
+
+bool trilha_pool_has_space_for(const trilha_pool *pool, uint64_t key) {
+  for (size_t i = 0; i < pool->running; i++) {
+    const trilha_job *job = trilha_pool_job_at(pool, i);
+    if (job->alone || (key != 0 && job->task.key == key)) return false;
+  }
+  return pool->running < pool->size;
+}
+
+trilha_status trilha_pool_start_guest(trilha_pool *pool, trilha_job *job, trilha_call_state *state, trilha_error *err) {
+  slot *s = pool->order[pool->running];
+  s->call = (trilha_call){.job = job};
+  s->state = (trilha_call_state){0};
+  job->task.state = TRILHA_TASK_TAKEN;
+  pool->alone = false;
+  const trilha_status status = launch(pool, s, state, err);
+  if (status == TRILHA_OK) pool->guest_key = job->task.key;
   return status;
 }
 
@@ -226,6 +260,14 @@ static void release(trilha_pool *pool, slot *s) {
   pool->order[last->index] = last;
   s->index = pool->running;
   pool->order[s->index] = s;
+}
+
+static void end_guest(trilha_pool *pool, slot *s) {
+  s->call.job->task.state = TRILHA_TASK_FINISHED;
+  if (pool->behind_guest != NULL) trilha_schedule_delay(pool->schedule, pool->behind_guest, (trilha_deadline){0});
+  pool->behind_guest = NULL;
+  pool->guest_key = 0;
+  release(pool, s);
 }
 
 /* After an error each further use of the store could take as long to fail. */
@@ -249,6 +291,10 @@ static trilha_status settle(trilha_pool *pool, slot *s, trilha_error *err) {
   trilha_error own = {0};
   if (s->context != NULL) trilha_delivery_conclude(s->context, c->deferred->end(s->deferred));
   s->context = NULL;
+  if (s->running != &s->state) {
+    end_guest(pool, s);
+    return TRILHA_OK;
+  }
   if (pool->failed && needs_store(s)) {
     release(pool, s);
     return TRILHA_OK;

@@ -34,6 +34,12 @@ void trilha_pool_free(trilha_pool *take_pool);
 trilha_job *trilha_pool_take(trilha_pool *pool, size_t reserved);
 /* Opens the event's sealed fields and starts its call. After an error the job stays unsettled. */
 trilha_status trilha_pool_start(trilha_pool *pool, trilha_job *job, trilha_error *err) TRILHA_MUST_USE;
+/* Whether a call for an event of this key could start now. */
+bool trilha_pool_has_space_for(const trilha_pool *pool, uint64_t key);
+/* Starts a prepared call from outside the schedule, such as a reprocessed dead letter's, for which the pool has space.
+ * It holds job->task.key until trilha_pool_settle() sets that task to finished. The caller then settles the call. */
+trilha_status trilha_pool_start_guest(trilha_pool *pool, trilha_job *job, trilha_call_state *state,
+                                      trilha_error *err) TRILHA_MUST_USE;
 /* Settles the calls that have ended. If none has, it waits for one, for a wake-up or for a retry, up to wait_ms. */
 trilha_status trilha_pool_settle(trilha_pool *pool, int64_t wait_ms, trilha_error *err) TRILHA_MUST_USE;
 /* Waits for all calls and settles them. With `failed`, or after an error, only what needs no store is settled. */

@@ -164,6 +164,10 @@ static trilha_status run_row(const trilha_reprocess_how *how, retry *t, trilha_e
   trilha_call call = {
       .op = &retry_feed, .feed = t, .events = &t->event, .due = &t->due, .count = 1, .attempt = t->attempts};
   trilha_status status = TRILHA_OK;
+  if (how->consumer != NULL) {
+    caller.run = how->consumer->run_reprocessed;
+    caller.run_user = how->consumer->before_reprocess_user;
+  }
   if (t->attempts >= trilha_deadletter_max_attempts(r->deadletter, how->max_attempts))
     status = r->store->delivery->dead_letter_last_attempt(r->store, t->id, t->token, soon(), err);
   if (status == TRILHA_OK) status = trilha_call_deliver(&caller, &call, err);

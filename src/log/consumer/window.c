@@ -39,6 +39,8 @@ typedef struct turn {
   bool caught_up;     /* the last page was empty */
   bool left_over_end; /* without concurrency: everything that needs the window has been read */
   bool must_record;   /* a checkpoint must come before the next call */
+  trilha_entry reprocessed; /* stands for a dead letter's call in the pool */
+  trilha_error failure;     /* of a step during that call */
   bool has_confirmed, reported_idle;
   trilha_deadline checkpoint_at, report_at, yield_until;
 } turn;
@@ -381,23 +383,27 @@ static trilha_status step(turn *t, int64_t wait_ms, trilha_error *err) {
   return trilha_pool_settle(w->pool, trilha_deadline_left_ms(t->report_at, wait_ms), err);
 }
 
-static bool may_run_beside(const turn *t, uint64_t key) {
-  const size_t running = trilha_pool_running(t->w.pool);
-  for (size_t i = 0; i < running; i++) {
-    const trilha_job *job = trilha_pool_job_at(t->w.pool, i);
-    if (job->alone || (key != 0 && job->task.key == key)) return false;
-  }
-  return running < t->w.consumer->concurrency.calls;
-}
-
 /* A reprocessed event needs its key and one of the calls, like any other. The other keys go on meanwhile. */
 static trilha_status before_reprocess(void *user, const trilha_event *event, trilha_error *err) {
   turn *t = user;
-  uint64_t key = 0;
-  trilha_status status = trilha_consumer_key(t->w.consumer, event, &key, err);
-  if (status == TRILHA_OK) status = step(t, 0, err);
-  while (status == TRILHA_OK && !trilha_consumer_must_end(t->w.consumer) && !may_run_beside(t, key))
+  uint64_t *key = &t->reprocessed.job.task.key;
+  if (t->failure.status != TRILHA_OK) return trilha_error_copy(err, &t->failure);
+  trilha_status status = trilha_consumer_key(t->w.consumer, event, key, err);
+  while (status == TRILHA_OK && !trilha_consumer_must_end(t->w.consumer) && !trilha_pool_has_space_for(t->w.pool, *key))
     status = step(t, TRILHA_CONSUMER_WAIT_MS, err);
+  return status;
+}
+
+/* An error of the other calls is not this one's, so it is kept until the dead letter is settled. */
+static trilha_status run_reprocessed(void *user, trilha_call_state *state, trilha_error *err) {
+  turn *t = user;
+  const trilha_status status = trilha_pool_start_guest(t->w.pool, &t->reprocessed.job, state, err);
+  while (status == TRILHA_OK && t->reprocessed.job.task.state != TRILHA_TASK_FINISHED) {
+    if (t->failure.status != TRILHA_OK || trilha_consumer_must_end(t->w.consumer))
+      (void)!trilha_pool_settle(t->w.pool, TRILHA_CONSUMER_WAIT_MS, &t->failure);
+    else
+      (void)!step(t, TRILHA_CONSUMER_WAIT_MS, &t->failure);
+  }
   return status;
 }
 
@@ -435,14 +441,17 @@ static trilha_status follow(turn *t, trilha_error *err) {
   }
   t->report_at = trilha_deadline_in_ms(TRILHA_CHECKPOINT_MS);
   c->before_reprocess = before_reprocess;
+  c->run_reprocessed = run_reprocessed;
   c->before_reprocess_user = t;
   /* Without it, the next holder could not tell which cursors the first rows belong to. */
   trilha_status status = trilha_progress_checkpoint(&t->w, true, err);
   while (status == TRILHA_OK && !is_over(t)) {
     status = trilha_consumer_do_chores(c, &chores, err);
+    if (status == TRILHA_OK) status = trilha_error_copy(err, &t->failure);
     if (status == TRILHA_OK && !is_over(t)) status = step(t, TRILHA_CONSUMER_WAIT_MS, err);
   }
   c->before_reprocess = NULL;
+  c->run_reprocessed = NULL;
   status = end_turn(t, status, err);
   atomic_store(&t->watcher.ending, true);
   sem_post(&t->watcher.asked);

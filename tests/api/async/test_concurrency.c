@@ -229,10 +229,14 @@ static void a_dead_letter_frees_its_key_and_waits_for_it_when_it_is_reprocessed(
   publish(l, "b");
   loop_ack(l, expect(l, 3));
   loop_ack(l, same_key);
-  loop_ack(l, commit_effect(l, expect(l, 1)));
+  delivery reprocessed = expect(l, 1);
+  publish(l, "ab");
+  loop_ack(l, expect(l, 5));
+  loop_ack(l, commit_effect(l, reprocessed));
+  loop_ack(l, expect(l, 4));
   pthread_join(thread, &succeeded);
   assert_non_null(succeeded);
-  WAIT_UNTIL(cursor_of(l->f, "teste.a") == 3);
+  WAIT_UNTIL(cursor_of(l->f, "teste.a") == 5);
 }
 
 static void each_call_has_its_own_time_limit(void **state) {
@@ -424,6 +428,51 @@ static void a_transaction_that_outlives_its_handler_holds_up_no_other_key(void *
   assert_int_equal(count_letters_with(l->f->handle, NULL), 0);
 }
 
+typedef struct mover {
+  const loop *l;
+  _Atomic int status; /* -1: under way */
+} mover;
+
+static void *move_to_start(void *user) {
+  mover *m = user;
+  m->status = (int)trilha_consumer_set_cursor(m->l->f->handle, colony, types[0], 0, TRILHA_TEXT("ana"), TRILHA_TEXT("x"), NULL);
+  return NULL;
+}
+
+static bool arrives_soon(loop *l) {
+  const trilha_deadline end = trilha_deadline_in_ms(300);
+  while (loop_unseen(l, TRILHA_ASYNC_DELIVERY) == 0 && !trilha_deadline_passed(end)) trilha_clock_sleep_ms(2);
+  return loop_unseen(l, TRILHA_ASYNC_DELIVERY) != 0;
+}
+
+/* Each transaction commits only after the next has confirmed, as long as there is a next. */
+static void overlapping_transactions_do_not_keep_a_cursor_move_out(void **state) {
+  loop *l = open_with(state, "a");
+  mover m = {l, -1};
+  pthread_t thread;
+  consume_with(l, (trilha_handler_options){.concurrency = 2, .order_by = TRILHA_TEXT("none")});
+  delivery open = expect(l, 1);
+  begin_effect(l, open);
+  void *with_open = l->connection;
+  l->connection = NULL;
+  assert_int_equal(pthread_create(&thread, NULL, move_to_start, &m), 0);
+  for (publish(l, "a"); m.status == -1 && arrives_soon(l); publish(l, "a")) {
+    delivery next = loop_next(l, TRILHA_ASYNC_DELIVERY);
+    loop_sql(l, "BEGIN");
+    if (trilha_async_advance_in(l->async, next->delivery, l->connection, NULL) != TRILHA_OK) break;
+    void *with_next = l->connection;
+    l->connection = with_open;
+    loop_sql(l, "COMMIT");
+    loop_ack(l, open);
+    with_open = with_next;
+    open = next;
+    trilha_clock_sleep_ms(20);
+  }
+  PQfinish(with_open);
+  pthread_join(thread, NULL);
+  assert_int_equal(m.status, TRILHA_OK);
+}
+
 static void a_holder_that_lost_its_lease_commits_nothing(void **state) {
   loop *l = open_with(state, "ab");
   consume(l, 2);
@@ -456,6 +505,7 @@ int main(void) {
       LOOP_TEST(the_transaction_decides_whatever_the_handler_returns),
       LOOP_TEST(a_holder_that_lost_its_lease_commits_nothing),
       ON_POSTGRES(LOOP_TEST(a_commit_that_a_failover_lost_is_repeated_before_the_next_event_of_its_key)),
+      ON_POSTGRES(LOOP_TEST(overlapping_transactions_do_not_keep_a_cursor_move_out)),
       ON_POSTGRES(LOOP_TEST(the_receipt_of_a_failed_call_is_void_even_with_an_old_snapshot)),
       ON_POSTGRES(LOOP_TEST(a_transaction_that_outlives_its_handler_holds_up_no_other_key)),
   };

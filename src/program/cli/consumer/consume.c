@@ -151,15 +151,23 @@ static void add_number(trilha_cli_table *table, int64_t number) {
   trilha_cli_table_add(table, trilha_text_of(number < 0 ? NULL : text));
 }
 
+static void add_concurrency(trilha_cli_table *table, const trilha_consumer_details *details) {
+  char calls[48];
+  (void)snprintf(calls, sizeof calls, "%lld/%lld", (long long)details->in_flight, (long long)details->concurrency);
+  trilha_cli_table_add(table, trilha_text_of(details->concurrency == 0 ? NULL : calls));
+  add_number(table, details->oldest_unfinished == 0 ? -1 : details->oldest_unfinished);
+}
+
 static void states_table(trilha_cli *cli, const trilha_consumer_states *states) {
   static const char *const headings[] = {"COLONIA", "GRUPO", "TIPO",   "CURSOR",   "LAG",
-                                         "LAG_S",   "STATE", "HOLDER", "RUNNING_S"};
-  enum { COLUMNS = sizeof headings / sizeof headings[0] };
-  bool any_held = false;
+                                         "LAG_S",   "STATE", "HOLDER", "RUNNING_S", "IN_FLIGHT", "OLDEST"};
+  bool any_held = false, any_concurrent = false;
+  for (size_t i = 0; i < states->count; i++) any_concurrent |= trilha_consumer_details_at(states, i)->concurrency != 0;
+  const size_t columns = sizeof headings / sizeof headings[0] - (any_concurrent ? 0 : 2);
   trilha_cli_table table;
-  trilha_cli_table_init(&table, COLUMNS);
-  table.right[3] = table.right[4] = table.right[5] = table.right[8] = true;
-  for (size_t i = 0; i < COLUMNS; i++) trilha_cli_table_add(&table, trilha_text_of(headings[i]));
+  trilha_cli_table_init(&table, columns);
+  table.right[3] = table.right[4] = table.right[5] = table.right[8] = table.right[9] = table.right[10] = true;
+  for (size_t i = 0; i < columns; i++) trilha_cli_table_add(&table, trilha_text_of(headings[i]));
   for (size_t i = 0; i < states->count; i++) {
     const trilha_consumer_state *state = &states->items[i];
     const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
@@ -174,6 +182,7 @@ static void states_table(trilha_cli *cli, const trilha_consumer_states *states) 
     trilha_cli_table_add(&table, trilha_text_of(trilha_cli_choose(cli, state_words(state->state))));
     trilha_cli_table_add(&table, trilha_text_of(state->holder));
     add_number(&table, details->running_sequence == 0 ? -1 : details->running_seconds);
+    if (any_concurrent) add_concurrency(&table, details);
   }
   trilha_cli_table_print(cli, &table);
   trilha_cli_table_done(&table);
