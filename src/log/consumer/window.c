@@ -36,9 +36,9 @@ typedef struct turn {
   int64_t suspects_end; /* the log's end when the turn began */
   size_t page_rows;
   bool page_cut;
-  bool caught_up;     /* the last page was empty */
-  bool left_over_end; /* without concurrency: everything that needs the window has been read */
-  bool must_record;   /* a checkpoint must come before the next call */
+  bool caught_up;           /* the last page was empty */
+  bool left_over_end;       /* without concurrency: everything that needs the window has been read */
+  bool must_record;         /* a checkpoint must come before the next call */
   trilha_entry reprocessed; /* stands for a dead letter's call in the pool */
   trilha_error failure;     /* of a step during that call */
   bool has_confirmed, reported_idle;

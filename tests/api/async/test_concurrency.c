@@ -429,13 +429,14 @@ static void a_transaction_that_outlives_its_handler_holds_up_no_other_key(void *
 }
 
 typedef struct mover {
-  const loop *l;
+  trilha *handle;
   _Atomic int status; /* -1: under way */
 } mover;
 
 static void *move_to_start(void *user) {
   mover *m = user;
-  m->status = (int)trilha_consumer_set_cursor(m->l->f->handle, colony, types[0], 0, TRILHA_TEXT("ana"), TRILHA_TEXT("x"), NULL);
+  m->status =
+      (int)trilha_consumer_set_cursor(m->handle, colony, types[0], 0, TRILHA_TEXT("ana"), TRILHA_TEXT("x"), NULL);
   return NULL;
 }
 
@@ -448,7 +449,7 @@ static bool arrives_soon(loop *l) {
 /* Each transaction commits only after the next has confirmed, as long as there is a next. */
 static void overlapping_transactions_do_not_keep_a_cursor_move_out(void **state) {
   loop *l = open_with(state, "a");
-  mover m = {l, -1};
+  mover m = {trilha_fixture_open(l->f, NULL), -1};
   pthread_t thread;
   consume_with(l, (trilha_handler_options){.concurrency = 2, .order_by = TRILHA_TEXT("none")});
   delivery open = expect(l, 1);
@@ -470,6 +471,7 @@ static void overlapping_transactions_do_not_keep_a_cursor_move_out(void **state)
   }
   PQfinish(with_open);
   pthread_join(thread, NULL);
+  trilha_close(m.handle);
   assert_int_equal(m.status, TRILHA_OK);
 }
 

@@ -159,8 +159,8 @@ static void add_concurrency(trilha_cli_table *table, const trilha_consumer_detai
 }
 
 static void states_table(trilha_cli *cli, const trilha_consumer_states *states) {
-  static const char *const headings[] = {"COLONIA", "GRUPO", "TIPO",   "CURSOR",   "LAG",
-                                         "LAG_S",   "STATE", "HOLDER", "RUNNING_S", "IN_FLIGHT", "OLDEST"};
+  static const char *const headings[] = {"COLONIA", "GRUPO",  "TIPO",      "CURSOR",    "LAG",   "LAG_S",
+                                         "STATE",   "HOLDER", "RUNNING_S", "IN_FLIGHT", "OLDEST"};
   bool any_held = false, any_concurrent = false;
   for (size_t i = 0; i < states->count; i++) any_concurrent |= trilha_consumer_details_at(states, i)->concurrency != 0;
   const size_t columns = sizeof headings / sizeof headings[0] - (any_concurrent ? 0 : 2);
