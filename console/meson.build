@@ -3,6 +3,7 @@ console_root = meson.current_source_dir() / 'src'
 console_files = files(
   'src/actions/log.js',
   'src/actions/outbox.js',
+  'src/actions/repairs.js',
   'src/console.css',
   'src/core/api.js',
   'src/core/dialog.js',

@@ -106,7 +106,7 @@ paths:
       parameters:
         - {name: colonia, in: query, schema: {type: string}}
         - {name: tipo, in: query, schema: {type: string}}
-        - {name: status, in: query, schema: {enum: [pendente, retrying, resolved, failed_permanent]}}
+        - {name: status, in: query, schema: {enum: [pendente, retrying, resolved, dismissed, failed_permanent]}}
         - {name: event_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}}
         - {name: apos, in: query, schema: {type: integer, minimum: 0}}
@@ -914,7 +914,7 @@ paths:
       parameters:
         - {name: colonia, in: query, schema: {type: string}}
         - {name: error, in: query, schema: {type: string}, description: 'the error of a group'}
-        - {name: status, in: query, schema: {enum: [unresolved, pendente, retrying, resolved, failed_permanent]}}
+        - {name: status, in: query, schema: {enum: [unresolved, pendente, retrying, resolved, dismissed, failed_permanent]}}
         - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
         - {name: apos, in: query, schema: {type: integer, minimum: 1}, description: 'proximo of the previous page'}
@@ -978,6 +978,85 @@ paths:
         '409': {$ref: '#/components/responses/Conflicting'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/dead-letters/dismiss:
+    post:
+      operationId: dismissDeadLetters
+      summary: Counts a colony's or a group's open dead letters, and dismisses them when dry_run is false
+      description: >-
+        Their status becomes resolved, without a call of their handler. Those that are being retried are left alone.
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/DeadLettersDismiss'}}
+      responses:
+        '200':
+          description: The count
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Dismissed'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+
+  /api/v1/dead-letters/{id}/dismiss:
+    post:
+      operationId: dismissDeadLetter
+      summary: Dismisses one dead letter
+      description: >-
+        409 if it is resolved or being retried. A retry reopens it.
+      parameters:
+        - {name: id, in: path, required: true, schema: {$ref: '#/components/schemas/DeadLetterId'}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/DeadLetterDismiss'}}
+      responses:
+        '200':
+          description: The count
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Dismissed'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+
+  /api/v1/consumers/{colonia}/retire:
+    post:
+      operationId: retireConsumer
+      summary: Counts what a stopped consumer leaves behind, and retires it when dry_run is false
+      description: >-
+        Its dead letters are dismissed and its position is kept. 409 CONSUMER_RUNNING while it runs.
+      parameters:
+        - {name: colonia, in: path, required: true, schema: {type: string, minLength: 1, maxLength: 100}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/ConsumerRetire'}}
+      responses:
+        '200':
+          description: The counts
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Retired'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+
   /api/v1/consumers/{colonia}/pause:
     post:
       operationId: pauseConsumer
@@ -1175,6 +1254,62 @@ paths:
         '422': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/outbox/{source}/destinations/{destination}/resend:
+    post:
+      operationId: resendOutboxMessages
+      summary: Counts delivered messages, and sends them again when dry_run is false
+      description: >-
+        Select by message_id alone, or by since, lost or both. The later messages of their aggregates are sent too, in order and under their ids.
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: destination, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OutboxResend'}}
+      responses:
+        '200':
+          description: The counts
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxResent'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+
+  /api/v1/outbox/{source}/messages/{messageId}/attempts/reveal:
+    post:
+      operationId: revealOutboxAttempts
+      summary: Reveals a message's whole error texts and its destinations' last failed answers
+      description: >-
+        They can quote the payload, so user and reason are audited.
+      parameters:
+        - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
+        - {name: messageId, in: path, required: true, schema: {$ref: '#/components/schemas/AnyId'}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OutboxReason'}}
+      responses:
+        '200':
+          description: The attempts and answers
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/OutboxAttemptsRevealed'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+
   /api/v1/outbox/{source}/blocked:
     get:
       operationId: groupBlockedLanes
@@ -1515,6 +1650,7 @@ components:
         status: {enum: [pendente, retrying, resolved, failed_permanent]}
         criado_em: {$ref: '#/components/schemas/Time'}
         resolvido_em: {type: [string, 'null']}
+        dismissal: {$ref: '#/components/schemas/Dismissal', description: 'only of a dismissed dead letter that is read by its id'}
     DeadLetters:
       type: object
       required: [linhas, proximo]
@@ -1522,6 +1658,7 @@ components:
       properties:
         linhas: {type: array, maxItems: 500, items: {$ref: '#/components/schemas/DeadLetter'}}
         proximo: {$ref: '#/components/schemas/Next'}
+        dismissals: {type: array, items: {$ref: '#/components/schemas/Dismissal'}, description: 'of a search: the resolved rows that were dismissed'}
     Stats:
       type: object
       required: [pendentes_por_colonia, total_pendentes]
@@ -1570,7 +1707,7 @@ components:
               colonia: {type: string}
               grupo: {type: [string, 'null']}
               tipo: {type: string}
-              state: {enum: [catching-up, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, records-lost, unread, blocked, unknown, subscription, pausing, paused, held, retrying]}
+              state: {enum: [catching-up, retired, live, behind, stopped, cursor-lost, cursor-ahead, cursor-diverged, records-lost, unread, blocked, unknown, subscription, pausing, paused, held, retrying]}
               holder: {type: [string, 'null']}
               last_sequence: {$ref: '#/components/schemas/Sequence'}
               lag_events: {type: [integer, 'null'], minimum: 0}
@@ -1775,6 +1912,7 @@ components:
         failed: {type: integer, minimum: 0}
         untried: {type: integer, minimum: 0}
         first_failed: {type: [string, 'null']}
+        unreconciled: {type: integer, minimum: 0, description: 'of the dry run of a discard: heads that need a reconciliation or an override'}
     OutboxRetryMany:
       description: With code, before or both
       anyOf: [{required: [code]}, {required: [before]}]
@@ -2313,6 +2451,104 @@ components:
       additionalProperties: false
       properties:
         linhas: {type: array, items: {$ref: '#/components/schemas/DeadLetterGroup'}}
+    DeadLettersDismiss:
+      type: object
+      required: [colonia, reason]
+      additionalProperties: false
+      properties:
+        colonia: {type: string, minLength: 1, maxLength: 100}
+        reason: {type: string, minLength: 1, maxLength: 2000}
+        error: {type: string, minLength: 1, maxLength: 200, description: 'the error of a group; default: the whole colony'}
+        newest_id: {type: string, pattern: '^[1-9][0-9]{0,17}$', description: 'of a dry run: leaves newer dead letters open'}
+        dry_run: {type: boolean, default: true}
+    DeadLetterDismiss:
+      type: object
+      required: [reason]
+      additionalProperties: false
+      properties:
+        reason: {type: string, minLength: 1, maxLength: 2000}
+        dry_run: {type: boolean, default: false}
+    Dismissed:
+      type: object
+      required: [dismissed, newest_id, dry_run]
+      additionalProperties: false
+      properties:
+        dismissed: {type: integer, minimum: 0}
+        newest_id: {type: string, description: '0 if none is selected'}
+        dry_run: {type: boolean}
+    Dismissal:
+      type: object
+      required: [id, at, user, reason]
+      additionalProperties: false
+      properties:
+        id: {$ref: '#/components/schemas/Sequence'}
+        at: {$ref: '#/components/schemas/Time'}
+        user: {type: string}
+        reason: {type: string}
+    ConsumerRetire:
+      type: object
+      required: [reason]
+      additionalProperties: false
+      properties:
+        reason: {type: string, minLength: 1, maxLength: 2000}
+        tipo: {type: string, minLength: 1, maxLength: 300, description: 'a type or kafka:TOPIC; default: all'}
+        grupo: {type: string, minLength: 1, maxLength: 100}
+        dry_run: {type: boolean, default: true}
+    Retired:
+      type: object
+      required: [colonia, cursors, waiting, dead_letters, paused, dry_run]
+      additionalProperties: false
+      properties:
+        colonia: {type: string}
+        cursors: {type: integer, minimum: 0, description: 'cursors and Kafka partitions that were not retired before'}
+        waiting: {type: integer, minimum: 0}
+        dead_letters: {type: integer, minimum: 0}
+        paused: {type: boolean}
+        dry_run: {type: boolean}
+    OutboxResend:
+      type: object
+      required: [reason]
+      additionalProperties: false
+      properties:
+        reason: {type: string, minLength: 1, maxLength: 2000}
+        message_id: {$ref: '#/components/schemas/AnyId'}
+        since: {type: string, minLength: 1, maxLength: 64, description: 'delivered from this time on'}
+        lost: {type: boolean, description: 'those that a reconciliation did not find'}
+        tenant: {type: string, minLength: 1, maxLength: 300}
+        abandon_purged: {type: boolean}
+        dry_run: {type: boolean, default: true}
+    OutboxResent:
+      type: object
+      required: [destination, dry_run, selected, messages, lanes, corrected, dead, leased, purged]
+      additionalProperties: false
+      properties:
+        destination: {type: string}
+        dry_run: {type: boolean}
+        selected: {type: integer, minimum: 0}
+        messages: {type: integer, minimum: 0, description: 'the selected ones, and the delivered ones after them in their lanes'}
+        lanes: {type: integer, minimum: 0}
+        corrected: {type: integer, minimum: 0, description: 'corrected since their delivery'}
+        dead: {type: integer, minimum: 0, description: 'lanes whose dead letter gets new attempts'}
+        leased: {type: integer, minimum: 0, description: 'lanes that start when a lease has ended'}
+        purged: {type: integer, minimum: 0, description: 'aggregates with selected messages that were purged'}
+    OutboxAnswer:
+      type: object
+      required: [destination, at, error_code, status, duration_ms, body]
+      additionalProperties: false
+      properties:
+        destination: {type: string}
+        at: {$ref: '#/components/schemas/Time'}
+        error_code: {type: [string, 'null']}
+        status: {type: [integer, 'null'], description: 'of HTTP'}
+        duration_ms: {type: [integer, 'null']}
+        body: {type: [string, 'null'], description: 'its first 1,024 bytes'}
+    OutboxAttemptsRevealed:
+      type: object
+      required: [attempts, answers]
+      additionalProperties: false
+      properties:
+        attempts: {type: array, items: {$ref: '#/components/schemas/OutboxAttempt'}}
+        answers: {type: array, items: {$ref: '#/components/schemas/OutboxAnswer'}}
     DeadLettersRetry:
       type: object
       required: [colonia, reason]

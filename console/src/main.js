@@ -4,6 +4,7 @@
 /** @import { Resource } from './core/api.js' */
 import { logActions } from './actions/log.js';
 import { outboxActions } from './actions/outbox.js';
+import { repairActions } from './actions/repairs.js';
 import {
   ApiError,
   ONCE,
@@ -448,7 +449,7 @@ state.draw = () => {
   if (state.loggedOut) saveDraft();
   render(tracking(page), document.body);
 };
-defineActions({ ...logActions, ...outboxActions, shortcuts });
+defineActions({ ...logActions, ...outboxActions, ...repairActions, shortcuts });
 addEventListener('hashchange', () => {
   state.menuOpen = false;
   closeDialog();

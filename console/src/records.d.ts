@@ -2,6 +2,7 @@
 export interface Page<Row> {
   linhas: Row[];
   proximo?: string | null;
+  dismissals?: Dismissal[];
 }
 export interface Change {
   op?: string;
@@ -84,6 +85,7 @@ export interface DeadLetter {
   tentativas: number;
   ultima_tentativa: string;
   status: 'pendente' | 'retrying' | 'resolved' | 'failed_permanent';
+  dismissal?: Dismissal;
   criado_em: string;
   resolvido_em: string | null;
 }
@@ -164,7 +166,45 @@ export interface OutboxLane {
   held: string | null;
   place: string;
 }
+export interface Dismissal {
+  id: string;
+  at: string;
+  user: string;
+  reason: string;
+}
+export interface Dismissed {
+  dismissed: number;
+  newest_id: string;
+}
+export interface Retired {
+  cursors: number;
+  waiting: number;
+  dead_letters: number;
+  paused: boolean;
+}
+export interface OutboxResent {
+  selected: number;
+  messages: number;
+  lanes: number;
+  corrected: number;
+  dead: number;
+  leased: number;
+  purged: number;
+}
+export interface OutboxAnswer {
+  destination: string;
+  at: string;
+  error_code: string | null;
+  status: number | null;
+  duration_ms: number | null;
+  body: string | null;
+}
+export interface OutboxAttemptsRevealed {
+  attempts: OutboxAttempt[];
+  answers: OutboxAnswer[];
+}
 export interface OutboxMany {
+  unreconciled?: number;
   linhas: OutboxLane[];
   count: number;
   passed: number;

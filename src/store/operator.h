@@ -89,6 +89,15 @@ enum {
   X(inbox_position, false, "n") /* tenant, consumer, aggregate type, key */ \
   X(inbox_history, false, "wnw") /* no parameters */ \
   X(log_history, false, "wnw") /* on the log */ \
+  /* Repairs, in queries/repair.sql. The first five run on the log. `chosen` is a JSON array of [group, type]. */ \
+  X(letters_dismiss, true, "n") /* colony, ids as JSON, reason, audit: how many */ \
+  X(letter_dismissals, false, "nwtt") /* ids as JSON */ \
+  X(retirements, false, "ttt") /* colony or NULL */ \
+  X(consumers_retire, true, "n") /* colony, chosen, audit: how many were not retired before; -1: one is running */ \
+  X(letters_of_retired, false, "n") /* colony, chosen, whether that is the whole colony */ \
+  X(answers_store, true, "") /* destination, answers as JSON */ \
+  X(attempts_reveal, true, "tnwtttnn") /* message, user, reason: a row of NULLs if it exists, attempts, answers */ \
+  X(unreconciled, false, "nn") /* destination, message ids as JSON */ \
   /* Kafka consumers, on the log, in queries/kafka_operator.sql. `partition` stands for colony, group, topic and number. */ \
   X(kafka_partitions, false, "tttnnnnntnntnnnnnnttnnnt") /* colony or NULL, survey as JSON or NULL */ \
   X(kafka_note_survey, true, "") /* survey as JSON */ \

@@ -6,6 +6,7 @@ import { DRY_RUN } from '../core/dialog.js';
 import { compact, diffLines, indent } from '../core/json.js';
 import { code, copyButton, e, facts, h, jsonBlock, stateOptions } from '../core/view.js';
 import { lanes, messages, now, number, t } from '../core/words.js';
+import { answersView, revealAnswers } from './repairs.js';
 
 /** The API's limit for one call. */
 const BULK_ROWS = 1000;
@@ -42,6 +43,15 @@ const discardFields = () => [
 /** @param {Values} v */
 const discardMembers = (v) => ({ reconciliation: v.reconciliation, override: v.override ? true : null });
 
+/** @param {number} unreconciled @param {boolean} all whether the preview counted every lane */
+const discardNeeds = (unreconciled, all) =>
+  unreconciled > 0
+    ? t(
+        `The destination may already have ${number(unreconciled)} of these: enter what it has, or choose to discard without checking.`,
+        `O destino pode já ter ${number(unreconciled)} destas: informe o que consta nele, ou escolha descartar sem conferir.`,
+      )
+    : all && t('There is nothing to reconcile: only a reason is needed.', 'Não há nada a conciliar: basta um motivo.');
+
 /** Retries or discards a group's heads: never more than the preview announced, and none that failed after it.
  * @param {Values} v @param {'retry' | 'discard'} verb @returns {Pick<Action, 'preview' | 'run'>} */
 function bulk(v, verb) {
@@ -50,7 +60,11 @@ function bulk(v, verb) {
     async preview() {
       v.before = new Date(now()).toISOString();
       /** @type {OutboxMany} */
-      const { linhas } = await post(outbox(v.source, verb), { ...selection(), limit: BULK_ROWS, ...DRY_RUN });
+      const { linhas, unreconciled } = await post(outbox(v.source, verb), {
+        ...selection(),
+        limit: BULK_ROWS,
+        ...DRY_RUN,
+      });
       const all = linhas.length < BULK_ROWS,
         total = all ? linhas.length : Math.max(BULK_ROWS, Number(v.lanes));
       const behind = messages(linhas.reduce((sum, lane) => sum + lane.behind, 0));
@@ -63,6 +77,7 @@ function bulk(v, verb) {
           e('strong', lanes(total)),
           '. ',
           t(`Waiting behind: ${all ? '' : 'at least '}${behind}.`, `À espera: ${all ? '' : 'pelo menos '}${behind}.`),
+          verb === 'discard' && total > 0 && e('p', discardNeeds(unreconciled ?? 0, all)),
         ],
       };
     },
@@ -133,10 +148,13 @@ function editPayload(v) {
   });
   return {
     title: t('Correct the payload', 'Corrigir o payload'),
-    text: t(
-      'The message keeps its id and position, and the old revision is kept.',
-      'A mensagem mantém o id e a posição, e a revisão anterior fica guardada.',
-    ),
+    text: [
+      v.answers && answersView(v.answers, false),
+      t(
+        'The message keeps its id and position, and the old revision is kept.',
+        'A mensagem mantém o id e a posição, e a revisão anterior fica guardada.',
+      ),
+    ],
     fields: [{ name: 'payload', kind: 'code', label: 'Payload' }],
     confirm: t('Save and send', 'Salvar e enviar'),
     previewsFields: true,
@@ -265,11 +283,11 @@ export const outboxActions = {
   correct: (v) => ({
     title: t('Correct the payload', 'Corrigir o payload'),
     text: t(
-      'Editing reveals the payload, and that access is audited. You see the changes before they are saved.',
-      'Editar revela o payload, e esse acesso é auditado. Você confere as alterações antes de salvar.',
+      'Editing reveals the payload and the destinations’ answers, and that access is audited. You see the changes before they are saved.',
+      'Editar revela o payload e as respostas dos destinos, e esse acesso é auditado. Você confere as alterações antes de salvar.',
     ),
     confirm: t('Open the editor', 'Abrir o editor'),
-    run: () => reveal(v, 'editPayload'),
+    run: async () => reveal({ ...v, answers: await revealAnswers(v) }, 'editPayload'),
   }),
   editPayload,
   pauseDestination: (v) => ({

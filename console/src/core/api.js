@@ -134,8 +134,8 @@ export async function search(path, parameters) {
   const page = await get(path, { limite: PAGE_ROWS, ...parameters });
   for (let i = 1; i < SEARCH_WINDOWS && page.proximo && page.linhas.length === 0; i++) {
     /** @type {Page<Row>} */
-    const { linhas, proximo } = await get(path, { limite: PAGE_ROWS, ...parameters, apos: page.proximo });
-    Object.assign(page, { linhas, proximo });
+    const next = await get(path, { limite: PAGE_ROWS, ...parameters, apos: page.proximo });
+    Object.assign(page, { linhas: next.linhas, proximo: next.proximo, dismissals: next.dismissals });
   }
   return page;
 }

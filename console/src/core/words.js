@@ -63,6 +63,8 @@ export const STATES = new Map(
     pendente: ['Pending', 'Pendente', 'bad'],
     retrying: ['Retrying', 'Em nova tentativa', 'warn'],
     resolved: ['Resolved', 'Resolvida', 'good'],
+    dismissed: ['Dismissed', 'Dispensada', ''],
+    retired: ['Retired', 'Aposentado', ''],
     failed_permanent: ['Failed for good', 'Falha definitiva', 'bad'],
     unresolved: ['Unresolved', 'Não resolvida', 'bad'],
     live: ['Live', 'Em dia', 'good'],

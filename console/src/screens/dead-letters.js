@@ -25,10 +25,16 @@ import {
 } from '../core/view.js';
 import { t } from '../core/words.js';
 
-/** @param {DeadLetter} row @param {string} [kind] */
-const retryButton = (row, kind) =>
-  row.status !== 'resolved' &&
-  actionButton(t('Retry', 'Reprocessar'), 'retryDeadLetter', { id: row.id, colonia: row.colonia }, kind);
+/** A dismissed dead letter is stored as resolved. @param {DeadLetter} row @param {Page<DeadLetter>} [page] */
+const stateOf = (row, page) =>
+  row.dismissal || page?.dismissals?.some(({ id }) => id === row.id) ? 'dismissed' : row.status;
+
+/** @param {DeadLetter} row @param {string} state @param {string} [kind] */
+const buttons = ({ id, colonia }, state, kind) => [
+  state !== 'resolved' && actionButton(t('Retry', 'Reprocessar'), 'retryDeadLetter', { id, colonia }, kind),
+  (state === 'pendente' || state === 'failed_permanent') &&
+    actionButton(t('Dismiss', 'Dispensar'), 'dismissDeadLetter', { id }, 'danger'),
+];
 
 /** @param {Resource<Page<DeadLetter>>} page */
 export const deadLetterList = (page) =>
@@ -41,7 +47,7 @@ export const deadLetterList = (page) =>
         value: (row) => row.id,
         show: (row) => link(href('dead-letter', { id: row.id }), `#${row.id}`),
       },
-      stateColumn((row) => row.status),
+      stateColumn((row) => stateOf(row, page.data)),
       { title: t('Colony', 'Colônia'), value: (row) => row.colonia },
       {
         title: t('Event', 'Evento'),
@@ -56,7 +62,7 @@ export const deadLetterList = (page) =>
       },
       { title: t('Attempts', 'Tentativas'), kind: 'number', value: (row) => row.tentativas },
       timeColumn(t('Last attempt', 'Última tentativa'), (row) => row.ultima_tentativa),
-      { title: '', kind: 'actions', show: (row) => retryButton(row) },
+      { title: '', kind: 'actions', show: (row) => buttons(row, stateOf(row, page.data)) },
     ],
     t('No dead letters. Those of an outbox are under Lanes.', 'Nenhuma dead letter. As de um outbox ficam em Filas.'),
     (row) => row.id,
@@ -82,14 +88,22 @@ const colonyCard = (colonia, groups) =>
           title: '',
           kind: 'actions',
           show: (group) =>
-            group.error &&
-            actionButton(t('Retry group', 'Reprocessar grupo'), 'retryDeadLetters', { colonia, error: group.error }),
+            group.error && [
+              actionButton(t('Retry group', 'Reprocessar grupo'), 'retryDeadLetters', { colonia, error: group.error }),
+              actionButton(
+                t('Dismiss group', 'Dispensar grupo'),
+                'dismissDeadLetters',
+                { colonia, error: group.error },
+                'danger',
+              ),
+            ],
         },
       ],
       '',
       (group) => group.error,
     ),
     actionButton(t('Retry colony', 'Reprocessar colônia'), 'retryDeadLetters', { colonia }),
+    actionButton(t('Dismiss all', 'Dispensar todas'), 'dismissDeadLetters', { colonia }, 'danger'),
   );
 
 export function deadLetters() {
@@ -110,7 +124,7 @@ export function deadLetters() {
       {
         name: 'status',
         label: t('State', 'Estado'),
-        options: stateOptions('unresolved', 'pendente', 'retrying', 'failed_permanent', 'resolved'),
+        options: stateOptions('unresolved', 'pendente', 'retrying', 'failed_permanent', 'resolved', 'dismissed'),
       },
     ),
     loaded(groups, ({ linhas }) => {
@@ -134,12 +148,12 @@ export function deadLetter() {
   /** @type {Resource<DeadLetter>} */
   const resource = use(`${V1}/dead-letters/${encodeURIComponent(id)}`);
   return [
-    heading(`Dead letter #${id}`, null, resource.data && retryButton(resource.data, 'primary')),
+    heading(`Dead letter #${id}`, null, resource.data && buttons(resource.data, stateOf(resource.data), 'primary')),
     loaded(resource, (row) => [
       card(
         null,
         facts(
-          [t('State', 'Estado'), badge(row.status)],
+          [t('State', 'Estado'), badge(stateOf(row))],
           [t('Colony', 'Colônia'), link(href('dead-letters', { colonia: row.colonia }), row.colonia)],
           ['Handler', code(row.handler_nome)],
           [t('Event', 'Evento'), link(href('event', { id: row.event_id }), `${row.tipo} #${row.sequence_number}`)],
@@ -147,6 +161,7 @@ export function deadLetter() {
           [t('First failure', 'Primeira falha'), exactly(row.criado_em)],
           [t('Last attempt', 'Última tentativa'), exactly(row.ultima_tentativa)],
           [t('Resolved', 'Resolvida'), exactly(row.resolvido_em)],
+          [t('Dismissed by', 'Dispensada por'), row.dismissal && `${row.dismissal.user}: ${row.dismissal.reason}`],
         ),
       ),
       card(t('Error', 'Erro'), h('pre', { tabIndex: 0 }, row.mensagem_erro)),

@@ -63,6 +63,7 @@ export function repairButtons(source, id, { destination, status }, withCorrect) 
     waits = ['Pending', 'Failed', 'DeadLettered'].includes(status);
   return [
     status === 'DeadLettered' && actionButton(t('Retry', 'Reenviar'), 'retry', values, 'primary'),
+    withCorrect && waits && actionButton(t('Reveal answer', 'Revelar resposta'), 'revealAnswers', values),
     withCorrect && waits && actionButton(t('Correct', 'Corrigir'), 'correct', values),
     status !== 'Pending' && actionButton(t('Reconcile', 'Conciliar'), 'reconcile', values),
     waits && actionButton(t('Discard', 'Descartar'), 'discard', values, 'danger'),
@@ -189,7 +190,20 @@ const deliveries = (source, id, one) =>
       timeColumn(t('Acknowledged', 'Confirmada'), (row) => row.dispatched_at),
       timeColumn(t('Received', 'Recebida'), (row) => row.received_at),
       timeColumn(t('Applied', 'Aplicada'), (row) => row.applied_at),
-      { title: '', kind: 'actions', show: (row) => repairButtons(source, id, row, false) },
+      {
+        title: '',
+        kind: 'actions',
+        show: (row) => [
+          repairButtons(source, id, row, false),
+          row.status === 'Dispatched' &&
+            actionButton(t('Send again', 'Enviar de novo'), 'resendMessage', {
+              source,
+              id,
+              destination: row.destination,
+              tenant: one.tenant_id,
+            }),
+        ],
+      },
     ],
     t('No route matched this message.', 'Nenhuma rota atendeu a esta mensagem.'),
     (row) => row.destination,
@@ -269,7 +283,11 @@ export function message() {
     ),
     loaded(resource, (one) => [
       card(t('Deliveries', 'Entregas'), deliveries(source, id, one)),
-      card(t('Failed attempts', 'Tentativas com falha'), attempts(part('attempts'))),
+      card(
+        t('Failed attempts', 'Tentativas com falha'),
+        attempts(part('attempts')),
+        actionButton(t('Reveal answers', 'Revelar respostas'), 'revealAnswers', { source, id }),
+      ),
       card(
         'Envelope',
         facts(

@@ -3,7 +3,7 @@
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, V1, outbox, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
-import { currentSource, href } from '../core/state.js';
+import { currentSource, currentTenant, href } from '../core/state.js';
 import { badge, card, code, e, heading, link, list, loaded, note, table, timeColumn } from '../core/view.js';
 import { duration, number, t } from '../core/words.js';
 import { scope } from './messages.js';
@@ -12,7 +12,7 @@ import { scope } from './messages.js';
 const isPartition = (tipo) => tipo.startsWith('kafka:');
 
 /** @param {Consumer} row */
-const consumerButtons = ({ colonia, grupo, tipo, state }) =>
+const consumerButtons = ({ colonia, grupo, tipo, state, holder }) =>
   state !== 'subscription' && [
     state === 'paused' || state === 'pausing'
       ? actionButton(t('Resume', 'Retomar'), 'resumeConsumer', { colonia }, 'primary')
@@ -22,6 +22,7 @@ const consumerButtons = ({ colonia, grupo, tipo, state }) =>
       tipo,
       ...(isPartition(tipo) && grupo ? { grupo } : {}),
     }),
+    !holder && actionButton(t('Retire', 'Aposentar'), 'retireConsumer', { colonia, grupo: grupo ?? '', tipo }, 'danger'),
   ];
 
 /** What is wrong with a Kafka partition. @param {Consumer} row */
@@ -154,6 +155,11 @@ function destinations(source) {
             paused
               ? actionButton(t('Resume', 'Retomar'), 'resumeDestination', { source, destination }, 'primary')
               : actionButton(t('Pause', 'Pausar'), 'pauseDestination', { source, destination }),
+            actionButton(t('Send again', 'Enviar de novo'), 'resendSince', {
+              source,
+              destination,
+              tenant: currentTenant() ?? '',
+            }),
           ],
         },
       ],

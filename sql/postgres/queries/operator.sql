@@ -92,7 +92,8 @@ SELECT d.id, d.sequence_number, d.event_id, coalesce(e.tipo, ''), d.colonia, d.h
 FROM core.dead_letter_queue d LEFT JOIN LATERAL (SELECT p.tipo FROM core.event_position p WHERE p.sequence_number = d.sequence_number LIMIT 1) e ON true
 WHERE d.id > $1::int8 AND d.id <= $2::int8
     AND ($4::text IS NULL OR d.colonia || '' = $4::text) AND ($5::text IS NULL OR substr(d.mensagem_erro, 1, 200) = $5::text)
-    AND ($6::text IS NULL OR d.status || '' = $6::text OR ($6::text = 'unresolved' AND d.status <> 'resolved'))
+    AND ($6::text IS NULL OR d.status || '' = $6::text OR ($6::text = 'unresolved' AND d.status <> 'resolved')
+        OR ($6::text = 'dismissed' AND EXISTS (SELECT 1 FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
 ORDER BY d.id DESC LIMIT $3::int8;
 
 -- name: letters_page_of_correlation
@@ -101,7 +102,8 @@ SELECT d.id, d.sequence_number, d.event_id, coalesce(e.tipo, ''), d.colonia, d.h
     d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
 FROM core.event_position e JOIN core.dead_letter_queue d ON d.event_id = e.event_id WHERE e.correlacao_id = $7::uuid AND d.id + 0 > $1::int8 AND d.id + 0 <= $2::int8
     AND ($4::text IS NULL OR d.colonia || '' = $4::text) AND ($5::text IS NULL OR substr(d.mensagem_erro, 1, 200) = $5::text)
-    AND ($6::text IS NULL OR d.status || '' = $6::text OR ($6::text = 'unresolved' AND d.status <> 'resolved'))
+    AND ($6::text IS NULL OR d.status || '' = $6::text OR ($6::text = 'unresolved' AND d.status <> 'resolved')
+        OR ($6::text = 'dismissed' AND EXISTS (SELECT 1 FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
 ORDER BY d.id + 0 DESC LIMIT $3::int8;
 
 -- name: letter_groups

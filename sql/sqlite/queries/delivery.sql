@@ -80,7 +80,8 @@ SELECT count(*), coalesce(sum(id), 0) FROM core_dead_letter_queue WHERE status =
 
 -- name: dead_letter_reopen
 -- Needs the write transaction. Index: the table's own.
-UPDATE core_dead_letter_queue SET status = 'pendente', resolvido_em = NULL WHERE id = ?1 AND status = 'failed_permanent';
+UPDATE core_dead_letter_queue SET status = 'pendente', resolvido_em = NULL
+WHERE id = ?1 AND (status = 'failed_permanent' OR id IN (SELECT dead_letter_id FROM core_dead_letter_dismissal));
 
 -- name: dead_letter_exists
 -- Index: the table's own.
@@ -108,7 +109,8 @@ SELECT d.id, d.event_id, d.sequence_number, (SELECT tipo FROM core_event_positio
        d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
 FROM core_dead_letter_queue d
 WHERE d.id > ?1 AND (?2 = 0 OR d.id = ?2) AND (?3 IS NULL OR d.colonia = ?3) AND (?4 IS NULL OR (SELECT tipo FROM core_event_position WHERE event_id = d.event_id) = ?4)
-  AND (?5 IS NULL OR d.status = ?5) AND (?6 IS NULL OR d.event_id = ?6)
+  AND (?5 IS NULL OR d.status = ?5 OR (?5 = 'dismissed' AND EXISTS (SELECT 1 FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
+  AND (?6 IS NULL OR d.event_id = ?6)
 ORDER BY d.id LIMIT ?7;
 
 -- name: dead_letter_stats

@@ -97,7 +97,8 @@ SELECT d.id, d.sequence_number, d.event_id, coalesce((SELECT tipo FROM core_even
     d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
 FROM core_dead_letter_queue d WHERE d.id > ?1 AND d.id <= ?2
     AND (?4 IS NULL OR +d.colonia = ?4) AND (?5 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?5)
-    AND (?6 IS NULL OR +d.status = ?6 OR (?6 = 'unresolved' AND d.status <> 'resolved'))
+    AND (?6 IS NULL OR +d.status = ?6 OR (?6 = 'unresolved' AND d.status <> 'resolved')
+        OR (?6 = 'dismissed' AND EXISTS (SELECT 1 FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
 ORDER BY d.id DESC LIMIT ?3;
 
 -- name: letters_page_of_correlation
@@ -106,7 +107,8 @@ SELECT d.id, d.sequence_number, d.event_id, coalesce(e.tipo, ''), d.colonia, d.h
     d.ultima_tentativa, d.status, d.criado_em, d.resolvido_em
 FROM core_event_position e CROSS JOIN core_dead_letter_queue d ON d.event_id = e.event_id WHERE e.correlacao_id = ?7 AND +d.id > ?1 AND +d.id <= ?2
     AND (?4 IS NULL OR +d.colonia = ?4) AND (?5 IS NULL OR substr(d.mensagem_erro, 1, 200) = ?5)
-    AND (?6 IS NULL OR +d.status = ?6 OR (?6 = 'unresolved' AND d.status <> 'resolved'))
+    AND (?6 IS NULL OR +d.status = ?6 OR (?6 = 'unresolved' AND d.status <> 'resolved')
+        OR (?6 = 'dismissed' AND EXISTS (SELECT 1 FROM core_dead_letter_dismissal x WHERE x.dead_letter_id = d.id)))
 ORDER BY +d.id DESC LIMIT ?3;
 
 -- name: letter_groups
@@ -163,7 +165,10 @@ FROM core_consumer_lease l WHERE l.retry_token = l.token AND l.boot_id IS ?21 AN
 
 -- name: attempts
 -- No locks. Index: the unique one on message_id, then the primary key.
-SELECT d.name, a.attempt, a.at_us, a.worker, a.error_code, a.error_text FROM {{p}}outbox_message m
+SELECT d.name, a.attempt, a.at_us, a.worker, a.error_code,
+    coalesce((SELECT printf(c.cause, CAST(substr(a.error_text, c.number_at) AS INTEGER)) FROM {{p}}outbox_public_cause c
+        WHERE coalesce(a.error_code, '') GLOB c.code_pattern AND a.error_text GLOB c.text_pattern ORDER BY c.id LIMIT 1), a.error_text)
+FROM {{p}}outbox_message m
 LEFT JOIN {{p}}outbox_attempt a ON a.aggregate_id = m.aggregate_id AND a.aggregate_sequence = m.aggregate_sequence
 LEFT JOIN {{p}}outbox_destination d ON d.destination = a.destination
 WHERE m.message_id = ?1 ORDER BY a.at_us, d.name, a.attempt;

@@ -51,8 +51,8 @@ UNION ALL
 SELECT x.kind, d.name, x.content FROM (
     SELECT 'attempt' AS kind, a.destination, a.error_text AS content FROM m CROSS JOIN {{p}}outbox_attempt a
         WHERE a.aggregate_id = m.aggregate_id AND a.aggregate_sequence = m.aggregate_sequence
-    UNION SELECT 'attempt', l.destination, l.error_text FROM m CROSS JOIN {{p}}outbox_destination t CROSS JOIN {{p}}outbox_lane l
-        WHERE l.destination = t.destination AND l.aggregate_id = m.aggregate_id AND l.head_sequence = m.aggregate_sequence
+    UNION SELECT 'attempt', w.destination, nullif(w.body, '') FROM m CROSS JOIN {{p}}outbox_answer w
+        WHERE w.aggregate_id = m.aggregate_id AND w.aggregate_sequence = m.aggregate_sequence
     UNION SELECT 'receipt', f.destination, f.note FROM {{p}}outbox_receipt f WHERE f.message_id = ?2 AND f.source <> 'correction'
     UNION SELECT 'receipt', o.destination, nullif(o.reconciliation, '[removed]') FROM m CROSS JOIN {{p}}outbox_operation o
         WHERE o.aggregate_id = m.aggregate_id AND o.aggregate_sequence = m.aggregate_sequence AND o.action = 'trilha.outbox-message.discarded') x

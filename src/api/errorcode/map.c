@@ -17,8 +17,10 @@ static const struct {
 
 /* Our own. A store that fails is never the caller's mistake; a wrong parameter of a query always is (ruling R7). */
 static const trilha_error_mapping OWN[] = {
+    {"CONSUMER_RUNNING", 409, "only a stopped consumer can be retired"},
     {"CONTENT_SAME", 409, "the message already has this content"},
     {"CONTENT_TYPE_UNSUPPORTED", 415, "the body's media type is not supported"},
+    {"DEAD_LETTER_STATE", 409, "the dead letter's state does not allow this"},
     {"DESTINATION_UNKNOWN", 404, "the outbox has no such destination"},
     {"FILTER_INVALID", 400, "an invalid query parameter is a bad request"},
     {"ID_AMBIGUOUS", 409, "the abbreviation matches several ids"},
@@ -28,6 +30,7 @@ static const trilha_error_mapping OWN[] = {
     {"MESSAGE_FINISHED", 409, "no destination is waiting for the message"},
     {"MESSAGE_ID_INVALID", 400, "a malformed id is a bad request"},
     {"MESSAGE_IN_FLIGHT", 409, "a worker is sending the message; retry after the attempt"},
+    {"MESSAGE_NOT_DELIVERED", 409, "only a delivered message can be sent again"},
     {"MESSAGE_REFUSED", 422, "the request is well-formed, but the outbox rejects its content"},
     {"NO_MEMORY", 503, "the same request may succeed later"},
     {"OUTBOX_BUSY", 503, "too many requests are waiting for outboxes; retry later"},
@@ -39,6 +42,7 @@ static const trilha_error_mapping OWN[] = {
     {"RECONCILIATION_MISSING", 409, "a discard first needs a reconciliation or an override"},
     {"REPROCESS_BUSY", 503, "too many reprocess requests are waiting; retry later"},
     {"REQUEST_INVALID", 400, "a body of the wrong form is a bad request"},
+    {"RESEND_OPTIONS", 400, "a resend with an invalid selection is a bad request"},
     {"REVISION_CHANGED", 409, "somebody else corrected the message first"},
     {"SEARCH_FIELD_NOT_STORED", 422, "redaction stores nothing of the field"},
     {"SEARCH_FIELD_SALTED", 422, "the field's tokens differ for each data subject"},

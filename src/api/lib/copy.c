@@ -3,6 +3,7 @@
 
 #include "base/error.h"
 #include "base/sized.h"
+#include "consumer/consumer.h"
 #include "lib/handle.h"
 #include "outbox/outbox.h"
 #include "store/operator.h"
@@ -38,7 +39,7 @@ static trilha_status keep_log_counts(void *user, const trilha_cell *row, trilha_
 /* The list also has subscriptions and consumers of Kafka topics, which have no cursor. */
 static trilha_status move_cursors(const trilha_copy_options *o, int64_t end, int64_t *ret_moved, trilha_error *err) {
   trilha_consumer_states *states = NULL;
-  trilha_status status = trilha_consumers_list(o->log, (trilha_text){0}, &states, err);
+  trilha_status status = trilha_consumer_states_with_retired(o->log->store, &states, err);
   for (size_t i = 0; status == TRILHA_OK && i < states->count; i++) {
     const trilha_consumer_state *c = &states->items[i];
     const trilha_consumer_details *details = trilha_consumer_details_at(states, i);

@@ -10,6 +10,7 @@
 #include "consumer/operate.h"
 #include "lib/handle.h"
 #include "trilha/pause.h"
+#include "trilha/repair.h"
 
 static trilha_status check(const trilha *handle, bool given, const char *what, trilha_error *error) {
   trilha_status status = trilha_handle_check(handle, error);
@@ -65,6 +66,19 @@ trilha_status trilha_dead_letter_groups(trilha *handle, trilha_text colonia, tri
 
 /* --- retrying dead letters ---------------------------------------------------------------------------------------- */
 
+static trilha_status note_dismissed(void *user, const trilha_dismissal *dismissal) {
+  *(bool *)user = true;
+  return TRILHA_OK;
+}
+
+/* Makes a dismissed dead letter pending, so that it can be retried. */
+static trilha_status reopen_dismissed(trilha *handle, const trilha_dead_letters_retry_options *options,
+                                      bool *ret_dismissed, trilha_error *error) {
+  trilha_status status = trilha_dead_letter_dismissals(handle, &options->id, 1, note_dismissed, ret_dismissed, error);
+  if (status != TRILHA_OK || !*ret_dismissed || options->dry_run) return status;
+  return trilha_dead_letter_retry(handle, options->id, user_or(handle, options->user), options->reason, error);
+}
+
 /* Sets options->colonia to the dead letter's, in `arena`. */
 static trilha_status select_one(trilha *handle, trilha_dead_letters_retry_options *options, trilha_arena *arena,
                                 trilha_buffer *ids, trilha_error *error) {
@@ -77,9 +91,11 @@ static trilha_status select_one(trilha *handle, trilha_dead_letters_retry_option
   } else {
     const trilha_dead_letter *letter = &letters->items[0];
     options->colonia = trilha_text_of(trilha_arena_copy(arena, trilha_text_of(letter->colonia)));
-    if (strcmp(letter->status, "pendente") == 0 || strcmp(letter->status, "failed_permanent") == 0)
-      trilha_buffer_append(ids, &letter->id, sizeof letter->id);
-    status = options->colonia.data == NULL ? trilha_error_no_memory(error) : trilha_buffer_check(ids, error);
+    bool open = strcmp(letter->status, "pendente") == 0 || strcmp(letter->status, "failed_permanent") == 0;
+    if (!open) status = reopen_dismissed(handle, options, &open, error);
+    if (open) trilha_buffer_append(ids, &letter->id, sizeof letter->id);
+    if (status == TRILHA_OK)
+      status = options->colonia.data == NULL ? trilha_error_no_memory(error) : trilha_buffer_check(ids, error);
   }
   trilha_deadletter_letters_free(letters);
   return status;

@@ -210,11 +210,12 @@ static trilha_status visit_letter(void *user, const trilha_cell *row, trilha_err
 }
 
 static trilha_status check_status(trilha_text status, trilha_error *err) {
-  static const char *const known[] = {"unresolved", "pendente", "retrying", "resolved", "failed_permanent"};
+  static const char *const known[] = {"unresolved", "pendente",         "retrying",
+                                      "resolved",   "failed_permanent", "dismissed"};
   for (size_t i = 0; i < COUNT(known); i++)
     if (status.data == NULL || trilha_text_is(status, known[i])) return TRILHA_OK;
   return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID",
-                          "status must be unresolved, pendente, retrying, resolved or failed_permanent");
+                          "status must be unresolved, pendente, retrying, resolved, dismissed or failed_permanent");
 }
 
 trilha_status trilha_browse_dead_letters(trilha_store *store, const trilha_dead_letters_browse_filter *filter,

@@ -238,8 +238,21 @@ static trilha_status gather_partition(void *user, const trilha_kafka_listed *lis
   return ok ? TRILHA_OK : trilha_error_no_memory(err);
 }
 
-static trilha_status list_states(trilha_store *store, trilha_text colonia, bool with_cursors, trilha_text survey,
-                                 trilha_consumer_states **ret_states, trilha_error *err) {
+static void drop_retired(gathered *g) {
+  const size_t first_partition = g->count - g->partitions;
+  size_t kept = 0, partitions = 0;
+  for (size_t i = 0; i < g->count; i++) {
+    if (strcmp(g->items[i].state, "retired") == 0) continue;
+    if (i >= first_partition) g->healths[partitions++] = g->healths[i - first_partition];
+    g->details[kept] = g->details[i];
+    g->items[kept++] = g->items[i];
+  }
+  g->count = kept;
+  g->partitions = partitions;
+}
+
+static trilha_status list_states(trilha_store *store, trilha_text colonia, bool with_cursors, bool with_retired,
+                                 trilha_text survey, trilha_consumer_states **ret_states, trilha_error *err) {
   gathered *g = calloc(1, sizeof *g);
   trilha_consumer_states *states = calloc(1, sizeof *states);
   if (g == NULL || states == NULL) {
@@ -256,11 +269,13 @@ static trilha_status list_states(trilha_store *store, trilha_text colonia, bool 
   if (status == TRILHA_OK) status = trilha_window_describe(store, colonia, g->items, g->details, g->count, err);
   if (status == TRILHA_OK)
     status = trilha_pause_describe(store, colonia, &g->arena, g->items, g->details, g->count, err);
+  if (status == TRILHA_OK) status = trilha_retirement_describe(store, colonia, g->items, g->count, err);
   if (status != TRILHA_OK) {
     trilha_error_while(err, "listing consumers");
     trilha_consumer_states_release(states);
     return status;
   }
+  if (!with_retired) drop_retired(g);
   states->items = g->items;
   states->count = g->count;
   *ret_states = states;
@@ -269,12 +284,17 @@ static trilha_status list_states(trilha_store *store, trilha_text colonia, bool 
 
 trilha_status trilha_consumer_states_list(trilha_store *store, trilha_text colonia, trilha_consumer_states **ret_states,
                                           trilha_error *err) {
-  return list_states(store, colonia, true, (trilha_text){0}, ret_states, err);
+  return list_states(store, colonia, true, colonia.data != NULL, (trilha_text){0}, ret_states, err);
+}
+
+trilha_status trilha_consumer_states_with_retired(trilha_store *store, trilha_consumer_states **ret_states,
+                                                  trilha_error *err) {
+  return list_states(store, (trilha_text){0}, true, true, (trilha_text){0}, ret_states, err);
 }
 
 trilha_status trilha_consumer_states_of_kafka(trilha_store *store, trilha_text colonia, trilha_text survey,
                                               trilha_consumer_states **ret_states, trilha_error *err) {
-  return list_states(store, colonia, false, survey, ret_states, err);
+  return list_states(store, colonia, false, colonia.data != NULL, survey, ret_states, err);
 }
 
 const trilha_kafka_health *trilha_consumer_states_health(const trilha_consumer_states *states, size_t index) {

@@ -50,6 +50,9 @@ void trilha_consumer_destroy(trilha_consumer *consumer);
 
 trilha_status trilha_consumer_states_list(trilha_store *store, trilha_text colonia, trilha_consumer_states **ret_states,
                                           trilha_error *err) TRILHA_MUST_USE;
+/* Of all colonies, with the retired consumers, which the list above has only when it is given a colony. */
+trilha_status trilha_consumer_states_with_retired(trilha_store *store, trilha_consumer_states **ret_states,
+                                                  trilha_error *err) TRILHA_MUST_USE;
 void trilha_consumer_states_release(trilha_consumer_states *states);
 
 trilha_status trilha_consumer_handlers_list(trilha_store *store, trilha_handler_guarantee_visit visit, void *user,

@@ -15,6 +15,16 @@ trilha_status trilha_pause_describe(trilha_store *store, trilha_text colonia, tr
                                     trilha_consumer_state *items, trilha_consumer_details *details, size_t count,
                                     trilha_error *err) TRILHA_MUST_USE;
 
+/* retirement.c */
+/* What a retirement names: a cursor's type with the group "", or a Kafka group and kafka:TOPIC. Borrows its texts. */
+typedef struct trilha_retirement_key {
+  trilha_text grupo, tipo;
+} trilha_retirement_key;
+trilha_retirement_key trilha_retirement_key_of(const char *grupo, const char *tipo);
+/* Gives the retired items of a list of consumers the state "retired". */
+trilha_status trilha_retirement_describe(trilha_store *store, trilha_text colonia, trilha_consumer_state *items,
+                                         size_t count, trilha_error *err) TRILHA_MUST_USE;
+
 /* retry.c */
 /* Records on the lease which event its holder retries, and since when. `failures` 0: none any more. */
 trilha_status trilha_retry_publish(trilha_store *store, const trilha_lease *lease, const char *tipo,

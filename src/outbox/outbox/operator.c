@@ -125,7 +125,21 @@ static trilha_status operate(trilha_outbox *outbox, const trilha_outbox_operatio
   trilha_status status = trilha_outbox_check_who(operation->user, operation->reason, error);
   if (status == TRILHA_OK) status = trilha_outbox_check_destination(operation->destination, error);
   if (status == TRILHA_OK) status = trilha_outbox_read_id(operation->message_id, id, error);
-  return status == TRILHA_OK ? outbox->store->op->operate(outbox->store, id, operation, discard, error) : status;
+  if (status != TRILHA_OK) return status;
+  trilha_error own = {0};
+  status = outbox->store->op->operate(outbox->store, id, operation, discard, &own);
+  if (strcmp(own.code, "RECONCILIATION_MISSING") != 0)
+    return status == TRILHA_OK ? TRILHA_OK : trilha_error_copy(error, &own);
+  bool refused = false;
+  status = trilha_outbox_was_refused(outbox, operation->destination, operation->message_id, &refused, error);
+  if (status != TRILHA_OK) return status;
+  if (!refused)
+    return trilha_error_set(error, TRILHA_CONFLICT, "RECONCILIATION_MISSING",
+                            "no receipt shows whether the destination has this message: reconcile it, give a "
+                            "reconciliation text, or override");
+  trilha_outbox_operation reconciled = *operation;
+  reconciled.reconciliation = TRILHA_TEXT("the destination refused every attempt as invalid");
+  return outbox->store->op->operate(outbox->store, id, &reconciled, discard, error);
 }
 
 trilha_status trilha_outbox_retry(trilha_outbox *outbox, const trilha_outbox_operation *operation,

@@ -20,6 +20,9 @@ trilha_status trilha_outbox_check_destination(trilha_text name, trilha_error *er
 /* The arguments of a call in the caller's transaction. `arguments` is false when one of them is NULL. */
 trilha_status trilha_outbox_check_call(const void *connection, const char *schema, bool schema_needed, bool arguments,
                                        trilha_error *error) TRILHA_MUST_USE;
+/* Whether the event log has refused this lane head at every attempt, and so cannot have it. */
+trilha_status trilha_outbox_was_refused(trilha_outbox *outbox, trilha_text destination, trilha_text message_id,
+                                        bool *ret_refused, trilha_error *error) TRILHA_MUST_USE;
 /* INVALID (MESSAGE_REFUSED). */
 trilha_status trilha_outbox_check_inbox(const trilha_inbox_message *m, trilha_error *error) TRILHA_MUST_USE;
 

@@ -54,6 +54,8 @@ void trilha_relay_forget_spare(trilha_relay_round *round) {
 void trilha_relay_close_lane(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
   trilha_relay_group *group = lane->group;
+  free(lane->answer);
+  lane->answer = NULL;
   round->open--;
   if (--group->open > 0) return;
   trilha_relay_window_judge(round, group);

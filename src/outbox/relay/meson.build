@@ -1,6 +1,7 @@
 relay_rooms = [dep_base, dep_json, dep_store, dep_threads]
 lib_relay = static_library('trilha_relay',
   files(
+    'answers.c',
     'batch.c',
     'breaker.c',
     'claim.c',

@@ -36,6 +36,7 @@ typedef struct trilha_relay_worker trilha_relay_worker;
 typedef struct trilha_relay_round trilha_relay_round;
 typedef struct trilha_relay_group trilha_relay_group;
 typedef struct trilha_relay_batch trilha_relay_batch;
+typedef struct trilha_relay_answer trilha_relay_answer;
 
 /* A lane under our lease. It is in one place at a time: waiting for its turn, being sent (then the transport's, until
  * trilha_sending_done), arrived, finished. */
@@ -58,12 +59,16 @@ struct trilha_sending {
   char credential[TRILHA_OUTBOX_CREDENTIAL_SIZE]; /* that was checked for the next message; "": none was asked for */
   trilha_status granted; /* what the outbox says of the next message, where it asks for a grant */
   trilha_send_result result;
+  trilha_relay_answer *answer;           /* of trilha_sending_set_answer(), owned; NULL: none */
   trilha_lane_outcome outcome;           /* what is to be settled; its texts are the result's */
   bool probe;                            /* claimed as the one lane that an open breaker lets through */
   unsigned breaker_failures, breaker_ms; /* of trilha_sending_set_breaker() */
   trilha_failure failure;                /* of its last send */
   int64_t accepted_ns;                   /* the round's, when that send failed */
 };
+
+/* Stores the answers of the finished lanes, before they are settled. A failure is logged and stops nothing. */
+void trilha_relay_store_answers(trilha_relay_round *round);
 
 typedef struct trilha_relay_queue { /* first in, first out; lanes are borrowed */
   trilha_sending *head, *tail;

@@ -140,6 +140,7 @@ trilha_status trilha_relay_settle(trilha_relay_round *round, trilha_error *err) 
     return trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point relay.settle.before");
   for (const trilha_sending *lane = round->finished.head; lane != NULL; lane = lane->next)
     round->outcomes[count++] = lane->outcome;
+  trilha_relay_store_answers(round);
   trilha_status status = write_down(round, count, err);
   if (status != TRILHA_OK) return status;
   for (size_t i = 0; i < count; i++) count_outcome(round, &round->outcomes[i]);

@@ -32,6 +32,13 @@ void trilha_api_subject_export(trilha_call *call);
 void trilha_api_subject_erase(trilha_call *call);
 
 /* log_act.c */
+typedef trilha_status (*trilha_log_work)(trilha_call *call, const trilha_member *members, trilha_error *error);
+/* Reads the body, does the work, and answers with what it wrote or with its error. */
+void trilha_api_act_on_log(trilha_call *call, trilha_member *members, size_t count, trilha_log_work work);
+/* An action on many rows is a dry run unless the request has "dry_run": false. */
+bool trilha_api_is_dry_run(const trilha_member *dry_run);
+/* Reads 1 to 18 decimal digits. */
+bool trilha_api_read_digits(trilha_text text, int64_t *ret_number);
 void trilha_api_letters_retry(trilha_call *call);
 void trilha_api_letter_retry(trilha_call *call);
 void trilha_api_consumer_pause(trilha_call *call);
@@ -54,5 +61,12 @@ void trilha_api_outbox_messages(trilha_call *call);
 void trilha_api_outbox_attempts(trilha_call *call);
 void trilha_api_outbox_operations(trilha_call *call);
 void trilha_api_outbox_message_operations(trilha_call *call);
+
+/* repair.c */
+void trilha_api_letters_dismiss(trilha_call *call);
+void trilha_api_letter_dismiss(trilha_call *call);
+void trilha_api_consumer_retire(trilha_call *call);
+void trilha_api_outbox_resend(trilha_call *call);
+void trilha_api_outbox_attempts_reveal(trilha_call *call);
 
 #endif

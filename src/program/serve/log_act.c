@@ -7,10 +7,7 @@
 
 enum { COLONY_CHARS = 100, TYPE_CHARS = 300, POSITION_CHARS = 40, GROUP_ERROR_CHARS = 200, NUMBER_DIGITS = 18 };
 
-typedef trilha_status (*log_work)(trilha_call *call, const trilha_member *members, trilha_error *error);
-
-/* Reads the body, does the work, and answers with what it wrote or with its error. */
-static void act(trilha_call *call, trilha_member *members, size_t count, log_work work) {
+void trilha_api_act_on_log(trilha_call *call, trilha_member *members, size_t count, trilha_log_work work) {
   trilha_json_document *document = NULL;
   trilha_error error = {0};
   if (trilha_api_no_parameters(call) && trilha_api_body(call, members, count, &document)) {
@@ -28,11 +25,11 @@ static trilha_text subject_of(const trilha_call *call) {
   return trilha_text_of(call->caller.identity.subject);
 }
 
-static bool is_dry_run(const trilha_member *dry_run) {
+bool trilha_api_is_dry_run(const trilha_member *dry_run) {
   return !dry_run->given || dry_run->truth;
 }
 
-static bool read_digits(trilha_text text, int64_t *ret_number) {
+bool trilha_api_read_digits(trilha_text text, int64_t *ret_number) {
   *ret_number = 0;
   if (text.size == 0 || text.size > NUMBER_DIGITS) return false;
   for (size_t i = 0; i < text.size; i++) {
@@ -67,7 +64,7 @@ static trilha_status retry_many(trilha_call *call, const trilha_member *m, trilh
                (trilha_dead_letters_retry_options){.colonia = m[RETRY_COLONY].text,
                                                    .error = m[RETRY_ERROR].text,
                                                    .reason = m[RETRY_REASON].text,
-                                                   .dry_run = is_dry_run(&m[RETRY_DRY_RUN])},
+                                                   .dry_run = trilha_api_is_dry_run(&m[RETRY_DRY_RUN])},
                error);
 }
 
@@ -76,19 +73,19 @@ void trilha_api_letters_retry(trilha_call *call) {
                                     [RETRY_ERROR] = {.name = "error", .chars_max = GROUP_ERROR_CHARS},
                                     [RETRY_REASON] = {.name = "reason", .needed = true},
                                     [RETRY_DRY_RUN] = {.name = "dry_run", .kind = TRILHA_MEMBER_BOOLEAN}};
-  act(call, m, RETRY_MEMBERS, retry_many);
+  trilha_api_act_on_log(call, m, RETRY_MEMBERS, retry_many);
 }
 
 static trilha_status retry_one(trilha_call *call, const trilha_member *reason, trilha_error *error) {
   int64_t id = 0;
-  if (!read_digits(call->operands[0], &id) || id == 0)
+  if (!trilha_api_read_digits(call->operands[0], &id) || id == 0)
     return trilha_error_set(error, TRILHA_INVALID, "ID_INVALID", "a dead letter's id is a number from 1");
   return retry(call, (trilha_dead_letters_retry_options){.id = id, .reason = reason->text}, error);
 }
 
 void trilha_api_letter_retry(trilha_call *call) {
   trilha_member reason = {.name = "reason", .needed = true};
-  act(call, &reason, 1, retry_one);
+  trilha_api_act_on_log(call, &reason, 1, retry_one);
 }
 
 /* --- consumers ---------------------------------------------------------------------------------------------------- */
@@ -112,19 +109,19 @@ static trilha_status resume_colony(trilha_call *call, const trilha_member *reaso
 
 void trilha_api_consumer_pause(trilha_call *call) {
   trilha_member reason = {.name = "reason", .needed = true};
-  act(call, &reason, 1, pause_colony);
+  trilha_api_act_on_log(call, &reason, 1, pause_colony);
 }
 
 void trilha_api_consumer_resume(trilha_call *call) {
   trilha_member reason = {.name = "reason", .needed = true};
-  act(call, &reason, 1, resume_colony);
+  trilha_api_act_on_log(call, &reason, 1, resume_colony);
 }
 
 enum { MOVE_TYPE, MOVE_AFTER, MOVE_REASON, MOVE_DRY_RUN, MOVE_GROUP, MOVE_MEMBERS };
 
 static trilha_status read_position(trilha *handle, trilha_text text, int64_t *ret_after, trilha_error *error) {
   if (trilha_text_is(text, "end")) return trilha_last_sequence(handle, ret_after, error);
-  if (trilha_text_is(text, "start") || read_digits(text, ret_after)) return TRILHA_OK;
+  if (trilha_text_is(text, "start") || trilha_api_read_digits(text, ret_after)) return TRILHA_OK;
   return trilha_error_set(error, TRILHA_INVALID, "REQUEST_INVALID",
                           "after must be a sequence in a string, start or end");
 }
@@ -141,7 +138,7 @@ static trilha_status answer_moved(void *user, const trilha_kafka_moved *moved) {
 }
 
 static trilha_status move_partition(trilha_call *call, const trilha_member *m, trilha_error *error) {
-  partition_move move = {call, is_dry_run(&m[MOVE_DRY_RUN])};
+  partition_move move = {call, trilha_api_is_dry_run(&m[MOVE_DRY_RUN])};
   const trilha_kafka_move_options options = {.size = sizeof options,
                                              .colonia = call->operands[0],
                                              .grupo = m[MOVE_GROUP].text,
@@ -161,7 +158,7 @@ static trilha_status move_cursor(trilha_call *call, const trilha_member *m, tril
   const trilha_text colony = call->operands[0], type = m[MOVE_TYPE].text;
   if (type.size >= strlen("kafka:") && memcmp(type.data, "kafka:", strlen("kafka:")) == 0)
     return move_partition(call, m, error);
-  const bool dry_run = is_dry_run(&m[MOVE_DRY_RUN]);
+  const bool dry_run = trilha_api_is_dry_run(&m[MOVE_DRY_RUN]);
   trilha_cursor_preview preview = {.size = sizeof preview};
   int64_t after = 0;
   trilha_status status = read_position(handle, m[MOVE_AFTER].text, &after, error);
@@ -179,5 +176,5 @@ void trilha_api_consumer_cursor(trilha_call *call) {
                                    [MOVE_GROUP] = {.name = "grupo", .chars_max = COLONY_CHARS},
                                    [MOVE_REASON] = {.name = "reason", .needed = true},
                                    [MOVE_DRY_RUN] = {.name = "dry_run", .kind = TRILHA_MEMBER_BOOLEAN}};
-  act(call, m, MOVE_MEMBERS, move_cursor);
+  trilha_api_act_on_log(call, m, MOVE_MEMBERS, move_cursor);
 }

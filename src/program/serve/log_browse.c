@@ -2,6 +2,7 @@
 #include "serve/console_routes.h"
 #include "view/log.h"
 #include "view/operator.h"
+#include "view/repair.h"
 
 #define NUMBER(word, from) \
   { .name = (word), .is_number = true, .least = (from) }
@@ -118,8 +119,22 @@ void trilha_api_audit_search(trilha_call *call) {
   answer(call, status, &error);
 }
 
+typedef struct letter_page {
+  trilha_buffer *out;
+  int64_t resolved[TRILHA_BROWSE_ROWS_MAX]; /* ids */
+  size_t count;
+} letter_page;
+
 static trilha_status add_letter(void *user, const trilha_dead_letter *letter) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_dead_letter, letter);
+  letter_page *page = user;
+  TRILHA_VIEW_OBJECT(page->out, trilha_view_dead_letter, letter);
+  if (strcmp(letter->status, "resolved") == 0 && page->count < TRILHA_BROWSE_ROWS_MAX)
+    page->resolved[page->count++] = letter->id;
+  return TRILHA_OK;
+}
+
+static trilha_status add_dismissal(void *user, const trilha_dismissal *dismissal) {
+  TRILHA_VIEW_OBJECT(user, trilha_view_dismissal, dismissal);
   return TRILHA_OK;
 }
 
@@ -140,8 +155,13 @@ void trilha_api_letters_search(trilha_call *call) {
                                                     .limit = p[LIMIT].number};
   trilha_error error = {0};
   int64_t next = 0;
-  trilha_status status = trilha_dead_letters_browse(call->serve->handle, &filter, add_letter, out, &next, &error);
+  letter_page page = {.out = out};
+  trilha_status status = trilha_dead_letters_browse(call->serve->handle, &filter, add_letter, &page, &next, &error);
   end_rows(out, next);
+  trilha_buffer_add_string(out, ",\"dismissals\":[");
+  if (status == TRILHA_OK)
+    status = trilha_dead_letter_dismissals(call->serve->handle, page.resolved, page.count, add_dismissal, out, &error);
+  trilha_buffer_add_char(out, ']');
   answer(call, status, &error);
 }
 

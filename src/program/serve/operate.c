@@ -4,6 +4,7 @@
 #include "trilha/audit.h"
 #include "view/kafka.h"
 #include "view/log.h"
+#include "view/repair.h"
 #include "view/types.h"
 
 enum { LETTERS_MOST = 500, COLONY_CHARS_MOST = 100 };
@@ -117,8 +118,13 @@ void trilha_api_letter(trilha_call *call) {
   if (letters->count == 0) {
     trilha_answer_problem(call->answer, 404, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
   } else {
-    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_dead_letter, &letters->items[0]);
-    trilha_answer_json(call);
+    trilha_error error = {0};
+    TRILHA_VIEW_OBJECT(&call->answer->body, trilha_view_letter_with_dismissal, call->serve->handle, &letters->items[0],
+                       &error);
+    if (error.status == TRILHA_OK)
+      trilha_answer_json(call);
+    else
+      trilha_answer_error(call, &error);
   }
   trilha_dead_letters_free(letters);
 }

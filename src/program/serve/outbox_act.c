@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "serve/serve_internal.h"
 #include "view/outbox.h"
+#include "view/repair.h"
 
 enum { PAYLOAD_CHARS_MOST = 1048576, NAME_CHARS_MOST = 255, TIME_CHARS_MOST = 64 };
 
@@ -85,8 +86,15 @@ typedef struct many {
   trilha_outbox_tally tally;
 } many;
 
+typedef struct selected_lanes {
+  trilha_buffer *out;
+  trilha_view_heads heads;
+} selected_lanes;
+
 static trilha_status add_selected(void *user, const trilha_outbox_lane *lane) {
-  TRILHA_VIEW_OBJECT(user, trilha_view_lane, lane);
+  selected_lanes *selected = user;
+  TRILHA_VIEW_OBJECT(selected->out, trilha_view_lane, lane);
+  trilha_view_heads_add(&selected->heads, lane);
   return TRILHA_OK;
 }
 
@@ -102,13 +110,23 @@ static trilha_status operate_many(trilha_call *call, trilha_outbox *outbox, many
   bool dry_run = !m[MANY_DRY_RUN].given || m[MANY_DRY_RUN].truth;
   trilha_buffer *out = &call->answer->body;
   trilha_outbox_tally *t = &all->tally;
+  selected_lanes *selected = calloc(1, sizeof *selected);
+  if (selected == NULL) return trilha_error_no_memory(error);
+  selected->out = out;
   trilha_buffer_add_string(out, "{\"linhas\":[");
   trilha_status status =
-      discard ? trilha_outbox_discard_all(outbox, &selection, &operation, dry_run, add_selected, out, t, error)
-              : trilha_outbox_retry_all(outbox, &selection, &operation, dry_run, add_selected, out, t, error);
+      discard ? trilha_outbox_discard_all(outbox, &selection, &operation, dry_run, add_selected, selected, t, error)
+              : trilha_outbox_retry_all(outbox, &selection, &operation, dry_run, add_selected, selected, t, error);
   trilha_buffer_add_char(out, ']');
   trilha_view_tally(out, t, dry_run);
+  if (status == TRILHA_OK && discard && dry_run) {
+    int64_t unreconciled = 0;
+    status = trilha_outbox_count_unreconciled(outbox, operation.destination, selected->heads.ids, selected->heads.count,
+                                              &unreconciled, error);
+    trilha_view_number(out, "unreconciled", unreconciled);
+  }
   trilha_view_close(out);
+  free(selected);
   return status;
 }
 

@@ -56,6 +56,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227140000_consumer_standby.sql',
     '../../../sql/postgres/migrations/20261227140100_cursor_step_at.sql',
     '../../../sql/postgres/migrations/20261227160000_consumer_window.sql',
+    '../../../sql/postgres/migrations/20261227200000_repairs.sql',
     '../../../sql/postgres/migrations/20261227210000_console_login.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
   ),
@@ -122,6 +123,7 @@ postgres_outbox_migrations = custom_target('postgres_outbox_migrations',
     '../../../sql/postgres/outbox/20261227120000_outbox_subjects.sql',
     '../../../sql/postgres/outbox/20261227180000_outbox_delayed.sql',
     '../../../sql/postgres/outbox/20261227180100_outbox_knows_delayed.sql',
+    '../../../sql/postgres/outbox/20261227200000_outbox_answers.sql',
     '../../../sql/postgres/outbox/20261227210100_outbox_search.sql',
     '../../../sql/postgres/outbox/20261227220000_outbox_find_ids.sql',
     '../../../sql/postgres/outbox/20261227235959_needs_0_3_0.sql',
@@ -150,6 +152,7 @@ postgres_search_queries = custom_target('postgres_search_queries', output : ['po
 postgres_operator_queries = custom_target('postgres_operator_queries', output : ['postgres_operator_queries.c', 'postgres_operator_queries.h'],
   input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/window.sql', '../../../sql/postgres/queries/kafka_operator.sql',
     '../../../sql/postgres/queries/delayed.sql',
+    '../../../sql/postgres/queries/repair.sql',
     '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql', '../../../sql/postgres/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

@@ -54,6 +54,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227130000_key_format.sql',
     '../../../sql/sqlite/migrations/20261227140000_consumer_standby.sql',
     '../../../sql/sqlite/migrations/20261227160000_consumer_window.sql',
+    '../../../sql/sqlite/migrations/20261227200000_repairs.sql',
     '../../../sql/sqlite/migrations/20261227210000_console_login.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',
   ),
@@ -102,6 +103,7 @@ sqlite_outbox_migrations = custom_target('sqlite_outbox_migrations',
     '../../../sql/sqlite/outbox/20261227030000_outbox_resend.sql',
     '../../../sql/sqlite/outbox/20261227120000_outbox_subjects.sql',
     '../../../sql/sqlite/outbox/20261227180000_outbox_delayed.sql',
+    '../../../sql/sqlite/outbox/20261227200000_outbox_answers.sql',
     '../../../sql/sqlite/outbox/20261227235959_needs_0_3_0.sql',
   ),
   command : [tool_embed_sql, 'migrations', 'sqlite_outbox', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
@@ -132,6 +134,7 @@ sqlite_search_queries = custom_target('sqlite_search_queries', output : ['sqlite
 sqlite_operator_queries = custom_target('sqlite_operator_queries', output : ['sqlite_operator_queries.c', 'sqlite_operator_queries.h'],
   input : files('../../../sql/sqlite/queries/operator.sql', '../../../sql/sqlite/queries/window.sql', '../../../sql/sqlite/queries/kafka_operator.sql',
     '../../../sql/sqlite/queries/delayed.sql',
+    '../../../sql/sqlite/queries/repair.sql',
     '../../../sql/sqlite/queries/resend.sql', '../../../sql/sqlite/queries/copy.sql', '../../../sql/sqlite/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'sqlite_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

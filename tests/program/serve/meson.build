@@ -22,6 +22,8 @@ foreach store : ['sqlite', 'postgresql']
     suite : store == 'sqlite' ? ['serve', 'threads'] : serve_suites, depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve short ids ' + store, python, args : [files('test_short_ids.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
+  test('serve repairs ' + store, python, args : [files('test_repairs.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
+    depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve callback ' + store, python, args : [files('test_callback.py'), exe_trilha], protocol : 'tap', suite : serve_suites,
     depends : exe_trilha, env : ['TRILHA_TEST_STORE=' + store], timeout : 300)
   test('serve field reports ' + store, python, args : [files('test_field_reports.py'), exe_trilha], protocol : 'tap', suite : serve_suites,

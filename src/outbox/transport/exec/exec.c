@@ -60,14 +60,17 @@ static trilha_status judge(const trilha_exec_transport *w, trilha_text errors, t
     return trilha_error_set(error, TRILHA_TIMEOUT, "COMMAND_LATE", "the command timed out");
   TRILHA_BUFFER_SCOPED reason;
   trilha_buffer_init(&reason, 0);
-  w->escape(&reason, last_line(errors));
   int code = ended != -1 && WIFEXITED(ended) ? WEXITSTATUS(ended) : -1;
   bool refused = code == EXIT_DATAERR;
   trilha_status failed = code == EXIT_UNAVAILABLE || code == EXIT_TEMPFAIL ? TRILHA_UNAVAILABLE : TRILHA_IO;
-  if (reason.size == 0 && ended != -1 && WIFSIGNALED(ended))
+  /* The outbox recognises these two beginnings, and shows them to readers who may not see the rest. */
+  if (ended != -1 && WIFSIGNALED(ended))
     trilha_buffer_add_format(&reason, "ended by signal %d", WTERMSIG(ended));
-  else if (reason.size == 0 && ended != -1)
+  else if (ended != -1)
     trilha_buffer_add_format(&reason, "exit status %d", WEXITSTATUS(ended));
+  const trilha_text line = last_line(errors);
+  if (reason.size > 0 && line.size > 0) trilha_buffer_add_string(&reason, ": ");
+  w->escape(&reason, line);
   return trilha_error_set(error, refused ? TRILHA_INVALID : failed, refused ? "COMMAND_REFUSED" : "COMMAND_FAILED",
                           "%s", trilha_buffer_text(&reason).data);
 }

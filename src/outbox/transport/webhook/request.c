@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "fetch/connection.h"
 #include "transport/webhook/webhook_internal.h"
+#include "trilha/repair.h"
 
 /* An answer is a status and little more: a handle that is kept need not hold 16 KiB for it. */
 enum { HANDLE_BUFFER_BYTES = 4096 };
@@ -29,11 +30,21 @@ static curl_socket_t open_socket(void *user, curlsocktype purpose, struct curl_s
   return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
 }
 
-/* The body is not looked at; an endless one is not read to its end. */
+static void keep_body(trilha_webhook_request *r, const char *data, size_t size) {
+  long code = 0;
+  if (r->answer_bytes == 0 && r->body == NULL &&
+      curl_easy_getinfo(r->handle->easy, CURLINFO_RESPONSE_CODE, &code) == CURLE_OK && (code < 200 || code >= 300))
+    r->body = malloc(TRILHA_ANSWER_BYTES_MAX);
+  if (r->body == NULL || r->answer_bytes >= TRILHA_ANSWER_BYTES_MAX) return;
+  const size_t left = TRILHA_ANSWER_BYTES_MAX - r->answer_bytes;
+  memcpy(r->body + r->answer_bytes, data, size < left ? size : left);
+}
+
+/* An endless body is not read to its end. */
 static size_t hear_body(char *data, size_t one, size_t size, void *user) {
   trilha_webhook_request *r = user;
-  (void)data;
   (void)one;
+  keep_body(r, data, size);
   r->answer_bytes += size;
   return r->answer_bytes > TRILHA_WEBHOOK_ANSWER_BYTES_MAX ? 0 : size;
 }
@@ -213,6 +224,8 @@ trilha_status trilha_webhook_request_prepare(trilha_webhook_request *r, trilha_e
 void trilha_webhook_request_release(trilha_webhook_request *r) {
   if (r->handle != NULL) give_handle(r->webhook, r->handle, r->whole);
   r->handle = NULL;
+  free(r->body);
+  r->body = NULL;
 }
 
 /* --- after ----------------------------------------------------------------------------------------------------------
@@ -274,6 +287,13 @@ static int64_t asked_to_wait_ms(const trilha_webhook_request *r, long code) {
   return (int64_t)seconds * 1000;
 }
 
+static void report_answer(const trilha_webhook_request *r, long code) {
+  curl_off_t duration_us = 0;
+  curl_easy_getinfo(r->handle->easy, CURLINFO_TOTAL_TIME_T, &duration_us);
+  const size_t kept = r->answer_bytes < TRILHA_ANSWER_BYTES_MAX ? r->answer_bytes : TRILHA_ANSWER_BYTES_MAX;
+  trilha_sending_set_answer(r->sending, code, duration_us / 1000, (trilha_text){r->body, r->body == NULL ? 0 : kept});
+}
+
 void trilha_webhook_request_judge(trilha_webhook_request *r, CURLcode ended) {
   trilha_send_result *result = &r->result;
   long code = 0;
@@ -281,6 +301,8 @@ void trilha_webhook_request_judge(trilha_webhook_request *r, CURLcode ended) {
   /* A body that is too long does not change what the status said. */
   bool answered = ended == CURLE_OK || (ended == CURLE_WRITE_ERROR && !r->header_too_long);
   r->whole = ended == CURLE_OK;
+  /* A refused connection has neither an answer nor a duration of interest, and leaves the last answer in place. */
+  if (code >= 300 || ended == CURLE_OPERATION_TIMEDOUT) report_answer(r, code);
   if (trilha_webhook_proxy_failed(r, ended, code, &result->error)) {
     result->status = TRILHA_UNAVAILABLE;
   } else if (answered && code > 0) {

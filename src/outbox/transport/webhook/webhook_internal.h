@@ -82,6 +82,7 @@ typedef struct trilha_webhook_request {
   bool whole;  /* the transfer ended as it should: its handle is as good as new */
   long answer; /* status of HTTP; 0: none came, or a permanent one */
   char reason[CURL_ERROR_SIZE];
+  char *body; /* the first TRILHA_ANSWER_BYTES_MAX bytes of an answer that is no success, owned; may be NULL */
   trilha_send_result result; /* of a transfer that ended */
 } trilha_webhook_request;
 

@@ -10,6 +10,7 @@
 #include "cli/core/record.h"
 #include "trilha/subject.h"
 #include "view/log.h"
+#include "view/repair.h"
 
 /* --- stats -------------------------------------------------------------------------------------------------- */
 
@@ -86,6 +87,31 @@ void trilha_cli_show_letters(trilha_cli *cli, const trilha_dead_letters *letters
   if (!cli->json && letters->count > 0) letters_table(cli, letters);
 }
 
+static trilha_status mark_dismissed(void *user, const trilha_dismissal *dismissal) {
+  for (trilha_dead_letter *letter = user; letter->id != 0; letter++)
+    if (letter->id == dismissal->id) letter->status = "dismissed";
+  return TRILHA_OK;
+}
+
+/* JSON keeps the stored status of a dismissed dead letter, which is "resolved". */
+static trilha_status show_listed(trilha_cli *cli, trilha *handle, const trilha_dead_letters *letters,
+                                 trilha_error *error) {
+  trilha_dead_letter *items = calloc(letters->count + 1, sizeof *items);
+  int64_t *ids = calloc(letters->count + 1, sizeof *ids);
+  trilha_status status = items == NULL || ids == NULL ? trilha_error_no_memory(error) : TRILHA_OK;
+  size_t resolved = 0;
+  for (size_t i = 0; items != NULL && ids != NULL && i < letters->count; i++) {
+    items[i] = letters->items[i];
+    if (!cli->json && strcmp(items[i].status, "resolved") == 0) ids[resolved++] = items[i].id;
+  }
+  if (status == TRILHA_OK) status = trilha_dead_letter_dismissals(handle, ids, resolved, mark_dismissed, items, error);
+  if (status == TRILHA_OK)
+    trilha_cli_show_letters(cli, &(trilha_dead_letters){.items = items, .count = letters->count});
+  free(items);
+  free(ids);
+  return status;
+}
+
 static int trilha_cli_run_dlq_list(trilha_cli *cli, const trilha_cli_args *args) {
   trilha *handle = NULL;
   trilha_dead_letters *letters = NULL;
@@ -101,10 +127,10 @@ static int trilha_cli_run_dlq_list(trilha_cli *cli, const trilha_cli_args *args)
   trilha_status listed = trilha_cli_has(args, "newest-first")
                              ? trilha_cli_newest_letters(handle, filter, &letters, &error)
                              : trilha_dead_letters_query(handle, &filter, &letters, &error);
+  if (listed == TRILHA_OK) listed = show_listed(cli, handle, letters, &error);
   if (listed != TRILHA_OK) {
     status = trilha_cli_fail(cli, &error);
   } else {
-    trilha_cli_show_letters(cli, letters);
     if (!cli->json && letters->count == 0) {
       trilha_cli_tell(cli, SAY_NO_LETTERS);
       trilha_cli_puts(&cli->out, "\n");
@@ -171,6 +197,23 @@ static void show_letter(trilha_cli *cli, const trilha_dead_letter *letter) {
   put_field(cli, "pilha_erro", letter->pilha_erro);
 }
 
+static trilha_status put_dismissal(void *user, const trilha_dismissal *dismissal) {
+  put_field(user, "dismissed_by", dismissal->user.data);
+  put_field(user, "dismissed_because", dismissal->reason.data);
+  return TRILHA_OK;
+}
+
+static int show_with_dismissal(trilha_cli *cli, trilha *handle, const trilha_dead_letter *letter) {
+  trilha_error error = {0};
+  if (cli->json) {
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_letter_with_dismissal, handle, letter, &error);
+  } else {
+    show_letter(cli, letter);
+    (void)!trilha_dead_letter_dismissals(handle, &letter->id, 1, put_dismissal, cli, &error);
+  }
+  return error.status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(cli, &error);
+}
+
 /* Replaces the listed dead letter with the opened one. */
 static int reveal(trilha_cli *cli, trilha *handle, const trilha_cli_args *args, trilha_dead_letters **letters) {
   trilha_dead_letters *listed = *letters;
@@ -190,8 +233,7 @@ static int trilha_cli_run_dlq_show(trilha_cli *cli, const trilha_cli_args *args)
   if (status != TRILHA_EXIT_OK) return status;
   status = find_letter(cli, handle, args->operands[0], &letters);
   if (status == TRILHA_EXIT_OK && trilha_cli_has(args, "reveal")) status = reveal(cli, handle, args, &letters);
-  if (status == TRILHA_EXIT_OK && cli->json) TRILHA_CLI_PUT_RECORD(cli, trilha_view_dead_letter, &letters->items[0]);
-  if (status == TRILHA_EXIT_OK && !cli->json) show_letter(cli, &letters->items[0]);
+  if (status == TRILHA_EXIT_OK) status = show_with_dismissal(cli, handle, &letters->items[0]);
   trilha_dead_letters_free(letters);
   trilha_close(handle);
   return status;
@@ -200,10 +242,18 @@ static int trilha_cli_run_dlq_show(trilha_cli *cli, const trilha_cli_args *args)
 /* --- an operator's second chance
  * -------------------------------------------------------------------------------------- */
 
+static trilha_status note_dismissed(void *user, const trilha_dismissal *dismissal) {
+  *(bool *)user = true;
+  return TRILHA_OK;
+}
+
 static int retry_letter(trilha_cli *cli, trilha *handle, const trilha_dead_letter *letter, trilha_text reason) {
   char user[256];
   trilha_error error = {0};
-  if (strcmp(letter->status, "failed_permanent") != 0) {
+  bool dismissed = false;
+  if (trilha_dead_letter_dismissals(handle, &letter->id, 1, note_dismissed, &dismissed, &error) != TRILHA_OK)
+    return trilha_cli_fail(cli, &error);
+  if (!dismissed && strcmp(letter->status, "failed_permanent") != 0) {
     trilha_cli_say(cli, SAY_LETTER_NOT_GIVEN_UP, (long long)letter->id, letter->status);
     return TRILHA_EXIT_FAILED;
   }
@@ -258,7 +308,7 @@ static const trilha_cli_option dlq_list_options[] = {
      false,
      0,
      "STATUS",
-     {"pendente, retrying, resolved or failed_permanent", "pendente, retrying, resolved ou failed_permanent"}},
+     {"pendente, retrying, resolved, dismissed or failed_permanent", "pendente, retrying, resolved, dismissed ou failed_permanent"}},
     {"event-id", 0, TRILHA_CLI_TEXT, false, 0, "UUID", {"of this event", "deste evento"}},
     NEWEST_FIRST,
     {"limit",
@@ -334,9 +384,9 @@ const trilha_cli_verb trilha_cli_verb_dlq_retry =
   {.noun = "dlq",
    .name = "retry",
    .summary = {"reopen a dead letter that has used all its attempts", "reabrir uma dead letter que esgotou as tentativas"},
-   .explains = {"Sets a failed_permanent dead letter back to pendente, so that the next reprocess tries it. "
+   .explains = {"Sets a failed_permanent or dismissed dead letter back to pendente, so that the next reprocess tries it. "
                 "User and reason are audited.",
-                "Devolve uma dead letter failed_permanent ao status pendente, para que o próximo reprocess a "
+                "Devolve uma dead letter failed_permanent ou dispensada ao status pendente, para que o próximo reprocess a "
                 "tente. Usuário e motivo são auditados."},
    .operands = "ID",
    .operands_min = 1,

@@ -122,6 +122,9 @@
 #define REMEDY_FIND_MESSAGE                                                    \
   "'trilha outbox lanes' shows the ids of waiting messages, under MESSAGE_ID", \
       "'trilha outbox lanes' mostra os ids das mensagens em espera, em MESSAGE_ID"
+#define REMEDY_NOT_DEAD                                                                                 \
+  "'trilha outbox show ID' shows its state; 'trilha outbox resend ID' sends a delivered message again", \
+      "'trilha outbox show ID' mostra o estado; 'trilha outbox resend ID' reenvia uma mensagem já entregue"
 #define REMEDY_RECONCILE                                                                            \
   "check the destination and record its answer with 'trilha outbox reconcile' or "                  \
   "--reconciliation TEXT; --override discards the message unchecked",                               \

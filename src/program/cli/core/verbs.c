@@ -100,11 +100,13 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(consumers_resume) \
   X(consumers_move) \
   X(consumers_repair) \
+  X(consumers_retire) \
   X(dlq_stats) \
   X(dlq_list) \
   X(dlq_show) \
   X(dlq_reprocess) \
   X(dlq_retry) \
+  X(dlq_dismiss) \
   X(registry_apply) \
   X(registry_check) \
   X(registry_explain) \

@@ -9,6 +9,7 @@
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
 #include "view/outbox.h"
+#include "view/repair.h"
 
 enum { PAYLOAD_BYTES_MAX = 1048576, ASK_SECONDS_MAX = 3600 };
 
@@ -65,6 +66,23 @@ static void dry_run_members(trilha_buffer *out, const trilha_outbox_operation *o
   trilha_view_bool(out, "would", would);
 }
 
+/* What a discard of these heads needs, unless the command already has it. */
+static trilha_status print_needs(trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o,
+                                 const trilha_view_heads *heads, trilha_error *error) {
+  int64_t count = 0;
+  if (cli->json || o->reconciliation.size > 0 || o->override_reconciliation) return TRILHA_OK;
+  trilha_status status =
+      trilha_outbox_count_unreconciled(outbox, o->destination, heads->ids, heads->count, &count, error);
+  if (count > 0)
+    trilha_cli_tell(cli,
+                    "The destination may already have %lld of these: ask it, and add --reconciliation with its answer, "
+                    "or add --override.\n",
+                    "O destino pode já ter %lld destas: consulte-o e acrescente --reconciliation com a resposta, ou "
+                    "acrescente --override.\n",
+                    (long long)count);
+  return status;
+}
+
 static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const trilha_outbox_operation *o, bool discard,
                               trilha_error *error) {
   sought s = {.destination = o->destination, .message_id = o->message_id};
@@ -85,7 +103,8 @@ static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const tril
   else
     trilha_cli_tell(cli, SAY_LANE_WOULD_NOT, id, destination, s.status);
   trilha_cli_puts(&cli->out, "\n");
-  return TRILHA_OK;
+  const trilha_view_heads head = {.ids = {o->message_id}, .count = 1};
+  return discard && s.would ? print_needs(cli, outbox, o, &head, error) : TRILHA_OK;
 }
 
 static trilha_status operate_one(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox,
@@ -106,8 +125,15 @@ static trilha_status operate_one(trilha_cli *cli, const trilha_cli_args *args, t
   return TRILHA_OK;
 }
 
+typedef struct selection_printer {
+  trilha_cli *cli;
+  trilha_view_heads heads;
+} selection_printer;
+
 static trilha_status put_selected(void *user, const trilha_outbox_lane *lane) {
-  trilha_cli *cli = user;
+  selection_printer *printer = user;
+  trilha_cli *cli = printer->cli;
+  trilha_view_heads_add(&printer->heads, lane);
   if (cli->json) {
     TRILHA_CLI_PUT_RECORD(cli, trilha_view_lane, lane);
     return TRILHA_OK;
@@ -143,10 +169,12 @@ static trilha_status operate_many(trilha_cli *cli, const trilha_cli_args *args, 
                                                 .failed_before = trilha_cli_text(args, "before")};
   bool dry_run = cli->dry_run || !trilha_cli_has(args, "yes");
   trilha_outbox_tally tally = {0};
+  selection_printer printer = {.cli = cli};
   trilha_status status =
-      discard ? trilha_outbox_discard_all(outbox, &selection, operation, dry_run, put_selected, cli, &tally, error)
-              : trilha_outbox_retry_all(outbox, &selection, operation, dry_run, put_selected, cli, &tally, error);
+      discard ? trilha_outbox_discard_all(outbox, &selection, operation, dry_run, put_selected, &printer, &tally, error)
+              : trilha_outbox_retry_all(outbox, &selection, operation, dry_run, put_selected, &printer, &tally, error);
   if (status == TRILHA_OK || tally.selected > 0) tell_tally(cli, &tally, dry_run);
+  if (status == TRILHA_OK && discard && dry_run) status = print_needs(cli, outbox, operation, &printer.heads, error);
   return status;
 }
 

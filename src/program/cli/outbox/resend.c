@@ -18,6 +18,10 @@
 #define SAY_PURGED    "  aggregates whose purged messages cannot be sent: %lld; an ordered inbox waits for them until --abandon-purged\n", \
                       "  agregados cujas mensagens removidas não podem ser enviadas: %lld; um inbox ordenado as espera até --abandon-purged\n"
 #define SAY_ABANDONED "  aggregates whose purged messages are abandoned: %lld\n", "  agregados cujas mensagens removidas são abandonadas: %lld\n"
+#define SAY_INBOX     "  the messages keep their ids: an inbox handles those that it lacks, and answers the others as duplicates\n" \
+                      "  a receiver without an inbox, or whose inbox has purged these ids, may repeat their effects\n", \
+                      "  as mensagens mantêm seus ids: um inbox trata as que lhe faltam e responde às outras como duplicatas\n" \
+                      "  um destino sem inbox, ou cujo inbox já removeu esses ids, pode repetir seus efeitos\n"
 #define SAY_CONFIRM   "nothing was changed; add --reason and --yes to do it", "nada mudou; acrescente --reason e --yes para executar"
 #define SAY_NONE_LOST "no message is known to be lost; `trilha restore reconcile` finds them", "nenhuma mensagem consta como perdida; `trilha restore reconcile` as encontra"
 /* clang-format on */
@@ -33,6 +37,7 @@ static void print_counts(trilha_cli *cli, const trilha_outbox_resend_options *o,
   if (c->leased > 0) trilha_cli_tell(cli, SAY_LEASED, (long long)c->leased);
   if (c->purged > 0 && o->abandon_purged) trilha_cli_tell(cli, SAY_ABANDONED, (long long)c->purged);
   if (c->purged > 0 && !o->abandon_purged) trilha_cli_tell(cli, SAY_PURGED, (long long)c->purged);
+  if (o->dry_run && c->messages > 0) trilha_cli_tell(cli, SAY_INBOX);
 }
 
 static trilha_status resend(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {

@@ -141,6 +141,8 @@ static trilha_status reveal(trilha_cli *cli, const trilha_cli_args *args, trilha
 static trilha_status show(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   const trilha_text id = trilha_text_of(args->operands[0]);
   shown s = {.cli = cli};
+  if (trilha_cli_has(args, "reveal") && trilha_cli_has(args, "attempts"))
+    return trilha_cli_reveal_attempts(cli, outbox, id, trilha_cli_text(args, "reason"), error);
   if (trilha_cli_has(args, "reveal")) return reveal(cli, args, outbox, error);
   if (trilha_cli_has(args, "revisions")) return trilha_outbox_revisions(outbox, id, put_revision, cli, error);
   if (trilha_cli_has(args, "receipts")) return trilha_outbox_receipts(outbox, id, put_receipt, cli, error);
@@ -163,7 +165,8 @@ static const trilha_cli_option outbox_show_options[] = {
     {"revisions", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its revisions, with user, reason and changed locations", "listar as revisões, com usuário, motivo e campos alterados"}},
     {"receipts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its receipts from destinations", "listar os recibos dos destinos"}},
     {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"print its payload; needs --reason, and is audited", "mostrar o payload; exige --reason e é auditado"}},
+     {"print its payload, or with --attempts the error texts and the receivers' answers; needs --reason, and is audited",
+      "mostrar o payload, ou com --attempts os textos de erro e as respostas dos destinos; exige --reason e é auditado"}},
     REVISION("which revision to reveal; default the last", "qual revisão revelar; padrão a última"),
     {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal: the reason, for the audit trail", "com --reveal: o motivo, para a trilha de auditoria"}},
     TRILHA_CLI_OPTIONS_END};

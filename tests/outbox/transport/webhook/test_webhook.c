@@ -19,6 +19,7 @@
 #include "transport/webhook/webhook_internal.h"
 #include "transport/wire/wire.h"
 #include "trilha/breaker.h"
+#include "trilha/repair.h"
 
 /* --- the guard ------------------------------------------------------------------------------------------------ */
 
@@ -247,6 +248,8 @@ struct trilha_sending {
 };
 
 void trilha_sending_set_breaker(trilha_sending *sending, unsigned failures, unsigned pause_ms) {}
+
+void trilha_sending_set_answer(trilha_sending *sending, int64_t status, int64_t duration_ms, trilha_text body) {}
 
 void trilha_sending_done(trilha_sending *take_sending, const trilha_send_result *result) {
   pthread_mutex_lock(&take_sending->lock);

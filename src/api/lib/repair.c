@@ -1,0 +1,286 @@
+/* lib/repair: dismissing dead letters and retiring consumers (trilha/repair.h). */
+#include "trilha/repair.h"
+
+#include <stdio.h>
+
+#include "audit/audit.h"
+#include "base/error.h"
+#include "base/sized.h"
+#include "consumer/operate.h"
+#include "json/json.h"
+#include "lib/handle.h"
+#include "store/operator.h"
+
+enum { AUDIT_VALUES = 6, NUMBER_SIZE = 24 };
+
+static trilha_status check(const trilha *handle, bool given, const char *what, trilha_error *error) {
+  trilha_status status = trilha_handle_check(handle, error);
+  if (status != TRILHA_OK || given) return status;
+  trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "%s must be given", what);
+  return TRILHA_USAGE;
+}
+
+static trilha_status check_reason(trilha_text reason, bool dry_run, trilha_error *error) {
+  if (reason.size > 0 || dry_run) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_USAGE, "REASON_MISSING", "a reason is required; it goes to the audit trail");
+}
+
+static trilha_text number_text(char text[NUMBER_SIZE], int64_t number) {
+  snprintf(text, NUMBER_SIZE, "%lld", (long long)number);
+  return trilha_text_of(text);
+}
+
+static trilha_status write_ids(trilha_buffer *json, const int64_t *ids, size_t count, trilha_error *error) {
+  trilha_buffer_add_char(json, '[');
+  for (size_t i = 0; i < count; i++) {
+    if (i > 0) trilha_buffer_add_char(json, ',');
+    trilha_buffer_add_i64(json, ids[i]);
+  }
+  trilha_buffer_add_char(json, ']');
+  return trilha_buffer_check(json, error);
+}
+
+/* Runs a statement whose last parameters are an audit row, and keeps its number. */
+static trilha_status run_audited(trilha *handle, trilha_statement statement, trilha_value *values, size_t count,
+                                 trilha_audit_entry entry, int64_t *ret_number, trilha_error *error) {
+  TRILHA_ARENA_SCOPED arena = {0};
+  trilha_audit_row audit;
+  entry.change_type = TRILHA_TEXT("Updated");
+  if (entry.user.data == NULL) entry.user = trilha_text_of(handle->user);
+  trilha_status status = trilha_audit_row_build(&entry, &arena, &audit, error);
+  if (status != TRILHA_OK) return status;
+  trilha_values_of_audit(&audit, values + count - AUDIT_VALUES);
+  const trilha_statement_call call = {statement, values, count, trilha_cells_first_number, ret_number};
+  return trilha_statement_on_log(handle->store, &call, error);
+}
+
+/* --- dead letters ------------------------------------------------------------------------------------------------- */
+
+static trilha_status dismiss_batch(trilha *handle, const trilha_dismiss_options *o, const int64_t *ids, size_t count,
+                                   int64_t *dismissed, trilha_error *error) {
+  char first[NUMBER_SIZE], last[NUMBER_SIZE];
+  const trilha_audit_pair pairs[] = {{"reason", o->reason},
+                                     {"error", o->error},
+                                     {"first_dead_letter", number_text(first, ids[0])},
+                                     {"last_dead_letter", number_text(last, ids[count - 1])}};
+  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("dead-letter-queue"),
+                                    .entity_id = o->colonia,
+                                    .action = TRILHA_TEXT("trilha.dead-letter-queue.dismissed"),
+                                    .user = o->user,
+                                    .pairs = pairs,
+                                    .pair_count = sizeof pairs / sizeof pairs[0]};
+  TRILHA_BUFFER_SCOPED json;
+  trilha_buffer_init(&json, 0);
+  trilha_status status = write_ids(&json, ids, count, error);
+  trilha_value values[3 + AUDIT_VALUES] = {trilha_value_text(o->colonia), trilha_value_text(trilha_buffer_text(&json)),
+                                           trilha_value_text(o->reason)};
+  int64_t done = 0;
+  if (status == TRILHA_OK)
+    status = run_audited(handle, TRILHA_STATEMENT_letters_dismiss, values, 3 + AUDIT_VALUES, entry, &done, error);
+  if (status == TRILHA_OK) *dismissed += done;
+  return status;
+}
+
+/* `selected` holds ids as int64_t, in ascending order. */
+static trilha_status dismiss(trilha *handle, const trilha_dismiss_options *o, const trilha_buffer *selected,
+                             trilha_dismiss_counts *counts, trilha_error *error) {
+  const int64_t *ids = (const int64_t *)(const void *)selected->data;
+  size_t count = selected->size / sizeof *ids;
+  while (count > 0 && o->newest_id != 0 && ids[count - 1] > o->newest_id) count--;
+  counts->newest_id = count == 0 ? 0 : ids[count - 1];
+  counts->dismissed = o->dry_run ? (int64_t)count : 0;
+  trilha_status status = TRILHA_OK;
+  for (size_t at = 0; status == TRILHA_OK && !o->dry_run && at < count; at += TRILHA_DISMISS_BATCH) {
+    const size_t size = count - at < TRILHA_DISMISS_BATCH ? count - at : TRILHA_DISMISS_BATCH;
+    status = dismiss_batch(handle, o, ids + at, size, &counts->dismissed, error);
+  }
+  return status;
+}
+
+static trilha_status dismiss_one(trilha *handle, trilha_dismiss_options o, trilha_buffer *ids,
+                                 trilha_dismiss_counts *counts, trilha_error *error) {
+  const trilha_dead_letters_filter filter = {.id = o.id};
+  trilha_dead_letters *letters = NULL;
+  trilha_status status = trilha_deadletter_query(handle->deadletter, &filter, &letters, error);
+  if (status != TRILHA_OK) return status;
+  const char *state = letters->count == 0 ? NULL : letters->items[0].status;
+  if (state == NULL) {
+    status = trilha_error_set(error, TRILHA_NOT_FOUND, "DEAD_LETTER_NOT_FOUND", "no dead letter has this id");
+  } else if (strcmp(state, "pendente") == 0 || strcmp(state, "failed_permanent") == 0) {
+    o.colonia = trilha_text_of(letters->items[0].colonia);
+    trilha_buffer_append(ids, &o.id, sizeof o.id);
+    status = trilha_buffer_check(ids, error);
+    if (status == TRILHA_OK) status = dismiss(handle, &o, ids, counts, error);
+  }
+  if (status == TRILHA_OK && counts->dismissed == 0)
+    status = trilha_error_set(error, TRILHA_CONFLICT, "DEAD_LETTER_STATE", "dead letter %lld %s", (long long)o.id,
+                              state != NULL && strcmp(state, "resolved") == 0
+                                  ? "is already resolved or dismissed"
+                                  : "is being retried; dismiss it when that has ended");
+  trilha_deadletter_letters_free(letters);
+  return status;
+}
+
+trilha_status trilha_dead_letters_dismiss(trilha *handle, const trilha_dismiss_options *options,
+                                          trilha_dismiss_counts *ret_counts, trilha_error *error) {
+  const char *const name = "trilha_dismiss_counts";
+  trilha_dismiss_options o;
+  trilha_dismiss_counts counts = {0};
+  TRILHA_BUFFER_SCOPED ids;
+  trilha_buffer_init(&ids, 0);
+  trilha_status status = trilha_sized_read(&o, sizeof o, options, "trilha_dismiss_options", error);
+  if (status == TRILHA_OK)
+    status =
+        check(handle, ret_counts != NULL && (o.id != 0 || o.colonia.size > 0), "ret_counts, and id or colonia,", error);
+  if (status == TRILHA_OK) status = trilha_sized_write(ret_counts, &counts, sizeof counts, name, error);
+  if (status == TRILHA_OK) status = check_reason(o.reason, o.dry_run, error);
+  if (status != TRILHA_OK) return status;
+  if (o.id != 0) {
+    o.newest_id = 0;
+    status = dismiss_one(handle, o, &ids, &counts, error);
+  } else {
+    status = trilha_chosen_select(handle->store, o.colonia, o.error, INT64_MAX, &ids, error);
+    if (status == TRILHA_OK) status = dismiss(handle, &o, &ids, &counts, error);
+  }
+  (void)!trilha_sized_write(ret_counts, &counts, sizeof counts, name, NULL); /* its size was accepted above */
+  return status;
+}
+
+typedef struct dismissal_visitor {
+  trilha_dismissal_visit visit;
+  void *user;
+} dismissal_visitor;
+
+static trilha_status visit_dismissal(void *user, const trilha_cell *row, trilha_error *err) {
+  const dismissal_visitor *v = user;
+  const trilha_dismissal dismissal = {sizeof dismissal, row[0].number, row[1].text, row[2].text, row[3].text};
+  return v->visit(v->user, &dismissal);
+}
+
+trilha_status trilha_dead_letter_dismissals(trilha *handle, const int64_t *ids, size_t count,
+                                            trilha_dismissal_visit visit, void *user, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED json;
+  trilha_buffer_init(&json, 0);
+  trilha_status status = check(handle, visit != NULL && (ids != NULL || count == 0), "ids and visit", error);
+  if (status != TRILHA_OK || count == 0) return status;
+  status = write_ids(&json, ids, count, error);
+  dismissal_visitor visitor = {visit, user};
+  const trilha_value value = trilha_value_text(trilha_buffer_text(&json));
+  const trilha_statement_call call = {TRILHA_STATEMENT_letter_dismissals, &value, 1, visit_dismissal, &visitor};
+  return status == TRILHA_OK ? trilha_statement_on_log(handle->store, &call, error) : status;
+}
+
+/* --- consumers ---------------------------------------------------------------------------------------------------- */
+
+static trilha_status refuse_running(const char *holder, trilha_error *error) {
+  if (strcmp(holder, "trilha restore") == 0)
+    return trilha_error_set(error, TRILHA_CONFLICT, "CONSUMER_RUNNING",
+                            "a restore holds this consumer's lease: retire it after `trilha restore finish`");
+  return trilha_error_set(error, TRILHA_CONFLICT, "CONSUMER_RUNNING",
+                          "the consumer is running in %s: remove it from that process's configuration and stop it, "
+                          "then retire it. The lease of a process that was killed ends by itself, by default in 15 s",
+                          holder);
+}
+
+static bool is_chosen(const trilha_retire_options *o, const trilha_consumer_state *item) {
+  const trilha_text partitions = trilha_retirement_key_of(item->grupo, item->tipo).tipo;
+  if (o->grupo.data != NULL && !trilha_text_is(o->grupo, item->grupo)) return false;
+  if (o->tipo.data == NULL) return true;
+  /* The name of a partition, as the list shows it, stands for its topic. */
+  const bool of_kafka = partitions.size != strlen(item->tipo);
+  const char *slash = of_kafka ? trilha_text_find(o->tipo, '/') : NULL;
+  return trilha_text_equal(partitions,
+                           slash == NULL ? o->tipo : (trilha_text){o->tipo.data, (size_t)(slash - o->tipo.data)});
+}
+
+/* Counts what the options select, and writes it as a JSON array of [group, type]. */
+static trilha_status choose(const trilha_retire_options *o, const trilha_consumer_states *states, trilha_buffer *chosen,
+                            trilha_retire_counts *counts, trilha_error *error) {
+  for (size_t i = 0; i < states->count; i++) {
+    const trilha_consumer_state *item = &states->items[i];
+    const trilha_consumer_details *details = trilha_consumer_states_details(states, i);
+    if (details->is_subscription || !is_chosen(o, item)) continue;
+    if (item->holder != NULL) return refuse_running(item->holder, error);
+    const trilha_retirement_key key = trilha_retirement_key_of(item->grupo, item->tipo);
+    trilha_buffer_add_string(chosen, chosen->size == 0 ? "[[" : ",[");
+    trilha_json_write_string(chosen, key.grupo);
+    trilha_buffer_add_char(chosen, ',');
+    trilha_json_write_string(chosen, key.tipo);
+    trilha_buffer_add_char(chosen, ']');
+    counts->paused = details->paused_at != NULL;
+    if (strcmp(item->state, "retired") == 0) continue;
+    counts->cursors++;
+    if (item->lag_events > 0) counts->waiting += item->lag_events;
+  }
+  if (chosen->size == 0 && chosen->failed == TRILHA_OK)
+    return trilha_error_set(
+        error, TRILHA_NOT_FOUND, "CURSOR_NOT_FOUND",
+        "no durable consumer matches; `trilha consumers list` shows the colonies, groups and types");
+  trilha_buffer_add_char(chosen, ']');
+  return trilha_buffer_check(chosen, error);
+}
+
+static trilha_status store_retirement(trilha *handle, const trilha_retire_options *o, trilha_text chosen,
+                                      const trilha_retire_counts *counts, trilha_error *error) {
+  char cursors[NUMBER_SIZE], waiting[NUMBER_SIZE];
+  const trilha_audit_pair pairs[] = {{"reason", o->reason},
+                                     {"grupo", o->grupo},
+                                     {"tipo", o->tipo},
+                                     {"cursors", number_text(cursors, counts->cursors)},
+                                     {"waiting", number_text(waiting, counts->waiting)}};
+  const trilha_audit_entry entry = {.entity = TRILHA_TEXT("Consumer"),
+                                    .entity_id = o->colonia,
+                                    .action = TRILHA_TEXT("trilha.consumer.retired"),
+                                    .user = o->user,
+                                    .pairs = pairs,
+                                    .pair_count = sizeof pairs / sizeof pairs[0]};
+  trilha_value values[2 + AUDIT_VALUES] = {trilha_value_text(o->colonia), trilha_value_text(chosen)};
+  int64_t retired = 0;
+  trilha_status status =
+      run_audited(handle, TRILHA_STATEMENT_consumers_retire, values, 2 + AUDIT_VALUES, entry, &retired, error);
+  return status == TRILHA_OK && retired < 0 ? refuse_running("another process", error) : status;
+}
+
+static trilha_status keep_id(void *user, const trilha_cell *row, trilha_error *err) {
+  trilha_buffer_append(user, &row[0].number, sizeof row[0].number);
+  return trilha_buffer_check(user, err);
+}
+
+static trilha_status dismiss_of_retired(trilha *handle, const trilha_retire_options *o, trilha_text chosen,
+                                        int64_t *ret_dismissed, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED ids;
+  trilha_buffer_init(&ids, 0);
+  const trilha_value values[] = {trilha_value_text(o->colonia), trilha_value_text(chosen),
+                                 trilha_value_number(o->grupo.data == NULL && o->tipo.data == NULL)};
+  const trilha_statement_call call = {TRILHA_STATEMENT_letters_of_retired, values, 3, keep_id, &ids};
+  const trilha_dismiss_options how = {
+      .colonia = o->colonia, .user = o->user, .reason = o->reason, .dry_run = o->dry_run};
+  trilha_dismiss_counts counts = {0};
+  trilha_status status = trilha_statement_on_log(handle->store, &call, error);
+  if (status == TRILHA_OK) status = dismiss(handle, &how, &ids, &counts, error);
+  *ret_dismissed = counts.dismissed;
+  return status;
+}
+
+trilha_status trilha_consumer_retire(trilha *handle, const trilha_retire_options *options,
+                                     trilha_retire_counts *ret_counts, trilha_error *error) {
+  const char *const name = "trilha_retire_counts";
+  trilha_retire_options o;
+  trilha_retire_counts counts = {0};
+  trilha_consumer_states *states = NULL;
+  TRILHA_BUFFER_SCOPED chosen;
+  trilha_buffer_init(&chosen, 0);
+  trilha_status status = trilha_sized_read(&o, sizeof o, options, "trilha_retire_options", error);
+  if (status == TRILHA_OK)
+    status = check(handle, ret_counts != NULL && o.colonia.size > 0, "ret_counts and colonia", error);
+  if (status == TRILHA_OK) status = trilha_sized_write(ret_counts, &counts, sizeof counts, name, error);
+  if (status == TRILHA_OK) status = check_reason(o.reason, o.dry_run, error);
+  if (status == TRILHA_OK) status = trilha_consumer_states_list(handle->store, o.colonia, &states, error);
+  if (status == TRILHA_OK) status = choose(&o, states, &chosen, &counts, error);
+  trilha_consumer_states_release(states);
+  if (status == TRILHA_OK && !o.dry_run)
+    status = store_retirement(handle, &o, trilha_buffer_text(&chosen), &counts, error);
+  if (status == TRILHA_OK)
+    status = dismiss_of_retired(handle, &o, trilha_buffer_text(&chosen), &counts.dead_letters, error);
+  return status == TRILHA_OK ? trilha_sized_write(ret_counts, &counts, sizeof counts, name, error) : status;
+}

@@ -1,0 +1,61 @@
+/* view/repair: the JSON members of dismissals, retirements and receivers' answers. */
+#include "view/repair.h"
+
+#include "view/log.h"
+
+void trilha_view_dismissed(trilha_buffer *out, const trilha_dismiss_counts *counts, bool dry_run) {
+  trilha_view_number(out, "dismissed", counts->dismissed);
+  trilha_view_sequence(out, "newest_id", counts->newest_id);
+  trilha_view_bool(out, "dry_run", dry_run);
+}
+
+void trilha_view_dismissal(trilha_buffer *out, const trilha_dismissal *dismissal) {
+  trilha_view_sequence(out, "id", dismissal->id);
+  trilha_view_text(out, "at", dismissal->at);
+  trilha_view_text(out, "user", dismissal->user);
+  trilha_view_text(out, "reason", dismissal->reason);
+}
+
+void trilha_view_retired(trilha_buffer *out, const trilha_retire_options *options, const trilha_retire_counts *counts) {
+  trilha_view_text(out, "colonia", options->colonia);
+  trilha_view_number(out, "cursors", counts->cursors);
+  trilha_view_number(out, "waiting", counts->waiting);
+  trilha_view_number(out, "dead_letters", counts->dead_letters);
+  trilha_view_bool(out, "paused", counts->paused);
+  trilha_view_bool(out, "dry_run", options->dry_run);
+}
+
+static void number_or_null(trilha_buffer *out, const char *name, int64_t number, bool present) {
+  if (present)
+    trilha_view_number(out, name, number);
+  else
+    trilha_view_string(out, name, NULL);
+}
+
+void trilha_view_answer(trilha_buffer *out, const trilha_outbox_answer *answer) {
+  trilha_view_text(out, "destination", answer->destination);
+  trilha_view_text(out, "at", answer->at);
+  trilha_view_text(out, "error_code", answer->error_code);
+  number_or_null(out, "status", answer->status, answer->status != 0);
+  number_or_null(out, "duration_ms", answer->duration_ms, answer->duration_ms >= 0);
+  trilha_view_text(out, "body", answer->body);
+}
+
+void trilha_view_heads_add(trilha_view_heads *heads, const trilha_outbox_lane *lane) {
+  if (heads->count == TRILHA_OUTBOX_LANES_MAX || lane->message_id.size != sizeof heads->texts[0]) return;
+  memcpy(heads->texts[heads->count], lane->message_id.data, lane->message_id.size);
+  heads->ids[heads->count] = (trilha_text){heads->texts[heads->count], lane->message_id.size};
+  heads->count++;
+}
+
+static trilha_status add_dismissal(void *user, const trilha_dismissal *dismissal) {
+  trilha_view_name(user, "dismissal");
+  TRILHA_VIEW_OBJECT(user, trilha_view_dismissal, dismissal);
+  return TRILHA_OK;
+}
+
+void trilha_view_letter_with_dismissal(trilha_buffer *out, trilha *handle, const trilha_dead_letter *letter,
+                                       trilha_error *error) {
+  trilha_view_dead_letter(out, letter);
+  (void)!trilha_dead_letter_dismissals(handle, &letter->id, 1, add_dismissal, out, error);
+}

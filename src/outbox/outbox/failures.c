@@ -1,0 +1,105 @@
+/* outbox/failures: reveals a message's error texts and answers, and finds out what a discard needs. */
+#include "base/error.h"
+#include "base/uuid.h"
+#include "outbox/outbox.h"
+#include "store/operator.h"
+#include "trilha/repair.h"
+
+typedef struct revealer {
+  trilha_outbox_attempt_visit visit_attempt;
+  trilha_outbox_answer_visit visit_answer;
+  void *user;
+  bool found;
+} revealer;
+
+static trilha_status visit_revealed(void *user, const trilha_cell *row, trilha_error *err) {
+  enum { DESTINATION, ATTEMPT, AT, WORKER, CODE, CONTENT, STATUS, DURATION };
+  revealer *r = user;
+  r->found = true;
+  if (row[DESTINATION].is_null) return TRILHA_OK;
+  if (!row[ATTEMPT].is_null) {
+    const trilha_outbox_attempt attempt = {sizeof attempt,   row[DESTINATION].text, row[ATTEMPT].number, row[AT].text,
+                                           row[WORKER].text, row[CODE].text,        row[CONTENT].text};
+    return r->visit_attempt(r->user, &attempt);
+  }
+  const trilha_outbox_answer answer = {.size = sizeof answer,
+                                       .destination = row[DESTINATION].text,
+                                       .at = row[AT].text,
+                                       .error_code = row[CODE].text,
+                                       .status = row[STATUS].number,
+                                       .duration_ms = row[DURATION].is_null ? -1 : row[DURATION].number,
+                                       .body = row[CONTENT].text};
+  return r->visit_answer(r->user, &answer);
+}
+
+static trilha_status normalise_id(trilha_text given, char id[TRILHA_UUID_TEXT_SIZE], trilha_error *error) {
+  unsigned char bytes[16];
+  trilha_status status = trilha_outbox_read_id(given, bytes, error);
+  if (status == TRILHA_OK) trilha_uuid_format(bytes, id);
+  return status;
+}
+
+trilha_status trilha_outbox_reveal_attempts(trilha_outbox *outbox, trilha_text message_id, trilha_text user_name,
+                                            trilha_text reason, trilha_outbox_attempt_visit visit_attempt,
+                                            trilha_outbox_answer_visit visit_answer, void *user, trilha_error *error) {
+  if (outbox == NULL || visit_attempt == NULL || visit_answer == NULL)
+    return trilha_outbox_missing(error, "the outbox and the visitors");
+  char id[TRILHA_UUID_TEXT_SIZE];
+  trilha_status status = trilha_outbox_check_who(user_name, reason, error);
+  if (status == TRILHA_OK) status = normalise_id(message_id, id, error);
+  if (status != TRILHA_OK) return status;
+  revealer r = {visit_attempt, visit_answer, user, false};
+  const trilha_value values[] = {trilha_value_text(trilha_text_of(id)), trilha_value_text(user_name),
+                                 trilha_value_text(reason)};
+  const trilha_statement_call call = {TRILHA_STATEMENT_attempts_reveal, values, 3, visit_revealed, &r};
+  status = trilha_statement_on_outbox(outbox->store, &call, error);
+  if (status != TRILHA_OK || r.found) return status;
+  return trilha_error_set(error, TRILHA_NOT_FOUND, "MESSAGE_NOT_FOUND", "this outbox has no message with this id");
+}
+
+typedef struct unreconciled {
+  int64_t unknown, refused;
+} unreconciled;
+
+static trilha_status keep_counts(void *user, const trilha_cell *row, trilha_error *err) {
+  *(unreconciled *)user = (unreconciled){row[0].number, row[1].number};
+  return TRILHA_OK;
+}
+
+static trilha_status count_heads(trilha_outbox *outbox, trilha_text destination, const trilha_text *message_ids,
+                                 size_t count, unreconciled *ret_counts, trilha_error *error) {
+  TRILHA_BUFFER_SCOPED json;
+  trilha_buffer_init(&json, 0);
+  trilha_buffer_add_char(&json, '[');
+  trilha_status status = trilha_outbox_check_destination(destination, error);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++) {
+    char id[TRILHA_UUID_TEXT_SIZE] = "";
+    status = normalise_id(message_ids[i], id, error);
+    trilha_buffer_add_format(&json, "%s\"%s\"", i == 0 ? "" : ",", id);
+  }
+  trilha_buffer_add_char(&json, ']');
+  if (status == TRILHA_OK) status = trilha_buffer_check(&json, error);
+  if (status != TRILHA_OK || count == 0) return status;
+  const trilha_value values[] = {trilha_value_text(destination), trilha_value_text(trilha_buffer_text(&json))};
+  const trilha_statement_call call = {TRILHA_STATEMENT_unreconciled, values, 2, keep_counts, ret_counts};
+  return trilha_statement_on_outbox(outbox->store, &call, error);
+}
+
+trilha_status trilha_outbox_count_unreconciled(trilha_outbox *outbox, trilha_text destination,
+                                               const trilha_text *message_ids, size_t count, int64_t *ret_count,
+                                               trilha_error *error) {
+  if (outbox == NULL || ret_count == NULL || (message_ids == NULL && count > 0))
+    return trilha_outbox_missing(error, "the outbox, the ids and ret_count");
+  unreconciled counts = {0};
+  trilha_status status = count_heads(outbox, destination, message_ids, count, &counts, error);
+  if (status == TRILHA_OK) *ret_count = counts.unknown;
+  return status;
+}
+
+trilha_status trilha_outbox_was_refused(trilha_outbox *outbox, trilha_text destination, trilha_text message_id,
+                                        bool *ret_refused, trilha_error *error) {
+  unreconciled counts = {0};
+  trilha_status status = count_heads(outbox, destination, &message_id, 1, &counts, error);
+  *ret_refused = counts.refused > 0;
+  return status;
+}
