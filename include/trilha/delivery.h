@@ -144,7 +144,7 @@ TRILHA_API trilha_status trilha_reprocess_with(trilha *handle, trilha_text colon
                                                trilha_text handler_nome, trilha_handler handler, void *user,
                                                trilha_reprocessed *ret_reprocessed,
                                                trilha_error *error) TRILHA_MUST_USE;
-/** Operator: makes a failed_permanent row pending again. Audited. */
+/** Operator: makes a failed_permanent or dismissed row pending again. Audited. */
 TRILHA_API trilha_status trilha_dead_letter_retry(trilha *handle, int64_t id, trilha_text user, trilha_text reason,
                                                   trilha_error *error) TRILHA_MUST_USE;
 
@@ -252,8 +252,9 @@ TRILHA_API trilha_status trilha_handlers_list(trilha *handle, trilha_handler_gua
 /** One cursor of one consumer, for operators. */
 typedef struct trilha_consumer_state {
   const char *colonia, *grupo, *tipo, *holder; /**< holder NULL: nobody */
-  const char *state; /**< "catching-up", "live", "behind", "stopped", "cursor-lost", "cursor-ahead", "cursor-diverged",
-                        "subscription", "pausing", "paused", "held" (by a restore), "retrying" */
+  const char
+      *state; /**< "catching-up", "live", "behind", "stopped", "cursor-lost", "cursor-ahead", "cursor-diverged",
+                 "subscription", "pausing", "paused", "held" (by a restore), "retrying", "retired" (trilha/repair.h) */
   int64_t last_sequence, lag_events, lag_seconds; /**< lag_events counted up to 10,000; both lags -1: unknown */
   const char *updated_at;
 } trilha_consumer_state;

@@ -130,7 +130,7 @@ typedef struct trilha_outbox_lane {
                          type), or what every worker of the destination says that leaves it alone: BREAKER_OPEN,
                          ENDPOINT_GONE, DESTINATION_HELD or a transport's own code. Absent: it is not held */
   trilha_text owner;  /**< who has the lease; absent: nobody */
-  trilha_text error_code, error_text; /**< of the last failure; absent: none */
+  trilha_text error_code, error_text; /**< of the last failure, as anyone may see it (trilha/repair.h); absent: none */
   int64_t behind;                     /**< messages that wait behind the head, counted up to 1,000 */
   trilha_text head_at;                /**< creation of the head */
   trilha_text failed_at;              /**< when the head failed last; absent: it has not */

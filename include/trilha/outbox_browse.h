@@ -26,7 +26,7 @@ typedef struct trilha_outbox_attempt {
   int64_t attempt; /**< from 1; counts on through retries and corrections, and includes failures during an outage */
   trilha_text at, worker;
   trilha_text error_code; /**< LEASE_EXPIRED: the worker reported no result */
-  trilha_text error_text; /**< as the transport reported it; may be absent */
+  trilha_text error_text; /**< the part that anyone may see, unless it is revealed (trilha/repair.h); may be absent */
 } trilha_outbox_attempt;
 typedef trilha_status (*trilha_outbox_attempt_visit)(void *user, const trilha_outbox_attempt *attempt);
 /** Visits a message's failed attempts, oldest first. NOT_FOUND (MESSAGE_NOT_FOUND). */

@@ -357,7 +357,7 @@ static trilha_status refuse_with_everything(void *user, const trilha_envelope *e
   return error->status = count == 1 && r->failures++ % 2 == 0 ? TRILHA_INVALID : TRILHA_UNAVAILABLE;
 }
 
-static void the_error_text_of_a_reaction_stays_in_its_lane_and_out_of_diagnostics(void **state) {
+static void the_error_text_of_a_reaction_stays_in_its_attempt_and_out_of_lanes_and_diagnostics(void **state) {
   run r = begin(state);
   char payload[512], sql[200], said[FOLDER];
   r.mark[1] = 'r';
@@ -382,6 +382,8 @@ static void the_error_text_of_a_reaction_stays_in_its_lane_and_out_of_diagnostic
   relay_through(&r, r.f, trilha_reaction_transport(reaction, TRILHA_TEXT("everything")));
   trilha_reaction_free(reaction);
   snprintf(sql, sizeof sql, "SELECT count(*) FROM {p}outbox_lane WHERE error_text LIKE '%%%s%%'", r.mark);
+  assert_int_equal(trilha_producer_count(&p, sql), 0);
+  snprintf(sql, sizeof sql, "SELECT count(*) FROM {p}outbox_attempt WHERE error_text LIKE '%%%s%%'", r.mark);
   assert_int_equal(trilha_producer_count(&p, sql), KEYS);
   trilha_producer_close(&p);
   trilha_close(r.handle);
@@ -436,7 +438,7 @@ int main(void) {
   const struct CMUnitTest tests[] = {
       ON_A_FRESH_STORE(no_personal_value_reaches_a_file_a_diagnostic_or_an_error_text),
       ON_A_FRESH_STORE(relayed_values_stay_in_their_outbox_and_out_of_its_error_texts),
-      ON_A_FRESH_STORE(the_error_text_of_a_reaction_stays_in_its_lane_and_out_of_diagnostics),
+      ON_A_FRESH_STORE(the_error_text_of_a_reaction_stays_in_its_attempt_and_out_of_lanes_and_diagnostics),
       ON_A_FRESH_STORE(control_one_value_written_past_trilha_is_found_in_each_place),
   };
   return cmocka_run_group_tests_name("canaries", tests, NULL, NULL);

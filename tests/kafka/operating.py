@@ -45,6 +45,34 @@ def test_serve_runs_the_forwarder_the_worker_and_the_consumer_and_shows_a_stoppe
         s.stop(server)
 
 
+def test_a_retired_consumer_is_not_reported_and_continues_where_it_stopped():
+    def check(postgres):
+        topic = Topic(1)
+        with Service(topic.settings(forward={"types": [TYPE]}, consume={"colonies": ["stock"], "from": "start"}), postgres, SCHEMA) as s:
+            retire = ("consumers", "retire", "--colony", "stock", "--reason", "replaced", "--yes")
+            s.publish(["FAIL 1", "FAIL 2", "a"])
+            s.ok("kafka", "forward", "--once")
+            running = s.spawn(*consume())
+            until(lambda: "a" in s.orders() and len(s.rows("dlq", "list")) == 2, s.log)
+            assert "CONSUMER_RUNNING" in s.run(*retire).err
+            s.ok("dlq", "dismiss", s.rows("dlq", "list")[0]["id"], "--reason", "a test")
+            s.stop(running)
+            s.publish(["b", "c"], first=3)
+            s.ok("kafka", "forward", "--once")
+            s.ok("kafka", "lag")
+            counts, = s.rows(*retire, "--type", f"kafka:{topic.name}/0")
+            assert (counts["cursors"], counts["dead_letters"]) == (1, 1), counts
+            assert not [row for row in s.rows("consumers", "list") if row["colonia"] == "stock"] and s.rows("kafka", "lag") == []
+            assert [row["state"] for row in s.rows("consumers", "list", "--colony", "stock")] == ["retired"]
+            s.write("fixed", "")
+            s.ok(*consume("--once"))
+            assert s.orders() == ["FAIL 1", "FAIL 2", "a", "b", "c"] and len(s.rows("dlq", "list", "--status", "dismissed")) == 2
+            assert [row["state"] for row in s.rows("consumers", "list") if row["colonia"] == "stock"] == ["stopped"]
+            assert len(s.rows("audit", "list", "--action", "trilha.consumer.reactivated")) == 1
+    check(postgres=False)
+    check(postgres=True)
+
+
 def test_doctor_checks_topics_partitions_replication_and_size():
     topic, absent = Topic(2), Topic()
     with Service(topic.settings(consume={})) as s:

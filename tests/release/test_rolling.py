@@ -154,6 +154,18 @@ def nothing_is_lost(site, old, sent_afterwards):
     assert len(site.json("dlq", "list")) == 3 and [lane["aggregate_key"] for lane in site.json("outbox", "lanes", "--destination", "erp", *OUTBOX)] == ["dead"]
 
 
+def repair_beside(site, old):
+    """The release's running processes neither deliver a dismissed dead letter nor show a hidden error text."""
+    assert site.json("dlq", "dismiss", "--colony", "D-4", "--reason", "obsolete", "--yes", role="operator")[0]["dismissed"] > 0
+    status, text = old.server.call("POST", "/api/events/dlq/reprocessar", {"colonia": "D-4"})
+    assert status < 300 and json.loads(text)["reprocessados"] == 0, text
+    status, text = old.server.call("GET", "/api/v1/outbox/billing/lanes")
+    assert status == 200 and "the error text is hidden" in text and "no such customer" not in text, text
+    dead, = (lane for lane in json.loads(text)["linhas"] if lane["aggregate_key"] == "dead" and lane["destination"] == "erp")
+    assert "no such customer" in site.run("outbox", "show", *OUTBOX, dead["message_id"], "--attempts", "--reveal", "--reason", "why", role="operator").stdout
+    assert "CONSUMER_RUNNING" in site.run("consumers", "retire", "D-4", role="operator", status=1).stderr
+
+
 def roll(store):
     previous()
     with Deployment(store, PROGRAM) as site:
@@ -167,6 +179,8 @@ def roll(store):
         for migrate in (upgrade, migrate_to_the_future):
             old.write_during(functools.partial(migrate, site))
             old.must_work_or_stop_clearly()
+            if migrate is upgrade:
+                repair_beside(site, old)
         old.stop()
         scenario.enqueue(site, ("application", "waiting"))
         nothing_is_lost(site, old, start_afterwards(site))

@@ -22,7 +22,8 @@ const consumerButtons = ({ colonia, grupo, tipo, state, holder }) =>
       tipo,
       ...(isPartition(tipo) && grupo ? { grupo } : {}),
     }),
-    !holder && actionButton(t('Retire', 'Aposentar'), 'retireConsumer', { colonia, grupo: grupo ?? '', tipo }, 'danger'),
+    !holder &&
+      actionButton(t('Retire', 'Aposentar'), 'retireConsumer', { colonia, grupo: grupo ?? '', tipo }, 'danger'),
   ];
 
 /** What is wrong with a Kafka partition. @param {Consumer} row */

@@ -248,7 +248,8 @@ static trilha_status check_lane(void *user, const trilha_outbox_lane *lane) {
   assert_int_equal(lane->attempts, dead);
   assert_int_equal(lane->head_sequence, dead ? 1 : 2);
   if (dead)
-    assert_true(trilha_text_is(lane->error_code, "NO_ADDRESS") && trilha_text_is(lane->error_text, "who is […]"));
+    assert_true(trilha_text_is(lane->error_code, "NO_ADDRESS") &&
+                strstr(lane->error_text.data, "the error text is hidden") != NULL);
   ++*(int *)user;
   return TRILHA_OK;
 }

@@ -16,7 +16,7 @@ BILLING, ACME = ("--schema", "billing"), ("--tenant", "acme")
 WORKER = ("worker", "run", *BILLING, "--once", "--destination")
 SECRET = "Azaleia"
 STRICT = {**schema(cpf={"x-redacao": "hash"}, kind={"type": "string", **KEEP}), "anyOf": [{"required": ["who", "text"]}, {"required": ["people"]}]}
-TABLES = ("outbox_message", "outbox_revision", "outbox_attempt", "outbox_lane", "outbox_breaker", "outbox_receipt", "outbox_operation", "inbox_message")
+TABLES = ("outbox_message", "outbox_revision", "outbox_attempt", "outbox_answer", "outbox_lane", "outbox_breaker", "outbox_receipt", "outbox_operation", "inbox_message")
 
 
 def enqueue(db, payload, key="42", tenant="acme", tipo="demand"):
@@ -127,20 +127,22 @@ def test_error_texts_answers_revisions_and_inbox_results_go_with_the_payload():
         log.run("outbox", "correct", *BILLING, corrected, log.folder.write("bia.json", json.dumps(BIA)), "--reason", "wrong person")
         send(log, "cat >/dev/null; exit 65")
         db.sql(f"UPDATE {{p}}outbox_attempt SET error_text = 'refused {SECRET}' WHERE aggregate_id = 1",
-               f"UPDATE {{p}}outbox_lane SET error_text = 'refused {SECRET}' WHERE aggregate_id = 1")
+               f"UPDATE {{p}}outbox_lane SET error_text = 'refused {SECRET}' WHERE aggregate_id = 1",
+               f"INSERT INTO {{p}}outbox_answer SELECT aggregate_id, aggregate_sequence, destination, {'at_us' if db.is_sqlite else 'at'}, error_code, "
+               f"422, 5, 'answered {SECRET}' FROM {{p}}outbox_attempt WHERE aggregate_id = 1")
         log.run("outbox", "reconcile", *BILLING, discarded, "--destination", "erp", "--says", "Refused", "--note", f"no {SECRET}")
         log.run("outbox", "discard", *BILLING, discarded, "--destination", "erp", "--reason", "test")
         at = ("accepted_us", "0") if db.is_sqlite else ("accepted_at", "now()")
         db.sql(*(f"INSERT INTO {{p}}inbox_message (tenant_id, consumer, message_id, payload_sha256, result, {at[0]}) "
                  f"VALUES ('acme', '{consumer}', '{message}', '{'0' * 64}', '{result}', {at[1]})"
                  for consumer, message, result in (("a", dead, SECRET), ("b", dead, SECRET), ("b", uuid.uuid4(), "kept"))))
-        assert set(holding(db)) >= set(TABLES) - {"outbox_revision", "outbox_breaker"}
+        assert set(holding(db)) >= set(TABLES) - {"outbox_revision", "outbox_breaker", "outbox_lane"}
         if not db.is_sqlite:
             db.sql("ANALYZE")
             assert SECRET not in str(db.sql("SELECT s::text FROM pg_stats s WHERE schemaname = 'billing'"))
         exported = report(log, verb="export")
         assert {kind for kind, _ in states(exported)} == {"message", "revision", "attempt", "receipt", "inbox"}
-        assert {r.get("text") or r.get("result") for r in exported} >= {f"refused {SECRET}", f"no {SECRET}", SECRET}
+        assert {r.get("text") or r.get("result") for r in exported} >= {f"refused {SECRET}", f"answered {SECRET}", f"no {SECRET}", SECRET}
         assert all((r["event"]["tipo"], r["event"]["payload"]) == (f"trilha.subject.{r['kind']}", {}) and "fields" in r for r in exported)
         assert SECRET not in json.dumps(report(log)) and "no light" not in json.dumps(exported)
 

@@ -80,7 +80,7 @@ class Scenario:
 
     def dead_messages(self):
         ids = [self.outbox.say("acme", f'é "{number}"', json.dumps({"state": SECRET})) for number in range(4)]
-        self.outbox.work("--exec", "sh", "-c", "cat >/dev/null; echo no such customer >&2; exit 65")
+        self.outbox.work("--exec", "sh", "-c", "cat >/dev/null; exit 65")
         self.add_list("standing", ("outbox", "status", *self.where), BASE + "/status")
         self.add_list("lane", ("outbox", "lanes", "--after", "0", *self.where), BASE + "/lanes?apos=0")
         self.outbox.ask("INSERT INTO {p}outbox_worker (worker, destinations, threads, started_us, seen_us, expected_us) "

@@ -106,11 +106,12 @@ def test_a_program_that_refuses_blocks_the_lane_until_an_operator_retries():
         refused = producer.work("erp", "--exec", "sh", "-c", 'grep -q "\\"42\\"" && echo "no such customer" >&2 && exit 65; exit 0')
         assert "dead letters 1" in refused.err
         lane, = producer.lanes("--destination", "erp")
-        assert lane["status"] == "DeadLettered" and lane["error_code"] == "COMMAND_REFUSED" and lane["error_text"] == "no such customer"
+        assert lane["status"] == "DeadLettered" and lane["error_code"] == "COMMAND_REFUSED" and lane["error_text"].startswith("exit status 65; ")
         assert lane["aggregate_key"] == "42" and lane["behind"] == 1 and lane["head_sequence"] == "1"
         table = producer.outbox("lanes").out
-        assert "DeadLettered" in table and "no such customer" in table
+        assert "DeadLettered" in table and "exit status 65" in table and "no such customer" not in table
         message = lane["message_id"]
+        assert "exit status 65: no such customer" in producer.outbox("show", message, "--attempts", "--reveal", "--reason", "why").out
         assert producer.outbox("retry", message, "--destination", "erp").status == 2  # a reason is needed
         told = producer.outbox("retry", message, "--destination", "erp", "--reason", "customer made", "--dry-run")
         assert told.status == 0 and "would be changed" in told.out and producer.lanes("--status", "DeadLettered") == [lane]

@@ -90,9 +90,9 @@ def test_lanes_fit_100_columns_and_the_ids_shown_repair_them():
         ok(store, "outbox", "route", "*", "erp")
         for number, message_id in enumerate(IDS):
             enqueue(store, message_id, f"{number}" + "k" * 80, tenant="t" * 60)
-        ok(store, "worker", "run", "-d", "erp", "--once", "--exec", "sh", "-c", "echo no such customer " + "really " * 30 + "not >&2; exit 65")
+        ok(store, "worker", "run", "-d", "erp", "--once", "--exec", "sh", "-c", "echo no such customer >&2; exit 65")
         lines = ok(store, "outbox", "lanes").splitlines()
-        assert max(map(len, lines)) <= 100 and sum("no such customer" in line for line in lines) == 3, lines
+        assert max(map(len, lines)) <= 100 and sum("exit status 65" in line for line in lines) == 3, lines
         shown = sorted(line.split()[-1] for line in lines if line.startswith("DeadLettered"))
         assert shown == [f"{one[:8]}-{one[-8:]}" for one in IDS]
         assert len(ok(store, "outbox", "lanes", "--wide").splitlines()) == 4

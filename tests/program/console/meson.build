@@ -3,4 +3,6 @@ test('console login postgresql', python, args : [files('test_login.py'), exe_tri
   env : ['TRILHA_TEST_STORE=postgresql', 'TRILHA_TEST=every_instance'])
 test('console pages', python, args : [files('test_pages.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'], priority : 1, depends : exe_trilha,
   timeout : 900)
+test('console repairs', python, args : [files('test_repairs.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'], depends : exe_trilha,
+  timeout : 600)
 test('console storage', python, args : [files('test_storage.py'), exe_trilha], protocol : 'tap', suite : ['console', 'processes'], timeout : 600)

@@ -96,11 +96,12 @@ const cases = {
     site.enqueue('acme', '42', `{"n":${BIG},"2":1.10,"1":1e2,"note":"refused"}`);
     site.enqueue('acme', '42', '{"n":2}');
     await refresh(page, '1 lane blocked: billing → erp');
-    await page.getByRole('link', { name: 'customer 4711 has no tax id' }).click();
+    await page.getByRole('link', { name: 'exit status 65' }).click();
     await page.getByRole('link', { name: 'invoice / 42' }).click();
     await see(page, '1 message');
     await button(page, 'Correct').click();
     await confirm(page, 'Open the editor', 'tax id added', 'keeps its id');
+    await see(page.locator('dialog'), 'customer 4711 has no tax id');
     const editor = page.locator('textarea'), text = await editor.inputValue();
     await editor.fill(text + ',');
     await button(page, 'Preview').click();
@@ -138,6 +139,7 @@ const cases = {
     await show(page, 'lanes?tenant=acme');
     await button(page, 'Discard all').click();
     await see(page, 'the head of 2 lanes');
+    await see(page, 'The destination may already have 2 of these');
     await page.getByLabel('without checking').check();
     await confirm(page, 'Discard', 'test data', 'Discarded: 2.');
     await show(page, 'lanes');

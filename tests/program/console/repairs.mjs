@@ -1,0 +1,122 @@
+// The console's repairs in headless Chromium, on SQLite: repairs.mjs PROGRAM. Prints TAP.
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { Site, TIMEOUT_MS, launchBrowser, show, until } from './site.mjs';
+
+const site = new Site(process.argv[2]), browser = await launchBrowser();
+const page = await browser.newPage({ locale: 'en' }), dialog = page.locator('dialog'), errors = [];
+const button = (scope, name) => scope.getByRole('button', { name, exact: true });
+const see = (scope, text) => scope.getByText(text).first().waitFor();
+const rows = (words) => site.run([...words.split(' '), '--json']).split('\n').filter(Boolean).map((line) => JSON.parse(line));
+const delivered = () => site.read('erp.got').split('\n').filter(Boolean).map((line) => JSON.parse(line).payload.n);
+
+async function confirm(label) {
+  await page.getByLabel('Reason').fill('ticket 12');
+  await button(dialog, label).click();
+  await dialog.waitFor({ state: 'detached' });
+}
+
+async function reload(route) {
+  await show(page, 'types');
+  await show(page, route);
+}
+
+const cases = {
+  async a_receivers_answer_is_revealed() {
+    const body = '{"error":"<b>invalid currency</b>"}';
+    const receiver = createServer((request, response) => request.resume().on('end', () => response.writeHead(422).end(body))).listen(0, '127.0.0.1');
+    await once(receiver, 'listening');
+    site.run('outbox route invoice.* crm'.split(' '));
+    const id = site.enqueue('acme', '1', '{"n": 1}');
+    const words = `worker run -d crm --once --allow-network 127.0.0.1 --webhook http://127.0.0.1:${receiver.address().port}/`;
+    await once(spawn(site.program, words.split(' '), { ...site.options, stdio: 'ignore' }), 'exit');
+    receiver.close();
+    await show(page, `message?id=${id}`);
+    await see(page, 'the receiver answered 422');
+    assert.equal(await page.getByText('invalid currency').count(), 0);
+    await button(page, 'Reveal answers').click();
+    await page.getByLabel('Reason').fill('ticket 12');
+    await button(dialog, 'Reveal').click();
+    await see(dialog, body);
+    assert.match(await dialog.innerText(), /HTTP status\s+422\s+Duration\s+[\d,]+ ms/i);
+    await button(dialog, 'Close').click();
+  },
+
+  async delivered_messages_are_sent_again_in_order_after_a_count() {
+    const second = site.enqueue('acme', '1', '{"n": 2}');
+    site.enqueue('acme', '1', '{"n": 3}');
+    const settled = (count) => until(() => delivered().length === count && rows('outbox lanes -d erp').length === 0);
+    await settled(3);
+    await show(page, `message?id=${second}`);
+    await button(page, 'Send again').click();
+    await see(dialog, 'This sends again 2 messages');
+    await see(dialog, 'answers the others as duplicates');
+    await confirm('Send again');
+    await settled(5);
+    await show(page, 'workers');
+    await button(page.getByRole('row', { name: /^erp/ }), 'Send again').click();
+    await page.getByLabel('Delivered since').fill('1h');
+    await page.getByLabel('Reason').fill('ticket 12');
+    await button(dialog, 'Preview').click();
+    await see(dialog, 'This sends again 3 messages');
+    await confirm('Send again');
+    await settled(8);
+    assert.deepEqual(delivered(), [1, 2, 3, 2, 3, 1, 2, 3]);
+  },
+
+  async one_dead_letter_and_then_the_counted_ones_of_a_group_are_dismissed() {
+    const open = () => rows('dlq list --status pendente').map(({ id }) => id);
+    for (let i = 0; i < 3; i++) site.publish('{"note": "refused"}');
+    await until(() => open().length === 3);
+    await show(page, 'dead-letter?id=1');
+    await button(page, 'Dismiss').click();
+    await see(dialog, 'This dismisses 1 dead letter.');
+    await confirm('Dismiss');
+    await see(page, 'ana@example.com: ticket 12');
+    await show(page, 'dead-letters');
+    await button(page, 'Dismiss group').click();
+    await see(dialog, 'This dismisses 2 dead letters.');
+    site.publish('{"note": "refused"}');
+    await until(() => open().length === 3);
+    await confirm('Dismiss');
+    assert.deepEqual(open(), ['4']);
+    await show(page, 'dead-letters?status=dismissed');
+    assert.equal(await page.locator('.badge', { hasText: 'Dismissed' }).count(), 3);
+  },
+
+  async a_stopped_consumer_is_retired_after_a_count() {
+    site.run('consume -c mailer -t invoice.issued --once --each --exec true'.split(' '));
+    site.publish('{"n": 1}');
+    await reload('consumers');
+    const row = page.getByRole('row', { name: /mailer/ });
+    assert.equal(await button(page, 'Retire').count(), 1);
+    await button(row, 'Retire').click();
+    await page.getByLabel('Reason').fill('ticket 12');
+    await button(dialog, 'Preview').click();
+    await see(dialog, '1 event');
+    await confirm('Retire');
+    await row.waitFor({ state: 'detached' });
+  },
+};
+
+try {
+  page.setDefaultTimeout(TIMEOUT_MS);
+  page.on('pageerror', (error) => errors.push(error.stack));
+  await site.start('An invoice was issued');
+  await page.goto(`${site.origin}/console/#/types`);
+  await page.locator('a.primary').click();
+  await page.getByLabel('login').fill('ana');
+  await button(page, 'Log in').click();
+  await page.locator('main[data-route="#/types"]').waitFor();
+  console.log(`1..${Object.keys(cases).length}`);
+  for (const [index, [name, run]] of Object.entries(cases).entries()) {
+    await run();
+    assert.deepEqual(errors, []);
+    console.log(`ok ${index + 1} - ${name}`);
+  }
+} finally {
+  await browser.close();
+  await site.stop();
+}

@@ -1,0 +1,13 @@
+# console: runs repairs.mjs, which has the cases.
+import pathlib
+import shutil
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "serve"))
+from server import program
+
+if not shutil.which("node") or not (program.ROOT / "tools/node/node_modules/playwright-core").exists():
+    print("1..0 # SKIP needs node and playwright-core (tools/install-tools test)")
+    sys.exit()
+sys.exit(subprocess.run(["node", pathlib.Path(__file__).with_name("repairs.mjs"), program.PROGRAM], check=False).returncode)
