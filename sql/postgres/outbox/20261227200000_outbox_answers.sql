@@ -148,8 +148,8 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_subject_message(p_search uuid, p_message 
     JOIN {{p}}outbox_destination d ON d.destination = x.destination WHERE m.message_id = p_message AND x.content IS NOT NULL
 $$;
 
--- Of these heads, those that were claimed and have no receipt since their failure: how many the destination may have, and how many the event log has
--- refused at every attempt. No locks. Reads the destination's lanes once.
+-- Counts the lane heads that were claimed and have no receipt since their failure. The destination may have the unknown ones; the event log has
+-- refused the others at every attempt. No locks. Reads the destination's lanes once.
 CREATE FUNCTION {{p}}outbox_unreconciled(p_destination text, p_messages jsonb, OUT unknown bigint, OUT refused bigint)
     LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET jit = off AS $$
     SELECT count(*) FILTER (WHERE h.refused IS NOT TRUE), count(*) FILTER (WHERE h.refused) FROM (

@@ -16,7 +16,8 @@ BILLING, ACME = ("--schema", "billing"), ("--tenant", "acme")
 WORKER = ("worker", "run", *BILLING, "--once", "--destination")
 SECRET = "Azaleia"
 STRICT = {**schema(cpf={"x-redacao": "hash"}, kind={"type": "string", **KEEP}), "anyOf": [{"required": ["who", "text"]}, {"required": ["people"]}]}
-TABLES = ("outbox_message", "outbox_revision", "outbox_attempt", "outbox_answer", "outbox_lane", "outbox_breaker", "outbox_receipt", "outbox_operation", "inbox_message")
+TABLES = ("outbox_message", "outbox_revision", "outbox_attempt", "outbox_answer", "outbox_lane", "outbox_breaker", "outbox_receipt",
+          "outbox_operation", "inbox_message")
 
 
 def enqueue(db, payload, key="42", tenant="acme", tipo="demand"):

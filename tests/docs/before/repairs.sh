@@ -1,7 +1,7 @@
 # A stopped consumer with two dead letters and one waiting event.
 {
   trilha init
-  for n in 1 2; do echo '{}' | trilha publish --type order.placed --origin shop; done
+  for _ in 1 2; do echo '{}' | trilha publish --type order.placed --origin shop; done
   trilha consume --colony mailer --type order.placed --from start --once --each --shell 'printf "no address" >&2; exit 1'
   trilha consumers move --colony mailer --type order.placed --after end --reason setup
   echo '{}' | trilha publish --type order.placed --origin shop
