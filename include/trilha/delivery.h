@@ -180,9 +180,9 @@ typedef struct trilha_consumer_options {
   trilha_text colonia; /**< its cursors live in the colony's own schema (ruling R12) */
   trilha_text grupo;   /**< a named group of its types with a holder of its own; absent: "" */
   const trilha_text *types;
-  size_t type_count; /**< 1 to 64 */
-  trilha_handler
-      handler; /**< called one event at a time, by sequence over all types, on the thread that runs the consumer */
+  size_t type_count;      /**< 1 to 64 */
+  trilha_handler handler; /**< called one event at a time, by sequence over all types, on the thread that runs the
+                             consumer; for several at once see trilha/retry.h */
   trilha_batch_handler batch_handler; /**< instead of handler: called with what is due, 1 to batch_max events (at most
                                          500), and never kept waiting for more. Success: all their cursors move
                                          together. Failure of several: each comes again at once, alone, so that only
@@ -224,10 +224,11 @@ TRILHA_API void trilha_consumer_free(trilha_consumer *consumer);
 
 /** How a durable consumer's handler makes its effect and the cursor one transaction: call it inside your own open
  * transaction on a PGconn * (PostgreSQL store) or sqlite3 * (SQLite store; the same library) to the same database,
- * before your COMMIT. In a batch it moves the cursors past all of its events. When a dead letter is run again, it is
- * the letter that is resolved there, and the cursor stays. Refused (CONFLICT, LEASE_LOST) when the lease is gone: roll
- * back then. End the transaction before you return. Its outcome decides, whatever the handler returns: after a rollback
- * the event is a dead letter, and after a commit it is handled. */
+ * before your COMMIT. In a batch it moves the cursors past all of its events. With concurrency it records its event as
+ * finished, and the cursor follows later. When a dead letter is run again, it is the letter that is resolved there, and
+ * the cursor stays. Refused (CONFLICT, LEASE_LOST) when the lease is gone: roll back then. End the transaction before
+ * you return. Its outcome decides, whatever the handler returns: after a rollback the event is a dead letter, and after
+ * a commit it is handled. */
 TRILHA_API trilha_status trilha_delivery_advance_in(trilha_delivery *delivery, void *connection,
                                                     trilha_error *error) TRILHA_MUST_USE;
 
