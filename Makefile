@@ -13,7 +13,7 @@ SHARE =
 export PYTHONDONTWRITEBYTECODE = 1
 
 .DEFAULT_GOAL := help
-.PHONY: help deps build test test-all demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory canaries volume requests handover restore-drill node-package example-nestjs demo-kafka install uninstall deb clean fresh
+.PHONY: help deps build test test-all test-node demo check format lint tidy reference sanitize threads model valgrind bench bench-large bench-peers fault fault-kafka fuzz memory canaries volume requests handover restore-drill node-package example-nestjs demo-kafka install uninstall deb clean fresh
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 16
@@ -157,7 +157,7 @@ bench-peers: ## run the benchmarks against other programs, which npm installs in
 	@cd bench/peers && npm ci --ignore-scripts --no-audit --no-fund
 	@meson setup $$(test -f build-bench/build.ninja && echo --reconfigure) build-bench -Dtests=false --buildtype=release >/dev/null
 	@ninja -C build-bench --quiet && meson test -C build-bench --benchmark --verbose $(if $(T),$(T),--suite peers); \
-	  $(call SHOWN,$(if $(T),$(T),peers emitter node webhooks against_libraries))
+	  $(call SHOWN,$(if $(T),$(T),peers emitter node consumers webhooks against_libraries))
 
 fuzz: ## run the fuzz targets (T=NAME: one; SECONDS=60 each)
 	@tools/fuzz --seconds=$(SECONDS) $(T)
@@ -170,6 +170,9 @@ node-package: ## build the npm package with a prebuilt addon (build/trilha-node.
 	@ninja -C $(BUILD) --quiet trilha
 	@bindings/node/scripts/pack $(BUILD)/bindings/node/trilha.node $(BUILD)/trilha-node.tgz
 	@echo "npm install $(abspath $(BUILD))/trilha-node.tgz"
+
+test-node: ## run the npm package's tests on Node 20, 22 and 24 (T=MAJOR: one), after `make test`; needs micromamba
+	@tools/test-on-node build-test $(T)
 
 example-nestjs: node-package ## build examples/nestjs and run it on a temporary PostgreSQL server
 	@tools/install-deps build test

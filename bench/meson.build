@@ -97,6 +97,8 @@ benchmark('emitter', record, timeout : 300, depends : bench_deliver, suite : 'pe
 if fs.is_dir(node_headers)
   benchmark('node', record, timeout : 1800, suite : 'peers',
     args : [results / 'node.json', files('against-postgres'), files('against-node'), node_addon, exe_trilha])
+  benchmark('consumers', record, timeout : 900, suite : 'peers',
+    args : [results / 'consumers.json', files('against-postgres'), files('consumers'), node_addon])
 endif
 benchmark('webhooks', record, timeout : 900, depends : [bench_outbox, bench_curl_posts], suite : 'peers',
   args : [results / 'webhooks.json', files('against-postgres'), files('against-receiver'), bench_outbox, bench_curl_posts])

@@ -1,6 +1,6 @@
 // bench: graphile-worker drains jobs of a task that does nothing; bench/against-peers runs it beside our relay.
 //
-//   node graphile.mjs URL LANES JOBS_OF_A_LANE SECONDS_MAX strict|free
+//   node graphile.mjs URL LANES JOBS_OF_A_LANE SECONDS_MAX strict|free [CONCURRENT_JOBS LOCAL_QUEUE]
 //
 // The best configuration that its documents give for many small jobs: a local queue and completions in batches. strict: each lane is a named queue, whose
 // jobs run one by one in the order of their run_at; free: no order. Prints a line of JSON: jobs a second, how many were done, and how many of them out of
@@ -9,9 +9,9 @@ import { laneWatch } from './lanes.mjs';
 import { run, makeWorkerUtils, Logger } from 'graphile-worker';
 import pg from 'pg';
 
-const [url, lanesText, eachText, secondsText, way] = process.argv.slice(2);
+const [url, lanesText, eachText, secondsText, way, ...tuning] = process.argv.slice(2);
 const lanes = Number(lanesText), each = Number(eachText), secondsMax = Number(secondsText), total = lanes * each;
-const CONCURRENT = 24, LOCAL_QUEUE = 2500; // faster than 500 and 10,000
+const [CONCURRENT = 24, LOCAL_QUEUE = 2500] = tuning.map(Number); // faster than 500 and 10,000
 const logger = new Logger(() => () => {});
 
 const utils = await makeWorkerUtils({ connectionString: url, logger });

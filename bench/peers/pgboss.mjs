@@ -1,6 +1,6 @@
 // bench: pg-boss drains jobs of a handler that does nothing; bench/against-peers runs it beside our relay.
 //
-//   node pgboss.mjs URL LANES JOBS_OF_A_LANE SECONDS_MAX strict|free
+//   node pgboss.mjs URL LANES JOBS_OF_A_LANE SECONDS_MAX strict|free [LOOPS BATCH]
 //
 // Jobs are fetched and completed in batches, by several loops at once: its own polling worker waits half a second between looks. strict: the queue's policy
 // is key_strict_fifo and each lane a key; free: the standard policy. Prints a line of JSON: jobs a second, how many were done, and how many of them out of their lane's
@@ -8,10 +8,10 @@
 import { laneWatch } from './lanes.mjs';
 import { PgBoss } from 'pg-boss';
 
-const [url, lanesText, eachText, secondsText, way] = process.argv.slice(2);
+const [url, lanesText, eachText, secondsText, way, ...tuning] = process.argv.slice(2);
 const lanes = Number(lanesText), each = Number(eachText), secondsMax = Number(secondsText), total = lanes * each;
 // The fastest of 1 to 8 loops and 500 to 5,000 jobs on two processors; in order, batches of 500 are less than half as fast.
-const LOOPS = way === 'strict' ? 2 : 4, BATCH = 2500, QUEUE = 'drained';
+const [LOOPS = way === 'strict' ? 2 : 4, BATCH = 2500] = tuning.map(Number), QUEUE = 'drained';
 const INSERTED = Math.min(5000, lanes); // at once: of one lane a job each, since what is inserted together has no order
 
 const boss = new PgBoss({ connectionString: url, max: LOOPS + 2, supervise: false, schedule: false });
