@@ -34,6 +34,7 @@ if get_option('tests')
   foreach program : [
     ['bus', ['sqlite', 'postgresql'], ['node']],
     ['retry', ['sqlite', 'postgresql'], ['node']],
+    ['concurrency', ['sqlite', 'postgresql'], ['node']],
     ['search', ['sqlite'], ['node']],
     ['subjects', ['sqlite'], ['node']],
     ['threads', ['sqlite'], ['node']],

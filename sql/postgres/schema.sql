@@ -1463,15 +1463,45 @@ BEGIN
 END
 $$;
 CREATE FUNCTION core.kafka_confirm(p_receipt jsonb) RETURNS boolean
-    LANGUAGE sql
+    LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
-    SELECT CASE WHEN r.anchors IS NULL
-        THEN core.kafka_advance(r.colonia, r.grupo, r.topic, r.part, r.token, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.events, true) IS NOT NULL
-        ELSE core.kafka_step(r.colonia, r.grupo, r.topic, r.part, r.token, r.from_offset, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.anchors,
-            r.events, r.sequences, true) END
-    FROM jsonb_to_record(p_receipt) r (colonia text, grupo text, topic text, part bigint, token bigint, from_offset bigint, next_offset bigint, end_offset bigint,
-        record_us bigint, in_kafka boolean, anchors bigint[], events uuid[], sequences bigint[])
+DECLARE
+    r record;
+BEGIN
+    SELECT * INTO r FROM jsonb_to_record(p_receipt) j (colonia text, grupo text, topic text, part bigint, token bigint, from_offset bigint, next_offset bigint,
+        end_offset bigint, record_us bigint, in_kafka boolean, anchors bigint[], events uuid[], sequences bigint[],
+        record_offset bigint, event_id uuid, tipo text, call_number bigint, deduplicate boolean);
+    IF r.call_number IS NOT NULL THEN
+        RETURN core.kafka_finish(r.colonia, r.grupo, r.topic, r.part, r.token, r.record_offset, r.event_id, r.tipo, r.call_number, r.deduplicate);
+    ELSIF r.anchors IS NULL THEN
+        RETURN core.kafka_advance(r.colonia, r.grupo, r.topic, r.part, r.token, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.events, true) IS NOT NULL;
+    END IF;
+    RETURN core.kafka_step(r.colonia, r.grupo, r.topic, r.part, r.token, r.from_offset, r.next_offset, r.end_offset, r.record_us, 0, r.in_kafka, false, r.anchors,
+        r.events, r.sequences, true);
+END
+$$;
+CREATE FUNCTION core.kafka_finish(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_offset bigint, p_event_id uuid, p_tipo text, p_call bigint, p_deduplicate boolean) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO core.kafka_window AS w (colonia, grupo, topic, part, record_offset, event_id, tipo, finished)
+    VALUES (p_colonia, p_grupo, p_topic, p_part, p_offset, p_event_id, p_tipo, true)
+    ON CONFLICT ON CONSTRAINT kafka_window_pkey DO UPDATE SET finished = true WHERE NOT w.finished AND w.failed_calls < p_call;
+    IF FOUND THEN
+        PERFORM FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token)
+            AND p.next_offset <= p_offset FOR KEY SHARE;
+    END IF;
+    IF FOUND AND p_deduplicate THEN
+        INSERT INTO core.kafka_inbox (event_id, colonia) VALUES (p_event_id, core.kafka_inbox_name(p_colonia, p_grupo)) ON CONFLICT DO NOTHING;
+    END IF;
+    IF NOT FOUND THEN
+        RAISE EXCEPTION 'LEASE_LOST: this delivery is over, or another member took the partition over or handled the event' USING ERRCODE = '55000',
+            HINT = 'Roll back. Confirm each delivery once, within its time limit.';
+    END IF;
+    RETURN true;
+END
 $$;
 CREATE FUNCTION core.kafka_forget(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS void
     LANGUAGE sql SECURITY DEFINER
@@ -1778,6 +1808,42 @@ BEGIN
     INSERT INTO core.kafka_inbox (event_id, colonia) SELECT i, inbox FROM unnest(p_ids) i ORDER BY i ON CONFLICT DO NOTHING;
     GET DIAGNOSTICS fresh = ROW_COUNT;
     RETURN fresh = cardinality(p_ids) OR NOT p_strict;
+END
+$$;
+CREATE FUNCTION core.kafka_window_remove(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_below bigint, p_types jsonb) RETURNS void
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+    DELETE FROM core.kafka_window w WHERE (w.colonia, w.grupo, w.topic, w.part) = (p_colonia, p_grupo, p_topic, p_part) AND w.record_offset < p_below
+        AND (p_types IS NULL OR (p_types ? w.tipo AND (w.failed_calls = 0 OR w.created_at < now() - interval '1 day')))
+        AND EXISTS (SELECT FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token)
+            AND (p_types IS NULL OR p.next_offset >= p_below))
+$$;
+CREATE FUNCTION core.kafka_window_store(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_records jsonb) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    usual_timeout CONSTANT text := current_setting('lock_timeout');
+    result bigint;
+BEGIN
+    PERFORM FROM core.kafka_position p WHERE (p.colonia, p.grupo, p.topic, p.part, p.token) = (p_colonia, p_grupo, p_topic, p_part, p_token) FOR KEY SHARE;
+    IF NOT FOUND THEN RETURN NULL; END IF;
+    BEGIN
+        -- Only a failed call can have left a transaction open, and the other keys must not wait for it.
+        IF (p_records -> 0 ->> 'fence')::boolean THEN PERFORM set_config('lock_timeout', '20ms', true); END IF;
+        WITH stored AS (INSERT INTO core.kafka_window AS w (colonia, grupo, topic, part, record_offset, event_id, tipo, finished, failed_calls, attempt)
+            SELECT p_colonia, p_grupo, p_topic, p_part, r.record_offset, r.event_id, r.tipo, r.finished, r.failed_calls, r.attempt
+            FROM jsonb_to_recordset(p_records) r (record_offset bigint, event_id uuid, tipo text, finished boolean, failed_calls bigint, attempt bigint)
+            ON CONFLICT ON CONSTRAINT kafka_window_pkey DO UPDATE
+            SET finished = w.finished OR excluded.finished, failed_calls = excluded.failed_calls, attempt = excluded.attempt RETURNING w.finished)
+        SELECT count(*) FILTER (WHERE s.finished) INTO result FROM stored s;
+        PERFORM set_config('lock_timeout', usual_timeout, true);
+    EXCEPTION WHEN lock_not_available THEN
+        IF (p_records -> 0 ->> 'fence')::boolean IS NOT TRUE THEN RAISE; END IF;
+        result := -1;
+    END;
+    RETURN result;
 END
 $$;
 CREATE FUNCTION core.keep_event_key() RETURNS trigger
@@ -3233,6 +3299,10 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'kafka_move(text, text, text, bigint, bigint, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'kafka_note_pending(text, text, text, bigint, jsonb)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_settle_set_aside(text, text, text, bigint, bigint, boolean, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('table', 'kafka_window', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'kafka_finish(text, text, text, bigint, bigint, bigint, uuid, text, bigint, boolean)', 'writer,colony', 'EXECUTE', ''),
+    ('function', 'kafka_window_store(text, text, text, bigint, bigint, jsonb)', 'writer', 'EXECUTE', ''),
+    ('function', 'kafka_window_remove(text, text, text, bigint, bigint, bigint, jsonb)', 'writer', 'EXECUTE', ''),
     ('table', 'trilha_migration', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'event_log', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'event_log', 'writer', 'INSERT', 'event_id,tipo,versao_schema,timestamp,origem,correlacao_id,payload,criado_em'),
@@ -3813,6 +3883,19 @@ CREATE TABLE core.kafka_type (
     next_offset bigint NOT NULL,
     active boolean NOT NULL
 );
+CREATE TABLE core.kafka_window (
+    colonia character varying(100) NOT NULL,
+    grupo character varying(100) NOT NULL,
+    topic text NOT NULL,
+    part bigint NOT NULL,
+    record_offset bigint NOT NULL,
+    event_id uuid NOT NULL,
+    tipo text NOT NULL,
+    finished boolean NOT NULL,
+    failed_calls bigint DEFAULT 0 NOT NULL,
+    attempt bigint DEFAULT 0 NOT NULL,
+    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+);
 CREATE TABLE core.outbox_progress (
     aggregate_hash bigint NOT NULL,
     aggregate_sequence bigint NOT NULL,
@@ -3969,6 +4052,8 @@ ALTER TABLE ONLY core.kafka_set_aside
     ADD CONSTRAINT kafka_set_aside_pkey PRIMARY KEY (colonia, topic, part, record_offset);
 ALTER TABLE ONLY core.kafka_type
     ADD CONSTRAINT kafka_type_pkey PRIMARY KEY (colonia, grupo, topic, part, tipo);
+ALTER TABLE ONLY core.kafka_window
+    ADD CONSTRAINT kafka_window_pkey PRIMARY KEY (colonia, grupo, topic, part, record_offset, event_id);
 ALTER TABLE ONLY core.outbox_progress
     ADD CONSTRAINT outbox_progress_pkey PRIMARY KEY (aggregate_hash);
 ALTER TABLE ONLY core.registry_revision
@@ -4045,6 +4130,8 @@ ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_fkey FOREIGN KEY (dead_letter_id) REFERENCES core.dead_letter_queue(id);
 ALTER TABLE ONLY core.dead_letter_queue
     ADD CONSTRAINT dead_letter_queue_event_id_fkey FOREIGN KEY (event_id) REFERENCES core.event_log(event_id);
+ALTER TABLE ONLY core.kafka_window
+    ADD CONSTRAINT kafka_window_position_fkey FOREIGN KEY (colonia, grupo, topic, part) REFERENCES core.kafka_position(colonia, grupo, topic, part) ON DELETE CASCADE;
 CREATE POLICY trilha_never_skip ON core.archive_part FOR SELECT USING (true);
 CREATE POLICY trilha_never_skip ON core.archived_event FOR SELECT USING (core.archive_refuse_hiding());
 GRANT USAGE ON SCHEMA core TO trilha_operator;
@@ -4226,6 +4313,8 @@ GRANT SELECT ON TABLE core.kafka_position TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_claim(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_member text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_confirm(p_receipt jsonb) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.kafka_finish(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_offset bigint, p_event_id uuid, p_tipo text, p_call bigint, p_deduplicate boolean) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_finish(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_offset bigint, p_event_id uuid, p_tipo text, p_call bigint, p_deduplicate boolean) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_forget(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_forget(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.kafka_forget(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
@@ -4268,6 +4357,10 @@ REVOKE ALL ON FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic te
 GRANT ALL ON FUNCTION core.kafka_start(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_attempt bigint, p_reset bigint, p_replay_until bigint, p_lost bigint, p_anchors bigint[], p_cluster text, p_problem text, p_types text[], p_offsets bigint[]) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.kafka_step(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_from bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_anchors bigint[], p_ids uuid[], p_sequences bigint[], p_strict boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_step(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_from bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_anchors bigint[], p_ids uuid[], p_sequences bigint[], p_strict boolean) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_window_remove(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_below bigint, p_types jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_window_remove(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_below bigint, p_types jsonb) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.kafka_window_store(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_records jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.kafka_window_store(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_records jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.keep_event_key() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.lease_acquire(p_colonia text, p_grupo text, p_holder text, p_types text[], p_lease_ms bigint, OUT token bigint, OUT held_by text) TO trilha_writer;
@@ -4501,6 +4594,9 @@ GRANT SELECT ON TABLE core.kafka_set_aside TO trilha_writer;
 GRANT SELECT ON TABLE core.kafka_type TO trilha_operator;
 GRANT SELECT ON TABLE core.kafka_type TO trilha_reader;
 GRANT SELECT ON TABLE core.kafka_type TO trilha_writer;
+GRANT SELECT ON TABLE core.kafka_window TO trilha_operator;
+GRANT SELECT ON TABLE core.kafka_window TO trilha_reader;
+GRANT SELECT ON TABLE core.kafka_window TO trilha_writer;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_operator;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_reader;
 GRANT SELECT ON TABLE core.registry_revision TO trilha_writer;

@@ -497,6 +497,21 @@ CREATE TABLE core_kafka_type (
     PRIMARY KEY (colonia, grupo, topic, part, tipo)
 ) STRICT, WITHOUT ROWID;
 
+CREATE TABLE core_kafka_window (
+    colonia       TEXT NOT NULL,
+    grupo         TEXT NOT NULL,
+    topic         TEXT NOT NULL,
+    part          INTEGER NOT NULL,
+    record_offset INTEGER NOT NULL,
+    event_id      TEXT NOT NULL, -- a recreated topic has another event at the offset
+    tipo          TEXT NOT NULL,
+    finished      INTEGER NOT NULL,
+    failed_calls  INTEGER NOT NULL DEFAULT 0, -- calls up to this number can no longer confirm the delivery
+    attempt       INTEGER NOT NULL DEFAULT 0, -- stored before a call that may end the process
+    PRIMARY KEY (colonia, grupo, topic, part, record_offset, event_id),
+    FOREIGN KEY (colonia, grupo, topic, part) REFERENCES core_kafka_position ON DELETE CASCADE
+) STRICT, WITHOUT ROWID;
+
 CREATE VIEW core_log_attachment AS
 WITH RECURSIVE token (type, name, tbl_name, depth, previous, word, condition, rest, size) AS (
     SELECT type, name, lower(tbl_name), 0, '', '', NULL, lower(sql) || char(10), NULL FROM sqlite_master

@@ -70,6 +70,16 @@ typedef struct trilha_kafka_move {
   trilha_kafka_ids handled;
 } trilha_kafka_move;
 
+/* One record that a handler finishes in its own transaction, ahead of the position. */
+typedef struct trilha_kafka_finish {
+  trilha_kafka_partition partition;
+  int64_t token, offset;
+  int64_t call; /* counts the record's calls, from 1 */
+  const unsigned char *event_id;
+  trilha_text tipo;
+  bool deduplicate; /* also record the id as handled */
+} trilha_kafka_finish;
+
 /* A consumer's types in one topic. */
 typedef struct trilha_kafka_types {
   const trilha_text *names;
@@ -107,12 +117,15 @@ typedef struct trilha_kafka_operations {
   /* Fills types->offsets, with 0 for a type that the partition has never had. */
   trilha_status (*type_offsets)(trilha_store *store, const trilha_kafka_partition *partition,
                                 const trilha_kafka_types *types, trilha_error *err);
-  /* This and the next three return CONFLICT (LEASE_LOST) if another token has claimed the position. */
+  /* This and the next four return CONFLICT (LEASE_LOST) if another token has claimed the position. */
   trilha_status (*start)(trilha_store *store, const trilha_kafka_start_at *start, trilha_error *err);
   /* Moves the position and records the ids in one transaction. */
   trilha_status (*advance)(trilha_store *store, const trilha_kafka_move *move, trilha_error *err);
   /* The same in the caller's open transaction (PGconn * or sqlite3 *). Also refused if the events were handled. */
   trilha_status (*advance_in)(trilha_store *store, void *connection, const trilha_kafka_move *move, trilha_error *err);
+  /* In the caller's open transaction. Refused if the record is finished, or this call of it was fenced. */
+  trilha_status (*finish_in)(trilha_store *store, void *connection, const trilha_kafka_finish *record,
+                             trilha_error *err);
   /* Waits for open transactions, and adds 1 to the token so that no late one commits. */
   trilha_status (*fence)(trilha_store *store, const trilha_kafka_partition *partition, int64_t token,
                          int64_t *ret_next_offset, trilha_error *err);

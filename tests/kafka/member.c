@@ -6,8 +6,10 @@
  * time limit, and FORGET succeeds without a transaction. After confirming the delivery, ROLLBACK rolls back, ABORT
  * ignores an error that ends the transaction, and REGRET commits and then fails. With FAIL_FIRST in the environment,
  * every first attempt fails. BATCH 0 means a handler of single events. RETRY_ATTEMPTS and RETRY_DELAY_MS ask
- * for retries; REJECT then fails permanently, and every call fails while the file that DOWN names exists. */
+ * for retries; REJECT then fails permanently, and every call fails while the file that DOWN names exists.
+ * CONCURRENCY asks for so many calls at once. With `once`, HANG does not hang. */
 #include <libpq-fe.h>
+#include <pthread.h>
 #include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>
@@ -18,21 +20,28 @@
 #include "trilha/retry.h"
 #include "trilha/timeout.h"
 
-static PGconn *pg;
-static sqlite3 *db;
-static bool atomic;
+/* One for each call at once. */
+typedef struct connection {
+  PGconn *pg;
+  sqlite3 *db;
+  struct connection *next;
+} connection;
+
+static connection *idle;
+static pthread_mutex_t idle_mutex = PTHREAD_MUTEX_INITIALIZER;
+static bool atomic, once;
 static trilha_consumer *consumer;
 
-static bool run(const char *sql) {
-  if (db != NULL) return sqlite3_exec(db, sql, NULL, NULL, NULL) == SQLITE_OK;
-  PGresult *result = PQexec(pg, sql);
+static bool run(const connection *c, const char *sql) {
+  if (c->db != NULL) return sqlite3_exec(c->db, sql, NULL, NULL, NULL) == SQLITE_OK;
+  PGresult *result = PQexec(c->pg, sql);
   const bool ok = PQresultStatus(result) == PGRES_COMMAND_OK;
   PQclear(result);
   return ok;
 }
 
-static trilha_status handle(void *user, const trilha_event *events, size_t count, trilha_delivery *delivery) {
-  static char sql[256 * 1024];
+static trilha_status apply(const connection *c, const trilha_event *events, size_t count, trilha_delivery *delivery) {
+  char sql[256 * 1024];
   size_t size = (size_t)snprintf(sql, sizeof sql, "INSERT INTO effect (event_id, aggregate, n, process) VALUES ");
   bool commits = true, aborts = false, regrets = false;
   if (getenv("FAIL_FIRST") != NULL && trilha_delivery_attempt(delivery) == 1)
@@ -46,7 +55,7 @@ static trilha_status handle(void *user, const trilha_event *events, size_t count
       return trilha_delivery_fail(delivery, "rejected");
     }
     if (strstr(e->payload, "FAIL") != NULL) return trilha_delivery_fail(delivery, "refused");
-    if (strstr(e->payload, "HANG") != NULL) pause();
+    if (strstr(e->payload, "HANG") != NULL && !once) pause();
     if (strstr(e->payload, "FORGET") != NULL) return TRILHA_OK;
     aborts |= strstr(e->payload, "ABORT") != NULL;
     regrets |= strstr(e->payload, "REGRET") != NULL;
@@ -55,12 +64,36 @@ static trilha_status handle(void *user, const trilha_event *events, size_t count
                              e->event_id, e->aggregate_key, (long long)e->aggregate_sequence, (int)getpid());
   }
   trilha_error error = {0};
-  bool ok = run(db != NULL ? "BEGIN IMMEDIATE" : "BEGIN") && run(sql) &&
-            (!atomic || trilha_delivery_advance_in(delivery, db != NULL ? (void *)db : pg, &error) == TRILHA_OK);
-  if (ok && aborts) run(db != NULL ? "INSERT OR ROLLBACK INTO effect (id) SELECT id FROM effect" : "SELECT 1 / 0");
-  ok = ok && (run(commits ? "COMMIT" : "ROLLBACK") || aborts);
-  if (!ok) run("ROLLBACK");
+  bool ok =
+      run(c, c->db != NULL ? "BEGIN IMMEDIATE" : "BEGIN") && run(c, sql) &&
+      (!atomic || trilha_delivery_advance_in(delivery, c->db != NULL ? (void *)c->db : c->pg, &error) == TRILHA_OK);
+  if (ok && aborts)
+    run(c, c->db != NULL ? "INSERT OR ROLLBACK INTO effect (id) SELECT id FROM effect" : "SELECT 1 / 0");
+  ok = ok && (run(c, commits ? "COMMIT" : "ROLLBACK") || aborts);
+  if (!ok) run(c, "ROLLBACK");
   return ok && !regrets ? TRILHA_OK : trilha_delivery_fail(delivery, "the effect failed: %s", error.text);
+}
+
+static trilha_status handle(void *user, const trilha_event *events, size_t count, trilha_delivery *delivery) {
+  pthread_mutex_lock(&idle_mutex);
+  connection *c = idle;
+  idle = c->next;
+  pthread_mutex_unlock(&idle_mutex);
+  const trilha_status status = apply(c, events, count, delivery);
+  pthread_mutex_lock(&idle_mutex);
+  c->next = idle;
+  idle = c;
+  pthread_mutex_unlock(&idle_mutex);
+  return status;
+}
+
+static void connect_to(const char *url, connection *c) {
+  *c = (connection){.next = idle};
+  idle = c;
+  if (strncmp(url, "sqlite:", 7) != 0)
+    c->pg = PQconnectdb(url);
+  else if (sqlite3_open(url + 7, &c->db) == SQLITE_OK)
+    sqlite3_busy_timeout(c->db, 60000);
 }
 
 static trilha_status handle_one(void *user, const trilha_event *event, trilha_delivery *delivery) {
@@ -90,6 +123,7 @@ int main(int argc, char **argv) {
   const trilha_text type = trilha_text_of(argv[2]);
   const char *limit_ms = getenv("HANDLER_LIMIT_MS");
   atomic = strcmp(argv[3], "atomic") == 0;
+  once = argc > 5;
   const unsigned batch = (unsigned)strtol(argv[4], NULL, 10);
   const trilha_consumer_options how = {.colonia = trilha_text_of("stock"),
                                        .types = &type,
@@ -101,18 +135,19 @@ int main(int argc, char **argv) {
                                        .max_attempts = 50,
                                        .lease_ms = 6000,
                                        .guarantee = atomic ? TRILHA_GUARANTEE_ATOMIC : TRILHA_GUARANTEE_DURABLE,
-                                       .once = argc > 5};
+                                       .once = once};
   const trilha_handler_options more = {.size = sizeof more,
                                        .retry_attempts = number_of("RETRY_ATTEMPTS"),
                                        .retry_delay_ms = number_of("RETRY_DELAY_MS"),
-                                       .retry_max_delay_ms = number_of("RETRY_DELAY_MS")};
+                                       .retry_max_delay_ms = number_of("RETRY_DELAY_MS"),
+                                       .concurrency = number_of("CONCURRENCY")};
   trilha *store = NULL;
   trilha_error error = {0};
   trilha_status status = trilha_open(&options, &store, &error);
-  if (strncmp(argv[1], "sqlite:", 7) != 0)
-    pg = PQconnectdb(argv[1]);
-  else if (sqlite3_open(argv[1] + 7, &db) == SQLITE_OK)
-    sqlite3_busy_timeout(db, 60000);
+  static connection connections[64];
+  const size_t count = more.concurrency == 0 ? 1 : more.concurrency;
+  if (count > sizeof connections / sizeof *connections) abort();
+  for (size_t i = 0; i < count; i++) connect_to(argv[1], &connections[i]);
   if (status == TRILHA_OK && limit_ms != NULL)
     status = trilha_set_handler_timeout(store, how.colonia, (unsigned)strtol(limit_ms, NULL, 10), &error);
   if (status == TRILHA_OK) status = trilha_consumer_new_with(store, &how, &more, &consumer, &error);
@@ -122,7 +157,9 @@ int main(int argc, char **argv) {
   (void)signal(SIGTERM, SIG_IGN);
   trilha_consumer_free(consumer);
   trilha_close(store);
-  PQfinish(pg);
-  sqlite3_close(db);
+  for (size_t i = 0; i < count; i++) {
+    PQfinish(connections[i].pg);
+    sqlite3_close(connections[i].db);
+  }
   return status == TRILHA_OK ? 0 : 1;
 }

@@ -1,4 +1,4 @@
-kafka_member = executable('kafka_member', 'member.c', dependencies : [dep_trilha_static, dep_pq, dep_sqlite])
+kafka_member = executable('kafka_member', 'member.c', dependencies : [dep_trilha_static, dep_pq, dep_sqlite, dep_threads])
 # One test, so that all cases share one broker; it runs their groups in parallel. CI runs it under AddressSanitizer.
 # librdkafka starts C11 threads, which ThreadSanitizer cannot follow.
 test('kafka', find_program('python3'), args : [files('test_kafka.py'), exe_trilha, kafka_member, kafka_conformance, node_addon],
@@ -6,4 +6,6 @@ test('kafka', find_program('python3'), args : [files('test_kafka.py'), exe_trilh
 test('consumer-feeds', find_program('python3'), args : [files('feeds.py'), exe_trilha, kafka_member],
   protocol : 'tap', suite : ['consumer'], timeout : 300)
 test('consumer-retrying', find_program('python3'), args : [files('retrying.py'), exe_trilha, kafka_member],
+  protocol : 'tap', suite : ['consumer'], timeout : 300)
+test('consumer-concurrent-programs', find_program('python3'), args : [files('concurrency.py'), exe_trilha, kafka_member],
   protocol : 'tap', suite : ['consumer'], timeout : 300)

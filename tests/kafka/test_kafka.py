@@ -8,18 +8,20 @@ import re
 import subprocess
 import sys
 
+import concurrency
 import feeds
 import retrying
 from cluster import cluster, tap
 
 # A case that listens on the broker's proxy port takes it with cluster.proxy_port().
-ON_EVERY_FEED = {"feeds": feeds, "retrying": retrying}
+ON_EVERY_FEED = {"concurrency": concurrency, "feeds": feeds, "retrying": retrying}
 GROUPS = {
     "sending": ["sending", "demonstration"],
     "refusals": ["refusals"],
     "receiving": ["receiving"],
     "positions": ["positions"],
     "feeds": ["feeds", "retrying", "sealing"],
+    "concurrency": ["concurrency"],
     "operating": ["operating", "watching"],
     "acting": ["moving", "pending"],
     "tokens": ["tokens", "foreign"],

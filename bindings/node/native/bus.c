@@ -95,7 +95,10 @@ static trilha_handler_options handler_options(node_arguments *arguments) {
                                                         ? TRILHA_RETRY_FOREVER
                                                         : node_unsigned(arguments, "retryAttempts"),
                                   .retry_delay_ms = node_unsigned(arguments, "retryDelayMs"),
-                                  .retry_max_delay_ms = node_unsigned(arguments, "retryMaxDelayMs")};
+                                  .retry_max_delay_ms = node_unsigned(arguments, "retryMaxDelayMs"),
+                                  .concurrency = node_unsigned(arguments, "concurrency"),
+                                  .window = node_unsigned(arguments, "window"),
+                                  .order_by = node_text(arguments, "orderBy")};
 }
 
 static trilha_status subscribe(trilha_async *async, node_arguments *arguments, uint64_t token, int64_t *ret_id,

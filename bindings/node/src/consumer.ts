@@ -1,4 +1,5 @@
 // Durable consumers. To add an option: declare it here, list it in CONSUMER_OPTIONS, and read it in native/bus.c.
+import { type ConcurrencyOptions, checkConcurrency } from './concurrency.js';
 import type { Delivery } from './delivery.js';
 import type { Handler } from './dispatcher.js';
 import { type ConsumerState, type ResultadoPaginado, type StoredEvent, reviveEvent, reviveRows } from './dto.js';
@@ -9,9 +10,9 @@ import type { Session } from './session.js';
 import { sleep } from './timers.js';
 import { RunningWorker } from './worker.js';
 
-export interface ConsumerOptions<T extends string = string> {
+export interface ConsumerOptions<T extends string = string> extends ConcurrencyOptions {
   colonia: string;
-  /** 1 to 64 event types. Their events arrive in sequence order, redacted except for the sealed fields that the colony may open. */
+  /** 1 to 64 event types. Their events arrive in sequence order (per key with `concurrency`), redacted except for the sealed fields that the colony may open. */
   tipos: readonly T[];
   /** Called with one event at a time. */
   handler?: (evento: StoredEvent<T>, delivery: Delivery) => unknown;
@@ -35,7 +36,7 @@ export interface ConsumerOptions<T extends string = string> {
   /** How long another process waits to take over from one that died. Default: 15,000. */
   leaseMs?: number;
   /**
-   * Retries a failed event with backoff before it becomes a dead letter; later events wait. An event that waits or fails
+   * Retries a failed event with backoff before it becomes a dead letter; later events wait (with `concurrency`, those of its key). An event that waits or fails
    * while the consumer stops is left to the next process. Default: false.
    */
   retry?: boolean | RetryOptions;
@@ -52,6 +53,9 @@ const CONSUMER_OPTIONS: OptionNames<ConsumerOptions> = {
   handler: true,
   batchHandler: true,
   batchSize: true,
+  concurrency: true,
+  orderBy: true,
+  window: true,
   from: true,
   grupo: true,
   guarantee: true,
@@ -68,6 +72,7 @@ export const STARTUP_SEQUENCE = Symbol('startup sequence');
 const HANDLER_NAME_MAX = 255;
 const POLL_MAX_MS = 250;
 const SLOW_START_MS = 5000;
+const DUE_PAGE = 20;
 
 /** @internal */
 export function handlerName(handler: Handler): string | undefined {
@@ -89,6 +94,7 @@ export class RunningConsumer extends RunningWorker {
       throw invalidArgument('consume needs one function: handler or batchHandler');
     }
     if (!Array.isArray(options.tipos)) throw invalidArgument('tipos must be an array of event types');
+    checkConcurrency(options);
     const batches = batchHandler !== undefined;
     const startupSequence = (options as { [STARTUP_SEQUENCE]?: bigint })[STARTUP_SEQUENCE];
     const progress: { delivered: bigint; eventId?: string } = { delivered: 0n };
@@ -183,11 +189,30 @@ export class RunningConsumer extends RunningWorker {
     }
   }
 
+  /** Concurrent deliveries end in any order, so the newest one proves nothing about the others. */
+  async #onlyDeadLettersFollow(cursors: ConsumerState[]): Promise<boolean> {
+    const { colonia } = this.#options;
+    for (const { tipo, last_sequence } of cursors) {
+      for (let deslocamento = 0, total = 1; deslocamento < total; deslocamento += DUE_PAGE) {
+        const filter = { tipo, sequence_inicio: last_sequence + 1n, limite: DUE_PAGE, deslocamento };
+        const page = (await this.#session.job('queryEvents', filter)) as ResultadoPaginado<{ event_id: string }>;
+        total = page.total;
+        for (const { event_id } of page.linhas) {
+          const letters = (await this.#session.job('queryDeadLetters', { colonia, event_id })) as unknown[];
+          if (letters.length === 0) return false;
+        }
+      }
+    }
+    return true;
+  }
+
   /** Whether every event of its types has been delivered. A cursor stays behind an event that failed. */
   async caughtUp(): Promise<boolean> {
     if (this.#fromKafka) await this.#session.job('refreshKafkaLag');
     const cursors = await this.#cursors();
     if (this.#fromKafka) return cursors?.every((row) => row.lag_events === 0 || row.holder === null) ?? false;
+    if (cursors !== undefined && (this.#options.concurrency ?? 1) > 1)
+      return await this.#onlyDeadLettersFollow(cursors);
     const { delivered } = this.#progress;
     if (cursors === undefined || (await this.#mayRetry(cursors))) return false;
     for (const { tipo, last_sequence } of cursors) {

@@ -173,6 +173,16 @@ export interface ConsumerState {
   retry_sequence?: bigint;
   retry_failures?: number;
   retry_seconds?: number;
+  /** Present with concurrency: the limits of calls and of the window, and how much of each is in use. */
+  concurrency?: number;
+  in_flight?: number;
+  window?: number;
+  window_used?: number;
+  /** The event that the cursor waits for, and the time since it was read. */
+  oldest_unfinished?: bigint;
+  oldest_unfinished_seconds?: number;
+  /** Events that are finished beyond the cursor. */
+  finished_ahead?: number;
   /** Present for a Kafka partition: the code of why it is not read, or null. */
   problem?: string | null;
   /** Its records that were deleted unread, that retention will soon delete, and that wait for a version or a retry. */
@@ -196,7 +206,7 @@ export interface TypeVersion {
   schema: object;
 }
 
-const BIGINTS = ['id', 'sequence_number', 'last_sequence', 'retry_sequence'];
+const BIGINTS = ['id', 'sequence_number', 'last_sequence', 'retry_sequence', 'oldest_unfinished'];
 
 function bigintsAsText(this: object): object {
   // An application that gave bigints a toJSON() has chosen their form.

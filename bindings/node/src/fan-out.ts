@@ -5,8 +5,7 @@ import type { Handler } from './dispatcher.js';
 import { withToJson } from './dto.js';
 import { copyJson } from './payload.js';
 
-/** Events whose partial results are remembered for their next attempt. */
-const UNFINISHED_MAX = 1000;
+const UNFINISHED_LEAST = 1000;
 
 const isPermanent = (thrown: unknown): boolean => (thrown as { permanent?: unknown } | undefined)?.permanent === true;
 
@@ -14,8 +13,9 @@ const isPermanent = (thrown: unknown): boolean => (thrown as { permanent?: unkno
  * @internal Returns a handler that calls those of the event's type, one after another.
  *
  * One that fails does not keep the event from the others, and a retry in this process skips those that succeeded.
+ * `window` is how many events can wait for a retry at once.
  */
-export function fanOut(handlers: ReadonlyMap<string, readonly Handler[]>): Handler {
+export function fanOut(handlers: ReadonlyMap<string, readonly Handler[]>, window = 1): Handler {
   const unfinished = new Map<string, Set<Handler>>();
   const handler = async (event: { tipo: string; event_id: string }, delivery: Delivery): Promise<void> => {
     const all = handlers.get(event.tipo) ?? [];
@@ -23,7 +23,7 @@ export function fanOut(handlers: ReadonlyMap<string, readonly Handler[]>): Handl
     const { event_id: id } = event;
     const succeeded = (delivery.attempt > 1 ? unfinished.get(id) : undefined) ?? new Set();
     unfinished.set(id, succeeded);
-    if (unfinished.size > UNFINISHED_MAX) unfinished.delete(unfinished.keys().next().value as string);
+    if (unfinished.size > UNFINISHED_LEAST + window) unfinished.delete(unfinished.keys().next().value as string);
     const failures: unknown[] = [];
     for (const each of all.filter((one) => !succeeded.has(one))) {
       delivery.signal.throwIfAborted();

@@ -1,4 +1,5 @@
 export { type Audited, EventBus, type Health, type SubscribeOptions, openBus } from './bus.js';
+export type { ConcurrencyOptions } from './concurrency.js';
 export type { ConsumerOptions } from './consumer.js';
 export type { RetryOptions } from './retry.js';
 export {

@@ -64,37 +64,41 @@ test("a NestJS colony gets another service's events by a variable alone, in orde
   });
 });
 
-test("an atomic consumer commits its effect with the partition's position, and a late confirmation is refused", async (t) => {
-  const { bus: publisher } = await freshBus(t, forwarding);
-  const { bus, store } = await freshBus(t, { kafka: consuming('D-5') });
-  await sql(store, 'CREATE TABLE effect (n int)');
-  const kept: [string, unknown[]][] = [];
-  await bus.consume({
-    colonia: 'D-5',
-    tipos: ['a'],
-    guarantee: 'atomic',
-    async handler({ payload }, { confirm }) {
-      if (payload.n === 2) {
-        await confirm((text, values) => Promise.resolve(kept.push([text, values])));
-        throw new Error('before the commit');
-      }
-      await withClient(store, async (client) => {
-        await client.query(`BEGIN; INSERT INTO effect VALUES (${Number(payload.n)})`);
-        await confirm((text, values) => client.query(text, values));
-        await client.query('COMMIT');
-      });
-    },
+for (const concurrency of [1, 4]) {
+  test(`an atomic consumer of ${concurrency} at once commits its effect, and a late confirmation is refused`, async (t) => {
+    const colonia = `D-5${concurrency}`;
+    const { bus: publisher } = await freshBus(t, forwarding);
+    const { bus, store } = await freshBus(t, { kafka: consuming(colonia) });
+    await sql(store, 'CREATE TABLE effect (n int)');
+    const kept: [string, unknown[]][] = [];
+    await bus.consume({
+      colonia,
+      concurrency,
+      tipos: ['a'],
+      guarantee: 'atomic',
+      async handler({ payload }, { confirm }) {
+        if (payload.n === 2) {
+          await confirm((text, values) => Promise.resolve(kept.push([text, values])));
+          throw new Error('before the commit');
+        }
+        await withClient(store, async (client) => {
+          await client.query(`BEGIN; INSERT INTO effect VALUES (${Number(payload.n)})`);
+          await confirm((text, values) => client.query(text, values));
+          await client.query('COMMIT');
+        });
+      },
+    });
+    for (const n of [1, 2]) await publish(publisher, 'a', n);
+    await until(
+      async () =>
+        (await bus.obterPendentesDLQ(colonia)).length === 1 && (await sql(store, 'SELECT n FROM effect')).length === 1,
+    );
+    await assert.rejects(
+      withClient(store, (client) => client.query(...kept[0])),
+      /LEASE_LOST/,
+    );
   });
-  for (const n of [1, 2]) await publish(publisher, 'a', n);
-  await until(
-    async () =>
-      (await bus.obterPendentesDLQ('D-5')).length === 1 && (await sql(store, 'SELECT n FROM effect')).length === 1,
-  );
-  await assert.rejects(
-    withClient(store, (client) => client.query(...kept[0])),
-    /LEASE_LOST/,
-  );
-});
+}
 
 test('outside NestJS subscriptions start by themselves, and other colonies stay on the log', async (t) => {
   const { bus } = await freshBus(t, { kafka: { ...consuming('D-6'), forward: { types: ['b'] } } });

@@ -39,6 +39,10 @@ SELECT core.kafka_step($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::int
 SELECT core.kafka_step($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::int8, $7::int8, $8::int8, $9::int8, $10::int8, $11::bool, $12::bool,
     $13::int8[], $14::uuid[], $15::int8[], true);
 
+-- name: finish_in
+-- In a handler's transaction. Locks the record's row, and the key of the position's row. Index: kafka_window_pkey, kafka_inbox_pkey.
+SELECT core.kafka_finish($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::int8, $7::text::uuid, $8::text, $9::int8, $10::bool);
+
 -- name: fence
 -- Locks the position's row.
 SELECT core.kafka_advance($1::text, $2::text, $3::text, $4::int8, $5::int8, -1, 0, 0, 0, false, false, NULL, false);

@@ -91,3 +91,22 @@ SELECT core.kafka_note_failure($1::text, $2::text, $3::text, $4::text);
 -- name: kafka_may_reprocess
 -- No locks. Index: kafka_failure_pkey.
 SELECT coalesce(pg_catalog.bool_or(f.grupo = $2::text), true)::int::int8 FROM core.kafka_failure f WHERE f.colonia = $1::text AND f.event_id = $3::text::uuid;
+
+-- name: kafka_window_read
+-- No locks. Index: kafka_window_pkey.
+SELECT w.record_offset, w.event_id, w.finished::int::int8, w.failed_calls, w.attempt FROM core.kafka_window w
+WHERE (w.colonia, w.grupo, w.topic, w.part) = ($1::text, $2::text, $3::text, $4::int8) ORDER BY w.record_offset;
+
+-- name: kafka_window_finished
+-- No locks. Index: kafka_window_pkey, one descent for each record.
+SELECT pg_catalog.count(*) FROM pg_catalog.jsonb_to_recordset($6::text::jsonb) r (record_offset int8, event_id uuid)
+WHERE $5::int8 > 0 AND (SELECT w.finished FROM core.kafka_window w
+    WHERE (w.colonia, w.grupo, w.topic, w.part, w.record_offset, w.event_id) = ($1::text, $2::text, $3::text, $4::int8, r.record_offset, r.event_id));
+
+-- name: kafka_window_store
+-- Locks the records' rows, and the key of the position's row. Index: kafka_window_pkey.
+SELECT core.kafka_window_store($1::text, $2::text, $3::text, $4::int8, $5::int8, $6::text::jsonb);
+
+-- name: kafka_window_remove
+-- Locks the rows that it removes. Index: kafka_window_pkey.
+SELECT core.kafka_window_remove($1::text, $2::text, $3::text, $4::int8, $5::int8, $7::int8, $6::text::jsonb);

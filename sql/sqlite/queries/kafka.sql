@@ -65,6 +65,17 @@ UPDATE core_kafka_position SET next_offset = ?6, end_offset = max(?7, ?6), attem
     anchor_offset = ?10, anchor_hash = ?11, anchor_end = ?12, last_offset = ?13, last_hash = ?14
 WHERE colonia = ?1 AND grupo = ?2 AND topic = ?3 AND part = ?4 AND token = ?5 AND next_offset BETWEEN ?18 AND ?19;
 
+-- name: finish
+-- Index: core_kafka_window's and core_kafka_position's own. ?5 token, ?6 offset, ?7 the call's number, ?8 the event id, ?9 its type.
+INSERT INTO core_kafka_window (colonia, grupo, topic, part, record_offset, event_id, tipo, finished)
+SELECT ?1, ?2, ?3, ?4, ?6, ?8, ?9, 1 FROM core_kafka_position WHERE (colonia, grupo, topic, part, token) = (?1, ?2, ?3, ?4, ?5) AND next_offset <= ?6
+ON CONFLICT DO UPDATE SET finished = 1 WHERE NOT finished AND failed_calls < ?7;
+
+-- name: is_handled
+-- Index: core_kafka_inbox's own. ?5 the id's bytes.
+SELECT 1 FROM core_kafka_inbox WHERE event_id = ?5
+    AND colonia = iif(EXISTS (SELECT 1 FROM core_kafka_colony WHERE colonia = ?1 AND inbox_grupo = ?2), ?1, ?1 || char(31) || ?2);
+
 -- name: holds
 -- Index: core_kafka_position's and core_consumer_lease's own. ?5, ?6: this boot of the machine and the time since.
 SELECT topic, part, next_offset, token, moved_from IS NOT NULL,

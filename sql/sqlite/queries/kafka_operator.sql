@@ -140,3 +140,27 @@ DELETE FROM core_kafka_failure WHERE colonia = ?1 AND running AND running = 2;
 -- name: kafka_may_reprocess
 -- No locks. Index: core_kafka_failure's own.
 SELECT coalesce(max(grupo = ?2), 1) FROM core_kafka_failure WHERE colonia = ?1 AND event_id = ?3;
+
+-- name: kafka_window_read
+-- Index: core_kafka_window's own.
+SELECT record_offset, event_id, finished, failed_calls, attempt FROM core_kafka_window WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4) ORDER BY record_offset;
+
+-- name: kafka_window_finished
+-- Index: core_kafka_window's own.
+SELECT count(*) FROM json_each(?6) r WHERE (SELECT finished FROM core_kafka_window
+    WHERE (colonia, grupo, topic, part, record_offset, event_id) = (?1, ?2, ?3, ?4, json_extract(r.value, '$.record_offset'), json_extract(r.value, '$.event_id')));
+
+-- name: kafka_window_store
+-- Needs the write transaction. Index: core_kafka_window's and core_kafka_position's own.
+INSERT INTO core_kafka_window SELECT ?1, ?2, ?3, ?4, json_extract(value, '$.record_offset'), json_extract(value, '$.event_id'), json_extract(value, '$.tipo'),
+    json_extract(value, '$.finished'), json_extract(value, '$.failed_calls'), json_extract(value, '$.attempt')
+FROM json_each(?6) WHERE EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo, topic, part, token) = (?1, ?2, ?3, ?4, ?5))
+ON CONFLICT DO UPDATE SET finished = finished OR excluded.finished, failed_calls = excluded.failed_calls, attempt = excluded.attempt;
+SELECT (SELECT count(*) FROM json_each(?6) r WHERE (SELECT finished FROM core_kafka_window
+    WHERE (colonia, grupo, topic, part, record_offset, event_id) = (?1, ?2, ?3, ?4, json_extract(r.value, '$.record_offset'), json_extract(r.value, '$.event_id'))))
+FROM core_kafka_position WHERE (colonia, grupo, topic, part, token) = (?1, ?2, ?3, ?4, ?5);
+
+-- name: kafka_window_remove
+-- Needs the write transaction. Index: core_kafka_window's own. A writer never has an old snapshot here, so rows with failed calls need not stay.
+DELETE FROM core_kafka_window WHERE (colonia, grupo, topic, part) = (?1, ?2, ?3, ?4) AND record_offset < ?7 AND (?6 IS NULL OR tipo IN (SELECT value FROM json_each(?6)))
+    AND EXISTS (SELECT 1 FROM core_kafka_position WHERE (colonia, grupo, topic, part, token) = (?1, ?2, ?3, ?4, ?5) AND (?6 IS NULL OR next_offset >= ?7));

@@ -71,6 +71,25 @@ static trilha_status take_destinations(trilha_config *config, const trilha_confi
   return status;
 }
 
+bool trilha_config_is_order_key(const char *key) {
+  static const char *const names[] = {"aggregate", "correlacao_id", "tenant_id", "none", NULL};
+  for (const char *tilde = strchr(key, '~'); tilde != NULL; tilde = strchr(tilde + 1, '~'))
+    if (tilde[1] != '0' && tilde[1] != '1') return false;
+  return key[0] == '/' || is_listed(names, trilha_text_of(key));
+}
+
+static const char *mistake_of(const trilha_config_consumer *c) {
+  if (c->retry_attempts == 0 && (c->retry_delay_ms != 0 || c->retry_max_delay_ms != 0))
+    return "a retry delay has no effect alone: set retry_attempts too";
+  if (c->concurrency == 0 && (c->window != 0 || c->order_by != NULL))
+    return "window and order_by have no effect alone: set concurrency too";
+  if (c->concurrency > 1 && c->batch > 1) return "concurrency already shares the cursor's commits: remove batch";
+  if (c->window != 0 && c->window < c->concurrency) return "window must be at least concurrency";
+  if (c->order_by != NULL && !trilha_config_is_order_key(c->order_by))
+    return "order_by must be aggregate, correlacao_id, tenant_id, none, or a JSON Pointer such as /order/id";
+  return NULL;
+}
+
 static trilha_status take_consumers(trilha_config *config, const trilha_config_node *list, trilha_error *err) {
   config->consumers = trilha_arena_array(&config->arena, list->count + 1, sizeof *config->consumers);
   if (config->consumers == NULL) return trilha_error_no_memory(err);
@@ -88,8 +107,14 @@ static trilha_status take_consumers(trilha_config *config, const trilha_config_n
                                   .retry_attempts = trilha_node_number(node, "retry_attempts"),
                                   .retry_delay_ms = trilha_node_number(node, "retry_delay_ms"),
                                   .retry_max_delay_ms = trilha_node_number(node, "retry_max_delay_ms"),
+                                  .concurrency = trilha_node_number(node, "concurrency"),
+                                  .window = trilha_node_number(node, "window"),
+                                  .order_by = trilha_node_text(node, "order_by"),
                                   .node = node};
     c->types = trilha_node_words(node, "types", &c->type_count);
+    const char *mistake = mistake_of(c);
+    if (mistake != NULL)
+      return trilha_error_set(err, TRILHA_INVALID, "CONFIG_INVALID", "consumer %s: %s", c->colony, mistake);
   }
   return TRILHA_OK;
 }

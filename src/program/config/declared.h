@@ -23,8 +23,13 @@ typedef struct trilha_config_consumer {
   bool each, from_start;
   int64_t timeout_ms, lease_ms, batch;
   int64_t retry_attempts, retry_delay_ms, retry_max_delay_ms; /* 0: not set */
+  int64_t concurrency, window;                                /* 0: not set */
+  const char *order_by;                                       /* may be NULL */
   const trilha_config_node *node;                             /* the whole entry */
 } trilha_config_consumer;
+
+/* Whether a consumer's order_by may have this value. */
+bool trilha_config_is_order_key(const char *key);
 
 const trilha_config_destination *trilha_config_destinations(const trilha_config *config, size_t *ret_count);
 /* Whether the destination receives messages from this source. */

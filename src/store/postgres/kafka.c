@@ -2,6 +2,7 @@
 #include "store/postgres/kafka.h"
 
 #include "base/assert.h"
+#include "base/uuid.h"
 #include "postgres_kafka_queries.h"
 #include "store/postgres/delivery.h"
 #include "store/restore.h"
@@ -162,6 +163,21 @@ static trilha_status advance_in(trilha_store *store, void *connection, const tri
   return trilha_pg_take_part(connection, trilha_sql_postgres_kafka_advance_in, &p, err);
 }
 
+static trilha_status finish_in(trilha_store *store, void *connection, const trilha_kafka_finish *record,
+                               trilha_error *err) {
+  char id[TRILHA_UUID_TEXT_SIZE];
+  TRILHA_PG_PARAMETERS_SCOPED p;
+  trilha_uuid_format(record->event_id, id);
+  begin_with_partition(&p, &record->partition);
+  trilha_pg_add_i64(&p, record->token);
+  trilha_pg_add_i64(&p, record->offset);
+  trilha_pg_add_text(&p, trilha_text_of(id));
+  trilha_pg_add_text(&p, record->tipo);
+  trilha_pg_add_i64(&p, record->call);
+  trilha_pg_add_bool(&p, record->deduplicate);
+  return trilha_pg_take_part(connection, trilha_sql_postgres_kafka_finish_in, &p, err);
+}
+
 static trilha_status fence(trilha_store *store, const trilha_kafka_partition *partition, int64_t token,
                            int64_t *ret_next_offset, trilha_error *err) {
   TRILHA_PG_RESULT_SCOPED *r = NULL;
@@ -278,6 +294,7 @@ const trilha_kafka_operations trilha_postgres_kafka = {
     .start = start,
     .advance = advance,
     .advance_in = advance_in,
+    .finish_in = finish_in,
     .fence = fence,
     .holds = holds,
     .note_problem = note_problem,

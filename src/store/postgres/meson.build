@@ -56,6 +56,7 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227140000_consumer_standby.sql',
     '../../../sql/postgres/migrations/20261227140100_cursor_step_at.sql',
     '../../../sql/postgres/migrations/20261227160000_consumer_window.sql',
+    '../../../sql/postgres/migrations/20261227170000_kafka_window.sql',
     '../../../sql/postgres/migrations/20261227200000_repairs.sql',
     '../../../sql/postgres/migrations/20261227210000_console_login.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',

@@ -261,6 +261,40 @@ static trilha_status advance_in(trilha_store *store, void *connection, const tri
   return status;
 }
 
+/* Nothing is written before a refusal, so a handler that commits anyway does not finish the record. */
+static trilha_status apply_finish(trilha_sqlite_connection *c, const trilha_kafka_finish *record, trilha_error *err) {
+  TRILHA_SQLITE_SCOPED *find = NULL;
+  TRILHA_SQLITE_SCOPED *finish = NULL;
+  TRILHA_SQLITE_SCOPED *insert = NULL;
+  char id[TRILHA_UUID_TEXT_SIZE];
+  bool handled = false;
+  int changes = 0;
+  trilha_status status = prepare_for(c, trilha_sql_sqlite_kafka_is_handled, &record->partition, &find, err);
+  if (status == TRILHA_OK) status = prepare_for(c, trilha_sql_sqlite_kafka_finish, &record->partition, &finish, err);
+  if (status == TRILHA_OK) status = prepare_for(c, trilha_sql_sqlite_kafka_handled, &record->partition, &insert, err);
+  if (status != TRILHA_OK) return status;
+  trilha_uuid_format(record->event_id, id);
+  sqlite3_bind_blob(find, 5, record->event_id, 16, SQLITE_STATIC);
+  bind_numbers(finish, 5, (const int64_t[]){record->token, record->offset, record->call}, 3);
+  trilha_sqlite_bind(finish, 8, trilha_text_of(id));
+  trilha_sqlite_bind(finish, 9, record->tipo);
+  sqlite3_bind_blob(insert, 5, record->event_id, 16, SQLITE_STATIC);
+  sqlite3_bind_int64(insert, 6, trilha_clock_wall_us());
+  if (record->deduplicate) status = trilha_sqlite_step(c, find, &handled, err);
+  if (status == TRILHA_OK && !handled) status = trilha_sqlite_change(c, finish, &changes, err);
+  if (status == TRILHA_OK && changes == 0) return lease_lost(err);
+  return status == TRILHA_OK && record->deduplicate ? trilha_sqlite_execute(c, insert, err) : status;
+}
+
+static trilha_status finish_in(trilha_store *store, void *connection, const trilha_kafka_finish *record,
+                               trilha_error *err) {
+  trilha_sqlite_connection *part = NULL;
+  trilha_status status = trilha_sqlite_part_begin(store, connection, &part, err);
+  if (status == TRILHA_OK) status = apply_finish(part, record, err);
+  trilha_sqlite_part_end(part);
+  return status;
+}
+
 static trilha_status fence(trilha_store *store, const trilha_kafka_partition *partition, int64_t token,
                            int64_t *ret_next_offset, trilha_error *err) {
   trilha_sqlite_connection *c = NULL;
@@ -398,6 +432,7 @@ const trilha_kafka_operations trilha_sqlite_kafka = {
     .start = start,
     .advance = advance,
     .advance_in = advance_in,
+    .finish_in = finish_in,
     .fence = fence,
     .holds = holds,
     .note_problem = note_problem,

@@ -54,6 +54,7 @@ sqlite_migrations = custom_target('sqlite_migrations', output : ['sqlite_migrati
     '../../../sql/sqlite/migrations/20261227130000_key_format.sql',
     '../../../sql/sqlite/migrations/20261227140000_consumer_standby.sql',
     '../../../sql/sqlite/migrations/20261227160000_consumer_window.sql',
+    '../../../sql/sqlite/migrations/20261227170000_kafka_window.sql',
     '../../../sql/sqlite/migrations/20261227200000_repairs.sql',
     '../../../sql/sqlite/migrations/20261227210000_console_login.sql',
     '../../../sql/sqlite/migrations/20261227235959_needs_0_3_0.sql',

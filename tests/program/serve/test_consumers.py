@@ -46,4 +46,21 @@ def test_a_consumer_that_retries_shows_in_the_metrics():
         assert site.run("dlq", "list", "--json").out == ""
 
 
+def test_a_consumer_runs_several_programs_at_once():
+    with Site() as site:
+        for more, cause in ((", window: 100", "set concurrency"), (", concurrency: 0", "concurrency"), (", concurrency: 8, batch: 2", "remove batch"),
+                            (", concurrency: 8, window: 4", "at least"), (", concurrency: 8, order_by: n", "JSON Pointer")):
+            site.configure(consumers=consumer("billing", "order.placed", more=more))
+            refused = site.folder.run("config", "check")
+            assert refused.status != 0 and cause in refused.out + refused.err, refused
+        meet = "touch met$$; until [ $(ls met* | wc -l) -ge 3 ]; do sleep 0.05; done; cat >>handled"
+        site.configure(consumers=f"{{colony: billing, types: [order.placed], each: true, command: [sh, -c, '{meet}'], concurrency: 3, order_by: none}}")
+        instance = site.start()
+        site.register_type("order.placed")
+        for _ in range(3):
+            publish(site, "order.placed")
+        instance.until(lambda: len(site.lines("handled")) == 3)
+        assert site.run("dlq", "list", "--json").out == ""
+
+
 tap.run(globals())

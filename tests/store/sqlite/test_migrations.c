@@ -124,6 +124,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "DROP TABLE core_cursor_anchor; DROP TABLE core_consumer_pause; DROP TABLE core_consumer_progress;"
               "DROP TABLE core_subject_key; DROP TABLE core_subject_key_state; DROP TABLE core_sealed_grant;"
               "DROP TABLE core_erasure_ledger; DROP TABLE core_resealed_value;"
+              "DROP TABLE core_kafka_window;"
               "DROP TABLE core_kafka_position; DROP TABLE core_kafka_inbox; DROP TABLE core_kafka_set_aside;"
               "DROP TABLE core_kafka_partition; DROP TABLE core_kafka_pending; DROP TABLE core_kafka_failure;"
               "DROP TABLE core_kafka_type; DROP TABLE core_kafka_earlier_type; DROP TABLE core_kafka_colony;"

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ModulesContainer } from '@nestjs/core';
 import { EventBus } from '../bus.js';
+import { DEFAULT_WINDOW } from '../concurrency.js';
 import type { ConsumerOptions } from '../consumer.js';
 import type { Handler } from '../dispatcher.js';
 import { invalidArgument } from '../errors.js';
@@ -42,13 +43,14 @@ function sharedConsumer(members: DeclaredHandler<'consumer'>[]): ConsumerOptions
   }
   const { group, ...rest } = options;
   const grupo = group as string | undefined;
+  const window = options.concurrency === undefined ? 1 : Number(options.window ?? DEFAULT_WINDOW);
   return {
     retry: true,
     ...rest,
     colonia: colony,
     grupo,
     tipos: [...handlers.keys()],
-    handler: fanOut(handlers) as ConsumerOptions['handler'],
+    handler: fanOut(handlers, window) as ConsumerOptions['handler'],
   };
 }
 
@@ -130,6 +132,7 @@ export class DeclaredHandlers {
     if (this.#starting === undefined) return []; // a hybrid application can run the hooks twice
     const consumers = consumersOf(ofKind('consumer', this.all));
     this.#warnOfMistakes();
+    this.#warnOfInheritedConcurrency(consumers);
     this.#watchLazyModules();
     this.#started();
     this.#starting = undefined;
@@ -157,6 +160,19 @@ export class DeclaredHandlers {
         session.warnOnce('handler.unreachable', message);
       }
     }, LAZY_MODULES_POLL_MS).unref();
+  }
+
+  /** A method that did not ask for concurrency may rely on the order of the log. */
+  #warnOfInheritedConcurrency(consumers: ConsumerOptions[]): void {
+    for (const { declaration, handler } of ofKind('consumer', this.all)) {
+      const { colony, options } = declaration;
+      const shared = consumers.find(
+        ({ colonia, grupo }) => colonia === colony && (grupo ?? '') === (options.group ?? ''),
+      );
+      if (options.concurrency !== undefined || (shared?.concurrency ?? 1) === 1) continue;
+      const message = `${handler.name} runs concurrently, in order only per key, because another method of the colony '${colony}' sets concurrency: set it here too, or give this method a group`;
+      this.#bus.session.warnOnce('handler.concurrency_inherited', message);
+    }
   }
 
   #warnOfMistakes(): void {

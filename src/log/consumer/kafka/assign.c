@@ -12,11 +12,12 @@ trilha_kafka_move trilha_kafka_next_move(const trilha_kafka_feed *f, const trilh
   return move;
 }
 
-/* As on the log, a consumer that moves after each event flushes once in TRILHA_CURSOR_FLUSH_MS. */
+/* As on the log, a consumer without batches flushes once in TRILHA_CURSOR_FLUSH_MS. */
 trilha_status trilha_kafka_store(trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err) {
   trilha_kafka_move move = trilha_kafka_next_move(f, a);
   const size_t settled = f->settled_count;
-  move.unflushed = f->consumer->options.batch_max == 1 && settled == 1 && !trilha_deadline_passed(f->flush_at);
+  const bool steps = f->window != NULL ? settled > 0 : f->consumer->options.batch_max == 1 && settled == 1;
+  move.unflushed = steps && !trilha_deadline_passed(f->flush_at);
   f->id_count = f->settled_count = 0;
   const trilha_status status = settled > 0 && TRILHA_FAULT("kafka.position.before_store")
                                    ? trilha_error_set(err, TRILHA_UNAVAILABLE, "FAULT", "fault point")
@@ -53,15 +54,36 @@ bool trilha_kafka_commit(trilha_kafka_feed *f, bool wait) {
   return done;
 }
 
+trilha_status trilha_kafka_set_paused(trilha_kafka_feed *f, bool paused, trilha_error *err) {
+  if (f->paused == paused) return TRILHA_OK;
+  rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)f->assigned_count);
+  for (size_t i = 0; i < f->assigned_count; i++) {
+    const trilha_kafka_partition *partition = &f->assigned[i].at.partition;
+    if (f->assigned[i].state == TRILHA_KAFKA_READING)
+      rd_kafka_topic_partition_list_add(list, partition->topic.data, (int32_t)partition->number);
+  }
+  rd_kafka_resp_err_t code =
+      paused ? rd_kafka_pause_partitions(f->client.rk, list) : rd_kafka_resume_partitions(f->client.rk, list);
+  for (int i = 0; code == RD_KAFKA_RESP_ERR_NO_ERROR && i < list->cnt; i++) code = list->elems[i].err;
+  rd_kafka_topic_partition_list_destroy(list);
+  f->paused = paused;
+  if (code == RD_KAFKA_RESP_ERR_NO_ERROR) return TRILHA_OK;
+  return trilha_kafka_fail(code, paused ? "pausing partitions" : "resuming partitions", err);
+}
+
 void trilha_kafka_give_up(trilha_kafka_feed *f) {
   trilha_error error = {0}; /* a partition that stays claimed only looks like a crash to its next holder */
-  trilha_kafka_end_retry(f);
+  trilha_kafka_window_drain(f);
+  trilha_consumer_end_retry(f->consumer);
+  (void)trilha_kafka_set_paused(f, false, &f->client.failure); /* or they would stay paused in their next assignment */
   for (size_t i = 0; i < f->held_count; i++) trilha_kafka_held_done(&f->held[i]);
   for (size_t i = 0; i < f->assigned_count && (error.status == TRILHA_OK || error.status == TRILHA_CONFLICT); i++) {
     trilha_error_clear(&error);
     f->assigned[i].at.release = f->assigned[i].crashed_attempt == 0;
-    if (f->assigned[i].at.next_offset >= 0) trilha_kafka_store(f, &f->assigned[i], &error);
+    if (f->assigned[i].at.next_offset >= 0 && trilha_kafka_store(f, &f->assigned[i], &error) == TRILHA_OK)
+      trilha_kafka_entries_trim(f, &f->assigned[i], &error);
   }
+  for (size_t i = 0; i < f->assigned_count; i++) trilha_buffer_done(&f->assigned[i].entries);
   if (f->client.failure.status == TRILHA_OK) trilha_kafka_commit(f, false);
   trilha_kafka_forget_due(f);
   free(f->assigned);
@@ -123,6 +145,7 @@ static trilha_status claim(trilha_kafka_feed *f, trilha_kafka_assigned *a, trilh
   a->stored_next = found->next_offset;
   a->crashed_attempt = found->attempt;
   a->suspects = a->pending_suspects = found->unreleased ? c->options.batch_max : 0;
+  if (found->unreleased && f->window != NULL) a->suspects = 2 * (size_t)c->concurrency.calls; /* running, or unstored */
   return TRILHA_OK;
 }
 
@@ -161,6 +184,8 @@ static trilha_status take(trilha_kafka_feed *f, rd_kafka_topic_partition_list_t 
   for (size_t i = 0; status == TRILHA_OK && i < count; i++)
     if (f->assigned[i].state != TRILHA_KAFKA_WAITING)
       status = trilha_kafka_resume(f, &f->assigned[i], &found[i], list->elems[i].offset, ends[i], err);
+  for (size_t i = 0; status == TRILHA_OK && i < count; i++)
+    if (f->assigned[i].state == TRILHA_KAFKA_READING) status = trilha_kafka_entries_load(f, &f->assigned[i], err);
   return status;
 }
 

@@ -26,14 +26,24 @@ static const trilha_kafka_item *item_of(const trilha_call *call, size_t index) {
   return d->items[(size_t)(call->due - d->due) + index];
 }
 
-static void pass(trilha_kafka_move *at, const trilha_kafka_item *item) {
-  if (item->again || item->next_offset <= at->next_offset) return;
-  at->next_offset = item->next_offset;
+trilha_kafka_step trilha_kafka_step_over(const trilha_kafka_item *item) {
+  trilha_kafka_step step = {item->next_offset, item->record_us, {.offset = -1}};
+  if (item->message != NULL)
+    step.record = (trilha_kafka_anchor){item->offset, trilha_kafka_record_hash(item->message, item->headers)};
+  return step;
+}
+
+void trilha_kafka_apply_step(trilha_kafka_move *at, trilha_kafka_step step) {
+  if (step.next_offset <= at->next_offset) return;
+  at->next_offset = step.next_offset;
   at->attempt = 0;
-  if (item->record_us != 0) at->record_us = item->record_us;
-  if (item->message != NULL && item->offset > at->anchors.last.offset)
-    at->anchors.last = (trilha_kafka_anchor){item->offset, trilha_kafka_record_hash(item->message, item->headers)};
+  if (step.record_us != 0) at->record_us = step.record_us;
+  if (step.record.offset > at->anchors.last.offset) at->anchors.last = step.record;
   if (at->anchors.checked.offset < 0) at->anchors.checked = at->anchors.last; /* the first record is its own check */
+}
+
+static void pass(trilha_kafka_move *at, const trilha_kafka_item *item) {
+  if (!item->again) trilha_kafka_apply_step(at, trilha_kafka_step_over(item));
 }
 
 static void pass_item(dispatch *d, const trilha_kafka_item *item) {
@@ -63,18 +73,22 @@ static void note_settled(const trilha_call *call) {
   d->feed->settled_count += call->count;
 }
 
+void trilha_kafka_receipt_add_position(trilha_buffer *out, const trilha_kafka_partition *partition, int64_t token) {
+  trilha_buffer_add_string(out, ",\"colonia\":");
+  trilha_json_write_string(out, partition->colonia);
+  trilha_buffer_add_string(out, ",\"grupo\":");
+  trilha_json_write_string(out, partition->grupo);
+  trilha_buffer_add_format(out, ",\"topic\":\"%s\",\"part\":%lld,\"token\":%lld", partition->topic.data,
+                           (long long)partition->number, (long long)token);
+}
+
 /* The members that core.kafka_confirm reads. */
 static void write_receipt(const trilha_kafka_move *move, trilha_buffer *out) {
-  trilha_buffer_add_string(out, ",\"colonia\":");
-  trilha_json_write_string(out, move->partition.colonia);
-  trilha_buffer_add_string(out, ",\"grupo\":");
-  trilha_json_write_string(out, move->partition.grupo);
-  trilha_buffer_add_format(out,
-                           ",\"topic\":\"%s\",\"part\":%lld,\"token\":%lld,\"from_offset\":%lld,\"next_offset\":%lld,"
-                           "\"end_offset\":%lld,\"record_us\":%lld,\"in_kafka\":%s",
-                           move->partition.topic.data, (long long)move->partition.number, (long long)move->token,
-                           (long long)move->from_offset, (long long)move->next_offset, (long long)move->end_offset,
-                           (long long)move->record_us, move->in_kafka ? "true" : "false");
+  trilha_kafka_receipt_add_position(out, &move->partition, move->token);
+  trilha_buffer_add_format(
+      out, ",\"from_offset\":%lld,\"next_offset\":%lld,\"end_offset\":%lld,\"record_us\":%lld,\"in_kafka\":%s",
+      (long long)move->from_offset, (long long)move->next_offset, (long long)move->end_offset,
+      (long long)move->record_us, move->in_kafka ? "true" : "false");
   const trilha_kafka_anchors *a = &move->anchors;
   trilha_buffer_add_format(out, ",\"anchors\":[%lld,%lld,%lld,%lld,%lld],\"events\":[", (long long)a->checked.offset,
                            (long long)a->checked.hash, (long long)a->checked_end, (long long)a->last.offset,
@@ -149,49 +163,51 @@ static trilha_status succeed(const trilha_call *call, trilha_error *err) {
   return store ? trilha_kafka_store(d->feed, d->from, err) : TRILHA_OK;
 }
 
-static trilha_status append_copy(const dispatch *d, trilha_event_row row, trilha_append_result *ret_copy,
+static trilha_status append_copy(trilha_kafka_feed *f, trilha_event_row row, trilha_append_result *ret_copy,
                                  trilha_error *err) {
-  trilha_store *store = d->feed->consumer->store;
+  trilha_store *store = f->consumer->store;
   char mark[TRILHA_IMPORT_MARK_SIZE];
   int64_t revision = 0;
   row.digest = trilha_import_mark(row.sequence_number, mark);
   row.sequence_number = 0;
-  return store->op->append(store, &row, 1, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), &d->feed->arena, ret_copy,
+  return store->op->append(store, &row, 1, trilha_deadline_in_ms(TRILHA_CONSUMER_STORE_MS), &f->arena, ret_copy,
                            &revision, err);
 }
 
 /* A dead letter refers to an event of this log, so the event is copied there first. No subscription is called. If the
  * log has another source's event under that id, the copy gets its identity as its id. */
-static trilha_status dead_letter(const dispatch *d, const trilha_kafka_item *item, trilha_failed_delivery failed,
-                                 trilha_error *err) {
-  trilha_consumer *c = d->feed->consumer;
-  trilha_event_row row = item->row;
+trilha_status trilha_kafka_dead_letter(trilha_kafka_feed *f, const trilha_event_row *record,
+                                       const unsigned char identity[16], trilha_failed_delivery failed,
+                                       int64_t failures, trilha_error *err) {
+  trilha_consumer *c = f->consumer;
+  trilha_event_row row = *record;
   trilha_event event = *failed.event;
   trilha_append_result copy;
   char id[TRILHA_UUID_TEXT_SIZE];
-  trilha_status status = append_copy(d, row, &copy, err);
+  trilha_status status = append_copy(f, row, &copy, err);
   if (status == TRILHA_OK &&
       !(trilha_text_equal(copy.row.origem, row.origem) && trilha_text_equal(copy.row.tipo, row.tipo))) {
-    memcpy(row.event_id, item->identity, sizeof row.event_id);
+    memcpy(row.event_id, identity, sizeof row.event_id);
     trilha_uuid_format(row.event_id, id);
     event.event_id = id;
-    status = append_copy(d, row, &copy, err);
+    status = append_copy(f, row, &copy, err);
   }
   if (status != TRILHA_OK) return status;
   event.sequence_number = copy.row.sequence_number;
   failed.event = &event;
-  status = trilha_kafka_note_failure(d->feed, event.event_id, err);
-  for (int64_t i = 0; status == TRILHA_OK && i < d->failures; i++)
+  status = trilha_kafka_note_failure(f, event.event_id, err);
+  for (int64_t i = 0; status == TRILHA_OK && i < failures; i++)
     status = trilha_deadletter_record(c->deadletter, &failed, err);
   return status;
 }
 
 static trilha_status fail(const trilha_call *call, trilha_failed_delivery failed, trilha_error *err) {
   dispatch *d = call->feed;
+  const trilha_kafka_item *item = item_of(call, 0);
   bool elsewhere = false; /* a copy in another partition succeeded meanwhile */
-  trilha_status status =
-      trilha_kafka_has_id(d->feed, d->from, item_of(call, 0)) ? is_recorded(call, &elsewhere, err) : TRILHA_OK;
-  if (status == TRILHA_OK && !elsewhere) status = dead_letter(d, item_of(call, 0), failed, err);
+  trilha_status status = trilha_kafka_has_id(d->feed, d->from, item) ? is_recorded(call, &elsewhere, err) : TRILHA_OK;
+  if (status == TRILHA_OK && !elsewhere)
+    status = trilha_kafka_dead_letter(d->feed, &item->row, item->identity, failed, d->failures, err);
   if (status != TRILHA_OK) return status;
   note_settled(call);
   return trilha_kafka_store(d->feed, d->from, err);
@@ -251,8 +267,8 @@ static trilha_status gather(dispatch *d, size_t most, trilha_call *call, trilha_
   return status;
 }
 
-static trilha_status set_aside(trilha_kafka_feed *f, const trilha_kafka_assigned *a, const trilha_kafka_item *item,
-                               trilha_error *err) {
+trilha_status trilha_kafka_set_item_aside(trilha_kafka_feed *f, const trilha_kafka_assigned *a,
+                                          const trilha_kafka_item *item, trilha_error *err) {
   const trilha_kafka_set_aside record = {.size = sizeof record,
                                          .colonia = a->at.partition.colonia,
                                          .topic = a->at.partition.topic,
@@ -278,7 +294,8 @@ static trilha_status step(dispatch *d, trilha_error *err) {
   trilha_consumer *c = d->feed->consumer;
   const trilha_kafka_item *item = &d->feed->run->items[d->next];
   if (item->kind != TRILHA_KAFKA_EVENT) {
-    const trilha_status status = item->kind == TRILHA_KAFKA_INVALID ? set_aside(d->feed, from, item, err) : TRILHA_OK;
+    const trilha_status status =
+        item->kind == TRILHA_KAFKA_INVALID ? trilha_kafka_set_item_aside(d->feed, from, item, err) : TRILHA_OK;
     if (status != TRILHA_OK) return status;
     pass_item(d, item);
     if (from->at.attempt == 0) from->crashed_attempt = 0;

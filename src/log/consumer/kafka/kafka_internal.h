@@ -8,6 +8,7 @@
 
 #include "consumer/consumer_internal.h"
 #include "consumer/kafka.h"
+#include "consumer/pool.h"
 #include "store/kafka.h"
 #include "transport/kafka/client.h"
 #include "transport/kafka/cloudevent.h"
@@ -33,6 +34,21 @@ typedef enum trilha_kafka_progress {
   TRILHA_KAFKA_READING
 } trilha_kafka_progress;
 
+/* How a position changes when it passes one or more records. */
+typedef struct trilha_kafka_step {
+  int64_t next_offset, record_us;
+  trilha_kafka_anchor record; /* the last of them */
+} trilha_kafka_step;
+
+/* What is stored of a record that a concurrent member has begun, until the position passes it. */
+typedef struct trilha_kafka_entry {
+  int64_t offset;
+  unsigned char identity[16];
+  bool finished;
+  int64_t failed_calls; /* calls up to this number can no longer confirm the delivery */
+  int64_t attempt;      /* stored before a call that may end the process; 0: none */
+} trilha_kafka_entry;
+
 /* A partition that is assigned to this member. */
 typedef struct trilha_kafka_assigned {
   trilha_kafka_move at; /* as it will be stored next, without ids */
@@ -49,6 +65,13 @@ typedef struct trilha_kafka_assigned {
   size_t pending_suspects;                     /* as `suspects`, of its pending records */
   bool reached_end;
   bool none_pending; /* it is known to have no record that others of its key must wait for */
+
+  trilha_buffer entries; /* of trilha_kafka_entry, by offset, as they were when it was claimed */
+  bool has_entries;      /* the store may have some */
+  int64_t trimmed_below;
+  trilha_stream stream;                   /* its jobs in the window */
+  struct trilha_kafka_job *unstored_jobs; /* those that were finished since its position was last stored */
+  bool has_gap;                           /* jobs left its stream and were not stored, so no later one may be passed */
 } trilha_kafka_assigned;
 
 typedef struct trilha_kafka_held {
@@ -121,12 +144,14 @@ typedef struct trilha_kafka_feed {
   bool has_assignment;
   bool must_retake;     /* a partition changed: all are released, and claimed and checked again */
   trilha_error stopped; /* why the first stopped partition is */
-  bool paused;          /* its partitions, while a record is retried */
+  bool paused;          /* the client fetches nothing: a record is retried, or the window is full */
   trilha_kafka_assigned *assigned;
   size_t assigned_count;
   trilha_kafka_held held[TRILHA_KAFKA_HELD_RECORDS + 1]; /* polled and not yet passed, oldest first */
   size_t held_count;
   trilha_kafka_pending pending;
+  struct trilha_kafka_window *window; /* NULL: one call at a time */
+  trilha_deadline poll_by;            /* with a window: when it must poll, even if it can hold no more records */
 
   trilha_kafka_run runs[2];
   trilha_kafka_run *run;   /* is being delivered */
@@ -218,7 +243,9 @@ trilha_kafka_move trilha_kafka_next_move(const trilha_kafka_feed *f, const trilh
 /* librdkafka's rebalance callback; an error is left in client.failure. */
 void trilha_kafka_on_rebalance(rd_kafka_t *rk, rd_kafka_resp_err_t event, rd_kafka_topic_partition_list_t *list,
                                void *opaque);
-/* Releases all partitions and drops the held records. */
+/* Stops or resumes fetching. A paused member stays in its group as long as it polls. */
+trilha_status trilha_kafka_set_paused(trilha_kafka_feed *f, bool paused, trilha_error *err);
+/* Waits for the running calls, releases all partitions and drops the held records. */
 void trilha_kafka_give_up(trilha_kafka_feed *f);
 /* Stores the partition's position with the noted ids. */
 trilha_status trilha_kafka_store(trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err);
@@ -245,6 +272,8 @@ trilha_status trilha_kafka_hold_back(trilha_kafka_feed *f, trilha_kafka_run *run
 /* Delivers due records for a short time. It looks for them about once a second, or `now`. *ret_idle: it has looked, and
  * none is left. Call it between runs. */
 trilha_status trilha_kafka_deliver_pending(trilha_kafka_feed *f, bool now, bool *ret_idle, trilha_error *err);
+/* Whether due records wait for their delivery, which needs the window's calls to end. */
+bool trilha_kafka_has_due(const trilha_kafka_feed *f);
 /* Call it before the partitions are given up. */
 void trilha_kafka_forget_due(trilha_kafka_feed *f);
 trilha_status trilha_kafka_store_pending_attempt(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
@@ -266,11 +295,56 @@ trilha_status trilha_kafka_end_reprocess(const trilha_kafka_feed *f, const char 
 trilha_status trilha_kafka_dispatch(trilha_kafka_feed *f, trilha_kafka_assigned *a, size_t *ret_passed,
                                     trilha_error *err);
 
-/* retry.c */
-/* Call it before each poll. Pauses or resumes the partitions, and sleeps for a slice of the wait, if there is one. */
-trilha_status trilha_kafka_wait_to_retry(trilha_kafka_feed *f, trilha_error *err);
-/* Call it before the partitions are given up. */
-void trilha_kafka_end_retry(trilha_kafka_feed *f);
+trilha_kafka_step trilha_kafka_step_over(const trilha_kafka_item *item);
+void trilha_kafka_apply_step(trilha_kafka_move *at, trilha_kafka_step step);
+/* The members of a receipt that name the position. */
+void trilha_kafka_receipt_add_position(trilha_buffer *out, const trilha_kafka_partition *partition, int64_t token);
+/* Copies the event into the log, and stores its dead letter with so many failures. */
+trilha_status trilha_kafka_dead_letter(trilha_kafka_feed *f, const trilha_event_row *record,
+                                       const unsigned char identity[16], trilha_failed_delivery failed,
+                                       int64_t failures, trilha_error *err);
+trilha_status trilha_kafka_set_item_aside(trilha_kafka_feed *f, const trilha_kafka_assigned *a,
+                                          const trilha_kafka_item *item, trilha_error *err);
+
+/* entries.c */
+trilha_status trilha_kafka_entries_load(const trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err);
+/* Among the loaded ones; NULL: it has none. */
+const trilha_kafka_entry *trilha_kafka_entry_of(const trilha_kafka_assigned *a, const trilha_kafka_item *item);
+/* Adds to the list for one of the next two functions. With `fence`, storing it does not wait for a transaction. */
+void trilha_kafka_entry_add(trilha_buffer *list, const trilha_kafka_entry *entry, trilha_text tipo, bool fence);
+/* A finished entry stays finished. CONFLICT (LEASE_LOST), or for a fence TIMEOUT (TRANSACTION_OPEN). */
+trilha_status trilha_kafka_entries_store(const trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_buffer *list,
+                                         int64_t *ret_finished, trilha_error *err);
+trilha_status trilha_kafka_entries_count_finished(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
+                                                  trilha_buffer *list, int64_t *ret_finished, trilha_error *err);
+/* Removes those of records that must be delivered again. */
+trilha_status trilha_kafka_entries_discard(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t below,
+                                           trilha_error *err);
+/* Removes those that the stored position has passed. */
+trilha_status trilha_kafka_entries_trim(const trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err);
+
+/* window.c and jobs.c. The first seven also serve a member without concurrency, which has no window. */
+/* Close it also after an error. */
+trilha_status trilha_kafka_window_open(trilha_kafka_feed *f, trilha_error *err);
+void trilha_kafka_window_close(trilha_kafka_feed *f);
+/* Waits for the running calls, stores what is finished and drops the rest. */
+void trilha_kafka_window_drain(trilha_kafka_feed *f);
+bool trilha_kafka_window_is_empty(const trilha_kafka_feed *f);
+bool trilha_kafka_window_has(const trilha_kafka_feed *f, const unsigned char identity[16]);
+bool trilha_kafka_has_running_calls(const trilha_kafka_feed *f);
+/* For operators. Call it about once a second. */
+trilha_status trilha_kafka_window_report(trilha_kafka_feed *f, trilha_error *err);
+/* How many records to read now. */
+size_t trilha_kafka_window_wants(const trilha_kafka_feed *f);
+/* Adds the run's first items. */
+trilha_status trilha_kafka_window_add_run(trilha_kafka_feed *f, trilha_kafka_assigned *a, size_t *ret_added,
+                                          trilha_error *err);
+/* Starts the calls that may run now. */
+trilha_status trilha_kafka_window_start(trilha_kafka_feed *f, trilha_error *err);
+/* Settles the calls that have ended or end within wait_ms, and stores positions if it is time. */
+trilha_status trilha_kafka_window_settle(trilha_kafka_feed *f, int64_t wait_ms, trilha_error *err);
+/* The time until a job can start, up to most_ms. */
+int64_t trilha_kafka_window_idle_ms(const trilha_kafka_feed *f, int64_t most_ms);
 
 /* forward.c: one turn of a forwarder that holds its lease. */
 trilha_status trilha_kafka_forward(trilha_consumer *c, trilha_error *err);

@@ -6,6 +6,8 @@
 
 enum {
   POLL_MS = 100,
+  FULL_POLL_MS = 500,
+  SETTLE_MS = 5, /* how long a new record may wait while calls run */
   REQUESTS_MS = 200,
   REPORT_MS = 1000,
   MAINTAIN_MS = 60000,
@@ -117,13 +119,18 @@ static void note_error(trilha_kafka_feed *f, rd_kafka_resp_err_t code) {
     trilha_kafka_fail(code, "reading from a topic", &f->client.failure);
 }
 
-/* Polls at least once, however slow the handler is, so that the member stays in its group. Each run passes at least
- * one record, so there is room for that one. */
-static trilha_status poll_records(trilha_kafka_feed *f, trilha_error *err) {
+static size_t held_bytes(const trilha_kafka_feed *f) {
   size_t bytes = 0;
   for (size_t i = 0; i < f->held_count; i++) bytes += f->held[i].message->len;
+  return bytes;
+}
+
+/* Polls at least once, however slow the handler is, so that the member stays in its group. Each run passes at least
+ * one record, or else the member is paused, so that poll cannot overflow `held`. */
+static trilha_status poll_records(trilha_kafka_feed *f, int64_t wait_ms, trilha_error *err) {
+  size_t bytes = held_bytes(f);
   do {
-    rd_kafka_message_t *message = rd_kafka_consumer_poll(f->client.rk, f->held_count == 0 ? POLL_MS : 0);
+    rd_kafka_message_t *message = rd_kafka_consumer_poll(f->client.rk, f->held_count == 0 ? (int)wait_ms : 0);
     if (message == NULL) break;
     const bool failed = message->err != RD_KAFKA_RESP_ERR_NO_ERROR && message->err != RD_KAFKA_RESP_ERR__PARTITION_EOF;
     trilha_kafka_assigned *from = failed ? NULL : source_of(f, message);
@@ -153,7 +160,8 @@ static trilha_status deliver_run(trilha_kafka_feed *f, trilha_error *err) {
   trilha_status status = trilha_kafka_read_run(f, err);
   if (status != TRILHA_OK) return status;
   trilha_kafka_read_ahead_begin(f);
-  status = trilha_kafka_dispatch(f, a, &passed, err);
+  status =
+      f->window != NULL ? trilha_kafka_window_add_run(f, a, &passed, err) : trilha_kafka_dispatch(f, a, &passed, err);
   trilha_kafka_read_ahead_end(f, passed);
   for (size_t i = 0; i < f->held_count; i++) {
     if (f->held[i].from != a || passed == 0) {
@@ -201,8 +209,10 @@ static trilha_status report(trilha_kafka_feed *f, trilha_error *err) {
     note_end(f, a);
     if (a->at.next_offset != a->stored_next || a->at.end_offset != a->stored_end || a->unstored)
       status = trilha_kafka_store(f, a, err);
+    if (status == TRILHA_OK) status = trilha_kafka_entries_trim(f, a, err);
   }
   if (status == TRILHA_OK) trilha_kafka_commit(f, false);
+  if (status == TRILHA_OK) status = trilha_kafka_window_report(f, err);
   return status == TRILHA_OK ? trilha_consumer_check_pause(f->consumer, err) : status;
 }
 
@@ -227,25 +237,61 @@ static trilha_status do_periodic_work(trilha_kafka_feed *f, timers *t, trilha_er
 static bool is_caught_up(const trilha_kafka_feed *f) {
   for (size_t i = 0; i < f->assigned_count; i++)
     if (!f->assigned[i].reached_end && f->assigned[i].state != TRILHA_KAFKA_STOPPED) return false;
-  return f->has_assignment && !f->must_retake;
+  return f->has_assignment && !f->must_retake && trilha_kafka_window_is_empty(f);
+}
+
+/* --- following -------------------------------------------------------------------------------------------------- */
+
+/* A member that waits to retry must go on polling, or it would delay every rebalance and finally be expelled. */
+static trilha_status work_one_at_a_time(trilha_kafka_feed *f, trilha_error *err) {
+  trilha_consumer *c = f->consumer;
+  if (f->held_count == 0 && !f->pending.retrying) trilha_consumer_end_retry(c);
+  trilha_status status = trilha_kafka_set_paused(f, trilha_consumer_is_retrying(c), err);
+  if (status == TRILHA_OK && f->paused) trilha_consumer_pause(c, trilha_consumer_retry_wait_ms(c, POLL_MS));
+  if (status == TRILHA_OK) status = poll_records(f, POLL_MS, err);
+  if (status != TRILHA_OK || trilha_consumer_retry_wait_ms(c, 1) > 0) return status;
+  return f->held_count > 0 && !f->pending.retrying ? deliver_run(f, err) : TRILHA_OK;
+}
+
+/* Resuming fetches again what was prefetched, so a member pauses only after it has had no space for a while. */
+static trilha_status poll_for_window(trilha_kafka_feed *f, int64_t wait_ms, trilha_error *err) {
+  const bool has_space = f->held_count < TRILHA_KAFKA_HELD_RECORDS / 2 && held_bytes(f) < HELD_BYTES / 2;
+  if (!has_space && !trilha_deadline_passed(f->poll_by)) return TRILHA_OK;
+  const bool is_full = f->held_count >= TRILHA_KAFKA_HELD_RECORDS || held_bytes(f) >= HELD_BYTES;
+  const trilha_status status = trilha_kafka_set_paused(f, is_full || (f->paused && !has_space), err);
+  f->poll_by = trilha_deadline_in_ms(FULL_POLL_MS);
+  return status == TRILHA_OK ? poll_records(f, wait_ms, err) : status;
+}
+
+/* It waits for Kafka while no call runs, and otherwise for the calls. */
+static trilha_status work_concurrently(trilha_kafka_feed *f, trilha_error *err) {
+  const bool pending_first = trilha_kafka_has_due(f) && trilha_consumer_retry_wait_ms(f->consumer, 1) == 0;
+  const bool busy = pending_first || trilha_kafka_has_running_calls(f);
+  trilha_status status = poll_for_window(f, busy ? 0 : trilha_kafka_window_idle_ms(f, POLL_MS), err);
+  if (status == TRILHA_OK && f->held_count > 0 && trilha_kafka_window_wants(f) > 0) status = deliver_run(f, err);
+  if (status == TRILHA_OK && !pending_first && !f->must_retake) status = trilha_kafka_window_start(f, err);
+  if (status != TRILHA_OK) return status;
+  const bool is_stuck = f->held_count > 0 && trilha_kafka_window_wants(f) == 0;
+  const bool waits = is_stuck || (f->held_count == 0 && trilha_kafka_has_running_calls(f));
+  return trilha_kafka_window_settle(f, waits ? SETTLE_MS : 0, err);
 }
 
 static trilha_status follow(trilha_kafka_feed *f, trilha_error *err) {
   timers t = {0};
-  trilha_status status = join(f, err);
+  trilha_status status = trilha_kafka_window_open(f, err);
+  if (status == TRILHA_OK) status = join(f, err);
   for (bool done = false; status == TRILHA_OK && !done && !trilha_consumer_must_end(f->consumer);) {
     status = do_periodic_work(f, &t, err);
     if (status == TRILHA_OK && f->must_retake) status = trilha_kafka_retake(f, err);
-    if (status == TRILHA_OK) status = trilha_kafka_wait_to_retry(f, err);
-    if (status == TRILHA_OK) status = poll_records(f, err);
+    if (status == TRILHA_OK) status = f->window != NULL ? work_concurrently(f, err) : work_one_at_a_time(f, err);
     if (trilha_consumer_retry_wait_ms(f->consumer, 1) > 0) continue;
-    if (status == TRILHA_OK && f->held_count > 0 && !f->pending.retrying) status = deliver_run(f, err);
     const bool ending = f->consumer->options.once && is_caught_up(f);
     if (status == TRILHA_OK) status = trilha_kafka_deliver_pending(f, ending, &done, err);
     done &= ending;
   }
   if (status == TRILHA_OK && f->consumer->options.once) status = trilha_error_copy(err, &f->stopped);
   leave(f);
+  trilha_kafka_window_close(f);
   return status;
 }
 

@@ -194,6 +194,10 @@ static trilha_status find_due(trilha_kafka_feed *f, trilha_error *err) {
   return status;
 }
 
+bool trilha_kafka_has_due(const trilha_kafka_feed *f) {
+  return f->pending.done * sizeof(trilha_kafka_due) < f->pending.due.size;
+}
+
 void trilha_kafka_forget_due(trilha_kafka_feed *f) {
   trilha_buffer_done(&f->pending.due);
   f->pending = (trilha_kafka_pending){0};
@@ -287,11 +291,14 @@ trilha_status trilha_kafka_deliver_pending(trilha_kafka_feed *f, bool now, bool 
   trilha_status status = TRILHA_OK;
   bool asked = false;
   *ret_idle = false;
-  if (!f->has_assignment || f->must_retake || (trilha_consumer_is_retrying(f->consumer) && !p->retrying))
-    return TRILHA_OK;
-  if (p->retrying && p->done * sizeof(trilha_kafka_due) < p->due.size) status = find_retried(f, err);
+  const bool retries_held = f->window == NULL && trilha_consumer_is_retrying(f->consumer) && !p->retrying;
+  if (!f->has_assignment || f->must_retake || retries_held) return TRILHA_OK;
+  if (trilha_kafka_has_due(f) && trilha_kafka_has_running_calls(f)) return TRILHA_OK;
+  if (p->retrying && trilha_kafka_has_due(f)) status = find_retried(f, err);
   while (status == TRILHA_OK && !trilha_deadline_passed(end) && !trilha_consumer_must_end(f->consumer)) {
-    if (p->done * sizeof(trilha_kafka_due) < p->due.size) {
+    if (trilha_kafka_has_due(f)) {
+      if (trilha_kafka_has_running_calls(f)) break;             /* a fence here would refuse their commits too */
+      if (!p->retrying) trilha_consumer_end_retry(f->consumer); /* a window's retry that is shown to operators */
       status = deliver_some(f, err);
       if (p->retrying) break;
     } else if (p->progressed || (!asked && (now || trilha_deadline_passed(p->poll_at)))) {

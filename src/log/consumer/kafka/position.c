@@ -269,6 +269,8 @@ trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a
   if (r.problem.status == TRILHA_OK) note_checked(&next);
   if (next.at.next_offset != stored->next_offset) next.crashed_attempt = next.at.attempt = 0;
   if (r.start.reset >= 0) status = trilha_kafka_lose_pending(f, a, err);
+  if (status == TRILHA_OK && (r.start.reset >= 0 || stored->moved_from > stored->next_offset))
+    status = trilha_kafka_entries_discard(f, a, r.start.reset >= 0 ? INT64_MAX : r.start.replay_until, err);
   if (status == TRILHA_OK) status = f->op->start(f->consumer->store, &r.start, err);
   if (status != TRILHA_OK) return status;
   keep_type_offsets(&r);

@@ -109,7 +109,8 @@ trilha_status trilha_kafka_read_run(trilha_kafka_feed *f, trilha_error *err) {
   }
   f->ahead->count = 0;
   trilha_arena_reset(&f->arena);
-  const trilha_status status = ready ? TRILHA_OK : fill(f, f->run, f->run_size, NULL, err);
+  const size_t most = f->window != NULL ? trilha_kafka_window_wants(f) : f->run_size;
+  const trilha_status status = ready ? TRILHA_OK : fill(f, f->run, most, NULL, err);
   return status == TRILHA_OK ? trilha_kafka_hold_back(f, f->run, err) : status;
 }
 
@@ -122,7 +123,8 @@ static void *fill_ahead(void *user) {
 }
 
 void trilha_kafka_read_ahead_begin(trilha_kafka_feed *f) {
-  if (f->run_size < TRILHA_KAFKA_RUN_RECORDS || f->held_count < f->run->count + AHEAD_LEAST) return;
+  if (f->window != NULL || f->run_size < TRILHA_KAFKA_RUN_RECORDS || f->held_count < f->run->count + AHEAD_LEAST)
+    return;
   f->ahead_expires = trilha_deadline_in_ms(AHEAD_KEPT_MS);
   f->reading_ahead = pthread_create(&f->reader, NULL, fill_ahead, f) == 0;
 }

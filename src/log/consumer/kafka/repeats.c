@@ -1,4 +1,4 @@
-/* consumer/kafka/repeats: which records a group has had already, by their type's offset or by their id. */
+/* consumer/kafka/repeats: which records a group has had already, by their type's offset, their entry or their id. */
 #include "base/hash.h"
 #include "consumer/kafka/kafka_internal.h"
 
@@ -13,6 +13,11 @@ bool trilha_kafka_is_due(const trilha_kafka_feed *f, const trilha_kafka_assigned
 
 bool trilha_kafka_has_id(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, const trilha_kafka_item *item) {
   return item->again || (f->settings->deduplicate_s != 0 && item->offset >= a->replay_until);
+}
+
+static bool is_finished(const trilha_kafka_assigned *a, const trilha_kafka_item *item) {
+  const trilha_kafka_entry *entry = item->again ? NULL : trilha_kafka_entry_of(a, item);
+  return entry != NULL && entry->finished;
 }
 
 /* Returns whether the id was not in the set. */
@@ -36,8 +41,9 @@ trilha_status trilha_kafka_drop_repeats(const trilha_kafka_feed *f, trilha_kafka
     if (before->items[i].kind == TRILHA_KAFKA_EVENT) add_id(set, before->items[i].identity);
   for (size_t i = 0; i < run->count; i++) {
     trilha_kafka_item *item = &run->items[i];
+    if (item->kind == TRILHA_KAFKA_EVENT && is_finished(run->from, item)) item->kind = TRILHA_KAFKA_PASS;
     if (item->kind != TRILHA_KAFKA_EVENT || !trilha_kafka_has_id(f, run->from, item)) continue;
-    if (!add_id(set, item->identity)) {
+    if (!add_id(set, item->identity) || trilha_kafka_window_has(f, item->identity)) {
       item->kind = TRILHA_KAFKA_PASS;
       continue;
     }

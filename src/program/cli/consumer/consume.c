@@ -13,6 +13,7 @@
 #include "cli/kafka/settings.h"
 #include "cli/service/consumer_part.h"
 #include "cli/service/supervisor.h"
+#include "config/declared.h"
 #include "trilha/subject.h"
 #include "view/kafka.h"
 #include "view/log.h"
@@ -65,6 +66,25 @@ static int take_retry(trilha_cli *cli, const trilha_cli_args *args, trilha_handl
   return TRILHA_EXIT_OK;
 }
 
+static int take_concurrency(trilha_cli *cli, const trilha_cli_args *args, trilha_consumer_job *job) {
+  const int64_t calls = trilha_cli_number(args, "concurrency", 0), window = trilha_cli_number(args, "window", 0);
+  const trilha_text order_by = trilha_cli_text(args, "order-by");
+  if (calls > TRILHA_CONCURRENCY_MAX)
+    return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, "concurrency", TRILHA_CONCURRENCY_MAX);
+  if (window > TRILHA_WINDOW_EVENTS_MAX)
+    return trilha_cli_usage(cli, SAY_NUMBER_TOO_LARGE, "window", TRILHA_WINDOW_EVENTS_MAX);
+  if (calls == 0 && (window != 0 || order_by.data != NULL))
+    return trilha_cli_usage(cli, SAY_OPTION_NEEDS, window != 0 ? "window" : "order-by", "concurrency");
+  if (calls > 1 && job->options.batch_max > 1) return trilha_cli_usage(cli, SAY_NOT_TOGETHER, "batch", "concurrency");
+  if (window != 0 && window < calls) return trilha_cli_usage(cli, SAY_WINDOW_TOO_SMALL);
+  if (order_by.data != NULL && !trilha_config_is_order_key(order_by.data))
+    return trilha_cli_usage(cli, SAY_ORDER_BY_INVALID, order_by.data);
+  job->more.concurrency = (unsigned)calls;
+  job->more.window = (unsigned)window;
+  job->more.order_by = order_by;
+  return TRILHA_EXIT_OK;
+}
+
 /* --- running ---------------------------------------------------------------------------------------------------- */
 
 /* Only on a terminal: a service passes --from at every start. */
@@ -105,6 +125,7 @@ static int trilha_cli_run_consume(trilha_cli *cli, const trilha_cli_args *args) 
   trilha_consumer_job job = {.exec = &exec};
   int status = take_options(cli, args, &job.options);
   if (status == TRILHA_EXIT_OK) status = take_retry(cli, args, &job.more);
+  if (status == TRILHA_EXIT_OK) status = take_concurrency(cli, args, &job);
   if (status != TRILHA_EXIT_OK) return status;
   trilha_cli_stop_hold();
   status = trilha_cli_exec_init(&exec, cli, args);
@@ -273,6 +294,15 @@ static const trilha_cli_option consume_options[] = {
      "SECONDS",
      {"lease duration: how soon a standby takes over after a crash; default 15",
       "duração do lease: em quanto tempo outro processo assume após uma queda; padrão 15"}},
+    {"concurrency", 0, TRILHA_CLI_NUMBER, false, 1, "N",
+     {"run N copies of CMD, each with one event at a time; order then holds per key",
+      "executar N cópias de CMD, cada uma com um evento por vez; a ordem passa a valer por chave"}},
+    {"order-by", 0, TRILHA_CLI_TEXT, false, 0, "KEY",
+     {"the key of --concurrency: aggregate (default), correlacao_id, tenant_id, none, or a JSON Pointer into the payload",
+      "a chave de --concurrency: aggregate (padrão), correlacao_id, tenant_id, none ou um JSON Pointer no payload"}},
+    {"window", 0, TRILHA_CLI_NUMBER, false, 1, "N",
+     {"how many events the other keys may get ahead of a slow one; default 10000",
+      "quantos eventos as outras chaves podem avançar à frente de uma chave lenta; padrão 10000"}},
     {"retry-attempts", 0, TRILHA_CLI_NUMBER, false, 1, "N",
      {"call CMD up to N times for an event before it becomes a dead letter; 10 span about two minutes",
       "chamar CMD até N vezes para um evento antes que ele vire dead letter; 10 cobrem cerca de dois minutos"}},
@@ -287,7 +317,7 @@ static const trilha_cli_option consume_options[] = {
 const trilha_cli_verb trilha_cli_verb_consume =
   {.name = "consume",
    .summary = {"handle events with a program, durably", "tratar eventos com um programa, de forma durável"},
-   .explains = {"Runs a durable consumer. Each event of the given types goes to CMD in log order, with its payload redacted (`redigido`), and with its sealed fields if the colony has a grant (trilha subject grant). A success advances the cursor; a failure becomes a dead letter (trilha dlq).\n\nCMD is started once. It reads one JSON event from each line and answers 'ok SEQUENCE' or 'error SEQUENCE TEXT'. Any other answer, an exit, or silence for --timeout fails the event, and CMD is restarted for the next one. With --each, CMD is started for every event instead.\n\nWith --retry-attempts, a failed event is retried with backoff first, and later events wait. The answer 'reject SEQUENCE TEXT', or exit status 65 with --each, makes the dead letter at once.\n\nOne process of a colony (or of its --group) consumes at a time; others stand by. SIGTERM and Ctrl-C finish the running event and exit with 0. After a crash, the event or batch in flight may come again.",
+   .explains = {"Runs a durable consumer. Each event of the given types goes to CMD in log order, with its payload redacted (`redigido`), and with its sealed fields if the colony has a grant (trilha subject grant). A success advances the cursor; a failure becomes a dead letter (trilha dlq).\n\nCMD is started once. It reads one JSON event from each line and answers 'ok SEQUENCE' or 'error SEQUENCE TEXT'. Any other answer, an exit, or silence for --timeout fails the event, and CMD is restarted for the next one. With --each, CMD is started for every event instead.\n\nWith --retry-attempts, a failed event is retried with backoff first, and later events wait. The answer 'reject SEQUENCE TEXT', or exit status 65 with --each, makes the dead letter at once.\n\nWith --concurrency, several copies of CMD work at once. Events with the same key keep their order, and a slow or retried event delays only its own key. The cursor passes only finished events, so a crash repeats at most the --window.\n\nOne process of a colony (or of its --group) consumes at a time; others stand by. SIGTERM and Ctrl-C finish the running event and exit with 0. After a crash, the event or batch in flight may come again.",
                 "Executa um consumidor durável. Cada evento dos tipos indicados vai para CMD na ordem do "
                 "log, com o payload sem dados pessoais (`redigido`) e, se a colônia tiver permissão (trilha "
                 "subject grant), com os campos selados. Um sucesso avança o cursor; uma falha vira dead "
@@ -296,7 +326,9 @@ const trilha_cli_verb trilha_cli_verb_consume =
                 "silêncio por --timeout, o evento falha e CMD é reiniciado para o próximo. Com --each, CMD é "
                 "iniciado a cada evento.\n\nCom --retry-attempts, um evento que falha é antes tentado de novo, com backoff, e os "
                 "seguintes esperam. A resposta 'reject SEQUENCIA TEXTO', ou o código de saída 65 com --each, gera a "
-                "dead letter de imediato.\n\nSó um processo da colônia (ou do seu --group) consome por vez; "
+                "dead letter de imediato.\n\nCom --concurrency, várias cópias de CMD trabalham ao mesmo tempo. Eventos com a mesma chave "
+                "mantêm a ordem, e um evento lento ou em nova tentativa atrasa só a sua chave. O cursor só passa por eventos "
+                "concluídos, então uma queda repete no máximo a --window.\n\nSó um processo da colônia (ou do seu --group) consome por vez; "
                 "os outros ficam em espera. SIGTERM e Ctrl-C concluem o evento em curso e saem com 0. Após "
                 "uma queda, o evento ou lote em curso pode vir de novo."},
    .operands = "",
@@ -307,8 +339,8 @@ const trilha_cli_verb trilha_cli_verb_consume =
                   "um programa de longa duração que responde a cada evento"}},
                 {"trilha consume --colony D-4 --type demanda.recebida --each --timeout 5 --exec ./handle",
                  {"a process for each event", "um processo para cada evento"}},
-                {"trilha consume --colony D-4 --type demanda.recebida --each --shell 'jq .payload >> out.jsonl'",
-                 {"a shell command", "um comando de shell"}},
+                {"trilha consume --colony D-4 --type demanda.recebida --concurrency 8 --each --shell 'jq -c .payload >> out.jsonl'",
+                 {"a shell command, eight at once", "um comando de shell, oito ao mesmo tempo"}},
                 {"trilha consume --colony D-4 --type demanda.recebida --from start --once --exec ./handler",
                  {"process the whole log once, then exit", "processar o log inteiro uma vez e sair"}}},
    .run = trilha_cli_run_consume};

@@ -11,6 +11,12 @@
 #define SAY_FROM_INVALID                                                          \
   "option --from must be start, end or a sequence number of 1 or more, not '%s'", \
       "a opção --from deve ser start, end ou um número de sequência a partir de 1, não '%s'"
+#define SAY_WINDOW_TOO_SMALL \
+  "option --window must be at least --concurrency", "a opção --window deve ser no mínimo igual a --concurrency"
+#define SAY_ORDER_BY_INVALID                                                                                             \
+  "option --order-by must be aggregate, correlacao_id, tenant_id, none or a JSON Pointer such as /order/id, not '%s'",   \
+      "a opção --order-by deve ser aggregate, correlacao_id, tenant_id, none ou um JSON Pointer como /order/id, não " \
+      "'%s'"
 #define SAY_STATE_LIVE         "live", "em dia"
 #define SAY_STATE_CATCHING_UP  "catching-up", "alcançando"
 #define SAY_STATE_BEHIND       "behind", "atrasado"

@@ -98,9 +98,13 @@ int trilha_cli_exec_begin(trilha_cli_exec *exec) {
   return status == TRILHA_OK ? TRILHA_EXIT_OK : trilha_cli_fail(exec->cli, &error);
 }
 
-void trilha_cli_exec_done(trilha_cli_exec *exec) {
+void trilha_cli_exec_end(trilha_cli_exec *exec) {
   (void)trilha_cli_child_end(&exec->child, LEAVE_MS);
   trilha_cli_child_done(&exec->child);
+}
+
+void trilha_cli_exec_done(trilha_cli_exec *exec) {
+  trilha_cli_exec_end(exec);
   free(exec->argv);
 }
 
@@ -246,10 +250,16 @@ static trilha_status judge(trilha_cli_exec *exec, int64_t sequence, trilha_deliv
   return fail_and_end(exec, delivery, &reason, false);
 }
 
+static void warn_of_unasked_output(const trilha_cli_exec *exec) {
+  if (exec->printing != NULL) pthread_mutex_lock(exec->printing);
+  trilha_cli_say(exec->cli, SAY_COMMAND_UNASKED);
+  if (exec->printing != NULL) pthread_mutex_unlock(exec->printing);
+}
+
 /* A child that ended or spoke between two events did not do so because of the next one, which gets a new child. */
 static trilha_status ready(trilha_cli_exec *exec, trilha_delivery *delivery) {
   if (exec->child.pid != 0 && !trilha_cli_child_is_quiet(&exec->child)) {
-    if (exec->child.said.size != 0) trilha_cli_say(exec->cli, SAY_COMMAND_UNASKED);
+    if (exec->child.said.size != 0) warn_of_unasked_output(exec);
     (void)trilha_cli_child_end(&exec->child, 0);
   }
   return exec->child.pid != 0 ? TRILHA_OK : start(exec, true, delivery);

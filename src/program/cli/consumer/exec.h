@@ -2,6 +2,8 @@
 #ifndef TRILHA_CLI_CONSUMER_EXEC_H
 #define TRILHA_CLI_CONSUMER_EXEC_H
 
+#include <pthread.h>
+
 #include "base/child.h"
 #include "cli/core/cli_internal.h"
 #include "trilha/retry.h"
@@ -18,6 +20,7 @@ typedef struct trilha_cli_exec {
   trilha_error error;          /* why */
   void (*give_up)(void *user); /* called when broken */
   void *give_up_user;
+  pthread_mutex_t *printing; /* held to print through `cli`, if other threads share it */
 } trilha_cli_exec;
 
 /* From --exec, --shell, --each, --timeout, --name; a usage error is said and its exit status returned. Without --exec
@@ -30,6 +33,8 @@ trilha_status trilha_cli_exec_find(const char *program, trilha_error *error) TRI
 /* A copy of a NULL-ended list that borrows its words; free it with free(). NULL: out of memory. */
 char **trilha_cli_exec_argv(const char *const *words);
 /* Lets the child end. */
+void trilha_cli_exec_end(trilha_cli_exec *exec);
+/* The same, and frees argv. */
 void trilha_cli_exec_done(trilha_cli_exec *exec);
 
 /* A trilha_handler; user is a trilha_cli_exec. */

@@ -7,6 +7,7 @@
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "cli/consumer/delivery_messages.h"
+#include "cli/consumer/programs.h"
 #include "cli/service/part.h"
 #include "trilha/kafka.h"
 #include "trilha/subject.h"
@@ -14,6 +15,7 @@
 typedef struct consumer {
   trilha_consumer_job job;
   _Atomic(trilha_consumer *) running;
+  trilha_cli_programs programs;
   /* The job of a declared consumer points to these. */
   trilha_cli cli; /* its own, because the handler may print a warning */
   trilha_cli_exec exec;
@@ -58,27 +60,30 @@ static trilha_status read_declared(consumer *c, const trilha_config_consumer *de
                                  .more = {.size = sizeof c->job.more,
                                           .retry_attempts = (unsigned)declared->retry_attempts,
                                           .retry_delay_ms = (unsigned)declared->retry_delay_ms,
-                                          .retry_max_delay_ms = (unsigned)declared->retry_max_delay_ms},
+                                          .retry_max_delay_ms = (unsigned)declared->retry_max_delay_ms,
+                                          .concurrency = (unsigned)declared->concurrency,
+                                          .window = (unsigned)declared->window,
+                                          .order_by = trilha_text_of(declared->order_by)},
                                  .exec = &c->exec};
   if (c->types == NULL || c->exec.argv == NULL) return trilha_error_no_memory(error);
   for (size_t i = 0; i < declared->type_count; i++) c->types[i] = trilha_text_of(declared->types[i]);
-  if (declared->retry_attempts != 0 || (declared->retry_delay_ms == 0 && declared->retry_max_delay_ms == 0))
-    return TRILHA_OK;
-  return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID",
-                          "a retry delay has no effect alone: set the consumer's retry_attempts too");
+  return TRILHA_OK;
 }
 
 static trilha_status open_consumer(trilha_part *part, trilha_error *error) {
   consumer *c = part->state = calloc(1, sizeof *c);
   if (c == NULL) return trilha_error_no_memory(error);
   if (part->foreground != NULL) c->job = *(const trilha_consumer_job *)part->spec.item;
-  const trilha_status status = part->foreground != NULL ? TRILHA_OK : read_declared(c, part->spec.item, error);
+  trilha_status status = part->foreground != NULL ? TRILHA_OK : read_declared(c, part->spec.item, error);
   trilha_cli_exec *exec = c->job.exec;
   exec->give_up = give_up;
   exec->give_up_user = c;
-  c->job.options.handler = trilha_cli_exec_handle;
+  c->job.options.handler = trilha_cli_programs_handle;
   c->job.options.handler_nome = trilha_text_of(exec->name);
-  c->job.options.user = exec;
+  c->job.options.user = &c->programs;
+  if (status == TRILHA_OK)
+    status =
+        trilha_cli_programs_init(&c->programs, exec, c->job.more.concurrency == 0 ? 1 : c->job.more.concurrency, error);
   return status == TRILHA_OK ? trilha_cli_exec_find(exec->argv[0], error) : status;
 }
 
@@ -103,7 +108,6 @@ static void warn_of_unknown_types(const trilha_part *part, const trilha_consumer
 
 static trilha_status run_consumer(trilha_part *part, trilha_error *error) {
   consumer *c = part->state;
-  trilha_cli_exec *exec = c->job.exec;
   trilha_consumer *running = NULL;
   trilha_status status = trilha_part_open_log(part, error);
   if (status == TRILHA_OK) status = trilha_consumer_new_with(part->log, &c->job.options, &c->job.more, &running, error);
@@ -115,10 +119,9 @@ static trilha_status run_consumer(trilha_part *part, trilha_error *error) {
   if (status != TRILHA_OK) return status;
   atomic_store(&part->is_ready, true);
   warn_of_unknown_types(part, &c->job);
-  /* A program that cannot start must fail the part, not the first event. */
-  if (!exec->each) status = trilha_cli_child_start(&exec->child, exec->argv, true, error);
+  status = trilha_cli_programs_start(&c->programs, error);
   if (status == TRILHA_OK) status = trilha_consumer_run(running, error);
-  return status == TRILHA_OK && exec->broken ? trilha_error_copy(error, &exec->error) : status;
+  return status == TRILHA_OK ? trilha_cli_programs_check(&c->programs, error) : status;
 }
 
 static void stop_consumer(trilha_part *part) {
@@ -128,6 +131,7 @@ static void stop_consumer(trilha_part *part) {
 static void close_consumer(trilha_part *part) {
   consumer *c = part->state;
   trilha_consumer_free(atomic_load(&c->running));
+  trilha_cli_programs_done(&c->programs);
   if (part->foreground == NULL) {
     trilha_cli_exec_done(&c->exec);
     trilha_cli_done(&c->cli, TRILHA_EXIT_OK);

@@ -1,0 +1,122 @@
+/* consumer/kafka/entries: the stored state of records that their partition's position has not passed.
+ *
+ * Only a concurrent member writes entries. Every member obeys them, because a deploy may turn concurrency off. */
+#include "base/error.h"
+#include "base/uuid.h"
+#include "consumer/kafka/kafka_internal.h"
+#include "json/json.h"
+#include "store/operator.h"
+
+/* Each statement takes the first call.value_count of these values. */
+static trilha_status run(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, trilha_statement_call call,
+                         const trilha_buffer *json, int64_t offset, trilha_error *err) {
+  const trilha_kafka_partition *p = &a->at.partition;
+  const trilha_value values[] = {
+      trilha_value_text(p->colonia),    trilha_value_text(p->grupo),
+      trilha_value_text(p->topic),      trilha_value_number(p->number),
+      trilha_value_number(a->at.token), trilha_value_text(json == NULL ? (trilha_text){0} : trilha_buffer_text(json)),
+      trilha_value_number(offset)};
+  const trilha_status status = json == NULL ? TRILHA_OK : trilha_buffer_check(json, err);
+  call.values = values;
+  return status == TRILHA_OK ? trilha_statement_on_log(f->consumer->store, &call, err) : status;
+}
+
+static trilha_status take_entry(void *user, const trilha_cell *row, trilha_error *err) {
+  trilha_buffer *entries = user;
+  trilha_kafka_entry entry = {
+      .offset = row[0].number, .finished = row[2].number != 0, .failed_calls = row[3].number, .attempt = row[4].number};
+  if (!trilha_uuid_parse(row[1].text, entry.identity))
+    return trilha_error_set(err, TRILHA_CORRUPT, "UUID_INVALID", "a stored event id is not a UUID");
+  trilha_buffer_append(entries, &entry, sizeof entry);
+  return trilha_buffer_check(entries, err);
+}
+
+trilha_status trilha_kafka_entries_load(const trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err) {
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_read, NULL, 4, take_entry, &a->entries};
+  const trilha_status status = run(f, a, call, NULL, 0, err);
+  a->has_entries = a->entries.size > 0;
+  return status;
+}
+
+const trilha_kafka_entry *trilha_kafka_entry_of(const trilha_kafka_assigned *a, const trilha_kafka_item *item) {
+  const trilha_kafka_entry *entries = (const trilha_kafka_entry *)(const void *)a->entries.data;
+  const size_t count = a->entries.size / sizeof *entries;
+  size_t low = 0;
+  for (size_t high = count; low < high;) {
+    const size_t middle = low + (high - low) / 2;
+    if (entries[middle].offset < item->offset)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  for (; low < count && entries[low].offset == item->offset; low++)
+    if (memcmp(entries[low].identity, item->identity, sizeof item->identity) == 0) return &entries[low];
+  return NULL;
+}
+
+void trilha_kafka_entry_add(trilha_buffer *list, const trilha_kafka_entry *entry, trilha_text tipo, bool fence) {
+  char id[TRILHA_UUID_TEXT_SIZE];
+  trilha_uuid_format(entry->identity, id);
+  trilha_buffer_add_format(list,
+                           "%c{\"record_offset\":%lld,\"event_id\":\"%s\",\"finished\":%s,\"failed_calls\":%lld,"
+                           "\"attempt\":%lld,\"fence\":%s,\"tipo\":",
+                           list->size == 0 ? '[' : ',', (long long)entry->offset, id,
+                           entry->finished ? "true" : "false", (long long)entry->failed_calls,
+                           (long long)entry->attempt, fence ? "true" : "false");
+  trilha_json_write_string(list, tipo);
+  trilha_buffer_add_char(list, '}');
+}
+
+enum { ROW_LOCKED = -1, NOT_HELD = -2 };
+
+static trilha_status take_count(void *user, const trilha_cell *row, trilha_error *err) {
+  if (!row[0].is_null) *(int64_t *)user = row[0].number;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_kafka_entries_store(const trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_buffer *list,
+                                         int64_t *ret_finished, trilha_error *err) {
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_store, NULL, 6, take_count, ret_finished};
+  *ret_finished = NOT_HELD;
+  a->has_entries = true;
+  trilha_buffer_add_char(list, ']');
+  const trilha_status status = run(f, a, call, list, 0, err);
+  if (status != TRILHA_OK || *ret_finished >= 0) return status;
+  if (*ret_finished == ROW_LOCKED)
+    return trilha_error_set(err, TRILHA_TIMEOUT, "TRANSACTION_OPEN", "the handler's transaction is still open");
+  return trilha_error_set(err, TRILHA_CONFLICT, "LEASE_LOST",
+                          "another member took a partition over, or an operator moved its position");
+}
+
+trilha_status trilha_kafka_entries_count_finished(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
+                                                  trilha_buffer *list, int64_t *ret_finished, trilha_error *err) {
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_finished, NULL, 6, take_count, ret_finished};
+  *ret_finished = 0;
+  trilha_buffer_add_char(list, ']');
+  return run(f, a, call, list, 0, err);
+}
+
+static trilha_status remove_below(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
+                                  const trilha_buffer *types, int64_t offset, trilha_error *err) {
+  int64_t unused = 0;
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_remove, NULL, 7, take_count, &unused};
+  return run(f, a, call, types, offset, err);
+}
+
+trilha_status trilha_kafka_entries_discard(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t below,
+                                           trilha_error *err) {
+  return remove_below(f, a, NULL, below, err);
+}
+
+/* A type that this member does not have resumes at an earlier offset, so its entries stay. */
+trilha_status trilha_kafka_entries_trim(const trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err) {
+  if (!a->has_entries || a->trimmed_below >= a->stored_next) return TRILHA_OK;
+  TRILHA_BUFFER_SCOPED types = {0};
+  for (size_t i = 0; i < f->consumer->options.type_count; i++) {
+    trilha_buffer_add_char(&types, i == 0 ? '[' : ',');
+    trilha_json_write_string(&types, f->consumer->types[i]);
+  }
+  trilha_buffer_add_char(&types, ']');
+  a->trimmed_below = a->stored_next;
+  return remove_below(f, a, &types, a->stored_next, err);
+}
