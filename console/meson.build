@@ -17,6 +17,7 @@ console_files = files(
   'src/index.html',
   'src/main.js',
   'src/screens/dead-letters.js',
+  'src/screens/delayed.js',
   'src/screens/events.js',
   'src/screens/find.js',
   'src/screens/lanes.js',

@@ -24,6 +24,7 @@ import { ROOT, href, redraw, screenName, state, stored, toast } from './core/sta
 import { button, card, code, e, empty, facts, failure, h, heading, loaded } from './core/view.js';
 import { t } from './core/words.js';
 import { deadLetter, deadLetters } from './screens/dead-letters.js';
+import { delayedActions, delayedList } from './screens/delayed.js';
 import { event, eventList, trace } from './screens/events.js';
 import { find } from './screens/find.js';
 import { lane, laneList } from './screens/lanes.js';
@@ -52,6 +53,7 @@ function screens() {
       group: 'Outbox',
       source: true,
     },
+    { name: 'delayed', draw: delayedList, label: t('Delayed', 'Adiadas'), key: 'y', group: 'Outbox', source: true },
     { name: 'workers', draw: workers, label: 'Workers', key: 'w', group: 'Outbox', source: true, allTenants: true },
     { name: 'tenants', draw: tenants, label: 'Tenants', key: 'n', group: 'Outbox', source: true },
     { name: 'inbox', draw: inbox, label: 'Inbox', key: 'i', group: 'Outbox', source: true },
@@ -449,7 +451,7 @@ state.draw = () => {
   if (state.loggedOut) saveDraft();
   render(tracking(page), document.body);
 };
-defineActions({ ...logActions, ...outboxActions, ...repairActions, shortcuts });
+defineActions({ ...logActions, ...outboxActions, ...delayedActions, ...repairActions, shortcuts });
 addEventListener('hashchange', () => {
   state.menuOpen = false;
   closeDialog();

@@ -234,6 +234,19 @@ export interface OutboxMessage {
   revision: number;
   deliveries: OutboxDelivery[];
 }
+export interface OutboxDelayedMessage {
+  message_id: string;
+  tenant_id: string;
+  key: string | null;
+  aggregate_type: string;
+  aggregate_key: string;
+  message_type: string;
+  due_at: string;
+  state: 'waiting' | 'overdue' | 'id_taken';
+}
+export interface OutboxDelayed extends Page<OutboxDelayedMessage> {
+  counts?: { waiting: number; overdue: number };
+}
 export interface OutboxMessageSummary {
   message_id: string;
   tenant_id: string;

@@ -83,7 +83,7 @@ after(async () => {
 
 /** `run` gives its work a transaction of one driver. */
 async function delaysReplacesAndCancels(
-  run: (work: (tx: never) => Promise<unknown>) => Promise<unknown>,
+  run: (work: (tx: object) => Promise<unknown>) => Promise<unknown>,
 ): Promise<void> {
   const key = randomUUID();
   const waiting = (): Promise<number> => count('shop.outbox_delayed WHERE delay_key', key);
@@ -138,7 +138,7 @@ for (const [name, open] of Object.entries(LIBRARIES))
 
     test('a delayed message is replaced and cancelled by its key, in both kinds of transaction', async () => {
       await delaysReplacesAndCancels(watched);
-      await delaysReplacesAndCancels((work) => lib.own(work as (tx: object) => Promise<unknown>));
+      await delaysReplacesAndCancels((work) => lib.own(work));
     });
 
     test('an enqueue that is not awaited never leaves a row without its message', async () => {
@@ -346,7 +346,7 @@ for (const [name, open] of Object.entries(QUERY_LIBRARIES))
   test(`${name} enqueues, accepts and confirms in its own transaction through a query function`, async (t) => {
     const lib = await open(url);
     t.after(() => lib.close());
-    await delaysReplacesAndCancels((work) => lib.transaction((query) => work(query as never)));
+    await delaysReplacesAndCancels((work) => lib.transaction(work));
     const key = randomUUID(),
       message_id = randomUUID();
     const insert = 'INSERT INTO effect VALUES ($1, 1)';

@@ -52,6 +52,9 @@ export function relative(time) {
 export const STATES = new Map(
   Object.entries({
     Pending: ['Pending', 'Pendente', ''],
+    delayed: ['Delayed', 'Adiada', ''],
+    overdue: ['Overdue', 'Atrasada', 'bad'],
+    id_taken: ['Id taken', 'Id em uso', 'bad'],
     Dispatching: ['Sending', 'Enviando', 'info'],
     Failed: ['Retrying', 'Em nova tentativa', 'warn'],
     DeadLettered: ['Dead', 'Morta', 'bad'],

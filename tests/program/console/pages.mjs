@@ -69,6 +69,7 @@ async function fill(site, page, text) {
   if (text === HOSTILE) site.write('error', text);
   const id = site.enqueue(text, text, payload);
   site.enqueue(text, text, '{"n": 2}');
+  site.delay(text, text);
   const cause = site.publish('{"n": 1}', '--correlation-id', CORRELATION, '--timestamp', '3s');
   const event = site.publish(payload, '--correlation-id', CORRELATION, '--causation-id', cause, '--tenant', text, '--aggregate-type', 'invoice', '--aggregate-key', text);
   for (const digit of 'ab') site.accept(text, 'stock', id, digit.repeat(64));
@@ -84,7 +85,7 @@ async function fill(site, page, text) {
   await button(page, 'Reveal payload').click();
   await confirm(page, 'Reveal', text, BIG);
   await page.keyboard.press('Escape');
-  return { '': true, lanes: true, [`lane?tenant=${name}&aggregate_type=invoice&aggregate_key=${name}`]: true, messages: true, [`message?id=${id}`]: true, workers: false, tenants: true,
+  return { '': true, lanes: true, [`lane?tenant=${name}&aggregate_type=invoice&aggregate_key=${name}`]: true, messages: true, [`message?id=${id}`]: true, delayed: true, workers: false, tenants: true,
     inbox: true, 'inbox?view=accepted': true, events: false, [`event?id=${event}`]: true, [`trace?id=${CORRELATION}`]: true, 'dead-letters': true, [`dead-letter?id=${letter}`]: true,
     consumers: false, types: false, 'types?tipo=invoice.issued': false, audit: true, 'audit?view=log': false, [`find?id=${id}`]: false };
 }
@@ -117,6 +118,15 @@ const cases = {
     assert.ok(first.includes(`{"n":${BIG},"2":1.10,"1":1e2,"note":"fine"}`) && second.includes('{"n":2}'), first + second);
     await show(page, 'audit');
     await page.getByRole('row', { name: /ana@example.com.*correct.*tax id added/ }).waitFor();
+  },
+
+  async a_delayed_message_is_cancelled(site, page) {
+    site.delay('acme', 'reminder/42');
+    await show(page, 'delayed');
+    await see(page, 'In all: 1 waiting, 0 overdue');
+    await button(page.getByRole('row', { name: /reminder\/42/ }), 'Cancel').click();
+    await confirm(page, 'Delete the message', 'paid by phone', 'Message cancelled.');
+    await refresh(page, 'No delayed message is waiting.');
   },
 
   async a_dead_letter_is_retried_after_a_count(site, page) {
@@ -282,7 +292,7 @@ const cases = {
     await see(viewer.locator('.card', { hasText: 'Verificações' }), 'eventos que ledger');
     await viewer.context().close();
     const tenant = await logIn(site, 'tito');
-    assert.deepEqual(await tenant.locator('nav a').allTextContents(), ['Overview', 'Lanes', 'Messages', 'Tenants', 'Inbox', 'Types']);
+    assert.deepEqual(await tenant.locator('nav a').allTextContents(), ['Overview', 'Lanes', 'Messages', 'Delayed', 'Tenants', 'Inbox', 'Types']);
     for (const route of ['', 'lanes', 'tenants', 'inbox', 'messages']) {
       await show(tenant, route);
       assert.equal(await tenant.locator('.failure').or(tenant.getByText('<img')).count(), 0, route);

@@ -71,6 +71,13 @@ export class Site {
       message_type, version, payload, origin, correlation_id) VALUES (${values}); SELECT message_id FROM billing_outbox_message ORDER BY rowid DESC LIMIT 1`).trim();
   }
 
+  /** A delayed message that is due in 2100. */
+  delay(tenant, key) {
+    const values = [tenant, 'invoice', key, 'invoice.issued', '1.0.0', '{}', 'billing', CORRELATION, '2100-01-01T00:00:00Z', key].map(quoted).join();
+    this.sql(`SELECT billing.outbox_enqueue_delayed(${values})`, `INSERT INTO billing_outbox_enqueue_delayed (tenant_id, aggregate_type, aggregate_key,
+      message_type, version, payload, origin, correlation_id, due_at, delay_key) VALUES (${values})`);
+  }
+
   accept(tenant, consumer, id, digest) {
     const values = [tenant, consumer, id, digest].map(quoted).join();
     this.sql(`SELECT billing.inbox_accept(${values})`, `BEGIN IMMEDIATE; INSERT INTO billing_inbox_accept VALUES (${values}); DELETE FROM billing_inbox_answer; COMMIT`);

@@ -74,6 +74,13 @@ class Scene:
             self.sql("INSERT INTO billing_outbox_enqueue (tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, "
                      f"correlation_id) VALUES {values})")
 
+    def delayed_message(self):
+        """The id of a message that is due in 2100."""
+        values = f"('acme', 'invoice', '1', 'invoice.issued', '1.0.0', '{{}}', 'billing', '{CORRELATION}', '2100-01-01T00:00:00Z')"
+        self.sql(f"SELECT billing.outbox_enqueue_delayed{values}" if POSTGRES else "INSERT INTO billing_outbox_enqueue_delayed (tenant_id, aggregate_type, "
+                 f"aggregate_key, message_type, version, payload, origin, correlation_id, due_at) VALUES {values}")
+        return self.sql(f"SELECT message_id FROM billing{'.' if POSTGRES else '_'}outbox_delayed")[0][0]
+
     def dead_message(self, key):
         """The id of a message that its destination refused."""
         self.say(key)
@@ -163,6 +170,7 @@ def outbox_actions(scene):
     yield "trilha.outbox-message.retried", command(scene, "outbox", "retry", *at)
     scene.verb("worker", "run", "--destination", "erp", "--once", "--exec", "sh", "-c", "exit 65")
     yield "trilha.outbox-message.discarded", command(scene, "outbox", "discard", *at, "--reconciliation", "erp does not know it")
+    yield "trilha.outbox-delayed.cancelled", command(scene, "outbox", "cancel", scene.delayed_message(), *REASON, *OUTBOX)
     yield "trilha.outbox-destination.paused", command(scene, "outbox", "pause", *at[1:])
     yield "trilha.outbox-destination.resumed", command(scene, "outbox", "resume", *at[1:])
     scene.say("43")
