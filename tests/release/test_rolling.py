@@ -199,21 +199,26 @@ def leave_delayed(store):
     previous()
     with Deployment(store, PROGRAM) as site:
         site.load_fixture(RELEASE)
+        site.start("worker", *worker_for(site, "erp"), "--stdout", role="relay", program=previous().program)
+
+        def wait_for(key):
+            until(lambda: f'"aggregate_key":"{key}"' in site.read("worker.out"), f"the released worker sends {key}")
+
+        scenario.enqueue(site, ("before", "before"))
+        wait_for("before")
         site.upgrade()
-        values = f"'acme', 'order', 'delayed', 'invoice.issued', '1.0.0', '{{}}', 'billing', '{scenario.CORRELATION}', '2020-01-01T00:00:00Z'"
+        values = f"'acme', 'invoice', 'delayed', 'invoice.issued', '1.0.0', '{{}}', 'billing', '{scenario.CORRELATION}', '2020-01-01T00:00:00Z'"
         columns = "tenant_id, aggregate_type, aggregate_key, message_type, version, payload, origin, correlation_id, due_at"
         site.execute(f"INSERT INTO {{p}}outbox_enqueue_delayed ({columns}) VALUES ({values})" if store == "sqlite" else
                      f"SELECT {{p}}outbox_enqueue_delayed({values})", role="producer")
-
-        def sends(destination, **more):
-            done = site.run(*worker_for(site, destination), "--once", "--stdout", role="relay", **more)
-            return [message["aggregate_key"] for message in records(done.stdout)].count("delayed")
-
-        assert sends("erp", program=previous().program) == 0 and len(site.json("outbox", "delayed", *OUTBOX)) == 1
-        sends("archive")
-        assert sends("erp", program=previous().program) == 1
+        scenario.enqueue(site, ("after", "after"))
+        wait_for("after")
+        assert len(site.json("outbox", "delayed", *OUTBOX)) == 1 and "delayed" not in site.read("worker.out")
+        site.run(*worker_for(site, "archive"), "--once", "--stdout", role="relay")
+        wait_for("delayed")
 
 
+@tap.only_if(RELEASE == "0.2.0")
 def test_a_released_worker_leaves_a_delayed_message_until_this_version_promotes_it():
     for store in ("sqlite", "postgresql"):
         leave_delayed(store)

@@ -67,8 +67,6 @@ const MEMBERS: OptionNames<OutboxMessage> = {
   occurred_at: true,
 };
 const NAMES = Object.keys(MEMBERS) as (keyof OutboxMessage)[];
-/** The parameters that have no default. */
-const REQUIRED = 8;
 const UUIDS = ['correlation_id', 'message_id', 'causation_id'];
 /** @internal */
 export const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
@@ -119,7 +117,8 @@ export class Outbox {
     );
     const schema = quoteSchema(options.schema);
     const due = "coalesce($14::text::timestamptz, pg_catalog.clock_timestamp() + $15::text::int8 * interval '1 ms')";
-    const delayed = [...casts.slice(0, REQUIRED), due, '$16::text', ...casts.slice(REQUIRED)];
+    // Each placeholder appears once and in order, because a query function may replace them by position.
+    const delayed = [...casts.map((cast, i) => `${NAMES[i]} => ${cast}`), `due_at => ${due}`, 'delay_key => $16::text'];
     // Columns of one word, which no plugin converts to camel case.
     this.#sql = {
       enqueue: `SELECT e.message_id::text AS id, e.aggregate_sequence::text AS sequence FROM ${schema}.outbox_enqueue(${casts.join(', ')}) e`,
