@@ -386,6 +386,15 @@ CREATE FUNCTION billing.outbox_aggregates_of_key(p_key text, p_tenant text, p_li
         WHERE a.tenant_id = p.tenant_id AND a.aggregate_type = p.aggregate_type AND a.aggregate_key = p_key COLLATE "C" LIMIT 1) x
     WHERE p_tenant IS NULL OR p.tenant_id = p_tenant COLLATE "C" LIMIT p_limit
 $$;
+CREATE FUNCTION billing.outbox_answers_erase() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    DELETE FROM "billing".outbox_answer w WHERE w.aggregate_id = NEW.aggregate_id AND w.aggregate_sequence = NEW.aggregate_sequence;
+    RETURN NULL;
+END
+$$;
 CREATE FUNCTION billing.outbox_answers_purge() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -397,6 +406,29 @@ BEGIN
         AND f.source IN ('query', 'callback') AND o.reconciliation = f.fact || ': ' || f.note;
     UPDATE "billing".outbox_receipt f SET note = NULL FROM gone m WHERE f.message_id = m.message_id AND f.source IN ('query', 'callback') AND f.note IS NOT NULL;
     RETURN NULL;
+END
+$$;
+CREATE FUNCTION billing.outbox_answers_store(p_destination text, p_answers jsonb) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    d CONSTANT smallint := "billing".outbox_destination_number(p_destination);
+    a record;
+BEGIN
+    FOR a IN SELECT * FROM jsonb_to_recordset(p_answers)
+            x (tenant text, aggregate bigint, sequence bigint, token bigint, code text, status bigint, duration_ms bigint, body text)
+        WHERE x.duration_ms IS NOT NULL OR x.body <> "billing".outbox_public_cause(x.code, x.body) ORDER BY x.aggregate
+    LOOP
+        PERFORM FROM "billing".outbox_lane l WHERE l.destination = d AND l.tenant_id = a.tenant COLLATE "C" AND l.state = 'L' AND l.aggregate_id = a.aggregate
+            AND l.lease_token = a.token FOR SHARE;
+        CONTINUE WHEN NOT FOUND;
+        INSERT INTO "billing".outbox_answer VALUES (a.aggregate, a.sequence, d, clock_timestamp(), a.code, a.status, a.duration_ms, a.body)
+        ON CONFLICT ON CONSTRAINT outbox_answer_pkey DO UPDATE SET at = excluded.at, error_code = excluded.error_code, status = excluded.status,
+            duration_ms = excluded.duration_ms, body = excluded.body;
+    END LOOP;
 END
 $$;
 CREATE FUNCTION billing.outbox_attempt_add(p_destination smallint, p_aggregate bigint, p_head bigint, p_at timestamp with time zone, p_worker text, p_code text, p_text text) RETURNS void
@@ -422,7 +454,7 @@ CREATE FUNCTION billing.outbox_attempts(p_message uuid) RETURNS TABLE(destinatio
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
-    SELECT d.name, a.attempt, a.at, a.worker, a.error_code, a.error_text FROM "billing".outbox_message m
+    SELECT d.name, a.attempt, a.at, a.worker, a.error_code, "billing".outbox_public_cause(a.error_code, a.error_text) FROM "billing".outbox_message m
     LEFT JOIN "billing".outbox_attempt a ON a.aggregate_id = m.aggregate_id AND a.aggregate_sequence = m.aggregate_sequence
     LEFT JOIN "billing".outbox_destination d ON d.destination = a.destination
     WHERE m.message_id = p_message ORDER BY a.at, d.name, a.attempt
@@ -433,7 +465,28 @@ CREATE FUNCTION billing.outbox_attempts_purge() RETURNS trigger
     AS $$
 BEGIN
     DELETE FROM "billing".outbox_attempt a USING gone g WHERE a.aggregate_id = g.aggregate_id AND a.aggregate_sequence = g.aggregate_sequence;
+    DELETE FROM "billing".outbox_answer w USING gone g WHERE w.aggregate_id = g.aggregate_id AND w.aggregate_sequence = g.aggregate_sequence;
     RETURN NULL;
+END
+$$;
+CREATE FUNCTION billing.outbox_attempts_reveal(p_message uuid, p_user text, p_reason text) RETURNS TABLE(destination text, attempt bigint, at timestamp with time zone, worker text, error_code text, content text, status bigint, duration_ms bigint)
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    m record;
+BEGIN
+    SELECT o.aggregate_id, o.aggregate_sequence INTO m FROM "billing".outbox_message o WHERE o.message_id = p_message;
+    IF NOT FOUND THEN RETURN; END IF;
+    INSERT INTO "billing".outbox_operation (action, aggregate_id, aggregate_sequence, message_id, user_name, reason, reconciliation)
+    VALUES ('trilha.outbox-message.revealed', m.aggregate_id, m.aggregate_sequence, p_message, p_user, p_reason, 'error texts and answers');
+    RETURN NEXT; -- a row of NULLs: the message exists
+    RETURN QUERY SELECT d.name, x.attempt, x.at, x.worker, x.error_code, x.error_text, x.status, x.duration_ms FROM (
+        SELECT a.destination, a.attempt, a.at, a.worker, a.error_code, a.error_text, NULL::bigint AS status, NULL::bigint AS duration_ms
+        FROM "billing".outbox_attempt a WHERE (a.aggregate_id, a.aggregate_sequence) = (m.aggregate_id, m.aggregate_sequence)
+        UNION ALL SELECT w.destination, NULL, w.at, NULL, w.error_code, w.body, w.status, w.duration_ms
+        FROM "billing".outbox_answer w WHERE (w.aggregate_id, w.aggregate_sequence) = (m.aggregate_id, m.aggregate_sequence)) x
+    JOIN "billing".outbox_destination d ON d.destination = x.destination ORDER BY x.attempt IS NULL, x.at, d.name, x.attempt;
 END
 $$;
 CREATE FUNCTION billing.outbox_blocked(p_tenant text, p_limit bigint) RETURNS TABLE(destination text, state text, code text, lanes bigint, since timestamp with time zone, error_text text)
@@ -1301,6 +1354,22 @@ CREATE FUNCTION billing.outbox_handlers() RETURNS TABLE(destination text, guaran
     SELECT d.name, h.guarantee, h.because, h.worker, h.declared_at
     FROM "billing".outbox_destination d LEFT JOIN "billing".outbox_handler h ON h.destination = d.destination ORDER BY d.name
 $$;
+CREATE FUNCTION billing.outbox_hide_error_text() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+    cause CONSTANT text := "billing".outbox_public_cause(NEW.error_code, NEW.error_text);
+BEGIN
+    IF TG_WHEN = 'BEFORE' THEN
+        NEW.error_text := cause;
+    ELSIF cause <> NEW.error_text THEN
+        UPDATE "billing".outbox_lane l SET error_text = cause WHERE l.ctid = NEW.ctid;
+    END IF;
+    RETURN NEW;
+END
+$$;
 CREATE FUNCTION billing.outbox_hint() RETURNS void
     LANGUAGE sql
     AS $$
@@ -2058,6 +2127,27 @@ BEGIN
     RETURN true;
 END
 $$;
+CREATE FUNCTION billing.outbox_public_cause(p_code text, p_text text) RETURNS text
+    LANGUAGE sql IMMUTABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $_$
+    SELECT CASE WHEN coalesce(p_text, '') = '' OR p_code IN (
+            'WEBHOOK_ADDRESS', 'WEBHOOK_ANSWER', 'WEBHOOK_CLOSED', 'WEBHOOK_CREDENTIALS', 'WEBHOOK_DESCRIPTORS', 'WEBHOOK_FAILED', 'WEBHOOK_FORBIDDEN',
+            'WEBHOOK_GONE', 'WEBHOOK_HELD', 'WEBHOOK_LATE', 'WEBHOOK_NOT_FOUND', 'WEBHOOK_PROXY', 'WEBHOOK_REDIRECT', 'WEBHOOK_REFUSED', 'WEBHOOK_STATUS',
+            'WEBHOOK_TLS', 'KAFKA_DENIED', 'KAFKA_MESSAGE_TOO_LARGE', 'KAFKA_PARTITIONS_CHANGED', 'KAFKA_PARTITION_UNAVAILABLE', 'KAFKA_RECORD_INVALID',
+            'KAFKA_RECORD_REFUSED', 'KAFKA_SETTINGS_INVALID', 'KAFKA_TIMEOUT', 'KAFKA_TOKEN_UNAVAILABLE', 'KAFKA_TOPIC_MISSING', 'KAFKA_TYPE_UNMAPPED',
+            'KAFKA_UNAVAILABLE', 'COMMAND_LATE', 'CREDENTIAL_UNKNOWN', 'HANDLER_TIMED_OUT', 'HANDLERS_STUCK', 'INBOX_CONFLICT', 'INBOX_HELD', 'LEASES_RAN_OUT',
+            'MAPPING_INVALID', 'MESSAGE_MALFORMED', 'NO_MEMORY', 'PATH_HELD', 'REACTION_ROLLED_BACK', 'REACTION_TRANSACTION', 'SERVICE_FORBIDDEN',
+            'SERVICE_UNPROVEN', 'AGGREGATE_SEQUENCE_REUSED', 'EVENT_CONTENT_DIFFERS', 'EVENT_TYPE_DEPRECATED', 'EVENT_TYPE_NOT_FOUND',
+            'EVENT_TYPE_WITHOUT_SCHEMA', 'FIELD_LENGTH', 'NESTED_TOO_DEEP', 'PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT', 'PAYLOAD_TOO_LARGE', 'PAYLOAD_UNDECIDED',
+            'REDACTION_KEY_MISSING', 'REDACTION_SEAL_UNAVAILABLE', 'REDACTION_SUBJECT_MISSING', 'RESTORE_IN_PROGRESS', 'ROOT_KEY_MISSING', 'SCHEMA_MISSING',
+            'SEQUENCE_BEHIND', 'SUBJECT_ERASED', 'VERSION_INVALID', 'STORE_BUSY', 'STORE_CANNOT_OPEN', 'STORE_COMMIT_UNKNOWN', 'STORE_CONNECTIONS',
+            'STORE_DENIED', 'STORE_FULL', 'STORE_IO', 'STORE_NOT_INITIALIZED', 'STORE_OUTDATED', 'STORE_READ_ONLY', 'STORE_TIMEOUT', 'STORE_UNAVAILABLE',
+            'STORE_UNREACHABLE')
+        OR (p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') AND p_text ~ '^((exit status|ended by signal) [0-9]{1,3}$|cannot run [^ ]+: )') THEN p_text
+    ELSE coalesce(CASE WHEN p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') THEN substring(p_text FROM '^((?:exit status|ended by signal) [0-9]{1,3})[:;] ') END || '; ', '')
+        || 'the error text is hidden: run `trilha outbox show ID --attempts --reveal --reason TEXT`' END
+$_$;
 CREATE FUNCTION billing.outbox_purge_messages(p_older_ms bigint, p_aggregate bigint, p_sequence bigint, p_batch bigint, p_dry_run boolean, p_user text, p_reason text) RETURNS TABLE(purged bigint, oldest timestamp with time zone, newest timestamp with time zone, next_aggregate bigint, next_sequence bigint, ended boolean)
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2595,6 +2685,13 @@ CREATE FUNCTION billing.outbox_rights_differences(leaving text) RETURNS TABLE(st
     AS $_$
 /* acknowledges nothing */
 WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
+    ('table', 'outbox_answer', '', 'SELECT', ''),
+    ('function', 'outbox_public_cause(text, text)', '', 'EXECUTE', ''),
+    ('function', 'outbox_hide_error_text()', '', 'EXECUTE', ''),
+    ('function', 'outbox_answers_erase()', '', 'EXECUTE', ''),
+    ('function', 'outbox_answers_store(text, jsonb)', 'relay', 'EXECUTE', ''),
+    ('function', 'outbox_attempts_reveal(uuid, text, text)', 'operator', 'EXECUTE', ''),
+    ('function', 'outbox_unreconciled(text, jsonb)', 'operator', 'EXECUTE', ''),
     ('table', 'outbox_delayed', '', 'SELECT', ''),
     ('function', 'outbox_refuse_message_id()', '', 'EXECUTE', ''),
     ('function', 'outbox_delayed_check_id(uuid)', '', 'EXECUTE', ''),
@@ -3413,8 +3510,8 @@ CREATE FUNCTION billing.outbox_subject_message(p_search uuid, p_message uuid) RE
     UNION ALL
     SELECT x.kind, d.name, x.content FROM "billing".outbox_message m CROSS JOIN LATERAL (
         SELECT 'attempt', a.destination, a.error_text FROM "billing".outbox_attempt a WHERE a.aggregate_id = m.aggregate_id AND a.aggregate_sequence = m.aggregate_sequence
-        UNION SELECT 'attempt', l.destination, l.error_text FROM "billing".outbox_lane l
-            WHERE l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id AND l.head_sequence = m.aggregate_sequence
+        UNION SELECT 'attempt', w.destination, nullif(w.body, '') FROM "billing".outbox_answer w
+            WHERE w.aggregate_id = m.aggregate_id AND w.aggregate_sequence = m.aggregate_sequence
         UNION SELECT 'receipt', f.destination, f.note FROM "billing".outbox_receipt f WHERE f.message_id = m.message_id AND f.source <> 'correction'
         UNION SELECT 'receipt', o.destination, nullif(o.reconciliation, '[removed]') FROM "billing".outbox_operation o WHERE o.aggregate_id = m.aggregate_id
             AND o.aggregate_sequence = m.aggregate_sequence AND o.action = 'trilha.outbox-message.discarded') x (kind, destination, content)
@@ -3504,6 +3601,21 @@ BEGIN
         FROM "billing".outbox_upkeep u WHERE u.id < p_upkeep AND p_message IS NULL ORDER BY u.id DESC LIMIT p_limit)) x
     ORDER BY min(x.at) OVER (PARTITION BY x.kind ORDER BY x.id DESC) DESC, x.kind, x.id DESC LIMIT p_limit;
 END
+$$;
+CREATE FUNCTION billing.outbox_unreconciled(p_destination text, p_messages jsonb, OUT unknown bigint, OUT refused bigint) RETURNS record
+    LANGUAGE sql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+    SELECT count(*) FILTER (WHERE h.refused IS NOT TRUE), count(*) FILTER (WHERE h.refused) FROM (
+        SELECT (SELECT bool_and(a.error_code IN ('PAYLOAD_INVALID', 'PAYLOAD_NOT_OBJECT', 'PAYLOAD_TOO_LARGE', 'EVENT_TYPE_NOT_FOUND', 'EVENT_TYPE_DEPRECATED',
+                    'EVENT_TYPE_WITHOUT_SCHEMA')) AND count(*) = max(a.attempt)
+                FROM "billing".outbox_attempt a WHERE (a.aggregate_id, a.aggregate_sequence, a.destination) = (m.aggregate_id, m.aggregate_sequence, l.destination))
+            AND NOT EXISTS (SELECT FROM "billing".outbox_operation o WHERE o.aggregate_id = m.aggregate_id AND o.action = 'trilha.outbox-message.resent') AS refused
+        FROM jsonb_array_elements_text(p_messages) j (id) JOIN "billing".outbox_message m ON m.message_id = j.id::uuid
+        JOIN "billing".outbox_lane l ON l.destination = (SELECT "billing".outbox_destination_number(p_destination)) AND l.tenant_id = m.tenant_id AND l.aggregate_id = m.aggregate_id
+        WHERE NOT (l.state = 'R' AND l.lease_token = 0) AND NOT EXISTS (SELECT FROM "billing".outbox_receipt f
+            WHERE f.message_id = m.message_id AND f.destination = l.destination AND f.recorded_at >= coalesce(l.failed_at, '-infinity'))) h
 $$;
 CREATE FUNCTION billing.outbox_withdrawal_check() RETURNS trigger
     LANGUAGE plpgsql
@@ -3655,6 +3767,17 @@ ALTER TABLE billing.outbox_aggregate ALTER COLUMN aggregate_id ADD GENERATED ALW
     NO MAXVALUE
     CACHE 1
 );
+CREATE TABLE billing.outbox_answer (
+    aggregate_id bigint NOT NULL,
+    aggregate_sequence bigint NOT NULL,
+    destination smallint NOT NULL,
+    at timestamp with time zone NOT NULL,
+    error_code text,
+    status bigint,
+    duration_ms bigint,
+    body text
+);
+ALTER TABLE ONLY billing.outbox_answer ALTER COLUMN body SET STATISTICS 0;
 CREATE TABLE billing.outbox_attempt (
     aggregate_id bigint NOT NULL,
     aggregate_sequence bigint NOT NULL,
@@ -4152,6 +4275,8 @@ ALTER TABLE ONLY billing.inbox_repeat
     ADD CONSTRAINT inbox_repeat_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY billing.outbox_aggregate
     ADD CONSTRAINT outbox_aggregate_pkey PRIMARY KEY (tenant_id, aggregate_type, aggregate_key);
+ALTER TABLE ONLY billing.outbox_answer
+    ADD CONSTRAINT outbox_answer_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, destination);
 ALTER TABLE ONLY billing.outbox_attempt
     ADD CONSTRAINT outbox_attempt_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, destination, attempt);
 ALTER TABLE ONLY billing.outbox_breaker
@@ -4243,11 +4368,14 @@ CREATE INDEX outbox_service_change_key ON billing.outbox_service_change USING bt
 CREATE TRIGGER inbox_message_purged AFTER DELETE ON billing.inbox_message REFERENCING OLD TABLE AS gone FOR EACH STATEMENT EXECUTE FUNCTION billing.inbox_mark_purged();
 CREATE TRIGGER inbox_repeat_sequence BEFORE INSERT ON billing.inbox_repeat FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_sequence_guard();
 CREATE CONSTRAINT TRIGGER outbox_attempt_renumbers AFTER INSERT ON billing.outbox_attempt DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN ((new.error_code = ANY (ARRAY['AGGREGATE_SEQUENCE_REUSED'::text, 'INBOX_CONFLICT'::text, 'COMMAND_REFUSED'::text, 'WEBHOOK_REFUSED'::text]))) EXECUTE FUNCTION billing.outbox_renumber_attempted();
+CREATE TRIGGER outbox_breaker_hides_error_text BEFORE INSERT OR UPDATE OF error_text ON billing.outbox_breaker FOR EACH ROW EXECUTE FUNCTION billing.outbox_hide_error_text();
 CREATE CONSTRAINT TRIGGER outbox_counter_catches_up AFTER INSERT ON billing.outbox_deferred_counter DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION billing.outbox_counter_catch_up();
 ALTER TABLE billing.outbox_deferred_counter ENABLE ALWAYS TRIGGER outbox_counter_catches_up;
 CREATE TRIGGER outbox_delivery_dates_purged AFTER DELETE ON billing.outbox_delivery REFERENCING OLD TABLE AS gone FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_purged_date();
 CREATE TRIGGER outbox_discard_undoes_renumbering AFTER INSERT ON billing.outbox_operation FOR EACH ROW WHEN ((new.action = 'trilha.outbox-message.discarded'::text)) EXECUTE FUNCTION billing.outbox_renumber_undo();
 CREATE TRIGGER outbox_import_follows_minimum BEFORE INSERT OR UPDATE ON billing.outbox_import_aggregate FOR EACH ROW EXECUTE FUNCTION billing.outbox_import_follow_minimum();
+CREATE TRIGGER outbox_lane_hides_error_text AFTER UPDATE OF error_text ON billing.outbox_lane FOR EACH ROW WHEN ((new.error_text IS NOT NULL)) EXECUTE FUNCTION billing.outbox_hide_error_text();
+CREATE TRIGGER outbox_message_erases_answers AFTER UPDATE OF payload ON billing.outbox_message FOR EACH ROW EXECUTE FUNCTION billing.outbox_answers_erase();
 CREATE TRIGGER outbox_message_never_changed BEFORE UPDATE OF aggregate_id, aggregate_sequence, created_at, message_id, tenant_id, company_id, aggregate_type, aggregate_key, message_type, version, origin, correlation_id, causation_id, traceparent, occurred_at ON billing.outbox_message FOR EACH STATEMENT EXECUTE FUNCTION billing.outbox_refuse_change();
 ALTER TABLE billing.outbox_message ENABLE ALWAYS TRIGGER outbox_message_never_changed;
 CREATE TRIGGER outbox_message_only_erased BEFORE UPDATE OF payload ON billing.outbox_message FOR EACH ROW WHEN ((new.payload <> '{"trilha_apagado":{}}'::text)) EXECUTE FUNCTION billing.outbox_refuse_change();

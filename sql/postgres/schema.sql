@@ -346,6 +346,27 @@ CREATE FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigi
     DELETE FROM core.console_login l WHERE l.id IN (SELECT e.id FROM core.console_login e WHERE e.ends_at <= clock_timestamp() FOR UPDATE SKIP LOCKED);
     INSERT INTO core.console_login (id, value, ends_at) SELECT p_id, p_value, clock_timestamp() + p_seconds * interval '1 second' WHERE p_value IS NOT NULL;
 $$;
+CREATE FUNCTION core.consumer_end_retirement() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    started text;
+BEGIN
+    IF TG_TABLE_NAME = 'consumer_lease' THEN
+        started := NEW.holder;
+        DELETE FROM core.consumer_retirement r WHERE r.colonia = NEW.colonia AND r.grupo = '' AND r.tipo = ANY (NEW.types);
+    ELSE
+        SELECT l.holder INTO started FROM core.consumer_lease l WHERE (l.colonia, l.grupo) = (NEW.colonia, NEW.member) AND l.expires_at > clock_timestamp();
+        DELETE FROM core.consumer_retirement r WHERE started IS NOT NULL AND (r.colonia, r.grupo, r.tipo) = (NEW.colonia, NEW.grupo, 'kafka:' || NEW.topic);
+    END IF;
+    IF FOUND THEN
+        INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+        VALUES ('Consumer', NEW.colonia, 'Updated', 'trilha.consumer.reactivated', started, '{}');
+    END IF;
+    RETURN NULL;
+END
+$$;
 CREATE FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) RETURNS integer
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -398,6 +419,36 @@ BEGIN
     END LOOP;
 END
 $_$;
+CREATE FUNCTION core.consumers_retire(p_colonia text, p_chosen jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    groups CONSTANT text[] := ARRAY(SELECT e ->> 0 FROM jsonb_array_elements(p_chosen) e);
+    names CONSTANT text[] := ARRAY(SELECT e ->> 1 FROM jsonb_array_elements(p_chosen) e);
+    retired bigint;
+BEGIN
+    PERFORM FROM core.colony_schema s WHERE s.colonia = p_colonia FOR NO KEY UPDATE;
+    PERFORM FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.grupo NOT LIKE 'live %' AND l.types && names FOR UPDATE;
+    PERFORM FROM core.kafka_position p WHERE p.colonia = p_colonia AND (p.grupo::text, 'kafka:' || p.topic) IN (SELECT * FROM unnest(groups, names)) FOR UPDATE;
+    IF EXISTS (SELECT FROM core.consumer_lease l WHERE l.colonia = p_colonia AND l.expires_at > clock_timestamp()
+        AND ((l.grupo NOT LIKE 'live %' AND l.types && names) OR l.grupo IN (SELECT p.member FROM core.kafka_position p
+            WHERE p.colonia = p_colonia AND (p.grupo::text, 'kafka:' || p.topic) IN (SELECT * FROM unnest(groups, names))))) THEN
+        RETURN -1;
+    END IF;
+    UPDATE core.consumer_lease l SET token = greatest(core.fencing_token_next(), l.token + 1)
+    WHERE l.colonia = p_colonia AND l.grupo NOT LIKE 'live %' AND l.types && names;
+    UPDATE core.kafka_position p SET token = p.token + 1
+    WHERE p.colonia = p_colonia AND p.member IS NOT NULL AND (p.grupo::text, 'kafka:' || p.topic) IN (SELECT * FROM unnest(groups, names));
+    INSERT INTO core.consumer_retirement SELECT p_colonia, c.grupo, c.tipo FROM unnest(groups, names) c (grupo, tipo) ON CONFLICT DO NOTHING;
+    GET DIAGNOSTICS retired = ROW_COUNT;
+    IF retired > 0 THEN
+        INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+        VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata);
+    END IF;
+    RETURN retired;
+END
+$$;
 CREATE FUNCTION core.consumers_status(p_colonia text) RETURNS TABLE(colonia text, grupo text, holder text, live boolean, token bigint, tipo text, last_sequence bigint, updated_at timestamp with time zone, lag bigint, oldest timestamp with time zone, problem text, resume_after bigint, running_sequence bigint, running_ms bigint)
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -702,6 +753,15 @@ BEGIN
     RETURN NEW;
 END
 $$;
+CREATE FUNCTION core.dead_letter_end_dismissal() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    DELETE FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = NEW.id;
+    RETURN NULL;
+END
+$$;
 CREATE FUNCTION core.dead_letter_extend(p_id bigint, p_token bigint, p_lease_ms bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -762,7 +822,8 @@ CREATE FUNCTION core.dead_letter_reopen(p_id bigint, p_entity text, p_entity_id 
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
-    UPDATE core.dead_letter_queue SET status = 'pendente', resolvido_em = NULL WHERE id = p_id AND status = 'failed_permanent';
+    UPDATE core.dead_letter_queue d SET status = 'pendente', resolvido_em = NULL
+    WHERE d.id = p_id AND (d.status = 'failed_permanent' OR (d.status = 'resolved' AND EXISTS (SELECT FROM core.dead_letter_dismissal x WHERE x.dead_letter_id = d.id)));
     IF FOUND THEN
         INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
         VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata);
@@ -810,6 +871,27 @@ BEGIN
             handler_nome = p_handler, mensagem_erro = p_message, pilha_erro = p_stack, ultima_tentativa = clock_timestamp() WHERE id = p_id;
     END IF;
     RETURN true;
+END
+$$;
+CREATE FUNCTION core.dead_letters_dismiss(p_colonia text, p_ids jsonb, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    ids bigint[] := ARRAY(SELECT jsonb_array_elements_text(p_ids)::bigint);
+BEGIN
+    ids := ARRAY(SELECT d.id FROM core.dead_letter_queue d WHERE d.id = ANY (ids) AND d.colonia = p_colonia AND d.status IN ('pendente', 'failed_permanent')
+        ORDER BY d.id FOR NO KEY UPDATE);
+    IF cardinality(ids) = 0 THEN RETURN 0; END IF;
+    UPDATE core.dead_letter_queue d SET status = 'resolved', resolvido_em = clock_timestamp() WHERE d.id = ANY (ids);
+    INSERT INTO core.dead_letter_dismissal (dead_letter_id, user_name, reason) SELECT unnest(ids), p_user, p_reason ON CONFLICT DO NOTHING;
+    -- A Kafka group that crashed during a retry would take 'resolved' for its own success, and reopen the dead letter for the other groups.
+    UPDATE core.kafka_failure f SET running = false FROM core.dead_letter_queue d
+    WHERE f.colonia = p_colonia AND f.running AND (d.event_id, d.colonia) = (f.event_id, f.colonia) AND d.id = ANY (ids);
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata || jsonb_build_object('dismissed', cardinality(ids)::text));
+    RETURN cardinality(ids);
 END
 $$;
 CREATE FUNCTION core.dead_letters_recover() RETURNS bigint
@@ -3375,6 +3457,12 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'lease_refuse_paused()', '', 'EXECUTE', ''),
     ('function', 'consumer_set_paused(text, boolean, text, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('function', 'dead_letters_request(text, jsonb, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('table', 'dead_letter_dismissal', 'reader,writer,operator', 'SELECT', ''),
+    ('table', 'consumer_retirement', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'dead_letter_end_dismissal()', '', 'EXECUTE', ''),
+    ('function', 'dead_letters_dismiss(text, jsonb, text, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'consumers_retire(text, jsonb, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'consumer_end_retirement()', '', 'EXECUTE', ''),
     ('table', 'restore_step', '', 'SELECT', ''),
     ('function', 'restore_identity()', '', 'EXECUTE', ''),
     ('function', 'restore_sequences(boolean)', '', 'EXECUTE', ''),
@@ -3570,8 +3658,11 @@ BEGIN
         window_used = p_used, oldest_sequence = p_oldest, oldest_since = clock_timestamp() - p_oldest_ms * interval '1 millisecond'
     WHERE colonia = p_colonia AND grupo = p_grupo AND token = p_token;
     IF NOT FOUND THEN RETURN NULL; END IF;
-    RETURN (p_check AND EXISTS (SELECT FROM pg_locks k WHERE k.locktype = 'tuple' AND k.relation = 'core.consumer_lease'::regclass
-        AND k.database = (SELECT d.oid FROM pg_database d WHERE d.datname = current_database())))::integer;
+    IF NOT p_check THEN RETURN 0; END IF;
+    -- A waiter that follows an updated row has no tuple lock, so it is known by its lock on the table.
+    RETURN EXISTS (SELECT FROM pg_locks k GROUP BY k.pid
+        HAVING bool_or(NOT k.granted) AND bool_or(k.mode = 'RowExclusiveLock' AND k.database = (SELECT d.oid FROM pg_database d WHERE d.datname = current_database())
+            AND k.relation IN ('core.consumer_lease'::regclass, 'core.kafka_position'::regclass)))::integer;
 END
 $$;
 CREATE FUNCTION core.window_store(p_colonia text, p_grupo text, p_token bigint, p_writes bigint, p_cursors jsonb, p_rows jsonb, p_committed jsonb) RETURNS boolean
@@ -3679,6 +3770,11 @@ CREATE TABLE core.consumer_progress (
     fences bigint DEFAULT 0 NOT NULL,
     crashes bigint DEFAULT 0 NOT NULL
 );
+CREATE TABLE core.consumer_retirement (
+    colonia character varying(100) NOT NULL,
+    grupo character varying(100) NOT NULL,
+    tipo text NOT NULL
+);
 CREATE TABLE core.copy_detached (
     at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
     last_sequence bigint NOT NULL,
@@ -3693,6 +3789,12 @@ CREATE TABLE core.cursor_anchor (
     token bigint DEFAULT 0 NOT NULL,
     writes bigint DEFAULT 0 NOT NULL,
     progress_after bigint
+);
+CREATE TABLE core.dead_letter_dismissal (
+    dead_letter_id bigint NOT NULL,
+    dismissed_at timestamp(2) with time zone DEFAULT clock_timestamp() NOT NULL,
+    user_name text NOT NULL,
+    reason text NOT NULL
 );
 CREATE TABLE core.dead_letter_lease (
     dead_letter_id bigint NOT NULL,
@@ -4002,10 +4104,14 @@ ALTER TABLE ONLY core.consumer_pause
     ADD CONSTRAINT consumer_pause_pkey PRIMARY KEY (colonia);
 ALTER TABLE ONLY core.consumer_progress
     ADD CONSTRAINT consumer_progress_pkey PRIMARY KEY (colonia, tipo, sequence_number);
+ALTER TABLE ONLY core.consumer_retirement
+    ADD CONSTRAINT consumer_retirement_pkey PRIMARY KEY (colonia, grupo, tipo);
 ALTER TABLE ONLY core.copy_detached
     ADD CONSTRAINT copy_detached_pkey PRIMARY KEY (at);
 ALTER TABLE ONLY core.cursor_anchor
     ADD CONSTRAINT cursor_anchor_pkey PRIMARY KEY (colonia, tipo);
+ALTER TABLE ONLY core.dead_letter_dismissal
+    ADD CONSTRAINT dead_letter_dismissal_pkey PRIMARY KEY (dead_letter_id);
 ALTER TABLE ONLY core.dead_letter_lease
     ADD CONSTRAINT dead_letter_lease_pkey PRIMARY KEY (dead_letter_id);
 ALTER TABLE ONLY core.dead_letter_queue
@@ -4108,8 +4214,10 @@ CREATE TRIGGER archive_part_verified BEFORE UPDATE OF state ON core.archive_part
 CREATE TRIGGER audit_log_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.audit_log FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.audit_log ENABLE ALWAYS TRIGGER audit_log_append_only;
 CREATE TRIGGER audit_log_sequence BEFORE INSERT ON core.audit_log FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
+CREATE TRIGGER consumer_lease_ends_retirement AFTER INSERT OR UPDATE OF holder ON core.consumer_lease FOR EACH ROW WHEN ((((new.grupo)::text !~~ 'live %'::text) AND (new.holder <> 'trilha restore'::text))) EXECUTE FUNCTION core.consumer_end_retirement();
 CREATE TRIGGER consumer_lease_not_acquired_while_paused BEFORE INSERT ON core.consumer_lease FOR EACH ROW WHEN ((new.expires_at > clock_timestamp())) EXECUTE FUNCTION core.lease_refuse_paused();
 CREATE TRIGGER consumer_lease_not_renewed_while_paused BEFORE UPDATE OF expires_at ON core.consumer_lease FOR EACH ROW WHEN (((new.token = old.token) AND (new.expires_at > old.expires_at))) EXECUTE FUNCTION core.lease_refuse_paused();
+CREATE TRIGGER dead_letter_queue_reopened AFTER UPDATE OF status ON core.dead_letter_queue FOR EACH ROW WHEN ((((old.status)::text = 'resolved'::text) AND ((new.status)::text <> 'resolved'::text))) EXECUTE FUNCTION core.dead_letter_end_dismissal();
 CREATE TRIGGER dead_letter_queue_sequence BEFORE INSERT ON core.dead_letter_queue FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
 CREATE TRIGGER event_key_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON core.event_key FOR EACH STATEMENT EXECUTE FUNCTION core.refuse_change();
 ALTER TABLE core.event_key ENABLE ALWAYS TRIGGER event_key_append_only;
@@ -4121,6 +4229,7 @@ CREATE TRIGGER event_log_turn BEFORE INSERT ON core.event_log FOR EACH STATEMENT
 ALTER TABLE core.event_log ENABLE ALWAYS TRIGGER event_log_turn;
 CREATE TRIGGER event_type_version_date_deprecation BEFORE UPDATE OF status ON core.event_type_version FOR EACH ROW WHEN (((old.status)::text <> (new.status)::text)) EXECUTE FUNCTION core.date_deprecation();
 CREATE TRIGGER event_type_version_sequence BEFORE INSERT ON core.event_type_version FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('seq');
+CREATE TRIGGER kafka_position_ends_retirement AFTER UPDATE OF token ON core.kafka_position FOR EACH ROW WHEN ((new.member IS NOT NULL)) EXECUTE FUNCTION core.consumer_end_retirement();
 CREATE TRIGGER progress_for_older_holder AFTER UPDATE OF working_token ON core.consumer_lease FOR EACH ROW WHEN (((new.working_token = new.token) AND (new.working_token IS DISTINCT FROM old.working_token) AND (new.window_token IS DISTINCT FROM new.token))) EXECUTE FUNCTION core.progress_for_older_holder();
 CREATE TRIGGER reprocess_request_sequence BEFORE INSERT ON core.reprocess_request FOR EACH STATEMENT EXECUTE FUNCTION core.sequence_guard('id');
 CREATE TRIGGER resolve_erased_letter BEFORE INSERT OR UPDATE ON core.dead_letter_queue FOR EACH ROW WHEN ((((new.status)::text = ANY ((ARRAY['pendente'::character varying, 'failed_permanent'::character varying])::text[])) AND (new.mensagem_erro = 'the handler requires the full payload, and a data subject of this event was erased [SUBJECT_ERASED]'::text))) EXECUTE FUNCTION core.resolve_erased_letter();
@@ -4167,6 +4276,7 @@ REVOKE ALL ON FUNCTION core.archive_restore_begin(p_first bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.archive_restore_rows(p_first bigint, p_rows json) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.console_login_store(p_id text, p_value text, p_seconds bigint) TO trilha_operator;
+REVOKE ALL ON FUNCTION core.consumer_end_retirement() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
@@ -4176,6 +4286,9 @@ REVOKE ALL ON FUNCTION core.consumers_list(p_colonia text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_reader;
 GRANT ALL ON FUNCTION core.consumers_list(p_colonia text) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.consumers_retire(p_colonia text, p_chosen jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.consumers_retire(p_colonia text, p_chosen jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.consumers_retire(p_colonia text, p_chosen jsonb, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.consumers_status(p_colonia text) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumers_status(p_colonia text) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumers_status(p_colonia text) TO trilha_reader;
@@ -4203,6 +4316,7 @@ GRANT ALL ON FUNCTION core.cursors_read(p_colonia text, p_types text[]) TO trilh
 REVOKE ALL ON FUNCTION core.cursors_seed(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.cursors_seed(p_colonia text, p_grupo text, p_token bigint, p_types text[], p_sequences bigint[], p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.date_deprecation() FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.dead_letter_end_dismissal() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.dead_letter_extend(p_id bigint, p_token bigint, p_lease_ms bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letter_extend(p_id bigint, p_token bigint, p_lease_ms bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letter_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint) FROM PUBLIC;
@@ -4216,6 +4330,9 @@ REVOKE ALL ON FUNCTION core.dead_letter_resolve(p_event_id uuid, p_colonia text)
 GRANT ALL ON FUNCTION core.dead_letter_resolve(p_event_id uuid, p_colonia text) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, p_failed boolean, p_handler text, p_message text, p_stack text, p_max bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letter_settle(p_id bigint, p_token bigint, p_failed boolean, p_handler text, p_message text, p_stack text, p_max bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.dead_letters_dismiss(p_colonia text, p_ids jsonb, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.dead_letters_dismiss(p_colonia text, p_ids jsonb, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.dead_letters_dismiss(p_colonia text, p_ids jsonb, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letters_recover() FROM PUBLIC;
 GRANT ALL ON FUNCTION core.dead_letters_recover() TO trilha_writer;
 REVOKE ALL ON FUNCTION core.dead_letters_remove_texts(p_events jsonb, p_text text) FROM PUBLIC;
@@ -4535,11 +4652,17 @@ GRANT SELECT ON TABLE core.consumer_pause TO trilha_writer;
 GRANT SELECT ON TABLE core.consumer_progress TO trilha_operator;
 GRANT SELECT ON TABLE core.consumer_progress TO trilha_reader;
 GRANT SELECT ON TABLE core.consumer_progress TO trilha_writer;
+GRANT SELECT ON TABLE core.consumer_retirement TO trilha_operator;
+GRANT SELECT ON TABLE core.consumer_retirement TO trilha_reader;
+GRANT SELECT ON TABLE core.consumer_retirement TO trilha_writer;
 GRANT SELECT ON TABLE core.copy_detached TO trilha_operator;
 GRANT SELECT ON TABLE core.copy_detached TO trilha_writer;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_operator;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_reader;
 GRANT SELECT ON TABLE core.cursor_anchor TO trilha_writer;
+GRANT SELECT ON TABLE core.dead_letter_dismissal TO trilha_operator;
+GRANT SELECT ON TABLE core.dead_letter_dismissal TO trilha_reader;
+GRANT SELECT ON TABLE core.dead_letter_dismissal TO trilha_writer;
 GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_operator;
 GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_reader;
 GRANT SELECT ON TABLE core.dead_letter_lease TO trilha_writer;

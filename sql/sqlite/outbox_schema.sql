@@ -180,6 +180,18 @@ WHEN (SELECT action FROM billing_outbox_restore_step WHERE instr('copied jumped 
     SELECT NEW.last_created_us, 'jumped', minimum_sequence, 'trilha', 'first enqueue in a backup' FROM billing_outbox_state;
 END;
 
+CREATE TABLE billing_outbox_answer (
+    aggregate_id       INTEGER NOT NULL,
+    aggregate_sequence INTEGER NOT NULL,
+    destination        INTEGER NOT NULL,
+    at_us              INTEGER NOT NULL,
+    error_code         TEXT,
+    status             INTEGER, -- of HTTP; NULL: none came
+    duration_ms        INTEGER,
+    body               TEXT,
+    CONSTRAINT outbox_answer_pkey PRIMARY KEY (aggregate_id, aggregate_sequence, destination)
+) STRICT;
+
 CREATE TABLE billing_outbox_attempt (
     aggregate_id       INTEGER NOT NULL,
     aggregate_sequence INTEGER NOT NULL,
@@ -211,6 +223,24 @@ CREATE TABLE billing_outbox_breaker (
     error_code       TEXT,
     error_text       TEXT
 ) STRICT;
+
+CREATE TRIGGER billing_outbox_breaker_hides_error_text AFTER UPDATE OF error_text ON billing_outbox_breaker
+WHEN NEW.error_text IS NOT NULL AND NEW.error_text <> coalesce((SELECT printf(c.cause, CAST(substr(NEW.error_text, c.number_at) AS INTEGER)) FROM billing_outbox_public_cause c
+        WHERE coalesce(NEW.error_code, '') GLOB c.code_pattern AND NEW.error_text GLOB c.text_pattern ORDER BY c.id LIMIT 1), NEW.error_text)
+BEGIN
+    UPDATE billing_outbox_breaker SET error_text = coalesce((SELECT printf(c.cause, CAST(substr(NEW.error_text, c.number_at) AS INTEGER)) FROM billing_outbox_public_cause c
+        WHERE coalesce(NEW.error_code, '') GLOB c.code_pattern AND NEW.error_text GLOB c.text_pattern ORDER BY c.id LIMIT 1), NEW.error_text)
+    WHERE destination = NEW.destination;
+END;
+
+CREATE TRIGGER billing_outbox_new_breaker_hides_error_text AFTER INSERT ON billing_outbox_breaker
+WHEN NEW.error_text IS NOT NULL AND NEW.error_text <> coalesce((SELECT printf(c.cause, CAST(substr(NEW.error_text, c.number_at) AS INTEGER)) FROM billing_outbox_public_cause c
+        WHERE coalesce(NEW.error_code, '') GLOB c.code_pattern AND NEW.error_text GLOB c.text_pattern ORDER BY c.id LIMIT 1), NEW.error_text)
+BEGIN
+    UPDATE billing_outbox_breaker SET error_text = coalesce((SELECT printf(c.cause, CAST(substr(NEW.error_text, c.number_at) AS INTEGER)) FROM billing_outbox_public_cause c
+        WHERE coalesce(NEW.error_code, '') GLOB c.code_pattern AND NEW.error_text GLOB c.text_pattern ORDER BY c.id LIMIT 1), NEW.error_text)
+    WHERE destination = NEW.destination;
+END;
 
 CREATE VIEW billing_outbox_conflict AS
 SELECT c.*, EXISTS (SELECT 1 FROM billing_outbox_renumbered r WHERE r.aggregate_id = c.aggregate_id AND r.destination = c.destination
@@ -594,6 +624,15 @@ WHEN NEW.state = 'L' AND ((SELECT s.dispatch_held FROM billing_outbox_state s WH
     SELECT RAISE(ABORT, 'DESTINATION_PAUSED: the destination is paused; start this worker again after `trilha outbox resume`');
 END;
 
+CREATE TRIGGER billing_outbox_lane_hides_error_text AFTER UPDATE OF error_text ON billing_outbox_lane
+WHEN NEW.error_text IS NOT NULL AND NEW.error_text <> coalesce((SELECT printf(c.cause, CAST(substr(NEW.error_text, c.number_at) AS INTEGER)) FROM billing_outbox_public_cause c
+        WHERE coalesce(NEW.error_code, '') GLOB c.code_pattern AND NEW.error_text GLOB c.text_pattern ORDER BY c.id LIMIT 1), NEW.error_text)
+BEGIN
+    UPDATE billing_outbox_lane SET error_text = coalesce((SELECT printf(c.cause, CAST(substr(NEW.error_text, c.number_at) AS INTEGER)) FROM billing_outbox_public_cause c
+        WHERE coalesce(NEW.error_code, '') GLOB c.code_pattern AND NEW.error_text GLOB c.text_pattern ORDER BY c.id LIMIT 1), NEW.error_text)
+    WHERE destination = NEW.destination AND aggregate_id = NEW.aggregate_id;
+END;
+
 CREATE TRIGGER billing_outbox_lane_renumbers AFTER UPDATE OF failed_us ON billing_outbox_lane
 WHEN NEW.failed_us IS NOT NULL AND NEW.failed_us IS NOT OLD.failed_us BEGIN
     UPDATE billing_outbox_conflict SET step = step WHERE destination = NEW.destination AND aggregate_id = NEW.aggregate_id;
@@ -628,6 +667,10 @@ CREATE TABLE billing_outbox_message (
     CONSTRAINT outbox_message_message_id_key UNIQUE (message_id)
 ) STRICT;
 
+CREATE TRIGGER billing_outbox_message_erases_answers AFTER UPDATE OF payload ON billing_outbox_message BEGIN
+    DELETE FROM billing_outbox_answer WHERE aggregate_id = OLD.aggregate_id AND aggregate_sequence = OLD.aggregate_sequence;
+END;
+
 CREATE TRIGGER billing_outbox_message_no_update BEFORE UPDATE OF aggregate_id, aggregate_sequence, created_us, message_id, tenant_id, company_id, aggregate_type,
     aggregate_key, message_type, version, origin, correlation_id, causation_id, traceparent, occurred_us ON billing_outbox_message
 BEGIN SELECT RAISE(ABORT, 'outbox_message is insert-only: UPDATE refused'); END;
@@ -640,6 +683,10 @@ WHEN NEW.destinations & ~OLD.destinations <> 0 OR OLD.destinations & ~NEW.destin
     FROM billing_outbox_operation o WHERE o.aggregate_id = OLD.aggregate_id AND o.aggregate_sequence = OLD.aggregate_sequence
         AND o.action = 'trilha.outbox-message.discarded') <> 0 BEGIN
     SELECT RAISE(ABORT, 'outbox_message is insert-only: UPDATE refused');
+END;
+
+CREATE TRIGGER billing_outbox_message_purges_answers AFTER DELETE ON billing_outbox_message BEGIN
+    DELETE FROM billing_outbox_answer WHERE aggregate_id = OLD.aggregate_id AND aggregate_sequence = OLD.aggregate_sequence;
 END;
 
 CREATE TRIGGER billing_outbox_message_takes_answers AFTER DELETE ON billing_outbox_message
@@ -718,6 +765,14 @@ CREATE TABLE billing_outbox_pause (
     paused_us   INTEGER NOT NULL,
     user_name   TEXT    NOT NULL,
     reason      TEXT    NOT NULL
+) STRICT;
+
+CREATE TABLE billing_outbox_public_cause (
+    id           INTEGER PRIMARY KEY,
+    code_pattern TEXT NOT NULL,
+    text_pattern TEXT NOT NULL DEFAULT '*',
+    cause        TEXT,
+    number_at    INTEGER
 ) STRICT;
 
 CREATE TABLE billing_outbox_purged (

@@ -136,6 +136,15 @@ CREATE TABLE core_consumer_lease (
     PRIMARY KEY (colonia, grupo)
 ) STRICT;
 
+CREATE TRIGGER core_consumer_lease_insert_ends_retirement AFTER INSERT ON core_consumer_lease
+WHEN substr(NEW.grupo, 1, 5) <> 'live ' AND NEW.holder <> 'trilha restore'
+    AND EXISTS (SELECT 1 FROM core_consumer_retirement r WHERE r.colonia = NEW.colonia AND r.grupo = '' AND instr(NEW.types, '"' || r.tipo || '"'))
+BEGIN
+    DELETE FROM core_consumer_retirement WHERE colonia = NEW.colonia AND grupo = '' AND instr(NEW.types, '"' || tipo || '"');
+    INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('Consumer', NEW.colonia, 'Updated', 'trilha.consumer.reactivated', NEW.holder, '{}');
+END;
+
 CREATE TRIGGER core_consumer_lease_not_acquired_while_paused BEFORE INSERT ON core_consumer_lease
 WHEN substr(NEW.grupo, 1, 5) <> 'live ' AND EXISTS (SELECT 1 FROM core_consumer_pause WHERE colonia = NEW.colonia)
 BEGIN
@@ -147,6 +156,15 @@ WHEN NEW.token = OLD.token AND NEW.boot_us > OLD.boot_us AND substr(NEW.grupo, 1
     AND EXISTS (SELECT 1 FROM core_consumer_pause WHERE colonia = NEW.colonia)
 BEGIN
     SELECT RAISE(IGNORE);
+END;
+
+CREATE TRIGGER core_consumer_lease_update_ends_retirement AFTER UPDATE OF holder ON core_consumer_lease
+WHEN substr(NEW.grupo, 1, 5) <> 'live ' AND NEW.holder <> 'trilha restore'
+    AND EXISTS (SELECT 1 FROM core_consumer_retirement r WHERE r.colonia = NEW.colonia AND r.grupo = '' AND instr(NEW.types, '"' || r.tipo || '"'))
+BEGIN
+    DELETE FROM core_consumer_retirement WHERE colonia = NEW.colonia AND grupo = '' AND instr(NEW.types, '"' || tipo || '"');
+    INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('Consumer', NEW.colonia, 'Updated', 'trilha.consumer.reactivated', NEW.holder, '{}');
 END;
 
 CREATE TRIGGER core_progress_for_older_holder AFTER UPDATE OF working_token ON core_consumer_lease
@@ -181,6 +199,13 @@ CREATE TABLE core_consumer_progress (
     PRIMARY KEY (colonia, tipo, sequence_number)
 ) STRICT, WITHOUT ROWID;
 
+CREATE TABLE core_consumer_retirement (
+    colonia TEXT NOT NULL,
+    grupo   TEXT NOT NULL, -- of a Kafka consumer; '' for a cursor, which all groups of a colony share
+    tipo    TEXT NOT NULL, -- a cursor's type, or kafka:TOPIC
+    PRIMARY KEY (colonia, grupo, tipo)
+) STRICT, WITHOUT ROWID;
+
 CREATE TABLE core_copy_detached (
     at_us         INTEGER NOT NULL,
     last_sequence INTEGER NOT NULL, -- the events up to here are inherited, and no new cursor starts before them
@@ -197,6 +222,13 @@ CREATE TABLE core_cursor_anchor (
     writes        INTEGER NOT NULL DEFAULT 0, progress_after INTEGER, -- how many writes that lease had made by then
     PRIMARY KEY (colonia, tipo)
 ) STRICT, WITHOUT ROWID;
+
+CREATE TABLE core_dead_letter_dismissal (
+    dead_letter_id INTEGER PRIMARY KEY,
+    dismissed_at   TEXT NOT NULL DEFAULT (substr(strftime('%Y-%m-%dT%H:%M:%f', 'now'), 1, 22) || 'Z'),
+    user_name      TEXT NOT NULL,
+    reason         TEXT NOT NULL
+) STRICT;
 
 CREATE TABLE core_dead_letter_lease (
     dead_letter_id INTEGER PRIMARY KEY CONSTRAINT core_dead_letter_lease_fkey REFERENCES core_dead_letter_queue (id),
@@ -244,6 +276,11 @@ CREATE INDEX core_dead_letter_queue_status_idx         ON core_dead_letter_queue
 CREATE TRIGGER core_dead_letter_queue_insert_erased AFTER INSERT ON core_dead_letter_queue WHEN NEW.mensagem_erro GLOB '*SUBJECT_ERASED]'
 BEGIN
     UPDATE core_dead_letter_queue SET status = status WHERE id = NEW.id;
+END;
+
+CREATE TRIGGER core_dead_letter_queue_reopened AFTER UPDATE OF status ON core_dead_letter_queue WHEN OLD.status = 'resolved' AND NEW.status <> 'resolved'
+BEGIN
+    DELETE FROM core_dead_letter_dismissal WHERE dead_letter_id = NEW.id;
 END;
 
 CREATE TRIGGER core_dead_letter_queue_resolve_erased AFTER UPDATE ON core_dead_letter_queue
@@ -471,6 +508,15 @@ BEGIN
     UPDATE core_kafka_type SET next_offset = max(next_offset, OLD.next_offset), active = 0
     WHERE colonia = NEW.colonia AND grupo = NEW.grupo AND topic = NEW.topic AND part = NEW.part AND active AND OLD.types_mark IS NOT NULL;
     UPDATE core_kafka_position SET types_mark = substr(NEW.member, 21, 8) WHERE colonia = NEW.colonia AND grupo = NEW.grupo AND topic = NEW.topic AND part = NEW.part;
+END;
+
+CREATE TRIGGER core_kafka_position_ends_retirement AFTER UPDATE OF token ON core_kafka_position
+WHEN NEW.member IS NOT NULL AND EXISTS (SELECT 1 FROM core_consumer_retirement r WHERE (r.colonia, r.grupo, r.tipo) = (NEW.colonia, NEW.grupo, 'kafka:' || NEW.topic))
+BEGIN
+    DELETE FROM core_consumer_retirement WHERE (colonia, grupo, tipo) = (NEW.colonia, NEW.grupo, 'kafka:' || NEW.topic);
+    INSERT INTO core_audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES ('Consumer', NEW.colonia, 'Updated', 'trilha.consumer.reactivated',
+        coalesce((SELECT l.holder FROM core_consumer_lease l WHERE (l.colonia, l.grupo) = (NEW.colonia, NEW.member)), NEW.member), '{}');
 END;
 
 CREATE TABLE core_kafka_set_aside (
