@@ -38,6 +38,11 @@ void trilha_sending_set_answer(trilha_sending *sending, int64_t status, int64_t 
   replace_invalid_bytes(answer->body, answer->size);
 }
 
+void trilha_relay_drop_answer(trilha_sending *lane) {
+  free(lane->answer);
+  lane->answer = NULL;
+}
+
 /* A held failure adds no attempt, so its error text is kept in place of an answer. */
 static void add_answer(trilha_buffer *json, const trilha_sending *lane) {
   const trilha_relay_answer *answer = lane->answer;

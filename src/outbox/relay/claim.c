@@ -54,8 +54,7 @@ void trilha_relay_forget_spare(trilha_relay_round *round) {
 void trilha_relay_close_lane(trilha_sending *lane) {
   trilha_relay_round *round = lane->round;
   trilha_relay_group *group = lane->group;
-  free(lane->answer);
-  lane->answer = NULL;
+  if (lane->answer != NULL) trilha_relay_drop_answer(lane);
   round->open--;
   if (--group->open > 0) return;
   trilha_relay_window_judge(round, group);

@@ -69,6 +69,7 @@ struct trilha_sending {
 
 /* Stores the answers of the finished lanes, before they are settled. A failure is logged and stops nothing. */
 void trilha_relay_store_answers(trilha_relay_round *round);
+void trilha_relay_drop_answer(trilha_sending *lane);
 
 typedef struct trilha_relay_queue { /* first in, first out; lanes are borrowed */
   trilha_sending *head, *tail;

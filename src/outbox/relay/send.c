@@ -119,6 +119,7 @@ static bool begin(trilha_sending *lane, size_t others) {
   lane->envelope = trilha_relay_envelope(lane, lane->at, lane->occurred_at);
   lane->accepted = 0;
   lane->deferred = false;
+  if (lane->answer != NULL) trilha_relay_drop_answer(lane);
   if (transport->send_batch != NULL) trilha_relay_make_batch(lane, others);
   if (lane->batch == NULL) lane->together = 1;
   round->sending++;
