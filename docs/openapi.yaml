@@ -729,6 +729,71 @@ paths:
         '403': {$ref: '#/components/responses/Refused'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/overview:
+    get:
+      operationId: overview
+      summary: The health of the whole installation, with its instances, its sources and the log's gauges
+      description: >-
+        Answered from the server's memory, also while a database is unreachable. A token for some tenants gets only the findings about their lanes.
+        With Accept-Language pt the texts are Portuguese.
+      parameters:
+        - {name: points, in: query, schema: {type: integer, minimum: 1, default: 120}, description: 'how many of the newest samples of the log'}
+      responses:
+        '200':
+          description: The overview
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Overview'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/instances/{instance}/start:
+    post:
+      operationId: startPart
+      summary: Asks an instance to start a part that was drained, or to retry a failed one now; for tokens for all tenants
+      parameters:
+        - {name: instance, in: path, required: true, schema: {type: string, minLength: 1}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/PartStart'}}
+      responses:
+        '200':
+          description: The request is stored; the instance takes it with its next report
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/InstanceRequested'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/instances/{instance}/reload:
+    post:
+      operationId: reloadInstance
+      summary: Asks an instance to reload its configuration, as SIGHUP does; for tokens for all tenants
+      parameters:
+        - {name: instance, in: path, required: true, schema: {type: string, minLength: 1}}
+      requestBody:
+        required: true
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/OutboxReason'}}
+      responses:
+        '200':
+          description: The request is stored; the instance takes it with its next report
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/InstanceRequested'}}
+        '400': {$ref: '#/components/responses/Wrong'}
+        '401': {$ref: '#/components/responses/Refused'}
+        '403': {$ref: '#/components/responses/Refused'}
+        '404': {$ref: '#/components/responses/Missing'}
+        '415': {$ref: '#/components/responses/Wrong'}
+        '422': {$ref: '#/components/responses/Wrong'}
+        '429': {$ref: '#/components/responses/Refused'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/gauges:
     get:
       operationId: logGauges
@@ -1765,16 +1830,120 @@ components:
       properties:
         findings:
           type: array
+          items: {$ref: '#/components/schemas/Finding'}
+    Finding:
+      type: object
+      additionalProperties: false
+      required: [level, subject, check, text, fix, state, kind, code, cause, source, destination, tenant, colonia, instance, part, since, count, actions]
+      properties:
+        level: {enum: [ok, skipped, warning, problem]}
+        subject: {type: string}
+        check: {type: string}
+        text: {type: string}
+        fix: {type: [string, 'null'], description: A shell command}
+        state: {enum: [fine, broken, unknown]}
+        kind: {type: [string, 'null'], description: A stable name; later releases add some}
+        code: {type: [string, 'null']}
+        cause: {type: [string, 'null'], description: As the other side gave it}
+        source: {type: [string, 'null']}
+        destination: {type: [string, 'null']}
+        tenant: {type: [string, 'null']}
+        colonia: {type: [string, 'null']}
+        instance: {type: [string, 'null']}
+        part: {type: [string, 'null']}
+        since: {type: [string, 'null']}
+        count: {type: [integer, 'null']}
+        actions:
+          description: Requests of this API that repair it
+          type: array
           items:
             type: object
             additionalProperties: false
-            required: [level, subject, check, text, fix]
+            required: [name, method, path]
+            properties: {name: {type: string}, method: {type: string}, path: {type: string}}
+    Overview:
+      type: object
+      additionalProperties: false
+      required: [state, problems, warnings, unknown, passed, findings, instances, sources, log]
+      properties:
+        state: {enum: [fine, broken, unknown]}
+        problems: {type: integer}
+        warnings: {type: integer}
+        unknown: {type: integer, description: Checks that could not run}
+        passed: {type: integer}
+        findings: {type: array, items: {$ref: '#/components/schemas/Finding'}}
+        instances: {type: array, items: {$ref: '#/components/schemas/Instance'}}
+        log: {oneOf: [{$ref: '#/components/schemas/LogGauges'}, {type: 'null'}]}
+        sources:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [source, state, problems, warnings, unknown, passed]
             properties:
-              level: {enum: [ok, skipped, warning, problem]}
-              subject: {type: string}
-              check: {type: string}
-              text: {type: string}
-              fix: {type: [string, 'null'], description: A shell command}
+              source: {type: string}
+              state: {enum: [fine, broken, unknown]}
+              problems: {type: integer}
+              warnings: {type: integer}
+              unknown: {type: integer, description: Checks that could not run}
+              passed: {type: integer}
+              up: {type: boolean}
+              error: {type: [string, 'null']}
+              destinations:
+                type: array
+                items:
+                  type: object
+                  required: [destination, backlog, head_age_us, ready, leased, waiting, held, dead]
+                  properties: {destination: {type: string}}
+                  additionalProperties: {type: integer}
+    Instance:
+      type: object
+      additionalProperties: false
+      required: [instance, host, pid, version, status, started_at, seen_at, file_changed, reloading, reloads, reload, parts]
+      properties:
+        instance: {type: string}
+        host: {type: [string, 'null']}
+        pid: {type: integer}
+        version: {type: [string, 'null']}
+        status: {enum: [running, silent]}
+        started_at: {type: [string, 'null']}
+        seen_at: {type: [string, 'null']}
+        file_changed: {type: boolean, description: The configuration file differs from the one that runs}
+        reloading: {type: boolean}
+        reloads: {type: integer}
+        reload:
+          description: The last one
+          type: [object, 'null']
+          additionalProperties: false
+          properties: {at: {type: string}, refused: {type: boolean}, code: {type: [string, 'null']}, cause: {type: [string, 'null']}}
+        parts:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [name, state, since, failures, last_error, cause, failing, settling]
+            properties:
+              name: {type: string}
+              state: {type: string}
+              since: {type: [string, 'null']}
+              failures: {type: integer}
+              last_error: {type: [string, 'null']}
+              cause: {type: [string, 'null']}
+              failing: {type: boolean, description: 'Its last run failed, and no later one has lasted yet'}
+              settling: {type: boolean, description: It has just been started}
+    PartStart:
+      type: object
+      additionalProperties: false
+      required: [part, reason]
+      properties:
+        part: {type: string, minLength: 1, maxLength: 255}
+        reason: {type: string, minLength: 1, maxLength: 2000}
+    InstanceRequested:
+      type: object
+      additionalProperties: false
+      required: [requested]
+      properties:
+        requested: {type: boolean}
     ErrorCodes:
       type: object
       required: [linhas]

@@ -21,7 +21,22 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The part {{ $labels.part }} of the service keeps failing
-          description: The service's log gives the cause as serve.part_failed.
+          description: trilha doctor and the console show the cause.
+      - alert: TrilhaProblem
+        # The kinds that are left out have rules of their own.
+        expr: trilha_health_findings{level="problem",kind!~"unreachable|audit_unwritable|part_failed|dead_letters|cursor_invalid|handler_stuck|consumer_retrying|lanes_dead|lanes_held|breaker_open"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The check {{ $labels.check }} of {{ $labels.subject }} found a problem
+          description: trilha doctor and the console show its cause and its remedy.
+      - alert: TrilhaHealthUnknown
+        expr: trilha_health_findings{level="skipped"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The check {{ $labels.check }} of {{ $labels.subject }} cannot run
+          description: A fault there would go unnoticed. /statusz shows why; usually the service's login lacks a duty.
       - alert: TrilhaAuditUnwritable
         expr: trilha_audit_writable == 0
         for: 1m
@@ -131,7 +146,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The destination {{ $labels.destination }} of {{ $labels.source }} is failing; {{ $value }} lanes are held
-          description: trilha outbox breakers shows why. The lanes drain by themselves when the destination accepts a probe.
+          description: trilha doctor shows the destination's last error. An outage ends by itself; a refused credential or address does not.
       - alert: TrilhaOutboxLanesHeld
         expr: trilha_outbox_lanes_held > 0 unless trilha_outbox_breaker_open == 1
         for: 1h

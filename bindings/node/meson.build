@@ -8,6 +8,7 @@ if import('fs').is_dir(node_headers)
       'native/bus.c',
       'native/calls.c',
       'native/exit.c',
+      'native/health.c',
       'native/items.c',
       'native/job.c',
       'native/open.c',
@@ -17,7 +18,7 @@ if import('fs').is_dir(node_headers)
       'native/subjects.c',
       'native/values.c',
     ),
-    c_args : ['-isystem', node_headers], dependencies : [dep_typefile, dep_view, dep_trilha_static],
+    c_args : ['-isystem', node_headers], dependencies : [dep_doctor, dep_typefile, dep_view, dep_trilha_static],
     # SQLite keeps a pointer to the library's VFS, so the addon must stay mapped when a worker thread unloads it.
     link_args : ['-Wl,-z,nodelete', '-Wl,--exclude-libs,ALL', '-Wl,--gc-sections'],
     build_by_default : get_option('tests'))

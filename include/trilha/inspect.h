@@ -11,6 +11,10 @@ extern "C" {
 /** Receives one fact; `detail` may be absent. Texts are borrowed. Anything but TRILHA_OK ends the list. */
 typedef trilha_status (*trilha_fact_visit)(void *user, const char *name, int64_t value, trilha_text detail);
 
+/** Validates a store's URL as opening it would, without connecting or touching a file. USAGE (STORE_URL_INVALID).
+ * Thread-safe. */
+TRILHA_API trilha_status trilha_inspect_url(const char *url, trilha_error *error) TRILHA_MUST_USE;
+
 /** Connects to the database at `url` and visits its facts. Later versions may add names.
  *
  * SQLite: "file" (detail: its path). PostgreSQL: "address" (detail: HOST:PORT/DATABASE as connected),
@@ -19,7 +23,8 @@ typedef trilha_status (*trilha_fact_visit)(void *user, const char *name, int64_t
  * name as an SQL literal) and "slot_bytes" (WAL kept for an inactive replication slot; detail: its name). The last
  * three come only if there is one. So do "standby" (the server is one), "standbys_connected" (it requires a synchronous
  * standby) and, for a URL with several hosts or addresses, "primaries" and "hosts_unreachable" (detail: which).
- * Errors are those of trilha_outbox_open(). Thread-safe. */
+ * "read_only" comes if new sessions of a primary refuse writes (detail: the object of the ALTER that set it; absent if
+ * the client did). Errors are those of trilha_outbox_open(). Thread-safe. */
 TRILHA_API trilha_status trilha_inspect_database(const char *url, trilha_fact_visit visit, void *user,
                                                  trilha_error *error) TRILHA_MUST_USE;
 

@@ -103,6 +103,10 @@ TRILHA_API trilha_status trilha_webhook_new_with_settings(const trilha_webhook_o
                                                           const trilha_webhook_settings *settings,
                                                           trilha_webhook **ret_webhook,
                                                           trilha_error *error) TRILHA_MUST_USE;
+/** Checks a URL whose host is an address or `localhost` against the allowed networks, as each send would. Any other
+ * name passes: it is not resolved. INVALID (WEBHOOK_ADDRESS). Thread-safe. */
+TRILHA_API trilha_status trilha_webhook_check_address(const trilha_webhook *webhook,
+                                                      trilha_error *error) TRILHA_MUST_USE;
 /** Ends what is under way as failed; the relay that uses it must have ended. NULL is allowed. */
 TRILHA_API void trilha_webhook_free(trilha_webhook *webhook);
 /** For a relay; the webhook must outlive it. Any thread. */

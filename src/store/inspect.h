@@ -16,4 +16,7 @@ trilha_status trilha_postgres_inspect(trilha_outbox_store *store, trilha_inspect
 trilha_status trilha_sqlite_inspect(trilha_outbox_store *store, trilha_inspection what, trilha_fact_visit visit,
                                     void *user, trilha_error *err);
 
+trilha_status trilha_postgres_check_url(trilha_text url, trilha_error *err);
+trilha_status trilha_sqlite_check_url(trilha_text url, trilha_error *err);
+
 #endif

@@ -58,6 +58,10 @@ enum {
   X(window_fence, true, "n") /* lease, type, sequence, event id, fences */ \
   X(window_report, TRILHA_WRITES_UNSYNCED, "n") /* lease, concurrency, window, in flight, used, oldest, its age in ms, check for waiters */ \
   X(window_states, false, "tttnnnnnnn") /* colony or NULL */ \
+  /* Instances of the service, on the log, in queries/instances.sql. */ \
+  X(instances, false, "twnt") /* name, last report, ms since then, report */ \
+  X(instance_report, TRILHA_WRITES_UNSYNCED, "t") /* instance, report or NULL: its requests */ \
+  X(instance_request, true, "n") /* instance, request, ms until silent, audit: whether it runs */ \
   /* On an outbox. */ \
   X(attempts, false, "tnwttt") /* message: one row of NULLs if it has none */ \
   X(destinations, false, "twtt") \

@@ -119,8 +119,9 @@ trilha_status node_job_open(node_job *job, trilha_error *error);
 trilha_status node_job_configure_archive(node_job *job, trilha_error *error);
 trilha_status node_job_close(node_job *job, trilha_error *error);
 trilha_status node_job_register_types(node_job *job, trilha_error *error);
-trilha_status node_job_search(node_job *job, trilha_error *error);  /* search.c */
-trilha_status node_job_subject(node_job *job, trilha_error *error); /* subjects.c */
+trilha_status node_job_check_health(node_job *job, trilha_error *error); /* health.c */
+trilha_status node_job_search(node_job *job, trilha_error *error);       /* search.c */
+trilha_status node_job_subject(node_job *job, trilha_error *error);      /* subjects.c */
 /* NULL when there is no job of that name. */
 node_job_run node_job_find(trilha_text name);
 

@@ -250,6 +250,7 @@ node_job_run node_job_find(trilha_text name) {
   } jobs[] = {
       {"open", node_job_open},
       {"close", node_job_close},
+      {"checkHealth", node_job_check_health},
       {"configureArchive", node_job_configure_archive},
       {"registerTypes", node_job_register_types},
       {"installOutbox", node_job_install_outbox},

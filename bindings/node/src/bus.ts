@@ -35,6 +35,7 @@ import {
   eraseSubject,
   searchSubject,
 } from './subjects.js';
+import { Checks, type HealthFinding } from './checks.js';
 import { now, sleep, within } from './timers.js';
 import { typeArguments } from './type-files.js';
 import { RunningWorker, type Worker } from './worker.js';
@@ -70,6 +71,11 @@ export interface Health {
   retrying?: number;
   /** Events that this bus acknowledged and that a failover or restore has lost. The bus works, so the status stays 'up'. */
   lostEvents?: { firstSequence: string; lastSequence: string };
+  /**
+   * The problems that `trilha status` finds in the log, and the checks that could not run; absent when all is fine.
+   * Restarting this process would not repair them, so they do not change the status.
+   */
+  findings?: HealthFinding[];
 }
 
 const REPLAY_EVENTS_MAX = 100_000;
@@ -129,6 +135,7 @@ export class EventBus {
   declare reprocessDeadLetters: EventBus['reprocessarPendentesDLQ'];
 
   readonly #session: Session;
+  #checks?: Checks;
   readonly #workers = new Set<RunningWorker>();
   readonly #kafka = new KafkaSubscriptions();
   #kafkaFailure: TrilhaError | undefined;
@@ -501,7 +508,10 @@ export class EventBus {
   async health(timeoutMs = 2000): Promise<Health> {
     try {
       if (this.#session.closing) return { status: 'down', message: 'the bus is closed' };
-      const statistics = await within(timeoutMs, this.obterEstatisticasDLQ());
+      const [statistics, findings] = await Promise.all([
+        within(timeoutMs, this.obterEstatisticasDLQ()),
+        (this.#checks ??= new Checks(this.#session)).findings(timeoutMs / 2),
+      ]);
       if (statistics === undefined)
         return { status: 'down', message: `the store did not answer within ${timeoutMs} ms` };
       const { publishes, deliveries, retrying, lostFirst, lostLast } = this.#session.counts();
@@ -511,6 +521,7 @@ export class EventBus {
         pendingDeadLetters: statistics.total_pendentes,
       };
       if (retrying > 0) counts.retrying = retrying;
+      if (findings.length > 0) counts.findings = findings;
       if (lostFirst !== undefined && lostLast !== undefined)
         counts.lostEvents = { firstSequence: String(lostFirst), lastSequence: String(lostLast) };
       const failed = [...this.#workers].find((worker) => worker.failure !== undefined);

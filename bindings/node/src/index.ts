@@ -58,3 +58,4 @@ export type {
   SubjectSource,
 } from './subjects.js';
 export type { Worker } from './worker.js';
+export type { HealthFinding } from './checks.js';

@@ -141,9 +141,11 @@ ORDER BY e.sequence_number;
 
 -- name: consumers_list
 -- $1 colonia, NULL: all. No locks. Index: event_log_tipo_sequence_idx, at most 10,000 entries a cursor.
-SELECT c.colonia, c.grupo, c.holder, c.live, c.token, c.tipo, c.last_sequence, c.updated_at, c.lag, c.oldest, c.problem, c.resume_after,
+SELECT c.colonia, c.grupo, c.holder, c.live, c.token, c.tipo, c.last_sequence, c.updated_at, coalesce(w.lag, c.lag),
+    CASE WHEN w.lag IS NULL THEN c.oldest ELSE w.oldest END, c.problem, c.resume_after,
     c.running_sequence, c.running_ms
-FROM core.consumers_status($1::text) c;
+FROM core.consumers_status($1::text) c
+LEFT JOIN LATERAL core.consumer_lag_without_letters(c.colonia, c.tipo, c.last_sequence, c.lag) w ON true;
 
 -- name: request_create
 -- Index: consumer_lease_pkey. $3 to $8: the audit row; a NULL action: none.

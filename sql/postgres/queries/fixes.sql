@@ -4,6 +4,14 @@
 -- No locks; needs a superuser.
 ALTER SYSTEM SET {{argument}} = on;
 
+-- name: write_in_session
+-- No locks.
+SET default_transaction_read_only = off;
+
+-- name: allow_writes
+-- No locks. The argument is what the setting was made for, quoted. It applies to new sessions.
+ALTER {{argument}} RESET default_transaction_read_only;
+
 -- name: reload
 -- No locks.
 SELECT pg_reload_conf();

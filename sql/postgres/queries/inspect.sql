@@ -13,6 +13,11 @@ UNION ALL (SELECT 'transaction_seconds', extract(epoch FROM pg_catalog.clock_tim
     ORDER BY a.xact_start LIMIT 1)
 UNION ALL (SELECT 'prepared_seconds', extract(epoch FROM pg_catalog.clock_timestamp() - x.prepared)::int8, pg_catalog.quote_literal(x.gid)
     FROM pg_catalog.pg_prepared_xacts x WHERE x.database = pg_catalog.current_database() ORDER BY x.prepared LIMIT 1)
+UNION ALL SELECT 'read_only', 1, CASE s.source WHEN 'database' THEN 'DATABASE ' || pg_catalog.quote_ident(pg_catalog.current_database())
+        WHEN 'user' THEN 'ROLE ' || pg_catalog.quote_ident(session_user)
+        WHEN 'database user' THEN 'ROLE ' || pg_catalog.quote_ident(session_user) || ' IN DATABASE ' || pg_catalog.quote_ident(pg_catalog.current_database())
+        WHEN 'global' THEN 'ROLE ALL' WHEN 'client' THEN NULL ELSE 'SYSTEM' END
+    FROM pg_catalog.pg_settings s WHERE s.name = 'default_transaction_read_only' AND s.reset_val = 'on' AND NOT pg_catalog.pg_is_in_recovery()
 UNION ALL SELECT 'standby', 1, NULL WHERE pg_catalog.pg_is_in_recovery()
 UNION ALL SELECT 'standbys_connected', (SELECT count(*) FROM pg_catalog.pg_stat_replication), NULL
     WHERE pg_catalog.current_setting('synchronous_standby_names') <> '' AND NOT pg_catalog.pg_is_in_recovery();

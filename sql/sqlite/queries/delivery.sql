@@ -254,6 +254,18 @@ SELECT count(*) FROM (SELECT 1 FROM core_archived_event WHERE tipo = ?1 AND sequ
 -- Index: core_event_log_tipo_idx.
 SELECT criado_em, sequence_number FROM core_event_position WHERE tipo = ?1 AND sequence_number > ?2 ORDER BY sequence_number LIMIT 1;
 
+-- name: lag_without_letters
+-- Index: core_event_log_tipo_idx, and the two on a dead letter's colony. A failure leaves the cursor ?2 before its event, which is not waiting.
+-- No row: the colony ?4 has no dead letter after the cursor. With a full count (?5) whose first event has failed, it counts from the newest dead letter.
+WITH n (newest) AS (SELECT max(d.sequence_number) FROM core_dead_letter_queue d WHERE d.colonia = ?4 AND d.sequence_number > ?2),
+    f AS (SELECT e.event_id, e.sequence_number FROM core_event_position e WHERE e.tipo = ?1 AND e.sequence_number > ?2 ORDER BY e.sequence_number LIMIT 1),
+    a (after) AS MATERIALIZED (SELECT iif(?5, n.newest, ?2) FROM n WHERE n.newest IS NOT NULL
+        AND (NOT ?5 OR EXISTS (SELECT 1 FROM core_dead_letter_queue d WHERE d.event_id = (SELECT f.event_id FROM f) AND d.colonia = ?4))),
+    w AS (SELECT e.event_id, e.criado_em, e.sequence_number FROM core_event_position e WHERE e.tipo = ?1 AND e.sequence_number > (SELECT a.after FROM a)
+        ORDER BY e.sequence_number LIMIT ?3)
+SELECT l.oldest, l.lag FROM (SELECT min(w.criado_em) AS oldest, count(*) AS lag FROM w
+    WHERE NOT EXISTS (SELECT 1 FROM core_dead_letter_queue d WHERE d.event_id = w.event_id AND d.colonia = ?4)) l WHERE EXISTS (SELECT 1 FROM a);
+
 -- name: request_insert
 -- Needs the write transaction. Index: core_consumer_lease's own. One row for each live lease of the colony.
 INSERT INTO core_reprocess_request (request, colonia, grupo, user_name, created_at)

@@ -1,6 +1,7 @@
 /* lib/inspect: the calls of trilha/inspect.h. */
 #include "store/inspect.h"
 
+#include "base/store_url.h"
 #include "outbox/outbox.h"
 #include "store/postgres/restore.h"
 
@@ -8,6 +9,14 @@ static trilha_status inspect(trilha_outbox *outbox, trilha_inspection what, tril
                              trilha_error *error) {
   bool postgres = outbox->store->op->restore == &trilha_postgres_restore;
   return (postgres ? trilha_postgres_inspect : trilha_sqlite_inspect)(outbox->store, what, visit, user, error);
+}
+
+trilha_status trilha_inspect_url(const char *url, trilha_error *error) {
+  if (url == NULL) return trilha_outbox_missing(error, "url");
+  const trilha_text text = trilha_text_of(url);
+  const trilha_store_kind kind = trilha_store_url_kind(text);
+  if (kind == TRILHA_STORE_KIND_UNKNOWN) return trilha_store_url_refuse(text, "the store", error);
+  return (kind == TRILHA_STORE_KIND_POSTGRES ? trilha_postgres_check_url : trilha_sqlite_check_url)(text, error);
 }
 
 /* An outbox handle connects without looking at its schema, so any name will do. */

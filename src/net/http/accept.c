@@ -12,6 +12,7 @@
 
 #include "base/error.h"
 #include "http/http_internal.h"
+#include "http/late_microhttpd.h"
 
 enum { TICK_MS = 100, LINGER_MS = 1000, BACKLOG = 512, PAUSE_MS = 50, ACCEPTS_A_ROUND = 64 };
 
@@ -31,25 +32,42 @@ typedef struct farewells {
   size_t next;
 } farewells;
 
-trilha_status trilha_http_listen(trilha_http_server *server, trilha_error *err) {
-  struct sockaddr_storage address = {0};
-  struct sockaddr_in *v4 = (struct sockaddr_in *)&address;
-  struct sockaddr_in6 *v6 = (struct sockaddr_in6 *)&address;
-  char text[INET6_ADDRSTRLEN] = "";
-  socklen_t size = sizeof *v6;
-  trilha_text given = server->options.address;
-  if (given.size < sizeof text) memcpy(text, given.data, given.size);
+static trilha_status address_of(const trilha_http_options *options, char text[INET6_ADDRSTRLEN],
+                                struct sockaddr_storage *address, trilha_error *err) {
+  struct sockaddr_in *v4 = (struct sockaddr_in *)address;
+  struct sockaddr_in6 *v6 = (struct sockaddr_in6 *)address;
+  if (options->address.size < INET6_ADDRSTRLEN) memcpy(text, options->address.data, options->address.size);
   if (inet_pton(AF_INET, text, &v4->sin_addr) == 1) {
     v4->sin_family = AF_INET;
-    v4->sin_port = htons((uint16_t)server->options.port);
-    size = sizeof *v4;
+    v4->sin_port = htons((uint16_t)options->port);
   } else if (inet_pton(AF_INET6, text, &v6->sin6_addr) == 1) {
     v6->sin6_family = AF_INET6;
-    v6->sin6_port = htons((uint16_t)server->options.port);
+    v6->sin6_port = htons((uint16_t)options->port);
   } else {
     return trilha_error_set(err, TRILHA_INVALID, "ADDRESS_INVALID",
-                            "the %s listener's address is not an IPv4 or IPv6 address", server->options.name);
+                            "the %s listener's address is not an IPv4 or IPv6 address", options->name);
   }
+  return TRILHA_OK;
+}
+
+trilha_status trilha_http_validate(const trilha_http_options *options, trilha_error *err) {
+  struct sockaddr_storage address = {0};
+  char text[INET6_ADDRSTRLEN] = "";
+  int64_t expires_s = 0;
+  trilha_status status = trilha_microhttpd_load(err);
+  if (status == TRILHA_OK && options->certificate.chain != NULL)
+    status = trilha_http_tls_check(&options->certificate, options->name, &expires_s, err);
+  return status == TRILHA_OK ? address_of(options, text, &address, err) : status;
+}
+
+trilha_status trilha_http_listen(trilha_http_server *server, trilha_error *err) {
+  struct sockaddr_storage address = {0};
+  const struct sockaddr_in *v4 = (struct sockaddr_in *)&address;
+  const struct sockaddr_in6 *v6 = (struct sockaddr_in6 *)&address;
+  char text[INET6_ADDRSTRLEN] = "";
+  const trilha_status status = address_of(&server->options, text, &address, err);
+  if (status != TRILHA_OK) return status;
+  socklen_t size = address.ss_family == AF_INET ? sizeof *v4 : sizeof *v6;
   int one = 1;
   server->listener = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   bool ok = server->listener >= 0 && setsockopt(server->listener, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) == 0 &&

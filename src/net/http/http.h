@@ -83,6 +83,8 @@ typedef struct trilha_http_server trilha_http_server;
  * address cannot be had. INVALID (CERTIFICATE_INVALID). */
 trilha_status trilha_http_start(const trilha_http_options *options, trilha_http_server **ret_server,
                                 trilha_error *err) TRILHA_MUST_USE;
+/* Refuses the address or certificate that trilha_http_start() would refuse, without listening. */
+trilha_status trilha_http_validate(const trilha_http_options *options, trilha_error *err) TRILHA_MUST_USE;
 /* The port in use. */
 unsigned trilha_http_port(const trilha_http_server *server);
 /* Open connections now, and those answered 503 so far. */

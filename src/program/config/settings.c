@@ -12,6 +12,7 @@ const trilha_setting_row trilha_settings[TRILHA_SETTING_COUNT] = {
     [TRILHA_SETTING_SERVE_SKIP] = {"serve.skip", "TRILHA_SERVE_SKIP"},
     [TRILHA_SETTING_ALERTS_COMMAND] = {"serve.alerts.command", "TRILHA_SERVE_ALERTS_COMMAND"},
     [TRILHA_SETTING_ALERTS_QUOTA_MS] = {"serve.alerts.quota_ms", "TRILHA_SERVE_ALERTS_QUOTA_MS"},
+    [TRILHA_SETTING_ALERTS_HEALTH_MS] = {"serve.alerts.health_ms", "TRILHA_SERVE_ALERTS_HEALTH_MS"},
     [TRILHA_SETTING_API_ADDRESS] = {"serve.api.address", "TRILHA_SERVE_API_ADDRESS"},
     [TRILHA_SETTING_API_PORT] = {"serve.api.port", "TRILHA_SERVE_API_PORT"},
     [TRILHA_SETTING_API_CERTIFICATE] = {"serve.api.certificate", "TRILHA_SERVE_API_CERTIFICATE"},

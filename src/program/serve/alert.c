@@ -19,24 +19,27 @@
 #include "base/wait.h"
 #include "serve/serve_internal.h"
 
-enum { TICK_MS = 1000, RUN_MS = 30000, AGAIN_MS = 60000, LOOKS_AWAY = 3, ENVIRONMENT_EXTRA = 4, VARIABLE_SIZE = 96 };
-enum { DEAD_LETTERS, CURSOR, STORE, OUTBOX, OUTBOX_DEAD, OUTBOX_QUOTA, OUTBOX_OUTAGE, ALERTS };
+enum { TICK_MS = 1000, RUN_MS = 30000, AGAIN_MS = 60000, ENVIRONMENT_EXTRA = 4, VARIABLE_SIZE = 96 };
+enum { DEAD_LETTERS, CURSOR, STORE, OUTBOX, OUTBOX_DEAD, OUTBOX_QUOTA, OUTBOX_OUTAGE, HEALTH, ALERTS };
+enum { STORE_LASTS_MS = 2000, OUTBOX_LASTS_MS = 10000, TOPIC_OUTAGE_MS = 60000 };
 /* Lanes come and go between two looks: a tenant that is at its quota is seen so again and again, at least so often. */
 enum { SEEN_AGAIN_MIN_MS = 10000, SEEN_AGAIN_PART = 8 };
 
 typedef struct alert {
   bool firing, told; /* is; was said last */
   int64_t value, again_ns;
+  int64_t seen_since_ns; /* 0: it is not seen now */
 } alert;
 
 struct trilha_alerts {
   char **argv;
-  trilha_sample *sample;
-  trilha_outboxes *outboxes; /* may be NULL */
+  trilha_monitor *monitor;
+  trilha_outboxes *outboxes;
   const trilha_diagnostics *diagnostics;
   int64_t alert_at;
   alert alerts[ALERTS];
-  int looks_away; /* one after the other at which the store was not ready */
+  int64_t health_ms;
+  trilha_deadline topic_outage_until; /* a lane that is being tried shows no failure, so one round ends nothing */
   int64_t quota_ms, quota_since_ns,
       quota_seen_ns; /* how long is too long; a tenant is at its quota since, and was last */
   pid_t child;       /* 0: none */
@@ -48,8 +51,8 @@ struct trilha_alerts {
   bool ended;
 };
 
-static const char *const NAMES[ALERTS] = {"dead_letters", "cursor",       "store",        "outbox",
-                                          "outbox_dead",  "outbox_quota", "outbox_outage"};
+static const char *const NAMES[ALERTS] = {"dead_letters", "cursor",       "store",         "outbox",
+                                          "outbox_dead",  "outbox_quota", "outbox_outage", "health"};
 
 /* What is not known ends nothing: an outbox that is away may still have dead letters. */
 static void hear(alert *about, bool known, int64_t value) {
@@ -71,30 +74,68 @@ static void look_at_quotas(trilha_alerts *a, const trilha_outboxes_standing *now
   }
 }
 
-static void look_at_outboxes(trilha_alerts *a) {
-  const trilha_outboxes_standing now = trilha_outboxes_stand(a->outboxes);
-  hear(&a->alerts[OUTBOX], now.known, now.away);
-  hear(&a->alerts[OUTBOX_DEAD], now.known, now.dead);
-  hear(&a->alerts[OUTBOX_OUTAGE], now.known, now.outages);
-  look_at_quotas(a, &now);
+/* For an alert that begins only when its cause has lasted. */
+static void hear_lasting(alert *about, bool known, int64_t value, int64_t lasts_ms) {
+  const int64_t now_ns = trilha_clock_monotonic_ns();
+  if (value == 0 || about->seen_since_ns == 0) about->seen_since_ns = value == 0 ? 0 : now_ns;
+  if (value == 0 || (now_ns - about->seen_since_ns) / 1000000 >= lasts_ms) hear(about, known, value);
+}
+
+/* The findings, counted for the alert that each belongs to. */
+typedef struct census {
+  int64_t values[ALERTS];
+  bool log_unknown, outbox_unknown, topic_failing;
+} census;
+
+static bool is_overdue(trilha_text since) {
+  int64_t since_us = 0;
+  return trilha_timestamp_parse(since, &since_us) && (trilha_clock_wall_us() - since_us) / 1000 > TOPIC_OUTAGE_MS;
+}
+
+static void count_finding(census *c, const trilha_finding *f) {
+  const bool of_log = f->about.source.data == NULL;
+  const bool is_away = trilha_finding_is(f, "unreachable") || trilha_finding_is(f, "not_installed") ||
+                       (!of_log && trilha_finding_is(f, "denied") && strcmp(f->check, "workers") == 0);
+  /* A check that failed has a code and no kind. */
+  if (is_away || f->level == TRILHA_FINDING_SKIPPED || (f->about.kind == NULL && f->about.code.data != NULL))
+    *(of_log ? &c->log_unknown : &c->outbox_unknown) = true;
+  if (is_away)
+    c->values[of_log ? STORE : OUTBOX]++;
+  else if (trilha_finding_is(f, "dead_letters"))
+    c->values[DEAD_LETTERS] += f->about.count;
+  else if (trilha_finding_is(f, "cursor_invalid"))
+    c->values[CURSOR] += f->about.count;
+  else if (trilha_finding_is(f, "lanes_dead"))
+    c->values[OUTBOX_DEAD] += f->about.count;
+  else if (trilha_finding_is(f, "breaker_open"))
+    c->values[OUTBOX_OUTAGE]++;
+  else if (trilha_finding_is(f, "topic_failing"))
+    c->topic_failing |= is_overdue(f->about.since);
+  else if (f->level == TRILHA_FINDING_PROBLEM || f->about.is_unknown)
+    c->values[HEALTH]++;
 }
 
 static void look(trilha_alerts *a) {
-  trilha_sample *sample = a->sample;
-  pthread_mutex_lock(&sample->mutex);
-  bool looked = sample->looked_ns != 0, ready = trilha_sample_is_up(sample);
-  int64_t pending = sample->pending_total, broken_cursors = 0;
-  for (size_t i = 0; sample->consumers != NULL && i < sample->consumers->count; i++)
-    broken_cursors += trilha_consumer_details_at(sample->consumers, i)->needs_repair;
-  pthread_mutex_unlock(&sample->mutex);
-  a->looks_away = ready || !looked ? 0 : a->looks_away + 1;
-  a->alerts[STORE].firing = a->looks_away >= LOOKS_AWAY;
-  a->alerts[STORE].value = a->alerts[STORE].firing;
-  look_at_outboxes(a);
-  if (!ready) return; /* what is not known begins and ends nothing */
-  a->alerts[DEAD_LETTERS].firing = pending >= a->alert_at;
-  a->alerts[DEAD_LETTERS].value = pending;
-  hear(&a->alerts[CURSOR], true, broken_cursors);
+  const trilha_outboxes_standing now = trilha_outboxes_stand(a->outboxes);
+  trilha_picture picture = {0};
+  const trilha_finding *finding;
+  census c = {0};
+  trilha_monitor_picture(a->monitor, &picture);
+  for (size_t i = 0; (finding = trilha_picture_at(&picture, i)) != NULL; i++) count_finding(&c, finding);
+  trilha_picture_done(&picture);
+  if (c.topic_failing || now.head_age_us / 1000 <= TOPIC_OUTAGE_MS)
+    a->topic_outage_until = trilha_deadline_in_ms(c.topic_failing ? TOPIC_OUTAGE_MS : 0);
+  if (c.values[OUTBOX_OUTAGE] == 0) c.values[OUTBOX_OUTAGE] = !trilha_deadline_passed(a->topic_outage_until);
+  hear_lasting(&a->alerts[STORE], true, c.values[STORE], STORE_LASTS_MS);
+  hear_lasting(&a->alerts[OUTBOX], !c.outbox_unknown, c.values[OUTBOX], OUTBOX_LASTS_MS);
+  hear_lasting(&a->alerts[HEALTH], !c.log_unknown && !c.outbox_unknown, c.values[HEALTH], a->health_ms);
+  hear(&a->alerts[OUTBOX_DEAD], !c.outbox_unknown, c.values[OUTBOX_DEAD]);
+  hear(&a->alerts[OUTBOX_OUTAGE], !c.outbox_unknown, c.values[OUTBOX_OUTAGE]);
+  hear(&a->alerts[CURSOR], !c.log_unknown, c.values[CURSOR]);
+  look_at_quotas(a, &now);
+  if (c.log_unknown && c.values[DEAD_LETTERS] == 0) return;
+  a->alerts[DEAD_LETTERS].firing = c.values[DEAD_LETTERS] >= a->alert_at;
+  a->alerts[DEAD_LETTERS].value = c.values[DEAD_LETTERS];
 }
 
 static void name_alert(const trilha_alerts *a, trilha_fields *fields) {
@@ -229,7 +270,7 @@ static void alerts_free(trilha_alerts *a) {
   free(a);
 }
 
-trilha_status trilha_alerts_start(trilha_sample *sample, trilha_outboxes *outboxes, const trilha_config *config,
+trilha_status trilha_alerts_start(trilha_monitor *monitor, trilha_outboxes *outboxes, const trilha_config *config,
                                   const trilha_diagnostics *diagnostics, trilha_alerts **ret_alerts,
                                   trilha_error *err) {
   size_t count;
@@ -239,7 +280,8 @@ trilha_status trilha_alerts_start(trilha_sample *sample, trilha_outboxes *outbox
   if (a == NULL) return trilha_error_no_memory(err);
   trilha_cond_init(&a->changed);
   pthread_mutex_init(&a->mutex, NULL);
-  a->sample = sample;
+  a->monitor = monitor;
+  a->health_ms = trilha_config_number(config, TRILHA_SETTING_ALERTS_HEALTH_MS);
   a->outboxes = outboxes;
   a->quota_ms = trilha_config_number(config, TRILHA_SETTING_ALERTS_QUOTA_MS);
   a->diagnostics = diagnostics;

@@ -27,6 +27,9 @@ static const route ROUTES[] = {
     {"/api/v1/event-types", "GET", TRILHA_ROUTE_TYPES, trilha_api_types},
     {"/api/v1/me", "GET", TRILHA_ROUTE_ME, trilha_api_me},
     {"/api/v1/gauges", "GET", TRILHA_ROUTE_GAUGES, trilha_api_gauges},
+    {"/api/v1/overview", "GET", TRILHA_ROUTE_OVERVIEW, trilha_api_overview},
+    {"/api/v1/instances/*/start", "POST", TRILHA_ROUTE_INSTANCE_START, trilha_api_instance_start},
+    {"/api/v1/instances/*/reload", "POST", TRILHA_ROUTE_INSTANCE_RELOAD, trilha_api_instance_reload},
     {"/api/v1/events", "GET", TRILHA_ROUTE_EVENTS_SEARCH, trilha_api_events_search},
     {"/api/v1/events/search", "POST", TRILHA_ROUTE_PAYLOAD_SEARCH, trilha_api_payload_search},
     {SUBJECTS "report", "POST", TRILHA_ROUTE_SUBJECT_REPORT, trilha_api_subject_report},
@@ -148,8 +151,9 @@ bool trilha_operands_decode(trilha_text operands[TRILHA_OPERANDS_MAX], trilha_bu
  * are asked by tenant. The routes of outboxes and subjects check the tenant themselves. */
 static bool concerns_all_tenants(const route *r) {
   static const char outboxes[] = "/api/v1/outbox/";
-  return r->route != TRILHA_ROUTE_TYPES && r->route != TRILHA_ROUTE_ME && r->route != TRILHA_ROUTE_ERROR_CODES &&
-         strncmp(r->path, outboxes, sizeof outboxes - 1) != 0 && strncmp(r->path, SUBJECTS, strlen(SUBJECTS)) != 0;
+  return r->route != TRILHA_ROUTE_TYPES && r->route != TRILHA_ROUTE_ME && r->route != TRILHA_ROUTE_OVERVIEW &&
+         r->route != TRILHA_ROUTE_ERROR_CODES && strncmp(r->path, outboxes, sizeof outboxes - 1) != 0 &&
+         strncmp(r->path, SUBJECTS, strlen(SUBJECTS)) != 0;
 }
 
 /* A slow archive can hold a request for an hour, so readers of events leave one worker to the other routes. */
@@ -194,6 +198,7 @@ static trilha_route run(trilha_call *call) {
     trilha_answer_problem(call->answer, 400, "PATH_INVALID", "the path is not percent-encoded UTF-8");
   else if ((!concerns_all_tenants(r) || trilha_api_all_tenants(call)) && trilha_api_resolve_path(call, r->path))
     reads_events(r) ? run_reader(call, r) : r->run(call);
+  if (call->answer->status == 200 && strcmp(r->method, "GET") != 0) trilha_monitor_outdate(call->serve->monitor, false);
   return r->route;
 }
 

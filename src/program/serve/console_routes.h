@@ -8,6 +8,11 @@
 void trilha_api_me(trilha_call *call);
 void trilha_api_gauges(trilha_call *call);
 void trilha_api_outbox_gauges(trilha_call *call);
+void trilha_api_overview(trilha_call *call);
+
+/* instances.c */
+void trilha_api_instance_start(trilha_call *call);
+void trilha_api_instance_reload(trilha_call *call);
 
 /* logins.c */
 trilha_console_logins trilha_serve_logins(trilha_serve *serve);

@@ -1,41 +1,43 @@
-/* serve/findings: the doctor's quick checks, for the console. */
-#include "doctor/doctor.h"
+/* serve/findings: the doctor's quick checks, made for one request and with those that pass. */
 #include "serve/serve_internal.h"
 #include "view/object.h"
 
 enum { FINDINGS_AT_ONCE = 2 }; /* a check of an unreachable database keeps a worker for seconds */
 
 static void add_finding(void *user, const trilha_finding *finding) {
-  TRILHA_VIEW_OBJECT(user, trilha_doctor_view_finding, finding);
+  trilha_call *call = user;
+  TRILHA_VIEW_OBJECT(&call->answer->body, trilha_doctor_view_finding, finding, trilha_api_finding_style(call));
 }
 
-static void run_doctor(trilha_call *call, bool portuguese) {
-  trilha_gate *gate = &call->serve->gate;
-  trilha_buffer *out = &call->answer->body;
-  pthread_rwlock_rdlock(&gate->lock);
-  const trilha_config *config = gate->rules->config;
-  const trilha_doctor_options options = {.config = config,
-                                         .store_url = trilha_config_text(config, TRILHA_SETTING_STORE).data,
-                                         .keyring = trilha_config_text(config, TRILHA_SETTING_KEYRING).data,
-                                         .without_outboxes = !call->caller.identity.lists_sources,
-                                         .old_transaction_s = -1,
-                                         .portuguese = portuguese,
-                                         .quick = true,
-                                         .without_lanes = true,
-                                         .visit = add_finding,
-                                         .user = out};
-  trilha_buffer_add_string(out, "{\"findings\":[");
-  trilha_doctor_run(&options);
-  trilha_buffer_add_string(out, "]}");
-  pthread_rwlock_unlock(&gate->lock);
-  trilha_answer_json(call);
+trilha_finding_style trilha_api_finding_style(const trilha_call *call) {
+  const trilha_text language = trilha_http_header_value(call->request, "Accept-Language");
+  return (trilha_finding_style){.causes = TRILHA_CAUSES_REMOTE,
+                                .portuguese = language.size >= 2 && memcmp(language.data, "pt", 2) == 0,
+                                .without_actions = call->caller.identity.read_only};
+}
+
+static void run_doctor(trilha_call *call) {
+  trilha_round round;
+  trilha_error error = {0};
+  if (trilha_round_init(&round, call->serve->monitor, &error) == TRILHA_OK) {
+    round.options->without_databases = false;
+    round.options->without_outboxes = !call->caller.identity.lists_sources;
+    round.options->visit = add_finding;
+    round.options->user = call;
+    trilha_buffer_add_string(&call->answer->body, "{\"findings\":[");
+    trilha_doctor_run(round.options);
+    trilha_buffer_add_string(&call->answer->body, "]}");
+    trilha_answer_json(call);
+  } else {
+    trilha_answer_error(call, &error);
+  }
+  trilha_round_done(&round);
 }
 
 void trilha_api_findings(trilha_call *call) {
-  trilha_text language = trilha_http_header_value(call->request, "Accept-Language");
   if (!trilha_api_no_parameters(call)) return;
   if (atomic_fetch_add(&call->serve->findings_running, 1) < FINDINGS_AT_ONCE) {
-    run_doctor(call, language.size >= 2 && memcmp(language.data, "pt", 2) == 0);
+    run_doctor(call);
   } else {
     trilha_answer_problem(call->answer, 429, NULL, NULL);
     trilha_http_answer_header_add(call->answer, "Retry-After", "1");

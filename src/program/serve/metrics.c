@@ -48,6 +48,9 @@ static const char *const ROUTE_NAMES[TRILHA_ROUTE_COUNT] = {"none",
                                                             "outbox-callback",
                                                             "me",
                                                             "gauges",
+                                                            "overview",
+                                                            "instance-start",
+                                                            "instance-reload",
                                                             "events-search",
                                                             "payload-search",
                                                             "subject-report",
@@ -327,6 +330,7 @@ void trilha_metrics_write(trilha_serve *serve, trilha_buffer *out) {
   trilha_buffer_add_string(out, "trilha_start_time_seconds ");
   seconds(out, (uint64_t)serve->started_us);
   trilha_buffer_add_char(out, '\n');
+  trilha_health_write_metrics(serve->monitor, out);
   write_store(serve, out);
   trilha_outboxes_write_metrics(serve->outboxes, out);
   if (serve->extra.write_metrics != NULL) serve->extra.write_metrics(serve->extra.user, out);

@@ -1,6 +1,6 @@
-/* serve: how the registered outboxes stand, looked at on a thread of its own, so that a scrape costs them nothing and a
- * database that is away holds nothing up. What a look costs grows with the lanes that have work; it is repeated after
- * at least REST times what it took. */
+/* serve/outboxes: the gauges and health checks of the registered outboxes, read on a thread of its own, so that a
+ * scrape costs them nothing and an unreachable database delays no request. Their cost grows with the lanes that have
+ * work, and so does the pause between two rounds. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,11 +11,9 @@
 #include "base/wait.h"
 #include "json/json.h"
 #include "serve/serve_internal.h"
-#include "trilha/outbox_browse.h"
 #include "view/object.h"
 
-enum { LOOK_MS = 5000, STALE_MS = 60000, REST = 20, GAUGES_MAX = 2000, LOOKS_AWAY = 3 };
-enum { TOPIC_OUTAGE_MS = 60000 };
+enum { LOCK_TIMEOUT_MS = 5000, STALE_MS = 60000, GAUGES_MAX = 2000 };
 
 typedef struct gauge {
   char *name, *label, *tenant; /* label and tenant may be NULL */
@@ -25,8 +23,7 @@ typedef struct gauge {
 typedef struct look {
   gauge *gauges;
   size_t count, room;
-  bool overdue;      /* a head is older than TOPIC_OUTAGE_MS */
-  bool topic_failed; /* and a lane waits for a Kafka topic */
+  trilha_picture picture;
 } look;
 
 typedef struct watched {
@@ -34,9 +31,9 @@ typedef struct watched {
   trilha_outbox *outbox;     /* the thread's own; NULL: not open */
   look last;                 /* under the mutex, as what follows */
   bool up;
-  int64_t looked_ns;                  /* 0: never yet */
-  trilha_deadline topic_outage_until; /* a lane that is being tried shows no failure, so one sample ends nothing */
-  int failed_looks;                   /* one after the other, up to LOOKS_AWAY */
+  int64_t looked_ns;       /* 0: never yet */
+  trilha_picture database; /* of its server, unless the log or an earlier source has the same */
+  int64_t database_ns;     /* the thread's own: when that was checked; 0: it is due */
   char code[TRILHA_ERROR_CODE_MAX];
   trilha_history history;
 } watched;
@@ -46,7 +43,9 @@ struct trilha_outboxes {
   size_t count;
   pthread_mutex_t mutex; /* what the sources say so, and ended */
   pthread_cond_t changed;
-  bool ended, runs, tenants;
+  bool ended, woken, runs, tenants;
+  int64_t checked_ns; /* when the last round that finished began */
+  trilha_monitor *monitor;
   pthread_t thread;
 };
 
@@ -59,6 +58,7 @@ static void look_free(look *l) {
     free(l->gauges[i].tenant);
   }
   free(l->gauges);
+  trilha_picture_done(&l->picture);
   *l = (look){0};
 }
 
@@ -68,7 +68,6 @@ static char *copy(trilha_text text) {
 
 static trilha_status keep(void *user, const trilha_outbox_gauge *g) {
   look *l = user;
-  l->overdue |= trilha_text_is(g->name, "head_age_us") && g->value > TOPIC_OUTAGE_MS * INT64_C(1000);
   if (l->count == GAUGES_MAX) return TRILHA_OK;
   if (l->count == l->room) {
     size_t room = l->room == 0 ? 64 : 2 * l->room;
@@ -84,24 +83,42 @@ static trilha_status keep(void *user, const trilha_outbox_gauge *g) {
   return failed ? TRILHA_NO_MEMORY : TRILHA_OK;
 }
 
-/* A failing topic opens no breaker, because the destination's other topics go on. */
-static trilha_status find_failed_topic(void *user, const trilha_outbox_blocked_group *group) {
-  static const char prefix[] = "KAFKA_";
-  look *l = user;
-  l->topic_failed |= trilha_text_is(group->state, "failing") && group->code.size >= sizeof prefix &&
-                     memcmp(group->code.data, prefix, sizeof prefix - 1) == 0;
-  return TRILHA_OK;
-}
-
-static trilha_status look_at(watched *w, look *l, trilha_error *err) {
-  const trilha_outbox_options where = {.url = w->url, .schema = w->schema, .lock_timeout_ms = LOOK_MS};
+static trilha_status read_gauges(watched *w, look *l, trilha_error *err) {
+  const trilha_outbox_options where = {.url = w->url, .schema = w->schema, .lock_timeout_ms = LOCK_TIMEOUT_MS};
   trilha_status status = w->outbox == NULL ? trilha_outbox_open(&where, &w->outbox, err) : TRILHA_OK;
   if (status == TRILHA_OK) status = trilha_serve_restore_gauges(w->outbox, keep, l, err);
   if (status == TRILHA_OK) status = trilha_outbox_gauges(w->outbox, keep, l, err);
-  /* A login that may read only the gauges keeps them. */
-  if (status == TRILHA_OK && l->overdue)
-    (void)!trilha_outbox_blocked(w->outbox, (trilha_text){0}, find_failed_topic, l, NULL);
-  return status;
+  return status == TRILHA_NO_MEMORY ? trilha_error_no_memory(err) : status;
+}
+
+/* During a reload the round's configuration may lack the source. */
+static trilha_doctor_outbox declared_as(const trilha_round *round, const watched *w) {
+  const trilha_doctor_declared *declared = &round->options->declared;
+  for (size_t i = 0; i < declared->outbox_count; i++)
+    if (strcmp(declared->outboxes[i].name, w->name) == 0 && strcmp(declared->outboxes[i].url, w->url) == 0)
+      return declared->outboxes[i];
+  return (trilha_doctor_outbox){.name = w->name, .url = w->url, .schema = w->schema, .is_declared = true};
+}
+
+static bool shares_database(const trilha_outboxes *all, const trilha_round *round, const watched *w) {
+  for (const watched *earlier = all->sources; earlier < w; earlier++)
+    if (strcmp(earlier->url, w->url) == 0) return true;
+  return round->options->store_url != NULL && strcmp(round->options->store_url, w->url) == 0;
+}
+
+static void check_database(trilha_outboxes *all, trilha_round *round, watched *w, bool reachable) {
+  const trilha_doctor_outbox where = declared_as(round, w);
+  trilha_picture fresh = {0};
+  if (shares_database(all, round, w) || (reachable && !trilha_monitor_database_due(all->monitor, w->database_ns)))
+    return;
+  round->options->user = &fresh;
+  if (reachable) trilha_doctor_run_database(round->options, &where);
+  w->database_ns = reachable && fresh.tally.problems == 0 ? round->began_ns : 0;
+  pthread_mutex_lock(&all->mutex);
+  trilha_picture old = w->database;
+  w->database = fresh;
+  pthread_mutex_unlock(&all->mutex);
+  trilha_picture_done(&old);
 }
 
 static void add_to_history(watched *w) {
@@ -115,45 +132,82 @@ static void add_to_history(watched *w) {
       if (strcmp(g->name, plotted[i]) == 0) trilha_history_set(&w->history, plotted[i], g->label, g->value);
 }
 
-static void look_once(trilha_outboxes *all, watched *w) {
+/* Returns whether the outbox answered. */
+static bool look_once(trilha_outboxes *all, trilha_round *round, watched *w) {
+  const trilha_doctor_outbox where = declared_as(round, w);
   look fresh = {0};
   trilha_error error = {0};
-  trilha_status status = look_at(w, &fresh, &error);
-  if (status == TRILHA_NO_MEMORY) memcpy(error.code, "NO_MEMORY", sizeof "NO_MEMORY");
+  const trilha_status status = read_gauges(w, &fresh, &error);
+  /* The checks report for themselves what this login may not read. */
+  const bool reachable = status == TRILHA_OK || (status == TRILHA_DENIED && w->outbox != NULL);
+  round->options->user = &fresh.picture;
+  trilha_doctor_run_outbox(round->options, &where, w->outbox, reachable ? &(trilha_error){0} : &error);
+  check_database(all, round, w, reachable);
   pthread_mutex_lock(&all->mutex);
   w->up = status == TRILHA_OK;
   w->looked_ns = trilha_clock_monotonic_ns();
-  w->failed_looks = w->up ? 0 : w->failed_looks < LOOKS_AWAY ? w->failed_looks + 1 : LOOKS_AWAY;
   memcpy(w->code, error.code, sizeof w->code);
-  if (w->up && (fresh.topic_failed || !fresh.overdue))
-    w->topic_outage_until = trilha_deadline_in_ms(fresh.topic_failed ? TOPIC_OUTAGE_MS : 0);
   look old = w->last;
   w->last = fresh;
   add_to_history(w);
   pthread_mutex_unlock(&all->mutex);
   look_free(&old);
+  return reachable;
+}
+
+static bool has_ended(trilha_outboxes *all) {
+  pthread_mutex_lock(&all->mutex);
+  const bool ended = all->ended;
+  pthread_mutex_unlock(&all->mutex);
+  return ended;
+}
+
+/* Returns the time that it worked. Waiting for an unreachable outbox is none, or the others would go stale. */
+static int64_t look_at_all(trilha_outboxes *all) {
+  trilha_round round;
+  int64_t took_ns = 0;
+  const bool ready = trilha_round_init(&round, all->monitor, NULL) == TRILHA_OK;
+  for (size_t i = 0; ready && i < all->count && !has_ended(all); i++) {
+    const int64_t began_ns = trilha_clock_monotonic_ns();
+    if (look_once(all, &round, &all->sources[i])) took_ns += trilha_clock_monotonic_ns() - began_ns;
+  }
+  pthread_mutex_lock(&all->mutex);
+  if (ready && !all->ended) all->checked_ns = round.began_ns;
+  pthread_mutex_unlock(&all->mutex);
+  trilha_round_done(&round);
+  return took_ns;
 }
 
 /* False: the end was asked for. */
 static bool rest(trilha_outboxes *all, int64_t took_ns) {
-  int64_t pause_ns = REST * took_ns > LOOK_MS * INT64_C(1000000) ? REST * took_ns : LOOK_MS * INT64_C(1000000);
-  int64_t at_ns = trilha_clock_monotonic_ns() + pause_ns;
+  const trilha_deadline due = trilha_deadline_in_ms(trilha_monitor_pause_ms(took_ns, false)),
+                        earliest = trilha_deadline_in_ms(trilha_monitor_pause_ms(took_ns, true));
   pthread_mutex_lock(&all->mutex);
-  while (!all->ended && trilha_clock_monotonic_ns() < at_ns)
-    trilha_cond_wait(&all->changed, &all->mutex, (trilha_deadline){at_ns});
+  while (!all->ended && !trilha_deadline_passed(all->woken ? earliest : due))
+    trilha_cond_wait(&all->changed, &all->mutex, all->woken ? earliest : due);
+  all->woken = false;
   bool goes_on = !all->ended;
   pthread_mutex_unlock(&all->mutex);
   return goes_on;
 }
 
 static void *watch(void *user) {
-  trilha_outboxes *all = user;
-  int64_t began_ns;
-  do {
-    began_ns = trilha_clock_monotonic_ns();
-    for (size_t i = 0; i < all->count; i++) look_once(all, &all->sources[i]);
-  } while (rest(all, trilha_clock_monotonic_ns() - began_ns));
+  while (rest(user, look_at_all(user))) continue;
   return NULL;
+}
+
+void trilha_outboxes_wake(trilha_outboxes *all) {
+  pthread_mutex_lock(&all->mutex);
+  all->woken = true;
+  pthread_cond_broadcast(&all->changed);
+  pthread_mutex_unlock(&all->mutex);
+}
+
+bool trilha_outboxes_checked_since(trilha_outboxes *all, int64_t since_ns) {
+  pthread_mutex_lock(&all->mutex);
+  const bool checked = all->checked_ns >= since_ns;
+  pthread_mutex_unlock(&all->mutex);
+  return checked;
 }
 
 /* --- beginning and ending ---------------------------------------------------------------------------------------- */
@@ -170,13 +224,15 @@ static bool copy_sources(trilha_outboxes *all, const trilha_config_source *sourc
   return true;
 }
 
-trilha_status trilha_outboxes_start(const trilha_config *config, trilha_outboxes **ret_outboxes, trilha_error *err) {
+trilha_status trilha_outboxes_start(const trilha_config *config, trilha_monitor *monitor,
+                                    trilha_outboxes **ret_outboxes, trilha_error *err) {
   size_t count = 0;
   const trilha_config_source *sources = trilha_config_outboxes(config, &count);
   trilha_outboxes *all = calloc(1, sizeof *all);
   if (all == NULL) return trilha_error_no_memory(err);
   pthread_mutex_init(&all->mutex, NULL);
   trilha_cond_init(&all->changed);
+  all->monitor = monitor;
   all->tenants = trilha_text_is(trilha_config_text(config, TRILHA_SETTING_STATUS_TENANT_METRICS), "true");
   int failed = copy_sources(all, sources, count) ? pthread_create(&all->thread, NULL, watch, all) : ENOMEM;
   all->runs = failed == 0;
@@ -201,6 +257,7 @@ static void free_sources(trilha_outboxes *all) {
     watched *w = &all->sources[i];
     trilha_outbox_close(w->outbox);
     look_free(&w->last);
+    trilha_picture_done(&w->database);
     trilha_history_done(&w->history);
     free(w->name);
     free(w->url);
@@ -259,16 +316,12 @@ static int64_t sum_of(const watched *w, const char *name) {
   return sum;
 }
 
-static bool is_positive(const gauge *g, const char *name) {
-  return g->value > 0 && g->label != NULL && strcmp(g->name, name) == 0;
-}
-
-static int64_t count_outages(const look *l) {
-  int64_t outages = 0;
-  for (size_t i = 0; i < l->count; i++)
-    for (size_t k = 0; is_positive(&l->gauges[i], "breaker_open") && k < l->count; k++)
-      outages += is_positive(&l->gauges[k], "backlog") && strcmp(l->gauges[k].label, l->gauges[i].label) == 0;
-  return outages;
+static int64_t largest_of(const watched *w, const char *name, const char *label, int64_t largest) {
+  for (const gauge *g = w->last.gauges; g < w->last.gauges + w->last.count; g++)
+    if (strcmp(g->name, name) == 0 && g->value > largest &&
+        (label == NULL || (g->label != NULL && strcmp(g->label, label) == 0)))
+      largest = g->value;
+  return largest;
 }
 
 trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *all) {
@@ -279,16 +332,55 @@ trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *all) {
     const watched *w = &all->sources[i];
     bool up = is_up(w);
     standing.known = standing.known && up;
-    standing.away += w->failed_looks == LOOKS_AWAY;
     if (!up) continue;
     standing.restoring = standing.restoring || sum_of(w, "restore_in_progress") > 0;
-    standing.dead += sum_of(w, "dead");
-    const int64_t outages = count_outages(&w->last);
-    standing.outages += outages > 0 ? outages : !trilha_deadline_passed(w->topic_outage_until);
+    standing.head_age_us = largest_of(w, "head_age_us", NULL, standing.head_age_us);
     standing.at_quota += sum_of(w, "tenants_at_quota");
   }
   pthread_mutex_unlock(&all->mutex);
   return standing;
+}
+
+/* An old failure still counts, and an old success does not. */
+void trilha_outboxes_picture(trilha_outboxes *all, trilha_text name, trilha_picture *picture) {
+  const trilha_doctor_options options = {.visit = trilha_picture_add, .user = picture};
+  bool found = name.data == NULL;
+  pthread_mutex_lock(&all->mutex);
+  for (const watched *w = all->sources; w < all->sources + all->count; w++) {
+    if (name.data != NULL && !trilha_text_is(name, w->name)) continue;
+    found = true;
+    trilha_picture_merge(picture, &w->last.picture);
+    trilha_picture_merge(picture, &w->database);
+    if (w->looked_ns == 0 || (w->up && !is_up(w)))
+      trilha_doctor_run_failure(&options, &(trilha_doctor_outbox){.name = w->name, .is_declared = true}, NULL);
+  }
+  pthread_mutex_unlock(&all->mutex);
+  if (!found)
+    trilha_doctor_run_failure(&options, &(trilha_doctor_outbox){.name = name.data, .is_declared = true}, NULL);
+}
+
+static void write_destination(trilha_buffer *out, const watched *w, const char *destination) {
+  static const char *const names[] = {"backlog", "head_age_us", "ready", "leased", "waiting", "held", "dead"};
+  trilha_view_string(out, "destination", destination);
+  for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+    trilha_view_number(out, names[i], largest_of(w, names[i], destination, 0));
+}
+
+void trilha_outboxes_write_destinations(trilha_outboxes *all, trilha_text name, trilha_buffer *out) {
+  static const watched unknown = {0};
+  const watched *w = &unknown;
+  pthread_mutex_lock(&all->mutex);
+  for (size_t i = 0; i < all->count; i++)
+    if (trilha_text_is(name, all->sources[i].name)) w = &all->sources[i];
+  const bool up = is_up(w);
+  trilha_view_bool(out, "up", up);
+  trilha_view_string(out, "error", w->up || w->code[0] == '\0' ? NULL : w->code);
+  trilha_buffer_add_string(out, ",\"destinations\":[");
+  for (size_t i = 0; up && i < w->last.count; i++)
+    if (strcmp(w->last.gauges[i].name, "backlog") == 0 && w->last.gauges[i].label != NULL)
+      TRILHA_VIEW_OBJECT(out, write_destination, w, w->last.gauges[i].label);
+  trilha_buffer_add_char(out, ']');
+  pthread_mutex_unlock(&all->mutex);
 }
 
 typedef struct metric {

@@ -133,7 +133,7 @@ static void look_once(trilha_sample *sample) {
   if (sized) sample->log = log;
   sample->up = status == TRILHA_OK;
   sample->looked_ns = trilha_clock_monotonic_ns();
-  memcpy(sample->code, error.code, sizeof sample->code);
+  sample->error = error;
   if (sample->up) keep(sample, &l);
   add_to_history(sample);
   pthread_mutex_unlock(&sample->mutex);

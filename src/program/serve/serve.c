@@ -70,17 +70,27 @@ static trilha_http_options listener(trilha_serve *serve, const trilha_config *co
       .diagnostics = &serve->diagnostics};
 }
 
+/* Starts a listener, or only validates its options. */
+typedef trilha_status (*listening)(const trilha_http_options *options, trilha_http_server **ret_server,
+                                   trilha_error *err);
+
 static trilha_status start_api(trilha_serve *serve, const trilha_config *config, trilha_http_options *api,
-                               trilha_error *err) {
+                               listening start, trilha_error *err) {
   trilha_certificate_files files;
   trilha_status status = trilha_certificate_read(config, &files, err);
   api->certificate = files.pair;
-  if (status == TRILHA_OK) status = trilha_http_start(api, &serve->api, err);
+  if (status == TRILHA_OK) status = start(api, &serve->api, err);
   trilha_certificate_done(&files);
   return status;
 }
 
-static trilha_status listen_on(trilha_serve *serve, const trilha_config *config, trilha_error *err) {
+static bool overlap(const trilha_http_options *a, const trilha_http_options *b) {
+  const bool any = trilha_text_is(a->address, "0.0.0.0") || trilha_text_is(b->address, "0.0.0.0");
+  const bool both_v4 = trilha_text_find(a->address, ':') == NULL && trilha_text_find(b->address, ':') == NULL;
+  return a->port != 0 && a->port == b->port && (trilha_text_equal(a->address, b->address) || (any && both_v4));
+}
+
+static trilha_status listen_on(trilha_serve *serve, const trilha_config *config, listening start, trilha_error *err) {
   trilha_http_options api = listener(serve, config), second = api;
   api.name = "api";
   api.address = trilha_config_text(config, TRILHA_SETTING_API_ADDRESS);
@@ -89,15 +99,34 @@ static trilha_status listen_on(trilha_serve *serve, const trilha_config *config,
   if (serve->local != NULL) {
     api.address = TRILHA_TEXT("127.0.0.1");
     api.port = serve->local->port;
-    return trilha_http_start(&api, &serve->api, err);
+    return start(&api, &serve->api, err);
   }
   second.name = "status";
   second.address = trilha_config_text(config, TRILHA_SETTING_STATUS_ADDRESS);
   second.port = (unsigned)trilha_config_number(config, TRILHA_SETTING_STATUS_PORT);
   second.handler = trilha_serve_status_handle;
   second.workers = 2; /* nothing there waits for the store */
-  trilha_status status = serve->without_api ? TRILHA_OK : start_api(serve, config, &api, err);
-  return status == TRILHA_OK ? trilha_http_start(&second, &serve->status, err) : status;
+  if (!serve->without_api && overlap(&api, &second))
+    return trilha_error_set(err, TRILHA_IO, "LISTEN_FAILED",
+                            "serve.api.port and serve.status.port are both %u: change one", api.port);
+  trilha_status status = serve->without_api ? TRILHA_OK : start_api(serve, config, &api, start, err);
+  return status == TRILHA_OK ? start(&second, &serve->status, err) : status;
+}
+
+static trilha_status validate_listener(const trilha_http_options *options, trilha_http_server **ret_server,
+                                       trilha_error *err) {
+  return trilha_http_validate(options, err);
+}
+
+trilha_status trilha_serve_validate(trilha_config *config, bool without_api, trilha_error *err) {
+  trilha_serve *serve = calloc(1, sizeof *serve);
+  if (serve == NULL) return trilha_error_no_memory(err);
+  serve->without_api = without_api;
+  trilha_status status = rules_new(serve, config, &serve->gate.rules, err);
+  if (status == TRILHA_OK) status = listen_on(serve, config, validate_listener, err);
+  trilha_gate_rules_free(serve->gate.rules);
+  free(serve);
+  return status;
 }
 
 static void say_started(trilha_serve *serve) {
@@ -127,13 +156,15 @@ trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_ser
   trilha_status status = gate_start(serve, config, err);
   if (status == TRILHA_OK) status = trilha_error_map_new(&serve->errors, err);
   if (status == TRILHA_OK) status = trilha_sample_start(&serve->sample, serve->handle, err);
-  if (status == TRILHA_OK) status = trilha_outboxes_start(config, &serve->outboxes, err);
+  if (status == TRILHA_OK) status = trilha_monitor_new(serve, &serve->monitor, err);
+  if (status == TRILHA_OK) status = trilha_outboxes_start(config, serve->monitor, &serve->outboxes, err);
+  if (status == TRILHA_OK) status = trilha_monitor_start(serve->monitor, err);
   if (status == TRILHA_OK && serve->local == NULL)
-    status = trilha_alerts_start(&serve->sample, serve->outboxes, config, &serve->diagnostics, &serve->alerts, err);
+    status = trilha_alerts_start(serve->monitor, serve->outboxes, config, &serve->diagnostics, &serve->alerts, err);
   trilha_sources *sources = NULL;
   if (status == TRILHA_OK) status = trilha_sources_new(config, workers, &sources, err);
   serve->sources = sources;
-  if (status == TRILHA_OK) status = listen_on(serve, config, err);
+  if (status == TRILHA_OK) status = listen_on(serve, config, trilha_http_start, err);
   if (status != TRILHA_OK) {
     trilha_serve_stop(serve);
     return status;
@@ -215,6 +246,10 @@ trilha_status trilha_serve_reload(trilha_serve *serve, trilha_config *config, tr
   return status;
 }
 
+void trilha_serve_check_again(trilha_serve *serve) {
+  trilha_monitor_outdate(serve->monitor, true);
+}
+
 bool trilha_serve_new_login_code(trilha_serve *serve, char *ret_code) {
   return trilha_console_new_code(serve->gate.rules->console, ret_code);
 }
@@ -236,6 +271,7 @@ void trilha_serve_stop(trilha_serve *serve) {
   trilha_http_stop(serve->status, 0);
   trilha_alerts_stop(serve->alerts);
   trilha_outboxes_stop(serve->outboxes);
+  trilha_monitor_free(serve->monitor);
   trilha_sources_free(serve->sources);
   trilha_sample_stop(&serve->sample);
   trilha_jwks_stop(serve->gate.jwks);

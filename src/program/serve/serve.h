@@ -19,10 +19,12 @@ enum {
 
 typedef struct trilha_serve trilha_serve;
 
-/* Additions to the second listener's answers. Both may be NULL, and are called on its threads. */
+/* What the service adds to the server's answers. Each may be NULL, and is called on any thread. */
 typedef struct trilha_serve_extra {
   void (*write_metrics)(void *user, trilha_buffer *out);
-  void (*write_status)(void *user, trilha_buffer *out); /* members of /statusz, each after a comma */
+  void (*write_status)(void *user, trilha_buffer *out);   /* members of /statusz, each after a comma */
+  void (*write_instance)(void *user, trilha_buffer *out); /* its report, as doctor/instances.h reads it */
+  const char *instance;                                   /* the name under which that is stored */
   void *user;
 } trilha_serve_extra;
 
@@ -43,6 +45,8 @@ typedef struct trilha_serve_options {
   trilha_serve_extra extra;
 } trilha_serve_options;
 
+/* Refuses the settings that trilha_serve_start() would refuse, without listening or connecting. */
+trilha_status trilha_serve_validate(trilha_config *config, bool without_api, trilha_error *err) TRILHA_MUST_USE;
 /* Listens on both addresses when it returns. INVALID: a setting cannot be used (ACCESS_KEYS_MISSING: there are no keys,
  * and the API is closed by default; NETWORK_INVALID; KEY_INVALID…); IO (LISTEN_FAILED). */
 trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_serve **ret_serve,
@@ -52,6 +56,8 @@ trilha_status trilha_serve_start(const trilha_serve_options *options, trilha_ser
  * (trilha.configuration.reloaded) before it takes effect. */
 trilha_status trilha_serve_reload(trilha_serve *serve, trilha_config *config, trilha_text user,
                                   trilha_error *err) TRILHA_MUST_USE;
+/* Repeats the health checks now, because a part or the configuration has changed. Thread-safe. */
+void trilha_serve_check_again(trilha_serve *serve);
 /* Of a local server: a code for one login, of TRILHA_CONSOLE_SECRET_SIZE bytes. False: no random bytes. */
 bool trilha_serve_new_login_code(trilha_serve *serve, char *ret_code);
 unsigned trilha_serve_api_port(const trilha_serve *serve);

@@ -15,6 +15,7 @@
 #include "serve/archive.h"
 #include "serve/history.h"
 #include "serve/jwks.h"
+#include "serve/monitor.h"
 #include "serve/restore.h"
 #include "serve/serve.h"
 #include "sources/source_check.h"
@@ -104,9 +105,9 @@ typedef struct trilha_sample {
   pthread_mutex_t mutex; /* what follows */
   pthread_cond_t ended_changed;
   bool ended;
-  bool up;                          /* the last look at the store succeeded */
-  int64_t looked_ns;                /* when it was, by the monotonic clock; 0: never yet */
-  char code[TRILHA_ERROR_CODE_MAX]; /* why not */
+  bool up;            /* the last look at the store succeeded */
+  int64_t looked_ns;  /* when it was, by the monotonic clock; 0: never yet */
+  trilha_error error; /* why not */
   /* Why the audit trail could not be written last; empty: it could. Nothing privileged is done meanwhile. */
   char trail_code[TRILHA_ERROR_CODE_MAX];
   int64_t probe_ns; /* from when on the trail may be probed again */
@@ -138,23 +139,29 @@ void trilha_sample_heard_of_source(trilha_sample *sample, const trilha_error *er
  */
 
 typedef struct trilha_outboxes trilha_outboxes;
-trilha_status trilha_outboxes_start(const trilha_config *config, trilha_outboxes **ret_outboxes,
-                                    trilha_error *err) TRILHA_MUST_USE;
+trilha_status trilha_outboxes_start(const trilha_config *config, trilha_monitor *monitor,
+                                    trilha_outboxes **ret_outboxes, trilha_error *err) TRILHA_MUST_USE;
 /* Watches the configuration's sources from now on, if they differ. */
 trilha_status trilha_outboxes_replace(trilha_outboxes *outboxes, const trilha_config *config,
                                       trilha_error *err) TRILHA_MUST_USE;
 void trilha_outboxes_stop(trilha_outboxes *outboxes);
 /* All of them together, as they were last looked at. */
 typedef struct trilha_outboxes_standing {
-  bool known;       /* each has answered lately; else the counts are those of the ones that did */
-  int64_t away;     /* outboxes that did not answer at three looks */
-  int64_t dead;     /* lanes that a dead letter blocks */
-  int64_t at_quota; /* tenants that hold all they may have of a destination while more of theirs is due */
-  int64_t outages;  /* destinations whose breaker is open while messages wait, or whose topic fails */
-  bool restoring;   /* one is between restore begin and finish */
+  bool known;          /* each has answered lately; else the counts are those of the ones that did */
+  int64_t at_quota;    /* tenants that hold all they may have of a destination while more of theirs is due */
+  int64_t head_age_us; /* the largest */
+  bool restoring;      /* one is between restore begin and finish */
 } trilha_outboxes_standing;
 /* Any thread; NULL: none is registered. */
 trilha_outboxes_standing trilha_outboxes_stand(trilha_outboxes *outboxes);
+/* Adds the findings about one source, or with an absent name about all. */
+void trilha_outboxes_picture(trilha_outboxes *outboxes, trilha_text name, trilha_picture *picture);
+/* Makes the next round of checks start now. */
+void trilha_outboxes_wake(trilha_outboxes *outboxes);
+/* Whether a round that began at or after this monotonic time has finished. */
+bool trilha_outboxes_checked_since(trilha_outboxes *outboxes, int64_t since_ns);
+/* Adds the members "up", "error" and "destinations" of one source. */
+void trilha_outboxes_write_destinations(trilha_outboxes *outboxes, trilha_text name, trilha_buffer *out);
 void trilha_outboxes_write_metrics(trilha_outboxes *outboxes, trilha_buffer *out);
 /* Writes an object with the source's newest samples. False: no source has this name. */
 bool trilha_outboxes_write_history(trilha_outboxes *outboxes, trilha_text name, size_t points, trilha_buffer *out);
@@ -164,8 +171,8 @@ void trilha_outboxes_write_status(trilha_outboxes *outboxes, trilha_buffer *out)
 /* --- alerts (alert.c) --------------------------------------------------------------------------------------------- */
 
 typedef struct trilha_alerts trilha_alerts;
-/* *ret_alerts stays NULL when no command is configured. Sample, outboxes (may be NULL) and sink outlive it. */
-trilha_status trilha_alerts_start(trilha_sample *sample, trilha_outboxes *outboxes, const trilha_config *config,
+/* *ret_alerts stays NULL when no command is configured. The monitor, the outboxes and the sink outlive it. */
+trilha_status trilha_alerts_start(trilha_monitor *monitor, trilha_outboxes *outboxes, const trilha_config *config,
                                   const trilha_diagnostics *diagnostics, trilha_alerts **ret_alerts,
                                   trilha_error *err) TRILHA_MUST_USE;
 /* Ends the command under way. */
@@ -235,6 +242,9 @@ typedef enum trilha_route {
   TRILHA_ROUTE_OUTBOX_CALLBACK,
   TRILHA_ROUTE_ME,
   TRILHA_ROUTE_GAUGES,
+  TRILHA_ROUTE_OVERVIEW,
+  TRILHA_ROUTE_INSTANCE_START,
+  TRILHA_ROUTE_INSTANCE_RELOAD,
   TRILHA_ROUTE_EVENTS_SEARCH,
   TRILHA_ROUTE_PAYLOAD_SEARCH,
   TRILHA_ROUTE_SUBJECT_REPORT,
@@ -289,6 +299,7 @@ struct trilha_serve {
   trilha_diagnostics diagnostics;
   trilha_gate gate;
   trilha_sample sample;
+  trilha_monitor *monitor;
   trilha_alerts *alerts;
   trilha_outboxes *outboxes;
   _Atomic(trilha_sources *) sources; /* a reload may replace it: read it once for a request */
@@ -301,7 +312,8 @@ struct trilha_serve {
   unsigned reprocess_wait_ms, reprocess_most, readers_most;
   const trilha_serve_local *local; /* NULL: a service */
   atomic_uint findings_running, readers, subject_requests;
-  atomic_uint reprocesses; /* running now */
+  _Atomic int64_t no_tenant_logged_ns; /* 0: never */
+  atomic_uint reprocesses;             /* running now */
 };
 
 /* HELP and TYPE of a metric, and a label with its value escaped. */
@@ -359,6 +371,8 @@ void trilha_api_consumers(trilha_call *call);
 void trilha_api_audit(trilha_call *call);
 void trilha_api_error_codes(trilha_call *call);
 void trilha_api_findings(trilha_call *call);
+/* How findings are written for this caller. */
+trilha_finding_style trilha_api_finding_style(const trilha_call *call);
 void trilha_api_log(trilha_call *call);
 /* Of registered outboxes (outbox_look.c, outbox_act.c): the same calls of the library as the command line's. */
 void trilha_api_outbox_sources(trilha_call *call);

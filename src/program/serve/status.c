@@ -40,7 +40,7 @@ void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
   trilha_add_member(out, true, "version", trilha_version());
   trilha_add_member(out, false, "started", started);
   trilha_buffer_add_format(out, ",\"ready\":%s", ready ? "true" : "false");
-  trilha_add_member(out, false, "store_error", sample->up || sample->code[0] == '\0' ? NULL : sample->code);
+  trilha_add_member(out, false, "store_error", sample->up || sample->error.code[0] == '\0' ? NULL : sample->error.code);
   trilha_add_member(out, false, "audit_error", sample->trail_code[0] == '\0' ? NULL : sample->trail_code);
   if (up) {
     trilha_buffer_add_format(out,
@@ -59,6 +59,7 @@ void trilha_statusz_write(trilha_serve *serve, trilha_buffer *out) {
   }
   pthread_mutex_unlock(&sample->mutex);
   trilha_outboxes_write_status(serve->outboxes, out);
+  trilha_health_write_status(serve->monitor, out);
   if (serve->extra.write_status != NULL) serve->extra.write_status(serve->extra.user, out);
   trilha_buffer_add_string(out, "}\n");
 }

@@ -1,7 +1,8 @@
-sources_rooms = [dep_base, dep_input, dep_json, dep_config, dep_view]
+sources_rooms = [dep_base, dep_input, dep_json, dep_config, dep_view, dep_doctor]
 lib_sources = static_library('trilha_sources',
   files(
     'archive_settings.c',
+    'declaration.c',
     'source_check.c',
     'source_view.c',
   ),

@@ -63,6 +63,16 @@ static PGconn *start(const trilha_pg_target *target, const trilha_pg_endpoint *e
   return pg;
 }
 
+/* libpq gives no SQLSTATE for a refused connection, so a full server is known by the English texts of PostgreSQL and
+ * PgBouncer. In another language it stays STORE_UNAVAILABLE, with the server's text. */
+static const char *code_of_refusal(const PGconn *pg) {
+  static const char *const full[] = {"too many clients already", "too many connections for",
+                                     "remaining connection slots are reserved", "no more connections allowed"};
+  for (size_t i = 0; i < sizeof full / sizeof full[0]; i++)
+    if (strstr(PQerrorMessage(pg), full[i]) != NULL) return "STORE_CONNECTIONS";
+  return "STORE_UNAVAILABLE";
+}
+
 trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_pg_endpoint *endpoint,
                                   const char *attributes, trilha_pg_connection *c, trilha_deadline deadline,
                                   bool *ret_silent, trilha_error *err) {
@@ -73,7 +83,7 @@ trilha_status trilha_pg_handshake(const trilha_pg_target *target, const trilha_p
   PostgresPollingStatusType want = PQstatus(pg) == CONNECTION_BAD ? PGRES_POLLING_FAILED : PGRES_POLLING_WRITING;
   while (want != PGRES_POLLING_OK) {
     if (want == PGRES_POLLING_FAILED)
-      return trilha_pg_lost(pg, target->password, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE", err);
+      return trilha_pg_lost(pg, target->password, TRILHA_UNAVAILABLE, code_of_refusal(pg), err);
     struct pollfd fd = {.fd = PQsocket(pg), .events = want == PGRES_POLLING_READING ? POLLIN : POLLOUT};
     int ready = poll(&fd, 1, (int)trilha_deadline_left_ms(deadline, poll_ms_max));
     if (ready == 0 && trilha_deadline_passed(deadline)) {

@@ -43,3 +43,10 @@ trilha_status trilha_postgres_inspect(trilha_outbox_store *store, trilha_inspect
   if (status == TRILHA_OK) status = visit_address(o, visit, user, err);
   return status == TRILHA_OK ? trilha_pg_inspect_hosts(&o->s->target, visit, user, err) : status;
 }
+
+trilha_status trilha_postgres_check_url(trilha_text url, trilha_error *err) {
+  trilha_pg_store *unconnected = NULL;
+  const trilha_status status = trilha_pg_open_bare(&(trilha_store_options){.url = url}, &unconnected, err);
+  trilha_pg_close(unconnected);
+  return status;
+}

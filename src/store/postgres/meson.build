@@ -57,6 +57,8 @@ sql_postgres_migrations = custom_target('postgres_migrations', output : ['postgr
     '../../../sql/postgres/migrations/20261227140100_cursor_step_at.sql',
     '../../../sql/postgres/migrations/20261227160000_consumer_window.sql',
     '../../../sql/postgres/migrations/20261227170000_kafka_window.sql',
+    '../../../sql/postgres/migrations/20261227190000_service_instances.sql',
+    '../../../sql/postgres/migrations/20261227190100_lag_without_letters.sql',
     '../../../sql/postgres/migrations/20261227200000_repairs.sql',
     '../../../sql/postgres/migrations/20261227210000_console_login.sql',
     '../../../sql/postgres/migrations/20261227235959_needs_0_3_0.sql',
@@ -154,6 +156,7 @@ postgres_operator_queries = custom_target('postgres_operator_queries', output : 
   input : files('../../../sql/postgres/queries/operator.sql', '../../../sql/postgres/queries/window.sql', '../../../sql/postgres/queries/kafka_operator.sql',
     '../../../sql/postgres/queries/delayed.sql',
     '../../../sql/postgres/queries/repair.sql',
+    '../../../sql/postgres/queries/instances.sql',
     '../../../sql/postgres/queries/resend.sql', '../../../sql/postgres/queries/copy.sql', '../../../sql/postgres/queries/person.sql'),
   command : [tool_embed_sql, 'queries', 'postgres_operator', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 

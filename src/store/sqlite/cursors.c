@@ -299,6 +299,30 @@ static trilha_status add_row(listing *l, const trilha_consumer_row *row, trilha_
   return TRILHA_OK;
 }
 
+/* Leaves *ret_statement on a row that starts with the time of the oldest waiting event, and corrects the lag by the
+ * events that have a dead letter. */
+static trilha_status find_oldest(listing *l, trilha_consumer_row *row, sqlite3_stmt **ret_statement, bool *ret_any,
+                                 trilha_error *err) {
+  trilha_status status = trilha_sqlite_prepare(l->c, TRILHA_SQLITE_LAG_WITHOUT_LETTERS, ret_statement, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(*ret_statement, 1, row->tipo);
+  sqlite3_bind_int64(*ret_statement, 2, row->last_sequence);
+  sqlite3_bind_int64(*ret_statement, 3, LAG_COUNT_MAX);
+  trilha_sqlite_bind(*ret_statement, 4, row->colonia);
+  sqlite3_bind_int(*ret_statement, 5, row->lag_events >= LAG_COUNT_MAX);
+  status = trilha_sqlite_step(l->c, *ret_statement, ret_any, err);
+  if (status != TRILHA_OK) return status;
+  if (*ret_any) {
+    row->lag_events = sqlite3_column_int64(*ret_statement, 1);
+    return TRILHA_OK;
+  }
+  status = trilha_sqlite_prepare(l->c, TRILHA_SQLITE_LAG_OLDEST, ret_statement, err);
+  if (status != TRILHA_OK) return status;
+  trilha_sqlite_bind(*ret_statement, 1, row->tipo);
+  sqlite3_bind_int64(*ret_statement, 2, row->last_sequence);
+  return trilha_sqlite_step(l->c, *ret_statement, ret_any, err);
+}
+
 static trilha_status lag_of(listing *l, trilha_consumer_row *row, trilha_error *err) {
   sqlite3_stmt *s = NULL;
   bool any = false;
@@ -311,12 +335,12 @@ static trilha_status lag_of(listing *l, trilha_consumer_row *row, trilha_error *
   sqlite3_bind_int64(s, 3, LAG_COUNT_MAX);
   status = trilha_sqlite_value(l->c, s, &row->lag_events, &any, err);
   if (status != TRILHA_OK || row->lag_events == 0) return status;
-  status = trilha_sqlite_prepare(l->c, TRILHA_SQLITE_LAG_OLDEST, &s, err);
-  if (status != TRILHA_OK) return status;
-  trilha_sqlite_bind(s, 1, row->tipo);
-  sqlite3_bind_int64(s, 2, row->last_sequence);
-  status = trilha_sqlite_step(l->c, s, &any, err);
+  status = find_oldest(l, row, &s, &any, err);
   if (status != TRILHA_OK || !any) return status;
+  if (row->lag_events == 0) {
+    sqlite3_reset(s);
+    return TRILHA_OK;
+  }
   status = trilha_sqlite_column(s, 0, &l->arena, &oldest, err);
   sqlite3_reset(s);
   return status == TRILHA_OK ? trilha_sqlite_timestamp_read(oldest, &row->oldest_lag_us, err) : status;

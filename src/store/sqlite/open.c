@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/diagnostics.h"
+#include "store/inspect.h"
 #include "store/sqlite/delivery.h"
 #include "store/sqlite/restore.h"
 #include "store/sqlite/sqlite_internal.h"
@@ -41,6 +42,12 @@ static trilha_status path_of_url(trilha_text url, trilha_buffer *path, trilha_er
     return refuse_url(err, "an sqlite: URL has no host part");
   trilha_buffer_add_text(path, rest);
   return trilha_buffer_check(path, err);
+}
+
+trilha_status trilha_sqlite_check_url(trilha_text url, trilha_error *err) {
+  TRILHA_BUFFER_SCOPED path = {0}, shown = {0};
+  const trilha_status status = trilha_sqlite_url_translate(url, &shown, err);
+  return status == TRILHA_OK ? path_of_url(trilha_buffer_text(&shown), &path, err) : status;
 }
 
 static trilha_status refuse_folder(const char *folder, int os_errno, trilha_error *err) {

@@ -86,6 +86,7 @@ static const char *const query_texts[TRILHA_SQLITE_QUERIES] = {
     [TRILHA_SQLITE_COLONY_SCHEMA_INSERT] = trilha_sql_sqlite_colony_schema_insert,
     [TRILHA_SQLITE_COLONIES_ALL] = trilha_sql_sqlite_colonies_all,
     [TRILHA_SQLITE_LAG_COUNT] = trilha_sql_sqlite_lag_count,
+    [TRILHA_SQLITE_LAG_WITHOUT_LETTERS] = trilha_sql_sqlite_lag_without_letters,
     [TRILHA_SQLITE_LAG_OLDEST] = trilha_sql_sqlite_lag_oldest,
     [TRILHA_SQLITE_REQUEST_INSERT] = trilha_sql_sqlite_request_insert,
     [TRILHA_SQLITE_REQUEST_WAITING] = trilha_sql_sqlite_request_waiting,

@@ -49,7 +49,7 @@ def good_value(chance, name, schema, event_id):
     known = {"tipo": ["pedido.criado", "nothing"], "origem": ["loja", "app"], "colonia": ["D-4", "D-9"], "correlacao_id": [CORRELATION],
              "correlacaoId": [CORRELATION], "eventId": [event_id, CORRELATION], "event_id": [event_id],
              "action": ["trilha.event-type.registered", "x"], "entity": ["event-type"], "entity_id": ["a"], "from": ["2026-01-01"],
-             "source": ["billing", "nowhere"], "messageId": [event_id, CORRELATION], "message_id": [event_id], "worker": ["host:1:x"],
+             "source": ["billing", "nowhere"], "messageId": [event_id, CORRELATION], "message_id": [event_id], "worker": ["host:1:x"], "instance": ["host:1:x"],
              "aggregate_type": ["invoice"], "aggregate_key": ["1"], "message_type": ["invoice.issued"], "correlation_id": [CORRELATION],
              "id_prefix": ["01"], "key": ["k"], "text": ["1", event_id], "id": ["1", "7", event_id], "error": ["x"], "user": ["x"],
              "destination": ["erp", "shop"], "tenant": ["acme"], "code": ["EXEC_REFUSED"], "consumer": ["stock"], "to": ["2099-01-01T00:00:00Z"],
@@ -81,6 +81,7 @@ def bodies(chance, api, operation, event_id):
              "tipo": ["pedido.criado"], "after": ["start", "3"], "error": ["x"], "where": [["pedido=P-1"], ["total=1", "cliente=x"]],
              "origem": ["loja"], "correlacao_id": [CORRELATION], "aggregate_type": ["invoice"], "aggregate_key": ["1"], "apos": ["7"],
              "timestamp_inicio": ["2026-01-01"], "timestamp_fim": ["1h"], "subject": ["cidadao-17"], "kind": ["cliente"], "grupo": ["trilha.D-4"],
+             "part": ["worker/billing/erp"],
              "newest_id": ["1", "7"], "since": ["2h", "2026-01-01"], "reconciliation": ["they know it"], "message_id": [event_id, CORRELATION], "payload": ['{"a":1}', '{"b": "é"}']}
 
     def value(name, rule):

@@ -36,6 +36,33 @@ static bool needs_no_dns(char *host) {
          (size == length || host[size - length - 1] == '.');
 }
 
+static bool passes(const trilha_webhook_guard *guard, char *host) {
+  struct sockaddr_in four = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+  struct sockaddr_in6 six = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+  if (!needs_no_dns(host)) return true;
+  if (host[0] == '[') {
+    host[strcspn(host, "%]")] = '\0';
+    return inet_pton(AF_INET6, host + 1, &six.sin6_addr) != 1 ||
+           trilha_webhook_guard_passes(guard, (struct sockaddr *)&six);
+  }
+  struct in_addr literal;
+  const bool is_localhost = inet_aton(host, &literal) == 0;
+  if (!is_localhost) four.sin_addr = literal;
+  return trilha_webhook_guard_passes(guard, (struct sockaddr *)&four) ||
+         (is_localhost && trilha_webhook_guard_passes(guard, (struct sockaddr *)&six));
+}
+
+trilha_status trilha_webhook_check_address(const trilha_webhook *webhook, trilha_error *error) {
+  if (webhook == NULL) return trilha_error_set(error, TRILHA_USAGE, "ARGUMENT_MISSING", "the webhook must not be NULL");
+  char *host = part_of(webhook->url, CURLUPART_HOST);
+  const bool allowed = host == NULL || passes(&webhook->guard, host);
+  curl_free(host);
+  if (allowed) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_INVALID, "WEBHOOK_ADDRESS",
+                          "the URL names a loopback, private or other special address: add it to the allowed networks "
+                          "(--allow-network, or the setting allow_networks) if that is intended");
+}
+
 trilha_status trilha_webhook_proxy_init(trilha_webhook_proxy *proxy, const char *receiver_url,
                                         const trilha_webhook_settings *settings, trilha_error *err) {
   if (settings->proxy == NULL && (settings->proxy_ca_file != NULL || settings->proxy_resolves))

@@ -48,30 +48,45 @@ void trilha_cli_config_problem(trilha_cli *cli, const trilha_config_problem *pro
   (cli->json ? on_problem_json : on_problem)(cli, problem);
 }
 
-static int load(trilha_cli *cli, trilha_config_sources *sources, trilha_config **ret_config) {
-  TRILHA_BUFFER_SCOPED yaml;
-  trilha_buffer_init(&yaml, 0);
-  trilha_error error = {0};
+static trilha_status read_and_load(trilha_config_sources *sources, trilha_config **ret_config, bool *ret_read,
+                                   trilha_error *error) {
+  TRILHA_BUFFER_SCOPED yaml = {0};
+  const trilha_status status =
+      sources->path == NULL ? TRILHA_OK : trilha_cli_read_file(sources->path, CONFIG_BYTES_MAX, &yaml, error);
+  *ret_read = status == TRILHA_OK;
   sources->environment = getenv;
+  if (sources->path != NULL) sources->yaml = trilha_buffer_text(&yaml);
+  return status == TRILHA_OK ? trilha_config_load(sources, ret_config, error) : status;
+}
+
+static int load(trilha_cli *cli, trilha_config_sources *sources, trilha_config **ret_config) {
+  trilha_error error = {0};
+  bool read = false;
   sources->user = cli;
-  if (sources->path != NULL) {
-    trilha_buffer_done(&yaml);
-    if (trilha_cli_read_file(sources->path, CONFIG_BYTES_MAX, &yaml, &error) != TRILHA_OK)
-      return trilha_cli_fail(cli, &error);
-    sources->yaml = trilha_buffer_text(&yaml);
-  }
-  trilha_status status = trilha_config_load(sources, ret_config, &error);
+  const trilha_status status = read_and_load(sources, ret_config, &read, &error);
   if (status == TRILHA_OK) return TRILHA_EXIT_OK;
-  return status == TRILHA_INVALID ? TRILHA_EXIT_REFUSED : trilha_cli_fail(cli, &error);
+  return read && status == TRILHA_INVALID ? TRILHA_EXIT_REFUSED : trilha_cli_fail(cli, &error);
+}
+
+static void take_flags(trilha_config_sources *sources, const trilha_cli_args *args) {
+  sources->flags[TRILHA_SETTING_STORE] = trilha_cli_value(args, "store");
+  sources->flags[TRILHA_SETTING_SERVE_ONLY] = trilha_cli_value(args, "only");
+  sources->flags[TRILHA_SETTING_SERVE_SKIP] = trilha_cli_value(args, "skip");
+}
+
+trilha_status trilha_cli_reload_config(const trilha_cli *cli, const trilha_cli_args *args, trilha_config **ret_config,
+                                       trilha_error *error) {
+  trilha_config_sources sources = {.path = cli->config_path};
+  bool read = false;
+  take_flags(&sources, args);
+  return read_and_load(&sources, ret_config, &read, error);
 }
 
 int trilha_cli_load_config(trilha_cli *cli, const trilha_cli_args *args, trilha_config **ret_config) {
   trilha_config_sources sources = {.path = cli->config_path, .report = cli->json ? on_problem_json : on_problem};
   trilha_text *names = NULL;
   if ((cli->verb->shared & TRILHA_CLI_WHOLE_CONFIG) != 0) {
-    sources.flags[TRILHA_SETTING_STORE] = trilha_cli_value(args, "store");
-    sources.flags[TRILHA_SETTING_SERVE_ONLY] = trilha_cli_value(args, "only");
-    sources.flags[TRILHA_SETTING_SERVE_SKIP] = trilha_cli_value(args, "skip");
+    take_flags(&sources, args);
   } else {
     sources.part = "sources";
     sources.source_names = names = trilha_cli_values(args, "source", &sources.source_name_count);

@@ -12,6 +12,9 @@ int trilha_cli_apply_config(trilha_cli *cli, const trilha_cli_args *args);
  * and --store; without TRILHA_CLI_WHOLE_CONFIG only `sources`. On failure every problem was reported; the exit status
  * is then 3, or 1 for a file that cannot be read. */
 int trilha_cli_load_config(trilha_cli *cli, const trilha_cli_args *args, trilha_config **ret_config);
+/* The same for a running service: it prints nothing, and `error` has the first problem with its line. */
+trilha_status trilha_cli_reload_config(const trilha_cli *cli, const trilha_cli_args *args, trilha_config **ret_config,
+                                       trilha_error *error);
 /* Loads one top-level section. Fails likewise. */
 int trilha_cli_load_section(trilha_cli *cli, const char *name, trilha_config **ret_config);
 /* Sets cli->store_url from the file's `store`, unless a flag or variable gave one. Fails likewise. */

@@ -14,7 +14,8 @@ static void on_finding(void *user, const trilha_finding *finding) {
   report *r = user;
   r->counts[finding->level]++;
   if (r->cli->json)
-    TRILHA_CLI_PUT_RECORD(r->cli, trilha_doctor_view_finding, finding);
+    TRILHA_CLI_PUT_RECORD(r->cli, trilha_doctor_view_finding, finding,
+                          (trilha_finding_style){.causes = TRILHA_CAUSES_ALL});
   else if (r->cli->verbose || strcmp(finding->text, "ok") != 0)
     trilha_cli_put_finding(r->cli, finding, true);
   trilha_cli_flush(&r->cli->out); /* the next check may wait for a database */

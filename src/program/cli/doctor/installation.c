@@ -37,29 +37,40 @@ int trilha_cli_installation_init(trilha_cli *cli, const trilha_cli_args *args, t
   const char *source = trilha_cli_value(args, "source");
   if (source != NULL && trilha_config_outbox(in->config, trilha_text_of(source)) == NULL)
     return trilha_cli_source_unknown(cli, source);
-  in->options = (trilha_doctor_options){
-      .config = in->config,
-      .store_url = trilha_config_text(in->config, TRILHA_SETTING_STORE).data,
-      .keyring = cli->keyring != NULL ? cli->keyring : trilha_config_text(in->config, TRILHA_SETTING_KEYRING).data,
-      .only_source = source,
-      .old_transaction_s = trilha_cli_number(args, "old-transaction", -1),
-      .portuguese = cli->portuguese,
-      .may_name_places = true};
+  trilha_error error = {0};
+  if (trilha_declaration_init(&in->declaration, in->config, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
+  in->options = in->declaration.options;
+  if (cli->keyring != NULL) in->options.keyring = cli->keyring;
+  in->options.only_source = source;
+  in->options.old_transaction_s = trilha_cli_number(args, "old-transaction", -1);
+  in->options.portuguese = cli->portuguese;
+  in->options.may_name_places = true;
   if (trilha_cli_has(args, "store")) note_store_flag(in, in->options.store_url);
   if (trilha_cli_has(args, "config")) note_config_variable(in, cli->config_path);
   return TRILHA_EXIT_OK;
 }
 
 void trilha_cli_installation_done(trilha_cli_installation *in) {
+  trilha_declaration_done(&in->declaration);
   trilha_config_free(in->config);
   trilha_buffer_done(&in->store_flag);
   trilha_buffer_done(&in->config_variable);
 }
 
+static void put_cause(trilha_cli *cli, const trilha_finding *finding) {
+  const trilha_text cause = finding->about.cause;
+  TRILHA_BUFFER_SCOPED text = {0};
+  if (cause.size == 0 || memmem(finding->text, strlen(finding->text), cause.data, cause.size) != NULL) return;
+  trilha_buffer_add_string(&text, trilha_cli_choose(cli, (trilha_cli_words){"cause: ", "causa: "}));
+  trilha_cli_escape(&text, cause);
+  trilha_cli_putf(&cli->out, "%*s", LEVEL_COLUMNS, "");
+  trilha_cli_wrap(cli, &cli->out, trilha_buffer_text(&text).data, LEVEL_COLUMNS);
+}
+
 void trilha_cli_put_finding(trilha_cli *cli, const trilha_finding *finding, bool with_fix) {
   static const trilha_cli_words names[] = {
       {"note", "nota"}, {"skipped", "omitido"}, {"warning", "aviso"}, {"problem", "problema"}};
-  static const trilha_cli_style styles[] = {TRILHA_STYLE_DIM, TRILHA_STYLE_DIM, TRILHA_STYLE_WARN, TRILHA_STYLE_BAD};
+  static const trilha_cli_style styles[] = {TRILHA_STYLE_DIM, TRILHA_STYLE_WARN, TRILHA_STYLE_WARN, TRILHA_STYLE_BAD};
   TRILHA_BUFFER_SCOPED text;
   trilha_buffer_init(&text, 0);
   trilha_buffer_add_format(&text, "%s, %s: ", finding->subject, finding->check);
@@ -68,6 +79,7 @@ void trilha_cli_put_finding(trilha_cli *cli, const trilha_finding *finding, bool
   trilha_cli_putf(&cli->out, "%-*s", LEVEL_COLUMNS, trilha_cli_choose(cli, names[finding->level]));
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
   trilha_cli_wrap(cli, &cli->out, trilha_buffer_text(&text).data, LEVEL_COLUMNS);
+  put_cause(cli, finding);
   if (!with_fix || finding->fix == NULL) return;
   trilha_cli_putf(&cli->out, "%*s$ ", LEVEL_COLUMNS, "");
   trilha_cli_style_set(&cli->out, TRILHA_STYLE_BOLD);

@@ -3,10 +3,12 @@
 #define TRILHA_CLI_DOCTOR_INSTALLATION_H
 
 #include "cli/core/cli_internal.h"
-#include "doctor/doctor.h"
+#include "doctor/instances.h"
+#include "sources/declaration.h"
 
 typedef struct trilha_cli_installation {
   trilha_config *config;
+  trilha_declaration declaration;
   trilha_doctor_options options; /* all but `visit`, `user` and `quick` */
   trilha_buffer store_flag, config_variable;
 } trilha_cli_installation;
@@ -15,7 +17,7 @@ typedef struct trilha_cli_installation {
 int trilha_cli_installation_init(trilha_cli *cli, const trilha_cli_args *args, trilha_cli_installation *installation);
 void trilha_cli_installation_done(trilha_cli_installation *installation);
 
-/* Prints "level  subject: check" and the wrapped text; with `with_fix` also the command. */
+/* Prints "level  subject: check" and the wrapped text and the cause; with `with_fix` also the command. */
 void trilha_cli_put_finding(trilha_cli *cli, const trilha_finding *finding, bool with_fix);
 
 #endif

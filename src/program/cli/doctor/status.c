@@ -42,49 +42,46 @@ void trilha_cli_overview_print(trilha_cli *cli, trilha_cli_table *table, size_t 
   trilha_cli_table_done(table);
 }
 
-typedef struct tally {
-  const trilha_cli_overview *overview;
-  size_t problems, warnings;
-} tally;
-
-static void on_finding(void *user, const trilha_finding *finding) {
-  tally *t = user;
-  if (finding->level < TRILHA_FINDING_WARNING) return;
-  bool problem = finding->level == TRILHA_FINDING_PROBLEM;
-  *(problem ? &t->problems : &t->warnings) += 1;
-  if (t->overview->json != NULL)
-    TRILHA_VIEW_OBJECT(t->overview->json, trilha_doctor_view_finding, finding);
-  else if (problem && t->problems <= FINDINGS_SHOWN)
-    trilha_cli_put_finding(t->overview->cli, finding, false);
+static void put_findings(trilha_cli *cli, const trilha_picture *picture) {
+  const trilha_tally *t = &picture->tally;
+  const trilha_finding *finding;
+  size_t shown = 0;
+  for (size_t i = 0; shown < FINDINGS_SHOWN && (finding = trilha_picture_at(picture, i)) != NULL; i++) {
+    if (t->problems > 0 ? finding->level != TRILHA_FINDING_PROBLEM : !finding->about.is_unknown) continue;
+    trilha_cli_put_finding(cli, finding, false);
+    shown++;
+  }
+  if (t->problems == 0 && t->unknown > 0)
+    trilha_cli_tell(cli, "Cannot tell whether anything is stuck; checks that could not run: %lld.\n",
+                    "Não é possível saber se há algo travado; verificações que não puderam ser feitas: %lld.\n",
+                    (long long)t->unknown);
+  if (t->problems + t->warnings > 0)
+    trilha_cli_tell(cli, "problems: %lld, warnings: %lld. `trilha doctor` says how to fix them.\n",
+                    "problemas: %lld, avisos: %lld. `trilha doctor` diz como corrigi-los.\n", (long long)t->problems,
+                    (long long)t->warnings);
+  else if (t->unknown == 0)
+    trilha_cli_tell(cli, "Nothing is stuck.\n", "Nada está travado.\n");
 }
 
 static void overview_findings(const trilha_cli_overview *o) {
-  tally t = {.overview = o};
+  trilha_picture picture = {0};
   trilha_doctor_options options = *o->options;
   options.quick = true;
-  options.visit = on_finding;
-  options.user = &t;
-  if (o->json != NULL) {
-    trilha_view_name(o->json, "findings");
-    trilha_buffer_add_char(o->json, '[');
-    trilha_doctor_run(&options);
-    trilha_buffer_add_char(o->json, ']');
-    return;
-  }
-  trilha_cli_puts(&o->cli->out, "\n");
+  options.visit = trilha_picture_add;
+  options.user = &picture;
   trilha_doctor_run(&options);
-  if (t.problems + t.warnings == 0)
-    trilha_cli_tell(o->cli, "Nothing is stuck.\n", "Nada está travado.\n");
-  else
-    trilha_cli_tell(o->cli, "problems: %zu, warnings: %zu. `trilha doctor` says how to fix them.\n",
-                    "problemas: %zu, avisos: %zu. `trilha doctor` diz como corrigi-los.\n", t.problems, t.warnings);
+  if (o->json != NULL) {
+    trilha_picture_view(o->json, &picture, (trilha_finding_style){.causes = TRILHA_CAUSES_ALL});
+  } else {
+    trilha_cli_puts(&o->cli->out, "\n");
+    put_findings(o->cli, &picture);
+  }
+  trilha_picture_done(&picture);
 }
 
 static void (*const sections[])(const trilha_cli_overview *overview) = {
-    trilha_cli_overview_log,
-    trilha_cli_overview_kafka,
-    trilha_cli_overview_outboxes,
-    overview_findings,
+    trilha_cli_overview_log,       trilha_cli_overview_kafka, trilha_cli_overview_outboxes,
+    trilha_cli_overview_instances, overview_findings,
 };
 
 static int run_status(trilha_cli *cli, const trilha_cli_args *args) {

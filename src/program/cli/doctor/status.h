@@ -23,6 +23,7 @@ void trilha_cli_overview_age(trilha_cli_table *table, int64_t seconds);
 void trilha_cli_overview_print(trilha_cli *cli, trilha_cli_table *table, size_t rows);
 
 void trilha_cli_overview_log(const trilha_cli_overview *overview);
+void trilha_cli_overview_instances(const trilha_cli_overview *overview);
 void trilha_cli_overview_kafka(const trilha_cli_overview *overview);
 void trilha_cli_overview_outboxes(const trilha_cli_overview *overview);
 

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "cli/doctor/status.h"
-#include "cli/kafka/settings.h"
 #include "view/kafka.h"
 
 typedef struct partition {
@@ -49,7 +48,8 @@ static void show(const trilha_cli_overview *o, const partition *partitions, size
 void trilha_cli_overview_kafka(const trilha_cli_overview *o) {
   trilha_consumer_states *states = NULL;
   if (o->log == NULL) return;
-  (void)!trilha_cli_use_kafka(o->log, o->options->config, NULL); /* faulty settings are a finding */
+  const char *settings = o->options->declared.kafka;
+  if (settings != NULL) (void)!trilha_set_kafka(o->log, trilha_text_of(settings), NULL); /* faulty ones are a finding */
   if (trilha_kafka_partitions(o->log, (trilha_text){0}, 0, &states, NULL) != TRILHA_OK) return;
   partition *partitions = states->count == 0 ? NULL : calloc(states->count, sizeof *partitions);
   if (partitions != NULL) {

@@ -11,6 +11,7 @@ static const char *const gauge_names[GAUGES] = {"backlog", "head_age_us", "ready
 typedef struct destination {
   char source[NAME_SIZE], name[NAME_SIZE];
   int64_t gauges[GAUGES];
+  bool is_routed;
 } destination;
 
 typedef struct survey {
@@ -43,6 +44,23 @@ static trilha_status on_gauge(void *user, const trilha_outbox_gauge *gauge) {
   return trilha_buffer_check(&s->rows, NULL);
 }
 
+static trilha_status on_route(void *user, trilha_text pattern, trilha_text name) {
+  const survey *s = user;
+  size_t count = 0;
+  destination *rows = rows_of(s, &count);
+  for (size_t i = s->first; i < count; i++) rows[i].is_routed |= trilha_text_is(name, rows[i].name);
+  return TRILHA_OK;
+}
+
+/* A destination stays in the outbox after its last route and message. */
+static void drop_unused(survey *s) {
+  size_t count = 0, kept = s->first;
+  destination *rows = rows_of(s, &count);
+  for (size_t i = s->first; i < count; i++)
+    if (rows[i].is_routed || rows[i].gauges[BACKLOG] + rows[i].gauges[DEAD] > 0) rows[kept++] = rows[i];
+  s->rows.size = kept * sizeof(destination);
+}
+
 static void read_outbox(void *user, const trilha_doctor_outbox *where) {
   survey *s = user;
   const trilha_outbox_options options = {.url = where->url, .schema = where->schema};
@@ -52,6 +70,7 @@ static void read_outbox(void *user, const trilha_doctor_outbox *where) {
   s->source = where->name;
   if (trilha_outbox_open(&options, &outbox, &error) != TRILHA_OK) return;
   if (trilha_outbox_gauges(outbox, on_gauge, s, &error) != TRILHA_OK) s->rows.size = s->first * sizeof(destination);
+  if (trilha_outbox_routes(outbox, on_route, s, NULL) == TRILHA_OK) drop_unused(s);
   trilha_outbox_close(outbox);
 }
 

@@ -32,8 +32,7 @@ static void add_source(void *user, const trilha_doctor_outbox *outbox) {
 
 /* If no source is configured and the store holds outboxes, adds these as sources. */
 static trilha_status find_sources(trilha_config *config, trilha_error *error) {
-  const trilha_doctor_options where = {.config = config,
-                                       .store_url = trilha_config_text(config, TRILHA_SETTING_STORE).data};
+  const trilha_doctor_options where = {.store_url = trilha_config_text(config, TRILHA_SETTING_STORE).data};
   size_t count = 0;
   trilha_config_outboxes(config, &count);
   if (count > 0) return TRILHA_OK;

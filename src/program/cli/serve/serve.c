@@ -94,9 +94,10 @@ static int signals_open(void) {
 static void reload(trilha_cli *cli, const trilha_cli_args *args, trilha_service *service) {
   trilha_config *config = NULL;
   trilha_cli_notify("RELOADING=1");
-  (void)trilha_cli_load_config(cli, args, &config); /* it reports what is wrong, and leaves NULL */
-  trilha_cli_flush(&cli->err);
-  trilha_service_reload(service, config);
+  const trilha_file_digest file = trilha_file_digest_of(cli->config_path);
+  trilha_error error = {0};
+  (void)trilha_cli_reload_config(cli, args, &config, &error); /* a failure leaves NULL */
+  trilha_service_reload(service, config, file, &error);
   trilha_config_free(config);
   trilha_cli_come_to_rest();
   trilha_cli_notify("READY=1");
@@ -141,6 +142,7 @@ static int run_until_stopped(trilha_cli *cli, const trilha_cli_args *args, trilh
 static int run_service(trilha_cli *cli, const trilha_cli_args *args, trilha_service *service, int signals) {
   trilha_config *config = NULL;
   trilha_error error = {0};
+  service->file = trilha_file_digest_of(cli->config_path);
   int status = trilha_cli_load_config(cli, args, &config);
   if (status != TRILHA_EXIT_OK) return status;
   if (trilha_service_start(service, config, &error) != TRILHA_OK) {
@@ -158,10 +160,11 @@ static int run_service(trilha_cli *cli, const trilha_cli_args *args, trilha_serv
 }
 
 static int trilha_cli_run_serve(trilha_cli *cli, const trilha_cli_args *args) {
+  trilha_cli_user(cli->user, sizeof cli->user);
+  if (trilha_cli_has(args, "reload")) return trilha_cli_reload_service(cli, args);
   int signals = signals_open();
   json_log log = {.fd = cli->err.fd, .verbose = cli->verbose};
   pthread_mutex_init(&log.mutex, NULL);
-  trilha_cli_user(cli->user, sizeof cli->user);
   trilha_service service = {.cli = cli, .diagnostics = {.emit = emit_json, .user = &log}};
   int status = run_service(cli, args, &service, signals);
   trilha_service_done(&service);
@@ -176,6 +179,8 @@ static const trilha_cli_option serve_options[] = {
      {"run only these parts, separated by commas, such as api,worker/billing", "executar só estas partes, separadas por vírgulas, como api,worker/billing"}},
     {"skip", 0, TRILHA_CLI_TEXT, false, 0, "PARTS",
      {"do not run these parts, such as purge,consumer", "não executar estas partes, como purge,consumer"}},
+    {"reload", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"start nothing: ask every running instance to reload, as SIGHUP does, and show the results", "não iniciar nada: pedir a cada instância em execução que recarregue, como o SIGHUP, e mostrar os resultados"}},
     {"dev",
      0,
      TRILHA_CLI_FLAG,
@@ -205,6 +210,6 @@ const trilha_cli_verb trilha_cli_verb_serve =
    .options = serve_options,
    .examples = {{"trilha serve --config /etc/trilha/trilha.yaml", {"as a service", "como serviço"}},
                 {"trilha serve --only worker", {"an instance that only delivers", "uma instância que só entrega"}},
-                {"trilha serve --dev", {"while writing a client", "ao escrever um cliente"}}},
+                {"trilha serve --reload", {"after a change of the file", "após alterar o arquivo"}}},
    .run = trilha_cli_run_serve};
 /* clang-format on */

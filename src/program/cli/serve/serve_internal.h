@@ -19,4 +19,7 @@ void trilha_cli_come_to_rest(void);
 /* The table of `trilha errors list`; the exit status. */
 int trilha_cli_show_error_codes(trilha_cli *cli);
 
+/* `trilha serve --reload`. Returns the exit status. */
+int trilha_cli_reload_service(trilha_cli *cli, const trilha_cli_args *args);
+
 #endif

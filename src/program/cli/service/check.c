@@ -11,6 +11,9 @@
 #include "base/error.h"
 #include "cli/consumer/exec.h"
 #include "cli/service/plan.h"
+#include "redaction/redaction.h"
+#include "serve/serve.h"
+#include "trilha/inspect.h"
 
 typedef struct checker {
   trilha_check_visit visit;
@@ -106,12 +109,44 @@ size_t trilha_check_files(const trilha_config *config, trilha_check_visit visit,
   return c.problems;
 }
 
-size_t trilha_check_parts(const trilha_cli *cli, const trilha_config *config, trilha_check_visit visit, void *user) {
+trilha_status trilha_check_start(const trilha_plan *plan, trilha_config *config, trilha_error *error) {
+  const char *store = trilha_config_text(config, TRILHA_SETTING_STORE).data;
+  const trilha_status status = store == NULL ? TRILHA_OK : trilha_inspect_url(store, error);
+  return status == TRILHA_OK ? trilha_serve_validate(config, !plan->runs_api, error) : status;
+}
+
+/* A file for the other commands alone, with only a store for example, needs none of the API's keys. */
+static void check_start(checker *c, trilha_plan *plan, trilha_config *config) {
+  trilha_error error = {0};
+  plan->runs_api = plan->runs_api && (plan->configures_api || trilha_config_section(config, "serve") != NULL);
+  report(c, "serve", NULL, trilha_check_start(plan, config, &error), &error);
+}
+
+/* The service starts despite these, and the parts that use them then fail. */
+static void check_shared_settings(checker *c, const trilha_config *config) {
+  size_t count = 0;
+  const trilha_config_source *sources = trilha_config_outboxes(config, &count);
+  for (size_t i = 0; i < count; i++) {
+    TRILHA_BUFFER_SCOPED subject = {0};
+    trilha_error error = {0};
+    trilha_buffer_add_format(&subject, "sources[%zu].store", i);
+    report(c, trilha_buffer_text(&subject).data, NULL, trilha_inspect_url(sources[i].store.data, &error), &error);
+  }
+  const trilha_text setting = trilha_config_text(config, TRILHA_SETTING_KEYRING);
+  trilha_keyring *keyring = NULL;
+  trilha_error error = {0};
+  if (setting.size > 0) report(c, "keyring", NULL, trilha_keyring_load(setting, &keyring, &error), &error);
+  trilha_keyring_free(keyring);
+}
+
+size_t trilha_check_parts(const trilha_cli *cli, trilha_config *config, trilha_check_visit visit, void *user) {
   checker c = {visit, user, 0};
   trilha_plan plan = {.cli = cli, .config = config};
   trilha_error error = {0};
   trilha_status planned = trilha_plan_make(&plan, &error);
   if (planned != TRILHA_OK) report(&c, "serve", NULL, planned, &error);
+  if (planned == TRILHA_OK) check_start(&c, &plan, config);
+  check_shared_settings(&c, config);
   for (size_t i = 0; planned == TRILHA_OK && i < plan.count; i++) {
     error = (trilha_error){0};
     trilha_status status = trilha_planned_open(plan.parts[i], &error);

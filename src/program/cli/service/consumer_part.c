@@ -40,6 +40,19 @@ static void give_up(void *user) {
   if (running != NULL) trilha_consumer_stop(running);
 }
 
+/* A destination's types may be patterns, so one here is a likely mistake, and it would match no event. */
+static trilha_status refuse_patterns(const trilha_config_consumer *declared, trilha_error *error) {
+  for (size_t i = 0; i < declared->type_count; i++) {
+    const char *star = strrchr(declared->types[i], '*');
+    if (star != NULL && star[1] == '\0')
+      return trilha_error_set(
+          error, TRILHA_INVALID, "CONFIG_INVALID",
+          "a consumer's types are names and not patterns: replace %s by each type that it stands for",
+          declared->types[i]);
+  }
+  return TRILHA_OK;
+}
+
 static trilha_status read_declared(consumer *c, const trilha_config_consumer *declared, trilha_error *error) {
   const char *slash = strrchr(declared->command[0], '/');
   trilha_cli_init(&c->cli);
@@ -75,6 +88,7 @@ static trilha_status open_consumer(trilha_part *part, trilha_error *error) {
   if (c == NULL) return trilha_error_no_memory(error);
   if (part->foreground != NULL) c->job = *(const trilha_consumer_job *)part->spec.item;
   trilha_status status = part->foreground != NULL ? TRILHA_OK : read_declared(c, part->spec.item, error);
+  if (status == TRILHA_OK && part->foreground == NULL) status = refuse_patterns(part->spec.item, error);
   trilha_cli_exec *exec = c->job.exec;
   exec->give_up = give_up;
   exec->give_up_user = c;

@@ -198,7 +198,8 @@ trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) {
   if (status != TRILHA_OK) return status;
   for (size_t i = 0; i < plan->count; i++)
     plan->declares_parts = plan->declares_parts || !plan->parts[i]->kind->is_implicit;
-  plan->runs_api = is_selected(plan->config, API) && (!plan->declares_parts || configures_api(plan->config));
+  plan->configures_api = configures_api(plan->config);
+  plan->runs_api = is_selected(plan->config, API) && (!plan->declares_parts || plan->configures_api);
   size_t kept = 0;
   for (size_t i = 0; i < plan->count; i++) {
     if (is_selected(plan->config, plan->parts[i]->part.name))

@@ -24,7 +24,7 @@ struct trilha_plan {
   trilha_planned_part **parts;   /* set an entry to NULL to take it over; free it with free() */
   size_t count;
   bool declares_parts; /* including those that are switched off */
-  bool runs_api;
+  bool configures_api, runs_api;
 };
 
 /* kinds.c. Ended by NULL. */

@@ -8,6 +8,7 @@
 #include "base/diagnostics.h"
 #include "base/error.h"
 #include "cli/kafka/settings.h"
+#include "cli/service/check.h"
 
 static void write_metrics(void *user, trilha_buffer *out) {
   trilha_service *service = user;
@@ -15,7 +16,7 @@ static void write_metrics(void *user, trilha_buffer *out) {
   trilha_buffer_add_format(out,
                            "# HELP trilha_reload_refused Whether the last reload was refused.\n"
                            "# TYPE trilha_reload_refused gauge\ntrilha_reload_refused %d\n",
-                           atomic_load(&service->reload_refused) ? 1 : 0);
+                           trilha_reporter_reload_refused(service->reporter) ? 1 : 0);
 }
 
 /* Each part has a handle of its own, which a restart of the part replaces. So their losses are kept here. */
@@ -40,11 +41,16 @@ static void watch_parts(void *user, const trilha_diagnostic *diagnostic) {
 static void write_status(void *user, trilha_buffer *out) {
   trilha_service *service = user;
   const long long lost_last = atomic_load(&service->lost_last), lost_first = atomic_load(&service->lost_first);
-  trilha_supervisor_write_status(service->supervisor, out);
+  (void)trilha_supervisor_write_parts(service->supervisor, TRILHA_CAUSES_NONE, out);
   if (lost_last != 0)
     trilha_buffer_add_format(out, ",\"lost_events\":{\"first_sequence\":\"%lld\",\"last_sequence\":\"%lld\"}",
                              lost_first, lost_last);
-  trilha_buffer_add_format(out, ",\"reload_refused\":%s", atomic_load(&service->reload_refused) ? "true" : "false");
+  trilha_buffer_add_format(out, ",\"reload_refused\":%s",
+                           trilha_reporter_reload_refused(service->reporter) ? "true" : "false");
+}
+
+static void write_instance(void *user, trilha_buffer *out) {
+  trilha_reporter_write(((trilha_service *)user)->reporter, out);
 }
 
 /* --- starting --------------------------------------------------------------------------------------------------- */
@@ -76,7 +82,11 @@ trilha_status trilha_service_start(trilha_service *service, trilha_config *take_
   trilha_status status = trilha_plan_make(&plan, error);
   service->runs_api = plan.runs_api;
   service->declares_parts = plan.declares_parts;
+  if (status == TRILHA_OK) status = trilha_check_start(&plan, take_config, error);
   if (status == TRILHA_OK) status = trilha_supervisor_new(&service->supervisor, error);
+  if (status == TRILHA_OK)
+    status = trilha_reporter_new(service->supervisor, service->cli->config_path, service->file, &service->diagnostics,
+                                 &service->reporter, error);
   if (status == TRILHA_OK) status = open_log(service, true, error);
   if (status == TRILHA_OK) {
     trilha_supervisor_apply(service->supervisor, &plan, service->config);
@@ -90,12 +100,15 @@ trilha_status trilha_service_start(trilha_service *service, trilha_config *take_
 trilha_status trilha_service_listen(trilha_service *service, trilha_error *error) {
   trilha_status status = service->handle == NULL ? open_log(service, false, error) : TRILHA_OK;
   if (service->handle == NULL) return status;
-  const trilha_serve_options options = {.handle = service->handle,
-                                        .config = service->config,
-                                        .diagnostics = service->diagnostics,
-                                        .without_api = !service->runs_api,
-                                        .extra = {write_metrics, write_status, service}};
-  return trilha_serve_start(&options, &service->server, error);
+  const trilha_serve_options options = {
+      .handle = service->handle,
+      .config = service->config,
+      .diagnostics = service->diagnostics,
+      .without_api = !service->runs_api,
+      .extra = {write_metrics, write_status, write_instance, trilha_reporter_name(service->reporter), service}};
+  status = trilha_serve_start(&options, &service->server, error);
+  return status == TRILHA_OK ? trilha_reporter_start(service->reporter, service->handle, service->server, error)
+                             : status;
 }
 
 /* --- reloading -------------------------------------------------------------------------------------------------- */
@@ -153,8 +166,6 @@ static trilha_status try_archive_settings(const trilha_service *service, const t
 }
 
 static trilha_status prepare(trilha_service *service, trilha_plan *plan, trilha_error *error) {
-  if (plan->config == NULL)
-    return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID", "the file cannot be read or is not valid");
   if (service->server == NULL)
     return trilha_error_set(error, TRILHA_UNAVAILABLE, "STORE_UNAVAILABLE",
                             "a reload is audited in the event log, which is unreachable");
@@ -167,10 +178,12 @@ static trilha_status prepare(trilha_service *service, trilha_plan *plan, trilha_
   return status == TRILHA_OK ? trilha_supervisor_validate(service->supervisor, plan, error) : status;
 }
 
-void trilha_service_reload(trilha_service *service, trilha_config *config) {
+void trilha_service_reload(trilha_service *service, trilha_config *config, trilha_file_digest file,
+                           const trilha_error *unloaded) {
   trilha_plan plan = {.cli = service->cli, .config = config, .sink = {watch_parts, service}};
   trilha_error error = {0};
-  trilha_status status = prepare(service, &plan, &error);
+  trilha_reporter_begin_reload(service->reporter);
+  trilha_status status = config == NULL ? trilha_error_copy(&error, unloaded) : prepare(service, &plan, &error);
   if (status == TRILHA_OK) {
     status = trilha_serve_reload(service->server, config, trilha_text_of(service->cli->user), &error); /* it logs */
   } else {
@@ -184,14 +197,16 @@ void trilha_service_reload(trilha_service *service, trilha_config *config) {
     warn_of_fixed_settings(service, &plan);
     trilha_supervisor_apply(service->supervisor, &plan, config);
   }
-  atomic_store(&service->reload_refused, status != TRILHA_OK);
+  trilha_reporter_end_reload(service->reporter, file, status == TRILHA_OK ? NULL : &error);
   trilha_plan_done(&plan);
 }
 
 void trilha_service_done(trilha_service *service) {
   if (service->supervisor != NULL) trilha_supervisor_stop(service->supervisor);
+  trilha_reporter_stop(service->reporter);
   trilha_serve_stop(service->server);
   trilha_supervisor_free(service->supervisor);
+  trilha_reporter_free(service->reporter);
   trilha_close(service->handle);
   trilha_config_free(service->config);
 }

@@ -2,19 +2,19 @@
 #ifndef TRILHA_CLI_SERVICE_SERVICE_H
 #define TRILHA_CLI_SERVICE_SERVICE_H
 
-#include "cli/service/supervisor.h"
-#include "serve/serve.h"
+#include "cli/service/reporter.h"
 
-/* Set `cli` and `diagnostics`, and zero the rest. */
+/* Set `cli`, `diagnostics` and `file`, and zero the rest. */
 typedef struct trilha_service {
   const trilha_cli *cli;
   trilha_diagnostics diagnostics;
-  trilha_config *config; /* the one that the process started with */
+  trilha_config *config;   /* the one that the process started with */
+  trilha_file_digest file; /* of that configuration */
   trilha_supervisor *supervisor;
+  trilha_reporter *reporter;
   trilha *handle;
   trilha_serve *server; /* NULL until trilha_service_listen() has succeeded */
   bool runs_api, declares_parts;
-  atomic_bool reload_refused;            /* the last reload */
   _Atomic int64_t lost_first, lost_last; /* events that parts had published and a failover lost; 0: none */
 } trilha_service;
 
@@ -24,8 +24,10 @@ trilha_status trilha_service_start(trilha_service *service, trilha_config *take_
                                    trilha_error *error) TRILHA_MUST_USE;
 /* Starts the listeners. Succeeds without a server while the event log is unreachable: call it again later. */
 trilha_status trilha_service_listen(trilha_service *service, trilha_error *error) TRILHA_MUST_USE;
-/* Applies all of a configuration or none of it, and logs which. NULL: the file could not be loaded. */
-void trilha_service_reload(trilha_service *service, trilha_config *config);
+/* Applies all of a configuration or none of it, and logs which. `config` is NULL if the file could not be loaded, and
+ * `unloaded` is then the cause. */
+void trilha_service_reload(trilha_service *service, trilha_config *config, trilha_file_digest file,
+                           const trilha_error *unloaded);
 /* Waits for the requests, sends and handlers that are under way. */
 void trilha_service_done(trilha_service *service);
 

@@ -12,7 +12,13 @@
 #include "base/error.h"
 #include "base/wait.h"
 #include "cli/core/stop.h"
-#include "json/json.h"
+#include "doctor/instances.h"
+#include "view/object.h"
+
+enum {
+  RECOVERED_MS = 3000, /* a run that has lasted this long after a failure counts as working */
+  SETTLED_MS = 10000   /* by then a part has its lease or heartbeat */
+};
 
 typedef enum part_state { STARTING, RUNNING, WAITING, FAILED, ENDED } part_state;
 
@@ -25,11 +31,12 @@ typedef struct runner {
   bool has_thread;
   /* The supervisor's mutex guards the rest. */
   part_state state;
-  bool is_open;  /* the kind's `stop` may be called */
-  bool tried;    /* a run has returned */
-  bool finished; /* the thread has nothing left to do */
-  int64_t since_us, failures;
-  char code[TRILHA_ERROR_CODE_MAX]; /* of the last failure */
+  bool is_open;     /* the kind's `stop` may be called */
+  bool tried;       /* a run has returned */
+  bool finished;    /* the thread has nothing left to do */
+  bool last_failed; /* the last run that returned */
+  int64_t since_us, since_ns, failures;
+  trilha_error error; /* of the last failure */
 } runner;
 
 struct trilha_supervisor {
@@ -38,6 +45,8 @@ struct trilha_supervisor {
   runner *runners;      /* including those that are stopping; only the owner's thread changes the list */
   uint64_t retry_wave;  /* grows when failed parts should try again at once */
   trilha_error failure; /* the first of a part in the foreground */
+  void (*watcher)(void *user);
+  void *watcher_user;
 };
 
 static bool is_stopping(const runner *r) {
@@ -49,9 +58,14 @@ static bool is_setup(const runner *r) {
 }
 
 static void set_state(runner *r, part_state state) {
+  trilha_supervisor *s = r->supervisor;
+  const bool is_routine = (r->state == WAITING && state == RUNNING) || (state == WAITING && !r->last_failed);
+  if (state == WAITING || state == FAILED || state == ENDED) r->last_failed = state == FAILED;
   r->state = state;
   r->since_us = trilha_clock_wall_us();
-  pthread_cond_broadcast(&r->supervisor->changed);
+  r->since_ns = trilha_clock_monotonic_ns();
+  pthread_cond_broadcast(&s->changed);
+  if (s->watcher != NULL && !is_routine) s->watcher(s->watcher_user);
 }
 
 static void wait_until(trilha_supervisor *s, trilha_deadline deadline) {
@@ -116,7 +130,7 @@ static void rest(runner *r, const trilha_error *error, int64_t pause_ms, uint64_
   r->tried = true;
   if (error != NULL) {
     r->failures++;
-    memcpy(r->code, error->code, sizeof r->code);
+    r->error = *error;
   }
   set_state(r, error == NULL ? WAITING : FAILED);
   while (!is_stopping(r) && !trilha_deadline_passed(deadline) && (error == NULL || wave == s->retry_wave))
@@ -241,6 +255,17 @@ static void log_not_started(const trilha_part *part) {
               "there is no memory or thread for a part; reload to try again", NULL);
 }
 
+static void launch(runner *r) {
+  r->has_thread = pthread_create(&r->thread, NULL, run_part, r) == 0;
+  r->finished = !r->has_thread;
+  if (!r->has_thread) {
+    r->failures++;
+    r->error = (trilha_error){TRILHA_UNAVAILABLE, .code = "THREAD_FAILED", .text = "there is no thread for the part"};
+    log_not_started(&r->planned->part);
+  }
+  set_state(r, r->has_thread ? STARTING : FAILED);
+}
+
 /* NULL: out of memory, and the part is still the caller's. */
 static const runner *start(trilha_supervisor *s, trilha_planned_part *take_planned, trilha_config *config) {
   runner *r = calloc(1, sizeof *r), **link = &s->runners;
@@ -249,10 +274,7 @@ static const runner *start(trilha_supervisor *s, trilha_planned_part *take_plann
       .supervisor = s, .planned = take_planned, .config = config == NULL ? NULL : trilha_config_retain(config)};
   while (*link != NULL) link = &(*link)->next;
   *link = r;
-  r->has_thread = pthread_create(&r->thread, NULL, run_part, r) == 0;
-  r->finished = !r->has_thread;
-  set_state(r, r->has_thread ? STARTING : FAILED);
-  if (!r->has_thread) log_not_started(&take_planned->part);
+  launch(r);
   return r;
 }
 
@@ -269,6 +291,26 @@ void trilha_supervisor_apply(trilha_supervisor *s, trilha_plan *plan, trilha_con
   s->retry_wave++;
   pthread_cond_broadcast(&s->changed);
   pthread_mutex_unlock(&s->mutex);
+}
+
+void trilha_supervisor_start_again(trilha_supervisor *s, const char *name) {
+  pthread_mutex_lock(&s->mutex);
+  for (runner *r = s->runners; r != NULL; r = r->next) {
+    if (is_stopping(r) || strcmp(r->planned->part.name, name) != 0) continue;
+    if (!r->finished) {
+      s->retry_wave += r->state == FAILED;
+      continue;
+    }
+    if (r->has_thread) pthread_join(r->thread, NULL); /* it no longer needs the mutex */
+    launch(r);
+  }
+  pthread_cond_broadcast(&s->changed);
+  pthread_mutex_unlock(&s->mutex);
+}
+
+void trilha_supervisor_watch(trilha_supervisor *s, void (*changed)(void *user), void *user) {
+  s->watcher = changed;
+  s->watcher_user = user;
 }
 
 static bool is_preparing(const runner *r) {
@@ -373,31 +415,32 @@ void trilha_supervisor_write_metrics(trilha_supervisor *s, trilha_buffer *out) {
   pthread_mutex_unlock(&s->mutex);
 }
 
-/* An error's text may name a host or a path, so only the log has it. */
-static void write_part(const runner *r, trilha_buffer *out) {
+/* Returns whether the part works. */
+static bool write_part(const runner *r, trilha_causes causes, trilha_buffer *out) {
   static const char *const states[] = {"starting", "running", "waiting", "failed", "ended"};
+  const int64_t age_ms = (trilha_clock_monotonic_ns() - r->since_ns) / 1000000;
   char since[TRILHA_TIMESTAMP_SIZE];
   trilha_timestamp_format(r->since_us, since);
-  trilha_buffer_add_string(out, "{\"name\":");
-  trilha_json_write_string(out, trilha_text_of(r->planned->part.name));
-  trilha_buffer_add_format(out, ",\"state\":\"%s\",\"since\":\"%s\",\"failures\":%lld,\"last_error\":",
-                           is_stopping(r) ? "stopping" : states[r->state], since, (long long)r->failures);
-  if (r->failures == 0)
-    trilha_buffer_add_string(out, "null");
-  else
-    trilha_json_write_string(out, trilha_text_of(r->code));
-  trilha_buffer_add_char(out, '}');
+  const trilha_instance_part part = {
+      .name = r->planned->part.name,
+      .state = is_stopping(r) ? "stopping" : states[r->state],
+      .since = since,
+      .failures = r->failures,
+      .code = r->failures == 0 ? NULL : r->error.code,
+      .cause = r->failures == 0 ? NULL : r->error.text,
+      .failing = !is_stopping(r) && r->last_failed && (r->state == FAILED || age_ms < RECOVERED_MS),
+      .settling = !is_stopping(r) && (r->state == STARTING || r->state == RUNNING) && age_ms < SETTLED_MS};
+  TRILHA_VIEW_OBJECT(out, trilha_instance_part_view, &part, causes);
+  return !part.failing && !trilha_instance_part_ended(&part);
 }
 
-void trilha_supervisor_write_status(trilha_supervisor *s, trilha_buffer *out) {
-  size_t written = 0;
+bool trilha_supervisor_write_parts(trilha_supervisor *s, trilha_causes causes, trilha_buffer *out) {
+  bool all_work = true;
   trilha_buffer_add_string(out, ",\"parts\":[");
   pthread_mutex_lock(&s->mutex);
-  for (const runner *r = s->runners; r != NULL; r = r->next) {
-    if (is_stopping(r) && r->finished) continue;
-    if (written++ > 0) trilha_buffer_add_char(out, ',');
-    write_part(r, out);
-  }
+  for (const runner *r = s->runners; r != NULL; r = r->next)
+    if (!is_stopping(r) || !r->finished) all_work &= write_part(r, causes, out);
   pthread_mutex_unlock(&s->mutex);
   trilha_buffer_add_char(out, ']');
+  return all_work;
 }

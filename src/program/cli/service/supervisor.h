@@ -1,10 +1,11 @@
 /* cli/supervisor: runs each part on a thread, restarts it after a failure, and applies a changed plan. Room: cli.
  *
- * One thread owns the supervisor. Other threads may only stop it and write its state. */
+ * One thread owns the supervisor. Other threads may only stop it, start a part again and write its state. */
 #ifndef TRILHA_CLI_SERVICE_SUPERVISOR_H
 #define TRILHA_CLI_SERVICE_SUPERVISOR_H
 
 #include "cli/service/plan.h"
+#include "doctor/picture.h"
 
 enum {
   TRILHA_PART_RESTART_MS_MIN = 1000,  /* pause after a first failure; it doubles with each further one */
@@ -23,6 +24,11 @@ trilha_status trilha_supervisor_validate(trilha_supervisor *supervisor, const tr
 void trilha_supervisor_apply(trilha_supervisor *supervisor, trilha_plan *plan, trilha_config *config);
 /* Returns when each source's setup has succeeded or failed once, or after TRILHA_SERVE_SETUP_WAIT_MS. */
 void trilha_supervisor_await_setup(trilha_supervisor *supervisor);
+/* Starts a part that has ended, or ends the pause of one that has failed. Does nothing to any other. */
+void trilha_supervisor_start_again(trilha_supervisor *supervisor, const char *name);
+/* Calls `changed` after a part has started, failed or ended, with the supervisor locked. Set it before any part starts.
+ */
+void trilha_supervisor_watch(trilha_supervisor *supervisor, void (*changed)(void *user), void *user);
 /* Asks every part to stop, without waiting. */
 void trilha_supervisor_stop(trilha_supervisor *supervisor);
 /* Stops every part and waits for it. NULL is allowed. */
@@ -33,7 +39,7 @@ void trilha_supervisor_free(trilha_supervisor *supervisor);
 trilha_status trilha_supervisor_run(trilha_plan *plan, trilha_error *error) TRILHA_MUST_USE;
 
 void trilha_supervisor_write_metrics(trilha_supervisor *supervisor, trilha_buffer *out);
-/* The member "parts" of /statusz, with a comma before it. */
-void trilha_supervisor_write_status(trilha_supervisor *supervisor, trilha_buffer *out);
+/* Adds the member "parts". Returns false if one is failing or has ended early. */
+bool trilha_supervisor_write_parts(trilha_supervisor *supervisor, trilha_causes causes, trilha_buffer *out);
 
 #endif

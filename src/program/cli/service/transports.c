@@ -94,6 +94,7 @@ static trilha_status open_webhook(const trilha_part *part, const trilha_config_n
   trilha_status status = read_secrets(part, node, &text, secrets, &options.secret_count, error);
   if (status == TRILHA_OK) status = trilha_webhook_new_with_settings(&options, &settings, &webhook, error);
   if (text.data != NULL) explicit_bzero(text.data, text.size);
+  if (status == TRILHA_OK && part->foreground == NULL) status = trilha_webhook_check_address(webhook, error);
   if (status == TRILHA_OK) *transport = trilha_webhook_transport(webhook, transport->destination);
   *ret_state = webhook;
   return status;

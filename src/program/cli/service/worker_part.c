@@ -41,6 +41,18 @@ static trilha_status in_source(const trilha_part *part, const char *doing, trilh
   return status;
 }
 
+/* The destinations after the limit would fail for ever. */
+static trilha_status check_count(const trilha_part *part, trilha_error *error) {
+  size_t count = 0, served = 0;
+  const trilha_config_destination *all = trilha_config_destinations(part->config, &count), *own = part->spec.item;
+  for (const trilha_config_destination *d = all; d <= own; d++)
+    served += trilha_config_destination_serves(d, part->spec.source);
+  if (served <= TRILHA_OUTBOX_DESTINATIONS_MAX) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID",
+                          "an outbox has at most %d destinations: remove one, or limit it to other `sources`",
+                          TRILHA_OUTBOX_DESTINATIONS_MAX);
+}
+
 static trilha_status open_worker(trilha_part *part, trilha_error *error) {
   const trilha_config_destination *destination = part->spec.item;
   worker *w = part->state = calloc(1, sizeof *w);
@@ -52,6 +64,8 @@ static trilha_status open_worker(trilha_part *part, trilha_error *error) {
     w->transport = *part->foreground->transport;
     return TRILHA_OK;
   }
+  status = check_count(part, error);
+  if (status != TRILHA_OK) return status;
   w->transport.destination = trilha_text_of(destination->name);
   w->kind = trilha_transport_kind_find(destination->transport->name);
   if (w->kind == NULL)

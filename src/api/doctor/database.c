@@ -37,6 +37,7 @@ enum {
   TRANSACTION,
   PREPARED,
   SLOT,
+  READ_ONLY,
   STANDBY,
   STANDBYS,
   PRIMARIES,
@@ -73,7 +74,29 @@ static void check_version(trilha_doctor *d, const fact *facts) {
   }
 }
 
+/* A setting of this role or connection says nothing about the application's, and is usual for monitoring. */
+static void check_read_only(trilha_doctor *d, const fact *f) {
+  const bool of_server = strcmp(f->detail, "SYSTEM") == 0;
+  if (!f->known) return;
+  if (!of_server && strncmp(f->detail, "DATABASE ", strlen("DATABASE ")) != 0 && strcmp(f->detail, "ROLE ALL") != 0) {
+    trilha_doctor_report(d, TRILHA_FINDING_OK, "this login is read-only by its own settings",
+                         "este login é somente leitura por configuração própria");
+    return;
+  }
+  trilha_doctor_fix_sql(d, trilha_sql_fix_write_in_session, NULL);
+  trilha_doctor_fix_sql(d, trilha_sql_fix_allow_writes, f->detail);
+  if (of_server) trilha_doctor_fix_sql(d, trilha_sql_fix_reload, NULL);
+  d->about = (trilha_finding_about){.kind = "read_only", .code = TRILHA_TEXT("STORE_READ_ONLY")};
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "the database is read-only (default_transaction_read_only is on), so publishing and enqueueing "
+                       "fail. Hosted servers do this when the disk is nearly full. Free space, then reset the setting",
+                       "o banco está somente para leitura (default_transaction_read_only ligado), e publicar e "
+                       "enfileirar falham. Servidores gerenciados fazem isso quando o disco está quase cheio. Libere "
+                       "espaço e redefina o ajuste");
+}
+
 static void check_server(trilha_doctor *d, const fact *facts) {
+  check_read_only(d, &facts[READ_ONLY]);
   for (const fact *f = &facts[FSYNC]; f <= &facts[FULL_PAGE_WRITES]; f++) {
     if (!f->known || f->value != 0) continue;
     trilha_doctor_fix_sql(d, trilha_sql_fix_enable_setting, f->name);
@@ -207,6 +230,7 @@ void trilha_doctor_database(trilha_doctor *d, const char *url) {
                        [TRANSACTION] = {.name = "transaction_seconds"},
                        [PREPARED] = {.name = "prepared_seconds"},
                        [SLOT] = {.name = "slot_bytes"},
+                       [READ_ONLY] = {.name = "read_only"},
                        [STANDBY] = {.name = "standby"},
                        [STANDBYS] = {.name = "standbys_connected"},
                        [PRIMARIES] = {.name = "primaries"},

@@ -1,7 +1,7 @@
 /* doctor/archive: whether the archive's files can be read, whether it agrees with the database, and whether archiving
  * keeps up. */
+#include "base/clock.h"
 #include "doctor/check.h"
-#include "sources/archive_settings.h"
 
 enum { OVERDUE_DAYS = 8 }; /* longer than the longest interval between two runs */
 
@@ -16,7 +16,9 @@ static trilha_status stop_at_problem(void *user, const trilha_archive_part *part
 static bool check_files(trilha_doctor *d, bool any) {
   trilha_error problem = {0}, error = {0};
   const trilha_archive_job job = {.size = sizeof job, .quick = true, .visit = stop_at_problem, .user = &problem};
-  trilha_status status = trilha_archive_apply_settings(d->log, d->options->config, NULL, &error);
+  const trilha_doctor_declared *declared = &d->options->declared;
+  trilha_status status =
+      declared->use_archive == NULL ? TRILHA_OK : declared->use_archive(declared->user, d->log, &error);
   if (!any) return status == TRILHA_OK;
   if (status == TRILHA_OK) status = trilha_archive_verify(d->log, &job, &error);
   if (status == TRILHA_OK) return true;
@@ -73,18 +75,16 @@ static void check_location(trilha_doctor *d, bool configured) {
   }
 }
 
-static bool is_overdue(const trilha_config *config, const trilha_log_status *log) {
-  char before[TRILHA_TIMESTAMP_SIZE];
+static bool is_overdue(const char *before, const trilha_log_status *log) {
   int64_t oldest_us = 0, before_us = 0;
-  const trilha_archive_job job = trilha_archive_configured_job(config, before);
   return log->first_sequence < log->last_sequence &&
          trilha_timestamp_parse(trilha_text_of(log->oldest_at), &oldest_us) &&
-         trilha_timestamp_parse(trilha_text_of(job.before), &before_us) &&
+         trilha_timestamp_parse(trilha_text_of(before), &before_us) &&
          oldest_us < before_us - INT64_C(86400000000) * (31 + OVERDUE_DAYS);
 }
 
 void trilha_doctor_archive(trilha_doctor *d) {
-  const bool configured = trilha_node_text(trilha_archive_section(d->options->config), "to") != NULL;
+  const bool configured = d->options->declared.archives;
   trilha_log_status log = {.size = sizeof log};
   trilha_error error = {0};
   if (trilha_log_get_status(d->log, &log, &error) != TRILHA_OK) {
@@ -98,7 +98,7 @@ void trilha_doctor_archive(trilha_doctor *d) {
     trilha_doctor_report(
         d, TRILHA_FINDING_WARNING, "a part of the archive is unfinished; unless its command is running, run it again",
         "uma parte do arquivamento está inacabada; se seu comando não está rodando, execute-o de novo");
-  } else if (configured && d->reported == 0 && is_overdue(d->options->config, &log)) {
+  } else if (configured && d->reported == 0 && is_overdue(d->options->declared.archive_before, &log)) {
     trilha_doctor_fix_configured(d, "archive run --yes");
     trilha_doctor_report(d, TRILHA_FINDING_WARNING, "archiving is behind: the database still has events stored at %s",
                          "o arquivamento está atrasado: o banco ainda tem eventos gravados em %s", log.oldest_at);

@@ -2,11 +2,6 @@
 #include "doctor/check.h"
 #include "view/resend.h"
 
-/* These checks add to others, which have already reported a role that may not look. */
-static void report_failure(trilha_doctor *d, trilha_status status, const trilha_error *error) {
-  if (status != TRILHA_OK && status != TRILHA_DENIED) trilha_doctor_report_error(d, error);
-}
-
 static trilha_status report_loss(void *user, const trilha_outbox_loss *loss) {
   trilha_doctor *d = user;
   if (loss->messages > 0) {
@@ -43,13 +38,13 @@ static trilha_status report_gap(void *user, const trilha_outbox_blocked_group *g
   return TRILHA_OK;
 }
 
-void trilha_doctor_losses(trilha_doctor *d) {
+void trilha_doctor_losses(trilha_doctor *d, bool has_lanes) {
   trilha_error error = {0};
   const size_t before = d->reported;
   trilha_status status = trilha_outbox_losses(d->outbox, report_loss, d, &error);
-  if (status == TRILHA_OK && d->reported == before)
+  if (status == TRILHA_OK && d->reported == before && has_lanes)
     status = trilha_outbox_blocked(d->outbox, (trilha_text){0}, report_gap, d, &error);
-  report_failure(d, status, &error);
+  if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
 }
 
 void trilha_doctor_receiver(trilha_doctor *d) {
@@ -57,7 +52,7 @@ void trilha_doctor_receiver(trilha_doctor *d) {
   trilha_error error = {0};
   const trilha_status status =
       trilha_receiver_history_read(d->outbox != NULL ? NULL : d->log, d->outbox, &history, &error);
-  report_failure(d, status, &error);
+  if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
   if (status != TRILHA_OK || !history.unanswered || !history.receives) return;
   trilha_buffer_add_format(&d->fix, "trilha restore reconcile --source PRODUCER --destination NAME --%s URL",
                            d->outbox != NULL ? "inbox" : "log");

@@ -1,45 +1,60 @@
 /* doctor/finding: builds findings and the commands that fix them. */
 #include <stdarg.h>
 
+#include "base/error.h"
 #include "doctor/check.h"
-#include "view/object.h"
 
-const char *trilha_finding_level_name(trilha_finding_level level) {
-  static const char *const names[] = {"ok", "skipped", "warning", "problem"};
-  return names[level];
-}
-
-void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *finding) {
-  trilha_view_string(out, "level", trilha_finding_level_name(finding->level));
-  trilha_view_string(out, "subject", finding->subject);
-  trilha_view_string(out, "check", finding->check);
-  trilha_view_string(out, "text", finding->text);
-  trilha_view_string(out, "fix", finding->fix);
+static void forget_details(trilha_doctor *d) {
+  trilha_buffer_clear(&d->fix);
+  d->about = (trilha_finding_about){0};
 }
 
 void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const char *en, const char *pt, ...) {
-  TRILHA_BUFFER_SCOPED text;
+  TRILHA_BUFFER_SCOPED english = {0}, portuguese = {0};
   va_list arguments;
-  trilha_buffer_init(&text, 0);
   va_start(arguments, pt);
-  trilha_buffer_add_arguments(&text, d->options->portuguese ? pt : en, arguments);
+  trilha_buffer_add_arguments(&english, en, arguments);
   va_end(arguments);
-  const trilha_finding finding = {.level = level,
-                                  .check = d->check,
-                                  .subject = d->subject,
-                                  .text = trilha_buffer_text(&text).data,
-                                  .fix = d->fix.size == 0 ? NULL : trilha_buffer_text(&d->fix).data};
+  va_start(arguments, pt);
+  trilha_buffer_add_arguments(&portuguese, pt, arguments);
+  va_end(arguments);
+  trilha_finding finding = {.level = level,
+                            .check = d->check,
+                            .subject = d->subject,
+                            .text = trilha_buffer_text(d->options->portuguese ? &portuguese : &english).data,
+                            .fix = d->fix.size == 0 ? NULL : trilha_buffer_text(&d->fix).data,
+                            .text_pt = trilha_buffer_text(&portuguese).data,
+                            .about = d->about};
+  if (d->where != NULL) finding.about.source = trilha_text_of(d->where->name);
+  finding.about.is_unknown |= level == TRILHA_FINDING_SKIPPED;
   d->options->visit(d->options->user, &finding);
   d->reported++;
-  trilha_buffer_clear(&d->fix);
+  forget_details(d);
 }
 
-void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error) {
-  if (error->status == TRILHA_DENIED && strcmp(error->sqlstate, "42501") == 0) {
-    trilha_buffer_clear(&d->fix);
+/* The duty reader suffices for every quick check. */
+static void report_denied(trilha_doctor *d) {
+  const bool needs_owner = strcmp(d->check, "rights") == 0 || strcmp(d->check, "migrations") == 0 ||
+                           (strcmp(d->check, "counters") == 0 && !d->options->quick);
+  trilha_buffer_clear(&d->fix);
+  d->about.kind = "denied";
+  if (needs_owner) {
     trilha_doctor_report(d, TRILHA_FINDING_SKIPPED,
                          "this role lacks the privilege for this check; run `trilha doctor` as the owner",
                          "este papel não pode consultar; execute o doctor como o dono");
+    return;
+  }
+  trilha_doctor_fix(d, d->where == NULL ? "grant LOGIN --duty reader" : "outbox grant LOGIN --duty reader");
+  trilha_doctor_report(d, TRILHA_FINDING_SKIPPED,
+                       "this role lacks the privilege for this check; as the owner, grant it the duty reader",
+                       "este papel não pode consultar; como dono, conceda-lhe a função reader");
+}
+
+void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error) {
+  if (error->code[0] != '\0') d->about.code = trilha_text_of(error->code);
+  if (error->text[0] != '\0') d->about.cause = trilha_text_of(error->text);
+  if (error->status == TRILHA_DENIED && strcmp(error->sqlstate, "42501") == 0) {
+    report_denied(d);
     return;
   }
   if (d->fix.size == 0) trilha_buffer_add_format(&d->fix, "trilha errors explain %s", error->code);
@@ -50,14 +65,19 @@ void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error) {
                          error->code);
 }
 
+void trilha_doctor_report_failure(trilha_doctor *d, trilha_status status, trilha_error *error) {
+  if (status == TRILHA_NO_MEMORY) trilha_error_no_memory(error);
+  trilha_doctor_report_error(d, error);
+}
+
 void trilha_doctor_begin(trilha_doctor *d, const char *check) {
   d->check = check;
   d->reported = 0;
-  trilha_buffer_clear(&d->fix);
+  forget_details(d);
 }
 
 void trilha_doctor_end(trilha_doctor *d) {
-  trilha_buffer_clear(&d->fix);
+  forget_details(d);
   if (d->reported == 0) trilha_doctor_report(d, TRILHA_FINDING_OK, "ok", "ok");
 }
 
@@ -90,8 +110,8 @@ void trilha_doctor_fix_configured(trilha_doctor *d, const char *subcommand) {
 
 void trilha_doctor_fix(trilha_doctor *d, const char *subcommand) {
   trilha_doctor_fix_configured(d, subcommand);
-  if (d->where != NULL && d->where->source != NULL) {
-    trilha_doctor_fix_option(d, "source", d->where->source->name);
+  if (d->where != NULL && d->where->is_declared) {
+    trilha_doctor_fix_option(d, "source", trilha_text_of(d->where->name));
     return;
   }
   if (d->options->store_flag != NULL) trilha_buffer_add_string(&d->fix, d->options->store_flag);

@@ -1,7 +1,6 @@
 /* doctor/attachments: what refuses or holds back archiving, and what the archive or partitions do to attached objects.
  */
 #include "doctor/check.h"
-#include "sources/archive_settings.h"
 
 typedef struct inspection {
   trilha_doctor *d;
@@ -29,16 +28,14 @@ static trilha_status report_notice(void *user, const trilha_archive_notice *noti
 }
 
 void trilha_doctor_attachments(trilha_doctor *d) {
-  char before[TRILHA_TIMESTAMP_SIZE];
   trilha_error error = {0};
   trilha_log_status log = {.size = sizeof log};
-  inspection i = {d, .configured = trilha_node_text(trilha_archive_section(d->options->config), "to") != NULL};
-  trilha_archive_job job = trilha_archive_configured_job(d->options->config, before);
-  job.notice = report_notice;
-  job.user = &i;
+  inspection i = {d, .configured = d->options->declared.archives};
+  trilha_archive_job job = {
+      .size = sizeof job, .before = d->options->declared.archive_before, .notice = report_notice, .user = &i};
   trilha_status status = trilha_log_get_status(d->log, &log, &error);
   i.in_use = i.configured || log.archive_parts + log.unfinished_parts > 0;
-  if (!i.in_use) job.before = "now"; /* only a time in the future is worth a warning then */
+  if (!i.in_use || job.before == NULL) job.before = "now"; /* only a time in the future is worth a warning then */
   if (status == TRILHA_OK && trilha_archive_inspect(d->log, &job, &error) != TRILHA_OK)
     trilha_doctor_report_error(d, &error);
   d->reported++; /* a line only for a finding; the check of the archive reports a status that cannot be read */

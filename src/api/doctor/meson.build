@@ -2,21 +2,28 @@ doctor_fixes = custom_target('doctor_fixes', output : ['doctor_fixes.c', 'doctor
   input : files('../../../sql/postgres/queries/fixes.sql'),
   command : [tool_embed_sql, 'queries', 'fix', '@OUTPUT0@', '@OUTPUT1@', '@INPUT@'])
 
-doctor_rooms = [dep_base, dep_json, dep_redaction, dep_config, dep_sources, dep_view]
+doctor_rooms = [dep_base, dep_json, dep_redaction, dep_view]
 lib_doctor = static_library('trilha_doctor',
   files(
     'archive.c', 'attachments.c',
+    'consumers.c',
     'database.c',
+    'dead_letters.c',
     'doctor.c',
     'finding.c',
+    'instances.c',
     'kafka.c', 'kafka_consumers.c', 'kafka_sending.c',
     'keys.c',
-    'log.c',
+    'lanes.c',
     'losses.c',
     'outbox.c',
     'partitions.c',
+    'picture.c',
+    'reports.c',
     'schema.c',
     'subjects.c',
+    'tenants.c',
+    'view.c',
   ), doctor_fixes,
   include_directories : [include_public, include_modules], dependencies : doctor_rooms)
 dep_doctor = declare_dependency(link_with : lib_doctor, include_directories : [include_public, include_modules],

@@ -1,8 +1,6 @@
 /* doctor/kafka: checks the configured topics on the cluster. */
-#include "config/kafka.h"
-
-#include "doctor/check.h"
 #include "trilha/kafka.h"
+#include "doctor/check.h"
 
 enum { LARGEST_RECORD_BYTES = 2 << 20, SAFE_REPLICAS = 3 };
 
@@ -74,15 +72,13 @@ static trilha_status check_topic(void *user, const trilha_kafka_topic *t) {
 }
 
 void trilha_doctor_kafka(trilha_doctor *d) {
-  TRILHA_BUFFER_SCOPED settings = {0};
+  const char *settings = d->options->declared.kafka;
   trilha_error error = {0};
-  trilha_status status = trilha_config_kafka(d->options->config, &settings, &error);
-  if (status == TRILHA_OK && (settings.size == 0 || d->options->quick)) {
+  if (settings == NULL || d->options->quick) {
     d->reported++;
     return;
   }
-  if (status == TRILHA_OK) status = trilha_kafka_topics(trilha_buffer_text(&settings), false, check_topic, d, &error);
-  if (status == TRILHA_OK) return;
+  if (trilha_kafka_topics(trilha_text_of(settings), false, check_topic, d, &error) == TRILHA_OK) return;
   trilha_doctor_fix_configured(d, "kafka topics");
   trilha_doctor_report_error(d, &error);
 }

@@ -1,5 +1,4 @@
 /* doctor/kafka_consumers: checks the consumed partitions against the brokers, and looks for undelivered records. */
-#include "config/kafka.h"
 #include "doctor/check.h"
 #include "trilha/kafka.h"
 
@@ -91,6 +90,11 @@ static bool check_asked(trilha_doctor *d, const trilha_consumer_state *c, const 
   /* Settings without the topic, and no holder: the colony no longer reads it. */
   if (h->check_code == NULL && (recent || (configured && c->holder == NULL))) return false;
   trilha_doctor_fix_configured(d, "kafka topics");
+  d->about = (trilha_finding_about){.kind = "kafka_unchecked",
+                                    .code = trilha_text_of(h->check_code),
+                                    .cause = trilha_text_of(h->check_error),
+                                    .colonia = trilha_text_of(c->colonia),
+                                    .is_unknown = true};
   if (h->check_code != NULL)
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the lag and losses of %s in Kafka are unknown: %s (%s)",
                          "o atraso e as perdas de %s no Kafka são desconhecidos: %s (%s)", c->colonia,
@@ -106,14 +110,13 @@ static bool check_asked(trilha_doctor *d, const trilha_consumer_state *c, const 
 }
 
 void trilha_doctor_kafka_consumers(trilha_doctor *d) {
-  TRILHA_BUFFER_SCOPED settings = {0};
+  const char *settings = d->options->declared.kafka;
+  const int64_t age_s = d->options->without_brokers ? INT32_MAX : d->options->quick ? QUICK_AGE_S : 0;
   trilha_consumer_states *states = NULL;
   trilha_error error = {0};
-  trilha_status status = trilha_config_kafka(d->options->config, &settings, &error);
-  if (status == TRILHA_OK && settings.size > 0)
-    status = trilha_set_kafka(d->log, trilha_buffer_text(&settings), &error);
-  if (status == TRILHA_OK)
-    status = trilha_kafka_partitions(d->log, (trilha_text){0}, d->options->quick ? QUICK_AGE_S : 0, &states, &error);
+  trilha_status status = TRILHA_OK;
+  if (settings != NULL && d->options->log == NULL) status = trilha_set_kafka(d->log, trilha_text_of(settings), &error);
+  if (status == TRILHA_OK) status = trilha_kafka_partitions(d->log, (trilha_text){0}, age_s, &states, &error);
   if (status != TRILHA_OK) {
     trilha_doctor_report_error(d, &error);
     return;
@@ -125,7 +128,7 @@ void trilha_doctor_kafka_consumers(trilha_doctor *d) {
     if (h->problem != NULL) check_position(d, c, h);
     check_waiting(d, c, h);
     if (h->expiring_records > 0) check_expiring(d, c, h);
-    unasked = unasked || check_asked(d, c, h, settings.size > 0);
+    unasked = unasked || check_asked(d, c, h, settings != NULL);
   }
   if (states->count == 0) d->reported++; /* most installations have no Kafka */
   trilha_consumer_states_free(states);

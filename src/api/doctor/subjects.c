@@ -1,6 +1,9 @@
 /* doctor/subjects: the keys of data subjects, and the erasure ledger. */
+#include <stdlib.h>
+
+#include "base/error.h"
 #include "doctor/check.h"
-#include "sources/subject_sources.h"
+#include "trilha/subject_data.h"
 
 #define REBUILD "subject ledger --rebuild --reason REASON"
 
@@ -88,21 +91,29 @@ static trilha_status report_outbox(void *user, const trilha_subject_record *reco
 }
 
 static void check_outboxes(trilha_doctor *d, trilha *log) {
-  trilha_subject_sources sources;
+  const trilha_doctor_declared *declared = &d->options->declared;
+  trilha_subject_source *sources = calloc(declared->outbox_count + 1, sizeof *sources);
+  const trilha_subject_scope scope = {.size = sizeof scope,
+                                      .sources = sources,
+                                      .source_count = declared->outbox_count,
+                                      .visit = report_outbox,
+                                      .user = d};
   trilha_error error = {0};
-  trilha_subject_sources_init(&sources, d->options->config, report_outbox, d);
-  if (trilha_erasures_sweep(log, &sources.scope, true, NULL, &error) != TRILHA_OK &&
-      strcmp(error.code, "SUBJECT_INCOMPLETE") != 0)
-    trilha_doctor_report_error(d, &error);
+  for (size_t i = 0; sources != NULL && i < declared->outbox_count; i++)
+    sources[i] =
+        (trilha_subject_source){declared->outboxes[i].name, declared->outboxes[i].url, declared->outboxes[i].schema};
+  const trilha_status status =
+      sources == NULL ? trilha_error_no_memory(&error) : trilha_erasures_sweep(log, &scope, true, NULL, &error);
+  if (status != TRILHA_OK && strcmp(error.code, "SUBJECT_INCOMPLETE") != 0) trilha_doctor_report_error(d, &error);
+  free(sources);
 }
 
 void trilha_doctor_subject_keys(trilha_doctor *d) {
   trilha_subject_keys_state s = {.size = sizeof s};
   trilha_options options = {.store_url = d->options->store_url, .keyring = d->options->keyring};
-  const trilha_sealing_options sealing = {
-      .size = sizeof sealing,
-      .key_database = trilha_config_text(d->options->config, TRILHA_SETTING_KEY_DATABASE).data,
-      .erasure_ledger = trilha_config_text(d->options->config, TRILHA_SETTING_ERASURE_LEDGER).data};
+  const trilha_sealing_options sealing = {.size = sizeof sealing,
+                                          .key_database = d->options->declared.key_database,
+                                          .erasure_ledger = d->options->declared.erasure_ledger};
   trilha_error error = {0};
   trilha *log = NULL;
   /* The check of the keyring reports one that cannot be loaded. */

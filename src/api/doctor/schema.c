@@ -44,6 +44,7 @@ bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_e
   bool wrong_version = needs_installing(&failure) || status == TRILHA_UNSUPPORTED || status == TRILHA_CORRUPT;
   trilha_doctor_begin(d, "connection");
   if (status != TRILHA_OK && !wrong_version) {
+    d->about.kind = "unreachable";
     failure.sqlstate[0] = '\0'; /* a role that may not even open it is a problem, not a reason to skip */
     trilha_doctor_report_error(d, &failure);
     return false;
@@ -52,6 +53,7 @@ bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_e
   trilha_doctor_begin(d, "migrations");
   if (status != TRILHA_OK) {
     if (needs_installing(&failure)) fix_by_installing(d);
+    d->about.kind = "not_installed";
     trilha_doctor_report_error(d, &failure);
     return false;
   }
@@ -107,7 +109,7 @@ void trilha_doctor_rights(trilha_doctor *d) {
 static void fix_by_restore_step(trilha_doctor *d, const char *step) {
   const trilha_doctor_outbox *where = d->where;
   const char *store = d->options->store_url;
-  if (where != NULL && (where->source == NULL || (store != NULL && strcmp(where->url, store) == 0))) d->where = NULL;
+  if (where != NULL && (!where->is_declared || (store != NULL && strcmp(where->url, store) == 0))) d->where = NULL;
   trilha_doctor_fix(d, step);
   d->where = where;
 }

@@ -3,7 +3,11 @@
 #define TRILHA_DOCTOR_CHECK_H
 
 #include "doctor/doctor.h"
+#include "doctor/instances.h"
 #include "trilha/delivery.h"
+
+/* For the conversion "%.*s". */
+#define TEXT_ARGUMENTS(text) (int)(text).size, (text).data == NULL ? "" : (text).data
 
 enum { TRILHA_DOCTOR_LOCK_TIMEOUT_MS = 5000 };
 
@@ -13,16 +17,20 @@ typedef struct trilha_doctor {
   trilha *log;                 /* open during the log's checks */
   trilha_outbox *outbox;       /* open during an outbox's checks */
   const trilha_doctor_outbox *where;
-  trilha_buffer fix; /* of the next finding */
-  size_t reported;   /* findings of the running check; raise it to report nothing at all */
+  const trilha_instances *instances; /* NULL: not known */
+  trilha_buffer fix;                 /* of the next finding */
+  trilha_finding_about about;        /* likewise */
+  size_t reported;                   /* findings of the running check; raise it to report nothing at all */
 } trilha_doctor;
 
-/* Reports a finding of the running check, with the fix that was set since the last one. A check that reports nothing
- * has passed. */
+/* Reports a finding of the running check, with the fix and the details that were set since the last one. A check that
+ * reports nothing has passed. */
 void trilha_doctor_report(trilha_doctor *d, trilha_finding_level level, const char *en, const char *pt, ...)
     TRILHA_PRINTF(3, 5) TRILHA_PRINTF(4, 5);
 /* Reports a failed call: skipped if the role may not make it, otherwise a problem. Sets a fix unless one is set. */
 void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error);
+/* The same for a call whose visitor may have run out of memory, which leaves `error` empty. */
+void trilha_doctor_report_failure(trilha_doctor *d, trilha_status status, trilha_error *error);
 
 /* Sets the fix to `trilha SUBCOMMAND` on the log or outbox that is being checked. Users' text goes through
  * trilha_doctor_fix_option(), never into `subcommand`. */
@@ -52,16 +60,22 @@ void trilha_doctor_kafka(trilha_doctor *d);
 void trilha_doctor_kafka_consumers(trilha_doctor *d);
 void trilha_doctor_set_aside(trilha_doctor *d);
 
-/* kafka_sending.c. They add to other checks: the first to a log's cursors, the second to an outbox's lanes. */
+/* kafka_sending.c: adds to a log's cursors. */
 void trilha_doctor_forwarder(trilha_doctor *d);
-trilha_status trilha_doctor_kafka_lanes(trilha_doctor *d, trilha_error *err);
-/* A lane's error text if the Kafka transport wrote it, and so it quotes nothing of a message; otherwise absent. */
-trilha_text trilha_doctor_kafka_reason(trilha_text code, trilha_text error_text);
+
+/* instances.c: the parts and reloads of the service. */
+void trilha_doctor_service(trilha_doctor *d);
+/* Sets the fix and the action that make the service run what the file declares. True: a service runs, so it is a
+ * reload. */
+bool trilha_doctor_fix_by_serving(trilha_doctor *d);
+/* Sets the fix and the action that start a part that has ended. */
+void trilha_doctor_fix_by_part(trilha_doctor *d, const trilha_instance_part *part);
 
 /* The log. */
 void trilha_doctor_archive(trilha_doctor *d);
 void trilha_doctor_attachments(trilha_doctor *d);
 void trilha_doctor_cursors(trilha_doctor *d);
+void trilha_doctor_declared_consumers(trilha_doctor *d);
 void trilha_doctor_dead_letters(trilha_doctor *d);
 void trilha_doctor_keys(trilha_doctor *d);
 void trilha_doctor_subject_keys(trilha_doctor *d);
@@ -70,10 +84,12 @@ void trilha_doctor_subject_keys(trilha_doctor *d);
 void trilha_doctor_outbox_role(trilha_doctor *d);
 void trilha_doctor_workers(trilha_doctor *d);
 void trilha_doctor_lanes(trilha_doctor *d);
+/* Only the blocked lanes of one tenant. */
+void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant);
 void trilha_doctor_inbox(trilha_doctor *d);
 
 /* losses.c. They add to other checks: the first to an outbox's lanes, the second to a restore. */
-void trilha_doctor_losses(trilha_doctor *d);
+void trilha_doctor_losses(trilha_doctor *d, bool has_lanes);
 void trilha_doctor_receiver(trilha_doctor *d);
 
 /* Either of the two. */

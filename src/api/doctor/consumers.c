@@ -1,0 +1,339 @@
+/* doctor/consumers: the checks of the log's consumers: those that have cursors, and those that the file declares. */
+#include <stdlib.h>
+
+#include "base/error.h"
+#include "doctor/check.h"
+#include "trilha/kafka.h"
+#include "trilha/subject.h"
+
+enum { LATE_S = 300, STUCK_S = 60 };
+
+static bool is_kafka(const trilha_consumer_state *c) {
+  return strncmp(c->tipo, "kafka:", strlen("kafka:")) == 0;
+}
+
+static bool is_forwarder(const trilha_consumer_state *c) {
+  return strcmp(c->colonia, "kafka-forwarder") == 0;
+}
+
+/* NULL: the file declares no consumer for this cursor. */
+static const trilha_doctor_consumer *declared_for(const trilha_doctor *d, const trilha_consumer_state *c) {
+  const trilha_doctor_declared *declared = &d->options->declared;
+  for (size_t i = 0; i < declared->consumer_count; i++) {
+    const trilha_doctor_consumer *consumer = &declared->consumers[i];
+    if (strcmp(consumer->colony, c->colonia) != 0) continue;
+    if (is_kafka(c) && strcmp(consumer->group == NULL ? "" : consumer->group, c->grupo) == 0) return consumer;
+    for (size_t k = 0; k < consumer->type_count; k++)
+      if (strcmp(consumer->types[k], c->tipo) == 0) return consumer;
+  }
+  return NULL;
+}
+
+static const trilha_instance_part *part_of(const trilha_doctor *d, const trilha_doctor_consumer *consumer) {
+  return consumer == NULL ? NULL : trilha_instances_part(d->instances, "consumer", consumer->colony, consumer->group);
+}
+
+static void begin_consume(trilha_doctor *d, const trilha_consumer_state *c) {
+  trilha_doctor_fix(d, "consume");
+  trilha_doctor_fix_option(d, "colony", trilha_text_of(c->colonia));
+  if (c->grupo[0] != '\0') trilha_doctor_fix_option(d, "group", trilha_text_of(c->grupo));
+}
+
+void trilha_doctor_fix_by_starting(trilha_doctor *d, const trilha_consumer_state *c) {
+  if (is_forwarder(c) || declared_for(d, c) != NULL) {
+    (void)trilha_doctor_fix_by_serving(d);
+    return;
+  }
+  begin_consume(d, c);
+  trilha_doctor_fix_option(d, "type", trilha_text_of(is_kafka(c) ? "TYPE" : c->tipo));
+  trilha_buffer_add_string(&d->fix, " --exec PROGRAM");
+}
+
+/* --- cursors -------------------------------------------------------------------------------------------------- */
+
+typedef enum condition { FINE, INVALID, STUCK, RETRYING, PAUSED, STOPPED, BEHIND, PATTERN } condition;
+
+/* The cursors of one consumer that are in the same condition. They make one finding. */
+typedef struct trouble {
+  condition condition;
+  const trilha_consumer_state *first;
+  const trilha_consumer_details *details; /* of the first */
+  int64_t cursors, lag_events, lag_seconds;
+} trouble;
+
+static condition condition_of(const trilha_consumer_states *states, size_t i) {
+  const trilha_consumer_state *c = &states->items[i];
+  const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
+  const trilha_kafka_health *health = trilha_kafka_health_at(states, i);
+  if (health != NULL && health->problem != NULL) return FINE; /* reported with its cause */
+  if (details->needs_repair) return INVALID;
+  if (details->running_seconds >= STUCK_S) return STUCK;
+  if (details->retry_failures != 0) return RETRYING;
+  if (strcmp(c->state, "paused") == 0) return PAUSED;
+  if (strcmp(c->state, "held") == 0) return FINE; /* the restore is reported */
+  if (c->holder == NULL && c->lag_events > 0) return STOPPED;
+  if (c->lag_events > 0 && c->lag_seconds >= LATE_S) return BEHIND;
+  const char *star = strrchr(c->tipo, '*');
+  return c->holder != NULL && star != NULL && star[1] == '\0' ? PATTERN : FINE;
+}
+
+/* A pause and a repair apply to the whole colony. */
+static bool belongs_to(const trilha_doctor *d, const trouble *t, condition what, const trilha_consumer_state *c) {
+  if (t->condition != what || strcmp(t->first->colonia, c->colonia) != 0) return false;
+  if (what == PAUSED || what == INVALID) return true;
+  return strcmp(t->first->grupo, c->grupo) == 0 && (what != STOPPED || declared_for(d, t->first) == declared_for(d, c));
+}
+
+static void name_types(const trouble *t, trilha_buffer *out) {
+  trilha_buffer_add_string(out, t->first->tipo);
+  if (t->cursors > 1) trilha_buffer_add_format(out, " (+%lld)", (long long)t->cursors - 1);
+}
+
+static void report_undeclared(trilha_doctor *d, const trilha_consumer_states *states, const trouble *t,
+                              const char *types) {
+  const trilha_consumer_state *c = t->first;
+  TRILHA_BUFFER_SCOPED retire = {0};
+  bool whole = true; /* no cursor of the colony is in use */
+  begin_consume(d, c);
+  trilha_doctor_add_word(&retire, trilha_text_of(c->colonia));
+  for (size_t i = 0; i < states->count; i++) {
+    const trilha_consumer_state *other = &states->items[i];
+    if (strcmp(other->colonia, c->colonia) != 0) continue;
+    if (other->holder != NULL || declared_for(d, other) != NULL)
+      whole = false;
+    else if (!is_kafka(other) && strcmp(other->grupo, c->grupo) == 0)
+      trilha_doctor_fix_option(d, "type", trilha_text_of(other->tipo));
+  }
+  trilha_buffer_add_string(&d->fix, is_kafka(c) ? " --type TYPE --exec PROGRAM" : " --exec PROGRAM");
+  if (whole) {
+    d->about.actions = TRILHA_ACTION_RETIRE_CONSUMER;
+  } else {
+    trilha_buffer_add_string(&retire, " --type");
+    trilha_doctor_add_word(&retire, trilha_text_of(c->tipo));
+  }
+  trilha_doctor_report(
+      d, t->lag_seconds >= LATE_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+      "no process consumes %s for %s; events waiting: %lld, the oldest for %lld s. Start the consumer: "
+      "it resumes at its cursor. If it is gone for good, run `trilha consumers retire%s --reason REASON --yes`",
+      "nenhum processo consome %s para %s; eventos esperando: %lld, o mais antigo há %lld s. Inicie o "
+      "consumidor: ele retoma do cursor. Se ele não existe mais, execute `trilha consumers retire%s "
+      "--reason MOTIVO --yes`",
+      types, c->colonia, (long long)t->lag_events, (long long)t->lag_seconds, trilha_buffer_text(&retire).data);
+}
+
+static void report_stopped(trilha_doctor *d, const trilha_consumer_states *states, const trouble *t,
+                           const char *types) {
+  const trilha_consumer_state *c = t->first;
+  const trilha_doctor_consumer *declared = declared_for(d, c);
+  const trilha_instance_part *part = part_of(d, declared);
+  if (declared == NULL && !is_forwarder(c)) {
+    report_undeclared(d, states, t, types);
+    return;
+  }
+  /* A failing part is reported with its cause. */
+  if ((part != NULL && part->failing) || trilha_instances_settling(d->instances, part)) return;
+  if (trilha_instance_part_ended(part))
+    trilha_doctor_fix_by_part(d, part);
+  else
+    (void)trilha_doctor_fix_by_serving(d);
+  trilha_doctor_report(d, t->lag_seconds >= LATE_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+                       "no process consumes %s for %s; events waiting: %lld, the oldest for %lld s. Start the "
+                       "consumer: it resumes at its cursor",
+                       "nenhum processo consome %s para %s; eventos esperando: %lld, o mais antigo há %lld s. Inicie "
+                       "o consumidor: ele retoma do cursor",
+                       types, c->colonia, (long long)t->lag_events, (long long)t->lag_seconds);
+}
+
+static void report_handler(trilha_doctor *d, const trouble *t) {
+  const trilha_consumer_details *details = t->details;
+  if (t->condition == STUCK)
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "a handler of %s has been running for %lld s on event %lld. Restart its process, and set a "
+                         "time limit",
+                         "um handler de %s executa há %lld s no evento %lld. Reinicie o processo e defina um limite de "
+                         "tempo",
+                         t->first->colonia, (long long)details->running_seconds, (long long)details->running_sequence);
+  else
+    trilha_doctor_report(d, details->retry_seconds >= LATE_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld), and later events "
+                         "wait. Check what the handler depends on",
+                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld), e os eventos "
+                         "seguintes esperam. Verifique as dependências do handler",
+                         t->first->colonia, (long long)details->retry_sequence, (long long)details->retry_seconds,
+                         (long long)details->retry_failures);
+}
+
+static void report_trouble(trilha_doctor *d, const trilha_consumer_states *states, const trouble *t) {
+  static const char *const kinds[] = {NULL,
+                                      "cursor_invalid",
+                                      "handler_stuck",
+                                      "consumer_retrying",
+                                      "consumer_paused",
+                                      "consumer_stopped",
+                                      "consumer_behind",
+                                      "type_unknown"};
+  const trilha_consumer_state *c = t->first;
+  TRILHA_BUFFER_SCOPED named = {0};
+  name_types(t, &named);
+  const char *types = trilha_buffer_text(&named).data;
+  d->about = (trilha_finding_about){.kind = kinds[t->condition],
+                                    .colonia = trilha_text_of(c->colonia),
+                                    .count = t->condition == INVALID ? t->cursors : t->lag_events};
+  trilha_doctor_fix(d, t->condition == INVALID  ? "consumers repair --reason 'cursor did not fit the log'"
+                       : t->condition == PAUSED ? "consumers resume --reason 'pause is over'"
+                                                : "consumers list");
+  trilha_doctor_fix_option(d, "colony", trilha_text_of(c->colonia));
+  if (t->condition == INVALID) {
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM, "the cursor of %s for %s does not fit the log (%s), so its consumer does not start",
+        "o cursor de %s para %s não corresponde ao log (%s), e seu consumidor não inicia", c->colonia, types, c->state);
+  } else if (t->condition == PAUSED) {
+    d->about.cause = trilha_text_of(t->details->pause_reason);
+    d->about.since = trilha_text_of(t->details->paused_at);
+    d->about.actions = TRILHA_ACTION_RESUME_CONSUMER;
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING, "%s is paused; events of %s waiting: %lld",
+                         "%s está pausado; eventos de %s esperando: %lld", c->colonia, types, (long long)t->lag_events);
+  } else if (t->condition == STOPPED) {
+    report_stopped(d, states, t, types);
+  } else if (t->condition == BEHIND) {
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "%s is %lld s behind on %s. Handle events in batches, or divide its types into groups",
+                         "%s está %lld s atrasado em %s. Trate os eventos em lotes ou divida os tipos em grupos",
+                         c->colonia, (long long)t->lag_seconds, types);
+  } else if (t->condition == PATTERN) {
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING, "%s consumes %s, but a consumer's types are names and not patterns. List each type",
+        "%s consome %s, mas os tipos de um consumidor são nomes, não padrões. Liste cada tipo", c->colonia, types);
+  } else {
+    report_handler(d, t);
+  }
+}
+
+static size_t gather(const trilha_doctor *d, const trilha_consumer_states *states, trouble *troubles) {
+  size_t count = 0;
+  for (size_t i = 0; i < states->count; i++) {
+    const trilha_consumer_state *c = &states->items[i];
+    const condition what = condition_of(states, i);
+    if (what == FINE) continue;
+    trouble *t = troubles;
+    while (t < troubles + count && !belongs_to(d, t, what, c)) t++;
+    if (t == troubles + count) troubles[count++] = (trouble){what, c, trilha_consumer_details_at(states, i), 0, 0, 0};
+    t->cursors++;
+    if (c->lag_events > 0) t->lag_events += c->lag_events;
+    if (c->lag_seconds > t->lag_seconds) t->lag_seconds = c->lag_seconds;
+  }
+  return count;
+}
+
+void trilha_doctor_cursors(trilha_doctor *d) {
+  trilha_consumer_states *states = NULL;
+  trilha_error error = {0};
+  if (trilha_consumers_list(d->log, (trilha_text){0}, &states, &error) != TRILHA_OK) {
+    trilha_doctor_report_error(d, &error);
+    return;
+  }
+  trouble *troubles = calloc(states->count + 1, sizeof *troubles);
+  const size_t count = troubles == NULL ? 0 : gather(d, states, troubles);
+  for (size_t i = 0; i < count; i++) report_trouble(d, states, &troubles[i]);
+  trilha_buffer_clear(&d->fix);
+  d->about = (trilha_finding_about){0};
+  if (troubles == NULL && trilha_error_no_memory(&error) != TRILHA_OK) trilha_doctor_report_error(d, &error);
+  free(troubles);
+  trilha_consumer_states_free(states);
+  trilha_doctor_forwarder(d);
+}
+
+/* --- declared consumers --------------------------------------------------------------------------------------- */
+
+typedef struct presence {
+  const char *without_cursor; /* the first such type; NULL: each has one */
+  bool runs;
+  bool is_reported; /* by the check of the cursors */
+} presence;
+
+static presence presence_of(const trilha_doctor *d, const trilha_consumer_states *states,
+                            const trilha_doctor_consumer *consumer) {
+  presence p = {0};
+  for (size_t k = 0; k < consumer->type_count; k++) {
+    const bool from_kafka =
+        trilha_kafka_feeds(d->log, trilha_text_of(consumer->colony), trilha_text_of(consumer->types[k]));
+    bool found = false;
+    for (size_t i = 0; i < states->count; i++) {
+      const trilha_consumer_state *c = &states->items[i];
+      if (strcmp(c->colonia, consumer->colony) != 0) continue;
+      if (from_kafka ? !is_kafka(c) : strcmp(c->tipo, consumer->types[k]) != 0) continue;
+      found = true;
+      p.runs |= c->holder != NULL;
+      p.is_reported |= condition_of(states, i) != FINE || strcmp(c->state, "held") == 0;
+    }
+    if (!found && !from_kafka && p.without_cursor == NULL) p.without_cursor = consumer->types[k];
+  }
+  return p;
+}
+
+static void check_runs(trilha_doctor *d, const trilha_consumer_states *states, const trilha_doctor_consumer *consumer) {
+  const trilha_instance_part *part = part_of(d, consumer);
+  const presence p = presence_of(d, states, consumer);
+  if (trilha_instances_settling(d->instances, part)) return;
+  if (part != NULL && (part->failing || trilha_instance_part_ended(part))) return; /* the part is reported */
+  if (p.without_cursor == NULL && (p.runs || p.is_reported || part != NULL)) return;
+  d->about = (trilha_finding_about){.kind = "consumer_not_running", .colonia = trilha_text_of(consumer->colony)};
+  const bool serves = trilha_doctor_fix_by_serving(d);
+  if (p.without_cursor == NULL || consumer->from_start)
+    trilha_doctor_report(
+        d, serves ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+        "the file declares the consumer %s, but it does not run as declared. Start or reload the service",
+        "o arquivo declara o consumidor %s, mas ele não roda como declarado. Inicie ou recarregue o "
+        "serviço",
+        consumer->colony);
+  else
+    trilha_doctor_report(
+        d, serves ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+        "the file declares the consumer %s, but it has never run for %s. It starts at the end of the "
+        "log, so it misses what is published until then, unless you set `from: start`. Start or reload "
+        "the service",
+        "o arquivo declara o consumidor %s, mas ele nunca rodou para %s. Ele começa no fim do log, e "
+        "perde o que for publicado até lá, salvo com `from: start`. Inicie ou recarregue o serviço",
+        consumer->colony, p.without_cursor);
+}
+
+/* A type may be registered later, but a misspelt one never gets an event. Reports the first. */
+static trilha_status check_types(trilha_doctor *d, const trilha_doctor_consumer *consumer, trilha_error *error) {
+  for (size_t i = 0; i < consumer->type_count; i++) {
+    const trilha_text colony = trilha_text_of(consumer->colony), type = trilha_text_of(consumer->types[i]);
+    trilha_registered_types *found = NULL;
+    if (trilha_text_is(type, TRILHA_TOMBSTONE_TYPE) || trilha_kafka_feeds(d->log, colony, type)) continue;
+    const trilha_status status = trilha_registry_list(d->log, type, &found, error);
+    if (status != TRILHA_OK) return status;
+    const bool known = found->count > 0;
+    trilha_registered_types_free(found);
+    if (known) continue;
+    d->about = (trilha_finding_about){.kind = "type_unknown", .colonia = colony};
+    trilha_doctor_fix(d, "registry list");
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING,
+        "%s consumes %s, which is not registered and so has no events. Correct the name, or register it",
+        "%s consome %s, que não está registrado e portanto não tem eventos. Corrija o nome ou "
+        "registre-o",
+        consumer->colony, type.data);
+    break;
+  }
+  return TRILHA_OK;
+}
+
+void trilha_doctor_declared_consumers(trilha_doctor *d) {
+  const trilha_doctor_declared *declared = &d->options->declared;
+  trilha_consumer_states *states = NULL;
+  trilha_error error = {0};
+  if (declared->consumer_count == 0) {
+    d->reported++;
+    return;
+  }
+  trilha_status status = trilha_consumers_list(d->log, (trilha_text){0}, &states, &error);
+  for (size_t i = 0; status == TRILHA_OK && i < declared->consumer_count; i++) {
+    check_runs(d, states, &declared->consumers[i]);
+    status = check_types(d, &declared->consumers[i], &error);
+  }
+  if (status != TRILHA_OK) trilha_doctor_report_error(d, &error);
+  trilha_consumer_states_free(states);
+}

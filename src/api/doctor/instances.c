@@ -1,0 +1,158 @@
+/* doctor/instances: the check of the service's instances and parts, and what other checks ask about them. */
+#include <stdio.h>
+
+#include "doctor/check.h"
+
+enum { PART_NAME_SIZE = 256 };
+
+static bool is_of_kind(const trilha_instance_part *part, const char *prefix) {
+  return strncmp(part->name, prefix, strlen(prefix)) == 0;
+}
+
+/* A source's setup ends when it has succeeded. */
+bool trilha_instance_part_ended(const trilha_instance_part *part) {
+  return part != NULL && strcmp(part->state, "ended") == 0 && !is_of_kind(part, "setup/");
+}
+
+const trilha_instance_state *trilha_instances_running(const trilha_instances *instances) {
+  const trilha_instance_state *found = NULL;
+  for (size_t i = 0; instances != NULL && i < instances->count; i++)
+    if (!instances->items[i]->silent && (found == NULL || (instances->items[i]->file_changed && !found->file_changed)))
+      found = instances->items[i];
+  return found;
+}
+
+static int health_of(const trilha_instance_part *part) {
+  return part == NULL ? 0 : part->failing ? 1 : trilha_instance_part_ended(part) ? 2 : part->settling ? 4 : 3;
+}
+
+const trilha_instance_part *trilha_instances_part(const trilha_instances *instances, const char *kind, const char *name,
+                                                  const char *detail) {
+  char sought[PART_NAME_SIZE];
+  const trilha_instance_part *best = NULL;
+  if (snprintf(sought, sizeof sought, "%s/%s%s%s", kind, name, detail == NULL ? "" : "/",
+               detail == NULL ? "" : detail) >= (int)sizeof sought)
+    return NULL;
+  for (size_t i = 0; instances != NULL && i < instances->count; i++)
+    for (size_t k = 0; !instances->items[i]->silent && k < instances->items[i]->part_count; k++) {
+      const trilha_instance_part *part = &instances->items[i]->parts[k];
+      if (strcmp(part->name, sought) == 0 && health_of(part) > health_of(best)) best = part;
+    }
+  return best;
+}
+
+bool trilha_instances_settling(const trilha_instances *instances, const trilha_instance_part *part) {
+  for (size_t i = 0; instances != NULL && i < instances->count; i++)
+    if (!instances->items[i]->silent && instances->items[i]->reloading) return true;
+  return part != NULL && part->settling && !part->failing;
+}
+
+/* --- remedies ------------------------------------------------------------------------------------------------- */
+
+static void fix_by_reloading(trilha_doctor *d, const trilha_instance_state *instance, unsigned action) {
+  trilha_doctor_fix_configured(d, "serve --reload");
+  if (d->options->store_flag != NULL) trilha_buffer_add_string(&d->fix, d->options->store_flag);
+  d->about.instance = trilha_text_of(instance->name);
+  d->about.actions |= action;
+}
+
+bool trilha_doctor_fix_by_serving(trilha_doctor *d) {
+  const trilha_instance_state *running = trilha_instances_running(d->instances);
+  if (running == NULL)
+    trilha_doctor_fix_configured(d, "serve");
+  else
+    fix_by_reloading(d, running, TRILHA_ACTION_RELOAD_INSTANCE);
+  return running != NULL;
+}
+
+void trilha_doctor_fix_by_part(trilha_doctor *d, const trilha_instance_part *part) {
+  d->about.part = trilha_text_of(part->name);
+  fix_by_reloading(d, part->instance, TRILHA_ACTION_START_PART);
+}
+
+/* --- the check ------------------------------------------------------------------------------------------------ */
+
+static void check_part(trilha_doctor *d, const trilha_instance_part *part) {
+  const char *instance = part->instance->name, *code = part->code == NULL ? "?" : part->code;
+  if (part->failing) {
+    d->about = (trilha_finding_about){.kind = "part_failed",
+                                      .code = trilha_text_of(part->code),
+                                      .cause = trilha_text_of(part->cause),
+                                      .count = part->failures};
+    trilha_doctor_fix_by_part(d, part);
+    d->about.actions |= TRILHA_ACTION_RELOAD_INSTANCE;
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "the part %s of %s fails with %s. Fix the cause: the part restarts by itself, and a reload "
+                         "applies a changed file",
+                         "a parte %s de %s falha com %s. Corrija a causa: a parte reinicia sozinha, e uma recarga "
+                         "aplica um arquivo alterado",
+                         part->name, instance, code);
+  } else if (trilha_instance_part_ended(part)) {
+    d->about = (trilha_finding_about){.kind = "part_ended", .since = trilha_text_of(part->since)};
+    trilha_doctor_fix_by_part(d, part);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_WARNING, "the part %s of %s was drained or has ended. A reload (SIGHUP) starts it again",
+        "a parte %s de %s foi drenada ou terminou. Uma recarga (SIGHUP) a inicia de novo", part->name, instance);
+  }
+}
+
+static void check_reload(trilha_doctor *d, const trilha_instance_state *instance) {
+  if (instance->reloading) return;
+  if (instance->reload_code != NULL) {
+    d->about = (trilha_finding_about){.kind = "reload_refused",
+                                      .code = trilha_text_of(instance->reload_code),
+                                      .cause = trilha_text_of(instance->reload_cause),
+                                      .since = trilha_text_of(instance->reload_at)};
+    fix_by_reloading(d, instance, TRILHA_ACTION_RELOAD_INSTANCE);
+    trilha_doctor_report(
+        d, TRILHA_FINDING_PROBLEM,
+        "%s refused its last reload (%s) and runs the old configuration. Correct the file, then reload",
+        "%s recusou a última recarga (%s) e executa a configuração antiga. Corrija o arquivo e "
+        "recarregue",
+        instance->name, instance->reload_code);
+  } else if (instance->file_changed) {
+    d->about.kind = "file_changed";
+    fix_by_reloading(d, instance, TRILHA_ACTION_RELOAD_INSTANCE);
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "the configuration file has changed since %s read it, and the old configuration runs. Reload",
+                         "o arquivo de configuração mudou desde que %s o leu, e a configuração antiga está em uso. "
+                         "Recarregue",
+                         instance->name);
+  }
+}
+
+/* An instance that was killed and replaced needs no attention, so only the last of all is reported. */
+static void check_silent(trilha_doctor *d) {
+  const trilha_instance_state *last = NULL;
+  for (size_t i = 0; i < d->instances->count; i++) {
+    const trilha_instance_state *instance = d->instances->items[i];
+    if (instance->seen_at != NULL && (last == NULL || strcmp(instance->seen_at, last->seen_at) > 0)) last = instance;
+  }
+  if (last == NULL) return;
+  d->about = (trilha_finding_about){.kind = "service_silent",
+                                    .instance = trilha_text_of(last->name),
+                                    .since = trilha_text_of(last->seen_at),
+                                    .is_unknown = true};
+  trilha_doctor_fix_configured(d, "serve");
+  trilha_doctor_report(
+      d, TRILHA_FINDING_WARNING,
+      "%s has not reported since %s, and no other instance runs. It was killed, or cannot write to the "
+      "database",
+      "%s não informa seu estado desde %s, e nenhuma outra instância está em execução. Ela foi "
+      "encerrada à força, ou não consegue gravar no banco",
+      last->name, last->seen_at);
+}
+
+void trilha_doctor_service(trilha_doctor *d) {
+  if (d->instances == NULL || d->instances->count == 0) {
+    d->reported++; /* a library needs no service, and a failure to read the instances was reported */
+    return;
+  }
+  if (trilha_instances_running(d->instances) == NULL) check_silent(d);
+  for (size_t i = 0; i < d->instances->count; i++) {
+    const trilha_instance_state *instance = d->instances->items[i];
+    if (instance->silent) continue;
+    check_reload(d, instance);
+    for (size_t k = 0; k < instance->part_count; k++) check_part(d, &instance->parts[k]);
+  }
+}

@@ -1,0 +1,164 @@
+/* doctor/outbox: the checks of an outbox's role, workers and inbox. */
+#include <stdio.h>
+
+#include "doctor/check.h"
+
+enum { DESTINATION_SIZE = 64 };
+
+static trilha_status ignore_route(void *user, trilha_text pattern, trilha_text destination) {
+  return TRILHA_OK;
+}
+
+/* A login that only reads is enough to monitor. If a worker has no other, its part fails. */
+void trilha_doctor_outbox_role(trilha_doctor *d) {
+  trilha_outbox_duties duties = {0};
+  trilha_error error = {0};
+  if (trilha_outbox_duties_of_caller(d->outbox, &duties, &error) != TRILHA_OK) {
+    trilha_doctor_report_error(d, &error);
+    return;
+  }
+  trilha_doctor_fix(d, "outbox grant LOGIN --duty relay");
+  if (!duties.relays && !duties.operates && trilha_outbox_routes(d->outbox, ignore_route, NULL, NULL) != TRILHA_OK)
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "this login may neither deliver, operate nor read. Grant it a duty as the outbox's owner",
+                         "este login não pode entregar, operar nem ler. Conceda-lhe uma função como dono do outbox");
+  else if (duties.superuser && d->where->is_declared)
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "the source's login is a superuser, which no grant limits. Put a login of its own in the URL",
+                         "o login da fonte é superusuário, que nenhuma permissão limita. Use um login próprio na URL");
+}
+
+/* --- workers -------------------------------------------------------------------------------------------------- */
+
+typedef struct staffing {
+  trilha_doctor *d;
+  trilha_buffer served, routed, known; /* destinations, each followed by ", " */
+} staffing;
+
+static bool lists(const trilha_buffer *buffer, trilha_text item) {
+  const trilha_text list = trilha_buffer_text(buffer);
+  for (size_t at = 0; at < list.size;) {
+    const char *comma = memchr(list.data + at, ',', list.size - at);
+    size_t size = comma == NULL ? list.size - at : (size_t)(comma - list.data) - at;
+    if (trilha_text_equal((trilha_text){list.data + at, size}, item)) return true;
+    at += size + 2;
+  }
+  return false;
+}
+
+static trilha_status note_worker(void *user, const trilha_outbox_worker *worker) {
+  staffing *s = user;
+  if (trilha_text_is(worker->status, "running"))
+    trilha_buffer_add_format(&s->served, "%.*s, ", TEXT_ARGUMENTS(worker->destinations));
+  return s->served.failed;
+}
+
+static trilha_status note_route(void *user, trilha_text pattern, trilha_text destination) {
+  staffing *s = user;
+  if (!lists(&s->routed, destination)) trilha_buffer_add_format(&s->routed, "%.*s, ", TEXT_ARGUMENTS(destination));
+  return s->routed.failed;
+}
+
+static bool is_declared(const trilha_doctor *d, const char *name) {
+  for (size_t i = 0; i < d->where->destination_count; i++)
+    if (strcmp(d->where->destinations[i].name, name) == 0) return true;
+  return false;
+}
+
+static trilha_status check_served(void *user, const trilha_outbox_standing *standing) {
+  staffing *s = user;
+  trilha_doctor *d = s->d;
+  const int64_t lanes = standing->ready + standing->waiting + standing->leased + standing->held;
+  char name[DESTINATION_SIZE];
+  snprintf(name, sizeof name, "%.*s", TEXT_ARGUMENTS(standing->destination));
+  trilha_buffer_add_format(&s->known, "%s, ", name);
+  if (lists(&s->served, standing->destination)) return s->known.failed;
+  if (lanes + standing->dead == 0 && !lists(&s->routed, standing->destination)) return s->known.failed;
+  const trilha_instance_part *part = trilha_instances_part(d->instances, "worker", d->where->name, name);
+  const bool ended = trilha_instance_part_ended(part), failing = part != NULL && part->failing;
+  /* With nothing waiting, the finding about the part is enough. */
+  if (trilha_instances_settling(d->instances, part) || (lanes == 0 && (ended || failing))) return s->known.failed;
+  d->about = (trilha_finding_about){.kind = "no_worker", .destination = standing->destination, .count = lanes};
+  if (ended || failing) {
+    trilha_doctor_fix_by_part(d, part);
+    if (failing) d->about.code = trilha_text_of(part->code);
+    if (failing) d->about.cause = trilha_text_of(part->cause);
+  } else if (is_declared(d, name)) {
+    (void)trilha_doctor_fix_by_serving(d);
+  } else {
+    trilha_doctor_fix(d, "worker run");
+    trilha_doctor_fix_option(d, "destination", standing->destination);
+    trilha_buffer_add_string(&d->fix, " --webhook URL");
+  }
+  trilha_doctor_report(d, lanes > 0 ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+                       "no worker delivers to %s; lanes waiting: %lld",
+                       "nenhum worker entrega para %s; faixas esperando: %lld", name, (long long)lanes);
+  return s->known.failed;
+}
+
+/* The service adds the routes of a destination that has `types`. Until then its messages go elsewhere or are refused.
+ */
+static void check_routed(const staffing *s, const trilha_doctor_destination *declared) {
+  trilha_doctor *d = s->d;
+  const trilha_instance_part *setup = trilha_instances_part(d->instances, "setup", d->where->name, NULL);
+  if (!declared->has_types || lists(&s->routed, trilha_text_of(declared->name))) return;
+  if (trilha_instances_settling(d->instances, setup) || (setup != NULL && setup->failing)) return;
+  d->about = (trilha_finding_about){.kind = "no_route", .destination = trilha_text_of(declared->name)};
+  const bool serves = trilha_doctor_fix_by_serving(d);
+  trilha_doctor_report(d, serves ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
+                       "the file declares %s, but no route goes to it, so it misses what is enqueued now. Start or "
+                       "reload the service",
+                       "o arquivo declara %s, mas nenhuma rota leva a ele, e ele perde o que for enfileirado agora. "
+                       "Inicie ou recarregue o serviço",
+                       declared->name);
+}
+
+static void check_expected(const staffing *s, trilha_text name) {
+  trilha_doctor *d = s->d;
+  if (lists(&s->known, name)) return;
+  for (size_t i = 0; i < d->where->destination_count; i++)
+    if (d->where->destinations[i].has_types && trilha_text_is(name, d->where->destinations[i].name)) return;
+  d->about = (trilha_finding_about){.kind = "no_route", .destination = name};
+  trilha_doctor_fix(d, "outbox route");
+  trilha_buffer_add_string(&d->fix, " PATTERN");
+  trilha_doctor_add_word(&d->fix, name);
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "no route goes to %s. Correct the name, or add a route",
+                       "nenhuma rota leva a %s. Corrija o nome ou adicione uma rota", name.data);
+}
+
+void trilha_doctor_workers(trilha_doctor *d) {
+  const trilha_doctor_outbox *where = d->where;
+  staffing s = {.d = d};
+  trilha_error error = {0};
+  trilha_status status = trilha_outbox_workers(d->outbox, note_worker, &s, &error);
+  if (status == TRILHA_OK) status = trilha_outbox_routes(d->outbox, note_route, &s, &error);
+  if (status == TRILHA_OK) status = trilha_outbox_status(d->outbox, check_served, &s, &error);
+  if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);
+  for (size_t i = 0; status == TRILHA_OK && i < where->destination_count; i++)
+    check_routed(&s, &where->destinations[i]);
+  for (size_t i = 0; status == TRILHA_OK && i < where->expected_count; i++) check_expected(&s, where->expected[i]);
+  trilha_buffer_done(&s.served);
+  trilha_buffer_done(&s.routed);
+  trilha_buffer_done(&s.known);
+}
+
+/* --- inbox ---------------------------------------------------------------------------------------------------- */
+
+static trilha_status report_conflict(void *user, const trilha_inbox_conflict *conflict) {
+  trilha_doctor *d = user;
+  trilha_doctor_fix(d, "inbox conflicts");
+  d->about = (trilha_finding_about){.kind = "inbox_conflict", .since = conflict->received_at};
+  trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                       "a message id came again with other content, last at %.*s, and was not applied. It was "
+                       "corrected, its id was reused, or its producer was restored",
+                       "um id de mensagem voltou com outro conteúdo, por último em %.*s, e não foi aplicado. Ela foi "
+                       "corrigida, o id foi reutilizado ou o produtor foi restaurado",
+                       TEXT_ARGUMENTS(conflict->received_at));
+  return TRILHA_OK;
+}
+
+void trilha_doctor_inbox(trilha_doctor *d) {
+  trilha_error error = {0};
+  if (trilha_inbox_conflicts(d->outbox, &(trilha_inbox_filter){.limit = 1}, report_conflict, d, &error) != TRILHA_OK)
+    trilha_doctor_report_error(d, &error);
+}

@@ -1,0 +1,105 @@
+/* doctor/view: findings as JSON, with the requests that repair them. */
+#include "doctor/picture.h"
+#include "view/object.h"
+
+const char *trilha_finding_level_name(trilha_finding_level level) {
+  static const char *const names[] = {"ok", "skipped", "warning", "problem"};
+  return names[level];
+}
+
+static bool starts_with(trilha_text text, const char *prefix) {
+  return text.size >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
+}
+
+/* libpq writes "connection to server at HOST failed: REASON" for each host. */
+trilha_text trilha_doctor_shown_cause(trilha_text code, trilha_text cause, trilha_causes causes) {
+  static const char mark[] = " failed: ";
+  if (causes == TRILHA_CAUSES_NONE) return (trilha_text){0};
+  if (causes == TRILHA_CAUSES_ALL || !(starts_with(code, "STORE_") || starts_with(code, "OUTBOX_"))) return cause;
+  for (size_t at = cause.size; starts_with(cause, "PostgreSQL: ") && at-- > 0;) {
+    const trilha_text rest = {cause.data + at, cause.size - at};
+    if (starts_with(rest, mark) && trilha_text_find(rest, '/') == NULL)
+      return (trilha_text){rest.data + sizeof mark - 1, rest.size - (sizeof mark - 1)};
+  }
+  return (trilha_text){0};
+}
+
+/* In a path, S is the source, D the destination, C the colony and I the instance. */
+static const struct {
+  const char *name, *path;
+} ACTIONS[] = {{"start_part", "instances/I/start"},
+               {"reload_instance", "instances/I/reload"},
+               {"retry_lanes", "outbox/S/retry"},
+               {"discard_lanes", "outbox/S/discard"},
+               {"probe", "outbox/S/probe"},
+               {"resume_destination", "outbox/S/destinations/D/resume"},
+               {"resume_consumer", "consumers/C/resume"},
+               {"retry_dead_letters", "dead-letters/retry"},
+               {"dismiss_dead_letters", "dead-letters/dismiss"},
+               {"retire_consumer", "consumers/C/retire"}};
+
+static void view_action(trilha_buffer *out, const trilha_finding_about *about, size_t action) {
+  static const char marks[] = "SDCI";
+  const trilha_text operands[] = {about->source, about->destination, about->colonia, about->instance};
+  trilha_view_string(out, "name", ACTIONS[action].name);
+  trilha_view_string(out, "method", "POST");
+  trilha_buffer_add_string(out, ",\"path\":\"/api/v1/");
+  for (const char *at = ACTIONS[action].path; *at != '\0'; at++) {
+    const char *mark = strchr(marks, *at);
+    if (mark == NULL)
+      trilha_buffer_add_char(out, *at);
+    else
+      trilha_buffer_add_percent_encoded(out, operands[mark - marks], "-._~");
+  }
+  trilha_buffer_add_char(out, '"');
+}
+
+void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *finding, trilha_finding_style style) {
+  const trilha_finding_about *about = &finding->about;
+  trilha_view_string(out, "level", trilha_finding_level_name(finding->level));
+  trilha_view_string(out, "subject", finding->subject);
+  trilha_view_string(out, "check", finding->check);
+  trilha_view_string(out, "text", style.portuguese && finding->text_pt != NULL ? finding->text_pt : finding->text);
+  trilha_view_string(out, "fix", finding->fix);
+  trilha_view_string(out, "state",
+                     about->is_unknown                     ? "unknown"
+                     : finding->level == TRILHA_FINDING_OK ? "fine"
+                                                           : "broken");
+  trilha_view_string(out, "kind", about->kind);
+  trilha_view_text(out, "code", about->code);
+  trilha_view_text(out, "cause", trilha_doctor_shown_cause(about->code, about->cause, style.causes));
+  trilha_view_text(out, "source", about->source);
+  trilha_view_text(out, "destination", about->destination);
+  trilha_view_text(out, "tenant", about->tenant);
+  trilha_view_text(out, "colonia", about->colonia);
+  trilha_view_text(out, "instance", about->instance);
+  trilha_view_text(out, "part", about->part);
+  trilha_view_text(out, "since", about->since);
+  if (about->count > 0)
+    trilha_view_number(out, "count", about->count);
+  else
+    trilha_view_string(out, "count", NULL);
+  trilha_buffer_add_string(out, ",\"actions\":[");
+  for (size_t i = 0; !style.without_actions && i < sizeof ACTIONS / sizeof ACTIONS[0]; i++)
+    if ((about->actions & (1U << i)) != 0) TRILHA_VIEW_OBJECT(out, view_action, about, i);
+  trilha_buffer_add_char(out, ']');
+}
+
+void trilha_tally_view(trilha_buffer *out, const trilha_tally *tally) {
+  trilha_view_string(out, "state", trilha_tally_state(tally));
+  trilha_view_number(out, "problems", tally->problems);
+  trilha_view_number(out, "warnings", tally->warnings);
+  trilha_view_number(out, "unknown", tally->unknown);
+  trilha_view_number(out, "passed", tally->passed);
+}
+
+void trilha_picture_view(trilha_buffer *out, const trilha_picture *picture, trilha_finding_style style) {
+  static const trilha_finding_level order[] = {TRILHA_FINDING_PROBLEM, TRILHA_FINDING_SKIPPED, TRILHA_FINDING_WARNING};
+  const trilha_finding *finding;
+  trilha_tally_view(out, &picture->tally);
+  trilha_buffer_add_string(out, ",\"findings\":[");
+  for (size_t k = 0; k < sizeof order / sizeof order[0]; k++)
+    for (size_t i = 0; (finding = trilha_picture_at(picture, i)) != NULL; i++)
+      if (finding->level == order[k]) TRILHA_VIEW_OBJECT(out, trilha_doctor_view_finding, finding, style);
+  trilha_buffer_add_char(out, ']');
+}
