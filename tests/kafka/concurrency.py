@@ -101,7 +101,7 @@ def the_transaction_decides_for_each_call(feed):
 
 
 def a_killed_atomic_consumer_repeats_no_effect(feed):
-    orders = ["HANG", *map(str, range(1, 200))]
+    orders = ["STALL", *map(str, range(1, 200))]
     for postgres in (False, True):
         with backlog(feed, postgres, orders, keys=10, deduplicate=False) as s:
             member = s.member(sys.argv[2], "atomic", "0", CONCURRENCY="8")
@@ -133,6 +133,23 @@ def a_dead_letter_is_reprocessed_while_another_key_is_slow(feed):
         s.ok("dlq", "reprocess", "--colony", "stock")
         assert not open_letters(s) and "SLOW" not in s.orders()
         s.write("go", "")
+        s.stop(consumer)
+
+
+def a_slow_reprocessed_event_holds_only_its_key(feed):
+    with backlog(feed, False, ["FAIL"], keys=2) as s:
+        s.write("handler.py", HANDLER.replace('"SLOW" in line', '"FAIL" in line and os.path.exists("fixed")'))
+        consumer = s.spawn(*consume(*FOUR))
+        until(lambda: open_letters(s), s.log)
+        s.write("fixed", "")
+        s.spawn("dlq", "reprocess", "--colony", "stock")
+        until(lambda: s.sql("SELECT status FROM core.dead_letter_queue") == [("retrying",)], s.log)
+        s.publish(["b", "same key", "c"], keys=2, first=1)
+        if feed == "kafka":
+            s.ok("kafka", "forward", "--once")
+        until(lambda: s.orders() == ["b", "c"], s.log)
+        s.write("go", "")
+        until(lambda: s.orders()[2:] == ["FAIL", "same key"] and not open_letters(s), s.log)
         s.stop(consumer)
 
 
@@ -211,7 +228,8 @@ def records_that_wait_for_their_version_keep_their_order():
 def cases(feed):
     checks = (a_slow_key_delays_only_itself_and_the_position_waits_for_it, what_is_finished_beyond_a_retry_is_not_repeated_after_a_stop,
               the_transaction_decides_for_each_call, a_killed_atomic_consumer_repeats_no_effect,
-              only_the_event_that_kills_the_consumer_becomes_a_dead_letter, a_dead_letter_is_reprocessed_while_another_key_is_slow)
+              only_the_event_that_kills_the_consumer_becomes_a_dead_letter, a_dead_letter_is_reprocessed_while_another_key_is_slow,
+              a_slow_reprocessed_event_holds_only_its_key)
     own = (a_full_window_stops_reading_and_skips_nothing, members_that_join_and_leave_repeat_nothing,
            a_repeat_of_a_running_record_is_dropped_and_a_move_back_delivers_again, a_commit_that_a_failover_lost_is_delivered_again,
            records_that_wait_for_their_version_keep_their_order)

@@ -7,7 +7,7 @@
  * ignores an error that ends the transaction, and REGRET commits and then fails. With FAIL_FIRST in the environment,
  * every first attempt fails. BATCH 0 means a handler of single events. RETRY_ATTEMPTS and RETRY_DELAY_MS ask
  * for retries; REJECT then fails permanently, and every call fails while the file that DOWN names exists.
- * CONCURRENCY asks for so many calls at once. With `once`, HANG does not hang. */
+ * CONCURRENCY asks for so many calls at once. STALL hangs, except with `once`. */
 #include <libpq-fe.h>
 #include <pthread.h>
 #include <signal.h>
@@ -55,7 +55,7 @@ static trilha_status apply(const connection *c, const trilha_event *events, size
       return trilha_delivery_fail(delivery, "rejected");
     }
     if (strstr(e->payload, "FAIL") != NULL) return trilha_delivery_fail(delivery, "refused");
-    if (strstr(e->payload, "HANG") != NULL && !once) pause();
+    if (strstr(e->payload, "HANG") != NULL || (strstr(e->payload, "STALL") != NULL && !once)) pause();
     if (strstr(e->payload, "FORGET") != NULL) return TRILHA_OK;
     aborts |= strstr(e->payload, "ABORT") != NULL;
     regrets |= strstr(e->payload, "REGRET") != NULL;

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/error.h"
-#include "consumer/kafka/kafka_internal.h"
+#include "consumer/kafka/window.h"
 
 enum {
   POLL_MS = 100,
@@ -268,20 +268,55 @@ static trilha_status work_concurrently(trilha_kafka_feed *f, trilha_error *err) 
   const bool pending_first = trilha_kafka_has_due(f) && trilha_consumer_retry_wait_ms(f->consumer, 1) == 0;
   const bool busy = pending_first || trilha_kafka_has_running_calls(f);
   trilha_status status = poll_for_window(f, busy ? 0 : trilha_kafka_window_idle_ms(f, POLL_MS), err);
-  if (status == TRILHA_OK && f->held_count > 0 && trilha_kafka_window_wants(f) > 0) status = deliver_run(f, err);
+  if (status == TRILHA_OK && !f->must_retake && f->held_count > 0 && trilha_kafka_window_wants(f) > 0)
+    status = deliver_run(f, err);
   if (status == TRILHA_OK && !pending_first && !f->must_retake) status = trilha_kafka_window_start(f, err);
   if (status != TRILHA_OK) return status;
-  const bool is_stuck = f->held_count > 0 && trilha_kafka_window_wants(f) == 0;
+  const bool is_stuck = f->held_count > 0 && (f->must_retake || trilha_kafka_window_wants(f) == 0);
   const bool waits = is_stuck || (f->held_count == 0 && trilha_kafka_has_running_calls(f));
   return trilha_kafka_window_settle(f, waits ? SETTLE_MS : 0, err);
+}
+
+/* A reprocessed event needs its key and one of the calls, like any other. The other keys go on meanwhile. */
+static trilha_status before_reprocess(void *user, const trilha_event *event, trilha_error *err) {
+  trilha_kafka_feed *f = user;
+  trilha_kafka_window *w = f->window;
+  uint64_t *key = &w->reprocessed.task.key;
+  trilha_status status = trilha_error_copy(err, &w->failure);
+  if (status == TRILHA_OK) status = trilha_consumer_key(f->consumer, event, key, err);
+  while (status == TRILHA_OK && !trilha_consumer_must_end(f->consumer) && !trilha_pool_has_space_for(w->pool, *key))
+    status = work_concurrently(f, err);
+  return status;
+}
+
+/* An error of the other calls is not this one's, so it is kept until the dead letter is settled. */
+static trilha_status run_reprocessed(void *user, trilha_call_state *state, trilha_error *err) {
+  trilha_kafka_feed *f = user;
+  trilha_kafka_window *w = f->window;
+  const trilha_status status = trilha_pool_start_guest(w->pool, &w->reprocessed, state, err);
+  while (status == TRILHA_OK && w->reprocessed.task.state != TRILHA_TASK_FINISHED) {
+    if (w->failure.status != TRILHA_OK || f->must_retake || trilha_consumer_must_end(f->consumer))
+      (void)!trilha_pool_settle(w->pool, POLL_MS, &w->failure);
+    else
+      (void)!work_concurrently(f, &w->failure);
+  }
+  return status;
+}
+
+static void share_calls_with_reprocessing(trilha_kafka_feed *f, bool shares) {
+  f->consumer->before_reprocess = shares ? before_reprocess : NULL;
+  f->consumer->run_reprocessed = shares ? run_reprocessed : NULL;
+  f->consumer->before_reprocess_user = f;
 }
 
 static trilha_status follow(trilha_kafka_feed *f, trilha_error *err) {
   timers t = {0};
   trilha_status status = trilha_kafka_window_open(f, err);
+  share_calls_with_reprocessing(f, f->window != NULL);
   if (status == TRILHA_OK) status = join(f, err);
   for (bool done = false; status == TRILHA_OK && !done && !trilha_consumer_must_end(f->consumer);) {
     status = do_periodic_work(f, &t, err);
+    if (status == TRILHA_OK && f->window != NULL) status = trilha_error_copy(err, &f->window->failure);
     if (status == TRILHA_OK && f->must_retake) status = trilha_kafka_retake(f, err);
     if (status == TRILHA_OK) status = f->window != NULL ? work_concurrently(f, err) : work_one_at_a_time(f, err);
     if (trilha_consumer_retry_wait_ms(f->consumer, 1) > 0) continue;
@@ -291,6 +326,7 @@ static trilha_status follow(trilha_kafka_feed *f, trilha_error *err) {
   }
   if (status == TRILHA_OK && f->consumer->options.once) status = trilha_error_copy(err, &f->stopped);
   leave(f);
+  share_calls_with_reprocessing(f, false);
   trilha_kafka_window_close(f);
   return status;
 }

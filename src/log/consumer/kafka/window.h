@@ -1,5 +1,5 @@
 /* consumer/window: the records that a concurrent member has read and its positions have not passed. Private
- * header of window.c and jobs.c. */
+ * header of window.c, jobs.c and member.c. */
 #ifndef TRILHA_CONSUMER_KAFKA_WINDOW_H
 #define TRILHA_CONSUMER_KAFKA_WINDOW_H
 
@@ -34,6 +34,9 @@ typedef struct trilha_kafka_window {
   bool store_now;              /* before another call starts */
   bool reported_idle, has_confirmed;
   bool failed; /* the store has failed, so nothing more is written */
+
+  trilha_job reprocessed; /* the dead letter that runs beside the jobs */
+  trilha_error failure;   /* of the jobs, during that call */
 } trilha_kafka_window;
 
 /* jobs.c. The feed of these operations is the trilha_kafka_feed. */
