@@ -34,6 +34,7 @@ include_tests = include_directories('tests', 'tests/foundation', 'tests/net', 't
 python = find_program('python3')
 tool_embed_sql = find_program('tools/embed-sql')
 tool_embed_file = find_program('tools/embed-file')
+tool_embed_words = find_program('tools/embed-words')
 
 dep_threads = dependency('threads')
 dep_crypto = dependency('libcrypto')

@@ -11,6 +11,7 @@ console_files = files(
   'src/core/plot.js',
   'src/core/state.js',
   'src/core/time.js',
+  'src/core/texts.js',
   'src/core/view.js',
   'src/core/words.js',
   'src/icon.svg',

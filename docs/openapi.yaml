@@ -106,7 +106,7 @@ paths:
       parameters:
         - {name: colonia, in: query, schema: {type: string}}
         - {name: tipo, in: query, schema: {type: string}}
-        - {name: status, in: query, schema: {enum: [pendente, retrying, resolved, dismissed, failed_permanent]}}
+        - {name: status, in: query, schema: {type: string, examples: [unresolved, pendente, retrying, resolved, dismissed, failed_permanent]}, description: 'one of these, or its label in English or Portuguese'}
         - {name: event_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}}
         - {name: apos, in: query, schema: {type: integer, minimum: 0}}
@@ -308,7 +308,7 @@ paths:
         - {name: source, in: path, required: true, schema: {$ref: '#/components/schemas/Source'}}
         - {name: tenant, in: query, schema: {type: string}, description: 'default: all tenants, which is audited, or the only tenant of the token'}
         - {name: destination, in: query, schema: {type: string}}
-        - {name: status, in: query, schema: {enum: [Pending, Dispatching, Failed, DeadLettered]}, description: of the head}
+        - {name: status, in: query, schema: {type: string, examples: [Pending, Dispatching, Failed, DeadLettered, ready, waiting, held]}, description: 'one of these, or its label in English or Portuguese'}
         - {name: code, in: query, schema: {type: string}, description: of the head's last failure}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: values above 1000 count as 1000}
         - {name: apos, in: query, schema: {type: integer, minimum: 0}, description: 'pagination cursor: 0, then proximo of the previous page. The order is stable while lanes change'}
@@ -979,7 +979,7 @@ paths:
       parameters:
         - {name: colonia, in: query, schema: {type: string}}
         - {name: error, in: query, schema: {type: string}, description: 'the error of a group'}
-        - {name: status, in: query, schema: {enum: [unresolved, pendente, retrying, resolved, dismissed, failed_permanent]}}
+        - {name: status, in: query, schema: {type: string, examples: [unresolved, pendente, retrying, resolved, dismissed, failed_permanent]}, description: 'one of these, or its label in English or Portuguese'}
         - {name: correlacao_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
         - {name: apos, in: query, schema: {type: integer, minimum: 1}, description: 'proximo of the previous page'}
@@ -1518,7 +1518,7 @@ paths:
         - {name: correlation_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: destination, in: query, schema: {type: string}}
         - {name: id_prefix, in: query, schema: {type: string}, description: 'the start of the message id, or its short id'}
-        - {name: status, in: query, schema: {type: string, enum: [Pending, Dispatching, Failed, DeadLettered, Dispatched, Discarded]}, description: 'at destination, or without one at any'}
+        - {name: status, in: query, schema: {type: string, examples: [Pending, Dispatching, Failed, DeadLettered, Dispatched, Discarded]}, description: 'or its label; at destination, or without one at any'}
         - {name: from, in: query, schema: {type: string}, description: 'enqueued at or after this time, date or duration before now'}
         - {name: to, in: query, schema: {type: string}, description: 'enqueued at or before it; a date includes its day in UTC'}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
@@ -2404,6 +2404,7 @@ components:
         status: {type: integer, minimum: 400, maximum: 599}
         code: {type: string, pattern: '^[A-Z][A-Z0-9_]+$'}
         detail: {type: string}
+        localized_detail: {type: string, description: 'detail in the language of Accept-Language, where that differs'}
         result: {$ref: '#/components/schemas/SubjectResult'}
         tally:
           type: object

@@ -1,7 +1,11 @@
-# What is installed beside the program: its manual pages and the shells' completion.
-manual_pages = files('trilha.1', 'trilha-archive.1', 'trilha-audit.1', 'trilha-console.1', 'trilha-consume.1', 'trilha-consumers.1', 'trilha-dlq.1', 'trilha-doctor.1', 'trilha-errors.1', 'trilha-events.1', 'trilha-init.1',
-  'trilha-kafka.1', 'trilha-keyring.1', 'trilha-log.1', 'trilha-outbox.1', 'trilha-publish.1', 'trilha-registry.1', 'trilha-restore.1', 'trilha-schema.1', 'trilha-serve.1', 'trilha-subject.1')
-install_man(manual_pages)
+# What the program writes to be installed beside it: its manual pages and the shells' completion.
+foreach word : ['', 'archive', 'audit', 'backup', 'completion', 'config', 'console', 'consume', 'consumers', 'demo', 'dlq', 'doctor', 'errors',
+                'events', 'grant', 'guarantees', 'help', 'inbox', 'init', 'kafka', 'keyring', 'log', 'outbox', 'publish', 'purge', 'registry',
+                'restore', 'retry', 'revoke', 'schema', 'serve', 'service', 'source', 'status', 'subject', 'token', 'version', 'worker']
+  page = word == '' ? 'trilha.1' : 'trilha-' + word + '.1'
+  custom_target(page, output : page, command : [exe_trilha, 'help', '--man'] + (word == '' ? [] : [word]), capture : true,
+    install : true, install_dir : get_option('mandir') / 'man1', build_by_default : true)
+endforeach
 foreach shell, place : {'bash' : ['trilha', 'bash-completion/completions'], 'zsh' : ['_trilha', 'zsh/site-functions'],
                         'fish' : ['trilha.fish', 'fish/vendor_completions.d']}
   custom_target('completion_' + shell, output : place[0], command : [exe_trilha, 'completion', shell], capture : true,

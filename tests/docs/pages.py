@@ -15,7 +15,7 @@ Exception_ = collections.namedtuple("Exception_", "kind status page start reason
 
 def names():
     """Every page that a reader may follow, by its path from the root."""
-    found = [ROOT / "README.md", ROOT / "LEIA-ME.md", *sorted((ROOT / "docs").rglob("*.md")), *sorted((ROOT / "man").glob("*.1"))]
+    found = [ROOT / "README.md", ROOT / "LEIA-ME.md", *sorted((ROOT / "docs").rglob("*.md"))]
     return [path.relative_to(ROOT).as_posix() for path in found]
 
 
@@ -41,10 +41,6 @@ def exceptions():
 def blocks_of(page):
     """(how it is typed, text) of each block; a block of output belongs to the one before it."""
     text = read(page)
-    if page.endswith(".1"):
-        section = re.search(r"^\.Sh EXAMPLES\n(.*?)(?=^\.Sh|\Z)", text, re.M | re.S)
-        literal = re.findall(r"^\.Bd -literal.*?\n(.*?)^\.Ed", section.group(1), re.M | re.S) if section else []
-        return [("console", re.sub(r"\\e", r"\\", block)) for block in literal]
     return re.findall(r"^```([^\n]*)\n(.*?)^```", text, re.M | re.S)
 
 

@@ -1,4 +1,4 @@
-# docs: every command of README, the documents and the manual pages does what its page says, typed as it is printed.
+# docs: every command of README and the documents does what its page says, typed as it is printed.
 import functools
 import os
 import pathlib
@@ -43,9 +43,7 @@ def free_port():
 def before(page):
     """What the reader of this page has in the folder already, as a script."""
     own = BEFORE / (page.replace("/", "-") + ".sh")
-    if own.exists():
-        return own.read_text(encoding="utf-8")
-    return (BEFORE / "man.sh").read_text(encoding="utf-8") if page.startswith("man/") else ""
+    return own.read_text(encoding="utf-8") if own.exists() else ""
 
 
 def script_of(units, first):
@@ -206,8 +204,6 @@ def command_of(span):
 def test_every_command_and_option_in_prose_exists():
     wrong, count = [], 0
     for page in pages.names():
-        if page.endswith(".1"):
-            continue  # mandoc's macros: tests/program/cli/test_manual.py
         prose = re.sub(r"^```.*?^```", "", pages.read(page), flags=re.M | re.S)
         for span in re.findall(r"`(trilha [a-z][^`]*)`", prose):
             if span == "trilha digest v1":

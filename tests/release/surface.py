@@ -63,8 +63,8 @@ def flags(command, help_text):
 
 
 def command_line(site, commands=None):
-    """Subcommands with their flags, and settings with their environment variables. By default, of all that --help lists."""
-    overview = site.run("--help").stdout
+    """Subcommands with their flags, and settings with their environment variables. By default, of all that the help lists."""
+    overview = site.run("help", "--all", status=None).stdout or site.run("--help").stdout  # releases up to 0.2.0 list all in --help
     facts = set(flags("trilha", overview))
     for command in commands or re.findall(r"(?m)^  ([a-z]+(?: [a-z]+)?)  ", overview):
         text = site.run(*command.split(), "--help", status=None).stdout

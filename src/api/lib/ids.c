@@ -28,7 +28,9 @@ static const id_kind KINDS[] = {
                                        "MESSAGE_NOT_FOUND"},
     [TRILHA_ID_INBOX_MESSAGE] = {TRILHA_STATEMENT_inbox_ids, 5, "message id", "MESSAGE_NOT_FOUND"}};
 
+/* A leading zero marks the start of an id: 0199 must not name dead letter 199. */
 static bool is_number(trilha_text text) {
+  if (text.size > 0 && text.data[0] == '0') return false;
   for (size_t i = 0; i < text.size; i++)
     if (!isdigit((unsigned char)text.data[i])) return false;
   return true;

@@ -253,13 +253,14 @@ static trilha_status gather_letter(void *user, const trilha_dead_letter_row *row
 
 static trilha_status compile_filter(const trilha_dead_letters_filter *f, trilha_dead_letter_filter *out,
                                     trilha_error *err) {
-  static const char *const states[] = {"pendente", "retrying", "resolved", "failed_permanent", "dismissed"};
+  static const char *const states[] = {"pendente",         "retrying",  "resolved",
+                                       "failed_permanent", "dismissed", "unresolved"};
   *out = (trilha_dead_letter_filter){.colonia = f->colonia, .tipo = f->tipo, .status = f->status, .id = f->id};
   bool known = f->status.data == NULL;
   for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) known |= trilha_text_is(f->status, states[i]);
   if (!known)
     return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID",
-                            "status must be pendente, retrying, resolved, dismissed or failed_permanent");
+                            "status must be unresolved, pendente, retrying, resolved, dismissed or failed_permanent");
   if (f->event_id.data != NULL) {
     out->has_event_id = trilha_uuid_parse(f->event_id, out->event_id);
     if (!out->has_event_id) return trilha_error_set(err, TRILHA_USAGE, "FILTER_INVALID", "event_id must be a UUID");

@@ -47,12 +47,45 @@ trilha_status trilha_outbox_status(trilha_outbox *outbox, trilha_outbox_standing
 }
 
 static trilha_status check_state(trilha_text status, trilha_error *error) {
-  static const char *const states[] = {"Pending", "Dispatching", "Failed", "DeadLettered"};
+  static const char *const states[] = {"Pending", "Dispatching", "Failed", "DeadLettered", "ready", "waiting", "held"};
   if (status.data == NULL) return TRILHA_OK;
   for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
     if (trilha_text_is(status, states[i])) return TRILHA_OK;
   return trilha_error_set(error, TRILHA_USAGE, "STATUS_UNKNOWN",
-                          "status must be Pending, Dispatching, Failed or DeadLettered");
+                          "status must be Pending, Dispatching, Failed, DeadLettered, ready, waiting or held");
+}
+
+/* The lanes that trilha_outbox_status() counts as ready, waiting or held. */
+typedef struct lanes_by_hold {
+  trilha_outbox_lane_visit visit;
+  void *user;
+  bool held;
+  int64_t left, rows, place;
+} lanes_by_hold;
+
+static trilha_status visit_by_hold(void *user, const trilha_outbox_lane *lane) {
+  lanes_by_hold *l = user;
+  l->rows++;
+  l->place = lane->place;
+  if (l->left == 0 || (lane->held.data != NULL) != l->held) return TRILHA_OK;
+  l->left--;
+  return l->visit(l->user, lane);
+}
+
+static trilha_status list_by_hold(trilha_outbox *outbox, trilha_outbox_lanes_filter page, int64_t before_us,
+                                  trilha_outbox_lane_visit visit, void *user, trilha_error *error) {
+  lanes_by_hold l = {visit,      user, trilha_text_is(page.status, "held"),
+                     page.limit, 0,    page.by_place ? page.after_place : 0};
+  page.status = trilha_text_of(l.held ? NULL : trilha_text_is(page.status, "ready") ? "Pending" : "Failed");
+  page.by_place = true;
+  page.limit = TRILHA_OUTBOX_LANES_MAX;
+  trilha_status status;
+  do {
+    page.after_place = l.place;
+    l.rows = 0;
+    status = outbox->store->op->lanes(outbox->store, &page, before_us, visit_by_hold, &l, error);
+  } while (status == TRILHA_OK && l.left > 0 && l.rows == page.limit);
+  return status;
 }
 
 trilha_status trilha_outbox_lanes(trilha_outbox *outbox, const trilha_outbox_lanes_filter *filter,
@@ -65,7 +98,11 @@ trilha_status trilha_outbox_lanes(trilha_outbox *outbox, const trilha_outbox_lan
   if (asked.limit > TRILHA_OUTBOX_LANES_MAX) asked.limit = TRILHA_OUTBOX_LANES_MAX;
   trilha_status status = check_state(asked.status, error);
   if (status == TRILHA_OK) status = read_bound(asked.failed_before, &before_us, error);
-  return status == TRILHA_OK ? outbox->store->op->lanes(outbox->store, &asked, before_us, visit, user, error) : status;
+  if (status != TRILHA_OK) return status;
+  if (trilha_text_is(asked.status, "ready") || trilha_text_is(asked.status, "waiting") ||
+      trilha_text_is(asked.status, "held"))
+    return list_by_hold(outbox, asked, before_us, visit, user, error);
+  return outbox->store->op->lanes(outbox->store, &asked, before_us, visit, user, error);
 }
 
 trilha_status trilha_outbox_message(trilha_outbox *outbox, trilha_text message_id, trilha_outbox_entry_visit visit,

@@ -11,6 +11,7 @@
 #include "cli/core/cli_internal.h"
 #include "cli/core/config_file.h"
 #include "cli/core/ids.h"
+#include "cli/core/language.h"
 #include "cli/core/messages.h"
 #include "cli/core/process_one.h"
 #include "cli/outbox/source_option.h"
@@ -18,13 +19,18 @@
 enum { WIDTH_DEFAULT = 80, WIDTH_LEAST = 40, WIDTH_MOST = 1000 };
 
 /* The locale's name alone decides the language; setlocale() is never called, so that no number changes its spelling. */
-static bool locale_is_portuguese(void) {
+static const char *locale_name(void) {
   static const char *const names[] = {"LC_ALL", "LC_MESSAGES", "LANG"};
   for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
     const char *value = getenv(names[i]);
-    if (value != NULL && value[0] != '\0') return strncmp(value, "pt", 2) == 0 && strchr("_.@", value[2]) != NULL;
+    if (value != NULL && value[0] != '\0') return value;
   }
-  return false;
+  return "C";
+}
+
+static bool locale_is(const char *language) {
+  const char *name = locale_name();
+  return strncmp(name, language, strlen(language)) == 0 && strchr("_.@", name[strlen(language)]) != NULL;
 }
 
 static unsigned terminal_width(void) {
@@ -38,9 +44,10 @@ static unsigned terminal_width(void) {
 }
 
 void trilha_cli_init(trilha_cli *cli) {
-  *cli = (trilha_cli){.portuguese = locale_is_portuguese(), .width = terminal_width()};
+  *cli = (trilha_cli){.portuguese = locale_is("pt"), .width = terminal_width()};
   trilha_cli_output_init(&cli->out, STDOUT_FILENO);
   trilha_cli_output_init(&cli->err, STDERR_FILENO);
+  cli->keeps_contract_messages = !cli->err.terminal && (locale_is("C") || locale_is("POSIX"));
 }
 
 int trilha_cli_done(trilha_cli *cli, int status) {
@@ -70,6 +77,7 @@ static void fill_standard_streams(void) {
 
 /* Completes the parsed arguments from the configuration and the store, and runs the subcommand. */
 static int run_subcommand(trilha_cli *cli, trilha_cli_args *args) {
+  trilha_cli_resolve_words(cli, args);
   int status = trilha_cli_apply_config(cli, args);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_apply_source(cli, args);
   if (status == TRILHA_EXIT_OK) status = trilha_cli_resolve_ids(cli, args);

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/short_id.h"
 #include "trilha/ids.h"
+#include "view/words.h"
 
 #define OUTBOX "/api/v1/outbox/*"
 
@@ -88,6 +89,10 @@ bool trilha_api_resolve_value(trilha_call *call, const char *name, trilha_text *
              {"/api/", "event_id", TRILHA_ID_EVENT, FILTERS},
              {"/api/", "correlacao_id", TRILHA_ID_CORRELATION, FILTERS}};
   if (call->pattern == NULL) return true; /* a destination's callback, which may not search the outbox */
+  if (strcmp(name, "fact") == 0) *value = trilha_word_value(TRILHA_WORD_FACT, *value);
+  if (strcmp(name, "status") == 0)
+    *value = trilha_word_value(
+        starts_with(call->pattern, OUTBOX) ? TRILHA_WORD_MESSAGE_STATE : TRILHA_WORD_DEAD_LETTER_STATE, *value);
   for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++)
     if (strcmp(name, ids[i].name) == 0 && starts_with(call->pattern, ids[i].routes))
       return resolve(call, ids[i].kind, ids[i].use, value);

@@ -1,4 +1,4 @@
-/* serve/aliases: replaces a request's abbreviated ids by whole ones before a route reads them. */
+/* serve/aliases: replaces a request's abbreviated ids and states' labels by their values before a route reads them. */
 #ifndef TRILHA_SERVE_ALIASES_H
 #define TRILHA_SERVE_ALIASES_H
 
@@ -8,7 +8,7 @@
 
 /* Resolves the id among the operands of the route with this pattern. Call it first. */
 bool trilha_api_resolve_path(trilha_call *call, const char *pattern);
-/* Resolves a query parameter or a member of the body, if its name is that of an id. */
+/* Resolves a query parameter or a member of the body, if its name is that of an id or a state. */
 bool trilha_api_resolve_value(trilha_call *call, const char *name, trilha_text *value);
 
 #endif

@@ -1,6 +1,9 @@
 /* serve: answers for what went wrong. */
+#include <strings.h>
+
 #include "json/json.h"
 #include "serve/serve_internal.h"
+#include "view/words.h"
 
 static const char *title_of(unsigned status) {
   switch (status) {
@@ -76,6 +79,22 @@ void trilha_answer_problem_extend(trilha_http_answer *answer, trilha_text member
   if (more.failed != TRILHA_OK) return; /* it stays a problem without them */
   trilha_buffer_clear(&answer->body);
   trilha_buffer_add_text(&answer->body, trilha_buffer_text(&more));
+}
+
+void trilha_answer_localize(const trilha_http_request *request, trilha_http_answer *answer) {
+  const trilha_text language = trilha_http_header_value(request, "Accept-Language");
+  const bool portuguese = language.size >= 2 && strncasecmp(language.data, "pt", 2) == 0;
+  if (answer->status < 400 || (!portuguese && (language.size < 2 || strncasecmp(language.data, "en", 2) != 0))) return;
+  const trilha_json_limits limits = {answer->body.size + 1, 16, 32};
+  trilha_json_document *problem = NULL;
+  if (trilha_json_parse(trilha_buffer_text(&answer->body), &limits, &problem, NULL, NULL) != TRILHA_OK) return;
+  TRILHA_BUFFER_SCOPED text = {0}, member = {0};
+  if (trilha_words_translate(&text, trilha_json_member_string(problem->values, "detail"), portuguese)) {
+    trilha_add_member_text(&member, true, "localized_detail", trilha_buffer_text(&text));
+    if (text.failed == TRILHA_OK && member.failed == TRILHA_OK)
+      trilha_answer_problem_extend(answer, trilha_buffer_text(&member));
+  }
+  trilha_json_document_free(problem);
 }
 
 /* By its code; but what is no fault of the caller's never looks like one because nobody has mapped its code. */

@@ -260,6 +260,7 @@ void trilha_serve_api_handle(void *user, const trilha_http_request *received, tr
     refuse(serve, refusal, &call.caller, answer);
   else
     which = is_callback ? run_callback(&call) : run(&call);
+  trilha_answer_localize(request, answer);
   trilha_answer_as_data(answer);
   int64_t took_us = (trilha_clock_monotonic_ns() - started_ns) / 1000;
   trilha_count_answer(&serve->counters, which, answer->status, took_us);

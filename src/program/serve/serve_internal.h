@@ -454,6 +454,8 @@ void trilha_answer_as_data(trilha_http_answer *answer);
 void trilha_answer_problem(trilha_http_answer *answer, unsigned status, const char *code, const char *detail);
 /* More members ("\"name\":value", JSON) of the problem that the answer is. */
 void trilha_answer_problem_extend(trilha_http_answer *answer, trilha_text members);
+/* Adds localized_detail to a problem, if Accept-Language asks for another language than its detail has. */
+void trilha_answer_localize(const trilha_http_request *request, trilha_http_answer *answer);
 /* An error of the library: what the caller did wrong is told, what is wrong here is only named by its code. */
 void trilha_answer_error(trilha_call *call, const trilha_error *error);
 /* 200 with what the body holds and a line feed. */

@@ -8,6 +8,8 @@ foreach name : ['usage', 'environment', 'audit', 'backup', 'errors', 'publish', 
     depends : exe_trilha, timeout : 600)
 endforeach
 foreach store : ['sqlite', 'postgresql']
+  test('cli_retry_' + store, python, args : [files('test_retry.py'), exe_trilha], protocol : 'tap',
+    suite : store == 'sqlite' ? ['cli'] : ['cli', 'plain'], env : ['TRILHA_TEST_STORE=' + store], depends : exe_trilha, timeout : 300)
   test('cli_shortcuts_' + store, python, args : [files('test_shortcuts.py'), exe_trilha], protocol : 'tap',
     suite : store == 'sqlite' ? ['cli'] : ['cli', 'plain'], env : ['TRILHA_TEST_STORE=' + store], depends : exe_trilha, timeout : 300)
 endforeach

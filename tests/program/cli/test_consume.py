@@ -519,7 +519,7 @@ def test_list_filters_pages_and_shows_the_columns_of_the_table():
         assert letters(store, "--after", rows[1]["id"]) == rows[2:]
         assert json.loads(store.run("dlq", "show", rows[0]["id"], "--json").out) == rows[0]
         shown = store.run("dlq", "show", rows[2]["id"]).out
-        assert "pilha_erro        last words" in shown
+        assert "stack_trace       last words" in shown
         assert store.run("dlq", "show", "999").status == 1 and store.run("dlq", "show", "x").status == 2
         assert "--status" in store.run("dlq", "list", "--help").out
         assert store.run("dlq", "list", "--status", "open").status == 2
@@ -536,7 +536,7 @@ def test_consumers_list_has_the_names_that_programs_read():
                              "updated_at"]
         assert (row["colonia"], row["grupo"], row["tipo"], row["last_sequence"], row["lag_events"], row["state"]) == (
             "D-4", "", TYPE, "0", 2, "stopped")
-        assert store.run("consumers", "list").out.splitlines()[0].split()[:4] == ["COLONIA", "GRUPO", "TIPO", "CURSOR"]
+        assert store.run("consumers", "list").out.splitlines()[0].split()[:4] == ["COLONY", "GROUP", "TYPE", "CURSOR"]
 
 
 def guarantees(store, *words):
@@ -565,7 +565,7 @@ def test_one_verb_lists_what_every_handler_guarantees():
             assert [(h["handler"], h["source"], h["destination"], h["guarantee"]) for h in (erp, log)] == [
                 ("relay", "billing", "erp", "durable"), ("relay", "billing", "log", None)], (erp, log)
             table = store.run("guarantees", "--store", url, *words).out.splitlines()
-            assert table[0].split() == ["HANDLER", "OF", "TIPO", "GUARANTEE", "BECAUSE", "DECLARED_BY", "SINCE"] and "billing/erp" in table[2], table
+            assert table[0].split() == ["HANDLER", "OF", "TYPE", "GUARANTEE", "BECAUSE", "DECLARED_BY", "SINCE"] and "billing/erp" in table[2], table
         assert store.run("guarantees", "--config", "sources.yaml").status == 2
         assert "SOURCE_NOT_FOUND" in store.run("guarantees", "--source", "typo", "--config", "sources.yaml").err
         # What cannot be asked is told, and the list is not taken for whole.

@@ -172,7 +172,7 @@ DRIVERS = {
     ("resolved", "a delivery fails again"): resolved_fails_again,
     ("failed_permanent", "a delivery fails again"): given_up_fails_again,
     ("failed_permanent", "a delivery succeeds"): given_up_succeeds,
-    ("failed_permanent", "an operator says trilha dlq retry"): operator_retries,
+    ("failed_permanent", "an operator reopens it"): operator_retries,
 }
 
 

@@ -66,7 +66,7 @@ def test_table_for_people_has_a_foot_and_empty_results_say_so():
     with Store() as store:
         filled(store, 3)
         table = store.run("events", "list").out.splitlines()
-        assert table[0].split() == ["SEQ", "TIMESTAMP", "TIPO", "ORIGEM", "EVENT_ID", "PAYLOAD"]
+        assert table[0].split() == ["SEQ", "TIMESTAMP", "TYPE", "ORIGIN", "EVENT_ID", "PAYLOAD"]
         assert table[1].split()[:4] == ["1", "2026-06-15T10:00:00Z", "pedido.criado", "loja"]
         assert table[-1] == "1–3 of 3"
         assert store.run("events", "list", "--type", "x").out == "no event matches\n"
@@ -87,7 +87,7 @@ def test_show_gives_every_field_and_a_missing_event_the_contract_words():
         assert store.publish({"pedido": "P-1"}, "--event-id", ID, "--causation-id", CORRELATION).status == 0
         shown = store.run("events", "show", ID)
         assert shown.status == 0
-        for part in ("sequence_number     1", f"causation_id        {CORRELATION}", "payload_estado      redigido",
+        for part in ("sequence_number     1", f"causation_id        {CORRELATION}", "payload_state       redacted",
                      '  {\n    "pedido": "P-1"\n  }'):
             assert part in shown.out, part
         assert json.loads(store.run("events", "show", ID.upper(), "--json").out)["event_id"] == ID

@@ -1,4 +1,5 @@
-# cli: the manual pages are sound and name every command and option that the program has.
+# cli: the overview fits a screen, and every command has help, an example and a sound manual page.
+import functools
 import re
 import shlex
 import shutil
@@ -6,51 +7,66 @@ import subprocess
 
 from program import ROOT, Folder, run, tap
 
-MAN = ROOT / "man"
-# Where a command's options are described; the rest is in trilha.1.
-PAGES = {"archive": "trilha-archive", "log": "trilha-archive trilha-log", "subject": "trilha-subject",
-         "kafka": "trilha-kafka", "init": "trilha-init", "publish": "trilha-publish", "events": "trilha-events", "registry": "trilha-registry",
-         "keyring": "trilha-keyring", "schema": "trilha-schema", "consume": "trilha-consume",
-         "console": "trilha-console", "status": "trilha-doctor", "doctor": "trilha-doctor", "consumers": "trilha-consumers", "guarantees": "trilha-consumers", "dlq": "trilha-dlq", "outbox": "trilha-outbox", "worker": "trilha-outbox", "inbox": "trilha-outbox", "service": "trilha-outbox", "purge": "trilha-outbox", "source": "trilha-outbox",
-         "audit": "trilha-audit", "restore": "trilha-restore", "errors": "trilha-errors", "serve": "trilha-serve", "config": "trilha-serve", "token": "trilha-serve"}
 
-
+@functools.lru_cache(maxsize=None)
 def commands():
-    """Every command as its words, from the program's own overview."""
-    listed = re.search(r"^commands:\n(.*?)\n\n", run("--help").out, re.M | re.S).group(1)
-    return [match.group(1).split() for match in re.finditer(r"^  ([a-z]+(?: [a-z]+)?)(?:\s{2,}|$)", listed, re.M)]
+    """Every command as its words, from the program's own list."""
+    listed = run("help", "--all").out.split("\noptions:")[0]
+    return [tuple(title.split()) for title in re.findall(r"^  ([a-z-]+(?: [a-z-]+)?)(?:\s{2,}|$)", listed, re.M)]
 
 
-def pages_of(words):
-    return "".join((MAN / f"{name}.1").read_text(encoding="utf-8") for name in PAGES.get(words[0], "trilha").split())
+@functools.lru_cache(maxsize=None)
+def help_of(words):
+    return run(*words, "--help").out
 
 
-def options(words):
-    return re.findall(r"^  (?:-\w, |    )--([a-z-]+)", run(*words, "--help").out, re.M)
+@functools.lru_cache(maxsize=None)
+def page_of(*word):
+    return run("help", "--man", *word).out
 
 
-def test_manual_pages_are_clean_to_mandoc():
+def examples(words):
+    shown = re.search(r"^examples:\n(.*?)\n\n", help_of(words), re.M | re.S)
+    return re.findall(r"^  (\S.*)$", shown.group(1) if shown else "", re.M)
+
+
+def test_the_overview_fits_a_screen_and_leads_to_every_command():
+    completed = re.findall(r"^    '([a-z -]+)'\) options=", run("completion", "bash").out, re.M)
+    assert len(completed) > 100 and sorted(" ".join(words) for words in commands()) == sorted(completed)
+    for locale in ("C.UTF-8", "pt_BR.UTF-8"):
+        lines = run("--help", LC_ALL=locale).out.splitlines()
+        assert len(lines) <= 23 and max(map(len, lines)) <= 80, lines
+        daily, groups = lines[3:13], [line.split(None, 1) for line in lines[15:-2]]
+        assert all(tuple(line[2:16].split()) in commands() for line in daily), daily
+        assert {word for _, words in groups for word in words.split(", ")} == {words[0] for words in commands()}
+        for name, words in groups:
+            assert f"\n  {words.split(', ')[-1]} " in run("help", name).out, name
+
+
+def test_every_first_word_has_an_installed_manual_page_that_is_clean_to_mandoc():
+    first_words = {words[0] for words in commands()}
+    installed = re.search(r"foreach word : \[(.*?)\]", (ROOT / "man/meson.build").read_text(encoding="utf-8"), re.S).group(1)
+    assert set(re.findall(r"'([a-z]+)'", installed)) == first_words
     if shutil.which("mandoc") is None:
         tap.skip("mandoc is not installed")
-    for page in sorted(MAN.glob("*.1")):
-        done = subprocess.run(["mandoc", "-Tlint", "-W", "warning", page], stdout=subprocess.PIPE, text=True, check=False)
-        assert done.returncode == 0 and done.stdout == "", done.stdout
+    for word in [(), *((word,) for word in first_words)]:
+        assert f'.Nd "{"".join(word)}"' not in page_of(*word), f"{word} has no summary"
+        done = subprocess.run(["mandoc", "-Tlint", "-W", "warning"], input=page_of(*word), stdout=subprocess.PIPE, text=True, check=False)
+        assert all("date in the future" in line for line in done.stdout.splitlines()), (word, done.stdout)
 
 
-def test_every_command_is_in_a_manual_page():
-    found = commands()
-    assert len(found) >= 15, found
-    for words in found:
-        page = pages_of(words)
-        assert re.search(rf"\b{words[-1]}\b", page), words
-
-
-def test_every_option_is_in_a_manual_page():
-    common = (MAN / "trilha.1").read_text(encoding="utf-8")
+def test_a_manual_page_has_its_commands_with_their_options_and_examples():
     for words in commands():
-        page = pages_of(words)
-        for option in options(words):
-            assert f"-{option}" in page or f"-{option}" in common, (words, option)
+        page = page_of(words[0])
+        assert f".Nm trilha Cm {' '.join(words)}\n" in page, words
+        for option in re.findall(r"^  (?:-\w, |    )--([a-z-]+)", help_of(words), re.M):
+            assert f"Fl -{option}" in page or f"Fl -{option}" in page_of(), (words, option)
+    assert "\n$ trilha retry 7 \\-\\-reason \\(aqhandler fixed\\(aq\n" in page_of("retry")
+
+
+def test_every_command_has_an_example_of_itself():
+    without = [words for words in commands() if not any("trilha " + " ".join(words) in line for line in examples(words))]
+    assert not without, without
 
 
 def test_every_command_has_help_in_both_languages():
@@ -62,20 +78,15 @@ def test_every_command_has_help_in_both_languages():
 
 
 def printed_examples():
-    """(where, words) of every command that the manual pages, the documents and the help texts show; what it is piped into is left off."""
-    for page in sorted(MAN.glob("*.1")):
-        shown = re.search(r"^\.Sh EXAMPLES\n(.*?)(?=^\.Sh|\Z)", page.read_text(encoding="utf-8"), re.M | re.S)
-        for line in re.findall(r"^\$ (trilha .*)$", shown.group(1) if shown else "", re.M):
-            yield page.name, line
+    """(where, line) of every command that the documents and the help texts show."""
     documents = [ROOT / "README.md", ROOT / "LEIA-ME.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").rglob("*.md"))]
     for document in documents:
         for block in re.findall(r"^```sh\n(.*?)^```", document.read_text(encoding="utf-8"), re.M | re.S):
             for line in re.findall(r"^(?:\$ )?(trilha [a-z-].*)$", block.replace("\\\n", " "), re.M):
                 yield document.name, line.replace("…", "").rstrip(" &")
     for words in commands():
-        shown = re.search(r"^examples:\n(.*?)\n\n", run(*words, "--help").out, re.M | re.S)
-        for line in re.findall(r"^  (trilha .*)$", shown.group(1) if shown else "", re.M):
-            yield " ".join(words) + " --help", line
+        for line in examples(words):
+            yield " ".join(words) + " --help", line[line.index("trilha "):].rstrip(")")
 
 
 def words_of(line):

@@ -12,7 +12,7 @@ from program import Folder, run, tap
 
 
 def test_help_names_every_command_and_ends_with_0():
-    overview = run("--help")
+    overview = run("help", "--all")
     assert overview.status == 0 and overview.err == ""
     for word in ("version", "completion", "help"):
         assert re.search(rf"^  {word} ", overview.out, re.M), word

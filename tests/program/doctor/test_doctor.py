@@ -212,7 +212,7 @@ def test_status_fits_a_screen_of_100_columns():
         i.enqueue()
         lines = i.ok("status").splitlines()
         assert "and 2 more" in lines and len(lines) <= 40 and max(map(len, lines)) <= 100, "\n".join(lines)
-        assert "COLONY" in i.ok("status", LC_ALL="pt_BR.UTF-8") and "problemas: 11" in i.ok("status", LC_ALL="pt_BR.UTF-8")
+        assert "COLÔNIA" in i.ok("status", LC_ALL="pt_BR.UTF-8") and "problemas: 11" in i.ok("status", LC_ALL="pt_BR.UTF-8")
 
 
 if __name__ == "__main__":

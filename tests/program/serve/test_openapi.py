@@ -44,6 +44,8 @@ def operations(api):
 def good_value(chance, name, schema, event_id):
     if "enum" in schema:
         return chance.choice(schema["enum"])
+    if name == "status":
+        return chance.choice(schema["examples"])
     if schema.get("type") == "integer":
         return str(chance.randint(schema.get("minimum", 0), schema.get("minimum", 0) + 600))
     known = {"tipo": ["pedido.criado", "nothing"], "origem": ["loja", "app"], "colonia": ["D-4", "D-9"], "correlacao_id": [CORRELATION],

@@ -301,6 +301,8 @@ const trilha_cli_verb trilha_cli_verb_archive_run =
                 "As linhas só saem do banco depois que seu arquivo foi relido e comparado. Replays, consumidores e consultas continuam achando todo "
                 "evento. Pode ser interrompido e repetido. No PostgreSQL exige o dono do log. Endpoint e credenciais de um bucket vêm de "
                 "archive.s3 no trilha.yaml."},
+   .manual = "The newest event always stays. A log's first run creates the archive. Later runs refuse any other "
+             "location, and a copy of the database. With --json, the archive commands print one object for each part.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = run_options,
@@ -336,6 +338,7 @@ const trilha_cli_verb trilha_cli_verb_archive_verify =
                 "problem, names each bad file, and then fails.",
                 "Compara cada arquivo e seu manifesto com o SHA-256, as contagens e os intervalos do catálogo, e decodifica cada evento. Continua após um "
                 "problema, indica cada arquivo ruim e então falha."},
+   .manual = "The exit status is 1 if a file is missing or damaged, and 4 if the archive or the store is unavailable.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = verify_options,

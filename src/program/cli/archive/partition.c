@@ -159,6 +159,7 @@ const trilha_cli_verb trilha_cli_verb_log_partition =
                 "Afterwards sequence numbers jump at each month's start, and event_id stops being a conflict target in your own SQL.",
                 "O log continua em uso e sua tabela não é reescrita. O comando exige o dono do log e pode ser interrompido e repetido. "
                 "Depois os números de sequência saltam no início de cada mês, e event_id deixa de ser alvo de conflito no seu próprio SQL."},
+   .manual = "The conversion cannot be undone.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = partition_options,

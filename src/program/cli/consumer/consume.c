@@ -331,6 +331,18 @@ const trilha_cli_verb trilha_cli_verb_consume =
                 "concluídos, então uma queda repete no máximo a --window.\n\nSó um processo da colônia (ou do seu --group) consome por vez; "
                 "os outros ficam em espera. SIGTERM e Ctrl-C concluem o evento em curso e saem com 0. Após "
                 "uma queda, o evento ou lote em curso pode vir de novo."},
+   .manual = "SEQUENCE is the event's sequence_number. A program that buffers its output must flush every answer. A "
+             "program that fails the protocol gets SIGTERM, and SIGKILL two seconds later. Its standard error is "
+             "passed on, and the end of it is kept in the dead letter. With --each, its standard output is passed on "
+             "too.\n"
+             "--type may be given 64 times. --from never moves a cursor that exists. An event that waits for a retry "
+             "or fails while the consumer stops is left to the next process. A second signal ends the consumer at "
+             "once. A crash of the database or a power loss can repeat the events of the last 100 ms.\n"
+             "A process that stands by first creates its missing cursors, and then logs consumer.standing_by. A "
+             "process that has lost its lease can no longer write. A colony that is listed in kafka.consume.colonies "
+             "reads from a consumer group instead of the log; all its processes then work at once, in order per key.\n"
+             "The exit status is 0 after a clean stop or --once, also if events failed, and 1 if the program cannot be "
+             "run or the store refuses.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
    .options = consume_options,
@@ -361,6 +373,17 @@ const trilha_cli_verb trilha_cli_verb_consumers_list =
                 "Lista cada cursor de cada consumidor durável: a posição, o atraso em eventos (contados até "
                 "10.000) e em segundos, o estado, o processo que detém o lease e há quanto tempo o handler "
                 "está rodando. Uma assinatura só aparece enquanto uma chamada do seu handler demora."},
+   .manual = "A cursor that a process holds is live (no lag), catching-up (some lag), behind (1,000 events or 60 "
+             "seconds), retrying (its event failed and waits for the backoff) or pausing. One that no process holds is "
+             "stopped or paused. During a restore it is held.\n"
+             "A cursor needs repair if it is cursor-lost (its row or table was deleted), cursor-ahead (beyond the end "
+             "of the log) or cursor-diverged (the log went back and has grown past it). A Kafka partition can be "
+             "records-lost (deleted before they were read), blocked (the position does not fit the topic or cluster), "
+             "unread (added, with records and no position) or unknown (the brokers did not answer).\n"
+             "With --json, each line has colonia, grupo, tipo, last_sequence, lag_events, lag_seconds, state, holder "
+             "and updated_at. Where they apply, it also has resume_after, running_sequence, running_seconds, "
+             "retry_sequence, retry_failures, retry_seconds, paused_at, paused_by and pause_reason. The lags are null "
+             "where they cannot be known.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = consumers_options,

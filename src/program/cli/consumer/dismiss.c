@@ -94,9 +94,9 @@ const trilha_cli_verb trilha_cli_verb_dlq_dismiss =
   {.noun = "dlq",
    .name = "dismiss",
    .summary = {"close dead letters without handling them", "fechar dead letters sem tratá-las"},
-   .explains = {"Closes dead letters that no handler will ever take. Their events stay in the log, and `trilha dlq retry ID` reopens one. "
+   .explains = {"Closes dead letters that no handler will ever take. Their events stay in the log, and `trilha retry ID` runs one again. "
                 "Those that are being retried right now are left alone. It is audited.",
-                "Fecha dead letters que nenhum handler vai aceitar. Seus eventos ficam no log, e `trilha dlq retry ID` reabre uma. "
+                "Fecha dead letters que nenhum handler vai aceitar. Seus eventos ficam no log, e `trilha retry ID` executa uma de novo. "
                 "As que estão sendo reprocessadas agora não mudam. É auditado."},
    .operands = "[ID...]",
    .operands_max = 1000,

@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "cli/consumer/delivery_messages.h"
 #include "cli/consumer/dlq_internal.h"
+#include "cli/core/language.h"
 #include "cli/core/messages.h"
 #include "cli/core/newest.h"
 #include "cli/core/record.h"
@@ -161,17 +162,11 @@ static int find_letter(trilha_cli *cli, trilha *handle, const char *operand, tri
 }
 
 static void put_field(trilha_cli *cli, const char *name, const char *value) {
-  if (value == NULL) return;
-  trilha_cli_style_set(&cli->out, TRILHA_STYLE_DIM);
-  trilha_cli_putf(&cli->out, "%-18s", name);
-  trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
-  for (const char *line = value;;) { /* a message has lines of its own; the rest of each is escaped */
-    size_t size = strcspn(line, "\n");
-    trilha_cli_put_safe(&cli->out, (trilha_text){line, size});
-    trilha_cli_puts(&cli->out, "\n");
-    if (line[size] == '\0') return;
-    trilha_cli_putf(&cli->out, "%18s", "");
-    line += size + 1;
+  enum { WIDTH = 18 };
+  for (const char *line = value; line != NULL; name = "") { /* an error text has lines of its own */
+    const size_t size = strcspn(line, "\n");
+    trilha_cli_put_field(cli, name, (trilha_text){line, size}, WIDTH);
+    line = line[size] == '\0' ? NULL : line + size + 1;
   }
 }
 
@@ -292,8 +287,9 @@ const trilha_cli_verb trilha_cli_verb_dlq_stats =
   {.noun = "dlq",
    .name = "stats",
    .summary = {"count open dead letters by colony", "contar as dead letters abertas por colônia"},
-   .explains = {"Counts the dead letters that are pendente or retrying.",
-                "Conta as dead letters com status pendente ou retrying."},
+   .explains = {"Counts the dead letters that are pending or retrying.",
+                "Conta as dead letters pendentes ou em nova tentativa."},
+   .manual = "With --json it prints one object with pendentes_por_colonia and total_pendentes.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .examples = {{"trilha dlq stats", {"is anything stuck?", "há algo parado?"}}},
@@ -308,7 +304,8 @@ static const trilha_cli_option dlq_list_options[] = {
      false,
      0,
      "STATUS",
-     {"pendente, retrying, resolved, dismissed or failed_permanent", "pendente, retrying, resolved, dismissed ou failed_permanent"}},
+     {"pending, retrying, resolved, dismissed, failed_permanent or unresolved, in any spelling that Trilha shows",
+      "pendente, em-nova-tentativa, resolvida, dispensada, falha-definitiva ou não-resolvida, em qualquer grafia que a Trilha mostre"}},
     {"event-id", 0, TRILHA_CLI_TEXT, false, 0, "UUID", {"of this event", "deste evento"}},
     NEWEST_FIRST,
     {"limit",
@@ -339,10 +336,13 @@ const trilha_cli_verb trilha_cli_verb_dlq_list =
         "Lista as entradas da DLQ do log de eventos pelo id, abertas e fechadas; as de um outbox "
         "estão em `trilha outbox lanes`. Os filtros se combinam com E. Com --json: um objeto por "
         "linha, com os nomes das colunas da tabela."},
+   .manual = "There is one dead letter for each event and colony. It is pendente until a retry begins, and retrying "
+             "while that runs. It then becomes resolved, or pendente again, or after its last attempt "
+             "failed_permanent.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = dlq_list_options,
-   .examples = {{"trilha dlq list --status pendente", {"those that wait to be reprocessed", "as que aguardam reprocessamento"}},
+   .examples = {{"trilha dlq list --status pending", {"those that wait to be reprocessed", "as que aguardam reprocessamento"}},
                 {"trilha dlq list --colony D-4 --json | jq -r .mensagem_erro",
                  {"why they failed", "por que falharam"}}},
    .run = trilha_cli_run_dlq_list};
@@ -361,6 +361,7 @@ const trilha_cli_verb trilha_cli_verb_dlq_show =
    .summary = {"show one dead letter", "mostrar uma dead letter"},
    .explains = {"Shows one dead letter with its full error message and stack trace.",
                 "Mostra uma dead letter com a mensagem de erro completa e o stack trace."},
+   .manual = "If the event has sealed fields, the error message and stack trace are sealed too.",
    .operands = "ID",
    .operands_min = 1,
    .operands_max = 1,

@@ -258,6 +258,8 @@ const trilha_cli_verb trilha_cli_verb_dlq_reprocess =
                 "é o programa indicado, como em 'trilha consume'. O cursor não se move, e execuções "
                 "simultâneas nunca pegam a mesma dead letter. O código de saída é 1 se uma entrega falhou de "
                 "novo, se não havia consumidor ou se a espera expirou."},
+   .manual = "--timeout may be at most 100 seconds. With --json it prints one object with reprocessados, failed and "
+             "reason, which explains why nothing was tried.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = dlq_reprocess_options,

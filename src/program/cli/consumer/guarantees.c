@@ -227,6 +227,10 @@ const trilha_cli_verb trilha_cli_verb_guarantees =
                 "atomic se avança o cursor na transação do efeito. Uma assinatura é best effort: os eventos "
                 "não entregues se perdem quando o processo termina. Com --schema, --source ou --all-sources, lista "
                 "também os destinos dos outboxes."},
+   .manual = "A subscription whose process was killed is listed for up to 30 seconds. An unreachable outbox is "
+             "reported on standard error, and the exit status is then not 0.\n"
+             "With --json, each line has handler, then colonia, grupo, tipo and running, or source and destination, "
+             "and then guarantee, because, declared_by and declared_at.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = guarantees_options,

@@ -126,6 +126,7 @@ typedef struct trilha_cli_verb {
   const char *name;
   trilha_cli_words summary;  /* one line, no full stop */
   trilha_cli_words explains; /* paragraphs for --help */
+  const char *manual;        /* further paragraphs that only the manual page has, or NULL */
   const char *operands;      /* as shown in the usage line, "" for none */
   trilha_cli_kind operand_kind;
   const char *operand_words; /* for completion: the only words possible, separated by blanks, or NULL */
@@ -197,6 +198,7 @@ typedef struct trilha_cli_progress {
 struct trilha_cli {
   trilha_cli_output out, err;
   bool portuguese;
+  bool keeps_contract_messages; /* a script may be reading errors: no language is chosen, and no terminal shows them */
   bool json, verbose, dry_run;
   bool results_told;               /* the verb tells every single result, so that no diagnostic has to */
   bool of_outbox;                  /* the verb works on a producer's outbox, whose rights are duties */

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "cli/core/cli_internal.h"
+#include "cli/core/language.h"
 #include "cli/core/messages.h"
 
 typedef struct explained {
@@ -65,7 +66,6 @@ static const explained explanations[] = {
     {"FIELD_MISSING", "falta um campo obrigatório", {NULL, NULL}},
     {"FIELD_LENGTH", "um campo é longo demais", {NULL, NULL}},
     {"FIELD_INVALID", "um campo é inválido", {NULL, NULL}},
-    {"ID_AMBIGUOUS", "vários ids correspondem à abreviação", {NULL, NULL}},
     {"FILTER_INVALID", "um filtro é inválido", {NULL, NULL}},
     {"OUTBOX_NOT_INSTALLED", "não há outbox nesse banco (com esse nome e versão)", {NULL, NULL}},
     {"OUTBOX_NEWER", "o outbox foi criado por uma versão mais nova da Trilha", {REMEDY_NEWER}},
@@ -216,16 +216,19 @@ static const explained *explain(const char *code) {
   return NULL;
 }
 
+/* Adds the error's text. If that stays English for a Portuguese reader, returns what the code means, or NULL. */
+static const char *describe(const trilha_cli *cli, const trilha_error *error, trilha_buffer *text) {
+  const bool translated = trilha_cli_add_message(cli, text, error->text);
+  const explained *e = cli->portuguese && !translated ? explain(error->code) : NULL;
+  return e == NULL ? NULL : e->pt;
+}
+
 void trilha_cli_put_error(const trilha_cli *cli, trilha_cli_output *to, const trilha_error *error) {
-  const explained *e = cli->portuguese ? explain(error->code) : NULL;
-  if (e != NULL && e->pt != NULL) {
-    trilha_cli_putf(to, "%s (", e->pt);
-    trilha_cli_put_safe(to, trilha_text_of(error->text));
-    trilha_cli_putf(to, ") [%s]", error->code);
-  } else {
-    trilha_cli_put_safe(to, trilha_text_of(error->text));
-    trilha_cli_putf(to, " [%s]", error->code);
-  }
+  TRILHA_BUFFER_SCOPED text = {0};
+  const char *meaning = describe(cli, error, &text);
+  if (meaning != NULL) trilha_cli_putf(to, "%s (", meaning);
+  trilha_cli_put_safe(to, trilha_buffer_text(&text));
+  trilha_cli_putf(to, "%s [%s]", meaning != NULL ? ")" : "", error->code);
 }
 
 int trilha_cli_exit_of(const trilha_error *error) {
@@ -268,11 +271,13 @@ void trilha_cli_hint_remedy(trilha_cli *cli, const trilha_error *error) {
 }
 
 int trilha_cli_fail(trilha_cli *cli, const trilha_error *error) {
-  const explained *e = explain(error->code);
-  if (cli->portuguese && e != NULL && e->pt != NULL) {
-    trilha_cli_say(cli, SAY_ERROR_EXPLAINED, e->pt, error->text, error->code);
+  TRILHA_BUFFER_SCOPED text = {0};
+  const char *meaning = describe(cli, error, &text);
+  if (meaning != NULL) {
+    trilha_cli_say(cli, SAY_ERROR_EXPLAINED, meaning, error->text, error->code);
   } else {
-    trilha_cli_say(cli, SAY_ERROR, error->text, error->code);
+    trilha_cli_say(cli, SAY_ERROR, text.failed == TRILHA_OK ? trilha_buffer_text(&text).data : error->text,
+                   error->code);
   }
   trilha_cli_hint_remedy(cli, error);
   return trilha_cli_exit_of(error);

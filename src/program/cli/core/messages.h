@@ -54,9 +54,9 @@
   "environment: TRILHA_STORE and TRILHA_KEYRING are the defaults of --store and --keyring; " \
   "NO_COLOR turns colours off",                                                              \
       "ambiente: TRILHA_STORE e TRILHA_KEYRING são os padrões de --store e --keyring; NO_COLOR desliga as cores"
-#define SAY_MORE_HELP                                                                                  \
-  "'trilha COMMAND --help' explains a command with examples; 'trilha demo' shows everything at work.", \
-      "'trilha COMANDO --help' explica um comando com exemplos; 'trilha demo' mostra tudo funcionando."
+#define SAY_MORE_HELP                                                               \
+  "'trilha help NAME' explains a command or group; 'trilha help --all' lists all.", \
+      "'trilha help NOME' explica um comando ou grupo; 'trilha help --all' lista tudo."
 
 /* --- errors and what to do about them --------------------------------------------------------------------- */
 #define SAY_PLAIN           "%s", "%s"

@@ -1,6 +1,7 @@
 /* cli/core/reasons: what a failed keyword asks for, in Portuguese. The library says it in English; what stands for '%'
  * is kept. */
 #include "cli/core/cli_internal.h"
+#include "view/words.h"
 
 /* Whole sentences; the first that fits is taken, so longer ones come before their beginnings. */
 static const struct {
@@ -41,27 +42,10 @@ static const struct {
     {"must be %", "deve ser %"},
 };
 
-/* Whether `text` is the sentence; *ret_kept is what stands for its '%'. */
-static bool fits(const char *sentence, trilha_text text, trilha_text *ret_kept) {
-  const char *hole = strchr(sentence, '%');
-  size_t before = hole == NULL ? strlen(sentence) : (size_t)(hole - sentence);
-  size_t after = hole == NULL ? 0 : strlen(hole + 1);
-  if (text.size < before + after || memcmp(text.data, sentence, before) != 0) return false;
-  if (hole == NULL) return text.size == before;
-  if (memcmp(text.data + text.size - after, hole + 1, after) != 0) return false;
-  *ret_kept = (trilha_text){text.data + before, text.size - before - after};
-  return true;
-}
-
 void trilha_cli_put_reason(const trilha_cli *cli, trilha_cli_output *to, trilha_text text) {
-  for (size_t i = 0; cli->portuguese && i < sizeof sentences / sizeof sentences[0]; i++) {
-    trilha_text kept = {"", 0};
-    if (!fits(sentences[i].en, text, &kept)) continue;
-    size_t before = strcspn(sentences[i].pt, "%");
-    trilha_cli_put(to, (trilha_text){sentences[i].pt, before});
-    trilha_cli_put_safe(to, kept);
-    if (sentences[i].pt[before] == '%') trilha_cli_puts(to, sentences[i].pt + before + 1);
-    return;
-  }
-  trilha_cli_put_safe(to, text);
+  TRILHA_BUFFER_SCOPED translated = {0};
+  bool found = false;
+  for (size_t i = 0; cli->portuguese && !found && i < sizeof sentences / sizeof sentences[0]; i++)
+    found = trilha_words_rewrite(&translated, text, sentences[i].en, sentences[i].pt);
+  trilha_cli_put_safe(to, found ? trilha_buffer_text(&translated) : text);
 }

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "cli/core/archive_settings.h"
 #include "cli/core/config_file.h"
+#include "cli/core/language.h"
 #include "cli/core/messages.h"
 #include "cli/core/pem_files.h"
 #include "cli/core/sealing.h"
@@ -44,7 +45,9 @@ static void on_diagnostic(void *user, const trilha_diagnostic *diagnostic) {
   trilha_buffer_init(&line, 0);
   if (cli->err.terminal) trilha_buffer_add_string(&line, "\r\033[K"); /* over a line of progress */
   add_styled(&line, cli, diagnostic->level < TRILHA_WARNING ? "\033[2m" : "\033[33m");
-  trilha_cli_escape(&line, trilha_text_of(diagnostic->message));
+  TRILHA_BUFFER_SCOPED message = {0};
+  trilha_cli_add_message(cli, &message, diagnostic->message);
+  trilha_cli_escape(&line, trilha_buffer_text(&message));
   add_styled(&line, cli, "\033[0m");
   trilha_buffer_add_format(&line, " (%s", diagnostic->name);
   bool fields = cli->verbose || !cli->err.terminal; /* a person sees what it is, a log file with what */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cli/core/cli_internal.h"
+#include "cli/core/language.h"
 
 enum { GAP = 2, CUT_LEAST = 12 }; /* columns between cells; below this a cut cell says too little */
 
@@ -109,7 +110,7 @@ static void print_note(trilha_cli_output *o, trilha_text note, size_t width) {
 }
 
 /* A `room` of 0 is unlimited. */
-static void print(trilha_cli *cli, const trilha_cli_table *table, size_t room, bool has_notes) {
+static void print_cells(trilha_cli *cli, const trilha_cli_table *table, size_t room, bool has_notes) {
   size_t widths[TRILHA_CLI_COLUMNS_MAX] = {0};
   if (table->added == 0) return;
   if (table->cells.failed != TRILHA_OK) {
@@ -133,6 +134,21 @@ static void print(trilha_cli *cli, const trilha_cli_table *table, size_t room, b
     trilha_cli_puts(&cli->out, "\n");
     if (has_notes) print_note(&cli->out, trilha_text_of(cell), room);
   }
+}
+
+static void print(trilha_cli *cli, const trilha_cli_table *table, size_t room, bool has_notes) {
+  const char *headings[TRILHA_CLI_COLUMNS_MAX] = {0}, *cell = table->cells.data;
+  trilha_cli_table translated = *table;
+  translated.cells = (trilha_buffer){.failed = table->cells.failed};
+  for (size_t i = 0; translated.cells.failed == TRILHA_OK && i < table->added; i++, cell = next_cell(cell)) {
+    if (i < table->columns)
+      trilha_cli_add_heading(cli, &translated.cells, headings[i] = cell);
+    else
+      trilha_cli_add_value(cli, &translated.cells, headings[i % table->columns], trilha_text_of(cell));
+    trilha_buffer_add_char(&translated.cells, '\0');
+  }
+  print_cells(cli, &translated, room, has_notes);
+  trilha_cli_table_done(&translated);
 }
 
 void trilha_cli_table_print(trilha_cli *cli, const trilha_cli_table *table) {

@@ -75,6 +75,7 @@ unsigned trilha_cli_shared_bit(const trilha_cli_option *option) {
   X(status) \
   X(doctor) \
   X(console) \
+  X(retry) \
   X(grant) \
   X(revoke) \
   X(backup) \

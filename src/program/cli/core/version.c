@@ -14,5 +14,7 @@ const trilha_cli_verb trilha_cli_verb_version =
    .explains = {"Prints the version of the program.", "Mostra a versão do programa."},
    .operands = "",
    .shared = TRILHA_CLI_JSON | TRILHA_CLI_TOP,
+   .examples = {{"trilha version",
+                 {"for a bug report", "para um relato de erro"}}},
    .run = trilha_cli_run_version};
 /* clang-format on */

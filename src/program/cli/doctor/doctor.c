@@ -97,6 +97,9 @@ const trilha_cli_verb trilha_cli_verb_doctor =
                 "contadores, cursores, restaurações, workers, faixas, transações antigas, disco e chaves. "
                 "Não altera nada. Cada achado vem com um comando que o corrige. O código de saída é 1 se "
                 "houver um problema. --verbose lista também as verificações aprovadas."},
+   .manual = "It checks the event log and every source of the configuration, or without sources the outboxes in the "
+             "store. On PostgreSQL, rights and aggregate counters are checked only for the owner. With --json, each "
+             "line has level, subject, check, text and fix.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_WHOLE_CONFIG,
    .options = doctor_options,

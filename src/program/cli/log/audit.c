@@ -120,6 +120,7 @@ const trilha_cli_verb trilha_cli_verb_audit_list =
                 "Lista a trilha de auditoria, da entrada mais antiga à mais nova: registros de tipos, "
                 "depreciações, novas tentativas, reprocessamentos, mudanças de cursor e outras ações de "
                 "operadores. Os filtros se combinam com E; --from e --to são inclusivos."},
+   .manual = "With --json, each line has id, created_at, action, user, change_type, entity, entity_id and metadata.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = audit_options,

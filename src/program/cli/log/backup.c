@@ -74,6 +74,7 @@ const trilha_cli_verb trilha_cli_verb_backup =
                 "Copia um snapshot de todo o arquivo SQLite (log de eventos, outbox e tabelas da aplicação) "
                 "enquanto as escritas continuam. A cópia é verificada e gravada em disco antes de receber "
                 "seu nome. Para PostgreSQL use pg_basebackup."},
+   .manual = "With --json it prints destination, bytes, verified_by and last_sequence_number.",
    .operands = "DESTINATION",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,

@@ -126,6 +126,11 @@ const trilha_cli_verb trilha_cli_verb_events_list =
                 "--json: one object {linhas, total, limite, deslocamento}; with --where it has linhas and proximo, the value for --after, and no total.",
                 "Lista eventos pelo número de sequência. Os filtros se combinam com E; as duas pontas de um "
                 "intervalo fazem parte dele. Com --json: um objeto {linhas, total, limite, deslocamento}; com --where ele tem linhas e proximo, o valor para --after, e nenhum total."},
+   .manual = "--where may be repeated, and does not go with --offset. In an array any item may match. 42 matches the "
+             "number and the string; in double quotes it matches only the string. A search of a hashed field needs the "
+             "keyring, and is audited and rate-limited. At the time limit the command prints the matches so far and "
+             "exits with 4. 'trilha log index' makes searches fast on PostgreSQL. With --json, a search also prints "
+             "index, hashed, timed_out and notice.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = list_options,

@@ -89,6 +89,14 @@ const trilha_cli_verb trilha_cli_verb_init =
                 "Cria as tabelas da Trilha, ou as atualiza para esta versão: cada migração roda uma vez, sob "
                 "um lock. No PostgreSQL também repara os privilégios sobre os objetos da Trilha. Pode ser "
                 "repetido com segurança."},
+   .manual = "Each migration is reported as applied, already there, or compared and adopted, which means that another "
+             "tool made the same tables. With --json, each line has migration and what: applied, present, adopted or "
+             "pending. A store that a newer Trilha made is refused.\n"
+             "On PostgreSQL, each run by the owner compares the privileges with the duties that 'trilha grant' "
+             "recorded, and reports its repairs on standard error; --verbose shows each statement. The script of "
+             "--print-sql skips the migrations that a database already has. The files of --write-sql have no "
+             "transaction control, and are numbered after those in the folder.\n"
+             "--dev writes the keyring trilha.keyring unless one is given. Running it again changes nothing.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = init_options,

@@ -129,6 +129,8 @@ const trilha_cli_verb trilha_cli_verb_keyring_add =
                 "use the newest key; tokens made with older keys stay valid.",
                 "Acrescenta uma chave aleatória ao arquivo, e o cria com modo 0600 se preciso. Eventos novos "
                 "usam a chave mais nova; os tokens das anteriores continuam válidos."},
+   .manual = "A lost key cannot be recovered: its tokens can no longer be matched to values, and the fields sealed "
+             "under it are lost. Back the file up separately from the database.",
    .operands = "FILE",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,
@@ -151,5 +153,7 @@ const trilha_cli_verb trilha_cli_verb_keyring_list =
    .operands_min = 1,
    .operands_max = 1,
    .shared = TRILHA_CLI_JSON,
+   .examples = {{"trilha keyring list trilha.keyring",
+                 {"before a rotation", "antes de uma rotação"}}},
    .run = trilha_cli_run_keyring_list};
 /* clang-format on */

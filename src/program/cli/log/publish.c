@@ -220,6 +220,15 @@ const trilha_cli_verb trilha_cli_verb_publish =
                 "aggregate_key, aggregate_sequence, causation_id, traceparent, tracestate. Uma linha ruim é "
                 "relatada com seu número e o resto é publicado; um resultado por linha; código de saída 1 se "
                 "alguma falhou."},
+   .manual = "A payload may have 1 MiB. A timestamp is kept to 1/100 s. After a timeout, publish again with the same "
+             "--event-id: the stored event is returned, and the command reports if its content differs.\n"
+             "With --ndjson a line may have 2 MiB, empty lines are skipped, and unknown members are refused. Lines are "
+             "published in batches that share a transaction. What has been read is published before the command waits "
+             "for more. A store that cannot be written ends the run, and Ctrl-C ends it after the current batch.\n"
+             "With --json, a result has line and status. A success also has sequence_number, event_id, duplicate and "
+             "content (new, same, different or unknown). A failure has code, text, retriable and errors, a list of "
+             "instance_pointer, schema_pointer, keyword and text. Without --ndjson there is no line, and event holds "
+             "the stored event.",
    .operands = "[FILE]",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_max = 1,

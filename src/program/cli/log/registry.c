@@ -240,6 +240,12 @@ const trilha_cli_verb trilha_cli_verb_registry_apply =
         "descricao, status (ativo ou deprecated) e schema (JSON Schema com regras x-redacao). Ou "
         "todas são registradas, ou nenhuma. Aplicar o mesmo conteúdo de novo não muda nada. Conteúdo "
         "diferente numa versão já registrada é recusado: use uma versão nova."},
+   .manual = "A folder is searched for .json, .yaml and .yml files. A schema is JSON Schema 2020-12 or draft-07. The "
+             "keyword x-redacao beside each field sets what is stored of it: \"manter\" (keep), \"hash\", \"remover\", "
+             "{\"arredondar\": N} (round to N places), {\"manter\": \"tudo\"} (keep an object or list whole) or selar "
+             "(encrypt for the data subject). A field without a rule is not stored.\n"
+             "A new version gets a warning for each field without a rule, each rule that cannot apply and each finding "
+             "of 'trilha registry check'.",
    .operands = "PATH…",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,
@@ -258,6 +264,8 @@ const trilha_cli_verb trilha_cli_verb_registry_list =
    .explains = {"Lists every registered type version.", "Lista todas as versões de tipos registradas."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .examples = {{"trilha registry list",
+                 {"every version, with its status", "todas as versões, com seu estado"}}},
    .run = trilha_cli_run_registry_list};
 
 const trilha_cli_verb trilha_cli_verb_registry_show =
@@ -266,6 +274,7 @@ const trilha_cli_verb trilha_cli_verb_registry_show =
    .summary = {"show a type with its schema", "mostrar um tipo com seu schema"},
    .explains = {"Shows the versions of a type, or one of them, with the schema.",
                 "Mostra as versões de um tipo, ou uma delas, com o schema."},
+   .manual = "With --json, each line is a version that 'trilha registry apply' accepts once criado_em is removed.",
    .operands = "TYPE [VERSION]",
    .operands_min = 1,
    .operands_max = 2,
@@ -281,6 +290,7 @@ const trilha_cli_verb trilha_cli_verb_registry_deprecate =
                 "its stored events can still be read and replayed.",
                 "Marca uma versão de um tipo, ou todas, como obsoleta (deprecated). Ela não pode mais ser "
                 "publicada; seus eventos gravados continuam disponíveis para leitura e replay."},
+   .manual = "Messages that were enqueued in an outbox before that, or up to 5 seconds after, still reach the log.",
    .operands = "TYPE [VERSION]",
    .operands_min = 1,
    .operands_max = 2,

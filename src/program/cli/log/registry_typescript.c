@@ -81,6 +81,7 @@ const trilha_cli_verb trilha_cli_verb_registry_typescript =
                 "Imprime um módulo TypeScript com o payload de cada versão dos arquivos de tipos ou, sem PATH, de "
                 "cada versão registrada, como é publicado e como é gravado. Num projeto com esse módulo, o pacote "
                 "npm trilha recusa um payload errado na compilação."},
+   .manual = "Files need no store, unless they refer to a version that only the store has.",
    .operands = "[PATH…]",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_max = TRILHA_CLI_OPERANDS_ANY,

@@ -190,6 +190,8 @@ const trilha_cli_verb trilha_cli_verb_events_replay =
                 "Mostra em ordem os eventos após um número de sequência, um por linha, em JSON (em um "
                 "terminal, só com --json). Funciona em streaming, para um log de qualquer tamanho; "
                 "--specified impõe um limite."},
+   .manual = "An --after beyond the end of the log gives no events and a warning. If --specified does not reach the "
+             "end, a warning gives the number to continue from.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = replay_options,

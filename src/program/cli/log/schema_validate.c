@@ -388,6 +388,13 @@ const trilha_cli_verb trilha_cli_verb_schema_validate =
         "schema, para um metaschema ou para um --ref-dir. --json mostra uma linha por documento, no "
         "formato de lista do JSON Schema.\n\nCódigo de saída 0: todos válidos, 3: algum não é, 2: "
         "uso errado ou schema inutilizável, 1: um arquivo não pôde ser lido."},
+   .manual = "The schema is first checked against its metaschema. In --ref-dir, the first = separates BASE from DIR.\n"
+             "With --json, each line has valid and, for an invalid document, errors: keywordLocation, "
+             "absoluteKeywordLocation, instanceLocation, error and keyword. details has the same errors in the list "
+             "format of later drafts: evaluationPath, schemaLocation, instanceLocation and errors by keyword. Beyond "
+             "the standard, instance names the file, line its line, and errorCount the number of errors, of which at "
+             "most 1,000 are listed. A document that is not JSON, or cannot be decided within the limits, has error "
+             "and code instead of errors, and errorLine and errorColumn where they are known.",
    .operands = "INSTANCE…",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "cli/core/cli_internal.h"
+#include "cli/core/language.h"
 #include "cli/core/messages.h"
 
 int trilha_cli_put_event_json(trilha_cli *cli, const trilha_event *event) {
@@ -118,12 +119,7 @@ void trilha_cli_put_indented(trilha_cli *cli, trilha_text json, int indent) {
 }
 
 static void field(trilha_cli *cli, const char *name, const char *value) {
-  if (value == NULL) return;
-  trilha_cli_style_set(&cli->out, TRILHA_STYLE_DIM);
-  trilha_cli_putf(&cli->out, "%-20s", name);
-  trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
-  trilha_cli_put_safe(&cli->out, trilha_text_of(value));
-  trilha_cli_puts(&cli->out, "\n");
+  trilha_cli_put_field(cli, name, trilha_text_of(value), 20);
 }
 
 void trilha_cli_show_event(trilha_cli *cli, const trilha_event *event) {

@@ -109,6 +109,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_breakers =
                 "Mostra quais destinos estão falhando, desde quando e por quê, e quando será a próxima "
                 "sondagem. Com o circuit breaker aberto, as faixas do destino ficam retidas e a queda não "
                 "gasta tentativas. A primeira sondagem bem-sucedida o fecha. Recusas retêm só as faixas recusadas."},
+   .manual = "A breaker opens when the destination is down, rejects five lanes in a row or sends Retry-After.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = breakers_options,

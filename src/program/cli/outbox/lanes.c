@@ -114,7 +114,7 @@ static const trilha_cli_option outbox_lanes_options[] = {
     {"tenant", 't', TRILHA_CLI_TEXT, false, 0, "TENANT", {"only of this tenant", "só deste tenant"}},
     DESTINATION("only to this destination", "só para este destino"),
     {"status", 0, TRILHA_CLI_TEXT, false, 0, "STATUS",
-     {"only with a head that is Pending, Dispatching, Failed or DeadLettered", "só faixas cuja primeira mensagem está Pending, Dispatching, Failed ou DeadLettered"}},
+     {"dead, held, ready, waiting, sending, pending or retrying, in any spelling that Trilha shows", "morta, retida, pronta, em-espera, enviando, pendente ou em-nova-tentativa, em qualquer grafia que a Trilha mostre"}},
     {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE",
      {"only lanes that failed or are held with this error code", "só faixas que falharam ou estão retidas com este código de erro"}},
     {"wide", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"one line for each lane, with all columns and whole ids", "uma linha por faixa, com todas as colunas e ids inteiros"}},
@@ -127,15 +127,18 @@ const trilha_cli_verb trilha_cli_verb_outbox_lanes =
   {.noun = "outbox",
    .name = "lanes",
    .summary = {"list waiting lanes and their errors", "listar as faixas em espera e seus erros"},
-   .explains = {"Lists the lanes that have undelivered messages: dead ones first, then failing ones. A lane's first message, its head, blocks the rest. A dead head stays until you use `trilha outbox retry`, `correct` or `discard`. HELD gives the reason why a lane is paused, and the lines above the list say how to end each hold.",
+   .explains = {"Lists the lanes that have undelivered messages: dead ones first, then failing ones. A lane's first message, its head, blocks the rest. A dead head stays until you use `trilha retry`, `outbox correct` or `outbox discard`. HELD gives the reason why a lane is paused, and the lines above the list say how to end each hold.",
                 "Lista as faixas com mensagens não entregues: primeiro as bloqueadas por dead letter, depois "
                 "as que estão falhando. A primeira mensagem de uma faixa (head) bloqueia as demais. Uma dead "
-                "letter fica ali até você usar `trilha outbox retry`, `correct` ou `discard`. HELD dá o "
+                "letter fica ali até você usar `trilha retry`, `outbox correct` ou `outbox discard`. RETIDAS dá o "
                 "motivo de uma faixa estar retida, e as linhas acima da lista dizem como liberá-la."},
+   .manual = "A lane is the queue of one aggregate's messages for one destination. A head is Pending, Dispatching, "
+             "Failed (it waits for its next attempt) or DeadLettered. A finished message is Dispatched or Discarded. A "
+             "held lane waits without using attempts. The messages behind a head are counted up to 1,000.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = outbox_lanes_options,
-   .examples = {{"trilha outbox lanes --schema billing --status DeadLettered",
+   .examples = {{"trilha outbox lanes --schema billing --status dead",
                  {"what needs an operator", "o que precisa de um operador"}}},
    .run = trilha_cli_run_outbox_lanes};
 /* clang-format on */

@@ -191,6 +191,8 @@ const trilha_cli_verb trilha_cli_verb_outbox_paths =
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = outbox_schema_options,
+   .examples = {{"trilha outbox paths --schema billing",
+                 {"what the old dispatcher still delivers", "o que o despachante antigo ainda entrega"}}},
    .run = trilha_cli_run_outbox_paths};
 
 static const trilha_cli_option outbox_import_options[] = {

@@ -339,12 +339,17 @@ const trilha_cli_verb trilha_cli_verb_outbox_retry =
    .explains = {"Sends a lane's dead head again under the same id, with its attempts reset. User and reason are audited.",
                 "Reenvia a dead letter do início de uma faixa com o mesmo id e as tentativas zeradas. "
                 "Usuário e motivo são auditados."},
+   .manual = "--code and --before select up to 1,000 dead heads of the destination.",
    .operands = "[MESSAGE-ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 0,
    .operands_max = 1,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = outbox_retry_options,
+   .examples = {{"trilha outbox retry 01a2b0fb-1bdad6a5 --schema billing --destination erp --reason 'ERP fixed'",
+                 {"one message", "uma mensagem"}},
+                {"trilha outbox retry --schema billing --destination erp --code WEBHOOK_REFUSED --reason 'ERP fixed' --yes",
+                 {"all that the receiver refused", "todas as que o receptor recusou"}}},
    .run = trilha_cli_run_outbox_retry};
 
 static const trilha_cli_option outbox_discard_options[] = {
@@ -363,12 +368,17 @@ const trilha_cli_verb trilha_cli_verb_outbox_discard =
                 "Descarta, para um destino, a primeira mensagem de uma faixa (dead letter ou em espera), "
                 "para que as seguintes sejam entregues. Antes, confira o que o destino sabe da mensagem e "
                 "registre isso."},
+   .manual = "If the message may have been sent, a discard needs a receipt from after the failure, --reconciliation or "
+             "--override. --code and --before select up to 1,000 dead heads. --code ROUTE_REMOVED selects the heads of "
+             "a destination that has no route and no worker.",
    .operands = "[MESSAGE-ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 0,
    .operands_max = 1,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = outbox_discard_options,
+   .examples = {{"trilha outbox discard 01a2b0fb-1bdad6a5 --schema billing --destination erp --reason duplicate --reconciliation 'the ERP has it as invoice 77'",
+                 {"after checking the destination", "depois de conferir o destino"}}},
    .run = trilha_cli_run_outbox_discard};
 
 static const trilha_cli_option outbox_correct_options[] = {
@@ -384,12 +394,16 @@ const trilha_cli_verb trilha_cli_verb_outbox_correct =
                 "então é enviada. As revisões anteriores ficam guardadas, com usuário, motivo e campos "
                 "alterados. É recusado enquanto um worker envia a mensagem. A leitura do payload antigo é "
                 "auditada, mesmo com --dry-run."},
+   .manual = "It is also refused if no destination is waiting for the message. Destinations that accepted an earlier "
+             "revision get a conflict recorded.",
    .operands = "MESSAGE-ID FILE",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 2,
    .operands_max = 2,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_DRY_RUN | TRILHA_CLI_JSON,
    .options = outbox_correct_options,
+   .examples = {{"trilha outbox correct 01a2b0fb-1bdad6a5 payload.json --schema billing --reason 'wrong currency'",
+                 {"send the edited payload instead", "enviar o payload editado no lugar"}}},
    .run = trilha_cli_run_outbox_correct};
 
 static const trilha_cli_option outbox_reconcile_options[] = {
@@ -417,6 +431,9 @@ const trilha_cli_verb trilha_cli_verb_outbox_reconcile =
                 "Conflict (tem outro conteúdo com este id). Um descarte exige um recibo posterior à falha. "
                 "Com --exec, um programa é consultado sobre uma mensagem, ou sobre todas as dead letters que "
                 "--code e --before selecionam."},
+   .manual = "The program of --exec reads one JSON line with the message's ids and digest, and prints {\"says\": "
+             "\"Applied\", \"at\": TIME, \"operation\": ID, \"note\": TEXT}. It must exit with 0 within --timeout and print at "
+             "most 64 KiB. Otherwise nothing is recorded, and the exit status is 1.",
    .operands = "[MESSAGE-ID]",
    .operand_kind = TRILHA_CLI_TEXT,
    .operands_min = 0,
@@ -446,5 +463,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_applied =
    .operands_max = 1,
    .shared = TRILHA_CLI_STORE,
    .options = outbox_applied_options,
+   .examples = {{"trilha outbox applied 01a2b0fb-1bdad6a5 --schema billing --destination erp --operation 4711",
+                 {"the ERP booked it as operation 4711", "o ERP a lançou como operação 4711"}}},
    .run = trilha_cli_run_outbox_applied};
 /* clang-format on */

@@ -171,6 +171,8 @@ const trilha_cli_verb trilha_cli_verb_purge_run =
                 "workers. Uma mensagem só é removida com todas as anteriores do seu agregado. A trilha de "
                 "auditoria, os recibos e os números de sequência ficam. Prazos que deixariam uma duplicata "
                 "passar por nova são recusados. Uma limpeza interrompida pode ser executada de novo."},
+   .manual = "With --source or --all-sources, the four ages come from the configuration. An interrupted purge exits "
+             "with 1.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = purge_run_options,

@@ -92,5 +92,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_routes =
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = outbox_schema_options,
+   .examples = {{"trilha outbox routes --schema billing",
+                 {"where does each type go?", "para onde vai cada tipo?"}}},
    .run = trilha_cli_run_outbox_routes};
 /* clang-format on */

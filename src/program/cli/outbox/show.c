@@ -1,6 +1,7 @@
 /* cli/outbox/show: `trilha outbox show`. */
 #include <stdio.h>
 
+#include "cli/core/language.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/outbox/attempts.h"
@@ -16,12 +17,7 @@ typedef struct shown {
 } shown;
 
 static void put_field(trilha_cli *cli, const char *name, trilha_text value) {
-  if (value.data == NULL) return;
-  trilha_cli_style_set(&cli->out, TRILHA_STYLE_DIM);
-  trilha_cli_putf(&cli->out, "%-20s", name);
-  trilha_cli_style_set(&cli->out, TRILHA_STYLE_PLAIN);
-  trilha_cli_put_safe(&cli->out, value);
-  trilha_cli_puts(&cli->out, "\n");
+  trilha_cli_put_field(cli, name, value, 20);
 }
 
 static void put_number_field(trilha_cli *cli, const char *name, int64_t number) {
@@ -184,5 +180,9 @@ const trilha_cli_verb trilha_cli_verb_outbox_show =
    .operands_max = 1,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = outbox_show_options,
+   .examples = {{"trilha outbox show 01a2b0fb-1bdad6a5 --schema billing",
+                 {"by the short id that outbox lanes shows", "pelo id curto que outbox lanes mostra"}},
+                {"trilha outbox show 01a2b0fb-1bdad6a5 --schema billing --reveal --reason 'ticket 88' > payload.json",
+                 {"save the payload, to correct it", "salvar o payload, para corrigi-lo"}}},
    .run = trilha_cli_run_outbox_show};
 /* clang-format on */

@@ -74,8 +74,7 @@ int trilha_cli_apply_source(trilha_cli *cli, trilha_cli_args *args) {
   const trilha_cli_option *option = trilha_cli_own_option(cli->verb, "source");
   const char *name = trilha_cli_value(args, "source");
   if (option == NULL || trilha_cli_own_option(cli->verb, "schema") == NULL) return TRILHA_EXIT_OK;
-  if (strcmp(cli->verb->name, "guarantees") == 0 && cli->verb->noun == NULL)
-    return TRILHA_EXIT_OK; /* keeps the log's store */
+  if (cli->verb->noun == NULL) return TRILHA_EXIT_OK; /* guarantees and retry keep the log's store */
   if (name == NULL ? !wants_default(cli, args) : option->repeats) return TRILHA_EXIT_OK;
   if (trilha_cli_has(args, "store")) return trilha_cli_usage(cli, SAY_SOURCE_NOT_WITH, "store");
   if (trilha_cli_has(args, "schema")) return trilha_cli_usage(cli, SAY_SOURCE_NOT_WITH, "schema");

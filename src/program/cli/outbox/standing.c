@@ -117,5 +117,7 @@ const trilha_cli_verb trilha_cli_verb_outbox_status =
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = outbox_status_options,
+   .examples = {{"trilha outbox status --schema billing",
+                 {"which destination is behind?", "qual destino está atrasado?"}}},
    .run = trilha_cli_run_outbox_status};
 /* clang-format on */

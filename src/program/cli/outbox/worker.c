@@ -290,6 +290,12 @@ const trilha_cli_verb trilha_cli_verb_worker_run =
                 "422 a torna dead letter. A URL deve resolver para um endereço público ou de "
                 "--allow-network. Os segredos vêm de um arquivo ou do ambiente; TRILHA_WEBHOOK_AUTHORIZATION "
                 "define o cabeçalho Authorization."},
+   .manual = "The first SIGTERM or SIGINT also releases the lanes that are not being sent. An idle worker on "
+             "PostgreSQL polls once a second. NOTIFY trilha_outbox, 'SCHEMA' after a commit wakes it, unless it is "
+             "behind a transaction-mode pooler. With --source or --all-sources, flags override the configuration's "
+             "settings.\n"
+             "A webhook's 410 holds the destination until the worker restarts. Other statuses are retried, and "
+             "redirects are not followed.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
    .options = worker_options,

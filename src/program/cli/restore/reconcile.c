@@ -290,6 +290,8 @@ const trilha_cli_verb trilha_cli_verb_restore_reconcile =
                 "Mostra como Lost as mensagens entregues que o destino não tem, para 'trilha outbox resend --lost', e como Purged as que não podem mais "
                 "ser enviadas. Se o outbox voltou no tempo, também anota a resposta do destino sobre cada mensagem pendente, e mostra como Missing as "
                 "mensagens que só o destino tem. Nada muda no destino, e pode ser repetido."},
+   .manual = "--since is required if neither side knows the time of its last write. With --log, missing messages are "
+             "selected by the events' timestamps. --received - reads standard input.",
    .operands = "",
    .shared = TRILHA_CLI_STORE,
    .options = reconcile_options,

@@ -245,6 +245,8 @@ const trilha_cli_verb trilha_cli_verb_restore_status =
                 "Mostra, para o log e cada outbox, a restauração em andamento e o que falta fazer. No "
                 "PostgreSQL também informa um servidor, timeline ou banco diferente do anotado, e sequências "
                 "atrás de suas tabelas. No SQLite informa um arquivo feito por 'trilha backup'; nenhuma outra cópia pode ser reconhecida."},
+   .manual = "With --json it prints one object for the log and one for each outbox, as do begin, finish and "
+             "acknowledge.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
    .options = status_options,
@@ -270,6 +272,11 @@ const trilha_cli_verb trilha_cli_verb_restore_begin =
                 "Execute no banco restaurado antes de iniciar a aplicação. Eleva os números de sequência acima de todos os já emitidos, anula todos os "
                 "leases e suspende envio, consumidores duráveis e limpeza até 'trilha restore finish'. Enquanto isso /readyz responde 503. "
                 "Também aplica o livro de apagamentos, e falha se há campos selados e o livro falta."},
+   .manual = "After a backup was restored or an asynchronous replica promoted, run begin, then reconcile for each "
+             "destination, then finish. If only a receiver went back in time, its producers run reconcile alone. All "
+             "steps but reconcile work on the log and every outbox in the database, unless --schema names one outbox. "
+             "On PostgreSQL, all but status need the role that owns them. Once begin has succeeded, publishing and "
+             "enqueueing are safe.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
    .options = begin_options,

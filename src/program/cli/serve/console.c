@@ -151,6 +151,7 @@ const trilha_cli_verb trilha_cli_verb_console =
                 "fontes da configuração ou, sem fontes, os outboxes do banco. Não executa workers nem consumidores. As "
                 "ações são auditadas com seu nome de login. Para uma equipe, configure `console` no trilha.yaml e execute "
                 "'trilha serve'."},
+   .manual = "Enter or SIGUSR1 prints another link.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_WHOLE_CONFIG,
    .options = console_options,

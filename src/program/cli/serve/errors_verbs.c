@@ -100,6 +100,7 @@ const trilha_cli_verb trilha_cli_verb_errors_list =
                 "Lista as regras que associam um código de erro a um status HTTP, na ordem em que valem: "
                 "códigos exatos com o motivo, depois dez sufixos, depois o padrão 400. As respostas da API "
                 "nunca incluem o motivo."},
+   .manual = "With --json, each line has code, status, rule and because.",
    .operands = "",
    .shared = TRILHA_CLI_JSON,
    .examples = {{"trilha errors list", {"the whole table", "a tabela inteira"}}},

@@ -205,6 +205,13 @@ const trilha_cli_verb trilha_cli_verb_serve =
                 "recusa e mantém o antigo. SIGTERM espera pedidos, envios e handlers em andamento. Os "
                 "diagnósticos são linhas JSON na saída de erros. serve.alerts.command roda quando um alerta "
                 "começa ou termina; 'trilha config show' lista as configurações."},
+   .manual = "With serve.migrate it first creates or upgrades the event log and the outboxes. A reload restarts only "
+             "the parts that changed. --only and --skip take kinds, names or shell patterns. Under systemd it reports "
+             "readiness and pings the watchdog.\n"
+             "With serve.api.certificate and serve.api.certificate_key, the API accepts only TLS 1.2 and 1.3. The key "
+             "must have mode 0600, or 0640 if root owns it. serve.access.jwks_url is the https address of an identity "
+             "provider's keys, which are fetched in the background; serve.access.jwks_ca replaces the system's trusted "
+             "certificates for it.",
    .operands = "",
    .shared = TRILHA_CLI_WHOLE_CONFIG | TRILHA_CLI_STORE,
    .options = serve_options,

@@ -145,6 +145,8 @@ const trilha_cli_verb trilha_cli_verb_token_issue =
                 "Mostra um token (ES256) para a API, assinado com a chave privada de FILE. Se FILE não "
                 "existir, é criado com modo 0600, e sua chave pública vai para FILE.pub. A emissão é "
                 "auditada. Em produção, use um provedor de identidade."},
+   .manual = "To list sources, a token also needs the role that serve.access.sources_role names, by default sources. "
+             "--tenant matters only where serve.access.tenant_claim is set.",
    .operands = "FILE",
    .operand_kind = TRILHA_CLI_FILE,
    .operands_min = 1,

@@ -92,6 +92,8 @@ const trilha_cli_verb trilha_cli_verb_subject_revoke =
    .operands = "COLONY", .operand_kind = TRILHA_CLI_TEXT, .operands_min = 1, .operands_max = 1,
    .shared = TRILHA_CLI_STORE,
    .options = change_options,
+   .examples = {{"trilha subject revoke D-1a --type demanda.recebida --reason 'no longer needed'",
+                 {"one colony, one type", "uma colônia, um tipo"}}},
    .run = run_change};
 
 const trilha_cli_verb trilha_cli_verb_subject_grants =
@@ -101,5 +103,7 @@ const trilha_cli_verb trilha_cli_verb_subject_grants =
    .explains = {"Lists each colony and type, with who granted it, when and why.", "Lista cada colônia e tipo, com quem permitiu, quando e por quê."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON,
+   .examples = {{"trilha subject grants",
+                 {"who can read personal data?", "quem pode ler dados pessoais?"}}},
    .run = run_list};
 /* clang-format on */

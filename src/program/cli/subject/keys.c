@@ -194,6 +194,8 @@ const trilha_cli_verb trilha_cli_verb_subject_keys =
                 "Conta as chaves ativas e apagadas, as que estão sob uma chave raiz antiga ou ausente, e os apagamentos do livro que faltam no banco."},
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON,
+   .examples = {{"trilha subject keys",
+                 {"is a rotation or an erasure unfinished?", "há uma rotação ou um apagamento inacabado?"}}},
    .run = run_keys};
 
 static const trilha_cli_option rotate_options[] = {
@@ -213,9 +215,12 @@ const trilha_cli_verb trilha_cli_verb_subject_rotate =
                 "and rewrites no event. If it is interrupted, run it again. Audited.",
                 "Antes, acrescente uma chave raiz com 'trilha keyring add' e reinicie todos os processos com ela; ela só protege chaves após este comando. Trabalha em transações curtas enquanto "
                 "eles rodam e não reescreve nenhum evento. Se for interrompido, execute de novo. Auditado."},
+   .manual = "What the keys given up by --abandon-lost sealed is lost for good.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
    .options = rotate_options,
+   .examples = {{"trilha subject rotate",
+                 {"after every process has the new root key", "depois que todos os processos têm a nova chave raiz"}}},
    .run = run_rotate};
 
 const trilha_cli_verb trilha_cli_verb_subject_reapply =
@@ -224,8 +229,11 @@ const trilha_cli_verb trilha_cli_verb_subject_reapply =
    .summary = {"complete the erasures that a restore or a crash undid", "completar os apagamentos que uma restauração ou queda desfez"},
    .explains = {"Destroys each key that the ledger lists and appends each missing tombstone, as 'trilha restore begin' does. Then it applies the erasures to outboxes that lack them. Audited.",
                 "Destrói cada chave listada no livro e acrescenta cada aviso de apagamento que falta, como 'trilha restore begin'. Depois aplica os apagamentos aos outboxes em que faltam. Auditado."},
+   .manual = "It fails if the ledger is missing, another installation's, or incomplete.",
    .operands = "",
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
+   .examples = {{"trilha subject reapply",
+                 {"after a restore or a crash", "depois de uma restauração ou de uma queda"}}},
    .run = run_reapply};
 
 static const trilha_cli_option ledger_options[] = {

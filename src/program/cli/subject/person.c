@@ -191,6 +191,8 @@ const trilha_cli_verb trilha_cli_verb_subject_id =
    ONE_SUBJECT,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING,
    .options = id_options,
+   .examples = {{"trilha subject id cidadao-17 --tenant acme",
+                 {"to find the person in the audit trail", "para achar a pessoa na trilha de auditoria"}}},
    .run = run_id};
 
 static const trilha_cli_option report_options[] = {TENANT, KIND, SUBJECT_REASON("", ""), TRILHA_CLI_OPTIONS_END};
@@ -246,6 +248,9 @@ const trilha_cli_verb trilha_cli_verb_subject_erase =
                 "Anota o apagamento no livro, destrói a chave do titular, espera um segundo pelos processos em execução e acrescenta o evento "
                 "trilha.titular_apagado. Depois remove os dados do titular dos outboxes e inboxes. "
                 "Após uma falha, execute de novo. O livro é o ajuste erasure_ledger, ou o nome do arquivo de chaves com '.erasures'. Auditado."},
+   .manual = "Messages that were enqueued before the erasure reach the log erased. An erasure does not reach kept "
+             "fields, unsalted hashes, outboxes that are not registered, consumers' copies, or old backups of the "
+             "keys.",
    .operands = "[SUBJECT]", .operand_kind = TRILHA_CLI_TEXT, .operands_max = 1,
    .shared = TRILHA_CLI_STORE | TRILHA_CLI_KEYRING | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
    .options = erase_options,

@@ -1,0 +1,291 @@
+/* cli/retry/retry: `trilha retry`: runs a dead message, a dead letter or a set-aside Kafka record again. */
+#include <stdlib.h>
+
+#include "cli/core/language.h"
+#include "cli/core/messages.h"
+#include "cli/core/record.h"
+#include "cli/outbox/outbox_messages.h"
+#include "cli/outbox/outbox_options.h"
+#include "cli/retry/targets.h"
+#include "view/operator.h"
+
+#define KAFKA "kafka:"
+
+typedef struct option_value {
+  const char *name, *value; /* a NULL value leaves the option out */
+} option_value;
+
+/* Runs another subcommand. `values` ends with a NULL name, and `operand` may be NULL. */
+static int delegate(trilha_cli *cli, const char *noun, const char *name, const char *operand,
+                    const option_value *values) {
+  enum { OPTIONS_MAX = 8 };
+  const trilha_cli_verb *own = cli->verb, *other = trilha_cli_verb_find(noun, name);
+  trilha_cli_given given[OPTIONS_MAX];
+  trilha_cli_args args = {.given = given, .operands = &operand, .operand_count = operand != NULL};
+  for (; values->name != NULL; values++)
+    if (values->value != NULL)
+      given[args.given_count++] =
+          (trilha_cli_given){.option = trilha_cli_own_option(other, values->name), .value = values->value};
+  cli->verb = other;
+  const int code = other->run(cli, &args);
+  cli->verb = own;
+  return code;
+}
+
+/* Whether a selection of many is only counted. */
+static bool only_counts(const trilha_cli *cli, const trilha_cli_args *args) {
+  return cli->dry_run || !trilha_cli_has(args, "yes");
+}
+
+/* --- messages ----------------------------------------------------------------------------------------------------- */
+
+/* Without an id: the destination's dead heads. */
+static int retry_messages(trilha_cli *cli, const trilha_cli_args *args, const trilha_cli_outbox_address *outbox,
+                          const char *destination, const char *id) {
+  const char *reason = trilha_cli_value(args, "reason"), *store_url = cli->store_url;
+  const option_value values[] = {
+      {"schema", outbox->schema},
+      {"destination", destination},
+      {"reason", reason == NULL ? "count" : reason}, /* required, though a count stores none */
+      {"code", trilha_cli_value(args, "code")},
+      {"before", id == NULL ? "9999-01-01T00:00:00Z" : NULL},
+      {"yes", trilha_cli_value(args, "yes")},
+      {NULL, NULL}};
+  cli->store_url = outbox->url;
+  const int code = delegate(cli, "outbox", "retry", id, values);
+  cli->store_url = store_url;
+  return code;
+}
+
+static int retry_destination(trilha_cli_targets *t, const char *destination) {
+  int code = trilha_cli_targets_list_outboxes(t);
+  if (code != TRILHA_EXIT_OK) return code;
+  if (t->outbox_count == 0) return trilha_cli_usage(t->cli, SAY_OPTION_MISSING, "schema");
+  if (t->outbox_count == 1) return retry_messages(t->cli, t->args, t->outboxes, destination, NULL);
+  const bool registered = t->cli->config_path != NULL && !trilha_cli_has(t->args, "store");
+  return trilha_cli_usage(t->cli, "there are several outboxes; choose one with --%s",
+                          "há vários outboxes; escolha um com --%s", registered ? "source" : "schema");
+}
+
+/* --- dead letters of the log -------------------------------------------------------------------------------------- */
+
+static void report_letters(trilha_cli *cli, const trilha_dead_letters_retried *done, bool counted) {
+  if (cli->json)
+    TRILHA_CLI_PUT_RECORD(cli, trilha_view_retried, done, counted);
+  else if (counted)
+    trilha_cli_tell(cli, "dead letters that would be retried: %lld\n", "dead letters que seriam repetidas: %lld\n",
+                    (long long)done->selected);
+  else
+    trilha_cli_tell(cli, "dead letters: %lld selected, %lld resolved, %lld failed again\n",
+                    "dead letters: %lld selecionadas, %lld resolvidas, %lld falharam de novo\n",
+                    (long long)done->selected, (long long)done->succeeded, (long long)done->failed);
+  trilha_cli_flush(&cli->out);
+  if (counted && !cli->dry_run && done->selected > 0)
+    trilha_cli_hint(cli, "add --reason and --yes to retry them", "acrescente --reason e --yes para repeti-las");
+  if (done->more)
+    trilha_cli_hint(cli, "there are more; run the command again for the next ones",
+                    "há mais; execute o comando de novo para as próximas");
+}
+
+/* `number` 0: those of the colony. */
+static int retry_letters(trilha_cli *cli, const trilha_cli_args *args, trilha *log, const char *colony,
+                         int64_t number) {
+  const trilha_dead_letters_retry_options options = {.size = sizeof options,
+                                                     .id = number,
+                                                     .colonia = trilha_text_of(colony),
+                                                     .error = trilha_cli_text(args, "error"),
+                                                     .reason = trilha_cli_text(args, "reason"),
+                                                     .dry_run = number == 0 ? only_counts(cli, args) : cli->dry_run};
+  trilha_dead_letters_retried done = {.size = sizeof done};
+  trilha_error error = {0};
+  if (trilha_dead_letters_retry(log, &options, &done, &error) != TRILHA_OK) return trilha_cli_fail(cli, &error);
+  report_letters(cli, &done, options.dry_run);
+  if (number != 0 && done.selected == 0) {
+    trilha_cli_say(cli, "dead letter %lld is resolved, or its retry is running",
+                   "a dead letter %lld está resolvida, ou sua repetição está em andamento", (long long)number);
+    return TRILHA_EXIT_FAILED;
+  }
+  if (options.dry_run || done.succeeded == done.selected) return TRILHA_EXIT_OK;
+  if (done.failed > 0)
+    trilha_cli_hint(cli, "`trilha dlq list --colony %s` shows the errors",
+                    "`trilha dlq list --colony %s` mostra os erros", colony);
+  if (done.succeeded + done.failed == done.selected) return TRILHA_EXIT_FAILED;
+  if (done.reason != NULL && strcmp(done.reason, "no live listener") == 0)
+    trilha_cli_say(cli, "no consumer of %s is running: start it and retry again, or use `trilha dlq reprocess --exec`",
+                   "nenhum consumidor de %s está em execução: inicie-o e repita, ou use `trilha dlq reprocess --exec`",
+                   colony);
+  else
+    trilha_cli_say(cli, "the consumer of %s has not finished; `trilha dlq list` shows the result later",
+                   "o consumidor de %s não terminou; `trilha dlq list` mostra o resultado depois", colony);
+  return TRILHA_EXIT_FAILED;
+}
+
+static int retry_colony(trilha_cli_targets *t, const char *colony) {
+  t->cli->keyring = NULL; /* the colony's own consumer opens sealed fields */
+  const int code = trilha_cli_open(t->cli, &t->log);
+  return code == TRILHA_EXIT_OK ? retry_letters(t->cli, t->args, t->log, colony, 0) : code;
+}
+
+/* --- Kafka records ------------------------------------------------------------------------------------------------ */
+
+static int retry_records(trilha_cli *cli, const trilha_cli_args *args, const char *address) {
+  char *copy = strdup(address + strlen(KAFKA)), *rest = copy;
+  if (copy == NULL) {
+    trilha_cli_say(cli, SAY_NO_MEMORY);
+    return TRILHA_EXIT_FAILED;
+  }
+  const char *topic = strsep(&rest, "/"), *partition = strsep(&rest, "/"), *offset = rest;
+  const bool acts = offset != NULL ? !cli->dry_run : !only_counts(cli, args);
+  const option_value values[] = {{"topic", topic},
+                                 {"partition", partition},
+                                 {"offset", offset},
+                                 {"colony", trilha_cli_value(args, "colony")},
+                                 {"code", trilha_cli_value(args, "code")},
+                                 {"reason", trilha_cli_value(args, "reason")},
+                                 {"retry", acts ? "" : NULL},
+                                 {NULL, NULL}};
+  int64_t number = 0;
+  int code;
+  if (*topic == '\0' || (partition != NULL && !trilha_cli_whole_number(partition, &number)) ||
+      (offset != NULL && !trilha_cli_whole_number(offset, &number)))
+    code = trilha_cli_usage(cli, "write a Kafka record as kafka:TOPIC/PARTITION/OFFSET, not '%s'",
+                            "escreva um registro do Kafka como kafka:TÓPICO/PARTIÇÃO/OFFSET, não '%s'", address);
+  else
+    code = delegate(cli, "kafka", "set-aside", NULL, values);
+  trilha_cli_flush(&cli->out);
+  if (code == TRILHA_EXIT_OK && !acts && !cli->dry_run)
+    trilha_cli_hint(cli, "add --reason and --yes to retry them", "acrescente --reason e --yes para repeti-los");
+  free(copy);
+  return code;
+}
+
+/* --- one id ------------------------------------------------------------------------------------------------------- */
+
+static void list_targets(trilha_cli *cli, const trilha_cli_target *first) {
+  for (const trilha_cli_target *t = first; t != NULL; t = t->next) {
+    TRILHA_BUFFER_SCOPED state = {0};
+    trilha_cli_add_state(cli, &state, trilha_text_of(t->status));
+    if (t->outbox == NULL)
+      trilha_cli_hint(cli, "dead letter %lld of the colony %s, event %s: %s",
+                      "dead letter %lld da colônia %s, evento %s: %s", (long long)t->number, t->receiver, t->id,
+                      trilha_buffer_text(&state).data);
+    else
+      trilha_cli_hint(cli, "message %s of %s, to %s: %s", "mensagem %s de %s, para %s: %s", t->id, t->outbox->name,
+                      t->receiver, trilha_buffer_text(&state).data);
+  }
+}
+
+static int report_not_failed(trilha_cli *cli, const trilha_cli_target *first) {
+  bool delivered = false, waits = false;
+  for (const trilha_cli_target *t = first; t != NULL; t = t->next) {
+    delivered |= strcmp(t->status, "Dispatched") == 0;
+    waits |= strcmp(t->status, "Pending") == 0 || strcmp(t->status, "Failed") == 0;
+  }
+  trilha_cli_say(cli, "%s is not dead, so there is nothing to retry", "%s não está morta, e não há o que repetir",
+                 first->id);
+  list_targets(cli, first);
+  if (delivered)
+    trilha_cli_hint(cli, "`trilha outbox resend` sends a delivered message again",
+                    "`trilha outbox resend` envia de novo uma mensagem entregue");
+  if (waits)
+    trilha_cli_hint(cli, "a worker sends a waiting message by itself; `trilha outbox lanes` shows what delays it",
+                    "um worker envia por si uma mensagem em espera; `trilha outbox lanes` mostra o que a atrasa");
+  return TRILHA_EXIT_FAILED;
+}
+
+/* An abbreviation must match one id, whatever the states: the one that was meant may no longer be dead. */
+static int retry_one(trilha_cli_targets *t, const char *id) {
+  trilha_cli *cli = t->cli;
+  const int code = trilha_cli_targets_find(t, id);
+  if (code != TRILHA_EXIT_OK) return code;
+  if (t->first == NULL) {
+    trilha_cli_say(cli, "no message or dead letter matches %s", "nenhuma mensagem ou dead letter corresponde a %s", id);
+    trilha_cli_hint(cli, "`trilha outbox lanes` and `trilha dlq list` show what has failed",
+                    "`trilha outbox lanes` e `trilha dlq list` mostram o que falhou");
+    return TRILHA_EXIT_FAILED;
+  }
+  const trilha_cli_target *chosen = NULL;
+  bool ambiguous = false;
+  for (const trilha_cli_target *one = t->first; one != NULL; one = one->next) {
+    ambiguous |= strcmp(one->id, t->first->id) != 0 || (one->failed && chosen != NULL);
+    if (one->failed) chosen = one;
+  }
+  if (ambiguous) {
+    trilha_cli_say(cli, "%s has several matches; choose by the whole id, --destination, --source or --colony:",
+                   "%s tem várias correspondências; escolha pelo id inteiro, --destination, --source ou --colony:", id);
+    list_targets(cli, t->first);
+    return TRILHA_EXIT_USAGE;
+  }
+  if (chosen == NULL && t->first->outbox == NULL && t->first->next == NULL) chosen = t->first; /* it may be dismissed */
+  if (chosen == NULL) return report_not_failed(cli, t->first);
+  return chosen->outbox == NULL ? retry_letters(cli, t->args, t->log, chosen->receiver, chosen->number)
+                                : retry_messages(cli, t->args, chosen->outbox, chosen->receiver, chosen->id);
+}
+
+static int check_options(trilha_cli *cli, const trilha_cli_args *args, const char *id, bool of_kafka) {
+  static const char *const exclusive[][2] = {{"colony", "destination"}, {"colony", "source"}, {"colony", "schema"},
+                                             {"source", "schema"},      {"source", "store"},  {"error", "destination"}};
+  static const char *const not_for_kafka[] = {"destination", "source", "schema", "error"};
+  for (size_t i = 0; i < sizeof exclusive / sizeof exclusive[0]; i++)
+    if (trilha_cli_has(args, exclusive[i][0]) && trilha_cli_has(args, exclusive[i][1]))
+      return trilha_cli_usage(cli, SAY_NOT_TOGETHER, exclusive[i][0], exclusive[i][1]);
+  for (size_t i = 0; of_kafka && i < sizeof not_for_kafka / sizeof not_for_kafka[0]; i++)
+    if (trilha_cli_has(args, not_for_kafka[i])) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, not_for_kafka[i]);
+  if (id != NULL && trilha_cli_has(args, "error")) return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "error");
+  if (!of_kafka && trilha_cli_has(args, "code") && (id != NULL || trilha_cli_has(args, "colony")))
+    return trilha_cli_usage(cli, SAY_OPTION_NOT_FOR_VERB, "code");
+  if (id == NULL && !trilha_cli_has(args, "colony") && !trilha_cli_has(args, "destination"))
+    return trilha_cli_usage(cli, "name what to retry: an id, --destination or --colony",
+                            "indique o que repetir: um id, --destination ou --colony");
+  const bool acts = id != NULL && !of_kafka ? !cli->dry_run : !only_counts(cli, args);
+  if (acts && trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  return TRILHA_EXIT_OK;
+}
+
+static int run_retry(trilha_cli *cli, const trilha_cli_args *args) {
+  const char *id = args->operand_count > 0 ? args->operands[0] : NULL, *colony = trilha_cli_value(args, "colony");
+  const bool of_kafka = id != NULL && strncmp(id, KAFKA, strlen(KAFKA)) == 0;
+  int code = check_options(cli, args, id, of_kafka);
+  if (code != TRILHA_EXIT_OK) return code;
+  if (of_kafka) return retry_records(cli, args, id);
+  trilha_cli_targets targets = {.cli = cli, .args = args};
+  if (id != NULL)
+    code = retry_one(&targets, id);
+  else if (colony != NULL)
+    code = retry_colony(&targets, colony);
+  else
+    code = retry_destination(&targets, trilha_cli_value(args, "destination"));
+  trilha_cli_targets_done(&targets);
+  return code;
+}
+
+/* clang-format off */
+static const trilha_cli_option retry_options[] = {
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"the reason, for the audit trail (required unless it only counts)", "o motivo, para a trilha de auditoria (obrigatório, salvo para contar)"}},
+    DESTINATION("only messages to this destination; without ID, all its dead ones", "só mensagens para este destino; sem ID, todas as mortas"),
+    {"colony", 'c', TRILHA_CLI_TEXT, false, 0, "COLONY", {"only this colony; without ID, all its open dead letters", "só esta colônia; sem ID, todas as suas dead letters abertas"}},
+    {"code", 0, TRILHA_CLI_TEXT, false, 0, "CODE", {"of many messages or Kafka records, those with this error code", "de várias mensagens ou registros do Kafka, os que têm este código de erro"}},
+    {"error", 0, TRILHA_CLI_TEXT, false, 0, "TEXT", {"of a colony's dead letters, those with this error text", "das dead letters de uma colônia, as que têm este texto de erro"}},
+    {"yes", 'y', TRILHA_CLI_FLAG, false, 0, NULL, {"retry many; without it they are only counted", "repetir várias; sem esta opção, só contar"}},
+    SCHEMA,
+    TRILHA_CLI_OPTIONS_END};
+
+const trilha_cli_verb trilha_cli_verb_retry =
+  {.name = "retry",
+   .summary = {"retry a dead message, a dead letter or a Kafka record", "repetir uma mensagem, uma dead letter ou um registro do Kafka"},
+   .explains = {"Runs something that has failed again. ID is a message's or an event's id or short id, a dead letter's number, or a set-aside record as kafka:TOPIC/PARTITION/OFFSET. The log and every source are searched, or without sources the outboxes in the store. If several things match, they are listed and nothing changes.\n"
+                "A message is queued for its workers, with its attempts reset. A dead letter is run by its colony's consumer, also after its last attempt; the command waits up to 30 seconds, and exits with 1 unless it is resolved. A record is read again by its consumer. User and reason are audited. To send a delivered message again, use 'trilha outbox resend'.",
+                "Executa de novo algo que falhou. ID é o id ou id curto de uma mensagem ou de um evento, o número de uma dead letter, ou um registro posto de lado, como kafka:TÓPICO/PARTIÇÃO/OFFSET. A busca cobre o log e todas as fontes ou, sem fontes, os outboxes do banco. Se há várias correspondências, elas são listadas e nada muda.\n"
+                "Uma mensagem volta aos seus workers, com as tentativas zeradas. Uma dead letter é executada pelo consumidor da sua colônia, mesmo após a última tentativa; o comando espera até 30 segundos, e sai com 1 se ela não for resolvida. Um registro é lido de novo pelo seu consumidor. Usuário e motivo são auditados. Para enviar de novo uma mensagem entregue, use 'trilha outbox resend'."},
+   .operands = "[ID]",
+   .operand_kind = TRILHA_CLI_TEXT,
+   .operands_max = 1,
+   .shared = TRILHA_CLI_STORE | TRILHA_CLI_JSON | TRILHA_CLI_DRY_RUN,
+   .options = retry_options,
+   .examples = {{"trilha retry 01a2b0fb-1bdad6a5 --reason 'ERP fixed'", {"a message, or an event's dead letter", "uma mensagem, ou a dead letter de um evento"}},
+                {"trilha retry 7 --reason 'handler fixed'", {"dead letter 7", "a dead letter 7"}},
+                {"trilha retry kafka:demandas/3/1200 --reason 'schema fixed'", {"a set-aside record; kafka:demandas lists all of the topic", "um registro posto de lado; kafka:demandas lista todos os do tópico"}},
+                {"trilha retry --destination erp --schema billing --code WEBHOOK_REFUSED", {"count the messages that erp refused", "contar as mensagens que erp recusou"}},
+                {"trilha retry --colony D-4 --reason 'handler fixed' --yes", {"all open dead letters of a colony", "todas as dead letters abertas de uma colônia"}}},
+   .run = run_retry};
+/* clang-format on */

@@ -1,0 +1,92 @@
+# cli: `trilha retry` finds what an id names, and never acts on a guess.
+import contextlib
+import json
+
+from program import tap
+from stores import order, parsed
+from test_shortcuts import enqueue, ok, scene
+
+IDS = ("0199aaaa-0000-7000-8000-0000000000a1", "0199bbbb-0000-7000-8000-0000000000b1", "0199bbbb-0000-7000-8000-0000000000b2")
+SHORT = [f"{one[:8]}-{one[-8:]}" for one in IDS]
+CONSUME = ("consume", "-t", "pedido.criado", "--from", "start", "--each")
+
+
+def refuse(store, destination):
+    ok(store, "worker", "run", "-d", destination, "--once", "--store", store.source, "--schema", "billing", "--exec", "sh", "-c", "exit 65")
+
+
+def dead(store):
+    return sorted((row["message_id"], row["destination"]) for row in parsed(ok(store, "outbox", "lanes", "--status", "dead", "--json")))
+
+
+def fails(store, status, *words):
+    outcome = store.run("retry", *words)
+    assert outcome.status == status, outcome
+    return outcome.err
+
+
+@contextlib.contextmanager
+def consumer(store, colony, program):
+    with store.start(*CONSUME, "-c", colony, "--exec", program, stderr="consumer.log") as process:
+        try:
+            while not any(row["holder"] for row in parsed(ok(store, "consumers", "list", "-c", colony, "--json"))):
+                assert process.poll() is None
+            yield
+        finally:
+            process.terminate()
+
+
+def test_a_dead_message_needs_only_its_id_unless_several_things_match():
+    with scene() as store:
+        ok(store, "outbox", "install")
+        ok(store, "outbox", "route", "*", "erp")
+        enqueue(store, IDS[0], "0")
+        ok(store, "outbox", "route", "*", "shop")
+        for number in (1, 2):
+            enqueue(store, IDS[number], str(number))
+        refuse(store, "erp")
+        refuse(store, "shop")
+        before = dead(store)
+        assert len(before) == 5 and "--reason" in fails(store, 2, SHORT[0])
+        ok(store, "retry", SHORT[0], "--dry-run")
+        assert all(word in fails(store, 2, SHORT[1], "-r", "fixed") for word in ("to erp", "to shop"))
+        assert "no message or dead letter" in fails(store, 1, "0199cccc-000000a1", "-r", "fixed")
+        assert "3" in ok(store, "retry", "-d", "erp") and dead(store) == before
+        assert json.loads(ok(store, "retry", SHORT[0], "-r", "fixed", "--json"))["message_id"] == IDS[0]
+        ok(store, "retry", SHORT[1], "-d", "erp", "-r", "fixed")
+        assert dead(store) == [(IDS[1], "shop"), (IDS[2], "erp"), (IDS[2], "shop")]
+        assert IDS[2] in fails(store, 2, "0199bbbb", "-d", "erp", "-r", "the other one is not meant")
+        ok(store, "retry", "-d", "shop", "-r", "fixed", "--yes")
+        assert dead(store) == [(IDS[2], "erp")]
+        ok(store, "worker", "run", "-d", "erp", "--once", "--stdout")
+        assert "outbox resend" in fails(store, 1, SHORT[0], "-r", "again")
+        store.write("two.yaml", (store.path / "trilha.yaml").read_text().replace("}]", "}, {name: away, store: 'sqlite:no/such.db'}]"))
+        unreachable = store.run("retry", SHORT[2], "-r", "fixed", "--config", "two.yaml")
+        assert unreachable.status != 0 and "away could not be searched" in unreachable.err and len(dead(store)) == 1, unreachable
+        (store.path / "trilha.yaml").unlink()
+        ok(store, "retry", SHORT[2], "-r", "found in the store", "--store", store.source)
+
+
+def test_a_dead_letter_is_run_by_its_consumer_also_after_its_last_attempt():
+    with scene() as store:
+        (store.path / "trilha.yaml").unlink()
+        assert store.ndjson([order(n, event_id=IDS[n]) for n in range(3)]).status == 0
+        for colony in "ab":
+            ok(store, *CONSUME, "-c", colony, "--once", "--exec", "false")
+        while len(parsed(ok(store, "dlq", "list", "--status", "Failed for good", "--json"))) < 3:
+            store.run("dlq", "reprocess", "-c", "a", "--each", "--exec", "false")
+        assert all(word in fails(store, 2, SHORT[0], "-r", "fixed") for word in ("colony a", "colony b"))
+        assert "several" in fails(store, 2, "0199", "-r", "a prefix is no number")
+        assert "no consumer of b is running" in fails(store, 1, "4", "-r", "fixed")
+        with consumer(store, "a", "true"):
+            assert json.loads(ok(store, "retry", "1", "-r", "fixed", "--json"))["succeeded"] == 1
+            assert "is resolved" in fails(store, 1, "1", "-r", "again")
+            assert "1 resolved" in ok(store, "retry", SHORT[1], "-c", "a", "-r", "fixed")
+            assert "would be retried: 1" in ok(store, "retry", "-c", "a")
+            ok(store, "retry", "-c", "a", "-r", "fixed", "--yes")
+        assert [row["status"] for row in parsed(ok(store, "dlq", "list", "--json"))] == ["resolved"] * 3 + ["pendente"] * 3
+        assert "kafka:TOPIC/PARTITION/OFFSET" in fails(store, 2, "kafka:orders/one/2", "-r", "fixed")
+
+
+if __name__ == "__main__":
+    tap.run(globals())
