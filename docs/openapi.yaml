@@ -1463,6 +1463,7 @@ paths:
         - {name: key, in: query, schema: {type: string}, description: 'the key by which the producer cancels it'}
         - {name: message_type, in: query, schema: {type: string}}
         - {name: aggregate_key, in: query, schema: {type: string}}
+        - {name: message_id, in: query, schema: {$ref: '#/components/schemas/AnyId'}}
         - {name: overdue, in: query, schema: {enum: ['true', 'false']}, description: 'true leaves out the messages whose state is waiting'}
         - {name: limite, in: query, schema: {type: integer, minimum: 1, default: 100}, description: 'values above 500 count as 500'}
         - {name: apos, in: query, schema: {$ref: '#/components/schemas/Place'}, description: 'proximo of the previous page'}
@@ -1475,6 +1476,7 @@ paths:
         '401': {$ref: '#/components/responses/Refused'}
         '403': {$ref: '#/components/responses/Refused'}
         '404': {$ref: '#/components/responses/Missing'}
+        '409': {$ref: '#/components/responses/Conflicting'}
         '422': {$ref: '#/components/responses/Wrong'}
         '429': {$ref: '#/components/responses/Refused'}
         '503': {$ref: '#/components/responses/Unavailable'}

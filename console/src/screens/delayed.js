@@ -55,7 +55,7 @@ export function delayedList() {
   /** @type {Resource<OutboxDelayed>} */
   const page = use(
     outbox(source, 'delayed'),
-    { tenant, ...pick('key', 'message_type', 'aggregate_key', 'apos'), limite: PAGE_ROWS },
+    { tenant, ...pick('key', 'message_type', 'aggregate_key', 'message_id', 'apos'), limite: PAGE_ROWS },
     tenant ? 5000 : ONCE,
   );
   const counts = page.data?.counts;
@@ -73,6 +73,7 @@ export function delayedList() {
       { name: 'key', label: t('Key', 'Chave') },
       { name: 'message_type', label: t('Type', 'Tipo') },
       { name: 'aggregate_key', label: t('Aggregate key', 'Chave do agregado') },
+      { name: 'message_id', label: t('Message id', 'Id da mensagem') },
     ),
     page.data && warnings(page.data),
     card(

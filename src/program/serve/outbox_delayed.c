@@ -3,7 +3,7 @@
 #include "serve/console_routes.h"
 #include "view/delayed.h"
 
-enum { TENANT, KEY, MESSAGE_TYPE, AGGREGATE_KEY, OVERDUE, LIMIT, AFTER, COUNT };
+enum { TENANT, KEY, MESSAGE_TYPE, AGGREGATE_KEY, MESSAGE_ID, OVERDUE, LIMIT, AFTER, COUNT };
 
 static trilha_status add_message(void *user, const trilha_delayed_message *message) {
   TRILHA_VIEW_OBJECT(user, trilha_view_delayed, message);
@@ -27,6 +27,7 @@ static trilha_status list(trilha_call *call, trilha_outbox *outbox, void *user, 
                                         .key = p[KEY].text,
                                         .message_type = p[MESSAGE_TYPE].text,
                                         .aggregate_key = p[AGGREGATE_KEY].text,
+                                        .message_id = p[MESSAGE_ID].text,
                                         .overdue = trilha_text_is(p[OVERDUE].text, "true"),
                                         .after = p[AFTER].text,
                                         .limit = p[LIMIT].number};
@@ -48,6 +49,7 @@ void trilha_api_outbox_delayed(trilha_call *call) {
                                [KEY] = {.name = "key"},
                                [MESSAGE_TYPE] = {.name = "message_type"},
                                [AGGREGATE_KEY] = {.name = "aggregate_key"},
+                               [MESSAGE_ID] = {.name = "message_id"},
                                [OVERDUE] = {.name = "overdue"},
                                [LIMIT] = {.name = "limite", .is_number = true, .least = 1},
                                [AFTER] = {.name = "apos"}};

@@ -415,6 +415,7 @@ def test_delayed_messages_are_listed_and_cancelled_within_the_tokens_tenants():
         first, second, other = page["linhas"]
         own = server.get(BASE + "/delayed?limite=1", token=acme).json()
         assert own["linhas"] == [first] and "counts" not in own and rows_of(server, f"{BASE}/delayed?apos={own['proximo']}", token=acme) == [second]
+        assert [rows_of(server, f"{BASE}/delayed?message_id={each['message_id']}", token=acme) for each in (second, other)] == [[second], []]
         assert server.get(BASE + "/delayed?tenant=other", token=acme).status == 403 and server.get(BASE + "/delayed?overdue=1", token=acme).status == 400
 
         def post(message, act):
