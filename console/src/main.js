@@ -5,6 +5,7 @@
 import { logActions } from './actions/log.js';
 import { outboxActions } from './actions/outbox.js';
 import { repairActions } from './actions/repairs.js';
+import { serviceActions } from './actions/service.js';
 import {
   ApiError,
   ONCE,
@@ -32,6 +33,7 @@ import { message, messageSearch } from './screens/messages.js';
 import { overview } from './screens/overview.js';
 import { consumers, workers } from './screens/processes.js';
 import { audit, inbox, tenants } from './screens/records.js';
+import { service } from './screens/service.js';
 import { types } from './screens/types.js';
 import { render } from './vendor/preact.js';
 
@@ -68,6 +70,7 @@ function screens() {
       allTenants: true,
     },
     { name: 'types', draw: types, label: t('Types', 'Tipos'), key: 't', group: log },
+    { name: 'service', draw: service, label: t('Service', 'Serviço'), key: 's', group: system, allTenants: true },
     { name: 'audit', draw: audit, label: t('Audit trail', 'Auditoria'), key: 'a', group: system, allTenants: true },
     { name: 'lane', draw: lane, under: 'lanes', source: true },
     { name: 'message', draw: message, under: 'messages', source: true },
@@ -451,7 +454,7 @@ state.draw = () => {
   if (state.loggedOut) saveDraft();
   render(tracking(page), document.body);
 };
-defineActions({ ...logActions, ...outboxActions, ...delayedActions, ...repairActions, shortcuts });
+defineActions({ ...logActions, ...outboxActions, ...delayedActions, ...repairActions, ...serviceActions, shortcuts });
 addEventListener('hashchange', () => {
   state.menuOpen = false;
   closeDialog();

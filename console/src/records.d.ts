@@ -470,6 +470,63 @@ export interface Finding {
   level: 'ok' | 'skipped' | 'warning' | 'problem';
   subject: string;
   check: string;
+  kind: string | null;
   text: string;
+  code: string | null;
+  cause: string | null;
   fix: string | null;
+  count: number | null;
+  since: string | null;
+  source: string | null;
+  destination: string | null;
+  tenant: string | null;
+  colonia: string | null;
+  instance: string | null;
+  part: string | null;
+  actions: { name: string }[];
+}
+export type Health = 'fine' | 'broken' | 'unknown';
+export interface Instance {
+  instance: string;
+  host: string;
+  pid: number;
+  version: string;
+  status: 'running' | 'silent';
+  started_at: string;
+  seen_at: string;
+  file_changed: boolean;
+  reload: { at: string; refused: boolean; code: string | null; cause: string | null } | null;
+  parts: {
+    name: string;
+    state: string;
+    since: string;
+    failures: number;
+    last_error: string | null;
+    cause: string | null;
+  }[];
+}
+export interface SourceHealth {
+  source: string;
+  state: Health;
+  problems: number;
+  warnings: number;
+  destinations?: {
+    destination: string;
+    backlog: number;
+    head_age_us: number | null;
+    leased: number;
+    held: number;
+    dead: number;
+  }[];
+}
+export interface Overview {
+  state: Health;
+  problems: number;
+  warnings: number;
+  unknown: number;
+  passed: number;
+  findings: Finding[];
+  instances: Instance[];
+  sources: SourceHealth[];
+  log: LogGauges | null;
 }

@@ -328,8 +328,8 @@ export const outboxActions = {
     text: [
       facts(['Worker', code(v.worker)]),
       t(
-        'It finishes its sends and exits. The console cannot start it again.',
-        'Ele termina os envios e sai. O console não consegue iniciá-lo de novo.',
+        'It finishes its sends and ends. A worker of the service can be started again under Service.',
+        'Ele termina os envios e encerra. Um worker do serviço pode ser iniciado de novo em Serviço.',
       ),
     ],
     confirm: t('Drain', 'Encerrar'),

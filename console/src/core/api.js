@@ -14,6 +14,7 @@ export const PAGE_ROWS = 50;
 export const ONCE = Infinity;
 const RETRY_MS = 3000,
   TIMEOUT_MS = 90_000,
+  OVERVIEW_TIMEOUT_MS = 20_000,
   ARCHIVE_TIMEOUT_MS = 3_600_000,
   SEARCH_WINDOWS = 3;
 
@@ -91,14 +92,21 @@ export class ApiError extends Error {
 /** A path below a source. @param {string} source @param {string[]} parts */
 export const outbox = (source, ...parts) => `${V1}/outbox/${[source, ...parts].map(encodeURIComponent).join('/')}`;
 
+/** Events may come from a slow bucket. The overview must not stay green while nothing answers. @param {string} url */
+const timeoutMs = (url) =>
+  /^[^?]*\/events\b/.test(url)
+    ? ARCHIVE_TIMEOUT_MS
+    : url.startsWith(`${V1}/overview`)
+      ? OVERVIEW_TIMEOUT_MS
+      : TIMEOUT_MS;
+
 /** @template T @param {string} url @param {RequestInit} [options] @returns {Promise<T>} */
 async function request(url, options) {
   let response, text;
-  const timeoutMs = /^[^?]*\/events\b/.test(url) ? ARCHIVE_TIMEOUT_MS : TIMEOUT_MS; // events may come from a slow bucket
   try {
     response = await fetch(ROOT + url, {
       cache: 'no-store',
-      signal: AbortSignal.timeout(timeoutMs),
+      signal: AbortSignal.timeout(timeoutMs(url)),
       ...options,
       headers: { 'Accept-Language': state.language, ...options?.headers },
     });

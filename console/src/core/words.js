@@ -103,6 +103,12 @@ export const STATES = new Map(
     Conflict: ['Conflict', 'Em conflito', 'bad'],
     problem: ['Problem', 'Problema', 'bad'],
     warning: ['Warning', 'Aviso', 'warn'],
+    skipped: ['Cannot tell', 'Não se sabe', 'unknown'],
+    starting: ['Starting', 'Iniciando', 'info'],
+    waiting: ['Waiting', 'Aguardando', 'warn'],
+    failed: ['Failed', 'Falhou', 'bad'],
+    ended: ['Ended', 'Encerrada', 'warn'],
+    stopping: ['Stopping', 'Parando', 'warn'],
     kept: ['Kept', 'Mantido', 'good'],
     hashed: ['Hashed', 'Hash', 'info'],
     rounded: ['Rounded', 'Arredondado', 'info'],
@@ -123,8 +129,8 @@ export function heldBecause(code) {
   switch (code) {
     case 'BREAKER_OPEN':
       return t(
-        'The destination keeps failing. The lanes drain by themselves once it answers.',
-        'O destino continua falhando. As filas andam sozinhas quando ele voltar.',
+        'The destination keeps failing. An outage ends by itself; a refused credential or address does not.',
+        'O destino continua falhando. Uma queda passa sozinha; uma credencial ou um endereço recusado, não.',
       );
     case 'ENDPOINT_GONE':
       return t(

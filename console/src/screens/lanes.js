@@ -3,7 +3,7 @@
 /** @import { Resource } from '../core/api.js' */
 import { ONCE, PAGE_ROWS, outbox, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
-import { currentSource, currentTenant, href, pick, query } from '../core/state.js';
+import { currentSource, currentTenant, href, pick, query, state } from '../core/state.js';
 import {
   badge,
   card,
@@ -24,11 +24,12 @@ import {
   tabs,
   when,
 } from '../core/view.js';
-import { age, heldBecause, messages, t } from '../core/words.js';
+import { age, messages, t } from '../core/words.js';
+import { heldReason, useOutage } from './health.js';
 import { laneHref, messageList, repairButtons, scope, tenantFilter } from './messages.js';
 
 /** @param {string} source @param {BlockedGroup} group @param {string} [tenant] */
-export const groupHref = (source, group, tenant) =>
+const groupHref = (source, group, tenant) =>
   href('lanes', {
     source,
     tenant,
@@ -39,6 +40,10 @@ export const groupHref = (source, group, tenant) =>
 
 /** @param {OutboxLane} lane */
 const laneState = (lane) => (lane.held && lane.status !== 'DeadLettered' ? 'held' : lane.status);
+
+/** A lane behind an open breaker may never have been tried itself. @param {string} source @param {OutboxLane} lane */
+const lastError = (source, lane) =>
+  (lane.held === 'BREAKER_OPEN' ? useOutage(source, lane.destination)?.cause : null) ?? lane.error_text;
 
 /** @param {string} source @param {BlockedGroup} group */
 function groupButtons(source, group) {
@@ -53,7 +58,9 @@ function groupButtons(source, group) {
     group.state === 'dead' && group.code && actionButton(t('Retry all', 'Reenviar todas'), 'retryGroup', values),
     ((group.state === 'dead' && group.code) || group.code === 'ROUTE_REMOVED') &&
       actionButton(t('Discard all', 'Descartar todas'), 'discardGroup', values, 'danger'),
-    group.state === 'held' && link(href('workers', { source }), t('Open the destination', 'Ver o destino')),
+    group.state === 'held' &&
+      state.me.all_tenants &&
+      link(href('workers', { source }), t('Open the destination', 'Ver o destino')),
   ];
 }
 
@@ -97,10 +104,14 @@ export function laneList() {
             { title: t('Destination', 'Destino'), value: (group) => group.destination },
             {
               title: t('Cause', 'Causa'),
-              kind: 'wide',
+              kind: 'text',
               show: (group) => [
                 link(groupHref(source, group, tenant), code(group.code ?? '–')),
-                note(e('div.clamp', group.state === 'held' ? heldBecause(group.code) : group.error_text)),
+                note(
+                  group.state === 'held'
+                    ? heldReason(source, group.destination, group.code)
+                    : e('div.clamp', group.error_text),
+                ),
               ],
             },
             { title: t('Lanes', 'Filas'), kind: 'number', value: (group) => group.lanes },
@@ -145,7 +156,7 @@ export function laneList() {
             title: t('Error', 'Erro'),
             kind: 'wide',
             value: (lane) => lane.held ?? lane.error_text,
-            show: (lane) => e('div.clamp', code(lane.held) || lane.error_text || '–'),
+            show: (lane) => e('div.clamp', code(lane.held), ' ', lastError(source, lane) ?? (!lane.held && '–')),
           },
           { title: t('Behind', 'À espera'), kind: 'number', value: (lane) => lane.behind },
           {
@@ -182,10 +193,10 @@ function laneCard(source, lane) {
     [
       (lane.error_code || lane.held) &&
         e(
-          `p.callout.${lane.status === 'DeadLettered' ? 'bad' : 'warn'}`,
+          `div.callout.${lane.status === 'DeadLettered' ? 'bad' : 'warn'}`,
           code(lane.held ?? lane.error_code),
           ' ',
-          lane.held ? heldBecause(lane.held) : lane.error_text,
+          lane.held ? heldReason(source, destination, lane.held) : lane.error_text,
         ),
       facts(
         [
@@ -222,7 +233,7 @@ export function lane() {
         ? linhas.map((one) => laneCard(source, one))
         : e(
             'section.card.verdict.good',
-            e('h2', t('Nothing is waiting', 'Nada à espera')),
+            e('header', e('h2', t('Nothing is waiting', 'Nada à espera'))),
             empty(t('This aggregate has no undelivered message.', 'Este agregado não tem mensagens por entregar.')),
           ),
     ),

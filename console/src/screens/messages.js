@@ -27,6 +27,7 @@ import {
   timeFilters,
 } from '../core/view.js';
 import { number, t } from '../core/words.js';
+import { heldReason } from './health.js';
 
 /** Chooses the source, and the tenant for a user who is limited to several. */
 export function scope() {
@@ -184,7 +185,7 @@ const deliveries = (source, id, one) =>
           badge(row.status),
           ' ',
           row.said && row.said !== 'Received' && row.said !== 'Applied' && badge(row.said),
-          note(code(row.held)),
+          note(row.held && [code(row.held), ' ', heldReason(source, row.destination, row.held)]),
         ],
       },
       timeColumn(t('Acknowledged', 'Confirmada'), (row) => row.dispatched_at),

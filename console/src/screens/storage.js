@@ -1,4 +1,4 @@
-// The overview's card for the size of the log, its partitions and its archive.
+// The card for the size of the log, its partitions and its archive.
 /** @import { Resource } from '../core/api.js' */
 import { V1, use } from '../core/api.js';
 import { card, code, e, facts, loaded, note, table, when } from '../core/view.js';

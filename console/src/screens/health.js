@@ -1,0 +1,103 @@
+// The server's health picture, and how a finding is drawn. The console judges nothing itself.
+/** @import { Finding, Overview } from '../records.js' */
+/** @import { Resource } from '../core/api.js' */
+import { V1, use } from '../core/api.js';
+import { actionButton } from '../core/dialog.js';
+import { href, state } from '../core/state.js';
+import { badge, code, e, link, note, prose } from '../core/view.js';
+import { age, heldBecause, t } from '../core/words.js';
+
+const LANE_STATUS = new Map([
+  ['lanes_dead', 'DeadLettered'],
+  ['lanes_failing', 'Failed'],
+  ['topic_failing', 'Failed'],
+]);
+const TONES = { problem: 'bad', warning: 'warn', skipped: 'unknown', ok: 'good' };
+
+/** @param {string} [points] how many samples the plots need @returns {Resource<Overview>} */
+export const useOverview = (points = '1') => use(`${V1}/overview`, { points }, 3000, state.language);
+
+/** The screen that has the details. @param {Finding} finding */
+function details({ kind, source, destination, tenant, colonia, instance, code: cause }) {
+  const status = LANE_STATUS.get(kind ?? '');
+  if (source && (kind === 'no_worker' || kind === 'destination_paused')) return href('workers', { source });
+  if (source && destination) return href('lanes', { source, tenant, destination, status, code: status && cause });
+  if (kind?.startsWith('dead_letters')) return href('dead-letters', { colonia });
+  if (instance) return href('service');
+  return colonia ? href('consumers') : undefined;
+}
+
+/** @param {Finding} finding */
+function subjectOf({ subject, source, destination, tenant, colonia, part }) {
+  if (source && destination) return `${source} → ${destination}${tenant ? ` (${tenant})` : ''}`;
+  return part ?? colonia ?? source ?? (subject === 'log' ? t('Event log', 'Log de eventos') : subject);
+}
+
+/** The button of a remedy that the server offers. @param {Finding} finding @param {string} name */
+function remedy(finding, name) {
+  const { source, destination, tenant, colonia, instance, part, code: cause } = finding;
+  const to = { source: source ?? '', destination: destination ?? '' },
+    lanes = { ...to, code: cause ?? '', tenant: tenant ?? '', lanes: String(finding.count ?? 0) },
+    colony = { colonia: colonia ?? '' },
+    where = { instance: instance ?? '', part: part ?? '' };
+  switch (name) {
+    // Without a code the dialogs would select the dead lanes of every cause.
+    case 'retry_lanes':
+      return cause && actionButton(t('Retry all', 'Repetir todas'), 'retryGroup', lanes);
+    case 'discard_lanes':
+      return cause && actionButton(t('Discard all', 'Descartar todas'), 'discardGroup', lanes, 'danger');
+    case 'probe':
+      return actionButton(t('Probe now', 'Testar agora'), 'probe', to);
+    case 'resume_destination':
+      return actionButton(t('Resume', 'Retomar'), 'resumeDestination', to);
+    case 'resume_consumer':
+      return actionButton(t('Resume', 'Retomar'), 'resumeConsumer', colony);
+    case 'retry_dead_letters':
+      return actionButton(t('Retry all', 'Repetir todas'), 'retryDeadLetters', colony);
+    case 'start_part':
+      return actionButton(t('Start', 'Iniciar'), 'startPart', where);
+    case 'reload_instance':
+      return actionButton(t('Reload', 'Recarregar'), 'reloadInstance', where);
+    default:
+      return null;
+  }
+}
+
+/** An error as the other side gave it. @param {string | null | undefined} errorCode @param {string | null | undefined} text */
+export const causeOf = (errorCode, text) => text && e('div.cause', code(errorCode), ' ', prose(text));
+
+/** @param {Finding} finding */
+export function findingRow(finding) {
+  const target = details(finding),
+    subject = e('strong', subjectOf(finding)),
+    buttons = finding.actions.map(({ name }) => remedy(finding, name)).filter(Boolean);
+  return e(
+    `li.issue.${TONES[finding.level]}`,
+    e(
+      'div',
+      e(
+        'div',
+        badge(finding.level),
+        ' ',
+        target ? link(target, subject) : subject,
+        finding.since && e('span.muted', t(' for ', ' há ') + age(finding.since)),
+      ),
+      e('div', prose(finding.text)),
+      causeOf(finding.code, finding.cause),
+      buttons.length === 0 && note(code(finding.fix)),
+    ),
+    buttons.length > 0 && e('div.tools', buttons),
+  );
+}
+
+/** The finding of an open circuit breaker, which has the destination's last error. @param {string} source @param {string} destination */
+export const useOutage = (source, destination) =>
+  useOverview().data?.findings.find(
+    (one) => one.kind === 'breaker_open' && one.source === source && one.destination === destination,
+  );
+
+/** Why lanes are held, and what ends it. @param {string} source @param {string} destination @param {string | null} hold */
+export function heldReason(source, destination, hold) {
+  const outage = hold === 'BREAKER_OPEN' ? useOutage(source, destination) : undefined;
+  return outage ? [causeOf(outage.code, outage.cause), prose(outage.text)] : heldBecause(hold);
+}
