@@ -1,8 +1,10 @@
 // The console's pages in headless Chromium, on both stores: pages.mjs PROGRAM [POSTGRES_URL ADMIN_URL]. Prints TAP.
 // With TRILHA_SCREENSHOTS=FOLDER it also saves every screen: light, dark, on a phone, and in Portuguese.
-// With TRILHA_ALL_CASES=1 the cases that test the pages more than the store run on PostgreSQL too.
+// With TRILHA_ALL_CASES=1 the cases that test the pages more than the store run on PostgreSQL too. TRILHA_TEST=PATTERN picks cases.
 import assert from 'node:assert/strict';
-import { readFileSync, readdirSync, rmSync } from 'node:fs';
+import { once } from 'node:events';
+import { copyFileSync, readFileSync, readdirSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { gzipSync } from 'node:zlib';
 import { CORRELATION, Site, TIMEOUT_MS, launchBrowser, psql, show, until } from './site.mjs';
 
@@ -10,6 +12,7 @@ const [program, postgresUrl, adminUrl] = process.argv.slice(2);
 const HOSTILE = `=1+1<img src=x onerror=alert(1)>"'&#/?%\u202eé`, BIG = '12345678901234567891';
 const BULK_LANES = 1010, PAGE_AND_MORE = 55;
 const source = new URL('../../../console/src/', import.meta.url);
+const AXE = readFileSync(new URL('../../../tools/node/node_modules/axe-core/axe.min.js', import.meta.url), 'utf8');
 const browser = await launchBrowser();
 
 const button = (scope, name) => scope.getByRole('button', { name, exact: true });
@@ -30,8 +33,8 @@ async function confirm(page, label, reason, result) {
 }
 
 /** Script errors, policy violations, alerts and requests to other origins go to `site.offences`. */
-async function newPage(site) {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: 'en' }), page = await context.newPage();
+async function newPage(site, options) {
+  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: 'en', ...options }), page = await context.newPage();
   context.setDefaultTimeout(TIMEOUT_MS);
   page.on('pageerror', (error) => site.offences.push(error.stack));
   page.on('dialog', (dialog) => site.offences.push('alert') && dialog.dismiss());
@@ -43,14 +46,31 @@ async function newPage(site) {
   return page;
 }
 
-async function logIn(site, name) {
-  const page = await newPage(site);
-  await page.goto(`${site.origin}/console/#/types`);
+async function logIn(site, name, options) {
+  const page = await newPage(site, options);
+  await page.goto(`${site.origin}${site.prefix}/console/#/types`);
   await page.locator('a.primary').click();
   await page.getByLabel('login').fill(name);
   await button(page, 'Log in').click();
   await page.locator('main[data-route="#/types"], main.login .failure').waitFor();
   return page;
+}
+
+/** What axe-core finds on the page. */
+async function violations(page) {
+  if (!(await page.evaluate(() => 'axe' in globalThis))) await page.evaluate(AXE);
+  const found = await page.evaluate(() => globalThis.axe.run({ resultTypes: ['violations'], preload: false }).then((result) => result.violations));
+  return found.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`);
+}
+
+/** Submits the filters, and waits for their result. */
+async function filter(page, values) {
+  const before = page.url();
+  for (const [name, value] of Object.entries(values)) await page.locator(`form.filters [name=${name}]`).fill(value);
+  await button(page, 'Filter').click();
+  await until(() => page.url() !== before);
+  await show(page, page.url().split('#/')[1]);
+  return page.locator('main tbody tr').count();
 }
 
 const capture = (page, name) => process.env.TRILHA_SCREENSHOTS && page.screenshot({ path: `${process.env.TRILHA_SCREENSHOTS}/${name}.png` });
@@ -87,7 +107,7 @@ async function fill(site, page, text) {
   await page.keyboard.press('Escape');
   return { '': true, lanes: true, [`lane?tenant=${name}&aggregate_type=invoice&aggregate_key=${name}`]: true, messages: true, [`message?id=${id}`]: true, delayed: true, workers: false, tenants: true,
     inbox: true, 'inbox?view=accepted': true, events: false, [`event?id=${event}`]: true, [`trace?id=${CORRELATION}`]: true, 'dead-letters': true, [`dead-letter?id=${letter}`]: true,
-    consumers: false, types: false, 'types?tipo=invoice.issued': false, audit: true, 'audit?view=log': false, [`find?id=${id}`]: false };
+    consumers: false, types: false, 'types?tipo=invoice.issued': false, audit: true, 'audit?view=log': false, [`find?id=${id}`]: true, service: false };
 }
 
 const cases = {
@@ -96,8 +116,8 @@ const cases = {
     await see(page, 'Nothing is stuck');
     site.enqueue('acme', '42', `{"n":${BIG},"2":1.10,"1":1e2,"note":"refused"}`);
     site.enqueue('acme', '42', '{"n":2}');
-    await refresh(page, '1 lane blocked: billing → erp');
-    await page.getByRole('link', { name: 'exit status 65' }).click();
+    await refresh(page, '1 problem');
+    await page.locator('.issue.bad', { hasText: 'COMMAND_REFUSED' }).getByRole('link', { name: 'billing → erp' }).click();
     await page.getByRole('link', { name: 'invoice / 42' }).click();
     await see(page, '1 message');
     await button(page, 'Correct').click();
@@ -230,7 +250,7 @@ const cases = {
     await until(() => site.run('outbox probe --destination erp'.split(' ')) && site.run('outbox lanes --json'.split(' ')) === '');
   },
 
-  async hostile_text_stays_text_on_every_screen_and_in_exports(site, page) {
+  async hostile_text_stays_text_on_every_screen_and_in_exports_and_axe_finds_nothing(site, page) {
     const routes = await fill(site, page, HOSTILE);
     const unmasked = HOSTILE.split(' onerror')[0]; // the server masks the rest in error texts
     await page.setViewportSize({ width: 375, height: 800 });
@@ -241,6 +261,13 @@ const cases = {
       assert.deepEqual({ ...seen, text: !showsText || seen.text.includes(unmasked) || seen.text }, { text: true, images: 0, failure: undefined, overflows: false }, `${route}: ${JSON.stringify(seen)}`);
     }
     await page.setViewportSize({ width: 1280, height: 800 });
+    const found = [];
+    for (const [i, route] of site.postgres ? [] : Object.keys(routes).entries()) {
+      await page.emulateMedia({ colorScheme: i % 2 ? 'dark' : 'light' });
+      await show(page, route);
+      found.push(...(await violations(page)).map((text) => `${route}: ${text}`));
+    }
+    assert.deepEqual(found, []);
     await show(page, 'tenants');
     const [download] = await Promise.all([page.waitForEvent('download'), button(page, 'Export CSV').click()]);
     assert.ok(readFileSync(await download.path(), 'utf8').includes(`\r\n"'${HOSTILE.replace('"', '""')}","erp","2"`));
@@ -251,6 +278,7 @@ const cases = {
     await button(page, 'Retry all').click();
     await see(page, 'the head of');
     await page.getByLabel('Reason').fill('half a thought');
+    assert.deepEqual(await violations(page), []);
     await page.evaluate(() => fetch('/console/logout', { method: 'POST' }).then(() => {}));
     await button(page.locator('dialog'), 'Retry').click();
     await page.locator('dialog').getByRole('link', { name: 'Log in' }).click();
@@ -280,6 +308,62 @@ const cases = {
     await button(page, 'Remove note=needle').click();
   },
 
+  async times_are_typed_and_shown_in_the_readers_zone(site) {
+    const page = await logIn(site, 'ana', { timezoneId: 'America/Sao_Paulo', locale: 'en-GB' });
+    const [, late] = ['2025-03-04T02:59:59.99Z', '2025-03-05T02:30:10.25Z', '2025-03-05T03:00:00Z'].map((time) => site.publish('{"n": 3}', '--timestamp', time));
+    await show(page, `event?id=${late}`);
+    const copied = await page.locator('dd:has(time)').first().innerText();
+    assert.match(copied, /^2025-03-04 23:30:10.25 -03:00 \(/);
+    await show(page, 'events');
+    for (const [time, rows] of [['2025-03-04', 1], ['05/03/2025', 1], [copied, 1], ['2025-03-05 02:30 UTC', 1], ['2025-03-04 23:29', 0]])
+      assert.equal(await filter(page, { timestamp_inicio: time, timestamp_fim: time }), rows, time);
+    await page.getByLabel('Calendar: From').fill('2025-03-03');
+    assert.equal(await filter(page, { timestamp_fim: '2025-03-04' }), 2);
+    assert.deepEqual(await page.locator('.calendar [name]').evaluateAll((inputs) => inputs.map((input) => input.value)), ['2025-03-03', '2025-03-04']);
+    await page.locator('[name=timestamp_fim]').fill('2025-02-30');
+    assert.match(await page.locator('[name=timestamp_fim]').evaluate((input) => input.validationMessage), /Enter a date/);
+    await page.context().close();
+  },
+
+  async the_search_takes_a_short_id_or_an_aggregate_key_and_messages_show_their_state(site, page) {
+    const id = site.enqueue('acme', 'INV 7', '{}'), event = site.publish('{"n": 4}', '--tenant', 'acme', '--aggregate-type', 'invoice', '--aggregate-key', 'INV 7');
+    const search = async (text, name) => {
+      await page.locator('#find').fill(text);
+      await page.keyboard.press('Enter');
+      await page.locator('main').getByRole('link', { name, exact: true }).click();
+    };
+    await until(() => site.read('erp.got').includes(id));
+    await show(page, 'messages');
+    assert.equal(await filter(page, { aggregate_key: 'INV 7 ' }), 1);
+    await search(await page.locator('main code.id').innerText(), 'Message');
+    await see(page.locator('.heading'), id);
+    await search(event.slice(-8), 'Event');
+    await see(page.locator('.heading'), event);
+    await search('INV 7', 'Events of this aggregate key');
+    await search(' INV 7 ', 'Aggregate');
+    await see(page.locator('main tbody'), 'Delivered erp');
+    await page.getByLabel('State').selectOption('DeadLettered');
+    await see(page, 'No message matches.');
+  },
+
+  async a_login_without_a_tenant_is_not_green_and_a_logout_ends_the_providers_session(site) {
+    const page = await logIn(site, 'noa');
+    for (const route of ['lanes', '']) {
+      await show(page, route);
+      await page.getByRole('heading', { name: 'Your login names no tenant' }).waitFor();
+    }
+    assert.equal(await page.locator('main .good').count(), 0);
+    await button(page, 'Log out').click();
+    await button(page, 'Sign out').click();
+    await see(page, 'Signed out');
+    await page.goto(`${site.origin}/console/`);
+    await page.locator('a.primary').waitFor();
+    assert.deepEqual(await violations(page), []);
+    await page.locator('a.primary').click();
+    await page.getByLabel('login').waitFor();
+    await page.context().close();
+  },
+
   async a_viewer_has_no_actions_and_a_tenant_sees_only_its_own(site) {
     const viewer = await logIn(site, 'vera');
     await viewer.getByLabel('Language').selectOption('pt-BR');
@@ -289,7 +373,8 @@ const cases = {
     }
     await see(viewer, 'Bloqueios por causa');
     await show(viewer, '');
-    await see(viewer.locator('.card', { hasText: 'Verificações' }), 'eventos que ledger');
+    await see(viewer.locator('.verdict'), 'eventos que ledger');
+    assert.equal(await viewer.locator('main button').count(), 0);
     await viewer.context().close();
     const tenant = await logIn(site, 'tito');
     assert.deepEqual(await tenant.locator('nav a').allTextContents(), ['Overview', 'Lanes', 'Messages', 'Delayed', 'Tenants', 'Inbox', 'Types']);
@@ -336,13 +421,18 @@ const cases = {
       series: [{ name: 'last_sequence', of: null, values: [10, 20, 1e9 + 1, 1e9 + 16] }] }, 'last_sequence'), '/console/core/plot.js'), [null, 2, null, 3]);
   },
 
-  async a_worker_is_drained(site, page) {
+  async a_worker_is_drained_and_started_again(site, page) {
     await show(page, 'workers');
     await button(page, 'Drain').click();
     await confirm(page, 'Drain', 'new host', 'The worker is draining.');
     await refresh(page, process.env.TRILHA_ALL_CASES ? 'No worker is running' : /ana@example.com: new host|No worker is running/);
     await show(page, 'audit');
     await page.getByRole('row', { name: /drained.*new host/ }).waitFor();
+    await show(page, 'service');
+    const part = page.getByRole('row', { name: 'worker/billing/erp' });
+    await button(part, 'Start').click();
+    await confirm(page, 'Start', 'back on this host', 'Requested.');
+    await see(part, 'Running');
   },
 
   async a_failed_login_says_why(site) {
@@ -362,7 +452,7 @@ const cases = {
     await page.goto(link);
     await page.locator('nav').waitFor();
     const routes = await page.locator('nav a').evaluateAll((links) => links.map((one) => one.hash.slice(2)));
-    assert.equal(routes.length, 11);
+    assert.equal(routes.length, 12);
     for (const route of routes) {
       await show(page, route);
       assert.deepEqual(await page.locator('.failure, .banner').allTextContents(), [], route);
@@ -388,24 +478,61 @@ const cases = {
       await refresh(page, 'The database is unavailable.');
       await see(page.locator('.stale'), 'ledger');
       await show(page, '');
-      await see(page.locator('.verdict'), /Cannot tell|is unavailable/);
+      await see(page.locator('.verdict'), /Cannot tell|STORE_UNAVAILABLE/);
     } finally {
       psql(adminUrl, `ALTER DATABASE "${name}" ALLOW_CONNECTIONS true`);
     }
     await page.locator('.banner').waitFor({ state: 'detached' });
-    await see(page, '1 lane blocked');
+    await see(page.locator('.verdict'), 'billing → erp');
   },
 
   async a_stopped_server_is_named(site, page) {
-    await show(page, 'consumers');
+    await show(page, '');
     site.server.kill();
     await refresh(page, 'Trilha does not answer.');
+    await see(page.locator('.verdict h2'), 'Cannot tell');
   },
 };
 
+/** Fifty sources under a path prefix; then a receiver that answers 401. */
+async function manySources() {
+  const site = Object.assign(new Site(program), { offences: [] });
+  const receiver = createServer((_, response) => response.writeHead(401).end()).listen(0, '127.0.0.1');
+  try {
+    await once(receiver, 'listening');
+    site.prefix = '/ops/trilha';
+    site.moreSources = Array.from({ length: 49 }, (_, i) => `, {name: module-${i}, store: 'sqlite:${site.folder}/module-${i}.db', schema: billing}`).join('');
+    site.destination = `{name: erp, sources: [billing], types: ['invoice.*'], webhook: {url: 'http://127.0.0.1:${receiver.address().port}/', allow_networks: [127.0.0.0/8]}}`;
+    site.run(['outbox', 'install', '--store', `sqlite:${site.folder}/module-0.db`, '--schema', 'billing']);
+    for (let i = 1; i < 49; i++) copyFileSync(`${site.folder}/module-0.db`, `${site.folder}/module-${i}.db`);
+    await site.start('An invoice was issued');
+    const page = await logIn(site, 'ana', { viewport: { width: 1366, height: 768 } }), paths = new Set();
+    page.on('request', (request) => paths.add(new URL(request.url()).pathname));
+    await show(page, '');
+    await see(page, 'Nothing is stuck');
+    await capture(page, 'sources');
+    assert.deepEqual([...paths], ['/ops/trilha/api/v1/overview']);
+    const bottoms = await page.locator('.tile.good').evaluateAll((tiles) => tiles.map((tile) => tile.getBoundingClientRect().bottom));
+    assert.deepEqual([bottoms.length, Math.max(...bottoms) <= 768], [50, true]);
+    for (const key of 'abcdef') site.enqueue('acme', key, '{}');
+    await page.locator('.issue', { hasText: 'answered 401' }).getByRole('button', { name: 'Probe now' }).waitFor();
+    for (const route of ['', 'lanes', 'lane?tenant=acme&aggregate_type=invoice&aggregate_key=f']) {
+      await show(page, route);
+      await see(page.locator('main .cause'), 'answered 401');
+      assert.doesNotMatch(await page.locator('main').innerText(), /`|by themselves/);
+      await capture(page, `held-${route.slice(0, 5).replace('?', '')}`);
+    }
+    assert.deepEqual(site.offences, []);
+    await page.context().close();
+  } finally {
+    receiver.close();
+    await site.stop();
+  }
+}
+
 const ONLY_ON = { an_unreachable_database_is_named_and_the_page_recovers: 'postgresql' };
 for (const name of process.env.TRILHA_ALL_CASES ? [] : Object.keys(cases))
-  if (/^(a_payload|a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(name)) ONLY_ON[name] = 'sqlite';
+  if (/^(times_are|the_search|a_login_without|a_payload|a_viewer|one_message|every_long_list|a_bulk_action|a_jump|a_worker|a_failed_login|trilha_console)/.test(name)) ONLY_ON[name] = 'sqlite';
 
 async function screenshots(site, page) {
   const routes = await fill(site, page, 'northwind');
@@ -450,7 +577,7 @@ for (const url of postgresUrl ? [undefined, postgresUrl] : [undefined]) {
     await site.start(process.env.TRILHA_SCREENSHOTS ? 'An invoice was issued to a customer' : HOSTILE);
     const page = await logIn(site, 'ana');
     for (const [name, run] of Object.entries(cases)) {
-      if ((ONLY_ON[name] ?? store) !== store) continue;
+      if ((ONLY_ON[name] ?? store) !== store || !name.match(process.env.TRILHA_TEST)) continue;
       if (process.env.TRILHA_SCREENSHOTS && name.startsWith('hostile')) {
         await screenshots(site, page);
         continue;
@@ -464,5 +591,6 @@ for (const url of postgresUrl ? [undefined, postgresUrl] : [undefined]) {
     await site.stop();
   }
 }
+if ('fifty_sources'.match(process.env.TRILHA_TEST)) await report('fifty_sources_fit_on_a_screen_from_one_request_and_held_lanes_show_the_401', manySources);
 await browser.close();
 console.log(`1..${number}`);

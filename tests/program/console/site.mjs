@@ -47,6 +47,8 @@ export class Site {
     this.url = postgresUrl ?? `sqlite:${this.folder}/app.db`;
     this.options = { cwd: this.folder, env: { PATH: process.env.PATH, HOME: this.folder, LC_ALL: 'C.UTF-8', TRILHA_STORE: this.url } };
     this.children = [];
+    this.prefix = this.moreSources = '';
+    this.destination = "{name: erp, types: ['invoice.*'], exec: {command: [sh, handle, erp.got]}}";
   }
 
   write(name, text) {
@@ -127,8 +129,8 @@ serve:
   api: {port: 0, allow: [127.0.0.1], requests_per_minute: 100000, burst: 10000}
   status: {port: 0}
   access: {keys: [dev.pem.pub], role_claim: roles, role: operator, viewer_role: viewer, tenant_claim: tenant}
-sources: [{name: billing, store: '${this.url}', schema: billing, scan_ms: 100}]
-destinations: [{name: erp, types: ['invoice.*'], exec: {command: [sh, handle, erp.got]}}]
+sources: [{name: billing, store: '${this.url}', schema: billing, scan_ms: 100}${this.moreSources}]
+destinations: [${this.destination}]
 consumers: [{colony: ledger, types: [invoice.issued], from: start, each: true, command: [sh, handle, ledger.got]}]
 ${more}`);
   }
@@ -143,10 +145,10 @@ ${more}`);
     this.server = spawn(this.program, ['serve'], { ...this.options, stdio: ['ignore', 'pipe', openSync(join(this.folder, 'serve.log'), 'a')] });
     this.children.push(this.server);
     this.origin = `http://127.0.0.1:${await firstLine(this.server, /port (\d+)/)}`;
-    const provider = spawn(process.execPath, [fileURLToPath(new URL('provider.mjs', import.meta.url)), this.origin], { stdio: ['pipe', 'pipe', 'ignore'] });
+    const provider = spawn(process.execPath, [fileURLToPath(new URL('provider.mjs', import.meta.url)), this.origin + this.prefix], { stdio: ['pipe', 'pipe', 'ignore'] });
     this.children.push(provider);
     this.issuer = await firstLine(provider, /^(http:\S+)$/);
-    this.configure(`console: {url: '${this.origin}', oidc: {issuer: '${this.issuer}', client_id: public, user_claim: email}}`);
+    this.configure(`console: {url: '${this.origin}${this.prefix}', oidc: {issuer: '${this.issuer}', client_id: public, user_claim: email}}`);
     this.server.kill('SIGHUP');
     await until(() => /serve\.reload(ed|_failed)/.test(this.read('serve.log')));
     if (this.read('serve.log').includes('serve.reload_failed')) throw new Error(this.read('serve.log'));

@@ -1,4 +1,4 @@
-// The overview's storage card in headless Chromium, on a partitioned and archived log: storage.mjs PROGRAM POSTGRES_URL. Prints TAP.
+// The storage card in headless Chromium, on a partitioned and archived log: storage.mjs PROGRAM POSTGRES_URL. Prints TAP.
 import assert from 'node:assert/strict';
 import { Site, TIMEOUT_MS, launchBrowser, show } from './site.mjs';
 
@@ -19,7 +19,7 @@ try {
   await page.getByLabel('login').fill('ana');
   await page.getByRole('button', { name: 'Log in', exact: true }).click();
   await page.locator('main[data-route="#/types"]').waitFor();
-  await show(page, '');
+  await show(page, 'service');
   const card = page.locator('section.card', { has: page.getByRole('heading', { name: 'Storage' }) });
   await card.getByText('event_log_1').waitFor();
   const text = (await card.innerText()).replace(/\s+/g, ' ');
@@ -31,7 +31,7 @@ try {
   await page.getByRole('button', { name: 'Refresh', exact: true }).click();
   await card.getByText('Maintenance overdue').waitFor();
   assert.deepEqual(errors, []);
-  console.log('ok 1 - the_overview_shows_sizes_partitions_and_the_archive\n1..1');
+  console.log('ok 1 - the_service_screen_shows_sizes_partitions_and_the_archive\n1..1');
 } finally {
   await browser.close();
   await site.stop();
