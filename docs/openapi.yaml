@@ -2891,7 +2891,7 @@ components:
           type: array
           items:
             type: object
-            required: [source, tenant_id, aggregate_type, aggregate_key, message_id, message_type]
+            required: [source, tenant_id, aggregate_type, aggregate_key, message_id, message_type, delayed]
             additionalProperties: false
             properties:
               source: {type: string}
@@ -2900,6 +2900,7 @@ components:
               aggregate_key: {type: string}
               message_id: {oneOf: [{$ref: '#/components/schemas/Id'}, {type: 'null'}], description: 'null for an aggregate'}
               message_type: {type: [string, 'null']}
+              delayed: {type: boolean, description: a delayed message that is not in its lane yet}
         unsearched:
           type: array
           items:

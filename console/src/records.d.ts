@@ -266,6 +266,7 @@ export interface Found {
     aggregate_key: string;
     message_id: string | null;
     message_type: string | null;
+    delayed: boolean;
   }[];
   more: boolean;
   unsearched: { source: string; code: string }[];

@@ -72,6 +72,17 @@ function eventsByKey(key) {
   };
 }
 
+/** @param {Found['linhas'][number]} row @returns {Hit} */
+function outboxHit({ source, message_id: id, tenant_id: tenant, aggregate_type, aggregate_key, message_type, delayed }) {
+  const [kind, target] = delayed
+    ? [t('Delayed message', 'Mensagem adiada'), href('delayed', { source, tenant, message_id: id })]
+    : id
+      ? [t('Message', 'Mensagem'), href('message', { source, id })]
+      : [t('Aggregate', 'Agregado'), href('messages', { source, tenant, aggregate_type, aggregate_key })];
+  const content = [id && [shortId(id), ` ${message_type} · `], `${aggregate_type} / ${aggregate_key} · tenant ${tenant}`];
+  return { source, kind, target, content };
+}
+
 /** @param {string} text @returns {Search} */
 function outboxes(text) {
   /** @type {Resource<Found>} */
@@ -79,14 +90,7 @@ function outboxes(text) {
     { linhas = [], unsearched = [], more = false } = resource.data ?? {};
   return {
     resource,
-    hits: linhas.map(({ source, message_id: id, tenant_id: tenant, aggregate_type, aggregate_key, message_type }) => ({
-      source,
-      kind: id ? t('Message', 'Mensagem') : t('Aggregate', 'Agregado'),
-      target: id
-        ? href('message', { source, id })
-        : href('messages', { source, tenant, aggregate_type, aggregate_key }),
-      content: [id && [shortId(id), ` ${message_type} · `], `${aggregate_type} / ${aggregate_key} · tenant ${tenant}`],
-    })),
+    hits: linhas.map(outboxHit),
     caveat: [
       more && e('div', t('There are more matches than these.', 'Há mais resultados além destes.')),
       unsearched.map((one) =>

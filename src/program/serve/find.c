@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "serve/console_routes.h"
+#include "trilha/delayed.h"
 #include "trilha/ids.h"
 #include "trilha/outbox_browse.h"
 #include "view/object.h"
@@ -19,7 +20,7 @@ typedef struct search {
   int64_t found; /* may exceed FOUND_MAX; those rows are not written */
 } search;
 
-static trilha_status add_row(search *s, const trilha_outbox_message_summary *row) {
+static trilha_status add_row(search *s, const trilha_outbox_message_summary *row, bool delayed) {
   trilha_buffer *out = &s->call->answer->body;
   if (!trilha_identity_sees(&s->call->caller.identity, row->tenant_id) || ++s->found > FOUND_MAX) return TRILHA_OK;
   trilha_view_open(out);
@@ -29,24 +30,43 @@ static trilha_status add_row(search *s, const trilha_outbox_message_summary *row
   trilha_view_text(out, "aggregate_key", row->aggregate_key);
   trilha_view_text(out, "message_id", row->message_id);
   trilha_view_text(out, "message_type", row->message_type);
+  trilha_view_bool(out, "delayed", delayed);
   trilha_view_close(out);
   return TRILHA_OK;
 }
 
 static trilha_status add_message(void *user, const trilha_outbox_message_summary *message) {
-  return add_row(user, message);
+  return add_row(user, message, false);
 }
 
 static trilha_status add_aggregate(void *user, const trilha_outbox_aggregate *aggregate) {
   return add_row(user, &(trilha_outbox_message_summary){.tenant_id = aggregate->tenant_id,
                                                         .aggregate_type = aggregate->aggregate_type,
-                                                        .aggregate_key = aggregate->aggregate_key});
+                                                        .aggregate_key = aggregate->aggregate_key}, false);
 }
 
+static trilha_status add_delayed(void *user, const trilha_delayed_message *message) {
+  const trilha_outbox_message_summary row = {.message_id = message->message_id,
+                                             .tenant_id = message->tenant_id,
+                                             .aggregate_type = message->aggregate_type,
+                                             .aggregate_key = message->aggregate_key,
+                                             .message_type = message->message_type};
+  return add_row(user, &row, true);
+}
+
+static trilha_status find_delayed(search *s, trilha_outbox *outbox, trilha_delayed_filter filter, trilha_error *err) {
+  char next[TRILHA_DELAYED_CURSOR_SIZE];
+  filter.size = sizeof filter;
+  filter.limit = FOUND_MAX + 1;
+  return trilha_outbox_delayed_list(outbox, &filter, add_delayed, s, next, err);
+}
+
+/* The delayed messages first: one that becomes due in between is then found twice instead of never. */
 static trilha_status find_message(search *s, trilha_outbox *outbox, trilha_text id, trilha_error *err) {
   const trilha_outbox_messages_filter filter = {.size = sizeof filter, .id_prefix = id};
   char next[TRILHA_OUTBOX_CURSOR_SIZE];
-  return trilha_outbox_messages(outbox, &filter, add_message, s, next, err);
+  const trilha_status status = find_delayed(s, outbox, (trilha_delayed_filter){.message_id = id}, err);
+  return status == TRILHA_OK ? trilha_outbox_messages(outbox, &filter, add_message, s, next, err) : status;
 }
 
 static trilha_status find_messages(search *s, trilha_outbox *outbox, bool *more, trilha_error *err) {
@@ -76,6 +96,8 @@ static trilha_status search_source(search *s, trilha_sources *sources, bool *mor
   if (status != TRILHA_OK) return status;
   for (size_t i = 0; status == TRILHA_OK && i < s->tenant_count; i++)
     status = trilha_outbox_aggregates(outbox, s->tenants[i], s->text, FOUND_MAX + 1, add_aggregate, s, err);
+  for (size_t i = 0; status == TRILHA_OK && i < s->tenant_count; i++)
+    status = find_delayed(s, outbox, (trilha_delayed_filter){.tenant_id = s->tenants[i], .aggregate_key = s->text}, err);
   if (status == TRILHA_OK) status = find_messages(s, outbox, more, err);
   trilha_sources_give(sources, s->source, outbox);
   return status;
