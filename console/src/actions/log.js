@@ -3,6 +3,7 @@
 /** @import { Action, Values } from '../core/dialog.js' */
 import { V1, post } from '../core/api.js';
 import { DRY_RUN } from '../core/dialog.js';
+import { parseBound } from '../core/time.js';
 import { code, e, facts } from '../core/view.js';
 import { deadLetters, events, number, t } from '../core/words.js';
 
@@ -95,8 +96,8 @@ export const logActions = {
           : t('Continue after sequence', 'Continuar após a sequência'),
         hint: v.tipo.startsWith('kafka:')
           ? t(
-              'An offset, start, end, a time such as 2026-06-15T10:30:00Z, or 2h for so long ago.',
-              'Um offset, start, end, um instante como 2026-06-15T10:30:00Z, ou 2h para esse tempo atrás.',
+              'An offset, start, end, a time in your zone such as 2026-06-15 10:30, or 2h for so long ago.',
+              'Um offset, start, end, um instante no seu fuso como 15/06/2026 10:30, ou 2h para esse tempo atrás.',
             )
           : t(
               'A number, start or end. Pause the colony first if the exact position matters.',
@@ -112,7 +113,7 @@ export const logActions = {
       const moved = await post(consumer(v, 'cursor'), {
         tipo: v.tipo,
         grupo: v.grupo,
-        after: v.after.trim(),
+        after: parseBound(v.after, false) ?? v.after.trim(),
         ...DRY_RUN,
       });
       v.position = moved.last_sequence; // "end" means the end that the user saw

@@ -3,6 +3,7 @@
 /** @import { Action, Preview, Values } from '../core/dialog.js' */
 import { V1, outbox, post } from '../core/api.js';
 import { DRY_RUN } from '../core/dialog.js';
+import { parseBound } from '../core/time.js';
 import { code, e, exactly, facts, h } from '../core/view.js';
 import { count, deadLetters, events, lanes, messages, number, t } from '../core/words.js';
 
@@ -198,13 +199,13 @@ export const repairActions = {
         name: 'since',
         label: t('Delivered since', 'Entregues desde'),
         hint: t(
-          'A time such as 2026-06-15T10:30:00Z, or 2h for so long ago.',
-          'Um instante como 2026-06-15T10:30:00Z, ou 2h para esse tempo atrás.',
+          'A time in your zone such as 2026-06-15 10:30, or 2h for so long ago.',
+          'Um instante no seu fuso como 15/06/2026 10:30, ou 2h para esse tempo atrás.',
         ),
       },
     ],
     previewsFields: true,
-    ...resend(v, () => ({ since: v.since.trim(), ...(v.tenant && { tenant: v.tenant }) })),
+    ...resend(v, () => ({ since: parseBound(v.since, false) ?? v.since.trim(), ...(v.tenant && { tenant: v.tenant }) })),
   }),
   revealAnswers: (v) => ({
     title: t('Reveal the answers and error texts', 'Revelar as respostas e os textos de erro'),

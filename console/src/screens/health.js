@@ -54,6 +54,10 @@ function remedy(finding, name) {
       return actionButton(t('Resume', 'Retomar'), 'resumeConsumer', colony);
     case 'retry_dead_letters':
       return actionButton(t('Retry all', 'Repetir todas'), 'retryDeadLetters', colony);
+    case 'dismiss_dead_letters':
+      return actionButton(t('Dismiss all', 'Dispensar todas'), 'dismissDeadLetters', colony, 'danger');
+    case 'retire_consumer':
+      return actionButton(t('Retire', 'Aposentar'), 'retireConsumer', colony, 'danger');
     case 'start_part':
       return actionButton(t('Start', 'Iniciar'), 'startPart', where);
     case 'reload_instance':

@@ -174,6 +174,9 @@ def test_one_request_finds_a_message_or_an_aggregate_and_names_the_sources_that_
             assert pick(server.rows(find + text, token=acme), *names) == [("billing", "acme", "invoice", ours)], text
         assert {ours, theirs} <= {row["message_id"] for row in server.rows(find + ours[:4])}
         server.ask(find, status=400)
+        outbox.delay("acme", "reminder")
+        waiting, = server.rows(find + "1", token=acme)
+        assert waiting["delayed"] and server.rows(find + waiting["message_id"][-8:]) == [waiting]
 
 
 def test_the_gauges_have_a_history_and_a_missing_outbox_names_its_fix():
