@@ -62,7 +62,8 @@ WHERE NOT EXISTS (SELECT FROM core.consumer_pause p WHERE p.colonia = 'kafka-for
 SELECT FROM core.kafka_forward_holds_store($1::text::jsonb);
 
 -- name: login_store
--- Locks this login's row, and those that have ended. Reads the table.
+-- Locks this login's row, and those that have ended. Reads the table. An operator must be able to log in while a synchronous standby is down.
+/* acknowledges nothing */
 SELECT FROM core.console_login_store($1::text, $2::text, $3::int8);
 
 -- name: login_load

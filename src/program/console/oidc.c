@@ -327,6 +327,10 @@ void trilha_console_oidc_logout_url(const trilha_console *console, trilha_text p
   trilha_text endpoint = {0};
   if (discover(console, &metadata, &error) == TRILHA_OK)
     endpoint = trilha_json_member_string(metadata->values, "end_session_endpoint");
+  if (error.status != TRILHA_OK) {
+    trilha_error_while(&error, "logging out at the provider, whose session stays");
+    report(console, "provider", &error);
+  }
   if (trilha_console_url_is_safe(endpoint)) {
     trilha_buffer_add_text(url, endpoint);
     trilha_buffer_add_format(url, "%cclient_id=", trilha_text_find(endpoint, '?') == NULL ? '?' : '&');
