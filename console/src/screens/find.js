@@ -75,7 +75,7 @@ function eventsByKey(key) {
 /** @param {Found['linhas'][number]} row @returns {Hit} */
 function outboxHit({ source, message_id: id, tenant_id: tenant, aggregate_type, aggregate_key, message_type, delayed }) {
   const [kind, target] = delayed
-    ? [t('Delayed message', 'Mensagem adiada'), href('delayed', { source, tenant, message_id: id })]
+    ? [t('Delayed message', 'Mensagem adiada'), href('delayed', { source, tenant, aggregate_key })]
     : id
       ? [t('Message', 'Mensagem'), href('message', { source, id })]
       : [t('Aggregate', 'Agregado'), href('messages', { source, tenant, aggregate_type, aggregate_key })];

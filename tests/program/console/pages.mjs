@@ -452,7 +452,7 @@ const cases = {
     await page.goto(link);
     await page.locator('nav').waitFor();
     const routes = await page.locator('nav a').evaluateAll((links) => links.map((one) => one.hash.slice(2)));
-    assert.equal(routes.length, 12);
+    assert.equal(routes.length, 13);
     for (const route of routes) {
       await show(page, route);
       assert.deepEqual(await page.locator('.failure, .banner').allTextContents(), [], route);
