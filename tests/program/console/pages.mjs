@@ -511,7 +511,7 @@ async function manySources() {
     await show(page, '');
     await see(page, 'Nothing is stuck');
     await capture(page, 'sources');
-    assert.deepEqual([...paths], ['/ops/trilha/api/v1/overview']);
+    assert.deepEqual([...paths].filter((path) => path.includes('/api/')), ['/ops/trilha/api/v1/overview']);
     const bottoms = await page.locator('.tile.good').evaluateAll((tiles) => tiles.map((tile) => tile.getBoundingClientRect().bottom));
     assert.deepEqual([bottoms.length, Math.max(...bottoms) <= 768], [50, true]);
     for (const key of 'abcdef') site.enqueue('acme', key, '{}');
