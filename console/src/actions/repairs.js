@@ -205,7 +205,10 @@ export const repairActions = {
       },
     ],
     previewsFields: true,
-    ...resend(v, () => ({ since: parseBound(v.since, false) ?? v.since.trim(), ...(v.tenant && { tenant: v.tenant }) })),
+    ...resend(v, () => ({
+      since: parseBound(v.since, false) ?? v.since.trim(),
+      ...(v.tenant && { tenant: v.tenant }),
+    })),
   }),
   revealAnswers: (v) => ({
     title: t('Reveal the answers and error texts', 'Revelar as respostas e os textos de erro'),

@@ -73,13 +73,24 @@ function eventsByKey(key) {
 }
 
 /** @param {Found['linhas'][number]} row @returns {Hit} */
-function outboxHit({ source, message_id: id, tenant_id: tenant, aggregate_type, aggregate_key, message_type, delayed }) {
+function outboxHit({
+  source,
+  message_id: id,
+  tenant_id: tenant,
+  aggregate_type,
+  aggregate_key,
+  message_type,
+  delayed,
+}) {
   const [kind, target] = delayed
     ? [t('Delayed message', 'Mensagem adiada'), href('delayed', { source, tenant, aggregate_key })]
     : id
       ? [t('Message', 'Mensagem'), href('message', { source, id })]
       : [t('Aggregate', 'Agregado'), href('messages', { source, tenant, aggregate_type, aggregate_key })];
-  const content = [id && [shortId(id), ` ${message_type} · `], `${aggregate_type} / ${aggregate_key} · tenant ${tenant}`];
+  const content = [
+    id && [shortId(id), ` ${message_type} · `],
+    `${aggregate_type} / ${aggregate_key} · tenant ${tenant}`,
+  ];
   return { source, kind, target, content };
 }
 

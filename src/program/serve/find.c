@@ -40,9 +40,11 @@ static trilha_status add_message(void *user, const trilha_outbox_message_summary
 }
 
 static trilha_status add_aggregate(void *user, const trilha_outbox_aggregate *aggregate) {
-  return add_row(user, &(trilha_outbox_message_summary){.tenant_id = aggregate->tenant_id,
-                                                        .aggregate_type = aggregate->aggregate_type,
-                                                        .aggregate_key = aggregate->aggregate_key}, false);
+  return add_row(user,
+                 &(trilha_outbox_message_summary){.tenant_id = aggregate->tenant_id,
+                                                  .aggregate_type = aggregate->aggregate_type,
+                                                  .aggregate_key = aggregate->aggregate_key},
+                 false);
 }
 
 static trilha_status add_delayed(void *user, const trilha_delayed_message *message) {
@@ -97,7 +99,8 @@ static trilha_status search_source(search *s, trilha_sources *sources, bool *mor
   for (size_t i = 0; status == TRILHA_OK && i < s->tenant_count; i++)
     status = trilha_outbox_aggregates(outbox, s->tenants[i], s->text, FOUND_MAX + 1, add_aggregate, s, err);
   for (size_t i = 0; status == TRILHA_OK && i < s->tenant_count; i++)
-    status = find_delayed(s, outbox, (trilha_delayed_filter){.tenant_id = s->tenants[i], .aggregate_key = s->text}, err);
+    status =
+        find_delayed(s, outbox, (trilha_delayed_filter){.tenant_id = s->tenants[i], .aggregate_key = s->text}, err);
   if (status == TRILHA_OK) status = find_messages(s, outbox, more, err);
   trilha_sources_give(sources, s->source, outbox);
   return status;
