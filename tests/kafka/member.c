@@ -40,7 +40,22 @@ static bool run(const connection *c, const char *sql) {
   return ok;
 }
 
-static trilha_status apply(const connection *c, const trilha_event *events, size_t count, trilha_delivery *delivery) {
+static connection *take_connection(void) {
+  pthread_mutex_lock(&idle_mutex);
+  connection *c = idle;
+  idle = c->next;
+  pthread_mutex_unlock(&idle_mutex);
+  return c;
+}
+
+static void give_back(connection *c) {
+  pthread_mutex_lock(&idle_mutex);
+  c->next = idle;
+  idle = c;
+  pthread_mutex_unlock(&idle_mutex);
+}
+
+static trilha_status handle(void *user, const trilha_event *events, size_t count, trilha_delivery *delivery) {
   char sql[256 * 1024];
   size_t size = (size_t)snprintf(sql, sizeof sql, "INSERT INTO effect (event_id, aggregate, n, process) VALUES ");
   bool commits = true, aborts = false, regrets = false;
@@ -64,6 +79,7 @@ static trilha_status apply(const connection *c, const trilha_event *events, size
                              e->event_id, e->aggregate_key, (long long)e->aggregate_sequence, (int)getpid());
   }
   trilha_error error = {0};
+  connection *c = take_connection();
   bool ok =
       run(c, c->db != NULL ? "BEGIN IMMEDIATE" : "BEGIN") && run(c, sql) &&
       (!atomic || trilha_delivery_advance_in(delivery, c->db != NULL ? (void *)c->db : c->pg, &error) == TRILHA_OK);
@@ -71,25 +87,12 @@ static trilha_status apply(const connection *c, const trilha_event *events, size
     run(c, c->db != NULL ? "INSERT OR ROLLBACK INTO effect (id) SELECT id FROM effect" : "SELECT 1 / 0");
   ok = ok && (run(c, commits ? "COMMIT" : "ROLLBACK") || aborts);
   if (!ok) run(c, "ROLLBACK");
+  give_back(c);
   return ok && !regrets ? TRILHA_OK : trilha_delivery_fail(delivery, "the effect failed: %s", error.text);
 }
 
-static trilha_status handle(void *user, const trilha_event *events, size_t count, trilha_delivery *delivery) {
-  pthread_mutex_lock(&idle_mutex);
-  connection *c = idle;
-  idle = c->next;
-  pthread_mutex_unlock(&idle_mutex);
-  const trilha_status status = apply(c, events, count, delivery);
-  pthread_mutex_lock(&idle_mutex);
-  c->next = idle;
-  idle = c;
-  pthread_mutex_unlock(&idle_mutex);
-  return status;
-}
-
 static void connect_to(const char *url, connection *c) {
-  *c = (connection){.next = idle};
-  idle = c;
+  give_back(c);
   if (strncmp(url, "sqlite:", 7) != 0)
     c->pg = PQconnectdb(url);
   else if (sqlite3_open(url + 7, &c->db) == SQLITE_OK)
