@@ -2144,7 +2144,8 @@ CREATE FUNCTION billing.outbox_public_cause(p_code text, p_text text) RETURNS te
             'SEQUENCE_BEHIND', 'SUBJECT_ERASED', 'VERSION_INVALID', 'STORE_BUSY', 'STORE_CANNOT_OPEN', 'STORE_COMMIT_UNKNOWN', 'STORE_CONNECTIONS',
             'STORE_DENIED', 'STORE_FULL', 'STORE_IO', 'STORE_NOT_INITIALIZED', 'STORE_OUTDATED', 'STORE_READ_ONLY', 'STORE_TIMEOUT', 'STORE_UNAVAILABLE',
             'STORE_UNREACHABLE')
-        OR (p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') AND p_text ~ '^((exit status|ended by signal) [0-9]{1,3}$|cannot run [^ ]+: )') THEN p_text
+        OR (p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') AND p_text ~ '^(exit status|ended by signal) [0-9]{1,3}$')
+        OR (p_code = 'COMMAND_FAILED' AND p_text LIKE 'cannot run %: %') THEN p_text
     ELSE coalesce(CASE WHEN p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') THEN substring(p_text FROM '^((?:exit status|ended by signal) [0-9]{1,3})[:;] ') END || '; ', '')
         || 'the error text is hidden: run `trilha outbox show ID --attempts --reveal --reason TEXT`' END
 $_$;

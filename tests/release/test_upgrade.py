@@ -30,6 +30,17 @@ def differences(before, after):
     return found
 
 
+def with_hidden_error_texts(site, before):
+    """The rows as an upgrade leaves them: lanes and breakers lose a program's error text, which must still be kept for a reveal."""
+    kept = site.query("SELECT aggregate_id, error_text FROM {p}outbox_attempt UNION ALL SELECT aggregate_id, body FROM {p}outbox_answer")
+    for table in map(site.expand, ("{p}outbox_lane", "{p}outbox_breaker")):
+        for row in before.get(table, []):
+            if (row["error_code"] or "").startswith("COMMAND_"):
+                assert any(one.items() <= {"aggregate_id": one["aggregate_id"], **row}.items() for one in kept), (row, kept)
+                row["error_text"] = "the error text is hidden: run `trilha outbox show ID --attempts --reveal --reason TEXT`"
+    return before
+
+
 def statuses(site):
     rows = site.query("SELECT message_id, status FROM {p}producer_outbox", role="operator")
     by_id = {row["message_id"]: row["status"] for row in rows}
@@ -97,7 +108,7 @@ def upgrade_and_use(release):
         before = snapshot(site, tables)
         site.upgrade()
         after = snapshot(site, tables)
-        assert not (found := differences(before, after)), "\n".join(found)
+        assert not (found := differences(with_hidden_error_texts(site, before), after)), "\n".join(found)
 
         folder = ROOT / "sql" / ("postgres" if site.postgres else "sqlite")
         for book, migrations in (("{core}trilha_migration", "migrations"), ("{p}outbox_migration", "outbox")):
@@ -116,6 +127,7 @@ def upgrade_and_use(release):
         assert site.query("SELECT count(*) AS n FROM {core}event_log WHERE origem = 'application'") == [{"n": 6}]
         if release != "0.1.0":
             format_two.use(site)
+        assert site.json("consumers", "retire", "D-4", "--reason", "after the upgrade", "--yes", role="operator")[0]["cursors"] > 0
 
 
 def test_a_database_of_the_first_release_is_upgraded_with_every_row_and_then_works():
