@@ -88,6 +88,9 @@ void trilha_doctor_lanes(trilha_doctor *d);
 void trilha_doctor_tenant_lanes(trilha_doctor *d, trilha_text tenant);
 void trilha_doctor_inbox(trilha_doctor *d);
 
+/* delayed.c. It adds to the check of an outbox's lanes. */
+void trilha_doctor_delayed(trilha_doctor *d);
+
 /* losses.c. They add to other checks: the first to an outbox's lanes, the second to a restore. */
 void trilha_doctor_losses(trilha_doctor *d, bool has_lanes);
 void trilha_doctor_receiver(trilha_doctor *d);

@@ -187,6 +187,7 @@ void trilha_doctor_lanes(trilha_doctor *d) {
   trilha_error error = {0};
   trilha_status status = trilha_outbox_status(d->outbox, note_standing, &s, &error);
   if (status == TRILHA_OK) trilha_doctor_losses(d, s.has_lanes);
+  if (status == TRILHA_OK) trilha_doctor_delayed(d);
   if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_breakers(d->outbox, check_breaker, &s, &error);
   if (status == TRILHA_OK && s.has_lanes) status = trilha_outbox_blocked(d->outbox, s.tenant, check_group, &s, &error);
   if (status != TRILHA_OK) trilha_doctor_report_failure(d, status, &error);

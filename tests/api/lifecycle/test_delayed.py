@@ -107,11 +107,14 @@ def test_operators_list_count_reveal_and_cancel_and_are_shown_what_is_overdue():
             after = next((("--after", cursor) for cursor in re.findall(r"--after (\S+)", page.err)), None)
         assert pages == everything and listed(db, "--tenant", "acme", "--key", "k1") == everything[1:2] and listed(db, "--overdue") == []
         assert "PLACE_INVALID" in db.run("outbox", "delayed", *BILLING, "--after", "7", status=3).err
+        assert "delayed message" not in db.folder.run("doctor", TRILHA_STORE=db.url).out
 
         db.sql("UPDATE {p}outbox_delayed SET " + ("written_us = 0" if db.is_sqlite else "written_at = 'epoch'"))
         [overdue] = listed(db, "--overdue")
         assert listed(db, "--count") == [{"waiting": 6, "overdue": 1, "next_due_at": PAST}] and overdue["state"] == "overdue"
         assert "6 waiting, 1 overdue" in db.run("outbox", "status", *BILLING).err
+        doctor = db.folder.run("doctor", TRILHA_STORE=db.url)
+        assert doctor.status == 1 and "delayed messages that are overdue: 1" in " ".join(doctor.out.split()), doctor
         message = overdue["message_id"]
         assert parsed(db.run("outbox", "show", *BILLING, message, "--json").out) == [overdue]
         assert "secret" in db.run("outbox", "show", *BILLING, message, "--reveal", "--reason", "check").out

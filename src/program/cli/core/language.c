@@ -45,6 +45,7 @@ static const char *const HEADINGS[][3] = {
     {"DISPATCHED_AT", "ENTREGUE_EM"},
     {"DISPATCHED_REVISION", "REVISÃO_ENTREGUE"},
     {"DRAINED_BY", "ENCERRADO_POR"},
+    {"DUE_AT", "VENCE_EM"},
     {"DUPLICATES", "DUPLICATAS"},
     {"ENTITY", "ENTIDADE"},
     {"ENTITY_ID", "ID_ENTIDADE"},
@@ -96,6 +97,7 @@ static const char *const HEADINGS[][3] = {
     {"ORIGIN", "ORIGEM", "ORIGEM"},
     {"PARTITION", "PARTIÇÃO"},
     {"PARTITIONS", "PARTIÇÕES"},
+    {"OVERDUE", "ATRASADAS"},
     {"PAYLOAD_STATE", "ESTADO_PAYLOAD", "PAYLOAD_ESTADO"},
     {"PENDING", "PENDENTES", "PENDENTES"},
     {"READY", "PRONTAS"},
@@ -143,11 +145,14 @@ static const char *const HEADINGS[][3] = {
 };
 
 /* States that only the program shows. */
-static const trilha_cli_words STATES[] = {
-    {"active", "ativo"},         {"archived", "arquivado"}, {"atomic", "atômica"},    {"best effort", "melhor esforço"},
-    {"closed", "fechado"},       {"durable", "durável"},    {"erased", "apagado"},    {"granted", "concedido"},
-    {"mentioned", "mencionado"}, {"missing", "ausente"},    {"planned", "planejado"}, {"revoked", "revogado"},
-    {"sealed", "selado"},        {"verified", "verificado"}};
+static const trilha_cli_words STATES[] = {{"active", "ativo"},         {"archived", "arquivado"},
+                                          {"atomic", "atômica"},       {"best effort", "melhor esforço"},
+                                          {"closed", "fechado"},       {"durable", "durável"},
+                                          {"erased", "apagado"},       {"granted", "concedido"},
+                                          {"mentioned", "mencionado"}, {"missing", "ausente"},
+                                          {"planned", "planejado"},    {"revoked", "revogado"},
+                                          {"sealed", "selado"},        {"verified", "verificado"},
+                                          {"overdue", "atrasada"},     {"id_taken", "id em uso"}};
 
 static void add_lower(trilha_buffer *out, const char *word) {
   const trilha_text text = trilha_text_of(word);

@@ -1,0 +1,35 @@
+/* doctor/delayed: the check for delayed messages that should have entered their lanes. */
+#include "trilha/delayed.h"
+
+#include "doctor/check.h"
+
+void trilha_doctor_delayed(trilha_doctor *d) {
+  trilha_delayed_counts counts = {.size = sizeof counts};
+  trilha_error error = {0};
+  if (trilha_outbox_delayed_count(d->outbox, &counts, &error) != TRILHA_OK) {
+    /* An outbox that is not upgraded has none, and the check of its version reports it. */
+    if (strcmp(error.code, "OUTBOX_NOT_INSTALLED") != 0) trilha_doctor_report_error(d, &error);
+    return;
+  }
+  if (counts.overdue > counts.id_taken) {
+    const long long late = counts.overdue - counts.id_taken;
+    d->about =
+        (trilha_finding_about){.kind = "delayed_overdue", .count = late, .since = trilha_text_of(counts.next_due_at)};
+    trilha_doctor_fix(d, "outbox delayed --overdue");
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "delayed messages that are overdue: %lld. Run a worker of version 0.3.0 or later, finish the "
+                         "restore, or end the transaction that holds their aggregate",
+                         "mensagens adiadas em atraso: %lld. Execute um worker da versão 0.3.0 ou posterior, conclua a "
+                         "restauração ou encerre a transação que retém o agregado",
+                         late);
+  }
+  if (counts.id_taken == 0) return;
+  d->about = (trilha_finding_about){.kind = "delayed_id_taken", .count = counts.id_taken};
+  trilha_doctor_fix(d, "outbox delayed --overdue");
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                       "delayed messages that are never sent, because another message got their id: %lld. Enqueue them "
+                       "again if they are needed, and cancel them",
+                       "mensagens adiadas que nunca serão enviadas, pois outra ficou com o id: %lld. Enfileire-as de "
+                       "novo se forem necessárias e cancele-as",
+                       (long long)counts.id_taken);
+}
