@@ -46,7 +46,7 @@ function screens() {
     system = t('System', 'Sistema');
   return [
     { name: '', draw: overview, label: t('Overview', 'Visão geral'), key: 'o' },
-    { name: 'lanes', draw: laneList, label: t('Lanes', 'Filas'), key: 'l', group: 'Outbox', source: true },
+    { name: 'lanes', draw: laneList, label: t('Lanes', 'Faixas'), key: 'l', group: 'Outbox', source: true },
     {
       name: 'messages',
       draw: messageSearch,

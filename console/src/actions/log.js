@@ -19,7 +19,7 @@ function retried({ succeeded, failed, reason }) {
         'Nenhum processo desta colônia está em execução. Inicie-o e tente de novo.',
       ),
     );
-  if (reason === 'nothing pending') return t('Nothing was left to retry.', 'Não havia mais nada a reprocessar.');
+  if (reason === 'nothing pending') return t('Nothing was left to retry.', 'Não havia mais nada a repetir.');
   return (
     t(
       `Resolved: ${number(succeeded)}. Failed again: ${number(failed)}.`,
@@ -31,18 +31,18 @@ function retried({ succeeded, failed, reason }) {
 /** @type {Record<string, (v: Values) => Action>} */
 export const logActions = {
   retryDeadLetter: (v) => ({
-    title: t('Retry this dead letter', 'Reprocessar esta dead letter'),
+    title: t('Retry this dead letter', 'Repetir esta dead letter'),
     text: t(
       `The handler of ${v.colonia} gets this one event again.`,
       `O handler de ${v.colonia} recebe este evento de novo.`,
     ),
-    confirm: t('Retry', 'Reprocessar'),
+    confirm: t('Retry', 'Repetir'),
     run: async () => retried(await post(`${V1}/dead-letters/${v.id}/retry`, { reason: v.reason })),
   }),
   retryDeadLetters: (v) => ({
-    title: t('Retry dead letters', 'Reprocessar dead letters'),
+    title: t('Retry dead letters', 'Repetir dead letters'),
     text: facts([t('Colony', 'Colônia'), v.colonia], [t('Error', 'Erro'), code(v.error) || t('any', 'qualquer um')]),
-    confirm: t('Retry', 'Reprocessar'),
+    confirm: t('Retry', 'Repetir'),
     async preview() {
       /** @type {DeadLettersRetried} */
       const { selected, more } = await post(`${V1}/dead-letters/retry`, {
@@ -53,7 +53,7 @@ export const logActions = {
       return {
         possible: selected > 0,
         body: [
-          t('This retries ', 'Isto reprocessa '),
+          t('This retries ', 'Isto repete '),
           e('strong', deadLetters(selected)),
           '.',
           more && t(' There are more: repeat it for the rest.', ' Há mais: repita para as demais.'),

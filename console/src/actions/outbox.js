@@ -83,8 +83,7 @@ function bulk(v, verb) {
     },
     async run() {
       const tally = () =>
-        (verb === 'retry' ? t('Retried', 'Reenviadas') : t('Discarded', 'Descartadas')) +
-        `: ${number(Number(v.done))}.`;
+        (verb === 'retry' ? t('Retried', 'Repetidas') : t('Discarded', 'Descartadas')) + `: ${number(Number(v.done))}.`;
       try {
         while (Number(v.left) > 0) {
           const limit = Math.min(BULK_ROWS, Number(v.left));
@@ -193,7 +192,7 @@ function editPayload(v) {
 /** @type {Record<string, (v: Values) => Action>} */
 export const outboxActions = {
   retry: (v) => ({
-    title: t('Retry this message', 'Reenviar esta mensagem'),
+    title: t('Retry this message', 'Repetir esta mensagem'),
     text: [
       target(v),
       t(
@@ -201,10 +200,10 @@ export const outboxActions = {
         'Ela é reenviada com o mesmo id. As seguintes vão em seguida, na ordem.',
       ),
     ],
-    confirm: t('Retry', 'Reenviar'),
+    confirm: t('Retry', 'Repetir'),
     run: () =>
       post(message(v, 'retry'), { destination: v.destination, reason: v.reason }).then(() =>
-        t('Queued for delivery.', 'Mensagem na fila de envio.'),
+        t('Queued for delivery.', 'Mensagem à espera de envio.'),
       ),
   }),
   discard: (v) => ({
@@ -213,7 +212,7 @@ export const outboxActions = {
       target(v),
       t(
         'This destination will never get it, and the lane moves on. This cannot be undone.',
-        'Este destino nunca a receberá, e a fila segue. Não é possível desfazer.',
+        'Este destino nunca a receberá, e a faixa segue. Não é possível desfazer.',
       ),
     ],
     fields: discardFields(),
@@ -225,13 +224,13 @@ export const outboxActions = {
       ),
   }),
   retryGroup: (v) => ({
-    title: t('Retry these lanes', 'Reenviar estas filas'),
+    title: t('Retry these lanes', 'Repetir estas faixas'),
     text: target(v),
-    confirm: t('Retry', 'Reenviar'),
+    confirm: t('Retry', 'Repetir'),
     ...bulk(v, 'retry'),
   }),
   discardGroup: (v) => ({
-    title: t('Discard the heads of these lanes', 'Descartar a primeira mensagem destas filas'),
+    title: t('Discard the heads of these lanes', 'Descartar a primeira mensagem destas faixas'),
     text: [target(v), t('This cannot be undone.', 'Não é possível desfazer.')],
     fields: discardFields(),
     confirm: t('Discard', 'Descartar'),

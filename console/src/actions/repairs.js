@@ -3,6 +3,7 @@
 /** @import { Action, Preview, Values } from '../core/dialog.js' */
 import { V1, outbox, post } from '../core/api.js';
 import { DRY_RUN } from '../core/dialog.js';
+import { localText } from '../core/texts.js';
 import { parseBound } from '../core/time.js';
 import { code, e, exactly, facts, h } from '../core/view.js';
 import { count, deadLetters, events, lanes, messages, number, t } from '../core/words.js';
@@ -30,7 +31,7 @@ export function answersView(json, all) {
     ]),
     (all ? [...attempts].reverse() : last).map((attempt) => [
       e('p', `${attempt.destination}, ${t('attempt', 'tentativa')} ${attempt.attempt}: `, code(attempt.error_code)),
-      block(attempt.error_text),
+      block(localText(attempt.error_text) ?? null),
     ]),
     all && attempts.length + answers.length === 0 && t('No attempt has failed.', 'Nenhuma tentativa falhou.'),
   ];
@@ -39,7 +40,7 @@ export function answersView(json, all) {
 const dismissText = () =>
   t(
     'The handler will not run again. The event stays in the log, and Retry reopens a dismissed dead letter.',
-    'O handler não será executado de novo. O evento fica no log, e Reprocessar reabre uma dead letter dispensada.',
+    'O handler não será executado de novo. O evento fica no log, e Repetir reabre uma dead letter dispensada.',
   );
 
 /** @param {Values} v @param {string} path @param {Record<string, string>} selection @returns {Omit<Action, 'title' | 'text'>} */

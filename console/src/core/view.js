@@ -5,6 +5,7 @@
 import { h as preactNode } from '../vendor/preact.js';
 import { indent, tokens } from './json.js';
 import { here, href, query, screenName, state, toast } from './state.js';
+import { localText } from './texts.js';
 import { formatBound, localTime, parseBound, zoneAt } from './time.js';
 import { STATES, number, relative, stateName, t } from './words.js';
 
@@ -33,8 +34,18 @@ export const button = (label, onClick, kind = '') => h(`button.${kind}`, { type:
 export const code = (text) => text && e('code', text);
 /** @param {Children} text */
 export const note = (text) => text && e('div.note', text);
-/** A sentence of the server, in which backticks mark code. @param {string | null | undefined} text */
-export const prose = (text) => text?.split(/`([^`]+)`/).map((part, i) => (i % 2 ? code(part) : part));
+/** A sentence of the server: backticks mark code, and times move to the reader's zone. @param {string | null | undefined} text */
+export const prose = (text) =>
+  text
+    ?.split(/`([^`]+)`/)
+    .map((part, i) => (i % 2 ? code(part) : part.replace(/\b\d{4}-\d\d-\d\dT[\d:.]+Z/g, localTime)));
+/** A stored error in the reader's language, with the console's way to reveal a hidden one. @param {string | null | undefined} text */
+export const errorText = (text) =>
+  prose(
+    localText(text)?.replace(/: \w+ `trilha outbox show ID --attempts --reveal[^`]*`$/, () =>
+      t(': reveal it on the message’s page', ': revele-o na página da mensagem'),
+    ),
+  );
 /** @param {string} name a state of the API */
 export const badge = (name) => e(`span.badge.${STATES.get(name)?.[2] ?? ''}`, stateName(name));
 /** @param {string | null | undefined} time */
@@ -89,7 +100,7 @@ export const facts = (...pairs) =>
 
 /** @param {ApiError} error */
 export const failure = (error) =>
-  h('p.failure', { role: 'alert' }, e('strong', error.summary), ' ', prose(error.message), ' ', code(error.code));
+  h('p.failure', { role: 'alert' }, e('strong', error.summary), ' ', errorText(error.message), ' ', code(error.code));
 
 /** Draws a resource once it is there. After a transient failure the last data stays, dimmed.
  * @template T @param {Resource<T>} resource @param {(data: T) => Children} draw */

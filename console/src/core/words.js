@@ -18,7 +18,7 @@ export const number = (value) =>
 /** @param {number} n @param {string} english "singular|plural" @param {string} portuguese */
 export const count = (n, english, portuguese) => `${number(n)} ${t(english, portuguese).split('|')[n === 1 ? 0 : 1]}`;
 /** @param {number} n */
-export const lanes = (n) => count(n, 'lane|lanes', 'fila|filas');
+export const lanes = (n) => count(n, 'lane|lanes', 'faixa|faixas');
 /** @param {number} n */
 export const messages = (n) => count(n, 'message|messages', 'mensagem|mensagens');
 /** @param {number} n */
@@ -105,7 +105,6 @@ export const STATES = new Map(
     warning: ['Warning', 'Aviso', 'warn'],
     skipped: ['Cannot tell', 'Não se sabe', 'unknown'],
     starting: ['Starting', 'Iniciando', 'info'],
-    waiting: ['Waiting', 'Aguardando', 'warn'],
     failed: ['Failed', 'Falhou', 'bad'],
     ended: ['Ended', 'Encerrada', 'warn'],
     stopping: ['Stopping', 'Parando', 'warn'],

@@ -4,12 +4,14 @@
 import { V1, use, useSearch } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { href, pick, query } from '../core/state.js';
+import { localText } from '../core/texts.js';
 import {
   badge,
   card,
   code,
   copyButton,
   e,
+  errorText,
   exactly,
   facts,
   filters,
@@ -31,7 +33,7 @@ const stateOf = (row, page) =>
 
 /** @param {DeadLetter} row @param {string} state @param {string} [kind] */
 const buttons = ({ id, colonia }, state, kind) => [
-  state !== 'resolved' && actionButton(t('Retry', 'Reprocessar'), 'retryDeadLetter', { id, colonia }, kind),
+  state !== 'resolved' && actionButton(t('Retry', 'Repetir'), 'retryDeadLetter', { id, colonia }, kind),
   (state === 'pendente' || state === 'failed_permanent') &&
     actionButton(t('Dismiss', 'Dispensar'), 'dismissDeadLetter', { id }, 'danger'),
 ];
@@ -58,13 +60,13 @@ export const deadLetterList = (page) =>
         title: t('Error', 'Erro'),
         kind: 'wide',
         value: (row) => row.mensagem_erro,
-        show: (row) => e('div.clamp', row.mensagem_erro),
+        show: (row) => e('div.clamp', errorText(row.mensagem_erro)),
       },
       { title: t('Attempts', 'Tentativas'), kind: 'number', value: (row) => row.tentativas },
       timeColumn(t('Last attempt', 'Última tentativa'), (row) => row.ultima_tentativa),
       { title: '', kind: 'actions', show: (row) => buttons(row, stateOf(row, page.data)) },
     ],
-    t('No dead letters. Those of an outbox are under Lanes.', 'Nenhuma dead letter. As de um outbox ficam em Filas.'),
+    t('No dead letters. Those of an outbox are under Lanes.', 'Nenhuma dead letter. As de um outbox ficam em Faixas.'),
     (row) => row.id,
   );
 
@@ -79,7 +81,10 @@ const colonyCard = (colonia, groups) =>
           title: t('Error', 'Erro'),
           kind: 'wide',
           show: (group) =>
-            link(href('dead-letters', { colonia, error: group.error }), e('div.clamp', group.error || '–')),
+            link(
+              href('dead-letters', { colonia, error: group.error }),
+              e('div.clamp', group.error ? errorText(group.error) : '–'),
+            ),
         },
         { title: t('Count', 'Quantidade'), kind: 'number', value: (group) => group.count },
         timeColumn(t('First', 'Primeira'), (group) => group.first_at),
@@ -89,7 +94,7 @@ const colonyCard = (colonia, groups) =>
           kind: 'actions',
           show: (group) =>
             group.error && [
-              actionButton(t('Retry group', 'Reprocessar grupo'), 'retryDeadLetters', { colonia, error: group.error }),
+              actionButton(t('Retry group', 'Repetir grupo'), 'retryDeadLetters', { colonia, error: group.error }),
               actionButton(
                 t('Dismiss group', 'Dispensar grupo'),
                 'dismissDeadLetters',
@@ -102,7 +107,7 @@ const colonyCard = (colonia, groups) =>
       '',
       (group) => group.error,
     ),
-    actionButton(t('Retry colony', 'Reprocessar colônia'), 'retryDeadLetters', { colonia }),
+    actionButton(t('Retry colony', 'Repetir colônia'), 'retryDeadLetters', { colonia }),
     actionButton(t('Dismiss all', 'Dispensar todas'), 'dismissDeadLetters', { colonia }, 'danger'),
   );
 
@@ -164,7 +169,7 @@ export function deadLetter() {
           [t('Dismissed by', 'Dispensada por'), row.dismissal && `${row.dismissal.user}: ${row.dismissal.reason}`],
         ),
       ),
-      card(t('Error', 'Erro'), h('pre', { tabIndex: 0 }, row.mensagem_erro)),
+      card(t('Error', 'Erro'), h('pre', { tabIndex: 0 }, localText(row.mensagem_erro))),
       row.pilha_erro &&
         row.pilha_erro.trim() !== row.mensagem_erro.trim() &&
         card('Stack trace', h('pre', { tabIndex: 0 }, row.pilha_erro), copyButton(row.pilha_erro)),

@@ -4,7 +4,7 @@
 import { V1, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { href, state } from '../core/state.js';
-import { badge, code, e, link, note, prose } from '../core/view.js';
+import { badge, code, e, errorText, link, note, prose } from '../core/view.js';
 import { age, heldBecause, t } from '../core/words.js';
 
 const LANE_STATUS = new Map([
@@ -18,10 +18,12 @@ const TONES = { problem: 'bad', warning: 'warn', skipped: 'unknown', ok: 'good' 
 export const useOverview = (points = '1') => use(`${V1}/overview`, { points }, 3000, state.language);
 
 /** The screen that has the details. @param {Finding} finding */
-function details({ kind, source, destination, tenant, colonia, instance, code: cause }) {
+function details({ kind, source, destination, tenant, colonia, instance, fix, code: cause }) {
   const status = LANE_STATUS.get(kind ?? '');
   if (source && (kind === 'no_worker' || kind === 'destination_paused')) return href('workers', { source });
   if (source && destination) return href('lanes', { source, tenant, destination, status, code: status && cause });
+  if (source && fix?.startsWith('trilha inbox conflicts')) return href('inbox', { source });
+  if (source && fix?.startsWith('trilha outbox delayed')) return href('delayed', { source });
   if (kind?.startsWith('dead_letters')) return href('dead-letters', { colonia });
   if (instance) return href('service');
   return colonia ? href('consumers') : undefined;
@@ -68,7 +70,7 @@ function remedy(finding, name) {
 }
 
 /** An error as the other side gave it. @param {string | null | undefined} errorCode @param {string | null | undefined} text */
-export const causeOf = (errorCode, text) => text && e('div.cause', code(errorCode), ' ', prose(text));
+export const causeOf = (errorCode, text) => text && e('div.cause', code(errorCode), ' ', errorText(text));
 
 /** @param {Finding} finding */
 export function findingRow(finding) {

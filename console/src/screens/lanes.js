@@ -10,6 +10,7 @@ import {
   code,
   e,
   empty,
+  errorText,
   facts,
   filters,
   heading,
@@ -55,7 +56,7 @@ function groupButtons(source, group) {
     lanes: String(group.lanes),
   };
   return [
-    group.state === 'dead' && group.code && actionButton(t('Retry all', 'Reenviar todas'), 'retryGroup', values),
+    group.state === 'dead' && group.code && actionButton(t('Retry all', 'Repetir todas'), 'retryGroup', values),
     ((group.state === 'dead' && group.code) || group.code === 'ROUTE_REMOVED') &&
       actionButton(t('Discard all', 'Descartar todas'), 'discardGroup', values, 'danger'),
     group.state === 'held' &&
@@ -83,10 +84,10 @@ export function laneList() {
   );
   return [
     heading(
-      t('Lanes', 'Filas'),
+      t('Lanes', 'Faixas'),
       t(
         'A lane delivers one aggregate’s messages in order. A dead head blocks all behind it.',
-        'Cada fila entrega as mensagens de um agregado, na ordem. Se a primeira morre, as demais esperam.',
+        'Cada faixa entrega as mensagens de um agregado, na ordem. Se a primeira morre, as demais esperam.',
       ),
       scope(),
     ),
@@ -110,15 +111,15 @@ export function laneList() {
                 note(
                   group.state === 'held'
                     ? heldReason(source, group.destination, group.code)
-                    : e('div.clamp', group.error_text),
+                    : e('div.clamp', errorText(group.error_text)),
                 ),
               ],
             },
-            { title: t('Lanes', 'Filas'), kind: 'number', value: (group) => group.lanes },
+            { title: t('Lanes', 'Faixas'), kind: 'number', value: (group) => group.lanes },
             { title: t('For', 'Há'), kind: 'tight', value: (group) => age(group.since) },
             { title: '', kind: 'actions', show: (group) => groupButtons(source, group) },
           ],
-          t('No lane is blocked.', 'Nenhuma fila bloqueada.'),
+          t('No lane is blocked.', 'Nenhuma faixa bloqueada.'),
           (group) => `${group.destination} ${group.state} ${group.code}`,
         ),
       ),
@@ -134,7 +135,7 @@ export function laneList() {
       },
     ),
     card(
-      t('Lanes with work', 'Filas com mensagens'),
+      t('Lanes with work', 'Faixas com mensagens'),
       list(
         page,
         [
@@ -156,7 +157,8 @@ export function laneList() {
             title: t('Error', 'Erro'),
             kind: 'wide',
             value: (lane) => lane.held ?? lane.error_text,
-            show: (lane) => e('div.clamp', code(lane.held), ' ', lastError(source, lane) ?? (!lane.held && '–')),
+            show: (lane) =>
+              e('div.clamp', code(lane.held), ' ', errorText(lastError(source, lane)) ?? (!lane.held && '–')),
           },
           { title: t('Behind', 'À espera'), kind: 'number', value: (lane) => lane.behind },
           {
@@ -166,7 +168,7 @@ export function laneList() {
             show: (lane) => age(lane.head_at),
           },
         ],
-        t('No lane has work.', 'Nenhuma fila tem mensagens.'),
+        t('No lane has work.', 'Nenhuma faixa tem mensagens.'),
         (lane) => lane.place,
       ),
       tabs(['', t(`The ${PAGE_ROWS} most urgent`, `As ${PAGE_ROWS} mais urgentes`)], ['all', t('All', 'Todas')]),
@@ -196,7 +198,7 @@ function laneCard(source, lane) {
           `div.callout.${lane.status === 'DeadLettered' ? 'bad' : 'warn'}`,
           code(lane.held ?? lane.error_code),
           ' ',
-          lane.held ? heldReason(source, destination, lane.held) : lane.error_text,
+          lane.held ? heldReason(source, destination, lane.held) : errorText(lane.error_text),
         ),
       facts(
         [

@@ -10,6 +10,7 @@ import {
   code,
   copyButton,
   e,
+  errorText,
   exactly,
   facts,
   filterValues,
@@ -63,7 +64,7 @@ export function repairButtons(source, id, { destination, status }, withCorrect) 
   const values = { source, id, destination },
     waits = ['Pending', 'Failed', 'DeadLettered'].includes(status);
   return [
-    status === 'DeadLettered' && actionButton(t('Retry', 'Reenviar'), 'retry', values, 'primary'),
+    status === 'DeadLettered' && actionButton(t('Retry', 'Repetir'), 'retry', values, 'primary'),
     withCorrect && waits && actionButton(t('Reveal answer', 'Revelar resposta'), 'revealAnswers', values),
     withCorrect && waits && actionButton(t('Correct', 'Corrigir'), 'correct', values),
     status !== 'Pending' && actionButton(t('Reconcile', 'Conciliar'), 'reconcile', values),
@@ -222,7 +223,7 @@ const attempts = (page) =>
         title: t('Error', 'Erro'),
         kind: 'wide',
         value: (row) => `${row.error_code ?? ''} ${row.error_text ?? ''}`,
-        show: (row) => [code(row.error_code), note(row.error_text)],
+        show: (row) => [code(row.error_code), note(errorText(row.error_text))],
       },
       { title: 'Worker', value: (row) => row.worker },
     ],

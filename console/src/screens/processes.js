@@ -4,7 +4,7 @@
 import { ONCE, V1, outbox, use } from '../core/api.js';
 import { actionButton } from '../core/dialog.js';
 import { currentSource, currentTenant, href } from '../core/state.js';
-import { badge, card, code, e, heading, link, list, loaded, note, table, timeColumn } from '../core/view.js';
+import { badge, card, code, e, errorText, heading, link, list, loaded, note, table, timeColumn } from '../core/view.js';
 import { duration, number, t } from '../core/words.js';
 import { scope } from './messages.js';
 
@@ -136,7 +136,7 @@ function destinations(source) {
             const breaker = openBreaker(row.destination);
             return [
               row.paused && [badge('paused'), note(`${row.paused_by}: ${row.pause_reason}`)],
-              breaker && [badge('open'), note([code(breaker.error_code), ' ', breaker.error_text])],
+              breaker && [badge('open'), note([code(breaker.error_code), ' ', errorText(breaker.error_text)])],
               !row.paused && !breaker && breakers.data && badge('ativo'),
             ];
           },

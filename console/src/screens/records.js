@@ -99,7 +99,7 @@ export function tenants() {
       'Tenants',
       t(
         'The quota limits how many lanes of one tenant are sent at once.',
-        'A cota limita quantas filas de um tenant são enviadas ao mesmo tempo.',
+        'A cota limita quantas faixas de um tenant são enviadas ao mesmo tempo.',
       ),
       scope(),
     ),
@@ -122,9 +122,9 @@ export function tenants() {
             value: (row) => row.backlog,
             show: (row) => [number(row.backlog), h('meter', { value: row.backlog / most, 'aria-hidden': true })],
           },
-          { title: t('Lanes', 'Filas'), kind: 'number', value: (row) => row.lanes },
+          { title: t('Lanes', 'Faixas'), kind: 'number', value: (row) => row.lanes },
           {
-            title: t('Dead lanes', 'Filas mortas'),
+            title: t('Dead lanes', 'Faixas mortas'),
             kind: 'number',
             value: (row) => row.dead,
             show: (row) => e(row.dead ? 'span.badge.bad' : 'span', number(row.dead)),
