@@ -51,7 +51,7 @@ void trilha_doctor_fix_by_starting(trilha_doctor *d, const trilha_consumer_state
 
 /* --- cursors -------------------------------------------------------------------------------------------------- */
 
-typedef enum condition { FINE, INVALID, STUCK, RETRYING, PAUSED, STOPPED, BEHIND, PATTERN } condition;
+typedef enum condition { FINE, INVALID, STUCK, RETRYING, PAUSED, STOPPED, BEHIND, PATTERN, WINDOW_FULL } condition;
 
 /* The cursors of one consumer that are in the same condition. They make one finding. */
 typedef struct trouble {
@@ -72,6 +72,8 @@ static condition condition_of(const trilha_consumer_states *states, size_t i) {
   if (strcmp(c->state, "paused") == 0) return PAUSED;
   if (strcmp(c->state, "held") == 0) return FINE; /* the restore is reported */
   if (c->holder == NULL && c->lag_events > 0) return STOPPED;
+  if (details->window > 0 && details->window_used >= details->window && details->oldest_unfinished_seconds >= STUCK_S)
+    return WINDOW_FULL;
   if (c->lag_events > 0 && c->lag_seconds >= LATE_S) return BEHIND;
   const char *star = strrchr(c->tipo, '*');
   return c->holder != NULL && star != NULL && star[1] == '\0' ? PATTERN : FINE;
@@ -146,7 +148,14 @@ static void report_stopped(trilha_doctor *d, const trilha_consumer_states *state
 
 static void report_handler(trilha_doctor *d, const trouble *t) {
   const trilha_consumer_details *details = t->details;
-  if (t->condition == STUCK)
+  if (t->condition == WINDOW_FULL)
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "the window of %s is full behind event %lld, so one key delays all others. Speed up that "
+                         "key's events, or widen the window",
+                         "a janela de %s está cheia atrás do evento %lld, e uma chave atrasa todas as outras. Acelere "
+                         "os eventos dessa chave ou amplie a janela",
+                         t->first->colonia, (long long)details->oldest_unfinished);
+  else if (t->condition == STUCK)
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "a handler of %s has been running for %lld s on event %lld. Restart its process, and set a "
                          "time limit",
@@ -171,7 +180,8 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
                                       "consumer_paused",
                                       "consumer_stopped",
                                       "consumer_behind",
-                                      "type_unknown"};
+                                      "type_unknown",
+                                      "window_full"};
   const trilha_consumer_state *c = t->first;
   TRILHA_BUFFER_SCOPED named = {0};
   name_types(t, &named);

@@ -62,9 +62,9 @@ void trilha_doctor_view_finding(trilha_buffer *out, const trilha_finding *findin
   trilha_view_string(out, "text", style.portuguese && finding->text_pt != NULL ? finding->text_pt : finding->text);
   trilha_view_string(out, "fix", finding->fix);
   trilha_view_string(out, "state",
-                     about->is_unknown                     ? "unknown"
-                     : finding->level == TRILHA_FINDING_OK ? "fine"
-                                                           : "broken");
+                     about->is_unknown                          ? "unknown"
+                     : finding->level == TRILHA_FINDING_PROBLEM ? "broken"
+                                                                : "fine");
   trilha_view_string(out, "kind", about->kind);
   trilha_view_text(out, "code", about->code);
   trilha_view_text(out, "cause", trilha_doctor_shown_cause(about->code, about->cause, style.causes));

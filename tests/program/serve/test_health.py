@@ -55,7 +55,7 @@ class Clinic(Site):
 
 def relevant(findings):
     """Without what the test server causes: it has no fsync, and other tests use it too."""
-    return [f for f in findings if f["level"] != "ok" and (f["kind"] or f["check"] not in ("server", "role", "transactions", "disk"))]
+    return [f for f in findings if f["level"] != "ok" and (f["kind"] or f["check"] not in ("server", "role", "rights", "transactions", "disk"))]
 
 
 def kinds(findings):
@@ -111,7 +111,7 @@ def test_a_failing_part_and_a_refused_reload_reach_every_reader_of_every_instanc
         site.folder.write("mailer", "#!/bin/sh\nexec cat >/dev/null\n")
         good = (site.folder.path / "trilha.yaml").read_text()
         api = site.start("--only", "api")
-        site.folder.write("trilha.yaml", good + "consumerz: []\n")
+        site.folder.write("trilha.yaml", good + "consumerz: [a]\n")
         assert not worker.reload()
         assert "trilha.yaml:6:" in worker.log("serve.reload_failed")[0]["error"], worker.log("serve.reload_failed")
         refused = api.until(lambda: [f for f in overview(api)["findings"] if f["kind"] == "reload_refused"])[0]
