@@ -96,10 +96,13 @@ trilha_status trilha_kafka_entries_count_finished(const trilha_kafka_feed *f, co
   return run(f, a, call, list, 0, err);
 }
 
+static trilha_status ignore(void *user, const trilha_cell *row, trilha_error *err) {
+  return TRILHA_OK;
+}
+
 static trilha_status remove_below(const trilha_kafka_feed *f, const trilha_kafka_assigned *a,
                                   const trilha_buffer *types, int64_t offset, trilha_error *err) {
-  int64_t unused = 0;
-  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_remove, NULL, 7, take_count, &unused};
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_remove, NULL, 7, ignore, NULL};
   return run(f, a, call, types, offset, err);
 }
 
