@@ -379,6 +379,33 @@ BEGIN
     RETURN core.dead_letter_fail(p_event_id, p_sequence, p_colonia, p_handler, p_message, p_stack, p_max, NULL, NULL);
 END
 $$;
+CREATE FUNCTION core.consumer_lag_without_letters(p_colonia text, p_tipo text, p_after bigint, p_lag bigint) RETURNS TABLE(lag bigint, oldest timestamp with time zone)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_sort TO 'off'
+    SET enable_incremental_sort TO 'off'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    newest bigint;
+BEGIN
+    IF p_lag = 0 THEN RETURN; END IF;
+    SELECT d.sequence_number INTO newest FROM core.dead_letter_queue d WHERE d.colonia = p_colonia AND d.sequence_number > p_after
+    ORDER BY d.colonia DESC, d.sequence_number DESC LIMIT 1;
+    IF newest IS NULL THEN RETURN; END IF;
+    IF p_lag >= 10000 THEN
+        IF NOT EXISTS (SELECT FROM core.dead_letter_queue d WHERE d.colonia = p_colonia AND d.event_id = (
+            SELECT e.event_id FROM core.event_position e WHERE e.tipo = ANY (ARRAY[p_tipo]) AND e.sequence_number > p_after
+            ORDER BY e.tipo, e.sequence_number LIMIT 1)) THEN RETURN; END IF;
+        p_after := newest;
+    END IF;
+    RETURN QUERY SELECT count(*), min(w.criado_em)::timestamptz FROM (
+        SELECT e.event_id, e.criado_em FROM core.event_position e WHERE e.tipo = ANY (ARRAY[p_tipo]) AND e.sequence_number > p_after
+        ORDER BY e.tipo, e.sequence_number LIMIT 10000) w
+    WHERE (SELECT d.id FROM core.dead_letter_queue d WHERE d.event_id = w.event_id AND d.colonia = p_colonia) IS NULL;
+END
+$$;
 CREATE FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1461,6 +1488,38 @@ BEGIN
     IF core.identity_difference(previous, p_current) IS NULL THEN RETURN; END IF;
     newest_at := coalesce(core.newest_write(), (SELECT max(s.at) FROM core.restore_step s));
     RETURN NEXT;
+END
+$$;
+CREATE FUNCTION core.instance_report(p_instance text, p_report jsonb) RETURNS SETOF text
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    taken jsonb;
+BEGIN
+    SELECT i.requests INTO taken FROM core.service_instance i WHERE i.instance = p_instance FOR UPDATE;
+    IF p_report IS NULL THEN
+        DELETE FROM core.service_instance i WHERE i.instance = p_instance;
+        RETURN;
+    END IF;
+    INSERT INTO core.service_instance (instance, seen_at, report) VALUES (p_instance, clock_timestamp(), p_report)
+    ON CONFLICT (instance) DO UPDATE SET seen_at = excluded.seen_at, report = excluded.report, requests = '[]';
+    DELETE FROM core.service_instance i WHERE i.instance IN (
+        SELECT o.instance FROM core.service_instance o WHERE o.seen_at < clock_timestamp() - interval '1 hour' FOR UPDATE SKIP LOCKED);
+    RETURN QUERY SELECT jsonb_array_elements_text(taken);
+END
+$$;
+CREATE FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    UPDATE core.service_instance i SET requests = (i.requests - p_request) || to_jsonb(p_request)
+    WHERE i.instance = p_instance AND i.seen_at > clock_timestamp() - p_silent_ms * interval '1 millisecond';
+    IF NOT FOUND THEN RETURN false; END IF;
+    INSERT INTO core.audit_log (entity, entity_id, change_type, action, user_name, metadata)
+    VALUES (p_entity, p_entity_id, p_change, p_action, p_user, p_metadata);
+    RETURN true;
 END
 $$;
 CREATE FUNCTION core.jump_target(p_highest bigint) RETURNS bigint
@@ -3350,6 +3409,9 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('table', 'resealed_value', 'operator', 'DELETE', ''),
     ('table', 'kafka_forward_hold', 'reader,writer,operator', 'SELECT', ''),
     ('function', 'kafka_forward_holds_store(jsonb)', 'writer', 'EXECUTE', ''),
+    ('table', 'service_instance', 'reader,writer,operator', 'SELECT', ''),
+    ('function', 'instance_report(text, jsonb)', 'writer,operator', 'EXECUTE', ''),
+    ('function', 'instance_request(text, text, bigint, text, text, text, text, text, jsonb)', 'writer,operator', 'EXECUTE', ''),
     ('table', 'kafka_position', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_inbox', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'kafka_set_aside', 'reader,writer,operator', 'SELECT', ''),
@@ -3385,6 +3447,7 @@ WITH RECURSIVE manifest(kind, name, duties, privilege, columns) AS (VALUES
     ('function', 'kafka_finish(text, text, text, bigint, bigint, bigint, uuid, text, bigint, boolean)', 'writer,colony', 'EXECUTE', ''),
     ('function', 'kafka_window_store(text, text, text, bigint, bigint, jsonb)', 'writer', 'EXECUTE', ''),
     ('function', 'kafka_window_remove(text, text, text, bigint, bigint, bigint, jsonb)', 'writer', 'EXECUTE', ''),
+    ('function', 'consumer_lag_without_letters(text, text, bigint, bigint)', 'reader,writer,operator', 'EXECUTE', ''),
     ('table', 'trilha_migration', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'event_log', 'reader,writer,operator', 'SELECT', ''),
     ('table', 'event_log', 'writer', 'INSERT', 'event_id,tipo,versao_schema,timestamp,origem,correlacao_id,payload,criado_em'),
@@ -4056,6 +4119,12 @@ CREATE TABLE core.sealed_grant (
     reason text NOT NULL,
     granted_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
 );
+CREATE TABLE core.service_instance (
+    instance text NOT NULL,
+    seen_at timestamp with time zone NOT NULL,
+    report jsonb NOT NULL,
+    requests jsonb DEFAULT '[]'::jsonb NOT NULL
+);
 CREATE TABLE core.subject_key (
     subject_id text NOT NULL COLLATE pg_catalog."C",
     key_id text NOT NULL COLLATE pg_catalog."C",
@@ -4172,6 +4241,8 @@ ALTER TABLE ONLY core.restore_step
     ADD CONSTRAINT restore_step_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY core.sealed_grant
     ADD CONSTRAINT sealed_grant_pkey PRIMARY KEY (colonia, tipo);
+ALTER TABLE ONLY core.service_instance
+    ADD CONSTRAINT service_instance_pkey PRIMARY KEY (instance);
 ALTER TABLE ONLY core.subject_key
     ADD CONSTRAINT subject_key_pkey PRIMARY KEY (subject_id, key_id);
 ALTER TABLE ONLY core.subject_key_state
@@ -4279,6 +4350,10 @@ GRANT ALL ON FUNCTION core.console_login_store(p_id text, p_value text, p_second
 REVOKE ALL ON FUNCTION core.consumer_end_retirement() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumer_fail(p_event_id uuid, p_sequence bigint, p_colonia text, p_handler text, p_message text, p_stack text, p_max bigint, p_grupo text, p_token bigint, p_writes bigint) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.consumer_lag_without_letters(p_colonia text, p_tipo text, p_after bigint, p_lag bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.consumer_lag_without_letters(p_colonia text, p_tipo text, p_after bigint, p_lag bigint) TO trilha_operator;
+GRANT ALL ON FUNCTION core.consumer_lag_without_letters(p_colonia text, p_tipo text, p_after bigint, p_lag bigint) TO trilha_reader;
+GRANT ALL ON FUNCTION core.consumer_lag_without_letters(p_colonia text, p_tipo text, p_after bigint, p_lag bigint) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
 GRANT ALL ON FUNCTION core.consumer_set_paused(p_colonia text, p_paused boolean, p_reason text, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
@@ -4421,6 +4496,12 @@ REVOKE ALL ON FUNCTION core.identity_known() FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.identity_notice(p_in_insert boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.identity_notice(p_in_insert boolean) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.identity_unanswered(p_current text) FROM PUBLIC;
+REVOKE ALL ON FUNCTION core.instance_report(p_instance text, p_report jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.instance_report(p_instance text, p_report jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.instance_report(p_instance text, p_report jsonb) TO trilha_writer;
+REVOKE ALL ON FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_operator;
+GRANT ALL ON FUNCTION core.instance_request(p_instance text, p_request text, p_silent_ms bigint, p_entity text, p_entity_id text, p_change text, p_action text, p_user text, p_metadata jsonb) TO trilha_writer;
 REVOKE ALL ON FUNCTION core.jump_target(p_highest bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION core.kafka_advance(p_colonia text, p_grupo text, p_topic text, p_part bigint, p_token bigint, p_next bigint, p_end bigint, p_record_us bigint, p_attempt bigint, p_in_kafka boolean, p_release boolean, p_ids uuid[], p_strict boolean) TO trilha_writer;
@@ -4742,6 +4823,9 @@ GRANT INSERT(tipo) ON TABLE core.sealed_grant TO trilha_operator;
 GRANT INSERT(granted_by),UPDATE(granted_by) ON TABLE core.sealed_grant TO trilha_operator;
 GRANT INSERT(reason),UPDATE(reason) ON TABLE core.sealed_grant TO trilha_operator;
 GRANT UPDATE(granted_at) ON TABLE core.sealed_grant TO trilha_operator;
+GRANT SELECT ON TABLE core.service_instance TO trilha_operator;
+GRANT SELECT ON TABLE core.service_instance TO trilha_reader;
+GRANT SELECT ON TABLE core.service_instance TO trilha_writer;
 GRANT SELECT ON TABLE core.subject_key TO trilha_operator;
 GRANT SELECT ON TABLE core.subject_key TO trilha_writer;
 GRANT INSERT(subject_id) ON TABLE core.subject_key TO trilha_operator;

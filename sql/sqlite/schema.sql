@@ -663,6 +663,13 @@ CREATE TABLE core_sealed_grant (
     CONSTRAINT core_sealed_grant_pkey PRIMARY KEY (colonia, tipo)
 ) STRICT, WITHOUT ROWID;
 
+CREATE TABLE core_service_instance (
+    instance TEXT    NOT NULL PRIMARY KEY,
+    seen_us  INTEGER NOT NULL,
+    report   TEXT    NOT NULL,             -- JSON: its parts and its last reload
+    requests TEXT    NOT NULL DEFAULT '[]' -- JSON: texts from operators that it has not taken yet
+) STRICT;
+
 CREATE TABLE core_subject_key (
     subject_id TEXT NOT NULL, -- keyed hash of tenant and subject
     key_id     TEXT NOT NULL, -- random: a subject who returns after an erasure gets another key
