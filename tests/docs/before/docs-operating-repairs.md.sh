@@ -1,7 +1,7 @@
 # A stopped consumer with two dead letters and one waiting event.
 {
   trilha init
-  echo '{"tipo": "order.placed", "versao": "1.0.0", "schema": {"type": "object"}}' > type.json
+  echo '{"tipo": "order.placed", "versao": "1.0.0", "schema": {"x-redacao": "manter"}}' > type.json
   trilha registry apply type.json
   for _ in 1 2; do echo '{}' | trilha publish --type order.placed --origin shop; done
   trilha consume --colony mailer --type order.placed --from start --once --each --shell 'printf "no address" >&2; exit 1'
