@@ -256,9 +256,9 @@ def test_fifty_healthy_sources_raise_no_alarm():
 @contextlib.contextmanager
 def login(site, options=""):
     name = "health_" + uuid.uuid4().hex
-    test_postgres.query(site.url, f"CREATE ROLE {name} LOGIN {options}")
+    test_postgres.query(site.url, f"CREATE ROLE {name} LOGIN PASSWORD 'secret' {options}")
     try:
-        yield name, site.url + ("&" if "?" in site.url else "?") + "user=" + name
+        yield name, site.url + ("&" if "?" in site.url else "?") + f"user={name}&password=secret"
     finally:
         test_postgres.query(site.url, f"DROP OWNED BY {name}; DROP ROLE {name}")
 

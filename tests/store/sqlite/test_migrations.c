@@ -129,7 +129,7 @@ static void an_older_database_is_refused_until_it_is_migrated(void **state) {
               "DROP TABLE core_kafka_position; DROP TABLE core_kafka_inbox; DROP TABLE core_kafka_set_aside;"
               "DROP TABLE core_kafka_partition; DROP TABLE core_kafka_pending; DROP TABLE core_kafka_failure;"
               "DROP TABLE core_kafka_type; DROP TABLE core_kafka_earlier_type; DROP TABLE core_kafka_colony;"
-              "DROP TABLE core_kafka_forward_hold; DROP TABLE core_console_login;"
+              "DROP TABLE core_kafka_forward_hold; DROP TABLE core_console_login; DROP TABLE core_service_instance;"
               "DROP TRIGGER core_dead_letter_queue_resolve_erased; DROP TRIGGER core_dead_letter_queue_insert_erased;"
               "DROP VIEW core_event_position; DROP TABLE core_archived_event; DROP TABLE core_archive_part;"
               "DROP TABLE core_archive_clearance; DROP VIEW core_log_attachment;"

@@ -1,4 +1,4 @@
-/* cli/service/reporter: stores this instance's parts and last reload in the log's database, and takes the requests
+/* cli/reporter: stores this instance's parts and last reload in the log's database, and takes the requests
  * that operators left there. It has a thread of its own. Private header. */
 #ifndef TRILHA_CLI_SERVICE_REPORTER_H
 #define TRILHA_CLI_SERVICE_REPORTER_H
