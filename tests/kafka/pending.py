@@ -82,6 +82,19 @@ def test_a_waiting_record_that_is_discarded_or_deleted_releases_its_key_and_the_
             assert s.sql("SELECT count(*) FROM core.audit_log WHERE action = 'trilha.set-aside.discarded'") == [("2",)]
 
 
+def test_retry_asks_for_the_one_record_that_it_names():
+    topic = Topic(1)
+    with Service(topic.settings(consume={}), False, SCHEMA) as s:
+        topic.write("[1]")
+        topic.write("[2]")
+        s.ok(*ONCE)
+        address = "kafka:" + topic.name
+        assert len(s.run("retry", address, "--json").out.splitlines()) == 2
+        assert s.run("retry", address + "/0/1").status == 2
+        assert json.loads(s.run("retry", address + "/0/1", "--reason", "fixed", "--json").out) == {"requested": 1, "gone": 0}
+        assert json.loads(s.run("retry", address, "--reason", "fixed", "--yes", "--json").out) == {"requested": 2, "gone": 0}
+
+
 def test_set_aside_records_are_delivered_to_each_group_on_request_unless_retention_has_removed_them():
     """Release 0.2.0 set an unregistered version aside, with the row that is written here."""
     for postgres in STORES:

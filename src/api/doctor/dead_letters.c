@@ -74,7 +74,7 @@ static void describe(trilha_doctor *d, const char *kind, const colony *one, cons
 
 static void report(trilha_doctor *d, const colony *one) {
   if (one->pending.count > 0) {
-    describe(d, "dead_letters", one, &one->pending, "dlq reprocess");
+    describe(d, "dead_letters", one, &one->pending, "retry --reason 'handler fixed' --yes");
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
         "events that %s failed to handle: %lld. Read them with `trilha dlq list`, fix the handler and "
@@ -86,10 +86,8 @@ static void report(trilha_doctor *d, const colony *one) {
   if (one->exhausted.count == 0) return;
   describe(d, "dead_letters_exhausted", one, &one->exhausted, "dlq list --status failed_permanent");
   trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                       "dead letters of %s that used up their attempts: %lld. Fix the handler and run `trilha dlq "
-                       "retry`, or give them up with `trilha dlq dismiss`",
-                       "dead letters de %s que esgotaram as tentativas: %lld. Corrija o handler e execute `trilha dlq "
-                       "retry`, ou desista delas com `trilha dlq dismiss`",
+                       "dead letters of %s that used up their attempts: %lld. Fix the handler and run `trilha retry`, or give them up with `trilha dlq dismiss`",
+                       "dead letters de %s que esgotaram as tentativas: %lld. Corrija o handler e execute `trilha retry`, ou desista delas com `trilha dlq dismiss`",
                        one->name, (long long)one->exhausted.count);
 }
 

@@ -2,6 +2,7 @@
 #include "cli/doctor/installation.h"
 
 #include "cli/outbox/sources.h"
+#include "view/words.h"
 #include "cli/serve/serve_internal.h"
 
 enum { LEVEL_COLUMNS = 9 };
@@ -62,7 +63,9 @@ static void put_cause(trilha_cli *cli, const trilha_finding *finding) {
   TRILHA_BUFFER_SCOPED text = {0};
   if (cause.size == 0 || memmem(finding->text, strlen(finding->text), cause.data, cause.size) != NULL) return;
   trilha_buffer_add_string(&text, trilha_cli_choose(cli, (trilha_cli_words){"cause: ", "causa: "}));
-  trilha_cli_escape(&text, cause);
+  TRILHA_BUFFER_SCOPED translated = {0};
+  trilha_words_translate(&translated, cause, cli->portuguese);
+  trilha_cli_escape(&text, trilha_buffer_text(&translated));
   trilha_cli_putf(&cli->out, "%*s", LEVEL_COLUMNS, "");
   trilha_cli_wrap(cli, &cli->out, trilha_buffer_text(&text).data, LEVEL_COLUMNS);
 }

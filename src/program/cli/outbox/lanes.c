@@ -56,7 +56,7 @@ static trilha_status put_lane(void *user, const trilha_outbox_lane *lane) {
     return TRILHA_OK;
   }
   if (l->narrow != NULL) {
-    trilha_cli_lanes_table_add(l->narrow, lane);
+    trilha_cli_lanes_table_add(r->cli, l->narrow, lane);
     return TRILHA_OK;
   }
   trilha_cli_table_add(&r->table, lane->status);

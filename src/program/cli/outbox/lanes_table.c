@@ -22,11 +22,11 @@ static void add_word(trilha_buffer *out, const char *separator, trilha_text word
   trilha_buffer_add_text(out, word);
 }
 
-void trilha_cli_lanes_table_add(trilha_cli_table *table, const trilha_outbox_lane *lane) {
+void trilha_cli_lanes_table_add(const trilha_cli *cli, trilha_cli_table *table, const trilha_outbox_lane *lane) {
   TRILHA_BUFFER_SCOPED aggregate = {0}, cause = {0};
   add_word(&aggregate, "", lane->aggregate_type);
   add_word(&aggregate, "/", lane->aggregate_key);
-  if (lane->held.data != NULL) trilha_buffer_add_string(&cause, "HELD");
+  if (lane->held.data != NULL) trilha_buffer_add_string(&cause, cli->portuguese ? "RETIDA" : "HELD");
   add_word(&cause, " ", lane->held);
   add_word(&cause, "; ", lane->error_code);
   add_word(&cause, ": ", lane->error_text);

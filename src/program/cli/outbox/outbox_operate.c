@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/core/language.h"
 #include "cli/core/messages.h"
 #include "cli/core/record.h"
 #include "cli/outbox/outbox_internal.h"
@@ -96,12 +97,14 @@ static trilha_status foretell(trilha_cli *cli, trilha_outbox *outbox, const tril
     TRILHA_CLI_PUT_RECORD(cli, dry_run_members, o, s.status, s.would);
     return TRILHA_OK;
   }
+  TRILHA_BUFFER_SCOPED state = {0};
+  trilha_cli_add_state(cli, &state, trilha_text_of(s.status));
   if (s.status[0] == '\0')
     trilha_cli_tell(cli, SAY_NOT_FOR_DESTINATION, id, destination);
   else if (s.would)
-    trilha_cli_tell(cli, SAY_LANE_WOULD, id, destination, s.status);
+    trilha_cli_tell(cli, SAY_LANE_WOULD, id, destination, trilha_buffer_text(&state).data);
   else
-    trilha_cli_tell(cli, SAY_LANE_WOULD_NOT, id, destination, s.status);
+    trilha_cli_tell(cli, SAY_LANE_WOULD_NOT, id, destination, trilha_buffer_text(&state).data);
   trilha_cli_puts(&cli->out, "\n");
   const trilha_view_heads head = {.ids = {o->message_id}, .count = 1};
   return discard && s.would ? print_needs(cli, outbox, o, &head, error) : TRILHA_OK;
