@@ -86,8 +86,10 @@ static void report(trilha_doctor *d, const colony *one) {
   if (one->exhausted.count == 0) return;
   describe(d, "dead_letters_exhausted", one, &one->exhausted, "dlq list --status failed_permanent");
   trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                       "dead letters of %s that used up their attempts: %lld. Fix the handler and run `trilha retry`, or give them up with `trilha dlq dismiss`",
-                       "dead letters de %s que esgotaram as tentativas: %lld. Corrija o handler e execute `trilha retry`, ou desista delas com `trilha dlq dismiss`",
+                       "dead letters of %s that used up their attempts: %lld. Fix the handler and run `trilha retry`, "
+                       "or give them up with `trilha dlq dismiss`",
+                       "dead letters de %s que esgotaram as tentativas: %lld. Corrija o handler e execute `trilha "
+                       "retry`, ou desista delas com `trilha dlq dismiss`",
                        one->name, (long long)one->exhausted.count);
 }
 

@@ -243,13 +243,15 @@ static trilha_status note_dismissed(void *user, const trilha_dismissal *dismissa
 }
 
 static int retry_letter(trilha_cli *cli, trilha *handle, const trilha_dead_letter *letter, trilha_text reason) {
+  TRILHA_BUFFER_SCOPED state = {0};
+  trilha_cli_add_state(cli, &state, trilha_text_of(letter->status));
   char user[256];
   trilha_error error = {0};
   bool dismissed = false;
   if (trilha_dead_letter_dismissals(handle, &letter->id, 1, note_dismissed, &dismissed, &error) != TRILHA_OK)
     return trilha_cli_fail(cli, &error);
   if (!dismissed && strcmp(letter->status, "failed_permanent") != 0) {
-    trilha_cli_say(cli, SAY_LETTER_NOT_GIVEN_UP, (long long)letter->id, letter->status);
+    trilha_cli_say(cli, SAY_LETTER_NOT_GIVEN_UP, (long long)letter->id, trilha_buffer_text(&state).data);
     return TRILHA_EXIT_FAILED;
   }
   if (!cli->dry_run &&
@@ -261,7 +263,7 @@ static int retry_letter(trilha_cli *cli, trilha *handle, const trilha_dead_lette
     return TRILHA_EXIT_OK;
   }
   if (cli->dry_run)
-    trilha_cli_tell(cli, SAY_LETTER_WOULD_REOPEN, (long long)letter->id, letter->status);
+    trilha_cli_tell(cli, SAY_LETTER_WOULD_REOPEN, (long long)letter->id, trilha_buffer_text(&state).data);
   else
     trilha_cli_tell(cli, SAY_LETTER_REOPENED, (long long)letter->id);
   trilha_cli_puts(&cli->out, "\n");
@@ -333,7 +335,7 @@ const trilha_cli_verb trilha_cli_verb_dlq_list =
        {"Lists dead letters of the event log by id, open and closed ones; those of an outbox are in `trilha "
         "outbox lanes`. Filters combine with AND. With --json: one object a line, with the names of the "
         "table's columns.",
-        "Lista as entradas da DLQ do log de eventos pelo id, abertas e fechadas; as de um outbox "
+        "Lista as dead letters do log de eventos pelo id, abertas e fechadas; as de um outbox "
         "estão em `trilha outbox lanes`. Os filtros se combinam com E. Com --json: um objeto por "
         "linha, com os nomes das colunas da tabela."},
    .manual = "There is one dead letter for each event and colony. It is pendente until a retry begins, and retrying "
@@ -385,7 +387,7 @@ const trilha_cli_verb trilha_cli_verb_dlq_retry =
   {.noun = "dlq",
    .name = "retry",
    .summary = {"reopen a dead letter that has used all its attempts", "reabrir uma dead letter que esgotou as tentativas"},
-   .explains = {"Sets a failed_permanent or dismissed dead letter back to pendente, so that the next reprocess tries it. "
+   .explains = {"Sets a failed_permanent or dismissed dead letter back to pending, so that the next reprocess tries it. "
                 "User and reason are audited.",
                 "Devolve uma dead letter failed_permanent ou dispensada ao status pendente, para que o próximo reprocess a "
                 "tente. Usuário e motivo são auditados."},

@@ -2,8 +2,8 @@
 #include "cli/doctor/installation.h"
 
 #include "cli/outbox/sources.h"
-#include "view/words.h"
 #include "cli/serve/serve_internal.h"
+#include "view/words.h"
 
 enum { LEVEL_COLUMNS = 9 };
 
