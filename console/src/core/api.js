@@ -3,6 +3,7 @@
 /** @import { Parameters } from './state.js' */
 import { parseAnswer } from './json.js';
 import { ROOT, queryString, redraw, state } from './state.js';
+import { localText } from './texts.js';
 import { t } from './words.js';
 
 /** @template T @typedef {{ data?: T, error?: ApiError }} Resource */
@@ -120,7 +121,7 @@ async function request(url, options) {
   const body = response.headers.get('Content-Type')?.includes('json') ? parseAnswer(text) : {};
   if (response.ok) return /** @type {T} */ (body);
   const problem = /** @type {{ code?: string, detail?: string, tally?: { done: number } }} */ (body);
-  throw new ApiError(response.status, problem.code, problem.detail, problem.tally?.done);
+  throw new ApiError(response.status, problem.code, localText(problem.detail) ?? undefined, problem.tally?.done);
 }
 
 /** @template T @param {string} path @param {Parameters} [parameters] @returns {Promise<T>} */

@@ -74,7 +74,7 @@ static void describe(trilha_doctor *d, const char *kind, const colony *one, cons
 
 static void report(trilha_doctor *d, const colony *one) {
   if (one->pending.count > 0) {
-    describe(d, "dead_letters", one, &one->pending, "retry --reason 'handler fixed' --yes");
+    describe(d, "dead_letters", one, &one->pending, "dlq reprocess");
     trilha_doctor_report(
         d, TRILHA_FINDING_PROBLEM,
         "events that %s failed to handle: %lld. Read them with `trilha dlq list`, fix the handler and "

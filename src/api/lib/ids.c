@@ -116,13 +116,14 @@ static trilha_status report_none(const trilha_id_query *query, const trilha_id_p
 }
 
 trilha_status trilha_id_resolve(const trilha_id_query *query, trilha_id_matches *ret_matches, trilha_error *error) {
-  if (ret_matches == NULL) return trilha_outbox_missing(error, "ret_matches");
+  if (ret_matches == NULL || ret_matches->size < sizeof *ret_matches)
+    return trilha_outbox_missing(error, "ret_matches, with its size,");
   trilha_id_query q;
   trilha_status status = trilha_sized_read(&q, sizeof q, query, "trilha_id_query", error);
   if (status != TRILHA_OK) return status;
   if ((size_t)q.kind >= sizeof KINDS / sizeof KINDS[0]) return trilha_outbox_missing(error, "a known kind of id");
   q.text = trimmed(q.text);
-  *ret_matches = (trilha_id_matches){.id = q.text};
+  *ret_matches = (trilha_id_matches){.size = ret_matches->size, .id = q.text};
   trilha_id_pattern patterns[2];
   const size_t count = patterns_of(&q, patterns);
   if (count == 0) return TRILHA_OK;

@@ -79,7 +79,7 @@ static trilha_status find_messages(search *s, trilha_outbox *outbox, bool *more,
                                  .outbox = outbox,
                                  .tenants = all ? NULL : s->tenants,
                                  .tenant_count = all ? 0 : s->tenant_count};
-  trilha_id_matches matches = {0};
+  trilha_id_matches matches = {.size = sizeof matches};
   unsigned char whole[16];
   if (trilha_uuid_parse(s->text, whole)) return find_message(s, outbox, s->text, err);
   trilha_status status = trilha_id_resolve(&query, &matches, err);

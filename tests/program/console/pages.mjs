@@ -372,6 +372,11 @@ const cases = {
       assert.deepEqual((await viewer.locator('main button').allTextContents()).filter((text) => !['Filtrar', 'Exportar CSV'].includes(text)), []);
     }
     await see(viewer, 'Bloqueios por causa');
+    await see(viewer, 'Faixas com mensagens');
+    assert.deepEqual(await viewer.evaluate(async () => {
+      const { localText } = await import(new URL('core/texts.js', location.href).href);
+      return ['WEBHOOK_REFUSED: the receiver answered 422: it refuses the message', 'division by zero'].map(localText);
+    }), ['WEBHOOK_REFUSED: o receptor respondeu 422: ele recusa a mensagem', 'division by zero']);
     await show(viewer, '');
     await see(viewer.locator('.verdict'), 'eventos que ledger');
     assert.equal(await viewer.locator('main button').count(), 0);

@@ -106,7 +106,7 @@ static trilha_status search_log(trilha_cli_targets *t, const char *id, trilha_er
                                  .text = trilha_text_of(id),
                                  .log = t->log,
                                  .colonia = trilha_cli_text(t->args, "colony")};
-  trilha_id_matches matches = {0};
+  trilha_id_matches matches = {.size = sizeof matches};
   trilha_text numbers[TRILHA_ID_MATCHES_MAX];
   size_t count = 0;
   if (status == TRILHA_OK) status = resolve(&query, numbers, &count, &matches, error);
@@ -138,7 +138,7 @@ static trilha_status search_outbox(trilha_cli_targets *t, const trilha_cli_outbo
                                    trilha_error *error) {
   const trilha_outbox_options where = {.url = address->url, .schema = address->schema};
   trilha_id_query query = {.size = sizeof query, .kind = TRILHA_ID_MESSAGE, .text = trilha_text_of(id)};
-  trilha_id_matches matches = {0};
+  trilha_id_matches matches = {.size = sizeof matches};
   trilha_text ids[TRILHA_ID_MATCHES_MAX];
   size_t count = 0;
   trilha_status status = trilha_outbox_open(&where, &query.outbox, error);
