@@ -8,7 +8,7 @@ import subprocess
 import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).parent.parent / "cli"))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "program" / "cli"))
 from program import PROGRAM, TIMEOUT_S, Folder, environment, tap
 from stores import CORRELATION, ORDER_TYPE, TYPES, parsed
 
