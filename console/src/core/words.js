@@ -106,7 +106,7 @@ export const STATES = new Map(
     skipped: ['Cannot tell', 'Não se sabe', 'unknown'],
     starting: ['Starting', 'Iniciando', 'info'],
     failed: ['Failed', 'Falhou', 'bad'],
-    ended: ['Ended', 'Encerrada', 'warn'],
+    ended: ['Ended', 'Encerrada', ''],
     stopping: ['Stopping', 'Parando', 'warn'],
     kept: ['Kept', 'Mantido', 'good'],
     hashed: ['Hashed', 'Hash', 'info'],

@@ -18,12 +18,11 @@ const TONES = { problem: 'bad', warning: 'warn', skipped: 'unknown', ok: 'good' 
 export const useOverview = (points = '1') => use(`${V1}/overview`, { points }, 3000, state.language);
 
 /** The screen that has the details. @param {Finding} finding */
-function details({ kind, source, destination, tenant, colonia, instance, fix, code: cause }) {
+function details({ kind, source, destination, tenant, colonia, instance, code: cause }) {
   const status = LANE_STATUS.get(kind ?? '');
   if (source && (kind === 'no_worker' || kind === 'destination_paused')) return href('workers', { source });
   if (source && destination) return href('lanes', { source, tenant, destination, status, code: status && cause });
-  if (source && fix?.startsWith('trilha inbox conflicts')) return href('inbox', { source });
-  if (source && fix?.startsWith('trilha outbox delayed')) return href('delayed', { source });
+  if (source && kind === 'inbox_conflict') return href('inbox', { source });
   if (kind?.startsWith('dead_letters')) return href('dead-letters', { colonia });
   if (instance) return href('service');
   return colonia ? href('consumers') : undefined;

@@ -1,5 +1,5 @@
 // The instances of the service with their parts, this instance's API, and the log's storage.
-/** @import { Instance, LogGauges } from '../records.js' */
+/** @import { Finding, Instance, LogGauges } from '../records.js' */
 import { actionButton } from '../core/dialog.js';
 import { state } from '../core/state.js';
 import { badge, card, code, e, empty, facts, heading, loaded, note, table, timeColumn, when } from '../core/view.js';
@@ -27,10 +27,18 @@ function reloadNotice({ reload, file_changed: changed }) {
   );
 }
 
-/** @param {Instance} one */
-function instanceCard(one) {
+/** @param {Instance} one @param {Finding[]} findings */
+function instanceCard(one, findings) {
   const { instance } = one,
     running = one.status === 'running';
+  /** A part may end because its work is done, so the findings say which to start. @param {string} part */
+  const needsStart = (part) =>
+    findings.some(
+      (finding) =>
+        finding.instance === instance &&
+        finding.part === part &&
+        finding.actions.some(({ name }) => name === 'start_part'),
+    );
   return card(
     [instanceName(one), ' ', badge(one.status)],
     [
@@ -59,8 +67,7 @@ function instanceCard(one) {
             title: '',
             kind: 'actions',
             show: (part) =>
-              running &&
-              (part.state === 'ended' || part.state === 'failed') &&
+              needsStart(part.name) &&
               actionButton(t('Start', 'Iniciar'), 'startPart', { instance, part: part.name }, 'primary'),
           },
         ],
@@ -96,8 +103,8 @@ export const service = () => [
     t('Service', 'Serviço'),
     t('What each instance runs, and what the log stores.', 'O que cada instância executa e o que o log armazena.'),
   ),
-  loaded(useOverview(), ({ instances, log }) => [
-    instances.map(instanceCard),
+  loaded(useOverview(), ({ instances, findings, log }) => [
+    instances.map((one) => instanceCard(one, findings)),
     instances.length === 0 &&
       card(null, empty(t('No instance of the service is known.', 'Nenhuma instância do serviço é conhecida.'))),
     log && apiCard(log),
