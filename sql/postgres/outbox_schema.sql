@@ -843,13 +843,15 @@ $$;
 CREATE FUNCTION billing.outbox_delayed_count(p_late_ms bigint) RETURNS TABLE(waiting bigint, overdue bigint, id_taken bigint, next_due_at timestamp with time zone, late_us bigint)
     LANGUAGE sql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_sort TO 'off'
     SET jit TO 'off'
     AS $$
     SELECT CASE WHEN w.n < 100000 THEN w.n ELSE greatest(w.n, (SELECT c.reltuples::bigint FROM pg_class c WHERE c.oid = '"billing".outbox_delayed'::regclass)) END,
         t.n + (SELECT count(*) FROM (SELECT FROM "billing".outbox_delayed d WHERE NOT d.id_taken AND d.due_at < statement_timestamp() - p_late_ms * interval '1 ms'
             AND d.written_at < statement_timestamp() - p_late_ms * interval '1 ms' ORDER BY d.due_at LIMIT 100000) o),
         t.n, f.due_at, greatest(extract(epoch FROM statement_timestamp() - greatest(f.due_at, f.written_at)) * 1000000, 0)::bigint
-    FROM (SELECT count(*) FROM (SELECT FROM "billing".outbox_delayed LIMIT 100000) a) w (n) CROSS JOIN (SELECT count(*) FROM "billing".outbox_delayed d WHERE d.id_taken) t (n)
+    FROM (SELECT count(*) FROM (SELECT FROM "billing".outbox_delayed LIMIT 100000) a) w (n)
+    CROSS JOIN (SELECT count(*) FROM (SELECT FROM "billing".outbox_delayed d WHERE d.id_taken ORDER BY d.due_at LIMIT 100000) i) t (n)
     LEFT JOIN (SELECT d.due_at, d.written_at FROM "billing".outbox_delayed d WHERE NOT d.id_taken ORDER BY d.due_at LIMIT 1) f ON true
 $$;
 CREATE FUNCTION billing.outbox_delayed_list(p_taken boolean, p_due timestamp with time zone, p_written timestamp with time zone, p_id uuid, p_limit bigint, p_late_ms bigint, p_overdue boolean, p_tenant text, p_key text, p_type text, p_aggregate_key text, p_message uuid) RETURNS TABLE(message_id uuid, tenant_id text, delay_key text, aggregate_type text, aggregate_key text, message_type text, version text, correlation_id uuid, due_at timestamp with time zone, written_at timestamp with time zone, overdue boolean)
