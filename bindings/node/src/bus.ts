@@ -72,7 +72,8 @@ export interface Health {
   /** Events that this bus acknowledged and that a failover or restore has lost. The bus works, so the status stays 'up'. */
   lostEvents?: { firstSequence: string; lastSequence: string };
   /**
-   * The problems that `trilha status` finds in the log, and the checks that could not run; absent when all is fine.
+   * The problems that `trilha status` finds in the log, except dead letters, and the checks that could not run; absent
+   * when there are none.
    * Restarting this process would not repair them, so they do not change the status.
    */
   findings?: HealthFinding[];

@@ -49,6 +49,7 @@ export class Checks {
     const found = pictures
       .flatMap((picture) => picture?.findings ?? [])
       .filter(({ level, state }) => level === 'problem' || state === 'unknown')
+      .filter(({ kind }) => kind !== 'dead_letters') // health() has their count
       .map(({ state, check, kind, code, text }) => ({ state, check, kind, code, text }));
     return pictures.includes(undefined) ? [...found, UNFINISHED] : found;
   }

@@ -22,7 +22,8 @@ VIEWED = {"lanes": "trilha.outbox-lane.viewed", "inbox": "trilha.inbox-message.v
           "messages": "trilha.outbox-message.viewed"}
 # That somebody works here, which is no action of an operator's: workers, how far an import is, a consumer's lease, what it promises and the place for its
 # cursors.
-PRESENCE = ("billing.outbox_worker", "billing.outbox_import", "core.consumer_lease", "core.handler_guarantee", "core.colony_schema", "core.fencing")
+PRESENCE = ("billing.outbox_worker", "billing.outbox_import", "core.consumer_lease", "core.handler_guarantee", "core.colony_schema", "core.fencing",
+            "core.service_instance")
 REASON = ("--reason", "ticket 7")
 # Written by a migration, which is no operator's action; by a function of the library, in tests/conformance/test_delivery.c; when the trail is
 # written again, below; when it is probed, in tests/fault/test_readiness.py.
@@ -34,6 +35,7 @@ ELSEWHERE = SEALED | {"trilha.audit-log.promoted", "trilha.event.redelivered", "
 ELSEWHERE |= {"trilha.archive.moved", "trilha.archive.restored"}  # tests/log/archive/test_faults.py
 ELSEWHERE |= {f"trilha.archive.{action}" for action in ("created", "adopted", "relocated", "recovered", "taken-over")}  # tests/log/archive/test_place.py
 ELSEWHERE |= {"trilha.outbox-message.resent", "trilha.outbox-message.abandoned", "trilha.restore.detached"}  # tests/api/lifecycle
+ELSEWHERE |= {"trilha.instance.requested"}  # test_health.py
 ELSEWHERE |= {"trilha.hashed-field.searched"}  # tests/log/search/test_api.py
 ELSEWHERE |= {"trilha.set-aside.retried", "trilha.set-aside.discarded"}  # tests/kafka/pending.py
 ELSEWHERE |= {"trilha.partition.started", "trilha.partition.converted", "trilha.partition.opened"}  # tests/log/partition/test_partition.py
