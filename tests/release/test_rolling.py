@@ -162,7 +162,7 @@ def repair_beside(site, old):
     status, text = old.server.call("GET", "/api/v1/outbox/billing/lanes")
     assert status == 200 and "the error text is hidden" in text and "no such customer" not in text, text
     dead, = (lane for lane in json.loads(text)["linhas"] if lane["aggregate_key"] == "dead" and lane["destination"] == "erp")
-    assert "no such customer" in site.run("outbox", "show", *OUTBOX, dead["message_id"], "--attempts", "--reveal", "--reason", "why", role="operator").stdout
+    assert "no such customer" in site.run("outbox", "show", *OUTBOX, dead["message_id"], "--answers", "--reason", "why", role="operator").stdout
     assert "CONSUMER_RUNNING" in site.run("consumers", "retire", "D-4", role="operator", status=1).stderr
 
 

@@ -37,7 +37,7 @@ def with_hidden_error_texts(site, before):
         for row in before.get(table, []):
             if (row["error_code"] or "").startswith("COMMAND_"):
                 assert any(one.items() <= {"aggregate_id": one["aggregate_id"], **row}.items() for one in kept), (row, kept)
-                row["error_text"] = "the error text is hidden: run `trilha outbox show ID --attempts --reveal --reason TEXT`"
+                row["error_text"] = "the error text is hidden: run `trilha outbox show ID --answers --reason TEXT`"
     return before
 
 

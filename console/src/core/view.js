@@ -42,7 +42,7 @@ export const prose = (text) =>
 /** A stored error in the reader's language, with the console's way to reveal a hidden one. @param {string | null | undefined} text */
 export const errorText = (text) =>
   prose(
-    localText(text)?.replace(/: \w+ `trilha outbox show ID --attempts --reveal[^`]*`$/, () =>
+    localText(text)?.replace(/: \w+ `trilha outbox show ID --answers[^`]*`$/, () =>
       t(': reveal it on the message’s page', ': revele-o na página da mensagem'),
     ),
   );

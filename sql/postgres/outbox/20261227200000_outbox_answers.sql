@@ -33,7 +33,7 @@ CREATE FUNCTION {{p}}outbox_public_cause(p_code text, p_text text) RETURNS text 
         OR (p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') AND p_text ~ '^(exit status|ended by signal) [0-9]{1,3}$')
         OR (p_code = 'COMMAND_FAILED' AND p_text LIKE 'cannot run %: %') THEN p_text
     ELSE coalesce(CASE WHEN p_code IN ('COMMAND_FAILED', 'COMMAND_REFUSED') THEN substring(p_text FROM '^((?:exit status|ended by signal) [0-9]{1,3})[:;] ') END || '; ', '')
-        || 'the error text is hidden: run `trilha outbox show ID --attempts --reveal --reason TEXT`' END
+        || 'the error text is hidden: run `trilha outbox show ID --answers --reason TEXT`' END
 $$;
 
 -- Triggers also cover the workers of earlier releases. That of the lanes runs after the update, since one before it would lock every claimed row twice.

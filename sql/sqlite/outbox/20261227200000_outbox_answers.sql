@@ -47,7 +47,7 @@ INSERT INTO {{p}}outbox_public_cause (code_pattern) VALUES
 INSERT INTO {{p}}outbox_public_cause (code_pattern, text_pattern, cause, number_at)
 WITH code (name) AS (VALUES ('COMMAND_FAILED'), ('COMMAND_REFUSED')), ending (words) AS (VALUES ('exit status '), ('ended by signal ')),
     number (digits) AS (VALUES ('[0-9]'), ('[0-9][0-9]'), ('[0-9][0-9][0-9]')),
-    hidden (notice) AS (VALUES ('the error text is hidden: run `trilha outbox show ID --attempts --reveal --reason TEXT`'))
+    hidden (notice) AS (VALUES ('the error text is hidden: run `trilha outbox show ID --answers --reason TEXT`'))
 SELECT * FROM (SELECT name, words || digits AS text_pattern, NULL, NULL FROM code, ending, number
     UNION ALL SELECT name, words || digits || '[:;] *', words || '%d; ' || notice, length(words) + 1 FROM code, ending, number, hidden
     UNION ALL SELECT 'COMMAND_FAILED', 'cannot run *: *', NULL, NULL

@@ -10,7 +10,7 @@ from stores import order, parsed
 BASE = "/api/v1/outbox/billing"
 SECRET = "529.982.247-25"
 ANSWER = json.dumps({"error": "invalid currency", "field": "currency", "customer": SECRET})
-HIDDEN = "the error text is hidden: run `trilha outbox show ID --attempts --reveal --reason TEXT`"
+HIDDEN = "the error text is hidden: run `trilha outbox show ID --answers --reason TEXT`"
 CONSUME = ("consume", "-t", "pedido.criado", "--from", "start", "--each", "-c")
 
 
@@ -90,7 +90,7 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
             assert SECRET not in str(rows), rows
         post(server, f"{BASE}/messages/{refused}/attempts/reveal", 403, viewer)
         post(server, f"{BASE}/messages/{refused}/attempts/reveal", 404, server.issue("--tenant", "other"))
-        assert server.store.run("outbox", "show", refused, "--attempts", "--reveal").status == 2 and outbox.trail() == []
+        assert server.store.run("outbox", "show", refused, "--answers").status == 2 and outbox.trail() == []
 
         def reveal(message):
             return post(server, f"{BASE}/messages/{message}/attempts/reveal", token=operator)
@@ -100,9 +100,10 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
         assert reveal(binary)["answers"][0]["body"] == "??" + "é" * 511
         assert [(row["status"], row["body"]) for row in reveal(held)["answers"]] == [(401, "the key has expired")]
         assert [row["error_text"] for row in reveal(printed)["attempts"]] == [f"exit status 65: no customer {SECRET}"]
-        shown = ok(server, "outbox", "show", refused, "--attempts", "--reveal", "--reason", "x")
+        shown = ok(server, "outbox", "show", refused, "--answers", "--reason", "x")
         assert "HTTP 422" in shown and ANSWER in shown, shown
-        assert parsed(ok(server, "outbox", "show", refused, "--attempts", "--reveal", "--reason", "x", "--json"))[-1] == answer
+        assert parsed(ok(server, "outbox", "show", refused, "--answers", "--reason", "x", "--json"))[-1] == answer
+        assert ok(server, "outbox", "show", refused, "--attempts", "--reveal", "--reason", "x") == "{}\n"  # the payload, as in release 0.2.0
 
         outbox.ask(f"""UPDATE {{p}}outbox_message SET payload = '{{{{"trilha_apagado":{{{{}}}}}}}}' WHERE message_id = '{binary}'""")  # as an erasure does
         assert reveal(binary)["answers"] == [] and len(reveal(refused)["answers"]) == 1

@@ -137,7 +137,7 @@ static trilha_status reveal(trilha_cli *cli, const trilha_cli_args *args, trilha
 static trilha_status show(trilha_cli *cli, const trilha_cli_args *args, trilha_outbox *outbox, trilha_error *error) {
   const trilha_text id = trilha_text_of(args->operands[0]);
   shown s = {.cli = cli};
-  if (trilha_cli_has(args, "reveal") && trilha_cli_has(args, "attempts"))
+  if (trilha_cli_has(args, "answers"))
     return trilha_cli_reveal_attempts(cli, outbox, id, trilha_cli_text(args, "reason"), error);
   if (trilha_cli_has(args, "reveal")) return reveal(cli, args, outbox, error);
   if (trilha_cli_has(args, "revisions")) return trilha_outbox_revisions(outbox, id, put_revision, cli, error);
@@ -149,7 +149,8 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_args *args, trilha_o
 }
 
 static int trilha_cli_run_outbox_show(trilha_cli *cli, const trilha_cli_args *args) {
-  if (trilha_cli_has(args, "reveal") && trilha_cli_text(args, "reason").size == 0)
+  const bool audited = trilha_cli_has(args, "reveal") || trilha_cli_has(args, "answers");
+  if (audited && trilha_cli_text(args, "reason").size == 0)
     return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   return trilha_cli_with_outbox(cli, args, show);
 }
@@ -161,10 +162,12 @@ static const trilha_cli_option outbox_show_options[] = {
     {"revisions", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its revisions, with user, reason and changed locations", "listar as revisões, com usuário, motivo e campos alterados"}},
     {"receipts", 0, TRILHA_CLI_FLAG, false, 0, NULL, {"list its receipts from destinations", "listar os recibos dos destinos"}},
     {"reveal", 0, TRILHA_CLI_FLAG, false, 0, NULL,
-     {"print its payload, or with --attempts the error texts and the receivers' answers; needs --reason, and is audited",
-      "mostrar o payload, ou com --attempts os textos de erro e as respostas dos destinos; exige --reason e é auditado"}},
+     {"print its payload; needs --reason, and is audited", "mostrar o payload; exige --reason e é auditado"}},
+    {"answers", 0, TRILHA_CLI_FLAG, false, 0, NULL,
+     {"print the receivers' answers and the whole error texts; needs --reason, and is audited",
+      "mostrar as respostas dos destinos e os textos de erro inteiros; exige --reason e é auditado"}},
     REVISION("which revision to reveal; default the last", "qual revisão revelar; padrão a última"),
-    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal: the reason, for the audit trail", "com --reveal: o motivo, para a trilha de auditoria"}},
+    {"reason", 'r', TRILHA_CLI_TEXT, false, 0, "TEXT", {"with --reveal or --answers: the reason, for the audit trail", "com --reveal ou --answers: o motivo, para a trilha de auditoria"}},
     TRILHA_CLI_OPTIONS_END};
 
 const trilha_cli_verb trilha_cli_verb_outbox_show =
@@ -183,6 +186,8 @@ const trilha_cli_verb trilha_cli_verb_outbox_show =
    .examples = {{"trilha outbox show 01a2b0fb-1bdad6a5 --schema billing",
                  {"by the short id that outbox lanes shows", "pelo id curto que outbox lanes mostra"}},
                 {"trilha outbox show 01a2b0fb-1bdad6a5 --schema billing --reveal --reason 'ticket 88' > payload.json",
-                 {"save the payload, to correct it", "salvar o payload, para corrigi-lo"}}},
+                 {"save the payload, to correct it", "salvar o payload, para corrigi-lo"}},
+                {"trilha outbox show 01a2b0fb-1bdad6a5 --schema billing --answers --reason 'ticket 88'",
+                 {"read why the receiver refused it", "ler por que o destino a recusou"}}},
    .run = trilha_cli_run_outbox_show};
 /* clang-format on */
