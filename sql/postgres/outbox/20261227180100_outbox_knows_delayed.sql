@@ -170,7 +170,7 @@ CREATE OR REPLACE FUNCTION {{p}}outbox_subject_pending(p_erasures jsonb) RETURNS
             (SELECT min(i.accepted_at) FROM {{p}}inbox_message i WHERE i.result IS NOT NULL))) * 1000000) END
 $$;
 
--- As in 20261227030100_outbox_copy, and removes the delayed messages, which it counts as unsettled.
+-- As in 20261227030100_outbox_copy, and removes the delayed messages, which it counts as unsettled, and the answers of 20261227200000_outbox_answers.
 CREATE OR REPLACE FUNCTION {{p}}outbox_copy_detach(p_dry_run boolean, p_user text, p_reason text, OUT messages bigint, OUT unsettled bigint)
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_seqscan = on AS $$
 BEGIN
@@ -183,7 +183,7 @@ BEGIN
     SELECT messages + count(*), unsettled + count(*) INTO messages, unsettled FROM {{p}}outbox_delayed;
     IF p_dry_run THEN RETURN; END IF;
     TRUNCATE {{p}}outbox_message, {{p}}outbox_lane, {{p}}outbox_lane_key, {{p}}outbox_delivery, {{p}}outbox_purged, {{p}}outbox_attempt, {{p}}outbox_lost,
-        {{p}}outbox_worker, {{p}}outbox_delayed;
+        {{p}}outbox_worker, {{p}}outbox_delayed, {{p}}outbox_answer;
     UPDATE {{p}}outbox_aggregate a SET awake = 0 WHERE a.awake <> 0 AND NOT a.lane_keys;
     UPDATE {{p}}outbox_revision r SET payload = NULL WHERE r.payload IS NOT NULL;
     UPDATE {{p}}outbox_breaker b SET probe_at = least(b.probe_at, clock_timestamp()), retry_at = NULL, version = b.version + 1 WHERE b.probe_at IS NOT NULL;

@@ -43,6 +43,7 @@ def test_a_detached_copy_sends_nothing_that_it_inherited_and_everything_new():
                 f"INSERT INTO {{core}}kafka_position (colonia, grupo, topic, part, updated_{'us' if app.is_sqlite else 'at'}) "
                 f"VALUES ('fed', 'fed', 'orders', 0, {now})")
         copy = scene.backup()
+        assert copy.number("SELECT count(*) FROM {p}outbox_answer") == 1
 
         counted = {row["schema"]: row for row in parsed(copy.run("restore", "detach", "--json").out)}
         assert [(counted[name]["messages"], counted[name]["unsettled"]) for name in ("billing", "other")] == [(4, 3), (1, 1)]
@@ -52,6 +53,7 @@ def test_a_detached_copy_sends_nothing_that_it_inherited_and_everything_new():
         assert "COPY_NOT_RECOGNISED" in detach(app, status=1).err
         detach(copy)
         assert len(lanes(app)) == 2, "the original is untouched"
+        assert copy.number("SELECT count(*) FROM {p}outbox_answer") == 0, "an answer can quote a payload, and no erasure would find it"
 
         del receiver.receive
         receiver.database.sql("DELETE FROM {p}inbox_message", "DELETE FROM {p}inbox_order", "DELETE FROM booked")  # staging's own receiver
