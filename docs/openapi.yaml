@@ -2175,6 +2175,17 @@ components:
       additionalProperties: false
       properties:
         linhas: {type: array, maxItems: 63, items: {$ref: '#/components/schemas/OutboxBreaker'}}
+        last_answered:
+          description: For each open breaker, the message whose attempts reveal the destination's last answer
+          type: array
+          maxItems: 63
+          items:
+            type: object
+            required: [destination, message_id]
+            additionalProperties: false
+            properties:
+              destination: {type: string}
+              message_id: {type: string, format: uuid}
     OutboxProbe:
       type: object
       required: [destination]

@@ -113,6 +113,14 @@ TRILHA_API trilha_status trilha_outbox_reveal_attempts(trilha_outbox *outbox, tr
                                                        trilha_outbox_answer_visit visit_answer, void *user,
                                                        trilha_error *error) TRILHA_MUST_USE;
 
+typedef trilha_status (*trilha_outbox_answered_visit)(void *user, trilha_text destination, trilha_text message_id);
+
+/** Visits, for each open circuit breaker, the message that has the last answer with the breaker's error code.
+ *
+ * Most held lanes were never sent, so this is the message to reveal. Not thread-safe on one handle. */
+TRILHA_API trilha_status trilha_outbox_last_answered(trilha_outbox *outbox, trilha_outbox_answered_visit visit,
+                                                     void *user, trilha_error *error) TRILHA_MUST_USE;
+
 /** Counts those of these lane heads that trilha_outbox_discard() would refuse without a reconciliation or an override,
  * because the destination may have them. Errors: INVALID (MESSAGE_ID_INVALID). Not thread-safe on one handle. */
 TRILHA_API trilha_status trilha_outbox_count_unreconciled(trilha_outbox *outbox, trilha_text destination,

@@ -101,6 +101,7 @@ enum {
   X(letters_of_retired, false, "n") /* colony, chosen, whether that is the whole colony */ \
   X(answers_store, true, "") /* destination, answers as JSON */ \
   X(attempts_reveal, true, "tnwtttnn") /* message, user, reason: a row of NULLs if it exists, attempts, answers */ \
+  X(last_answered, false, "tt") /* no parameters */ \
   X(unreconciled, false, "nn") /* destination, message ids as JSON */ \
   /* Kafka consumers, on the log, in queries/kafka_operator.sql. `partition` stands for colony, group, topic and number. */ \
   X(kafka_partitions, false, "tttnnnnntnntnnnnnnttnnnt") /* colony or NULL, survey as JSON or NULL */ \

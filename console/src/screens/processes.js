@@ -116,7 +116,7 @@ export function consumers() {
 function destinations(source) {
   /** @type {Resource<Page<OutboxDestination>>} */
   const page = use(outbox(source, 'destinations'));
-  /** @type {Resource<Page<OutboxBreaker>>} */
+  /** @type {Resource<Page<OutboxBreaker> & { last_answered?: { destination: string, message_id: string }[] }>} */
   const breakers = use(outbox(source, 'breakers'));
   /** @type {Resource<Page<OutboxRoute>>} */
   const routes = use(outbox(source, 'routes'), {}, ONCE);
@@ -134,9 +134,15 @@ function destinations(source) {
           title: t('State', 'Estado'),
           show: (row) => {
             const breaker = openBreaker(row.destination);
+            const id = breakers.data?.last_answered?.find((one) => one.destination === row.destination)?.message_id;
             return [
               row.paused && [badge('paused'), note(`${row.paused_by}: ${row.pause_reason}`)],
               breaker && [badge('open'), note([code(breaker.error_code), ' ', errorText(breaker.error_text)])],
+              id &&
+                link(
+                  href('message', { source, id }),
+                  t('Message with the last answer', 'Mensagem com a última resposta'),
+                ),
               !row.paused && !breaker && breakers.data && badge('ativo'),
             ];
           },

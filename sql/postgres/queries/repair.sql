@@ -41,6 +41,10 @@ SELECT {{p}}outbox_answers_store($1::text, $2::text::jsonb);
 -- No locks. Index: the one on message_id, and the primary keys.
 SELECT f.destination, f.attempt, f.at, f.worker, f.error_code, f.content, f.status, f.duration_ms FROM {{p}}outbox_attempts_reveal($1::uuid, $2::text, $3::text) f;
 
+-- name: last_answered
+-- No locks. Reads the answers once for each open breaker.
+SELECT f.destination, f.message_id::text FROM {{p}}outbox_last_answered() f;
+
 -- name: unreconciled
 -- No locks. Index: the one on message_id, and those of the lanes.
 SELECT f.unknown, f.refused FROM {{p}}outbox_unreconciled($1::text, $2::text::jsonb) f;

@@ -76,6 +76,13 @@ SELECT d.name, x.attempt, x.at_us, x.worker, x.error_code, x.error_text, x.statu
     FROM {{p}}outbox_message m CROSS JOIN {{p}}outbox_answer w USING (aggregate_id, aggregate_sequence) WHERE m.message_id = ?1) x
 JOIN {{p}}outbox_destination d ON d.destination = x.destination ORDER BY x.attempt IS NULL, x.at_us, d.name, x.attempt;
 
+-- name: last_answered
+-- No locks. Reads the answers once for each open breaker.
+SELECT d.name, m.message_id FROM {{p}}outbox_breaker b CROSS JOIN {{p}}outbox_destination d CROSS JOIN {{p}}outbox_message m
+WHERE b.opened_us IS NOT NULL AND d.destination = b.destination AND (m.aggregate_id, m.aggregate_sequence) = (SELECT w.aggregate_id, w.aggregate_sequence
+    FROM {{p}}outbox_answer w WHERE w.destination = b.destination AND w.error_code = b.error_code ORDER BY w.at_us DESC LIMIT 1)
+ORDER BY d.name;
+
 -- name: unreconciled
 -- No locks. Index: the one on message_id, and the primary keys.
 SELECT count(*) FILTER (WHERE h.refused IS NOT 1), count(*) FILTER (WHERE h.refused) FROM (

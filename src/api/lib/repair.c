@@ -9,9 +9,10 @@
 #include "consumer/operate.h"
 #include "json/json.h"
 #include "lib/handle.h"
+#include "store/delivery.h"
 #include "store/operator.h"
 
-enum { AUDIT_VALUES = 6, NUMBER_SIZE = 24 };
+enum { AUDIT_VALUES = 6, NUMBER_SIZE = 24, RELEASE_MS = 10000 };
 
 static trilha_status check(const trilha *handle, bool given, const char *what, trilha_error *error) {
   trilha_status status = trilha_handle_check(handle, error);
@@ -55,6 +56,16 @@ static trilha_status run_audited(trilha *handle, trilha_statement statement, tri
 }
 
 /* --- dead letters ------------------------------------------------------------------------------------------------- */
+
+/* A retry whose process died stays `retrying` until a consumer starts, and none may ever start again. A count must also
+ * work where nothing can be written, so it ignores a failure. */
+static trilha_status release_abandoned(trilha *handle, bool dry_run, trilha_error *error) {
+  int64_t count = 0;
+  trilha_error own = {0};
+  const trilha_status status =
+      handle->store->delivery->dead_letters_recover(handle->store, trilha_deadline_in_ms(RELEASE_MS), &count, &own);
+  return status == TRILHA_OK || dry_run ? TRILHA_OK : trilha_error_copy(error, &own);
+}
 
 static trilha_status dismiss_batch(trilha *handle, const trilha_dismiss_options *o, const int64_t *ids, size_t count,
                                    int64_t *dismissed, trilha_error *error) {
@@ -134,6 +145,7 @@ trilha_status trilha_dead_letters_dismiss(trilha *handle, const trilha_dismiss_o
         check(handle, ret_counts != NULL && (o.id != 0 || o.colonia.size > 0), "ret_counts, and id or colonia,", error);
   if (status == TRILHA_OK) status = trilha_sized_write(ret_counts, &counts, sizeof counts, name, error);
   if (status == TRILHA_OK) status = check_reason(o.reason, o.dry_run, error);
+  if (status == TRILHA_OK) status = release_abandoned(handle, o.dry_run, error);
   if (status != TRILHA_OK) return status;
   if (o.id != 0) {
     o.newest_id = 0;
@@ -256,7 +268,8 @@ static trilha_status dismiss_of_retired(trilha *handle, const trilha_retire_opti
   const trilha_dismiss_options how = {
       .colonia = o->colonia, .user = o->user, .reason = o->reason, .dry_run = o->dry_run};
   trilha_dismiss_counts counts = {0};
-  trilha_status status = trilha_statement_on_log(handle->store, &call, error);
+  trilha_status status = release_abandoned(handle, o->dry_run, error);
+  if (status == TRILHA_OK) status = trilha_statement_on_log(handle->store, &call, error);
   if (status == TRILHA_OK) status = dismiss(handle, &how, &ids, &counts, error);
   *ret_dismissed = counts.dismissed;
   return status;

@@ -96,6 +96,28 @@ trilha_status trilha_outbox_count_unreconciled(trilha_outbox *outbox, trilha_tex
   return status;
 }
 
+typedef struct answered_visitor {
+  trilha_outbox_answered_visit visit;
+  void *user;
+} answered_visitor;
+
+static trilha_status visit_answered(void *user, const trilha_cell *row, trilha_error *err) {
+  const answered_visitor *v = user;
+  return v->visit(v->user, row[0].text, row[1].text);
+}
+
+trilha_status trilha_outbox_last_answered(trilha_outbox *outbox, trilha_outbox_answered_visit visit, void *user,
+                                          trilha_error *error) {
+  if (outbox == NULL || visit == NULL) return trilha_outbox_missing(error, "the outbox and the visitor");
+  answered_visitor visitor = {visit, user};
+  const trilha_statement_call call = {TRILHA_STATEMENT_last_answered, NULL, 0, visit_answered, &visitor};
+  trilha_error own = {0};
+  const trilha_status status = trilha_statement_on_outbox(outbox->store, &call, &own);
+  /* An outbox that is not upgraded has no answers. */
+  if (status == TRILHA_OK || strcmp(own.code, "OUTBOX_NOT_INSTALLED") == 0) return TRILHA_OK;
+  return own.status == TRILHA_OK ? status : trilha_error_copy(error, &own);
+}
+
 trilha_status trilha_outbox_was_refused(trilha_outbox *outbox, trilha_text destination, trilha_text message_id,
                                         bool *ret_refused, trilha_error *error) {
   unreconciled counts = {0};

@@ -1,5 +1,6 @@
 /* serve: the routes that show a registered outbox's circuit breakers and ask for a probe. */
 #include "serve/serve_internal.h"
+#include "trilha/repair.h"
 #include "view/breaker.h"
 
 enum { DESTINATION_CHARS = 255 };
@@ -11,10 +12,22 @@ static trilha_status add_breaker(void *user, const trilha_outbox_breaker *breake
   return TRILHA_OK;
 }
 
+static void answered_members(trilha_buffer *out, trilha_text destination, trilha_text message_id) {
+  trilha_view_text(out, "destination", destination);
+  trilha_view_text(out, "message_id", message_id);
+}
+
+static trilha_status add_answered(void *user, trilha_text destination, trilha_text message_id) {
+  TRILHA_VIEW_OBJECT(user, answered_members, destination, message_id);
+  return TRILHA_OK;
+}
+
 static trilha_status list_breakers(trilha_call *call, trilha_outbox *outbox, void *user, trilha_error *error) {
   (void)user;
   trilha_buffer_add_string(&call->answer->body, "{\"linhas\":[");
   trilha_status status = trilha_outbox_breakers(outbox, add_breaker, &call->answer->body, error);
+  trilha_buffer_add_string(&call->answer->body, "],\"last_answered\":[");
+  if (status == TRILHA_OK) status = trilha_outbox_last_answered(outbox, add_answered, &call->answer->body, error);
   trilha_buffer_add_string(&call->answer->body, "]}");
   return status;
 }

@@ -99,6 +99,8 @@ def test_answers_and_error_texts_are_read_only_by_an_audited_reveal_and_go_with_
         assert [(row[0], row[2]) for row in outbox.trail()] == [("trilha.outbox-message.revealed", "ticket 12")]
         assert reveal(binary)["answers"][0]["body"] == "??" + "é" * 511
         assert [(row["status"], row["body"]) for row in reveal(held)["answers"]] == [(401, "the key has expired")]
+        assert server.get(f"{BASE}/breakers", token=server.issue("--tenant", "*")).json()["last_answered"] == [{"destination": "erp", "message_id": held}]
+        assert f"trilha outbox show {held} --answers" in server.store.run("outbox", "status").err
         assert [row["error_text"] for row in reveal(printed)["attempts"]] == [f"exit status 65: no customer {SECRET}"]
         shown = ok(server, "outbox", "show", refused, "--answers", "--reason", "x")
         assert "HTTP 422" in shown and ANSWER in shown, shown
@@ -159,6 +161,17 @@ def test_dismissed_dead_letters_are_closed_until_one_is_retried():
         ok(server, "dlq", "reprocess", "-c", "a", "--each", *handling)
         assert letters(server, "dismissed") == ["3", "4"] and letters(server, "resolved") == ["1", "2", "3", "4"]
         assert server.store.run("dlq", "retry", "1", "--reason", "it succeeded").status == 1
+
+
+def test_a_dead_letter_whose_retry_was_killed_can_be_dismissed_and_is_by_retiring():
+    with Server() as server:
+        outbox, core = Outbox(server), "core." if KIND == "postgresql" else "core_"
+        assert server.store.ndjson([order(n) for n in range(3)]).status == 0
+        ok(server, *CONSUME, "a", "--once", "--shell", "exit 1")
+        for number, repair in enumerate((("dlq", "dismiss", "1"), ("dlq", "dismiss", "-c", "a", "--error", "2", "--yes"), ("consumers", "retire", "a", "--yes")), 1):
+            outbox.ask(f"UPDATE {core}dead_letter_queue SET status = 'retrying', mensagem_erro = '{number}' WHERE id = {number}")  # without a lease
+            ok(server, *repair, "--reason", "obsolete")
+            assert len(letters(server, "dismissed")) == number, repair
 
 
 def test_a_retired_consumer_is_not_reported_and_skips_nothing_when_it_starts_again():

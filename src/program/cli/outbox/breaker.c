@@ -5,6 +5,7 @@
 #include "cli/outbox/outbox_internal.h"
 #include "cli/outbox/outbox_messages.h"
 #include "cli/outbox/outbox_options.h"
+#include "trilha/repair.h"
 
 #define SAY_PROBE_ASKED "the workers of %s will probe it now", "os workers de %s vão sondá-lo agora"
 #define SAY_PROBE_NEEDLESS                                                       \
@@ -17,6 +18,10 @@
       "%.*s responde %d, logo está no ar e isso pode não se resolver sozinho: confira o log dele, a URL, as "      \
       "credenciais e "                                                                                               \
       "`trilha inbox conflicts` lá. Se este banco foi restaurado, veja `trilha restore begin --help`"
+
+#define SAY_ANSWER                                                                      \
+  "to read the last answer of %.*s: `trilha outbox show %.*s --answers --reason TEXT`", \
+      "para ler a última resposta de %.*s: `trilha outbox show %.*s --answers --reason TEXTO`"
 
 /* The 4xx status of a webhook's last failure, or 0. Only the text has it: one code covers 409 and 500. */
 static int client_error_of(const trilha_outbox_breaker *b) {
@@ -35,9 +40,15 @@ static trilha_status hint_refusal(void *user, const trilha_outbox_breaker *b) {
   return TRILHA_OK;
 }
 
+static trilha_status hint_answer(void *user, trilha_text destination, trilha_text message_id) {
+  trilha_cli_hint(user, SAY_ANSWER, (int)destination.size, destination.data, (int)message_id.size, message_id.data);
+  return TRILHA_OK;
+}
+
 void trilha_cli_hint_refusals(trilha_cli *cli, trilha_outbox *outbox) {
   trilha_error ignored = {0};
   (void)!trilha_outbox_breakers(outbox, hint_refusal, cli, &ignored);
+  (void)!trilha_outbox_last_answered(outbox, hint_answer, cli, &ignored);
 }
 
 static trilha_status put_breaker(void *user, const trilha_outbox_breaker *b) {

@@ -150,8 +150,7 @@ static trilha_status show(trilha_cli *cli, const trilha_cli_args *args, trilha_o
 
 static int trilha_cli_run_outbox_show(trilha_cli *cli, const trilha_cli_args *args) {
   const bool audited = trilha_cli_has(args, "reveal") || trilha_cli_has(args, "answers");
-  if (audited && trilha_cli_text(args, "reason").size == 0)
-    return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
+  if (audited && trilha_cli_text(args, "reason").size == 0) return trilha_cli_usage(cli, SAY_OPTION_MISSING, "reason");
   return trilha_cli_with_outbox(cli, args, show);
 }
 
