@@ -175,17 +175,33 @@ static trilha_status write_cursor(trilha_sqlite_connection *c, const char *schem
 }
 
 /* Another colony may have the table that this name maps to. */
-static trilha_status has_cursor(trilha_sqlite_connection *c, trilha_text colonia, const char *schema, trilha_text tipo,
-                                bool *ret_found, trilha_error *err) {
+static trilha_status has_cursor(trilha_sqlite_connection *c, trilha_text colonia, const char *schema,
+                                trilha_cursor *cursor, bool *ret_found, trilha_error *err) {
   sqlite3_stmt *s = NULL;
-  trilha_cursor cursor = {.tipo = tipo};
   int64_t ignored = 0;
   trilha_status status = trilha_sqlite_prepare(c, TRILHA_SQLITE_COLONY_SCHEMA_FIND, &s, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_bind(s, 1, colonia);
   status = trilha_sqlite_value(c, s, &ignored, ret_found, err);
-  if (status == TRILHA_OK && *ret_found) status = trilha_sqlite_cursors_fill(c, colonia, schema, &cursor, 1, err);
-  *ret_found = cursor.present || cursor.problem == TRILHA_CURSOR_LOST;
+  if (status == TRILHA_OK && *ret_found) status = trilha_sqlite_cursors_fill(c, colonia, schema, cursor, 1, err);
+  *ret_found = cursor->present || cursor->problem == TRILHA_CURSOR_LOST;
+  return status;
+}
+
+/* Forgets the events that a concurrent consumer has finished beyond the cursor. */
+static trilha_status forget_finished(trilha_sqlite_connection *c, trilha_text colonia, const char *schema,
+                                     trilha_text tipo, trilha_error *err) {
+  const char *const steps[] = {trilha_sql_sqlite_colony_forget_markers, trilha_sql_sqlite_colony_forget_progress};
+  trilha_status status = TRILHA_OK;
+  for (size_t i = 0; status == TRILHA_OK && i < sizeof steps / sizeof *steps; i++) {
+    sqlite3_stmt *s = NULL;
+    status = trilha_sqlite_prepare_colony(c, steps[i], schema, &s, err);
+    if (status != TRILHA_OK) break;
+    trilha_sqlite_bind(s, 1, colonia);
+    trilha_sqlite_bind(s, 2, tipo);
+    status = trilha_sqlite_execute(c, s, err);
+    sqlite3_finalize(s);
+  }
   return status;
 }
 
@@ -201,9 +217,12 @@ trilha_status trilha_sqlite_cursor_set(trilha_store *store, trilha_text colonia,
   if (status == TRILHA_OK) status = trilha_sqlite_write_begin(s, deadline, &c, err);
   if (status != TRILHA_OK) return status;
   trilha_sqlite_moment_now(&m);
-  status = has_cursor(c, colonia, schema, cursor->tipo, ret_found, err);
+  trilha_cursor before = {.tipo = cursor->tipo};
+  status = has_cursor(c, colonia, schema, &before, ret_found, err);
   if (status != TRILHA_OK || !*ret_found) return trilha_sqlite_write_end(s, status, err);
+  const bool replays = before.problem == TRILHA_CURSOR_FITS && cursor->last_sequence <= before.last_sequence;
   status = void_token(c, colonia, cursor->tipo, err);
+  if (status == TRILHA_OK && replays) status = forget_finished(c, colonia, schema, cursor->tipo, err);
   if (status == TRILHA_OK) status = write_cursor(c, schema, cursor, m.now, err);
   if (status == TRILHA_OK) status = trilha_sqlite_anchor_put(c, &nobody, cursor, m.now, err);
   if (status == TRILHA_OK) status = trilha_sqlite_audit_write(c, audit, m.now, err);

@@ -38,6 +38,18 @@ trilha_status trilha_kafka_entries_load(const trilha_kafka_feed *f, trilha_kafka
   return status;
 }
 
+static trilha_status extend(void *user, const trilha_cell *row, trilha_error *err) {
+  int64_t *offset = user;
+  if (row[0].number >= *offset) *offset = row[0].number + 1;
+  return TRILHA_OK;
+}
+
+trilha_status trilha_kafka_entries_reach(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t *offset,
+                                         trilha_error *err) {
+  const trilha_statement_call call = {TRILHA_STATEMENT_kafka_window_read, NULL, 4, extend, offset};
+  return run(f, a, call, NULL, 0, err);
+}
+
 const trilha_kafka_entry *trilha_kafka_entry_of(const trilha_kafka_assigned *a, const trilha_kafka_item *item) {
   const trilha_kafka_entry *entries = (const trilha_kafka_entry *)(const void *)a->entries.data;
   const size_t count = a->entries.size / sizeof *entries;

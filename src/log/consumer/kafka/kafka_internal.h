@@ -69,6 +69,7 @@ typedef struct trilha_kafka_assigned {
   trilha_buffer entries; /* of trilha_kafka_entry, by offset, as they were when it was claimed */
   bool has_entries;      /* the store may have some */
   int64_t trimmed_below;
+  int64_t marked_below;                   /* the store has an entry at the offset before this one */
   trilha_stream stream;                   /* its jobs in the window */
   struct trilha_kafka_job *unstored_jobs; /* those that were finished since its position was last stored */
   bool has_gap;                           /* jobs left its stream and were not stored, so no later one may be passed */
@@ -308,6 +309,9 @@ trilha_status trilha_kafka_set_item_aside(trilha_kafka_feed *f, const trilha_kaf
 
 /* entries.c */
 trilha_status trilha_kafka_entries_load(const trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err);
+/* Raises *offset to the one after the last stored entry. */
+trilha_status trilha_kafka_entries_reach(const trilha_kafka_feed *f, const trilha_kafka_assigned *a, int64_t *offset,
+                                         trilha_error *err) TRILHA_MUST_USE;
 /* Among the loaded ones; NULL: it has none. */
 const trilha_kafka_entry *trilha_kafka_entry_of(const trilha_kafka_assigned *a, const trilha_kafka_item *item);
 /* Adds to the list for one of the next two functions. With `fence`, storing it does not wait for a transaction. */

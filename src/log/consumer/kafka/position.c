@@ -168,13 +168,22 @@ static trilha_status adopt_anchor(resumption *r, bool suspect, evidence *ret_evi
   return TRILHA_OK;
 }
 
+/* An operator moved the position, and not forward. */
+static bool is_replay(const trilha_kafka_state *stored) {
+  return stored->moved_from >= 0 && stored->moved_from >= stored->next_offset;
+}
+
 /* An operator's move accepts the topic and the cluster as they are. */
 static trilha_status resume_moved(resumption *r, bool same_records, trilha_error *err) {
   evidence ignored = UNKNOWN;
-  if (!same_records)
+  if (!same_records) {
     restart_at(r, r->stored->next_offset);
-  else if (r->stored->moved_from > r->stored->next_offset && r->stored->moved_from > r->start.replay_until)
-    r->start.replay_until = r->stored->moved_from;
+  } else if (is_replay(r->stored)) {
+    int64_t reached = r->stored->moved_from; /* a concurrent member may have finished records beyond its position */
+    const trilha_status status = trilha_kafka_entries_reach(r->f, r->a, &reached, err);
+    if (status != TRILHA_OK) return status;
+    if (reached > r->stored->next_offset && reached > r->start.replay_until) r->start.replay_until = reached;
+  }
   return same_records && r->a->at.anchors.last.offset >= 0 ? TRILHA_OK : adopt_anchor(r, false, &ignored, err);
 }
 
@@ -269,11 +278,12 @@ trilha_status trilha_kafka_resume(trilha_kafka_feed *f, trilha_kafka_assigned *a
   if (r.problem.status == TRILHA_OK) note_checked(&next);
   if (next.at.next_offset != stored->next_offset) next.crashed_attempt = next.at.attempt = 0;
   if (r.start.reset >= 0) status = trilha_kafka_lose_pending(f, a, err);
-  if (status == TRILHA_OK && (r.start.reset >= 0 || stored->moved_from > stored->next_offset))
+  if (status == TRILHA_OK && (r.start.reset >= 0 || is_replay(stored)))
     status = trilha_kafka_entries_discard(f, a, r.start.reset >= 0 ? INT64_MAX : r.start.replay_until, err);
   if (status == TRILHA_OK) status = f->op->start(f->consumer->store, &r.start, err);
   if (status != TRILHA_OK) return status;
   keep_type_offsets(&r);
+  next.marked_below = 0;
   next.stored_next = next.at.next_offset;
   next.stored_end = next.at.end_offset;
   next.at.in_kafka = next.committed >= 0;

@@ -187,6 +187,17 @@ static trilha_status check_confirmed(const trilha_kafka_feed *f, const trilha_ka
                           "another member took a partition over, or the store has lost a handler's commit");
 }
 
+/* A stored id has no offset, but a move back must know how far its replay has to ignore the ids. So an entry without
+ * an event marks the last record read, whenever a job is finished beyond the previous mark. */
+static void mark_reach(trilha_kafka_assigned *a, trilha_buffer *entries) {
+  const trilha_kafka_job *job = a->unstored_jobs, *last = (const trilha_kafka_job *)a->stream.last;
+  while (job != NULL && (job->passed || job->confirmed || !job->has_id || job->entry.offset < a->marked_below))
+    job = job->next_unstored;
+  if (job == NULL) return;
+  trilha_kafka_entry_add(entries, &(trilha_kafka_entry){.offset = last->entry.offset}, last->tipo, false);
+  a->marked_below = last->entry.offset + 1;
+}
+
 /* Leaves the last ids noted, for the move that follows. */
 static trilha_status store_finished(trilha_kafka_feed *f, trilha_kafka_assigned *a, trilha_error *err) {
   TRILHA_BUFFER_SCOPED entries = {0};
@@ -195,6 +206,7 @@ static trilha_status store_finished(trilha_kafka_feed *f, trilha_kafka_assigned 
   for (const trilha_kafka_job *job = a->unstored_jobs; job != NULL; job = job->next_unstored)
     if (!job->confirmed && !job->has_id && !job->passed)
       trilha_kafka_entry_add(&entries, &job->entry, job->tipo, false);
+  mark_reach(a, &entries);
   if (entries.size > 0) status = trilha_kafka_entries_store(f, a, &entries, &finished, err);
   for (const trilha_kafka_job *job = a->unstored_jobs; job != NULL; job = job->next_unstored) {
     if (status == TRILHA_OK && f->id_count == TRILHA_KAFKA_RUN_RECORDS) status = trilha_kafka_store(f, a, err);
@@ -265,7 +277,10 @@ int64_t trilha_kafka_window_idle_ms(const trilha_kafka_feed *f, int64_t most_ms)
 trilha_status trilha_kafka_window_report(trilha_kafka_feed *f, trilha_error *err) {
   trilha_kafka_window *w = f->window;
   if (w == NULL || f->pending.retrying || (w->reported_idle && w->schedule.count == 0)) return TRILHA_OK;
-  trilha_window_report r = {.in_flight = trilha_pool_running(w->pool), .used = w->schedule.count};
+  const size_t calls = f->consumer->concurrency.calls;
+  const size_t busy = trilha_pool_running(w->pool) + w->schedule.ready.count; /* the ready ones start next */
+  trilha_window_report r = {.in_flight = busy < calls ? busy : calls,
+                            .used = w->schedule.window - trilha_schedule_space(&w->schedule)};
   for (size_t i = 0; i < f->assigned_count; i++) {
     for (const trilha_task *task = f->assigned[i].stream.first; task != NULL; task = task->next) {
       const trilha_kafka_job *job = (const trilha_kafka_job *)task;
