@@ -66,9 +66,21 @@ static uint64_t mix(uint64_t hash, trilha_text part) {
   return trilha_hash_bytes(part.data == NULL ? "" : part.data, part.size, hash);
 }
 
+static void warn_of_missing_key(trilha_consumer *c, const trilha_event *event) {
+  if (c->concurrency.warned) return;
+  c->concurrency.warned = true;
+  trilha_fields fields = {0};
+  trilha_fields_text(&fields, "colonia", c->options.colonia);
+  trilha_fields_string(&fields, "tipo", event->tipo);
+  trilha_fields_text(&fields, "order_by", c->concurrency.pointer);
+  trilha_emit(&c->diagnostics, TRILHA_WARNING, "consumer.order_key_missing",
+              "a stored payload has no string or number at the pointer to order by, so such events run one at a time; "
+              "check the pointer, and that the field is neither removed nor sealed",
+              &fields);
+}
+
 /* A number and the string of its digits are one key. Any other value counts as absent. */
-static trilha_status hash_member(const trilha_consumer *c, const trilha_event *event, uint64_t *hash,
-                                 trilha_error *err) {
+static trilha_status hash_member(trilha_consumer *c, const trilha_event *event, uint64_t *hash, trilha_error *err) {
   trilha_json_document *document = NULL;
   const trilha_status status =
       trilha_json_parse((trilha_text){event->payload, event->payload_size}, &TRILHA_JSON_LIMITS, &document, NULL, NULL);
@@ -77,6 +89,8 @@ static trilha_status hash_member(const trilha_consumer *c, const trilha_event *e
   const trilha_json_value *value = trilha_json_pointer_find(document->values, c->concurrency.pointer);
   if (value != NULL && (value->type == TRILHA_JSON_STRING || value->type == TRILHA_JSON_NUMBER))
     *hash = mix(*hash, (trilha_text){value->u.text, value->size});
+  else
+    warn_of_missing_key(c, event);
   trilha_json_document_free(document);
   return TRILHA_OK;
 }
@@ -86,16 +100,17 @@ trilha_status trilha_consumer_key(trilha_consumer *c, const trilha_event *event,
   uint64_t hash = c->concurrency.seed;
   trilha_status status = TRILHA_OK;
   *ret_key = c->concurrency.calls == 1; /* one at a time means the order of the feed */
-  if (c->concurrency.calls == 1 || order == TRILHA_ORDER_NONE) return TRILHA_OK;
-  if (order == TRILHA_ORDER_PAYLOAD) {
+  if (c->concurrency.calls == 1) return TRILHA_OK;
+  if (order == TRILHA_ORDER_NONE ||
+      (order == TRILHA_ORDER_AGGREGATE && event->aggregate_key == NULL && event->correlacao_id == NULL)) {
+    hash = mix(hash, trilha_text_of(event->event_id)); /* or its reprocessed dead letter could run beside it */
+  } else if (order == TRILHA_ORDER_PAYLOAD) {
     status = hash_member(c, event, &hash, err);
   } else if (order == TRILHA_ORDER_TENANT) {
     hash = mix(hash, trilha_text_of(event->tenant_id));
   } else if (order == TRILHA_ORDER_AGGREGATE && event->aggregate_key != NULL) {
     hash = mix(mix(hash, trilha_text_of(event->tenant_id)), trilha_text_of(event->aggregate_type));
     hash = mix(hash, trilha_text_of(event->aggregate_key));
-  } else if (order == TRILHA_ORDER_AGGREGATE && event->correlacao_id == NULL) {
-    return TRILHA_OK; /* as its key in Kafka, which is its own id */
   } else {
     hash = mix(hash, trilha_text_of(event->correlacao_id));
   }

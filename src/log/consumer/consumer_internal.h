@@ -60,6 +60,7 @@ typedef struct trilha_concurrency {
   trilha_order order;
   trilha_text pointer; /* of TRILHA_ORDER_PAYLOAD */
   uint64_t seed;       /* of the keys' hashes */
+  bool warned;         /* of a payload without the key */
 } trilha_concurrency;
 
 /* One owner: the thread in trilha_consumer_run(). `stopping` and `lost` are set by others. */
