@@ -89,6 +89,31 @@ def what_is_finished_beyond_a_retry_is_not_repeated_after_a_stop(feed):
             assert s.orders()[-10] == "FAIL" and not open_letters(s) and not s.sql("SELECT topic FROM core.kafka_window WHERE failed_calls = 0")
 
 
+def a_replay_from_the_start_includes_what_was_finished_beyond_the_position(feed):
+    orders = ["FAIL", *map(str, range(1, 9))]
+    for postgres in (False, True):
+        with backlog(feed, postgres, orders, keys=3) as s:
+            consumer = s.spawn(*consume(*FOUR, *RETRYING))
+            until(lambda: len(s.orders()) == 6, s.log)  # noqa: B023
+            s.stop(consumer)
+            s.write("fixed", "")
+            s.write("handled", "")
+            s.ok("consumers", "move", "--colony", "stock", "--type", listed(s)[0]["tipo"], "--after", "start", "--reason", "rebuild")
+            s.ok(*consume("--once"))
+            assert s.orders() == orders, s.orders()
+
+
+def the_doctor_names_what_waits_behind_a_retry(feed):
+    with backlog(feed, False, ["FAIL", "a", "b"], keys=10) as s:
+        consumer = s.spawn(*consume(*FOUR, *RETRYING, "--window", "5"))
+        until(lambda: "later events of its key wait" in s.run("doctor").out, s.log)
+        s.publish(["c", "d", "e"], keys=10, first=3)
+        if feed == "kafka":
+            s.ok("kafka", "forward", "--once")
+        until(lambda: "the window is full, so all keys wait" in s.run("doctor").out, s.log)
+        s.stop(consumer)
+
+
 def the_transaction_decides_for_each_call(feed):
     failures = {"ROLLBACK": "was not committed", "ABORT": "was not committed", "FAIL": "refused", "FORGET": "declares atomic"}
     orders = ["a", "ROLLBACK", "b", "REGRET", "c", "d", "ABORT", "FAIL", "e", "FORGET", "last"]
@@ -151,6 +176,28 @@ def a_slow_reprocessed_event_holds_only_its_key(feed):
         s.write("go", "")
         until(lambda: s.orders()[2:] == ["FAIL", "same key"] and not open_letters(s), s.log)
         s.stop(consumer)
+
+
+def test_an_event_without_a_key_does_not_run_beside_its_own_reprocessing():
+    with backlog("log", False, ["FAIL"], keys=1) as s:
+        s.run(*consume(*FOUR, "--once"))
+        s.write("fixed", "")
+        s.write("handler.py", HANDLER.replace('"SLOW" in line', '"FAIL" in line').replace('"MEET" in line:', "True:"))
+        consumer = s.spawn(*consume(*FOUR, "--order-by", "none"))
+        until(lambda: list(s.path.glob("met*")), s.log)
+        request = s.spawn("dlq", "reprocess", "--colony", "stock")
+        until(lambda: s.sql("SELECT id FROM core.reprocess_request WHERE token IS NOT NULL"), s.log)
+        s.publish(["other"], first=1)  # the consumer reads it only after it has dealt with the request
+        until(lambda: s.orders() == ["other"], s.log)
+        s.write("go", "")
+        request.wait()
+        s.stop(consumer)
+        assert s.orders() == ["other", "FAIL"] and not open_letters(s), s.orders()
+
+
+def test_a_payload_without_the_key_is_logged_once():
+    with backlog("log", False, ["a", "b"], keys=2) as s:
+        assert s.ok(*consume(*FOUR, "--once", "--order-by", "/pedidos")).err.count("consumer.order_key_missing") == 1
 
 
 def test_the_command_line_refuses_options_that_contradict_each_other():
@@ -227,6 +274,7 @@ def records_that_wait_for_their_version_keep_their_order():
 
 def cases(feed):
     checks = (a_slow_key_delays_only_itself_and_the_position_waits_for_it, what_is_finished_beyond_a_retry_is_not_repeated_after_a_stop,
+              a_replay_from_the_start_includes_what_was_finished_beyond_the_position, the_doctor_names_what_waits_behind_a_retry,
               the_transaction_decides_for_each_call, a_killed_atomic_consumer_repeats_no_effect,
               only_the_event_that_kills_the_consumer_becomes_a_dead_letter, a_dead_letter_is_reprocessed_while_another_key_is_slow,
               a_slow_reprocessed_event_holds_only_its_key)

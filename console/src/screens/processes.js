@@ -44,13 +44,15 @@ const concurrencyNotes = (row) =>
         `${number(row.in_flight)} de ${number(row.concurrency)} handlers ocupados; janela ${number(row.window_used)} de ${number(row.window)}`,
       ),
     ),
-    Boolean(row.finished_ahead) &&
+    Boolean(row.oldest_unfinished_seconds) &&
       note(
         t(
-          `#${row.oldest_unfinished} is unfinished for ${duration(row.oldest_unfinished_seconds)}; finished after it: ${number(row.finished_ahead)}`,
-          `#${row.oldest_unfinished} está inacabado há ${duration(row.oldest_unfinished_seconds)}; concluídos depois dele: ${number(row.finished_ahead)}`,
+          `#${row.oldest_unfinished} is unfinished for ${duration(row.oldest_unfinished_seconds)}`,
+          `#${row.oldest_unfinished} está inacabado há ${duration(row.oldest_unfinished_seconds)}`,
         ),
       ),
+    Boolean(row.finished_ahead) &&
+      note(`${t('finished beyond the cursor', 'concluídos além do cursor')}: ${number(row.finished_ahead)}`),
   ];
 
 export function consumers() {

@@ -61,6 +61,11 @@ typedef struct trouble {
   int64_t cursors, lag_events, lag_seconds;
 } trouble;
 
+/* While all calls are busy, a full window is only a backlog. */
+static bool window_blocks(const trilha_consumer_details *details) {
+  return details->window > 0 && details->window_used >= details->window && details->in_flight < details->concurrency;
+}
+
 static condition condition_of(const trilha_consumer_states *states, size_t i) {
   const trilha_consumer_state *c = &states->items[i];
   const trilha_consumer_details *details = trilha_consumer_details_at(states, i);
@@ -72,8 +77,7 @@ static condition condition_of(const trilha_consumer_states *states, size_t i) {
   if (strcmp(c->state, "paused") == 0) return PAUSED;
   if (strcmp(c->state, "held") == 0) return FINE; /* the restore is reported */
   if (c->holder == NULL && c->lag_events > 0) return STOPPED;
-  if (details->window > 0 && details->window_used >= details->window && details->oldest_unfinished_seconds >= STUCK_S)
-    return WINDOW_FULL;
+  if (window_blocks(details) && details->oldest_unfinished_seconds >= STUCK_S) return WINDOW_FULL;
   if (c->lag_events > 0 && c->lag_seconds >= LATE_S) return BEHIND;
   const char *star = strrchr(c->tipo, '*');
   return c->holder != NULL && star != NULL && star[1] == '\0' ? PATTERN : FINE;
@@ -146,6 +150,53 @@ static void report_stopped(trilha_doctor *d, const trilha_consumer_states *state
                        types, c->colonia, (long long)t->lag_events, (long long)t->lag_seconds);
 }
 
+static void report_retry(trilha_doctor *d, const trouble *t) {
+  const trilha_consumer_details *details = t->details;
+  const trilha_finding_level level = details->retry_seconds >= LATE_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING;
+  const char *colony = t->first->colonia;
+  const long long event = details->retry_sequence, seconds = details->retry_seconds, failures = details->retry_failures;
+  if (window_blocks(details))
+    trilha_doctor_report(d, level,
+                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld), and the window is "
+                         "full, so all keys wait. Check what the handler depends on",
+                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld), e a janela está "
+                         "cheia, então todas as chaves esperam. Verifique as dependências do handler",
+                         colony, event, seconds, failures);
+  else if (details->concurrency > 1)
+    trilha_doctor_report(d, level,
+                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld), and later events "
+                         "of its key wait. Check what the handler depends on",
+                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld), e os eventos "
+                         "seguintes da sua chave esperam. Verifique as dependências do handler",
+                         colony, event, seconds, failures);
+  else
+    trilha_doctor_report(d, level,
+                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld), and later events "
+                         "wait. Check what the handler depends on",
+                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld), e os eventos "
+                         "seguintes esperam. Verifique as dependências do handler",
+                         colony, event, seconds, failures);
+}
+
+static void report_behind(trilha_doctor *d, const trouble *t, const char *types) {
+  const trilha_consumer_details *details = t->details;
+  if (details->concurrency > 1)
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "%s is %lld s behind on %s, with %lld of %lld calls busy. If all are busy, raise its "
+                         "concurrency; otherwise a few keys have most of the events",
+                         "%s está %lld s atrasado em %s, com %lld de %lld chamadas ocupadas. Se todas estão ocupadas, "
+                         "aumente a concorrência; senão, poucas chaves têm a maioria dos eventos",
+                         t->first->colonia, (long long)t->lag_seconds, types, (long long)details->in_flight,
+                         (long long)details->concurrency);
+  else
+    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
+                         "%s is %lld s behind on %s. Handle events concurrently or in batches, or divide its types "
+                         "into groups",
+                         "%s está %lld s atrasado em %s. Trate os eventos com concorrência ou em lotes, ou divida os "
+                         "tipos em grupos",
+                         t->first->colonia, (long long)t->lag_seconds, types);
+}
+
 static void report_handler(trilha_doctor *d, const trouble *t) {
   const trilha_consumer_details *details = t->details;
   if (t->condition == WINDOW_FULL)
@@ -163,13 +214,7 @@ static void report_handler(trilha_doctor *d, const trouble *t) {
                          "tempo",
                          t->first->colonia, (long long)details->running_seconds, (long long)details->running_sequence);
   else
-    trilha_doctor_report(d, details->retry_seconds >= LATE_S ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-                         "a handler of %s has been retrying event %lld for %lld s (failures: %lld), and later events "
-                         "wait. Check what the handler depends on",
-                         "um handler de %s tenta de novo o evento %lld há %lld s (falhas: %lld), e os eventos "
-                         "seguintes esperam. Verifique as dependências do handler",
-                         t->first->colonia, (long long)details->retry_sequence, (long long)details->retry_seconds,
-                         (long long)details->retry_failures);
+    report_retry(d, t);
 }
 
 static void report_trouble(trilha_doctor *d, const trilha_consumer_states *states, const trouble *t) {
@@ -206,10 +251,7 @@ static void report_trouble(trilha_doctor *d, const trilha_consumer_states *state
   } else if (t->condition == STOPPED) {
     report_stopped(d, states, t, types);
   } else if (t->condition == BEHIND) {
-    trilha_doctor_report(d, TRILHA_FINDING_WARNING,
-                         "%s is %lld s behind on %s. Handle events in batches, or divide its types into groups",
-                         "%s está %lld s atrasado em %s. Trate os eventos em lotes ou divida os tipos em grupos",
-                         c->colonia, (long long)t->lag_seconds, types);
+    report_behind(d, t, types);
   } else if (t->condition == PATTERN) {
     trilha_doctor_report(
         d, TRILHA_FINDING_WARNING, "%s consumes %s, but a consumer's types are names and not patterns. List each type",

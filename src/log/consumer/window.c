@@ -344,8 +344,9 @@ static trilha_status start_calls(turn *t, trilha_error *err) {
 /* Overlapping transactions of the handlers never leave the lease's row unlocked. So when someone waits for that row,
  * to move a cursor or to restore, the running calls get a moment to end. */
 static trilha_status report(turn *t, bool is_last, trilha_error *err) {
+  const trilha_schedule *s = &t->w.schedule;
   trilha_window_report r = {.in_flight = trilha_pool_running(t->w.pool),
-                            .used = t->w.schedule.count - t->w.progress.passable,
+                            .used = s->bytes >= TRILHA_WINDOW_BYTES_MAX ? s->window : s->count - t->w.progress.passable,
                             .is_last = is_last};
   for (trilha_task *task = t->w.stream.first; task != NULL && r.retried == NULL; task = task->next) {
     const trilha_entry *e = trilha_entry_of(task);
