@@ -123,7 +123,10 @@ export const TEXTS = [
   // Programs and handlers
   ['the error text is hidden: run %', 'o texto do erro está oculto: execute %'],
   ['exit status %; the error text is hidden: run %', 'código de saída %; o texto do erro está oculto: execute %'],
-  ['ended by signal %; the error text is hidden: run %', 'encerrado pelo sinal %; o texto do erro está oculto: execute %'],
+  [
+    'ended by signal %; the error text is hidden: run %',
+    'encerrado pelo sinal %; o texto do erro está oculto: execute %',
+  ],
   ['exit status %', 'código de saída %'],
   ['ended by signal %', 'encerrado pelo sinal %'],
   ['the command timed out', 'o programa excedeu o tempo limite'],
