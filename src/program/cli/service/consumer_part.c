@@ -40,17 +40,17 @@ static void give_up(void *user) {
   if (running != NULL) trilha_consumer_stop(running);
 }
 
-/* A destination's types may be patterns, so one here is a likely mistake, and it would match no event. */
+/* A destination's types may be patterns, so one here is a likely mistake, and it would match no event. A consumer that
+ * also has a name works for that type, so it runs, and the health checks warn of its pattern. */
 static trilha_status refuse_patterns(const trilha_config_consumer *declared, trilha_error *error) {
   for (size_t i = 0; i < declared->type_count; i++) {
     const char *star = strrchr(declared->types[i], '*');
-    if (star != NULL && star[1] == '\0')
-      return trilha_error_set(
-          error, TRILHA_INVALID, "CONFIG_INVALID",
-          "a consumer's types are names and not patterns: replace %s by each type that it stands for",
-          declared->types[i]);
+    if (star == NULL || star[1] != '\0') return TRILHA_OK;
   }
-  return TRILHA_OK;
+  if (declared->type_count == 0) return TRILHA_OK;
+  return trilha_error_set(error, TRILHA_INVALID, "CONFIG_INVALID",
+                          "a consumer's types are names and not patterns: replace %s by each type that it stands for",
+                          declared->types[0]);
 }
 
 static trilha_status read_declared(consumer *c, const trilha_config_consumer *declared, trilha_error *error) {
