@@ -212,7 +212,9 @@ void trilha_monitor_await(trilha_monitor *m) {
   m->watched_until = trilha_deadline_in_ms(WATCHED_MS);
   const trilha_deadline until = m->await_until;
   pthread_mutex_unlock(&m->mutex);
-  if (is_first && !has_checked_since(m, since_ns)) wake(m);
+  /* The long pause after a slow round is for when nobody watches. */
+  const int64_t recent_ns = trilha_clock_monotonic_ns() - TRILHA_MONITOR_INTERVAL_MS * NS_PER_MS;
+  if ((is_first && !has_checked_since(m, since_ns)) || !has_checked_since(m, recent_ns)) wake(m);
   while (!trilha_deadline_passed(until) && !has_checked_since(m, since_ns)) trilha_clock_sleep_ms(AWAIT_POLL_MS);
 }
 

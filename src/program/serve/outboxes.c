@@ -13,7 +13,7 @@
 #include "serve/serve_internal.h"
 #include "view/object.h"
 
-enum { LOCK_TIMEOUT_MS = 5000, STALE_MS = 60000, GAUGES_MAX = 2000 };
+enum { LOCK_TIMEOUT_MS = 5000, STALE_MS = 60000, HANGS_MS = 1000, GAUGES_MAX = 2000 };
 
 typedef struct gauge {
   char *name, *label, *tenant; /* label and tenant may be NULL */
@@ -31,6 +31,7 @@ typedef struct watched {
   trilha_outbox *outbox;     /* the thread's own; NULL: not open */
   look last;                 /* under the mutex, as what follows */
   bool up;
+  bool hangs;              /* the thread's own: the last check failed, and slowly */
   int64_t looked_ns;       /* 0: never yet */
   trilha_picture database; /* of its server, unless the log or an earlier source has the same */
   int64_t database_ns;     /* the thread's own: when that was checked; 0: it is due */
@@ -163,13 +164,33 @@ static bool has_ended(trilha_outboxes *all) {
 }
 
 /* Returns the time that it worked. Waiting for an unreachable outbox is none, or the others would go stale. */
+static int64_t check_timed(trilha_outboxes *all, trilha_round *round, watched *w) {
+  const int64_t began_ns = trilha_clock_monotonic_ns();
+  const bool reachable = look_once(all, round, w);
+  const int64_t took_ns = trilha_clock_monotonic_ns() - began_ns;
+  w->hangs = !reachable && took_ns > HANGS_MS * INT64_C(1000000);
+  return reachable ? took_ns : 0;
+}
+
+/* Of those that hang and were not tried in this round, the one that has waited longest. */
+static watched *next_hanging(const trilha_outboxes *all, const trilha_round *round) {
+  watched *next = NULL;
+  for (watched *w = all->sources; w < all->sources + all->count; w++)
+    if (w->hangs && w->looked_ns < round->began_ns && (next == NULL || w->looked_ns < next->looked_ns)) next = w;
+  return next;
+}
+
+/* Outboxes that are known to hang take turns, so that together they cost a round one timeout. */
 static int64_t look_at_all(trilha_outboxes *all) {
   trilha_round round;
   int64_t took_ns = 0;
   const bool ready = trilha_round_init(&round, all->monitor, NULL) == TRILHA_OK;
-  for (size_t i = 0; ready && i < all->count && !has_ended(all); i++) {
-    const int64_t began_ns = trilha_clock_monotonic_ns();
-    if (look_once(all, &round, &all->sources[i])) took_ns += trilha_clock_monotonic_ns() - began_ns;
+  for (size_t i = 0; ready && i < all->count && !has_ended(all); i++)
+    if (!all->sources[i].hangs) took_ns += check_timed(all, &round, &all->sources[i]);
+  while (ready && !has_ended(all)) {
+    watched *w = next_hanging(all, &round);
+    if (w != NULL) took_ns += check_timed(all, &round, w);
+    if (w == NULL || w->hangs) break;
   }
   pthread_mutex_lock(&all->mutex);
   if (ready && !all->ended) all->checked_ns = round.began_ns;
