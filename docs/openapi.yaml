@@ -1910,6 +1910,7 @@ components:
         status: {enum: [running, silent]}
         started_at: {type: [string, 'null']}
         seen_at: {type: [string, 'null']}
+        partial: {type: boolean, description: serve.only or serve.skip leaves out a part of its file}
         file_changed: {type: boolean, description: The configuration file differs from the one that runs}
         reloading: {type: boolean}
         reloads: {type: integer}

@@ -9,8 +9,6 @@
 /* For the conversion "%.*s". */
 #define TEXT_ARGUMENTS(text) (int)(text).size, (text).data == NULL ? "" : (text).data
 
-enum { TRILHA_DOCTOR_LOCK_TIMEOUT_MS = 5000 };
-
 typedef struct trilha_doctor {
   const trilha_doctor_options *options;
   const char *check, *subject; /* of the findings that follow */
@@ -65,8 +63,7 @@ void trilha_doctor_forwarder(trilha_doctor *d);
 
 /* instances.c: the parts and reloads of the service. */
 void trilha_doctor_service(trilha_doctor *d);
-/* Sets the fix and the action that make the service run what the file declares. True: a service runs, so it is a
- * reload. */
+/* Sets the fix and the action that make the service run what the file declares. True: an instance runs. */
 bool trilha_doctor_fix_by_serving(trilha_doctor *d);
 /* Sets the fix and the action that start a part that has ended. */
 void trilha_doctor_fix_by_part(trilha_doctor *d, const trilha_instance_part *part);

@@ -12,6 +12,8 @@
 
 /* --- findings ------------------------------------------------------------------------------------------------- */
 
+enum { TRILHA_DOCTOR_LOCK_TIMEOUT_MS = 5000 };
+
 typedef enum trilha_finding_level {
   TRILHA_FINDING_OK,
   TRILHA_FINDING_SKIPPED, /* the check could not be made, for example with this role */
@@ -60,7 +62,8 @@ typedef struct trilha_finding {
 
 typedef struct trilha_doctor_destination {
   const char *name;
-  bool has_types; /* the service adds its routes */
+  const char *const *types; /* the service adds their routes */
+  size_t type_count;
 } trilha_doctor_destination;
 
 typedef struct trilha_doctor_outbox {

@@ -50,6 +50,28 @@ static void report_denied(trilha_doctor *d) {
                        "este papel não pode consultar; como dono, conceda-lhe a função reader");
 }
 
+/* For a reader that may not see the error's own text, which has the advice. */
+static void report_code(trilha_doctor *d, const char *code) {
+  static const struct {
+    const char *code, *en, *pt;
+  } advice[] = {
+      {"STORE_UNAVAILABLE", ". The database cannot be reached: check the server, the URL and the password",
+       ". O banco está inacessível: verifique o servidor, a URL e a senha"},
+      {"STORE_CONNECTIONS", ". No connection is free: close idle ones, or raise the limit",
+       ". Não há conexão livre: feche as ociosas ou aumente o limite"},
+      {"STORE_DENIED", ". The login lacks a privilege: as the owner, grant it its duties",
+       ". Falta um privilégio ao login: como dono, conceda-lhe suas funções"},
+      {"STORE_BUSY", ". Another transaction holds a lock: end it", ". Outra transação mantém um lock: encerre-a"},
+      {"STORE_TIMEOUT", ". The database does not answer in time: check its locks, its load and the network",
+       ". O banco não responde a tempo: verifique seus locks, sua carga e a rede"},
+      {NULL, "", ""}};
+  size_t i = 0;
+  while (advice[i].code != NULL && strcmp(advice[i].code, code) != 0) i++;
+  /* Both formats take the same arguments, and each prints only its own advice. */
+  trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the check failed with %s%s%.0s", "a verificação falhou com %s%.0s%s",
+                       code, advice[i].en, advice[i].pt);
+}
+
 void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error) {
   if (error->code[0] != '\0') d->about.code = trilha_text_of(error->code);
   if (error->text[0] != '\0') d->about.cause = trilha_text_of(error->text);
@@ -61,8 +83,7 @@ void trilha_doctor_report_error(trilha_doctor *d, const trilha_error *error) {
   if (d->options->may_name_places)
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "%s (%s)", "%s (%s)", error->text, error->code);
   else
-    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM, "the check failed with %s", "a verificação falhou com %s",
-                         error->code);
+    report_code(d, error->code);
 }
 
 void trilha_doctor_report_failure(trilha_doctor *d, trilha_status status, trilha_error *error) {

@@ -26,19 +26,23 @@ static int health_of(const trilha_instance_part *part) {
   return part == NULL ? 0 : part->failing ? 1 : trilha_instance_part_ended(part) ? 2 : part->settling ? 4 : 3;
 }
 
-const trilha_instance_part *trilha_instances_part(const trilha_instances *instances, const char *kind, const char *name,
-                                                  const char *detail) {
-  char sought[PART_NAME_SIZE];
+static const trilha_instance_part *healthiest(const trilha_instances *instances, const char *sought) {
   const trilha_instance_part *best = NULL;
-  if (snprintf(sought, sizeof sought, "%s/%s%s%s", kind, name, detail == NULL ? "" : "/",
-               detail == NULL ? "" : detail) >= (int)sizeof sought)
-    return NULL;
   for (size_t i = 0; instances != NULL && i < instances->count; i++)
     for (size_t k = 0; !instances->items[i]->silent && k < instances->items[i]->part_count; k++) {
       const trilha_instance_part *part = &instances->items[i]->parts[k];
       if (strcmp(part->name, sought) == 0 && health_of(part) > health_of(best)) best = part;
     }
   return best;
+}
+
+const trilha_instance_part *trilha_instances_part(const trilha_instances *instances, const char *kind, const char *name,
+                                                  const char *detail) {
+  char sought[PART_NAME_SIZE];
+  if (snprintf(sought, sizeof sought, "%s/%s%s%s", kind, name, detail == NULL ? "" : "/",
+               detail == NULL ? "" : detail) >= (int)sizeof sought)
+    return NULL;
+  return healthiest(instances, sought);
 }
 
 bool trilha_instances_settling(const trilha_instances *instances, const trilha_instance_part *part) {
@@ -56,18 +60,45 @@ static void fix_by_reloading(trilha_doctor *d, const trilha_instance_state *inst
   d->about.actions |= action;
 }
 
+/* A reload adds nothing to an instance that leaves parts out, unless its file has changed. */
+static const trilha_instance_state *worth_reloading(const trilha_instances *instances) {
+  const trilha_instance_state *running = trilha_instances_running(instances);
+  if (running == NULL || running->file_changed) return running;
+  for (size_t i = 0; i < instances->count; i++)
+    if (!instances->items[i]->silent && !instances->items[i]->partial) return instances->items[i];
+  return NULL;
+}
+
 bool trilha_doctor_fix_by_serving(trilha_doctor *d) {
-  const trilha_instance_state *running = trilha_instances_running(d->instances);
-  if (running == NULL)
+  const trilha_instance_state *instance = worth_reloading(d->instances);
+  if (instance == NULL)
     trilha_doctor_fix_configured(d, "serve");
   else
-    fix_by_reloading(d, running, TRILHA_ACTION_RELOAD_INSTANCE);
-  return running != NULL;
+    fix_by_reloading(d, instance, TRILHA_ACTION_RELOAD_INSTANCE);
+  return trilha_instances_running(d->instances) != NULL;
+}
+
+/* No restart or reload helps a part whose login lacks its duty. False: this part fails otherwise. */
+static bool fix_by_granting(trilha_doctor *d, const trilha_instance_part *part) {
+  if (!part->failing || part->code == NULL || strcmp(part->code, "STORE_DENIED") != 0) return false;
+  const bool is_worker = is_of_kind(part, "worker/");
+  if (is_of_kind(part, "consumer/")) {
+    trilha_doctor_fix(d, "grant LOGIN --duty writer");
+  } else if (is_worker || is_of_kind(part, "purge/")) {
+    const char *source = strchr(part->name, '/') + 1;
+    trilha_doctor_fix_configured(d,
+                                 is_worker ? "outbox grant LOGIN --duty relay" : "outbox grant LOGIN --duty operator");
+    trilha_doctor_fix_option(d, "source", (trilha_text){source, strcspn(source, "/")});
+  } else {
+    return false;
+  }
+  d->about.instance = trilha_text_of(part->instance->name);
+  return true;
 }
 
 void trilha_doctor_fix_by_part(trilha_doctor *d, const trilha_instance_part *part) {
   d->about.part = trilha_text_of(part->name);
-  fix_by_reloading(d, part->instance, TRILHA_ACTION_START_PART);
+  if (!fix_by_granting(d, part)) fix_by_reloading(d, part->instance, TRILHA_ACTION_START_PART);
 }
 
 /* --- the check ------------------------------------------------------------------------------------------------ */
@@ -80,6 +111,15 @@ static void check_part(trilha_doctor *d, const trilha_instance_part *part) {
                                       .cause = trilha_text_of(part->cause),
                                       .count = part->failures};
     trilha_doctor_fix_by_part(d, part);
+    if (d->about.actions == 0) {
+      trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                           "the part %s of %s fails with %s. As the owner, grant its login the duty: the part then "
+                           "restarts by itself",
+                           "a parte %s de %s falha com %s. Como dono, conceda a função ao seu login: a parte então "
+                           "reinicia sozinha",
+                           part->name, instance, code);
+      return;
+    }
     d->about.actions |= TRILHA_ACTION_RELOAD_INSTANCE;
     trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
                          "the part %s of %s fails with %s. Fix the cause: the part restarts by itself, and a reload "
@@ -121,12 +161,22 @@ static void check_reload(trilha_doctor *d, const trilha_instance_state *instance
   }
 }
 
-/* An instance that was killed and replaced needs no attention, so only the last of all is reported. */
+/* An instance that runs its whole file replaces any other, also if that file has fewer parts. */
+static bool is_replaced(const trilha_instances *instances, const trilha_instance_state *silent) {
+  for (size_t i = 0; i < instances->count; i++)
+    if (!instances->items[i]->silent && !instances->items[i]->partial) return true;
+  for (size_t k = 0; k < silent->part_count; k++)
+    if (!is_of_kind(&silent->parts[k], "setup/") && healthiest(instances, silent->parts[k].name) == NULL) return false;
+  return trilha_instances_running(instances) != NULL;
+}
+
+/* An instance that was killed and replaced needs no attention. Of the others, the last is reported. */
 static void check_silent(trilha_doctor *d) {
   const trilha_instance_state *last = NULL;
   for (size_t i = 0; i < d->instances->count; i++) {
     const trilha_instance_state *instance = d->instances->items[i];
-    if (instance->seen_at != NULL && (last == NULL || strcmp(instance->seen_at, last->seen_at) > 0)) last = instance;
+    if (!instance->silent || instance->seen_at == NULL || is_replaced(d->instances, instance)) continue;
+    if (last == NULL || strcmp(instance->seen_at, last->seen_at) > 0) last = instance;
   }
   if (last == NULL) return;
   d->about = (trilha_finding_about){.kind = "service_silent",
@@ -136,9 +186,9 @@ static void check_silent(trilha_doctor *d) {
   trilha_doctor_fix_configured(d, "serve");
   trilha_doctor_report(
       d, TRILHA_FINDING_WARNING,
-      "%s has not reported since %s, and no other instance runs. It was killed, or cannot write to the "
+      "%s has not reported since %s, and no other instance runs its parts. It was killed, or cannot write to the "
       "database",
-      "%s não informa seu estado desde %s, e nenhuma outra instância está em execução. Ela foi "
+      "%s não informa seu estado desde %s, e nenhuma outra instância executa suas partes. Ela foi "
       "encerrada à força, ou não consegue gravar no banco",
       last->name, last->seen_at);
 }
@@ -148,7 +198,7 @@ void trilha_doctor_service(trilha_doctor *d) {
     d->reported++; /* a library needs no service, and a failure to read the instances was reported */
     return;
   }
-  if (trilha_instances_running(d->instances) == NULL) check_silent(d);
+  check_silent(d);
   for (size_t i = 0; i < d->instances->count; i++) {
     const trilha_instance_state *instance = d->instances->items[i];
     if (instance->silent) continue;

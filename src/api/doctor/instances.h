@@ -23,6 +23,7 @@ struct trilha_instance_state {
   const char *name, *host, *version, *started_at, *seen_at;
   int64_t pid;
   bool silent;
+  bool partial;      /* serve.only or serve.skip leaves out a part of its file */
   bool file_changed; /* since it was last read */
   bool reloading;
   int64_t reloads;                                    /* tried so far */

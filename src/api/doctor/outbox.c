@@ -33,6 +33,7 @@ void trilha_doctor_outbox_role(trilha_doctor *d) {
 typedef struct staffing {
   trilha_doctor *d;
   trilha_buffer served, routed, known; /* destinations, each followed by ", " */
+  trilha_buffer routes;                /* destination and pattern of each, both terminated */
 } staffing;
 
 static bool lists(const trilha_buffer *buffer, trilha_text item) {
@@ -56,7 +57,9 @@ static trilha_status note_worker(void *user, const trilha_outbox_worker *worker)
 static trilha_status note_route(void *user, trilha_text pattern, trilha_text destination) {
   staffing *s = user;
   if (!lists(&s->routed, destination)) trilha_buffer_add_format(&s->routed, "%.*s, ", TEXT_ARGUMENTS(destination));
-  return s->routed.failed;
+  trilha_buffer_add_format(&s->routes, "%.*s%c%.*s%c", TEXT_ARGUMENTS(destination), '\0', TEXT_ARGUMENTS(pattern),
+                           '\0');
+  return s->routed.failed != TRILHA_OK ? s->routed.failed : s->routes.failed;
 }
 
 static bool is_declared(const trilha_doctor *d, const char *name) {
@@ -96,28 +99,53 @@ static trilha_status check_served(void *user, const trilha_outbox_standing *stan
   return s->known.failed;
 }
 
-/* The service adds the routes of a destination that has `types`. Until then its messages go elsewhere or are refused.
- */
+/* A wider pattern serves too. */
+static bool has_route(const staffing *s, const char *destination, const char *type) {
+  for (size_t at = 0; at < s->routes.size;) {
+    const char *to = s->routes.data + at, *pattern = to + strlen(to) + 1;
+    const size_t fixed = strcspn(pattern, "*");
+    if (strcmp(to, destination) == 0 && strncmp(pattern, type, fixed + (pattern[fixed] == '\0')) == 0) return true;
+    at += strlen(to) + strlen(pattern) + 2;
+  }
+  return false;
+}
+
+/* The service adds the routes of a destination that has `types`, if its login may. Until then its messages go elsewhere
+ * or are refused. */
 static void check_routed(const staffing *s, const trilha_doctor_destination *declared) {
   trilha_doctor *d = s->d;
   const trilha_instance_part *setup = trilha_instances_part(d->instances, "setup", d->where->name, NULL);
-  if (!declared->has_types || lists(&s->routed, trilha_text_of(declared->name))) return;
-  if (trilha_instances_settling(d->instances, setup) || (setup != NULL && setup->failing)) return;
+  size_t i = 0;
+  while (i < declared->type_count && has_route(s, declared->name, declared->types[i])) i++;
+  if (i == declared->type_count || trilha_instances_settling(d->instances, setup)) return;
   d->about = (trilha_finding_about){.kind = "no_route", .destination = trilha_text_of(declared->name)};
+  if (setup != NULL && setup->failing) {
+    trilha_doctor_fix(d, "outbox route");
+    trilha_doctor_add_word(&d->fix, trilha_text_of(declared->types[i]));
+    trilha_doctor_add_word(&d->fix, d->about.destination);
+    trilha_doctor_report(d, TRILHA_FINDING_PROBLEM,
+                         "the file sends %s to %s, but that route is missing and the service cannot add it, so the "
+                         "destination misses what is enqueued now. Add it as the outbox's owner",
+                         "o arquivo envia %s para %s, mas essa rota não existe e o serviço não consegue criá-la, e o "
+                         "destino perde o que for enfileirado agora. Crie-a como dono do outbox",
+                         declared->types[i], declared->name);
+    return;
+  }
   const bool serves = trilha_doctor_fix_by_serving(d);
+  if (setup != NULL && d->about.actions == 0) trilha_doctor_fix_by_part(d, setup);
   trilha_doctor_report(d, serves ? TRILHA_FINDING_PROBLEM : TRILHA_FINDING_WARNING,
-                       "the file declares %s, but no route goes to it, so it misses what is enqueued now. Start or "
-                       "reload the service",
-                       "o arquivo declara %s, mas nenhuma rota leva a ele, e ele perde o que for enfileirado agora. "
-                       "Inicie ou recarregue o serviço",
-                       declared->name);
+                       "the file sends %s to %s, but that route is missing, so the destination misses what is enqueued "
+                       "now. Start or reload the service",
+                       "o arquivo envia %s para %s, mas essa rota não existe, e o destino perde o que for enfileirado "
+                       "agora. Inicie ou recarregue o serviço",
+                       declared->types[i], declared->name);
 }
 
 static void check_expected(const staffing *s, trilha_text name) {
   trilha_doctor *d = s->d;
   if (lists(&s->known, name)) return;
   for (size_t i = 0; i < d->where->destination_count; i++)
-    if (d->where->destinations[i].has_types && trilha_text_is(name, d->where->destinations[i].name)) return;
+    if (d->where->destinations[i].type_count > 0 && trilha_text_is(name, d->where->destinations[i].name)) return;
   d->about = (trilha_finding_about){.kind = "no_route", .destination = name};
   trilha_doctor_fix(d, "outbox route");
   trilha_buffer_add_string(&d->fix, " PATTERN");
@@ -139,6 +167,7 @@ void trilha_doctor_workers(trilha_doctor *d) {
   for (size_t i = 0; status == TRILHA_OK && i < where->expected_count; i++) check_expected(&s, where->expected[i]);
   trilha_buffer_done(&s.served);
   trilha_buffer_done(&s.routed);
+  trilha_buffer_done(&s.routes);
   trilha_buffer_done(&s.known);
 }
 

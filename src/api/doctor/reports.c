@@ -39,6 +39,7 @@ void trilha_instance_view(trilha_buffer *out, const trilha_instance_state *insta
   trilha_view_string(out, "status", instance->silent ? "silent" : "running");
   trilha_view_string(out, "started_at", instance->started_at);
   trilha_view_string(out, "seen_at", instance->seen_at);
+  trilha_view_bool(out, "partial", instance->partial);
   trilha_view_bool(out, "file_changed", instance->file_changed);
   trilha_view_bool(out, "reloading", instance->reloading);
   trilha_view_number(out, "reloads", instance->reloads);
@@ -131,6 +132,7 @@ static trilha_instance_state *read_instance(reader *r, const trilha_json_value *
                                       .seen_at = string_of(r, v, "seen_at", NULL),
                                       .pid = number_of(v, "pid"),
                                       .silent = trilha_json_is(member(v, "status", TRILHA_JSON_STRING), "silent"),
+                                      .partial = is_true(v, "partial"),
                                       .file_changed = is_true(v, "file_changed"),
                                       .reloading = is_true(v, "reloading"),
                                       .reloads = number_of(v, "reloads"),

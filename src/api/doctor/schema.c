@@ -37,10 +37,24 @@ static bool outbox_is_current(trilha_doctor *d) {
   return (status == TRILHA_OK || status == TRILHA_DENIED) && pending == 0;
 }
 
+static trilha_status ignore_route(void *user, trilha_text pattern, trilha_text destination) {
+  return TRILHA_OK;
+}
+
+/* An outbox opens also when it is not installed. Any other failure is left to the check that meets it. */
+static trilha_status check_installed(trilha_doctor *d, trilha_error *error) {
+  trilha_error own = {0};
+  if (trilha_outbox_routes(d->outbox, ignore_route, NULL, &own) == TRILHA_OK || !needs_installing(&own))
+    return TRILHA_OK;
+  *error = own;
+  return own.status;
+}
+
 bool trilha_doctor_opened(trilha_doctor *d, trilha_status status, const trilha_error *error) {
   trilha_error failure = *error;
   trilha_outbox_duties duties = {0};
   if (status == TRILHA_OK && d->outbox != NULL) status = trilha_outbox_duties_of_caller(d->outbox, &duties, &failure);
+  if (status == TRILHA_OK && d->outbox != NULL && d->options->quick) status = check_installed(d, &failure);
   bool wrong_version = needs_installing(&failure) || status == TRILHA_UNSUPPORTED || status == TRILHA_CORRUPT;
   trilha_doctor_begin(d, "connection");
   if (status != TRILHA_OK && !wrong_version) {

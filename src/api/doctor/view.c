@@ -11,6 +11,17 @@ static bool starts_with(trilha_text text, const char *prefix) {
   return text.size >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
 }
 
+/* These messages name objects and limits at most. Others may repeat a value or a path. */
+static bool is_public_reason(trilha_text cause) {
+  static const char *const marks[] = {"(SQLSTATE 25", "(SQLSTATE 28",    "(SQLSTATE 3D",    "(SQLSTATE 3F",
+                                      "(SQLSTATE 40", "(SQLSTATE 42501", "(SQLSTATE 42883", "(SQLSTATE 42P01",
+                                      "(SQLSTATE 53", "(SQLSTATE 55",    "(SQLSTATE 57"};
+  if (!starts_with(cause, "PostgreSQL: ") || trilha_text_find(cause, '/') != NULL) return false;
+  for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++)
+    if (memmem(cause.data, cause.size, marks[i], strlen(marks[i])) != NULL) return true;
+  return false;
+}
+
 /* libpq writes "connection to server at HOST failed: REASON" for each host. */
 trilha_text trilha_doctor_shown_cause(trilha_text code, trilha_text cause, trilha_causes causes) {
   static const char mark[] = " failed: ";
@@ -21,7 +32,7 @@ trilha_text trilha_doctor_shown_cause(trilha_text code, trilha_text cause, trilh
     if (starts_with(rest, mark) && trilha_text_find(rest, '/') == NULL)
       return (trilha_text){rest.data + sizeof mark - 1, rest.size - (sizeof mark - 1)};
   }
-  return (trilha_text){0};
+  return is_public_reason(cause) ? cause : (trilha_text){0};
 }
 
 /* In a path, S is the source, D the destination, C the colony and I the instance. */

@@ -20,7 +20,8 @@ static bool declare_outbox(trilha_arena *arena, const trilha_config *config, con
                                    .destinations = served};
   for (size_t i = 0; served != NULL && i < count; i++)
     if (trilha_config_destination_serves(&all[i], source))
-      served[outbox->destination_count++] = (trilha_doctor_destination){all[i].name, all[i].type_count > 0};
+      served[outbox->destination_count++] =
+          (trilha_doctor_destination){all[i].name, (const char *const *)all[i].types, all[i].type_count};
   return served != NULL;
 }
 

@@ -5,6 +5,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import uuid
 
@@ -238,6 +239,48 @@ def test_a_killed_instance_is_unknown_until_another_runs():
         everywhere(site, site.start())
 
 
+def test_an_instance_that_runs_only_the_api_replaces_no_killed_worker():
+    with Clinic() as site:
+        site.configure(site.erp(), consumer("ledger"))
+        site.run("init")
+        site.register_type("order.paid")
+        killed, api = site.start("--skip", "api"), site.start("--only", "api")
+        api.until(lambda: len(site.status()["instances"]) == 2)
+        killed.process.send_signal(signal.SIGKILL)
+        killed.process.communicate()
+        site.ask(("UPDATE core.service_instance SET seen_at = now() - interval '1 minute'" if KIND == "postgresql" else
+                  "UPDATE core_service_instance SET seen_us = seen_us - 60000000") + f" WHERE instance LIKE '%:{killed.process.pid}:%'")
+        site.folder.write("more.yaml", (site.folder.path / "trilha.yaml").read_text().replace("ledger", "mailer"))
+        found = {f["kind"]: f for f in site.doctor("--config", "more.yaml")}
+        assert f":{killed.process.pid}:" in found["service_silent"]["instance"], found
+        assert found["consumer_not_running"]["fix"].endswith("trilha serve") and not found["consumer_not_running"]["actions"], found
+        site.start("--skip", "api")
+        everywhere(site, api)
+
+
+@ON_SQLITE
+def test_a_part_that_keeps_failing_after_some_seconds_stays_failing():
+    with Clinic() as site, socket.create_server(("127.0.0.1", 0)) as mute:
+        site.configure(sources=f", {{name: far, store: 'postgresql://a@127.0.0.1:{mute.getsockname()[1]}/a?connect_timeout=4', schema: far}}")
+        instance = site.start()
+        seen = []
+        instance.until(lambda: seen.append(instance.parts()["setup/far"]) or seen[-1]["failures"] >= 3, 60)
+        assert all(part["failing"] for part in seen if part["failures"] == 2), seen
+
+
+@ON_SQLITE
+def test_a_consumer_with_a_name_and_a_pattern_runs_with_a_warning():
+    with Clinic() as site:
+        site.configure(consumers=consumer("ledger", "order.paid, 'invoice.*'", "sh, -c, 'cat >>got'"))
+        site.run("config", "check")
+        site.run("init")
+        site.register_type("order.paid")
+        instance = site.start()
+        site.publish("order.paid")
+        instance.until(lambda: site.lines("got"))
+        assert set(kinds(site.doctor())) == {"type_unknown"}
+
+
 @ON_SQLITE
 def test_fifty_healthy_sources_raise_no_alarm():
     with Clinic() as site:
@@ -279,6 +322,30 @@ def test_a_reader_sees_what_the_owner_sees_and_a_check_that_may_not_run_is_unkno
         site.run("outbox", "revoke", name, "--duty", "relay", "--source", "billing")
         seen = site.status("--config", "other.yaml")
         assert kinds(seen["findings"]) == kinds(site.status()["findings"]) == ["no_worker"] and seen["problems"] == 1, seen
+
+
+@ON_POSTGRES
+def test_a_service_that_lacks_a_privilege_shows_the_servers_reason_and_the_owners_command():
+    with Clinic() as site, login(site) as (name, url):
+        site.configure(site.erp(types="'invoice.*', 'order.*'"), consumer("ledger"))
+        site.run("init")
+        site.register_type("order.paid")
+        assert kinds(f for f in site.status()["findings"] if f["source"] and f["level"] == "problem") == ["not_installed"]
+        site.run("outbox", "install", "--source", "billing")
+        site.run("outbox", "route", "invoice.*", "erp", "--source", "billing")
+        site.run("grant", name, "--duty", "operator")
+        site.run("outbox", "grant", name, "--duty", "operator", "--source", "billing")
+        site.folder.write("own.yaml", (site.folder.path / "trilha.yaml").read_text().replace(site.url, url).replace("migrate: true, ", ""))
+        instance = site.start("--config", "own.yaml")
+        instance.until(lambda: kinds(overview(instance)["findings"]) == ["no_route"] + 3 * ["part_failed"])
+        for finding in relevant(overview(instance)["findings"]):
+            assert finding["kind"] == "no_route" or "permission denied" in finding["cause"], finding
+            if finding["part"] != "setup/billing":
+                done = site.follow({"fix": finding["fix"].replace("LOGIN", name).replace("own.yaml", "trilha.yaml")})
+                assert done.returncode == 0 and not finding["actions"], (finding, done)
+        assert instance.reload()
+        everywhere(site, instance)
+        instance.stop()
 
 
 @ON_POSTGRES

@@ -93,8 +93,8 @@ static int run_status(trilha_cli *cli, const trilha_cli_args *args) {
   trilha_error error = {0};
   if (!cli->out.terminal || cli->width > SCREEN_COLUMNS) cli->width = SCREEN_COLUMNS;
   if (status == TRILHA_EXIT_OK) {
-    if (trilha_doctor_expects_log(&in.options) &&
-        trilha_open(&(trilha_options){.store_url = in.options.store_url}, &overview.log, &error) != TRILHA_OK)
+    const trilha_options log = {.store_url = in.options.store_url, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
+    if (trilha_doctor_expects_log(&in.options) && trilha_open(&log, &overview.log, &error) != TRILHA_OK)
       status = TRILHA_EXIT_UNAVAILABLE;
     trilha_view_open(&json);
     for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) sections[i](&overview);

@@ -63,7 +63,8 @@ static void drop_unused(survey *s) {
 
 static void read_outbox(void *user, const trilha_doctor_outbox *where) {
   survey *s = user;
-  const trilha_outbox_options options = {.url = where->url, .schema = where->schema};
+  const trilha_outbox_options options = {
+      .url = where->url, .schema = where->schema, .lock_timeout_ms = TRILHA_DOCTOR_LOCK_TIMEOUT_MS};
   trilha_outbox *outbox = NULL;
   trilha_error error = {0};
   rows_of(s, &s->first);

@@ -207,6 +207,7 @@ trilha_status trilha_plan_make(trilha_plan *plan, trilha_error *error) {
     else
       free(plan->parts[i]);
   }
+  plan->is_partial = kept < plan->count;
   plan->count = kept;
   return TRILHA_OK;
 }

@@ -25,6 +25,7 @@ struct trilha_plan {
   size_t count;
   bool declares_parts; /* including those that are switched off */
   bool configures_api, runs_api;
+  bool is_partial; /* serve.only or serve.skip removed a part */
 };
 
 /* kinds.c. Ended by NULL. */

@@ -20,7 +20,7 @@ enum { HOST_SIZE = 48, NAME_SIZE = 96, SPACING_MS = 100, FILE_BYTES_MAX = 1 << 2
 
 typedef struct reload_state {
   trilha_file_digest loaded;
-  bool file_changed, under_way;
+  bool file_changed, under_way, partial;
   int64_t count;
   char at[TRILHA_TIMESTAMP_SIZE];
   trilha_error refusal; /* of the last one */
@@ -71,6 +71,12 @@ static void on_parts_changed(void *user) {
   announce_and_unlock(r);
 }
 
+void trilha_reporter_set_partial(trilha_reporter *r, bool partial) {
+  pthread_mutex_lock(&r->mutex);
+  r->reload.partial = partial;
+  pthread_mutex_unlock(&r->mutex);
+}
+
 void trilha_reporter_begin_reload(trilha_reporter *r) {
   pthread_mutex_lock(&r->mutex);
   r->reload.under_way = true;
@@ -108,6 +114,7 @@ static bool write_report(trilha_reporter *r, trilha_buffer *out) {
                                        .started_at = r->started_at,
                                        .seen_at = now,
                                        .pid = getpid(),
+                                       .partial = reload.partial,
                                        .file_changed = reload.file_changed,
                                        .reloading = reload.under_way,
                                        .reloads = reload.count,

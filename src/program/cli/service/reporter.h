@@ -37,6 +37,8 @@ void trilha_reporter_free(trilha_reporter *reporter);
 const char *trilha_reporter_name(const trilha_reporter *reporter);
 /* Writes the report, a JSON object. */
 void trilha_reporter_write(trilha_reporter *reporter, trilha_buffer *out);
+/* Whether the instance leaves out a part of its file. */
+void trilha_reporter_set_partial(trilha_reporter *reporter, bool partial);
 void trilha_reporter_begin_reload(trilha_reporter *reporter);
 /* `refusal` is NULL if the file of this digest was applied. */
 void trilha_reporter_end_reload(trilha_reporter *reporter, trilha_file_digest digest, const trilha_error *refusal);

@@ -89,6 +89,7 @@ trilha_status trilha_service_start(trilha_service *service, trilha_config *take_
                                  &service->reporter, error);
   if (status == TRILHA_OK) status = open_log(service, true, error);
   if (status == TRILHA_OK) {
+    trilha_reporter_set_partial(service->reporter, plan.is_partial);
     trilha_supervisor_apply(service->supervisor, &plan, service->config);
     /* Whoever sees the service ready may enqueue and publish at once. */
     trilha_supervisor_await_setup(service->supervisor);
@@ -195,6 +196,7 @@ void trilha_service_reload(trilha_service *service, trilha_config *config, trilh
     if (trilha_archive_apply_settings(service->handle, config, NULL, NULL) != TRILHA_OK)
       warn_of_restart(service, "archive");
     warn_of_fixed_settings(service, &plan);
+    trilha_reporter_set_partial(service->reporter, plan.is_partial);
     trilha_supervisor_apply(service->supervisor, &plan, config);
   }
   trilha_reporter_end_reload(service->reporter, file, status == TRILHA_OK ? NULL : &error);

@@ -16,7 +16,8 @@
 #include "view/object.h"
 
 enum {
-  RECOVERED_MS = 3000, /* a run that has lasted this long after a failure counts as working */
+  RECOVERED_MS = 3000, /* a run counts as working once it has outlasted the failing ones by this much */
+  REPEATED_MS = 60000, /* a failure after a longer run is a new one */
   SETTLED_MS = 10000   /* by then a part has its lease or heartbeat */
 };
 
@@ -36,7 +37,8 @@ typedef struct runner {
   bool finished;    /* the thread has nothing left to do */
   bool last_failed; /* the last run that returned */
   int64_t since_us, since_ns, failures;
-  trilha_error error; /* of the last failure */
+  int64_t failed_after_ms; /* how long that run lasted, if the one before it failed too */
+  trilha_error error;      /* of the last failure */
 } runner;
 
 struct trilha_supervisor {
@@ -129,6 +131,8 @@ static void rest(runner *r, const trilha_error *error, int64_t pause_ms, uint64_
   pthread_mutex_lock(&s->mutex);
   r->tried = true;
   if (error != NULL) {
+    const int64_t ran_ms = (trilha_clock_monotonic_ns() - r->since_ns) / 1000000;
+    r->failed_after_ms = r->last_failed && r->state == RUNNING && ran_ms < REPEATED_MS ? ran_ms : 0;
     r->failures++;
     r->error = *error;
   }
@@ -428,7 +432,8 @@ static bool write_part(const runner *r, trilha_causes causes, trilha_buffer *out
       .failures = r->failures,
       .code = r->failures == 0 ? NULL : r->error.code,
       .cause = r->failures == 0 ? NULL : r->error.text,
-      .failing = !is_stopping(r) && r->last_failed && (r->state == FAILED || age_ms < RECOVERED_MS),
+      .failing =
+          !is_stopping(r) && r->last_failed && (r->state == FAILED || age_ms < r->failed_after_ms + RECOVERED_MS),
       .settling = !is_stopping(r) && (r->state == STARTING || r->state == RUNNING) && age_ms < SETTLED_MS};
   TRILHA_VIEW_OBJECT(out, trilha_instance_part_view, &part, causes);
   return !part.failing && !trilha_instance_part_ended(&part);
