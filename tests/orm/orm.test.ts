@@ -100,6 +100,11 @@ async function delaysReplacesAndCancels(
     }),
     /dueAt must be/,
   );
+  await assert.rejects(
+    // @ts-expect-error plain JavaScript can pass it
+    run((tx) => outbox.enqueue(tx, message(key), { delayMs: 1000 })),
+    /use enqueueDelayed/,
+  );
   assert.deepEqual([await waiting(), await stored(key)], [1, [0, 0]]);
   await run(async (tx) => {
     assert.equal(await outbox.cancelDelayed(tx, key, { tenant_id: 'other' }), false);

@@ -32,6 +32,12 @@ export function checkDelayMs(name: string, ms: unknown): number {
   throw invalidArgument(`${name} must be a whole number of milliseconds from 0 to 100 years`);
 }
 
+/** @internal A delay given to enqueue() would be ignored, and the message sent at once. */
+export function refuseDelay(extra: unknown): void {
+  if (typeof extra === 'object' && extra !== null && ['delayMs', 'dueAt', 'delay'].some((name) => name in extra))
+    throw invalidArgument('enqueue() takes no delay: use enqueueDelayed() with { delayMs } or { dueAt }');
+}
+
 /** @internal Returns the due time and the delay, of which one is null. With a test's `now`, a due time becomes a delay from it. */
 export function dueValues(delay: Delay, now: Date | undefined): [dueAt: string | null, delayMs: string | null] {
   if (typeof delay !== 'object' || delay === null) throw invalidArgument('the delay must be { delayMs } or { dueAt }');

@@ -9,7 +9,7 @@ import { snapshotPayload } from '../payload.js';
 import type { Relay, RelayOptions } from '../relay.js';
 import { activeTrace } from '../tracing.js';
 import type { QueryFunction, Row, Values } from './database.js';
-import { type Delay, type DelayedEnqueued, INSTANT, dueValues } from './delay.js';
+import { type Delay, type DelayedEnqueued, INSTANT, dueValues, refuseDelay } from './delay.js';
 import { statement, wakeAfterCommit } from './transaction.js';
 
 export interface OutboxOptions {
@@ -135,14 +135,14 @@ export class Outbox {
   enqueue<T extends string, V extends string = '1.0.0'>(
     tx: QueryFunction | object,
     message: OutboxMessage<T, V>,
-  ): Promise<Enqueued> {
-    return this.#run(
-      'enqueue',
-      tx,
-      this.#sql.enqueue,
-      NAMES.length,
-      () => this.#values(message as OutboxMessage, this.testNow?.()),
-      (row) => withToJson({ message_id: row.id as string, aggregate_sequence: BigInt(row.sequence as string) }),
+  ): Promise<Enqueued>;
+  enqueue(tx: QueryFunction | object, message: OutboxMessage, extra?: unknown): Promise<Enqueued> {
+    const values = (): Values => {
+      refuseDelay(extra);
+      return this.#values(message, this.testNow?.());
+    };
+    return this.#run('enqueue', tx, this.#sql.enqueue, NAMES.length, values, (row) =>
+      withToJson({ message_id: row.id as string, aggregate_sequence: BigInt(row.sequence as string) }),
     );
   }
 
